@@ -18,6 +18,7 @@ import type {
   TrustBackend,
 } from "./heddle/fabric-backend.ts";
 import type { FabricStatusBackend } from "./heddle/fabric-status-routes.ts";
+import type { PeerBackend } from "./heddle/peers.ts";
 import type { PolicyBackend } from "./heddle/policy.ts";
 import type { PublicAddressBackend } from "./heddle/public-addresses.ts";
 import type { ClusterBackend } from "./heddle/servers.ts";
@@ -72,6 +73,7 @@ export interface ServerBackends {
   readonly policies?: PolicyBackend;
   readonly autopilot?: AutopilotSettings;
   readonly bgp?: BgpBackend;
+  readonly peers?: PeerBackend;
   readonly publicAddresses?: PublicAddressBackend;
   readonly datacenters?: Datacenters;
   readonly links?: LinkStore;

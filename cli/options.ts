@@ -87,6 +87,7 @@ export interface WireguardFlags {
   readonly publicAddress?: string;
   readonly relay?: boolean;
   readonly wireguardPort?: string;
+  readonly peerPort: string;
   readonly wireguardGo?: boolean;
   readonly wireguardKeyLifetime: string;
 }

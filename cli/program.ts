@@ -23,6 +23,7 @@ import { defineLock } from "./definitions/lock.ts";
 import { defineNetavark } from "./definitions/netavark.ts";
 import { defineNetwork } from "./definitions/network.ts";
 import { defineNode } from "./definitions/node.ts";
+import { definePeer } from "./definitions/peer.ts";
 import { definePolicy } from "./definitions/policy.ts";
 import { defineRecover } from "./definitions/recover.ts";
 import { defineRender } from "./definitions/render.ts";
@@ -47,6 +48,7 @@ const definitions: readonly Definition[] = [
   defineWait,
   defineNetwork,
   definePolicy,
+  definePeer,
   defineBgp,
   defineLink,
   defineExport,

@@ -2,7 +2,8 @@ import { expect, test } from "vitest";
 import type { WireguardFlags } from "./options.ts";
 import { wireguardOptions } from "./wireguard-options.ts";
 
-const read = (flags: Partial<WireguardFlags>) => wireguardOptions({ wireguardKeyLifetime: "1h", ...flags });
+const read = (flags: Partial<WireguardFlags>) =>
+  wireguardOptions({ wireguardKeyLifetime: "1h", peerPort: "51874", ...flags });
 
 test.each([
   [{ publicAddress: "203.0.113.7" }, 51_872, { ip: "203.0.113.7", port: 51_872 }],

@@ -26,6 +26,7 @@ export function wireguardOptions(flags: WireguardFlags): WireguardOptions {
   return {
     port: port ?? publicAddress?.port ?? (isRelay ? defaultPort.public : defaultPort.private),
     ...(publicAddress && { publicAddress }),
+    peerPort: wholeNumber("--peer-port", flags.peerPort, 1, 65_535),
     isRelay,
     allowsWireguardGo,
     keyLifetimeMs: duration("--wireguard-key-lifetime", flags.wireguardKeyLifetime),

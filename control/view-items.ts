@@ -3,7 +3,8 @@
  * every subscriber for nothing.
  *
  * - `fabric`: the store's own keys and values under `ipam/networks/`, `ipam/blocks/`, `ipam/statics/`,
- *   `catalog/nodes/`, `bgp/peers/` and `service-addresses/public/`
+ *   `catalog/nodes/`, `bgp/peers/`, `peers/gateways/` and `service-addresses/public/`
+ * - `peers/<node>`: the store's own keys and values under `peers/served/<node>/`; only for that node
  * - `service/<name>`: `<node>/<id>` (both percent-encoded) → ServiceViewItem; for the members of a selector that a
  *   policy names also `groupProgressKey` → GroupProgressItem
  * - `nodes`: name → NodeListItem, for all nodes of the fabric
@@ -19,7 +20,13 @@
  *   name
  */
 import type { Ip } from "../base/addr/index.ts";
-import type { CheckStatus, Coordinate, NodeRecord, ServiceRecord } from "../registry/index.ts";
+import {
+  type CheckStatus,
+  type Coordinate,
+  hostAddresses,
+  type NodeRecord,
+  type ServiceRecord,
+} from "../registry/index.ts";
 
 export interface CheckBrief {
   readonly id: string;
@@ -115,3 +122,19 @@ export const fabricView = "fabric";
 /** View of the certificate authorities; its only item is a TrustSummary. */
 export const trustView = "trust";
 export const authoritiesItem = "authorities";
+
+export function peersView(node: string): string {
+  return `peers/${node}`;
+}
+
+/** True for a view that holds a secret of its node. */
+export function isPeersView(view: string): boolean {
+  return view.startsWith(peersView(""));
+}
+
+export const hostAddressesView = `service/${hostAddresses.name}`;
+
+/** True for a view that an agent saves without delay, because it decides which packets pass after a loss of power. */
+export function isSavedAtOnce(view: string): boolean {
+  return view === fabricView || view === hostAddressesView || isPeersView(view);
+}

@@ -43,6 +43,7 @@ import { kubernetesPart } from "./kubernetes/agent/part.ts";
 import { podsPart } from "./kubernetes/agent/pods/part.ts";
 import { kubernetesServicesPart } from "./kubernetes/agent/services/part.ts";
 import { pathsPart } from "./paths/part.ts";
+import { peersPart } from "./peers/agent/part.ts";
 import { policyPart } from "./policy/agent/part.ts";
 import { publicAddressesPart } from "./public-addresses/agent/part.ts";
 import { serviceAddressesPart } from "./service-addresses/part.ts";
@@ -77,6 +78,7 @@ export const agentParts: readonly AgentPart[] = [
   pathsPart,
   publicAddressesPart,
   serviceAddressesPart,
+  peersPart,
   leavePart,
   cniPart,
   dockerDriverPart,

@@ -9,6 +9,7 @@ import { capabilitiesOfVersion } from "../control/index.ts";
 import { journalPath, type PurgeOptions } from "../daemon/index.ts";
 import { openKernel } from "../kernel/index.ts";
 import { type RollbackTarget, rollBackKernel } from "../overlay/index.ts";
+import { removeRouter } from "../peers/index.ts";
 import { purgeBgp } from "./bgp/purge-bgp.ts";
 import { turnOffFastPath } from "./fast-path/turn-off.ts";
 import { wireguardFiles } from "./wireguard/purge-wireguard.ts";
@@ -31,9 +32,10 @@ export async function rollBack(
   const kernel = openKernel();
   try {
     const ofFastPath = await turnOffFastPath(kernel, dataDir, isDryRun);
+    const ofPeers = await removeRouter(kernel, runDir, isDryRun);
     const ofKernel = await rollBackKernel(kernel, target, isDryRun);
     if (!isDryRun) for (const path of files) rmSync(path, { force: true });
-    return [...ofBgp, ...ofFastPath, ...ofKernel, ...files.map((path) => `rm ${path}`)];
+    return [...ofBgp, ...ofFastPath, ...ofPeers, ...ofKernel, ...files.map((path) => `rm ${path}`)];
   } finally {
     kernel.close();
   }

@@ -32,6 +32,7 @@ import { fabricStatusPart } from "./fabric-status/part.ts";
 import { flowLogPart } from "./flow-log/server/part.ts";
 import { kubernetesPart } from "./kubernetes/server/part.ts";
 import { podNetworkPart } from "./kubernetes/server/pod-network.ts";
+import { peersPart } from "./peers/server/part.ts";
 import { policyPart } from "./policy/server/part.ts";
 import { announcementsPart, publicAddressesPart } from "./public-addresses/server/part.ts";
 import { setsPart } from "./sets/part.ts";
@@ -59,6 +60,7 @@ export const serverParts: readonly ServerPart[] = [
   clusterPart,
   fabricStatusPart,
   policyPart,
+  peersPart,
   setsPart,
   // Collects the hooks `backends` of the parts above.
   apiPart,

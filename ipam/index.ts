@@ -7,8 +7,11 @@
 export {
   type ClaimBlockRequest,
   type ClaimStaticRequest,
+  changePins,
+  type Pin,
   PoolAuthority,
   type PoolUse,
+  pinOf,
 } from "./authority/index.ts";
 export type { BlockSource, EmptyBlocksRequest } from "./block-source.ts";
 export { type BootClock, readBootId, systemBootClock } from "./boot-clock.ts";

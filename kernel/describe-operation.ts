@@ -147,6 +147,7 @@ function ruleWords(rule: Rule): Words {
     `priority ${rule.priority}`,
     `from ${rule.from ?? "all"}`,
     rule.to && `to ${rule.to}`,
+    rule.inLink && `iif ${rule.inLink}`,
     rule.fwmark !== undefined && `fwmark 0x${rule.fwmark.toString(16)}${mask}`,
     `table ${rule.table}`,
     rule.suppressPrefix !== undefined && `suppress_prefixlength ${rule.suppressPrefix}`,

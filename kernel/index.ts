@@ -18,6 +18,7 @@ export type * from "./kernel.ts";
 export { applyAll } from "./kernel.ts";
 export { openPipe, readFileAttributes, removeFileAttribute, setFileAttribute } from "./libc/files.ts";
 export { trimMalloc } from "./libc/malloc.ts";
+export { createNetns, deleteNetns } from "./libc/named-netns.ts";
 export { openKernel } from "./netlink/index.ts";
 export type * from "./objects.ts";
 export type * from "./operation.ts";

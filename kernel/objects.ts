@@ -84,6 +84,8 @@ export interface Rule {
   readonly priority: number;
   readonly from?: Cidr;
   readonly to?: Cidr;
+  /** Name of the link on which the packet has arrived. */
+  readonly inLink?: string;
   readonly fwmark?: number;
   readonly fwmask?: number;
   readonly table: number;

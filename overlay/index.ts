@@ -32,6 +32,7 @@ export {
   aliasMark,
   announcedTable,
   containerMac,
+  endpointAlias,
   endpointOfAlias,
   gateway4,
   gatewayOf,
@@ -45,6 +46,7 @@ export {
   nftFamily,
   numberedGateway,
   peerInterfaceName,
+  peersLink,
   routeProtocol,
   vxlanDevice,
 } from "./entry/index.ts";
@@ -139,6 +141,8 @@ export {
 export { fabricMtu, underlayMtu, vxlanOverheadBytes } from "./underlay.ts";
 export { UnderlayMtu } from "./underlay-mtu.ts";
 export {
+  deviceOf,
+  findOrCreateWireguard,
   type KeyPair,
   keyPath,
   type Mesh,
@@ -147,6 +151,7 @@ export {
   NodeKey,
   newKeyPair,
   openMesh,
+  publicKeyOf,
   wireguardLimits,
   wireguardLinkName,
   wireguardMtu,

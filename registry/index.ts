@@ -69,6 +69,7 @@ export {
   composeLabels,
   composeName,
   evaluatedGroups,
+  hostAddresses,
   isInternal,
   peerGroupOf,
   peerGroupService,
@@ -197,6 +198,7 @@ export { canonicalUuid, isUuid } from "./uuid.ts";
 export { type Topic, topicKey } from "./wait/topic.ts";
 export type { Waiter } from "./wait/waiters.ts";
 export { refusedWireguardKey } from "./wireguard/key-claims.ts";
+export { peerKeys } from "./wireguard/peer-keys.ts";
 export { readRelayList, relayListKey } from "./wireguard/relay-list.ts";
 export { isPublic, isWireguardKey, type WireguardIdentity } from "./wireguard-identity.ts";
 export type { KvPutOptions, NodeSync, RegistryWrites } from "./writes.ts";

@@ -53,6 +53,12 @@ export const evaluatedGroups = {
   metaKey: "groups",
 } as const;
 
+/** The records by which nodes tell the gateways of WireGuard peers their own addresses in the pools. No group has this id either. */
+export const hostAddresses = {
+  idPrefix: "policy-peers:0000000000000001:",
+  name: peerGroupService("0000000000000001"),
+} as const;
+
 export function isInternal(service: Pick<ServiceRecord, "kind"> | undefined): boolean {
   return service?.kind === containerNameKind;
 }

@@ -31,6 +31,7 @@ export const longest = {
     "test/packages/debian.test.ts",
     "test/long/tutorials.test.ts",
     "test/long/compose-tutorial.test.ts",
+    "test/long/peers.test.ts",
     "test/long/kept-sockets.test.ts",
     "test/long/engine-dns.test.ts",
     "test/e2e/docker-restarts.test.ts",

@@ -7,6 +7,7 @@
 import { decodeFile, oneValue } from "../../base/files/index.ts";
 import type { FabricUse } from "../../control/index.ts";
 import type { NetworkRecord } from "../../ipam/index.ts";
+import type { PeerDirectory } from "../../peers/index.ts";
 import type { Rights } from "../../registry/index.ts";
 import type { ServerBackends } from "../api-options.ts";
 import type { Section } from "./schema.ts";
@@ -17,6 +18,7 @@ export interface DeclarationHost
       Pick<ServerBackends, "registry" | "writer" | "fabric" | "addresses" | "policies" | "bgp" | "links">
     >,
     Pick<ServerBackends, "kvValueBytesMax"> {
+  readonly peers: PeerDirectory;
   /** The server's `limits.networks`, if it is set. */
   readonly networksMax?: number | undefined;
   /** @throws CONTROL_CAPABILITY_MISSING */
@@ -54,6 +56,8 @@ export interface Kind<Entry = unknown, Spec extends object = object> {
   replaces?(before: Spec, after: Spec): boolean;
   /** `before` is absent if the member does not exist. */
   put(spec: Spec, before: Spec | undefined): Promise<unknown>;
+  /** Creates many members faster than `put`. It calls `beforeWrite` before each write, and stops if that throws. */
+  createAll?(specs: readonly Spec[], beforeWrite: () => void): Promise<unknown>;
   remove(spec: Spec): Promise<unknown>;
   /** Returns the entry for `--import`; undefined for what is temporary or cannot be declared. Default: the spec. */
   declare?(spec: Spec, source: Source | undefined): unknown;

@@ -1,10 +1,11 @@
-/** The kinds of members that only an operator may change: networks, policies, BGP peers and exports. */
+/** The kinds of members that only an operator may change: networks, policies, peers, BGP peers and exports. */
 import { isDeepStrictEqual } from "node:util";
 import { FabricError } from "../../base/errors/index.ts";
 import { count, someOf } from "../../base/text/index.ts";
 import { assertNoDuplicate, type BgpPeer, definePeer } from "../../bgp/index.ts";
 import { exportedName } from "../../control/index.ts";
 import { checkPlan, defineNetwork, type NetworkRecord } from "../../ipam/index.ts";
+import { assertFitsGateway, type PeerSpec } from "../../peers/index.ts";
 import { assertNetworksExist, type KubernetesPolicy, plainPolicy, policyOf } from "../../policy/index.ts";
 import { assertPolicySize, fabricNodeName } from "../../registry/index.ts";
 import { byName, type DeclarationHost, type Kind, secretOf } from "./kind.ts";
@@ -87,7 +88,29 @@ export function policyKind(host: DeclarationHost): Kind<Entry<"policies">, Kuber
   };
 }
 
-export function peerKind(host: DeclarationHost): Kind<Entry<"bgpPeers">, BgpPeer> {
+export function peerKind({ peers }: DeclarationHost): Kind<Entry<"peers">, PeerSpec> {
+  /** The peers after an apply, by gateway. A plan checks each peer against the same list. */
+  const grouped = new WeakMap<object, ReadonlyMap<string, readonly PeerSpec[]>>();
+  return {
+    title: "peer",
+    define: (entry) => ({ name: entry.name, spec: peers.define(entry) }),
+    read: async () => byName(await peers.specs(), ({ name }) => name),
+    async check(spec, after) {
+      peers.check(spec, await after<Network>("networks"));
+      const all = await after<PeerSpec>("peers");
+      const byGateway = grouped.get(all) ?? Map.groupBy(all, ({ via }) => via);
+      grouped.set(all, byGateway);
+      assertFitsGateway(spec, byGateway.get(spec.via) ?? []);
+    },
+    replaces: (before, after) =>
+      before.network !== after.network || before.via !== after.via || before.publicKey !== after.publicKey,
+    put: (spec, before) => (before ? peers.redeclare(spec) : peers.declare([spec])),
+    createAll: (specs, beforeWrite) => peers.declare(specs, beforeWrite),
+    remove: ({ name }) => peers.remove(name, false),
+  };
+}
+
+export function bgpPeerKind(host: DeclarationHost): Kind<Entry<"bgpPeers">, BgpPeer> {
   const { bgp, registry } = host;
   return {
     title: "BGP peer",

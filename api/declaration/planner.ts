@@ -17,7 +17,7 @@ import { hiddenName } from "../access/hidden-services.ts";
 import type { ImportedSet, PlanStep, SetPlan, SetRequest } from "../heddle/sets.ts";
 import type { DeclarationHost, Kind, Source } from "./kind.ts";
 import { setLimits } from "./limits.ts";
-import { exportKind, networkKind, peerKind, policyKind } from "./network-kinds.ts";
+import { bgpPeerKind, exportKind, networkKind, peerKind, policyKind } from "./network-kinds.ts";
 import { keyKind, queryKind, serviceKind } from "./registry-kinds.ts";
 import { declarationShape, type Section } from "./schema.ts";
 import { assertEntryCounts, assertSetSize, kibibytes, type SizedMember } from "./set-size.ts";
@@ -61,7 +61,8 @@ export class Planner {
     this.#kinds = {
       networks: networkKind(host),
       policies: policyKind(host),
-      bgpPeers: peerKind(host),
+      peers: peerKind(host),
+      bgpPeers: bgpPeerKind(host),
       keys: keyKind(host),
       services: serviceKind(host),
       queries: queryKind(host),

@@ -1,11 +1,12 @@
 /**
- * The schema of a declaration, for YAML, JSON and modules. Networks, policies and BGP peers have the schemas of their
+ * The schema of a declaration, for YAML, JSON and modules. Networks, policies and both kinds of peers have the schemas of their
  * routes. Services and queries have the fields of Consul's bodies, and the readers of those routes check their content.
  */
 import * as z from "zod";
 import { policyShape } from "../../policy/index.ts";
 import { peerSpec } from "../heddle/bgp.ts";
 import { networkSpec } from "../heddle/fabric.ts";
+import { wireguardPeerSpec } from "../heddle/peers.ts";
 
 const text = z.string();
 const freeText = z.string({
@@ -97,6 +98,7 @@ export const declarationShape = z.strictObject({
   keys: z.record(text, keyValue).exactOptional().describe("Values of the key/value store, by key."),
   services: z.array(service).exactOptional().describe("Services that run outside the fabric."),
   policies: z.array(policyShape).exactOptional().describe("The namespace of a policy is its network."),
+  peers: z.array(wireguardPeerSpec).exactOptional().describe("Machines with a stock WireGuard client."),
   bgpPeers: z.array(peer).exactOptional(),
   exports: texts.describe("Services that linked datacenters can read; `*` stands for all."),
   queries: z.array(query).exactOptional().describe("Prepared queries."),

@@ -22,6 +22,7 @@ import { flowsOperation } from "./flows.ts";
 import { kvOperations } from "./kv.ts";
 import { leaveOperation } from "./leave.ts";
 import type { Operation } from "./operation.ts";
+import { peerOperations } from "./peers.ts";
 import { policyOperations } from "./policy.ts";
 import { publicAddressesOperation, releaseClusterOperation } from "./public-addresses.ts";
 import { recoveryOperations } from "./recovery.ts";
@@ -69,6 +70,7 @@ export const onServer: readonly ((parts: OperationParts) => readonly Operation[]
   ({ backends: { barrier } }) => (barrier ? [waitOperation(barrier)] : []),
   ({ backends: { policies } }) => (policies ? policyOperations(policies) : []),
   ({ backends: { bgp } }) => (bgp ? bgpOperations(bgp) : []),
+  ({ backends: { peers } }) => (peers ? peerOperations(peers) : []),
   ({ backends: { publicAddresses } }) =>
     publicAddresses
       ? [publicAddressesOperation(publicAddresses), releaseClusterOperation(publicAddresses)]

@@ -8,7 +8,7 @@ export const containerShape = z
   .strictObject({
     id: z.string().describe("The id in its runtime."),
     name: z.string().describe("The name in its runtime, `NAMESPACE/POD` in Kubernetes, else the short id."),
-    runtime: z.enum(["docker", "podman", "cni"]),
+    runtime: z.enum(["docker", "podman", "cni", "peer"]),
   })
   .register(models, { id: "Container" });
 

@@ -21,6 +21,7 @@ import { ipamCodes } from "./codes/ipam.ts";
 import { kernelCodes } from "./codes/kernel.ts";
 import { kubernetesCodes } from "./codes/kubernetes.ts";
 import { overlayCodes } from "./codes/overlay.ts";
+import { peerCodes } from "./codes/peer.ts";
 import { policyCodes } from "./codes/policy.ts";
 import { registrarCodes } from "./codes/registrar.ts";
 import { registryCodes } from "./codes/registry.ts";
@@ -46,6 +47,7 @@ export const errorCodes = [
   ...kernelCodes,
   ...kubernetesCodes,
   ...overlayCodes,
+  ...peerCodes,
   ...policyCodes,
   ...registrarCodes,
   ...registryCodes,

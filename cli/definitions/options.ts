@@ -182,6 +182,7 @@ export function agentOptions(command: Command): Command {
       "--wireguard-port <port>",
       "UDP port for WireGuard (default: that of --public-address; 51872 for a relay; otherwise 51873)",
     )
+    .option("--peer-port <port>", "UDP port for WireGuard peers, while this node is their gateway", "51874")
     .option("--wireguard-go", "run wireguard-go if the kernel has no WireGuard; it is much slower")
     .option(
       "--wireguard-key-lifetime <duration>",

@@ -7,7 +7,7 @@ import { FabricError } from "../../base/errors/index.ts";
 import type { ControlClientLimits } from "../limits.ts";
 import type { Subscribe, Unsubscribe, ViewUpdate } from "../proto/gen/fabric_pb.ts";
 import { fabricRetention } from "../release/retention.ts";
-import { fabricView } from "../view-items.ts";
+import { fabricView, isSavedAtOnce } from "../view-items.ts";
 import { decodeError } from "../wire-error.ts";
 import type { ServerWelcome } from "./client-contract.ts";
 import type { ViewCache } from "./view-cache.ts";
@@ -55,7 +55,7 @@ export class ViewTable {
       if (this.#views.size >= limits.viewsMax) throw limitReached(name, limits.viewsMax);
       view = new MirroredView(name, clock, {
         cache,
-        saveDelayMs: name === fabricView ? 0 : limits.viewSaveDelayMs,
+        saveDelayMs: isSavedAtOnce(name) ? 0 : limits.viewSaveDelayMs,
         onFailure,
         restoreAfter: this.#caching.get(name),
         onUnused: (unused, cached) => this.#drop(unused, cached),

@@ -24,6 +24,7 @@ export interface FabricUse {
   readonly hasServiceAddresses?: boolean;
   readonly hasLinks?: boolean;
   readonly hasRelayList?: boolean;
+  readonly hasPeers?: boolean;
 }
 
 interface Feature {
@@ -94,6 +95,7 @@ const features = {
   reports: { title: "reports for the status of the fabric", since: "0.4.0" },
   "group-reports": { title: "reports on the members of new selectors", since: "0.6.0" },
   "http-batches": { title: "batches of forwarded requests", since: "0.6.0", isServerOnly: true },
+  peers: { title: "WireGuard peers", since: "0.6.0", isUsed: (use) => use.hasPeers },
   flows: { title: "flows", since: "0.4.0" },
 } as const satisfies Readonly<Record<string, Feature>>;
 

@@ -8,6 +8,7 @@ import {
   type NodeRecord,
   networkPoliciesPrefix,
   nodesPrefix,
+  peerKeys,
   publicAddressPrefix,
   type Release,
 } from "../../registry/index.ts";
@@ -24,6 +25,7 @@ const parts: readonly (readonly [prefix: string, capability: Capability])[] = [
 /** Most fabrics have no cluster, so the status names a server without this part only while it is in use. */
 const clusterPart = [clusterPoliciesPrefix, "cluster-policies"] as const;
 const publicPart = [publicAddressPrefix, "public-addresses"] as const;
+const gatewayPart = [peerKeys.gateways, "peers"] as const;
 
 /** Returns the features whose records the server leaves out of the view. */
 export function withheldBy(server: Pick<Release, "capabilities">): Capability[] {
@@ -31,7 +33,7 @@ export function withheldBy(server: Pick<Release, "capabilities">): Capability[] 
 }
 
 export function fabricRetention(server: Pick<Release, "capabilities">): Retention {
-  const withheld = [...parts, clusterPart, publicPart].filter(
+  const withheld = [...parts, clusterPart, publicPart, gatewayPart].filter(
     ([, capability]) => !offers(server, capability),
   );
   return {

@@ -39,6 +39,7 @@ import { catalogViewSources } from "./views/catalog-view-sources.ts";
 import { fabricViewSource } from "./views/fabric-view-source.ts";
 import { keyViewSource } from "./views/key-view-source.ts";
 import { nodeListViewSource } from "./views/node-list-view-source.ts";
+import { peersViewSource } from "./views/peers-view-source.ts";
 import { serviceAddressViewSources } from "./views/service-address-views.ts";
 import { trustViewSource } from "./views/trust-view-source.ts";
 import { ViewHub } from "./views/view-hub.ts";
@@ -117,6 +118,7 @@ export class ControlServer {
     const sources = [
       fabricViewSource(store, clock),
       ...catalogViewSources(registry, clock, options.federation),
+      peersViewSource(store, clock),
       keyViewSource(registry, limits),
       nodeListViewSource(registry, clock),
       ...serviceAddressViewSources(registry, clock),

@@ -4,7 +4,7 @@ import * as z from "zod";
 const container = z.object({
   id: z.string(),
   name: z.string(),
-  runtime: z.enum(["docker", "podman", "cni"]),
+  runtime: z.enum(["docker", "podman", "cni", "peer"]),
 });
 
 /** The node's share of its report: the number of addresses in use and in quarantine, by pool. */

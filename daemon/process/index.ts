@@ -26,7 +26,7 @@ export type { ProcessContext } from "./part.ts";
 export { clockFinding, clockRow, type NodeClock, nodeClockShape } from "./status/clocks.ts";
 export { filesPart } from "./status/files-part.ts";
 export { httpsCertificatePart } from "./status/https-part.ts";
-export { rowOfFindings } from "./status/row-findings.ts";
+export { rowOfFindings, splitAdvice } from "./status/row-findings.ts";
 export { failingRow, shortened } from "./status/row-watch.ts";
 export {
   type Announced,

@@ -162,6 +162,8 @@ export interface WireguardOptions {
   readonly port: number;
   readonly publicAddress?: UdpEndpoint;
   readonly isRelay: boolean;
+  /** UDP port for peers, if the node is their gateway. */
+  readonly peerPort: number;
   readonly allowsWireguardGo: boolean;
   readonly keyLifetimeMs: number;
 }

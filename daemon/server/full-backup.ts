@@ -1,6 +1,6 @@
 /**
  * A backup of everything in a store that must outlast it: the contents of a snapshot, and also ACLs, the fabric's
- * authority with its key, revocations, networks, the address plan, and the addresses of services. It turns another store
+ * authority with its key, revocations, networks, the address plan, peers, and the addresses of services. It turns another store
  * into the same fabric, so anyone who has it can impersonate any node.
  *
  * It excludes data that would be wrong or dangerous later: sessions and other data with leases, data that agents report
@@ -20,6 +20,7 @@ import { gatheringMark, ipamKeys, isGathering } from "../../ipam/index.ts";
 import {
   declaredSetsPrefix,
   isSnapshotRecord,
+  peerKeys,
   type Registry,
   type SnapshotRecord,
   serviceAddressPrefix,
@@ -34,6 +35,7 @@ const prefixes = [
   "trust/",
   "ipam/",
   peersPrefix,
+  peerKeys.root,
   serviceAddressPrefix,
   federationPrefix,
 ];

@@ -16,7 +16,8 @@ import {
 } from "../../control/index.ts";
 import type { PoolAuthority } from "../../ipam/index.ts";
 import { policyOf } from "../../policy/index.ts";
-import type { RegistryReads, RegistryWriter } from "../../registry/index.ts";
+import { peerKeys, type RegistryReads, type RegistryWriter } from "../../registry/index.ts";
+import type { Store } from "../../store/index.ts";
 import { releaseComponent } from "../process/release-component.ts";
 
 export interface FabricParts {
@@ -25,6 +26,7 @@ export interface FabricParts {
   readonly pools: Pick<PoolAuthority, "networks">;
   readonly bgp: Pick<BgpBackend, "list">;
   readonly federation: Pick<Federation, "linked">;
+  readonly store: Pick<Store, "range">;
   readonly clock: Clock;
 }
 
@@ -106,8 +108,13 @@ export async function serverReleaseComponents(parts: FabricParts): Promise<reado
   return [...components];
 }
 
-async function readUse({ registry, writer, pools, bgp, federation }: FabricParts): Promise<FabricUse> {
-  const [networks, peers, relays] = await Promise.all([pools.networks(), bgp.list(), writer.relayList()]);
+async function readUse({ registry, writer, pools, bgp, federation, store }: FabricParts): Promise<FabricUse> {
+  const [networks, peers, relays, gateways] = await Promise.all([
+    pools.networks(),
+    bgp.list(),
+    writer.relayList(),
+    store.range(peerKeys.gateways, { limit: 1, keysOnly: true }),
+  ]);
   return {
     networks,
     policies: registry.networkPolicies().map(policyOf),
@@ -115,6 +122,7 @@ async function readUse({ registry, writer, pools, bgp, federation }: FabricParts
     bgpPeers: peers,
     hasServiceAddresses: registry.addressedServices().length > 0,
     hasRelayList: relays !== undefined,
+    hasPeers: gateways.items.length > 0,
     hasLinks: federation.linked().length > 0,
   };
 }

@@ -36,7 +36,8 @@ export const fabricStatusPart = serverPart({
       authorities,
       federation,
       backups,
-      releases: () => serverReleaseComponents({ registry, writer, pools, bgp, federation, clock }),
+      releases: () =>
+        serverReleaseComponents({ registry, writer, pools, bgp, federation, store: storage.store, clock }),
       isRecovering: () => isGathering(storage.store),
       clock,
     });

@@ -8,21 +8,22 @@ import { ago, count, someOf } from "../../base/text/index.ts";
 import { backendsPart, serverPart, storePart } from "../../daemon/server/index.ts";
 import { declaredSetsPrefix, setsPrefix } from "../../registry/index.ts";
 import { PrefixMirror } from "../../store/index.ts";
+import { peersPart } from "../peers/server/part.ts";
 import { policyPart } from "../policy/server/part.ts";
 import type { openSets } from "./open-sets.ts";
 import { currentReport } from "./records.ts";
 
 export const setsPart = serverPart({
   name: "sets",
-  needs: { storage: storePart, api: backendsPart, policies: policyPart },
-  async open({ options, clock, log, teardown }, { storage, api, policies }) {
+  needs: { storage: storePart, api: backendsPart, policies: policyPart, peers: peersPart },
+  async open({ options, clock, log, teardown }, { storage, api, policies, peers }) {
     const { store } = storage;
     const mirror = await PrefixMirror.open(store, setsPrefix, clock);
     let opened: ReturnType<typeof openSets> | undefined;
     const load = () =>
-      (opened ??= import("./open-sets.ts").then((module) =>
+      (opened ??= import("./open-sets.ts").then(async (module) =>
         module.openSets(
-          { ...api, policies, networksMax: options.limits?.ipam?.networksMax },
+          { ...api, policies, peers: await peers(), networksMax: options.limits?.ipam?.networksMax },
           {
             store,
             get shared() {

@@ -95,9 +95,18 @@ export class Sets implements SetBackend {
         const intent = setWrites(set, { ...record, leaving });
         await store.txn({ success: [...intent, ...adoptions(set, members, sets)] });
         const put = async (selected: typeof changes) => {
-          for (const change of selected) {
-            assertHeld();
-            await putMember(change);
+          for (const [kind, own] of Map.groupBy(selected, (change) => change.kind)) {
+            const together = own.filter(
+              ({ action }) => kind.createAll && (action === "create" || action === "replace"),
+            );
+            await kind.createAll?.(
+              together.map(({ member }) => member.spec),
+              assertHeld,
+            );
+            for (const change of own.filter((each) => !together.includes(each))) {
+              assertHeld();
+              await putMember(change);
+            }
           }
         };
         await put(changes.filter(isNetworkChange));

@@ -30,6 +30,8 @@ export interface InterfaceFacts {
   readonly isHostEndOnly?: true;
   /** Desired entries that Linux does not have, such as `container: route …` and `host: link … up`. */
   readonly missing: readonly string[];
+  /** The tunnel, if the endpoint is a WireGuard peer. It has a `fix` unless it is connected. */
+  readonly peer?: { readonly summary: string; readonly fix?: string } | undefined;
   /** MTU inside the container. */
   readonly mtu?: number;
 }

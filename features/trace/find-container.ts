@@ -18,6 +18,7 @@ export interface FoundInterface {
   readonly link?: AttachedEndpoint;
   /** Namespace of the container, for packets from inside. */
   readonly netns?: string;
+  readonly peerId?: string;
 }
 
 export interface ContainerSources {
@@ -73,6 +74,7 @@ function containersOf(endpoints: ContainerSources["endpoints"]): Map<string, Fou
       network,
       addresses: addresses.map(({ ip }) => ip),
       ...(link && { link }),
+      ...(request.origin.plugin === "peer" && { peerId: containerId }),
       ...(form.kind !== "addresses" && { netns: form.netns }),
     });
   }

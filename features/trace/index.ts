@@ -12,6 +12,7 @@ import { systemHost } from "../../host/index.ts";
 import { bgpPart } from "../bgp/part.ts";
 import { enginePart } from "../docker/engine-part.ts";
 import { kubernetesPart } from "../kubernetes/agent/part.ts";
+import { peersPart } from "../peers/agent/part.ts";
 import { policyPart } from "../policy/agent/part.ts";
 import { serviceAddressesPart } from "../service-addresses/part.ts";
 import type { NodeSources } from "./open-tracer.ts";
@@ -30,10 +31,11 @@ export const tracePart = agentPart({
     bgp: bgpPart,
     services: serviceAddressesPart,
     dns: dnsPart,
+    peers: peersPart,
   },
   open(
     { options, kernel, clock, log },
-    { engine, cluster, connection, dataplane, names, ranges, policies, bgp, services, dns },
+    { engine, cluster, connection, dataplane, names, ranges, policies, bgp, services, dns, peers },
   ) {
     const sources: NodeSources = {
       node: connection.client.node.name,
@@ -44,6 +46,7 @@ export const tracePart = agentPart({
       names,
       bgp,
       services,
+      peers,
       endpoints: dataplane.endpoints,
       reconciler: dataplane.reconciler,
       vxlanPort: options.vxlanPort,

@@ -1,20 +1,23 @@
 /** Compares a container's interface with its state after the attachment. */
 import { isFabricError } from "../../base/errors/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
-import type { Reconciler } from "../../overlay/index.ts";
+import { peersLink, type Reconciler } from "../../overlay/index.ts";
 import type { InterfaceFacts } from "./facts.ts";
 import type { FoundInterface } from "./find-container.ts";
 
 export interface InterfaceSources {
   readonly kernel: Pick<Kernel, "inside">;
   readonly reconciler: Pick<Reconciler, "check">;
+  readonly peers?: { describe(id: string): InterfaceFacts["peer"] };
 }
 
 /** Returns undefined if another plugin created the interface. */
 export async function readInterface(
-  { kernel, reconciler }: InterfaceSources,
-  { link, netns }: FoundInterface,
+  { kernel, reconciler, peers }: InterfaceSources,
+  { link, netns, peerId }: FoundInterface,
 ): Promise<InterfaceFacts | undefined> {
+  const peer = peerId === undefined ? undefined : peers?.describe(peerId);
+  if (peer) return { ifname: peersLink, isGone: false, missing: [], peer };
   if (!link) return undefined;
   const { ifname } = link;
   const mtu = (netns === undefined ? undefined : await mtuInside(kernel, ifname, netns)) ?? link.mtu;

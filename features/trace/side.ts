@@ -17,7 +17,7 @@ import { endAt, nodeEnd } from "./ends.ts";
 import type { InstanceFacts, SideFacts, TraceEnd } from "./facts.ts";
 import { type FoundContainer, facing, findContainer } from "./find-container.ts";
 import { readFirewalls } from "./firewalls.ts";
-import { readInterface } from "./interface.ts";
+import { type InterfaceSources, readInterface } from "./interface.ts";
 import {
   hasAnswer,
   type LiveQuestion,
@@ -30,7 +30,7 @@ import {
 import type { AsyncPolicyJudge, PolicyJudge, PolicyParty } from "./policy.ts";
 import { findTarget, type TargetSources } from "./target.ts";
 
-export interface SideSources extends TargetSources, BackendSources {
+export interface SideSources extends TargetSources, BackendSources, Pick<InterfaceSources, "peers"> {
   readonly node: string;
   readonly kernel: Kernel;
   readonly host: HostView;
@@ -78,7 +78,7 @@ export async function readSender(
   const facts = found && (await readInterface(sources, found.own));
   const instances = await Promise.all(
     places.map(async ({ end, port }, index): Promise<InstanceFacts> => {
-      if (index >= traceLimits.traceInstancesMax || !(await mayProbe(sources, sender, end)))
+      if (index >= traceLimits.traceInstancesMax || facts?.peer || !(await mayProbe(sources, sender, end)))
         return { end, port };
       const question = { to: end.address, port, netns: found?.own.netns, ...(index === 0 && { service }) };
       const sizes = sizesAndUnderlay(sources, await ownEnd(end), end, facts?.mtu);

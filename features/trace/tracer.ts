@@ -74,7 +74,9 @@ export class Tracer {
     const seen = [...hops, ...(received?.hops ?? [])];
     const isUnexplained = isSilent && !seen.some(({ hop, state }) => state === "failed" || hop === agentHop);
     const drops = isUnexplained ? await this.#findSourceDrops(sent, caller) : [];
-    const all = [...seen, ...drops, ...probes];
+    // A peer has a smaller MTU than containers, and its gateway tells their TCP and UDP so.
+    const hasPeer = seen.some(({ hop }) => hop === "peer");
+    const all = [...seen, ...drops, ...probes.filter(({ hop }) => !hasPeer || hop !== "size")];
     const receiver = received?.own ?? other;
     return {
       from: own,

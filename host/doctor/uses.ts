@@ -50,6 +50,8 @@ export interface HostUses {
   readonly vxlanPort?: number;
   /** Absent while the fabric needs no WireGuard. */
   readonly wireguard?: { readonly link: string; readonly port: number; readonly isRelay: boolean };
+  /** Port for WireGuard peers; absent unless this node is their gateway. */
+  readonly peerPort?: number;
   /** Pools whose packets arrive from other nodes without a tunnel. */
   readonly directPools?: readonly Cidr[];
   /** The fabric addresses at both ends of one such path per network and family. */

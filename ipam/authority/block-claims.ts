@@ -5,7 +5,7 @@
  * - The node lease (`NodeLease`) was the one of its epoch.
  * - The network existed and was not being deleted.
  * - No other node had the block.
- * - `reserved` contains every static address inside the block.
+ * - `reserved` contains every static and every pinned address inside the block.
  */
 
 import { addressCount, type Cidr, type Ip, subnetCount } from "../../base/addr/index.ts";
@@ -33,6 +33,7 @@ import {
 import { offsetOf } from "../recovery/index.ts";
 import { BlockIndex } from "./block-index.ts";
 import { checkNodeLease } from "./node-leases.ts";
+import type { BlockPins } from "./pins.ts";
 
 /** Minimum time between two reloads of an outdated index from the store. */
 const indexRefreshMs = 1000;
@@ -88,6 +89,7 @@ export class BlockClaims {
       network: ipamKeys.network(request.network),
       block: ipamKeys.block(request.network, block),
       hold: ipamKeys.hold(request.network, block),
+      pins: ipamKeys.pins(request.network, block),
       recovery: ipamKeys.recovery,
     };
     const snapshot = await readTogether(this.#store, Object.values(keys));
@@ -98,7 +100,8 @@ export class BlockClaims {
       this.#indexes.delete(request.network);
       return { kind: "again" };
     }
-    const holds = snapshot.get<BlockHold>(keys.hold)?.ips ?? [];
+    const pinned = Object.keys(snapshot.get<BlockPins>(keys.pins) ?? {}) as Ip[];
+    const holds = [...(snapshot.get<BlockHold>(keys.hold)?.ips ?? []), ...pinned];
     const holder = snapshot.get<BlockClaim>(keys.block);
     if (holder && block === forgotten && holder.node === node && holder.epoch === epoch) {
       const reserved = [...new Set([...holder.reserved, ...holds])];

@@ -4,6 +4,8 @@
  * A static claim and a block claim have different keys but must detect each other. Both compare the block's
  * hold record. A static claim writes its address there, and requires that the block is unclaimed or the node's
  * own. A block claim requires an unchanged hold record and reserves the addresses in it.
+ *
+ * The owner of a pinned address (pins.ts) also gets it from an earlier lease of its own node, and from a block that has reserved it.
  */
 
 import type { Ip } from "../../base/addr/index.ts";
@@ -29,6 +31,7 @@ import {
 import { offsetOf } from "../recovery/index.ts";
 import { type BlockHold, isSameClaim, liveNetwork } from "./block-claims.ts";
 import { checkNodeLease } from "./node-leases.ts";
+import type { BlockPins } from "./pins.ts";
 
 export interface ClaimStaticRequest {
   readonly network: string;
@@ -59,6 +62,7 @@ export async function claimStatic(
       static: ipamKeys.static(name, ip),
       block: ipamKeys.block(name, block),
       hold: ipamKeys.hold(name, block),
+      pins: ipamKeys.pins(name, block),
       recovery: ipamKeys.recovery,
     };
     const snapshot = await readTogether(store, Object.values(keys));
@@ -67,10 +71,12 @@ export async function claimStatic(
     const again = liveNetwork(snapshot, name);
     if (again.createdAtMs !== network.createdAtMs) return { kind: "again" };
     const existing = snapshot.get<StaticClaim>(keys.static);
-    if (existing) {
-      if (existing.node === node && existing.epoch === epoch && isSameOwner(existing.owner, owner)) {
-        return { kind: "answer", answer: existing };
-      }
+    const isOwn = existing?.node === node && isSameOwner(existing.owner, owner);
+    if (isOwn && existing.epoch === epoch) return { kind: "answer", answer: existing };
+    const pinnedTo = snapshot.get<BlockPins>(keys.pins)?.[ip];
+    const isPinned = pinnedTo === owner.containerId;
+    if (pinnedTo !== undefined && !isPinned) throw inUse(ip, name, "it is the fixed address of a peer");
+    if (existing && !(isOwn && isPinned)) {
       throw inUse(
         ip,
         name,
@@ -79,7 +85,8 @@ export async function claimStatic(
       );
     }
     const holder = snapshot.get<BlockClaim>(keys.block);
-    if (holder && (holder.node !== node || holder.epoch !== epoch)) {
+    const isLeft = isPinned && (holder?.node === node || holder?.reserved.includes(ip));
+    if (holder && !isLeft && (holder.node !== node || holder.epoch !== epoch)) {
       throw inUse(ip, name, `it is in block ${block} of node "${holder.node}"`, holder.node);
     }
     const claim: StaticClaim = {
@@ -99,7 +106,11 @@ export async function claimStatic(
         Object.values(keys).map((key) => snapshot.unchanged(key)),
         [
           { op: "put", key: keys.static, value: encodeRecord(claim) },
-          { op: "put", key: keys.hold, value: encodeRecord({ ips: [...(hold?.ips ?? []), ip] }) },
+          {
+            op: "put",
+            key: keys.hold,
+            value: encodeRecord({ ips: [...new Set([...(hold?.ips ?? []), ip])] }),
+          },
         ],
       ),
       answer: () => claim,

@@ -119,6 +119,7 @@ export const neighbourFlag = { self: 0x02, master: 0x04, proxy: 0x08 } as const;
 export const fra = {
   destination: 1,
   source: 2,
+  inLink: 3,
   priority: 6,
   mark: 10,
   suppressPrefix: 14,

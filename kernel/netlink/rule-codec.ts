@@ -11,7 +11,7 @@ import {
 import type { Rule } from "../objects.ts";
 import { familyNumber } from "./address-codec.ts";
 import { actionToTable, addressFamily, fra } from "./constants.ts";
-import { type Attributes, readAttributes, readU8, readU32 } from "./message-reader.ts";
+import { type Attributes, readAttributes, readText, readU8, readU32 } from "./message-reader.ts";
 import type { MessageWriter } from "./message-writer.ts";
 
 const headerLength = 12;
@@ -32,6 +32,7 @@ export function writeRule(writer: MessageWriter, rule: Rule): void {
   writer.attributeU8(fra.protocol, rule.protocol);
   if (rule.to !== undefined) writer.attribute(fra.destination, ipToBytes(cidrFirst(rule.to)));
   if (rule.from !== undefined) writer.attribute(fra.source, ipToBytes(cidrFirst(rule.from)));
+  if (rule.inLink !== undefined) writer.attributeText(fra.inLink, rule.inLink);
   if (rule.suppressPrefix !== undefined) writer.attributeU32(fra.suppressPrefix, rule.suppressPrefix);
   if (rule.fwmark === undefined) return;
   writer.attributeU32(fra.mark, rule.fwmark).attributeU32(fra.mask, rule.fwmask ?? fullMask);
@@ -47,6 +48,7 @@ export function readRule(body: Buffer): Rule | undefined {
   if (body.readUInt8(7) !== actionToTable) return undefined;
   const from = readBlock(attributes, fra.source, body.readUInt8(2));
   const to = readBlock(attributes, fra.destination, body.readUInt8(1));
+  const inLink = readText(attributes, fra.inLink);
   const fwmark = readU32(attributes, fra.mark);
   const fwmask = readU32(attributes, fra.mask) ?? fullMask;
   const suppressPrefix = readU32(attributes, fra.suppressPrefix) ?? noSuppression;
@@ -56,6 +58,7 @@ export function readRule(body: Buffer): Rule | undefined {
     priority: readU32(attributes, fra.priority) ?? 0,
     ...(from ? { from } : {}),
     ...(to ? { to } : {}),
+    ...(inLink ? { inLink } : {}),
     ...(isMarked ? { fwmark } : {}),
     ...(isMarked && fwmask !== fullMask ? { fwmask } : {}),
     table: readU32(attributes, fra.table) ?? body.readUInt8(4),

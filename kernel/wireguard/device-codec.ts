@@ -26,7 +26,15 @@ import type {
 
 const command = { get: 0, set: 1 } as const;
 const ofDevice = { name: 2, privateKey: 3, port: 6, peers: 8 } as const;
-const ofPeer = { publicKey: 1, flags: 3, endpoint: 4, keepalive: 5, receivedBytes: 7, allowed: 9 } as const;
+const ofPeer = {
+  publicKey: 1,
+  flags: 3,
+  endpoint: 4,
+  keepalive: 5,
+  handshake: 6,
+  receivedBytes: 7,
+  allowed: 9,
+} as const;
 const ofPrefix = { family: 1, ip: 2, length: 3 } as const;
 const peerFlag = { remove: 1, replaceAllowed: 2 } as const;
 /** NLA_F_NESTED, which this family requires. */
@@ -107,6 +115,7 @@ export function readState(bodies: readonly Buffer[]): WireguardState {
 
 function readPeer(peer: Attributes): WireguardPeer {
   const endpoint = peer.get(ofPeer.endpoint);
+  const lastHandshakeMs = 1000 * Number(peer.get(ofPeer.handshake)?.readBigInt64LE() ?? 0);
   return {
     publicKey: required(peer, ofPeer.publicKey).toString("base64"),
     ...(endpoint && { endpoint: readEndpoint(endpoint) }),
@@ -115,6 +124,7 @@ function readPeer(peer: Attributes): WireguardPeer {
       cidrFromIp(ipFromBytes(required(prefix, ofPrefix.ip)), readU8(prefix, ofPrefix.length) ?? 0),
     ),
     receivedBytes: Number(peer.get(ofPeer.receivedBytes)?.readBigUInt64LE() ?? 0),
+    ...(lastHandshakeMs > 0 && { lastHandshakeMs }),
   };
 }
 

@@ -14,6 +14,8 @@ export interface WireguardPeer {
   /** Destinations that are sent to the peer, and the only sources that are accepted from it. */
   readonly allowed: readonly Cidr[];
   readonly receivedBytes: number;
+  /** Wall clock, in whole seconds; absent if there was none. */
+  readonly lastHandshakeMs?: number;
 }
 
 export interface WireguardState {

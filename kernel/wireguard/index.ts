@@ -3,12 +3,13 @@ import type { WireguardDevice } from "./device.ts";
 
 export * from "./device.ts";
 
-/** Returns the device of that name in the namespace of the process. The link need not exist yet. */
+/** Returns the device of that name in `netns`, by default in that of the process. The link need not exist yet. */
 export async function wireguardDevice(
   engine: WireguardDevice["engine"],
   name: string,
+  netns?: string,
 ): Promise<WireguardDevice> {
   return engine === "kernel"
-    ? new (await import("./kernel-device.ts")).KernelDevice(name)
+    ? new (await import("./kernel-device.ts")).KernelDevice(name, netns)
     : new (await import("./userspace-device.ts")).UserspaceDevice(name);
 }

@@ -3,6 +3,7 @@
  * when the module is reloaded.
  */
 import { FabricError } from "../../base/errors/index.ts";
+import { withinNetns, withNetns } from "../libc/index.ts";
 import { flag, ifla, messageType } from "../netlink/constants.ts";
 import { writeLinkHeader } from "../netlink/link-codec.ts";
 import { badMessage, readAttributes } from "../netlink/message-reader.ts";
@@ -24,14 +25,16 @@ const controller = { type: 16, getFamily: 3, familyId: 1, familyName: 2 } as con
 export class KernelDevice implements WireguardDevice {
   readonly engine = "kernel";
   readonly #name: string;
+  readonly #netns: string | undefined;
 
-  constructor(name: string) {
+  constructor(name: string, netns?: string) {
     this.#name = name;
+    this.#netns = netns;
   }
 
   async create(): Promise<void> {
     try {
-      withSocket(protocol.route, (socket) =>
+      withSocket(protocol.route, this.#netns, (socket) =>
         socket.ask(`ip link add ${this.#name} type wireguard`, messageType.newLink, (writer) => {
           writer.flag(flag.create | flag.exclusive);
           writeLinkHeader(writer, 0);
@@ -51,7 +54,7 @@ export class KernelDevice implements WireguardDevice {
 
   async read(): Promise<WireguardState> {
     const name = this.#name;
-    const bodies = withSocket(protocol.generic, (socket) =>
+    const bodies = withSocket(protocol.generic, this.#netns, (socket) =>
       socket.dump(
         `wg show ${name}`,
         findFamily(socket),
@@ -63,7 +66,7 @@ export class KernelDevice implements WireguardDevice {
   }
 
   async change(change: WireguardChange): Promise<void> {
-    withSocket(protocol.generic, (socket) => {
+    withSocket(protocol.generic, this.#netns, (socket) => {
       const family = findFamily(socket);
       for (const write of changeMessages(this.#name, change))
         socket.ask(`wg set ${this.#name}`, family, write);
@@ -80,8 +83,13 @@ function findFamily(socket: NetlinkSocket): number {
   return id.readUInt16LE();
 }
 
-function withSocket<T>(protocolNumber: number, use: (socket: NetlinkSocket) => T): T {
-  const socket = new NetlinkSocket(openChannel(protocolNumber));
+function withSocket<T>(
+  protocolNumber: number,
+  netns: string | undefined,
+  use: (socket: NetlinkSocket) => T,
+): T {
+  const open = () => new NetlinkSocket(openChannel(protocolNumber));
+  const socket = netns === undefined ? open() : withNetns(netns, (fd) => withinNetns(fd, open));
   try {
     return use(socket);
   } finally {

@@ -114,12 +114,14 @@ function peerLines(peer: WireguardPeerChange): string[] {
 function readPeer(section: string): WireguardPeer {
   const values = valuesOf(section);
   const [endpoint] = values("endpoint").map(readEndpoint);
+  const lastHandshakeMs = 1000 * Number(values("last_handshake_time_sec")[0] ?? 0);
   return {
     publicKey: base64(values("public_key")[0] ?? ""),
     ...(endpoint && { endpoint }),
     keepaliveSeconds: Number(values("persistent_keepalive_interval")[0] ?? 0),
     allowed: values("allowed_ip").map((prefix) => parseCidr(prefix)),
     receivedBytes: Number(values("rx_bytes")[0] ?? 0),
+    ...(lastHandshakeMs > 0 && { lastHandshakeMs }),
   };
 }
 

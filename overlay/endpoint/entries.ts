@@ -33,7 +33,7 @@ import type { EndpointSpec } from "./spec.ts";
 
 /** Entries in the host's namespace: gateway addresses, then routes. A segment has one route for all its containers. */
 export function hostEntries(
-  spec: Pick<EndpointSpec, "hostIfname" | "addresses" | "handover" | "segment">,
+  spec: Pick<EndpointSpec, "hostIfname" | "addresses" | "handover" | "segment" | "nextHops">,
 ): TableEntry[] {
   const link = spec.hostIfname;
   if (spec.segment) {
@@ -43,7 +43,7 @@ export function hostEntries(
   }
   return [
     ...gatewaysOf(spec).map((ip): TableEntry => gatewayAddress(link, ip)),
-    ...spec.addresses.map((ip) => routeTo(ip, link)),
+    ...spec.addresses.map((ip) => routeTo(ip, link, spec.nextHops?.[familyOf(ip)])),
   ];
 }
 
@@ -85,9 +85,18 @@ function gatewaysOf({ addresses, handover }: Pick<EndpointSpec, "addresses" | "h
   return hasIpv6(addresses) ? [gateway6] : [];
 }
 
-function routeTo(ip: Ip, link: string): TableEntry {
-  const to = hostCidr(ip);
-  return { kind: "route", route: { type: "unicast", table: mainTable, to, link, protocol: routeProtocol } };
+function routeTo(ip: Ip, link: string, via: Ip | undefined): TableEntry {
+  const route = {
+    type: "unicast",
+    table: mainTable,
+    to: hostCidr(ip),
+    link,
+    protocol: routeProtocol,
+  } as const;
+  return {
+    kind: "route",
+    route: via ? { ...route, via, ...(familyOf(via) === 4 && { onlink: true }) } : route,
+  };
 }
 
 function neighbour(link: string, ip: Ip, mac: Mac): TableEntry {

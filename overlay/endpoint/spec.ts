@@ -1,5 +1,5 @@
 /** An endpoint: one interface of one container, as plain data that survives in a journal. */
-import type { Cidr, Ip, Mac } from "../../base/addr/index.ts";
+import type { Cidr, Family, Ip, Mac } from "../../base/addr/index.ts";
 import type { LinkSpec, NetnsPath } from "../../kernel/index.ts";
 import type { ContainerRouting, DefaultRoute } from "./routing.ts";
 
@@ -41,6 +41,8 @@ export interface EndpointSpec {
   readonly handover?: HandOver;
   /** Absent: the endpoint is routed. */
   readonly segment?: Segment;
+  /** Absent: the addresses are on the interface. Otherwise they lie behind a router in `netns`, which has these. */
+  readonly nextHops?: Readonly<Record<Family, Ip>>;
   /** Default `first`. */
   readonly defaultRoute?: DefaultRoute;
   /** Pools of the interface's network: routes to them matter in a container with several interfaces. */

@@ -24,6 +24,7 @@ export {
   nftTableName,
   numberedGateway,
   peerInterfaceName,
+  peersLink,
   poolRulePriority,
   poolTable,
   routeProtocol,

@@ -13,8 +13,9 @@ export {
 } from "./link.ts";
 export type { MeshNode } from "./members.ts";
 export type { Mesh } from "./mesh.ts";
+export { deviceOf, findOrCreateWireguard } from "./mesh-link.ts";
 export type { MeshPath } from "./mesh-peer.ts";
-export { type KeyPair, keyPath, NodeKey, newKeyPair } from "./node-key.ts";
+export { type KeyPair, keyPath, NodeKey, newKeyPair, publicKeyOf } from "./node-key.ts";
 
 export async function openMesh(options: MeshOptions): Promise<Mesh> {
   return await (await import("./mesh.ts")).Mesh.open(options);

@@ -30,14 +30,14 @@ export interface MeshLink {
 
 const alias = deviceAlias("wireguard");
 
-export function deviceOf(link: Link): Promise<WireguardDevice> {
-  return wireguardDevice(isTun(link) ? "wireguard-go" : "kernel", link.name);
+export function deviceOf(link: Link, netns?: string): Promise<WireguardDevice> {
+  return wireguardDevice(isTun(link) ? "wireguard-go" : "kernel", link.name, netns);
 }
 
 /** @throws OVERLAY_WIREGUARD_PORT_TAKEN, KERNEL_WIREGUARD_MISSING, KERNEL_WIREGUARD_GO_FAILED, KERNEL_REFUSED */
 export async function ensureLink(kernel: Kernel, settings: LinkSettings): Promise<MeshLink> {
   const { mtu, privateKey, port } = settings;
-  const link = await findOrCreate(kernel, settings);
+  const link = await findOrCreateWireguard(kernel, settings);
   const device = await deviceOf(link);
   try {
     if (!link.up || link.mtu !== mtu || link.alias !== alias)
@@ -56,7 +56,11 @@ export async function ensureLink(kernel: Kernel, settings: LinkSettings): Promis
   }
 }
 
-async function findOrCreate(kernel: Kernel, { name, allowsWireguardGo }: LinkSettings): Promise<Link> {
+/** A new link is down, and has no alias. @throws KERNEL_WIREGUARD_MISSING, KERNEL_WIREGUARD_GO_FAILED, KERNEL_REFUSED */
+export async function findOrCreateWireguard(
+  kernel: Kernel,
+  { name, allowsWireguardGo }: Pick<LinkSettings, "name" | "allowsWireguardGo">,
+): Promise<Link> {
   const found = await kernel.link(name);
   if (found && (allowsWireguardGo || !isTun(found))) return found;
   if (found) await applyAll(kernel, [{ op: "link.delete", link: found.index }]);

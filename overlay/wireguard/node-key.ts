@@ -4,7 +4,7 @@
  * A device has one key. During a rotation it keeps the previous one until the fabric view shows the new one, which is when
  * the other nodes learn it too. Both are on disk meanwhile, so the agent can be killed at any step.
  */
-import { generateKeyPairSync } from "node:crypto";
+import { createPrivateKey, createPublicKey, generateKeyPairSync } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { writeWhole } from "../../base/files/index.ts";
@@ -37,6 +37,16 @@ export function newKeyPair(): KeyPair {
   secret.writeUInt8(secret.readUInt8(0) & 248, 0);
   secret.writeUInt8((secret.readUInt8(31) & 127) | 64, 31);
   return { privateKey: secret.toString("base64"), publicKey: publicKey.subarray(-32).toString("base64") };
+}
+
+export function publicKeyOf(privateKey: string): string {
+  // The raw key follows a fixed prefix (RFC 8410 section 10.3).
+  const der = Buffer.concat([
+    Buffer.from("302e020100300506032b656e04220420", "hex"),
+    Buffer.from(privateKey, "base64"),
+  ]);
+  const key = createPublicKey(createPrivateKey({ key: der, format: "der", type: "pkcs8" }));
+  return key.export({ type: "spki", format: "der" }).subarray(-32).toString("base64");
 }
 
 export class NodeKey {

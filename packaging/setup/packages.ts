@@ -97,6 +97,7 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
     need("git", "git", "builds earlier releases from the history"),
     need("frr", "vtysh", "is a second BGP router"),
     conntrack,
+    need("zbar-tools", "zbarimg", "reads the QR codes of peers"),
     need("zsh", "zsh", "completes commands"),
     need("fish", "fish", "completes commands"),
   ],

@@ -105,7 +105,10 @@ export class Attacher {
   ): Promise<readonly EndpointAddress[]> {
     const { network, addresses } = request;
     if (request.form.kind === "handover") return this.#leased(request);
-    const families = earlier && { families: earlier.map(({ ip }) => familyOf(ip)) };
+    // The file of a peer names its addresses, so it could not use a further one.
+    const isFixed = request.origin.plugin === "peer" && addresses.length > 0;
+    const kept = earlier?.map(({ ip }) => ip) ?? (isFixed ? addresses : undefined);
+    const families = kept && { families: kept.map(familyOf) };
     const leases = await this.#options.addresses.allocate({
       network,
       owner: ownerOf(request),

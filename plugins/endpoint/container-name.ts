@@ -9,7 +9,12 @@ import type { AttachRequest } from "./endpoint.ts";
 export const containerNameCharsMax = 317;
 
 /** Returns the name that the runtime's own commands show, else the short id. */
-export function containerName({ containerId, labels = {} }: Pick<AttachRequest, "containerId" | "labels">) {
+export function containerName({
+  containerId,
+  labels = {},
+  origin,
+}: Pick<AttachRequest, "containerId" | "labels"> & Partial<Pick<AttachRequest, "origin">>) {
+  if (origin?.plugin === "peer") return origin.name;
   const { K8S_POD_NAME: pod, K8S_POD_NAMESPACE: namespace, K8S_POD_UID: uid } = labels;
   const { NERDCTL_CNI_DHCP_HOSTNAME: hostname } = labels;
   // podman 3 repeats the container's name as its namespace, and passes no UID.

@@ -19,8 +19,8 @@ export interface EndpointRef {
 
 /** The requester of an endpoint: garbage collection of one never removes endpoints of another. */
 export interface EndpointOrigin {
-  readonly plugin: "cni" | "docker" | "podman";
-  /** CNI: the network name in the configuration; podman: the name of its network. */
+  readonly plugin: "cni" | "docker" | "podman" | "peer";
+  /** CNI: the network name in the configuration; podman: the name of its network; a WireGuard peer: its own. */
   readonly name: string;
 }
 

@@ -44,6 +44,10 @@ const benches: Readonly<Record<string, Bench>> = {
     options: { paths: "direct,vxlan", rounds: "41" },
     measure: async (options) => (await import("./path.ts")).measurePath(options),
   },
+  peers: {
+    title: "a WireGuard peer beside the same tunnel by hand, and 1,000 peers of one gateway",
+    measure: async () => (await import("./peers.ts")).measurePeers(),
+  },
   packets: {
     title: "work per CPU second between containers, beside bare hosts and a path like flannel's",
     options: {

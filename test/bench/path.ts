@@ -82,7 +82,12 @@ async function compare(name: string, path: BenchPath, rounds: number): Promise<B
 }
 
 /** Starts the receiver and waits until the sender reaches it. */
-export async function sideOf({ sender, receiver, address, tunnelCpuMs = () => 0 }: Ends) {
+export async function sideOf({
+  sender,
+  receiver,
+  address,
+  tunnelCpuMs = () => 0,
+}: Omit<Ends, "sender"> & { readonly sender: Pick<Ends["sender"], "run" | "tryRun"> }) {
   const iperf = ["taskset", "-c", firstCore(), "iperf3"];
   const server = receiver.start([...iperf, "--server", "--forceflush"]);
   await waitFor(`a ping to ${address}`, () => sender.tryRun(["ping", "-c1", "-W1", address]).status === 0);

@@ -109,6 +109,9 @@ const rows = `
 /v1/heddle/authority/rotation | POST | operator:write | - | no no yes
 /v1/heddle/backup | GET | operator:write | - | no no yes
 /v1/heddle/backups | POST DELETE | operator:write | - | no no yes
+/v1/heddle/peers | GET | operator:read | - | no no yes
+/v1/heddle/peers | POST | operator:write | - | no no yes
+/v1/heddle/peers/* | PUT DELETE | operator:write | - | no no yes
 /v1/heddle/bgp/peers | GET | operator:read | - | no no yes
 /v1/heddle/bgp/peers | POST | operator:write | - | no no yes
 /v1/heddle/bgp/peers/* | PUT DELETE | operator:write | - | no no yes

@@ -86,7 +86,7 @@ export function nftTables(): string[] {
 
 /** Returns whole names and prefixes alike. */
 export function interfaceNames(): string[] {
-  const overlay = below("overlay/");
+  const overlay = [...below("overlay/"), ...below("peers/")];
   return [
     ...find(overlay, /"(h[dp][a-z]*|heddle[a-z\d]+)"/g),
     ...find(overlay, /`\$\{hostPrefix\}([a-z]+)/g).map((suffix) => `hd${suffix}`),

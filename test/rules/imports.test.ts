@@ -11,7 +11,7 @@ const layers: readonly (readonly string[])[] = [
   ["features"],
   ["daemon", "render"],
   ["plugins", "api"],
-  ["control", "host"],
+  ["control", "host", "peers"],
   ["bgp", "dns", "etcd", "overlay"],
   ["ipam", "registry"],
   ["store", "kernel", "health", "policy", "kubernetes"],

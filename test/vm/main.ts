@@ -7,16 +7,17 @@ import { projectRoot } from "../rules/source-files.ts";
 import { debianKernel } from "./debian-kernel.ts";
 import { runInMachine } from "./machine.ts";
 
-const tests = ["wireguard", "fast-path"];
+const tests = ["wireguard", "fast-path", "peers"];
 const programs = [...tests, "wireguard-speed"];
 /** The first is Debian 12's later kernel. */
 const kernels = ["linux-image-6.12-amd64", "linux-image-amd64"];
 const usage = `usage: npm run test:vm -- [--kernel METAPACKAGE] [PROGRAM…]
 
-Boots a kernel of Debian under QEMU and runs programs in it, by default the first two. Needs root.
+Boots a kernel of Debian under QEMU and runs programs in it, by default the first three. Needs root.
 
   wireguard        the kernel's WireGuard device, and a mesh of two members
   fast-path        two nodes with --fast-path; before Linux 6.6, its fallback
+  peers            a peer behind NAT and its gateway
   wireguard-speed  instructions of the kernel's WireGuard through Heddle, beside the same tunnel by hand
 
   --kernel METAPACKAGE  default: ${kernels.join(", or else ")}

@@ -229,7 +229,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
         phase.renewal.heartbeat(kind.value.sequence);
         return;
       case "subscribe":
-        this.#subscriptions.subscribe(kind.value);
+        this.#subscriptions.subscribe(kind.value, phase.agent.name);
         return;
       case "unsubscribe":
         this.#subscriptions.unsubscribe(kind.value.view);

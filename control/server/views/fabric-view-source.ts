@@ -16,6 +16,7 @@ import {
   finishPolicyChange,
   networkPoliciesPrefix,
   nodesPrefix,
+  peerKeys,
   publicAddressPrefix,
 } from "../../../registry/index.ts";
 import {
@@ -39,6 +40,7 @@ const prefixes: readonly string[] = [
   networkPoliciesPrefix,
   clusterPoliciesPrefix,
   peersPrefix,
+  peerKeys.gateways,
   publicAddressPrefix,
 ];
 /** The entries that a change of policies writes. */

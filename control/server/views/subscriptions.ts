@@ -9,6 +9,7 @@ import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import type { ControlServerLimits } from "../../limits.ts";
 import type { Subscribe } from "../../proto/gen/fabric_pb.ts";
+import { isPeersView, peersView } from "../../view-items.ts";
 import { asFabricError } from "../../wire-error.ts";
 import type { SendQueue } from "../session/send-queue.ts";
 import type { SharedView, ViewListener } from "./shared-view.ts";
@@ -37,12 +38,17 @@ export class Subscriptions {
   }
 
   /** Starts or restarts the subscription to a view. Refusals are sent to the agent. */
-  subscribe(request: Subscribe): void {
+  subscribe(request: Subscribe, node: string): void {
     const name = request.view;
     this.unsubscribe(name);
     const { viewsPerAgentMax } = this.#limits;
     if (name.length > viewNameMax || this.#subscriptions.size >= viewsPerAgentMax) {
       this.#refuse(name.slice(0, viewNameMax), limitReached(viewsPerAgentMax));
+      return;
+    }
+    if (isPeersView(name) && name !== peersView(node)) {
+      const why = `subscribe to view "${name}": it has the key of another node; subscribe to this node's own`;
+      this.#refuse(name, new FabricError("CONTROL_VIEW_UNKNOWN", why));
       return;
     }
     const subscription = new Subscription(this.#sendQueue);

@@ -6,7 +6,7 @@
  * It also deletes host links without an endpoint.
  */
 import type { Kernel, Link } from "../../../kernel/index.ts";
-import { hostInterfaceName, isHostEnd, routeProtocol } from "../../../overlay/index.ts";
+import { hostInterfaceName, isHostEnd, peersLink, routeProtocol } from "../../../overlay/index.ts";
 import type { Endpoint, EndpointRef } from "../../../plugins/index.ts";
 import type { Log } from "../../process/log.ts";
 
@@ -49,7 +49,7 @@ export async function deleteUnusedLinks(
   const named = new Set(
     endpoints.map(({ request }) => hostInterfaceName(request.containerId, request.ifname)),
   );
-  const unused = (await kernel.links()).filter((link) => isHostEnd(link) && !named.has(link.name));
+  const unused = (await kernel.links()).filter((link) => isOfContainer(link) && !named.has(link.name));
   const errors = await kernel.apply(unused.map(({ index }) => ({ op: "link.delete", link: index })));
   for (const error of errors) if (error) log.warn({ error }, "delete an unused link");
 }
@@ -59,10 +59,15 @@ export async function deleteUnusedLinks(
  * deletion, but has lost its routes, or is down if it is a port of a bridge.
  */
 export async function attachedLinks(kernel: Kernel): Promise<readonly Link[]> {
-  const links = (await kernel.links()).filter((link) => isHostEnd(link) && link.up);
+  const links = (await kernel.links()).filter((link) => isOfContainer(link) && link.up);
   if (links.length === 0) return [];
   const routed = new Set(
     (await kernel.routes({ protocol: routeProtocol })).map(({ linkIndex }) => linkIndex),
   );
   return links.filter(({ index, masterIndex }) => masterIndex !== undefined || routed.has(index));
+}
+
+/** The link of the peers is not in the journal. Their gateway deletes it. */
+function isOfContainer(link: Link): boolean {
+  return isHostEnd(link) && link.name !== peersLink;
 }

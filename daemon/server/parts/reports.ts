@@ -43,10 +43,12 @@ export const overviewPart = serverPart({
 
 export const releasesPart = serverPart({
   name: "releases",
-  needs: { plan: poolsPart, federation: federationPart, api: backendsPart },
-  open: ({ clock }, { plan: { pools }, federation, api: { registry, writer, bgp } }) => ({
+  needs: { storage: storePart, plan: poolsPart, federation: federationPart, api: backendsPart },
+  open: ({ clock }, { storage: { store }, plan: { pools }, federation, api: { registry, writer, bgp } }) => ({
     // It reads the store, so the status of the fabric asks for it only on demand.
     status: (reason) =>
-      reason === "report" ? [] : serverReleaseComponents({ registry, writer, pools, bgp, federation, clock }),
+      reason === "report"
+        ? []
+        : serverReleaseComponents({ registry, writer, pools, bgp, federation, store, clock }),
   }),
 });

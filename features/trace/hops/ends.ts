@@ -18,7 +18,7 @@ export const server: HopKind = {
 export const interfaceHop: HopKind = {
   hop: "interface",
   judge: ({ own, interface: facts }) => {
-    if (own.kind !== "container") return undefined;
+    if (own.kind !== "container" || facts?.peer) return undefined;
     if (own.container === undefined)
       return failed(
         `no container of this node has the address ${own.address}`,
@@ -44,6 +44,12 @@ export const interfaceHop: HopKind = {
           "restart the container; its program or another one on the host changed the interface",
         );
   },
+};
+
+export const peer: HopKind = {
+  hop: "peer",
+  judge: ({ interface: { peer: tunnel } = {} }) =>
+    tunnel && (tunnel.fix === undefined ? passed(tunnel.summary) : failed(tunnel.summary, tunnel.fix)),
 };
 
 /** Policies and proximity make the answer depend on the client. */

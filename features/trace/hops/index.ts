@@ -4,7 +4,7 @@
  */
 import type { HopKind } from "../hop.ts";
 import { bgp, learnedRoute } from "./bgp.ts";
-import { health, interfaceHop, name, policy, server } from "./ends.ts";
+import { health, interfaceHop, name, peer, policy, server } from "./ends.ts";
 import { answer, conntrack, container, firewall, size, underlay } from "./packets.ts";
 import { fdb, mtu, nat, neighbour, pathHop, route } from "./path.ts";
 import { everyInstance, service, serviceAnswer } from "./service.ts";
@@ -12,6 +12,7 @@ import { everyInstance, service, serviceAnswer } from "./service.ts";
 export const hopKinds: readonly HopKind[] = [
   server,
   interfaceHop,
+  peer,
   name,
   health,
   service,

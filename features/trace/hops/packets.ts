@@ -52,7 +52,9 @@ export const container: HopKind = {
 
 export const answer: HopKind = {
   hop: probeHop,
-  judge: ({ live, own, other, isProbeForbidden }) => {
+  judge: ({ live, own, other, isProbeForbidden, interface: facts }) => {
+    if (facts?.peer)
+      return unchecked("only the peer itself can send its packets", "connect from that machine");
     if (isProbeForbidden)
       return unchecked(
         `${other?.address} is neither a container nor another node, so no packet was sent`,

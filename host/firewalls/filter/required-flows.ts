@@ -189,7 +189,7 @@ function dnsFlows(container: Ip): RequiredFlow[] {
 }
 
 function nodeFlows(uses: HostUses, inLink: string): readonly RequiredFlow[] {
-  const { underlay, peers, vxlanPort, controlPort, wireguard } = uses;
+  const { underlay, peers, vxlanPort, controlPort, wireguard, peerPort } = uses;
   const [to = externalHosts[4]] = underlay;
   // A neighbour represents unknown peers, for firewalls that accept only the local network.
   const from = peers.find((peer) => familyOf(peer) === familyOf(to)) ?? to;
@@ -206,6 +206,12 @@ function nodeFlows(uses: HostUses, inLink: string): readonly RequiredFlow[] {
       kind: "wireguard",
       purpose: `WireGuard (UDP ${wireguard.port})`,
       packet: { ...packet, protocol: "udp", port: wireguard.port },
+    });
+  if (peerPort !== undefined)
+    flows.push({
+      kind: "wireguard",
+      purpose: `WireGuard peers (UDP ${peerPort})`,
+      packet: { ...packet, protocol: "udp", port: peerPort },
     });
   if (controlPort !== undefined)
     flows.push({

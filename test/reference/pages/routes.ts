@@ -74,6 +74,7 @@ const placeholder: never = new Proxy({}, { get: () => placeholder }) as never;
 const server = {
   links: placeholder,
   bgp: placeholder,
+  peers: placeholder,
   publicAddresses: placeholder,
   policies: placeholder,
   backups: placeholder,

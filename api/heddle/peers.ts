@@ -1,0 +1,112 @@
+/** `/v1/heddle/peers`: machines that are endpoints of a network through a stock WireGuard client. No private key passes here. */
+import * as z from "zod";
+import type { PeerDirectory } from "../../peers/index.ts";
+import { json } from "../http/route.ts";
+import { type Operation, operation } from "./operation.ts";
+import { models } from "./shapes.ts";
+
+/** Loads the directory at the first request. */
+export type PeerBackend = () => Promise<PeerDirectory>;
+
+const text = z.string().max(320);
+const expires = text.describe("The time at which its traffic ends, as 2030-01-31 or 2030-01-31T18:00:00Z.");
+const endpoint = text.describe(
+  "`HOST` or `HOST:PORT` at which it reaches its gateway; default: that node's address.",
+);
+
+/** Checks the format only; `definePeerSpec` validates the content. */
+export const wireguardPeerSpec = z.strictObject({
+  name: text,
+  network: text,
+  via: text.describe("The node that is its gateway."),
+  publicKey: text.describe("As `wg pubkey` prints it."),
+  labels: z.record(text, text).exactOptional(),
+  expires: expires.exactOptional(),
+  endpoint: endpoint.exactOptional(),
+});
+
+const unconfirmed = z.string().exactOptional().describe("Why the gateway does not have the change yet.");
+
+const peer = wireguardPeerSpec
+  .extend({
+    file: z
+      .strictObject({
+        addresses: z.array(z.string()),
+        gatewayKey: z.string(),
+        endpoint: z.string(),
+        allowed: z.array(z.string()),
+        dns: z.string().exactOptional(),
+      })
+      .describe("The settings of the file that was last issued."),
+    state: z
+      .enum(["connected", "idle", "expired", "failed", "unobserved"])
+      .exactOptional()
+      .describe("Only in the list."),
+    lastHandshakeMs: z.number().exactOptional(),
+    problem: z.string().exactOptional(),
+    outdated: z.string().exactOptional().describe("What that file lacks."),
+    unconfirmed,
+  })
+  .register(models, { id: "Peer" });
+
+const path = "/v1/heddle/peers";
+const argument = { description: "Name of the peer." };
+
+export function peerOperations(directory: PeerBackend): readonly Operation[] {
+  return [
+    operation({
+      id: "listPeers",
+      needs: "operator:read",
+      method: "GET",
+      path,
+      summary: "All WireGuard peers, with their state at their gateways.",
+      answers: { 200: { description: "Peers by name.", schema: z.array(peer) } },
+      handle: async (call) => json(call, await (await directory()).list()),
+    }),
+    operation({
+      id: "addPeer",
+      needs: "operator:write",
+      method: "POST",
+      path,
+      summary:
+        "Adds a WireGuard peer. Without `via`, the server chooses the gateway if there is an obvious one.",
+      body: wireguardPeerSpec.extend({ via: wireguardPeerSpec.shape.via.exactOptional() }),
+      answers: { 201: { description: "The peer.", schema: peer } },
+      handle: async (call, { body }) => json(call, await (await directory()).add(body), {}, 201),
+    }),
+    operation({
+      id: "updatePeer",
+      needs: "operator:write",
+      method: "PUT",
+      path: `${path}/{name}`,
+      summary: "Changes the given fields of a WireGuard peer; `null` removes a field or a label.",
+      argument,
+      body: z.strictObject({
+        labels: z.record(text, text.nullable()).exactOptional(),
+        expires: expires.nullable().exactOptional(),
+        endpoint: endpoint.nullable().exactOptional(),
+        issuesFile: z
+          .boolean()
+          .exactOptional()
+          .describe("Brings `file` up to date, for a new copy of the peer's file."),
+      }),
+      answers: { 200: { description: "The peer.", schema: peer } },
+      handle: async (call, { body }) => json(call, await (await directory()).update(call.rest, body)),
+    }),
+    operation({
+      id: "removePeer",
+      needs: "operator:write",
+      method: "DELETE",
+      path: `${path}/{name}`,
+      summary: "Removes a WireGuard peer, and waits until its gateway has ended its traffic.",
+      argument,
+      answers: {
+        200: {
+          description: "Removed.",
+          schema: z.strictObject({ name: z.string(), via: z.string(), unconfirmed }),
+        },
+      },
+      handle: async (call) => json(call, await (await directory()).remove(call.rest)),
+    }),
+  ];
+}

@@ -1,0 +1,82 @@
+/** The part that serves WireGuard peers. It loads its code only when the fabric has a gateway, or this node becomes one. */
+import { existsSync } from "node:fs";
+import type { Cidr } from "../../../base/addr/index.ts";
+import {
+  agentPart,
+  connectionPart,
+  dataplanePart,
+  nodePart,
+  rangesPart,
+} from "../../../daemon/agent/index.ts";
+import { removeRouter, routerPath } from "../../../peers/index.ts";
+import { isPeer } from "../../../plugins/index.ts";
+import { peerKeys } from "../../../registry/index.ts";
+import type { NodePeers } from "./node-peers.ts";
+
+export const peersPart = agentPart({
+  name: "peers",
+  needs: {
+    node: nodePart,
+    connection: connectionPart,
+    dataplane: dataplanePart,
+    ranges: rangesPart,
+  },
+  async open(context, needs) {
+    const { fabric } = needs.connection;
+    let peers: NodePeers | undefined;
+    let opening: Promise<NodePeers> | undefined;
+    /** Without its route on the host, a range would lead out of the fabric. */
+    let routedServices: readonly Cidr[] = [];
+    const started = Promise.withResolvers<void>();
+    const load = () =>
+      (opening ??= import("./node-peers.ts").then(async ({ openNodePeers }) => {
+        peers = await openNodePeers({
+          ...context,
+          ...needs,
+          hooks: context.parts.hooks,
+          serviceRanges: () => routedServices,
+        });
+        needs.connection.recordsChanged();
+        void started.promise.then(peers.start);
+        return peers;
+      }));
+    const isNamed = (keys: MapIterator<string>) => keys.some((key) => key.startsWith(peerKeys.gateways));
+    const stop = fabric.onChange(({ puts }) => {
+      if (isNamed(puts.keys())) load().catch((error: unknown) => context.log.error({ error }, "serve peers"));
+    });
+    context.teardown.add("peers", async () => {
+      stop();
+      await (await opening)?.close();
+    });
+    const hasRemains =
+      needs.dataplane.endpoints.list().some(isPeer) || existsSync(routerPath(context.options.runDir));
+    if (hasRemains || isNamed(fabric.items.keys())) await load();
+    const answer = (kind: keyof NodePeers["answers"]) => async (json: string) =>
+      JSON.stringify(await (await load()).answers[kind](json));
+    return {
+      value: { describe: (id: string) => peers?.describe(id) },
+      start: () => (isNamed(fabric.items.keys()) ? load() : undefined),
+      serve: () => started.resolve(),
+      desired(state) {
+        const link = peers?.link();
+        return link ? { ...state, endpoints: [...state.endpoints, link] } : state;
+      },
+      applied({ serviceRanges = [] }) {
+        if (serviceRanges.join() === routedServices.join()) return;
+        routedServices = serviceRanges;
+        peers?.changed();
+      },
+      records: () => peers?.records() ?? [],
+      answers: {
+        "peer-reserve": answer("reserve"),
+        "peer-change": answer("change"),
+        "peer-state": answer("state"),
+      },
+      hostUses: () => (peers?.isGateway() ? { peerPort: context.options.wireguard.peerPort } : {}),
+      featuresInUse: () => ({ hasPeers: peers !== undefined && isNamed(fabric.items.keys()) }),
+      pending: async () => (await (await opening)?.pending())?.replace(/^/, "its peers: "),
+      status: () => peers?.status() ?? [],
+    };
+  },
+  purge: ({ kernel, runDir }) => ({ undo: (isDryRun) => removeRouter(kernel, runDir, isDryRun) }),
+});

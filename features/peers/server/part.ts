@@ -1,0 +1,45 @@
+/** The part behind `heddle peer`. While the fabric has no peer, it only watches an empty prefix. */
+import { someOf } from "../../../base/text/index.ts";
+import { rowOfFindings } from "../../../daemon/process/index.ts";
+import {
+  assertFabricOffers,
+  backendsPart,
+  questionsPart,
+  serverPart,
+  storePart,
+} from "../../../daemon/server/index.ts";
+import { loadPeerDirectory, type PeerDirectory } from "../../../peers/index.ts";
+import { peerKeys } from "../../../registry/index.ts";
+import { PrefixMirror } from "../../../store/index.ts";
+
+export const peersPart = serverPart({
+  name: "peers",
+  needs: { storage: storePart, api: backendsPart, questions: questionsPart },
+  async open({ clock, teardown }, { storage: { store }, api: { registry, fabric }, questions }) {
+    const gateways = await PrefixMirror.open(store, peerKeys.gateways, clock);
+    teardown.add("peers", () => gateways.close());
+    let opened: Promise<PeerDirectory> | undefined;
+    const peers = () =>
+      (opened ??= loadPeerDirectory({
+        store,
+        clock,
+        registry,
+        networks: () => fabric.networks(),
+        ask: (nodes, json) => questions.ask(nodes, json),
+        assertOffered: (action) => assertFabricOffers(registry, action, { hasPeers: true }),
+      }));
+    return {
+      value: peers,
+      backends: { peers },
+      status() {
+        const down = [...gateways.records.keys()]
+          .map(decodeURIComponent)
+          .filter((node) => !registry.isLive(node));
+        const summary = `the agent of gateway ${someOf(down)} is down, so its peers may have no connection`;
+        const fix =
+          "start its host or agent; if it is gone, remove its peers with `heddle peer rm` and add them again";
+        return rowOfFindings("peer gateways", down.length > 0 ? [{ summary, fix }] : []);
+      },
+    };
+  },
+});

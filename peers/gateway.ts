@@ -50,15 +50,15 @@ export function readServed(items: ReadonlyMap<string, unknown> = new Map()): Ser
 export interface GatewayOptions {
   readonly clock: Clock;
   readonly port: number;
-  readonly router: Pick<PeerRouter, "endpoint" | "repair" | "filter" | "remove">;
+  readonly router: Pick<PeerRouter, "endpoint" | "repair" | "filter" | "keepOnly" | "remove">;
   readonly endpoints: PeerEndpoints;
   /** Returns undefined while the node's peers are unknown. */
   readonly served: () => Served | undefined;
   readonly reach: () => Reach;
   /** Resolves when the packet filter has the policies of an endpoint. */
   readonly admit: (endpoint: EndpointSpec) => Promise<unknown>;
-  /** Called when `link` has changed. */
-  readonly onLink: () => void;
+  /** Called when `link` has changed. `hasMore`: further peers are being added, so the routes may wait for them. */
+  readonly onLink: (hasMore: boolean) => void;
   readonly onFailure: (error: unknown) => void;
 }
 
@@ -74,8 +74,8 @@ export class PeerGateway {
   readonly #passed = new Listeners();
   /** Ids of new peers that the servers have yet to store, with the monotonic time at which they are given up. */
   readonly #reserved = new Map<string, number>();
-  /** By id: why the endpoint could not be attached or detached. The next check tries again. */
-  readonly #failures = new Map<string, string>();
+  /** By id: why the endpoint could not be attached or detached, and the time of the next attempt. */
+  readonly #failures = new Map<string, { readonly why: string; readonly retryAtMs: number }>();
   #link: AttachedEndpoint | undefined;
   #tunnel: Omit<Tunnel, "peers"> | undefined;
   /** The device's peers by public key. */
@@ -121,7 +121,12 @@ export class PeerGateway {
       port: this.#options.port,
       problem: this.#problem,
       handshakes: Object.fromEntries(handshakes),
-      failures: Object.fromEntries(this.#failures.entries().take(failuresShownMax)),
+      failures: Object.fromEntries(
+        this.#failures
+          .entries()
+          .take(failuresShownMax)
+          .map(([id, { why }]) => [id, why]),
+      ),
     };
   }
 
@@ -135,10 +140,10 @@ export class PeerGateway {
     this.#runner.request();
     await this.#runner.caughtUp();
     if (!this.#options.served()) return "no server has sent this node's peers";
-    const isBehind = this.#changes(this.#applied ?? new Map()).length > 0;
+    const isBehind = this.#changes(this.#applied ?? new Map()).size > 0;
     return (
       this.#problem ??
-      this.#failures.values().next().value ??
+      this.#failures.values().next().value?.why ??
       (isBehind ? "some lack their addresses" : undefined)
     );
   }
@@ -188,7 +193,7 @@ export class PeerGateway {
     look();
     const isDone = await waitAtMost(this.#options.clock, peerLimits.peerChangeWaitMs, done.promise);
     stop();
-    if (isDone) return this.#failures.get(id);
+    if (isDone) return this.#failures.get(id)?.why;
     return this.#problem ?? "it has not received the change; see `heddle status` there";
   }
 
@@ -205,18 +210,14 @@ export class PeerGateway {
     const nowMs = clock.monotonicMs();
     for (const [id, untilMs] of this.#reserved)
       if (stored.has(id) || untilMs <= nowMs) this.#reserved.delete(id);
-    if (nowMs >= this.#checkAtMs) this.#failures.clear();
     const isNeeded = peers.length > 0 || this.#reserved.size > 0;
     if (isNeeded) await this.#serve(privateKey, peers);
     else await this.#stop();
     this.#problem = undefined;
-    const changes = this.#changes(stored).slice(0, changesPerPass);
-    await Promise.all(
-      changes.map(([id, change]) => change().catch((error) => this.#failures.set(id, messageOf(error)))),
-    );
+    const hasChanged = await this.#changeEndpoints(stored);
     this.#applied = stored;
     this.#passed.notify();
-    if (changes.length > 0) this.update();
+    if (hasChanged) this.update();
     else if (isNeeded || this.#failures.size > 0) this.#runner.requestIn(this.#nextPassMs(peers));
   }
 
@@ -227,8 +228,12 @@ export class PeerGateway {
       const leased = attached.get(peer.id)?.addresses ?? [];
       return expiryMs(peer.spec) > clock.wallMs() && addressesOf(peer).every((ip) => leased.includes(ip));
     });
-    const { device, privateKey: present } = await this.#open();
     const keys = new Set(active.map(({ spec }) => spec.publicKey));
+    const { device, privateKey: present } = await this.#open().catch(async (error: unknown) => {
+      // A fault elsewhere must not keep a removed peer connected.
+      await router.keepOnly(keys).catch(() => undefined);
+      throw error;
+    });
     const allowedOf = (peer: PeerRecord) => addressesOf(peer).map((ip) => hostCidr(ip));
     const added = active.filter(
       (peer) =>
@@ -273,8 +278,29 @@ export class PeerGateway {
     await this.#options.router.remove();
   }
 
-  /** Returns the attachments and detachments that are due, by id. */
-  #changes(stored: ReadonlyMap<string, PeerRecord>): (readonly [string, () => Promise<unknown>])[] {
+  /** Returns false if no change was due. */
+  async #changeEndpoints(stored: ReadonlyMap<string, PeerRecord>): Promise<boolean> {
+    const { clock } = this.#options;
+    const changes = this.#changes(stored);
+    for (const id of this.#failures.keys()) if (!changes.has(id)) this.#failures.delete(id);
+    const due = [...changes].filter(
+      ([id]) => (this.#failures.get(id)?.retryAtMs ?? 0) <= clock.monotonicMs(),
+    );
+    const attempts = due.slice(0, changesPerPass).map(([id, change]) =>
+      change().then(
+        () => this.#failures.delete(id),
+        (error) =>
+          this.#failures.set(id, {
+            why: messageOf(error),
+            retryAtMs: clock.monotonicMs() + peerLimits.gatewayCheckMs,
+          }),
+      ),
+    );
+    return (await Promise.all(attempts)).length > 0;
+  }
+
+  /** Returns the attachments and detachments that the stored peers need, by id. */
+  #changes(stored: ReadonlyMap<string, PeerRecord>): ReadonlyMap<string, () => Promise<unknown>> {
     const { endpoints } = this.#options;
     const attached = endpoints.list();
     const unused = attached.keys().filter((id) => !stored.has(id) && !this.#reserved.has(id));
@@ -286,10 +312,10 @@ export class PeerGateway {
       const { name, network, labels = {} } = peer.spec;
       return endpoints.attach({ id: peer.id, name, network, labels, addresses: addressesOf(peer) });
     };
-    return [
+    return new Map<string, () => Promise<unknown>>([
       ...unused.map((id) => [id, () => endpoints.detach(id)] as const),
       ...wrong.map((peer) => [peer.id, () => attach(peer)] as const),
-    ].filter(([id]) => !this.#failures.has(id));
+    ]);
   }
 
   #nextPassMs(peers: readonly PeerRecord[]): number {
@@ -301,6 +327,6 @@ export class PeerGateway {
   #setLink(link: AttachedEndpoint | undefined): void {
     if (link?.addresses.join() === this.#link?.addresses.join()) return;
     this.#link = link;
-    this.#options.onLink();
+    this.#options.onLink(this.#reserved.size > 0);
   }
 }

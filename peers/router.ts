@@ -108,6 +108,15 @@ export class PeerRouter {
     this.#loaded = { filter, changes: changes() };
   }
 
+  /** Removes all other peers from the device, if there is one. It needs nothing else to work. */
+  async keepOnly(publicKeys: ReadonlySet<string>): Promise<void> {
+    const link = await this.#inside?.link(this.#tunnel);
+    if (!link) return;
+    const device = await deviceOf(link, this.#path);
+    const others = (await device.read()).peers.filter(({ publicKey }) => !publicKeys.has(publicKey));
+    await device.change({ peers: others.map(({ publicKey }) => ({ publicKey, isRemoved: true })) });
+  }
+
   async remove(): Promise<void> {
     this.close();
     await removeRouter(this.#options.kernel, this.#options.runDir, false);

@@ -6,6 +6,7 @@
  * share of a core on a full node as on an empty one. A foreign change during that time is noticed that much later.
  */
 import type { Clock } from "../../base/clock/index.ts";
+import type { EndpointSpec } from "./spec.ts";
 
 export const churnLimits = {
   /** Time after an attachment or detachment in which its notifications arrive; carrier and DAD take a second each. */
@@ -16,14 +17,16 @@ export const churnLimits = {
   churnDelayMaxMs: 5000,
 } as const;
 
+type Counted = Pick<EndpointSpec, "addresses" | "nextHops">;
+
 export class EndpointChurn {
   readonly #clock: Clock;
-  readonly #countEndpoints: () => number;
+  readonly #endpoints: () => readonly Counted[];
   #untilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(clock: Clock, countEndpoints: () => number) {
+  constructor(clock: Clock, endpoints: () => readonly Counted[]) {
     this.#clock = clock;
-    this.#countEndpoints = countEndpoints;
+    this.#endpoints = endpoints;
   }
 
   /** Records that an endpoint is attached or detached now. */
@@ -34,9 +37,11 @@ export class EndpointChurn {
   /** Minimum delay of a dump for a notification that arrives now. */
   get delayMs(): number {
     if (this.#clock.monotonicMs() >= this.#untilMs) return 0;
-    return Math.min(
-      churnLimits.churnDelayMaxMs,
-      this.#countEndpoints() * churnLimits.churnDelayPerEndpointMs,
+    // The addresses behind a router have a route each, like endpoints of their own.
+    const count = this.#endpoints().reduce(
+      (sum, each) => sum + (each.nextHops ? each.addresses.length : 1),
+      0,
     );
+    return Math.min(churnLimits.churnDelayMaxMs, count * churnLimits.churnDelayPerEndpointMs);
   }
 }

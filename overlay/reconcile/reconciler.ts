@@ -146,7 +146,7 @@ export class Reconciler {
     this.#clock = clock;
     this.#limits = { ...reconcilerDefaults, ...limits };
     this.#pace = new Pace(limits);
-    this.churn = new EndpointChurn(clock, () => this.#desired?.endpoints.length ?? 0);
+    this.churn = new EndpointChurn(clock, () => this.#desired?.endpoints ?? []);
     this.#onVxlan = onVxlan;
     this.#onPass = onPass;
     this.#attachments = new Attachments(kernel, clock, limits);

@@ -98,6 +98,19 @@ test("the gateway repairs its namespace", async () => {
   await works();
 });
 
+test("a removal ends the traffic although the gateway cannot move to its new port", async () => {
+  const guest = fabric.add("guest", "secret");
+  await reaches(guest.place, [far.ipv4]);
+  await fabric.cluster.fabric.agent(gateway).stop();
+  await startGateway("--peer-port", "51872");
+  await problem(/another program has UDP port 51872/);
+  expect(fabric.peer("rm", "guest").status).toBe(1);
+  await waitFor("the end", async () => (await reached(guest.place, [far.ipv4])).length === 0);
+  await fabric.cluster.fabric.agent(gateway).stop();
+  await startGateway();
+  await works();
+});
+
 test("the status names a firewall that closes the port, and doctor opens it", async () => {
   const drop = "table inet own { chain input { type filter hook input priority 0; udp dport 51874 drop; }; }";
   gateway.run(["nft", drop]);

@@ -84,6 +84,7 @@ function initScript(programs: readonly string[]): string {
 /busybox mount -t proc proc /proc
 /busybox mount -t sysfs sysfs /sys
 /busybox mount -t devtmpfs dev /dev
+/busybox ln -s /proc/self/fd /dev/fd
 /busybox ln -s /proc/self/fd/0 /dev/stdin
 echo /modprobe > /proc/sys/kernel/modprobe
 for module in virtio_pci 9pnet_virtio 9p; do /modprobe $module; done

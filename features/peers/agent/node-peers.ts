@@ -88,7 +88,7 @@ export async function openNodePeers(sources: Sources) {
       served: () => (isStarted ? served() : undefined),
       reach,
       admit: (endpoint) => Promise.all(hooks.map(async ({ admit }) => admit?.(endpoint))),
-      onLink: () => dataplane.apply(),
+      onLink: (hasMore) => dataplane.apply(hasMore),
       onFailure: (error) => log.warn({ error }, "serve the peers of this node; retrying"),
     },
     (await kernel.link(peersLink)) !== undefined,

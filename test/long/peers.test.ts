@@ -21,6 +21,7 @@ import {
 } from "../lab/peer-fabric.ts";
 import { PingStream } from "../lab/ping-stream.ts";
 import { earlierReleases, programOf } from "../lab/releases.ts";
+import { startResolved } from "../lab/root/services.ts";
 
 vi.setConfig({ testTimeout: 240_000 });
 
@@ -63,6 +64,42 @@ function startGateway(...options: readonly string[]) {
   const own = ["--no-docker", "--wireguard-go", "--fast-path", "--public-address", publicAddress];
   return fabric.cluster.fabric.startAgent(gateway, ...own, ...options);
 }
+
+test("with systemd-resolved, the fabric's names resolve, and a stopped gateway takes no other name away", async () => {
+  const { lab } = fabric.cluster;
+  const answers = ["--address=/www.example.com/192.0.2.80", "--local=/example.com/"];
+  lab.router.start([
+    "dnsmasq",
+    "--keep-in-foreground",
+    "--no-resolv",
+    "--no-hosts",
+    "--pid-file=",
+    ...answers,
+  ]);
+  const host = lab.addHost("desk", 3, { root: true });
+  await startResolved(host);
+  host.run(["resolvectl", "dns", "eth0", "10.77.3.1"]);
+  const resolves = (name: string, address: string) =>
+    waitFor(name, async () =>
+      (await host.runAsync(["getent", "ahostsv4", name])).stdout.startsWith(`${address} `),
+    );
+  await fabric.cluster.registered(other, { Name: "db", Address: far.ipv4, Port: 80 });
+  const desk = fabric.connect(
+    fabric.peer("add", "desk", "--network", "secret", "--dns", "resolved").stdout,
+    host,
+  );
+  await resolves("db.service.consul", far.ipv4);
+  await resolves("laptop.secret.docker.heddle", laptop.ipv4);
+  await fabric.cluster.fabric.agent(gateway).stop();
+  await resolves("www.example.com", "192.0.2.80");
+  await startGateway();
+  await fabric.cluster.connected();
+
+  host.run(["wg-quick", "down", desk.path]);
+  fabric.connect(fabric.peer("file", "desk", "--private-key-file", desk.path, "--dns", "all").stdout, host);
+  await resolves("db.service.consul", far.ipv4);
+  expect(fabric.peer("rm", "desk").status).toBe(0);
+});
 
 test("after a reboot of the gateway while no server runs, the peer returns by itself", async () => {
   await fabric.cluster.fabric.server.killHard();

@@ -5,14 +5,15 @@
  * gateway keeps them for a while, and for good once it sees the record. Only an addition needs a running gateway.
  */
 import { randomBytes } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
 import type * as z from "zod";
 import type { Clock } from "../base/clock/index.ts";
-import { FabricError } from "../base/errors/index.ts";
+import { FabricError, messageOf } from "../base/errors/index.ts";
 import { KeyedQueue } from "../base/queue/index.ts";
 import { someOf } from "../base/text/index.ts";
 import { type LabelChanges, type NetworkRecord, pinOf } from "../ipam/index.ts";
 import { hasSegment } from "../overlay/index.ts";
-import type { NodeRecord, RegistryReads } from "../registry/index.ts";
+import { containerServiceName, type NodeRecord, type RegistryReads } from "../registry/index.ts";
 import type { Store } from "../store/index.ts";
 import { peerLimits } from "./limits.ts";
 import { changeAnswer, digestOf, type GatewayState, reserveAnswer, stateAnswer } from "./messages.ts";
@@ -24,13 +25,15 @@ import { fileOf, type ShownPeer, showPeer } from "./shown-peer.ts";
 export interface DirectoryOptions {
   readonly store: Store;
   readonly clock: Clock;
-  readonly registry: Pick<RegistryReads, "node" | "nodes" | "serviceRanges">;
+  readonly registry: Pick<RegistryReads, "node" | "nodes" | "serviceRanges" | "hasInstance">;
   readonly networks: () => Promise<readonly NetworkRecord[]>;
   /** Returns the answer of each agent, or the reason why there is none. */
   readonly ask: (
     nodes: readonly string[],
     json: string,
   ) => Promise<ReadonlyMap<string, { readonly json: string } | { readonly reason: string }>>;
+  /** Returns the set that declares a peer. */
+  readonly setOf: (name: string) => Promise<string | undefined>;
   /** @throws CONTROL_CAPABILITY_MISSING */
   readonly assertOffered: (action: string) => void;
 }
@@ -76,7 +79,12 @@ export class PeerDirectory {
   /** Without `via`, it chooses the gateway. @throws as `declare` */
   async add(given: Omit<PeerSpec, "via"> & { readonly via?: string }): Promise<Confirmed<ShownPeer>> {
     const spec = this.define({ ...given, via: given.via ?? (await this.#defaultGateway(given.name)) });
-    return this.#inTurn(spec, async () => this.#confirmed(firstOf(await this.#create([spec]))));
+    const sharesName = this.#options.registry.hasInstance(
+      containerServiceName(spec.name, spec.network),
+      () => true,
+    );
+    const peer = await this.#inTurn(spec, async () => this.#confirmed(firstOf(await this.#create([spec]))));
+    return { ...peer, ...(sharesName && { sharesName }) };
   }
 
   /** Returns the normal form, in which the gateway has the name of its node. @throws PEER_INVALID */
@@ -122,9 +130,11 @@ export class PeerDirectory {
     await this.#records.update(await this.#find("update", spec.name), (peer) => ({ ...peer, spec }));
   }
 
-  /** @throws PEER_NOT_FOUND, PEER_INVALID, PEER_GATEWAY_FAILED */
+  /** @throws PEER_NOT_FOUND, PEER_DECLARED, PEER_INVALID, PEER_GATEWAY_FAILED */
   async update(name: string, change: PeerChange): Promise<Confirmed<ShownPeer>> {
     const known = await this.#find("update", name);
+    if (!isDeepStrictEqual(changed(known.spec, change), known.spec))
+      await this.#assertUndeclared("update", name);
     const ranges = await this.#ranges();
     const node = this.#options.registry.node(known.spec.via);
     const state = change.issuesFile && (await this.#ask(known.spec, { kind: "peer-state" }, stateAnswer));
@@ -140,16 +150,40 @@ export class PeerDirectory {
     return this.#confirmed(updated);
   }
 
-  /** Resolves when the gateway has ended the peer's traffic, or cannot be asked. @throws PEER_NOT_FOUND */
-  async remove(
-    name: string,
-    waits = true,
-  ): Promise<Confirmed<{ readonly name: string; readonly via: string }>> {
+  /** Removes a peer of a declaration, without waiting for its gateway. @throws PEER_NOT_FOUND */
+  async undeclare(name: string): Promise<void> {
+    await this.#records.remove(await this.#find("remove", name));
+  }
+
+  /** Returns a sentence for each of these gateways that cannot apply a change now. */
+  async silentGateways(nodes: readonly string[]): Promise<readonly string[]> {
+    const states = await this.#askSafely([...new Set(nodes)], { kind: "peer-state" }, stateAnswer);
+    return [...states].flatMap(([node, state]) => {
+      const why = typeof state === "string" ? state : state.problem;
+      return why === undefined
+        ? []
+        : `gateway ${node} has not confirmed the change, so its peers may keep their access: ${why}`;
+    });
+  }
+
+  /** Resolves when the gateway has ended the peer's traffic, or cannot be asked. @throws PEER_NOT_FOUND, PEER_DECLARED */
+  async remove(name: string): Promise<Confirmed<{ readonly name: string; readonly via: string }>> {
     const peer = await this.#find("remove", name);
+    await this.#assertUndeclared("remove", name);
     await this.#records.remove(peer);
     const { via } = peer.spec;
-    const unconfirmed = waits && (await this.#whyUnconfirmed(via, { id: peer.id }));
+    const unconfirmed = await this.#whyUnconfirmed(via, { id: peer.id });
     return { name, via, ...(unconfirmed && { unconfirmed }) };
+  }
+
+  /** The servers would undo the change within seconds, and the operator would believe that an access has ended. */
+  async #assertUndeclared(verb: string, name: string): Promise<void> {
+    const set = await this.#options.setOf(name);
+    if (set === undefined) return;
+    throw new FabricError(
+      "PEER_DECLARED",
+      `${verb} peer "${name}": set "${set}" would undo that; change its declaration, and apply it`,
+    );
   }
 
   async #create(specs: readonly PeerSpec[]): Promise<readonly StoredPeer[]> {
@@ -185,12 +219,8 @@ export class PeerDirectory {
     return { ...spec, file: fileOf(peer, ranges), ...(unconfirmed && { unconfirmed }) };
   }
 
-  /** The change is stored, so no failure here may become an error. */
   async #whyUnconfirmed(via: string, change: object): Promise<string | undefined> {
-    const answers = await this.#askAll([via], { kind: "peer-change", ...change }, changeAnswer).catch(
-      (error: Error) => new Map([[via, error.message]]),
-    );
-    const answer = answers.get(via);
+    const answer = (await this.#askSafely([via], { kind: "peer-change", ...change }, changeAnswer)).get(via);
     return typeof answer === "string" ? answer : answer?.problem;
   }
 
@@ -235,6 +265,13 @@ export class PeerDirectory {
     const answer = (await this.#askAll([via], question, shape)).get(via) ?? "";
     if (typeof answer !== "string") return answer;
     throw new FabricError("PEER_GATEWAY_FAILED", `set up peer "${name}" on gateway ${via}: ${answer}`);
+  }
+
+  /** For questions after a change is stored, whose failure must not become an error. */
+  #askSafely<T extends object>(nodes: readonly string[], question: object, shape: z.ZodType<T>) {
+    return this.#askAll(nodes, question, shape).catch(
+      (error) => new Map(nodes.map((node) => [node, messageOf(error)])),
+    );
   }
 
   /** Returns the answer of each node, or the reason why there is none. */

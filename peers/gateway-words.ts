@@ -49,7 +49,7 @@ export function describePeer(
   if (expiryMs(spec) <= nowMs)
     return {
       summary: `${peer} has expired`,
-      fix: `run \`heddle peer update ${spec.name} --expires DURATION\``,
+      fix: `run \`heddle peer update ${spec.name} --expires 30d\``,
     };
   const atMs = handshakes[id];
   if (problem !== undefined || atMs === undefined)

@@ -17,6 +17,8 @@ export interface ShownPeer extends PeerSpec {
   readonly lastHandshakeMs?: number;
   /** The cause and fix of the states `failed` and `unobserved`. */
   readonly problem?: string;
+  /** Only for a new peer: a container of its network has the same DNS name. */
+  readonly sharesName?: true;
   /** What its file lacks. */
   readonly outdated?: string;
 }

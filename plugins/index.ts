@@ -2,5 +2,5 @@
 export * from "./cni/index.ts";
 export * from "./docker/index.ts";
 export * from "./endpoint/index.ts";
-export { isPeer, peerEndpoints } from "./endpoint/index.ts";
+export { peerEndpoints } from "./endpoint/index.ts";
 export * from "./netavark/index.ts";

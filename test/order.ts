@@ -16,6 +16,7 @@ export const longest = {
     "test/e2e/cli.test.ts",
     "test/packages/debian.test.ts",
     "test/e2e/bgp.test.ts",
+    "test/e2e/peers.test.ts",
     "test/e2e/service-addresses.test.ts",
     "test/e2e/datacenters.test.ts",
   ],

@@ -61,6 +61,8 @@ function samples({ name, session, query, accessor, policy }: Entries): Record<st
     "/v1/heddle/apply": { body: { declaration: {} } },
     "/v1/heddle/backups": { body: { file: "backup" } },
     "/v1/heddle/plan": { body: { declaration: {} } },
+    "/v1/heddle/peers": { body: { name, network: name, publicKey: "" } },
+    "/v1/heddle/peers/*": { body: {} },
     "/v1/heddle/bgp/peers": { body: { name } },
     "/v1/heddle/bgp/peers/*": { body: {} },
     "/v1/heddle/discover": { query: "?need=/all" },

@@ -59,6 +59,8 @@ export interface Kind<Entry = unknown, Spec extends object = object> {
   /** Creates many members faster than `put`. It calls `beforeWrite` before each write, and stops if that throws. */
   createAll?(specs: readonly Spec[], beforeWrite: () => void): Promise<unknown>;
   remove(spec: Spec): Promise<unknown>;
+  /** After an apply has changed or removed these members, returns why that is not in force yet, one sentence per cause. */
+  unconfirmed?(before: readonly Spec[]): Promise<readonly string[]>;
   /** Returns the entry for `--import`; undefined for what is temporary or cannot be declared. Default: the spec. */
   declare?(spec: Spec, source: Source | undefined): unknown;
 }

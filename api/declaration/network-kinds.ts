@@ -40,6 +40,9 @@ export function networkKind(host: DeclarationHost): Kind<Entry<"networks">, Netw
       const refuse = (why: string) =>
         new FabricError("IPAM_NETWORK_IN_USE", `delete network "${name}": ${why}`);
       const { containers, unobserved } = await addresses.containers({ network: name });
+      const peer = containers.find(({ container }) => container?.runtime === "peer")?.container;
+      if (peer)
+        throw refuse(`it has peers, such as ${peer.name}; remove them first, with an apply of their own`);
       const nodes = someOf([...new Set(containers.map(({ node }) => node))]);
       if (containers.length > 0)
         throw refuse(`it is in use by ${count(containers.length, "container")} on ${nodes}; stop them first`);
@@ -106,7 +109,8 @@ export function peerKind({ peers }: DeclarationHost): Kind<Entry<"peers">, PeerS
       before.network !== after.network || before.via !== after.via || before.publicKey !== after.publicKey,
     put: (spec, before) => (before ? peers.redeclare(spec) : peers.declare([spec])),
     createAll: (specs, beforeWrite) => peers.declare(specs, beforeWrite),
-    remove: ({ name }) => peers.remove(name, false),
+    remove: ({ name }) => peers.undeclare(name),
+    unconfirmed: (before) => peers.silentGateways(before.map(({ via }) => via)),
   };
 }
 

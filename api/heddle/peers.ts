@@ -44,6 +44,10 @@ const peer = wireguardPeerSpec
       .describe("Only in the list."),
     lastHandshakeMs: z.number().exactOptional(),
     problem: z.string().exactOptional(),
+    sharesName: z
+      .literal(true)
+      .exactOptional()
+      .describe("For a new peer: a container has the same DNS name."),
     outdated: z.string().exactOptional().describe("What that file lacks."),
     unconfirmed,
   })

@@ -29,7 +29,16 @@ function shapes() {
     after: content.exactOptional(),
     refusal: z.strictObject({ code: z.string(), message: z.string(), details: content }).exactOptional(),
   });
-  const plan = z.strictObject({ set: z.string(), id: z.string(), steps: z.array(step), unchanged: z.int() });
+  const plan = z.strictObject({
+    set: z.string(),
+    id: z.string(),
+    steps: z.array(step),
+    unchanged: z.int(),
+    unconfirmed: z
+      .array(z.string())
+      .exactOptional()
+      .describe("After an apply: the changes that are stored, but may not be in force."),
+  });
   const set = z.strictObject({
     name: z.string(),
     members: z.record(z.string(), z.int()).describe("Their number, by section of the declaration."),

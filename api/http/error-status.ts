@@ -25,6 +25,7 @@ const statusOfCode: Partial<Record<ErrorCode, number>> = {
   BGP_LIMIT: 429,
   PEER_INVALID: 400,
   PEER_NOT_FOUND: 404,
+  PEER_DECLARED: 409,
   PEER_EXISTS: 409,
   PEER_GATEWAY_FAILED: 409,
   PEER_LIMIT: 429,

@@ -65,6 +65,7 @@ export async function apply(path: string, options: ApplyOptions): Promise<void> 
     );
   const { found } = await submit("apply", path, options);
   print(options, found, () => planText(found, "done"));
+  failUnconfirmed(found);
 }
 
 export async function list(options: RemoteOptions): Promise<void> {
@@ -106,6 +107,12 @@ export async function remove(
   }
   const done = await ask<SetPlan>(options, "POST", "apply", request);
   print(options, done, () => `${planText(done, "done")}\ndeleted set ${name}`);
+  failUnconfirmed(done);
+}
+
+function failUnconfirmed({ unconfirmed = [] }: SetPlan): void {
+  warn(unconfirmed);
+  if (unconfirmed.length > 0) process.exitCode = 1;
 }
 
 async function submit(route: "plan" | "apply", path: string, options: ApplyOptions) {

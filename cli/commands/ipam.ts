@@ -107,7 +107,7 @@ function verdict({ kind, node, network, container, service, services, reason }: 
   switch (kind) {
     case "container":
       return container
-        ? `is container ${container.name} on ${node}`
+        ? `is ${container.runtime === "peer" ? "peer" : "container"} ${container.name} on ${node}`
         : `is a Docker container on ${node}; its name is not known`;
     case "node":
       return network === undefined

@@ -1,8 +1,8 @@
 /** `heddle peer add | file | update | ls | rm`. A private key is created or read here, and never sent. */
-import { fchmodSync, fstatSync } from "node:fs";
-import { FabricError } from "../../base/errors/index.ts";
-import { printableLines, readText } from "../../base/files/index.ts";
-import { ago } from "../../base/text/index.ts";
+import { fchmodSync, fstatSync, writeFileSync } from "node:fs";
+import { FabricError, messageOf } from "../../base/errors/index.ts";
+import { printableJson, printableLines, readText } from "../../base/files/index.ts";
+import { ago, someOf } from "../../base/text/index.ts";
 import { newKeyPair, publicKeyOf } from "../../overlay/index.ts";
 import {
   type Confirmed,
@@ -38,6 +38,7 @@ interface AddOptions extends FileOptions, SettingOptions {
 }
 
 const peers = "/v1/heddle/peers";
+const expiryMaxMs = 100 * 365 * 24 * 3_600_000;
 
 export async function add(name: string, options: AddOptions): Promise<void> {
   const { network, via, publicKey: own } = options;
@@ -55,10 +56,18 @@ export async function add(name: string, options: AddOptions): Promise<void> {
   };
   const peer = await connect(options).json<Confirmed<ShownPeer>>("POST", peers, spec);
   const { addresses, endpoint } = peer.file;
-  await printFile(peer, options, privateKey, [
+  const advice = [
     `added peer ${name} with ${addresses.join(" and ")}; it connects to ${endpoint} (UDP) on gateway ${peer.via}`,
     ...(privateKey === undefined ? [] : ["Heddle keeps no copy of its private key."]),
-  ]);
+    ...(peer.sharesName
+      ? [`A container of ${network} is also called ${name}, so DNS now answers with both.`]
+      : []),
+  ];
+  await printFile(peer, options, privateKey, advice).catch(async (error: unknown) => {
+    // Nobody has its key.
+    if (privateKey !== undefined) await connect(options).send("DELETE", pathOf(name));
+    throw error;
+  });
 }
 
 export async function file(name: string, options: FileOptions): Promise<void> {
@@ -111,14 +120,12 @@ export async function list(options: RemoteOptions): Promise<void> {
     ],
   );
   const head = ["NAME", "NETWORK", "ADDRESS", "GATEWAY", "STATE", "HANDSHAKE", "EXPIRES", "FILE", "LABELS"];
-  const notes = new Set(
-    found.flatMap(({ problem, outdated }) => [
-      ...(problem === undefined ? [] : [problem]),
-      ...(outdated === undefined
-        ? []
-        : [`outdated: ${outdated}; print a new file with \`heddle peer file NAME\``]),
-    ]),
+  const outdated = [...Map.groupBy(found, (peer) => peer.outdated)].flatMap(([why, some]) =>
+    why === undefined
+      ? []
+      : `${someOf(some.map(({ name }) => name))}: ${why}; print a new file with \`heddle peer file NAME\``,
   );
+  const notes = new Set([...found.flatMap(({ problem }) => problem ?? []), ...outdated]);
   print(options, found, () => [table(head, rows), ...(notes.size > 0 ? ["", ...notes] : [])].join("\n"));
 }
 
@@ -127,12 +134,21 @@ function settingsOf({ label, removeLabel = [], endpoint, expires }: SettingOptio
     ...Object.fromEntries(removeLabel.map((key) => [key, null])),
     ...keyValues("--label", label),
   };
-  const endsAt = (text: string) => new Date(Date.now() + duration("--expires", text)).toISOString();
   return {
     ...(Object.keys(labels).length > 0 && { labels }),
     ...(endpoint !== undefined && { endpoint }),
     ...(expires !== undefined && { expires: expires === "never" ? null : endsAt(expires) }),
   };
+}
+
+/** The server checks a date. */
+function endsAt(text: string): string {
+  if (/^\d{4}-/.test(text)) return text;
+  const [, days] = /^(\d+)d$/.exec(text) ?? [];
+  const ms = duration("--expires", days === undefined ? text : `${24 * Number(days)}h`);
+  if (ms > expiryMaxMs)
+    throw usage(`read --expires ${text}: that is more than 100 years; omit it, or give \`never\``);
+  return new Date(Date.now() + ms).toISOString();
 }
 
 /** Runs before the request, because the private key of a peer that was added cannot be printed again. */
@@ -153,8 +169,8 @@ async function printFile(
 ): Promise<void> {
   const text = printPeerFile(peer.file, options.dns, privateKey);
   if (privateKey !== undefined) keepPrivate(process.stdout.fd);
-  if (options.qr) process.stdout.write(await qrCode(text.replace(/^#.*\n/gm, "")));
-  else print(options, { ...peer, text: `${text}\n` }, () => text);
+  const plain = options.json ? printableJson({ ...peer, text: `${text}\n` }) : printableLines(text);
+  write(options.qr ? await qrCode(text.replace(/^#.*\n/gm, "")) : `${plain}\n`);
   const notes = [
     ...advice,
     ...(privateKey === undefined
@@ -168,6 +184,19 @@ async function printFile(
       : [`The gateway does not serve the peer yet: ${peer.unconfirmed}`]),
   ];
   if (!options.json && notes.length > 0) process.stderr.write(`\n${printableLines(notes.join("\n"))}\n`);
+}
+
+/** Not through the stream, whose errors end the process. */
+function write(text: string): void {
+  try {
+    writeFileSync(process.stdout.fd, text);
+  } catch (cause) {
+    throw new FabricError(
+      "FILES_WRITE_FAILED",
+      `print the file: ${messageOf(cause)}; choose another output`,
+      { cause },
+    );
+  }
 }
 
 /** The shell creates a file that all users can read. A file of another owner stays as it is. */

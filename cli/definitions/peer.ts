@@ -22,7 +22,7 @@ export function definePeer(program: Command): void {
       "add a peer, and print its file for wg-quick and the WireGuard apps",
       "heddle peer add laptop --network shop --label team=ops > shop.conf",
       "heddle peer add phone --network shop --qr --dns all",
-      "heddle peer add db7 --network shop --public-key @db7.pub --expires 720h",
+      "heddle peer add db7 --network shop --public-key @db7.pub --expires 30d",
     ),
   )
     .argument("<name>", "name of the peer, also in DNS")
@@ -34,7 +34,10 @@ export function definePeer(program: Command): void {
     )
     .option("--endpoint <host[:port]>", endpointHelp)
     .option("--public-key <key>", "the peer's own public key, or @FILE (default: create a key pair here)")
-    .option("--expires <duration>", "end the peer's traffic after this time")
+    .option(
+      "--expires <time>",
+      "end the peer's traffic after a time such as 12h or 30d, or at a date such as 2030-01-31 (UTC)",
+    )
     .action(async (name, options) => (await commands()).add(name, options));
   withFile(
     define(
@@ -56,13 +59,13 @@ export function definePeer(program: Command): void {
       peer,
       "update",
       "change a peer's labels, expiry or endpoint; its address and its key stay",
-      "heddle peer update laptop --label team=dev --expires 720h",
+      "heddle peer update laptop --label team=dev --expires 30d",
     ),
   )
     .argument("<name>", "name of the peer")
     .option("--label <key=value...>", labelHelp)
     .option("--remove-label <key...>", "remove a label")
-    .option("--expires <duration>", "end the peer's traffic after this time from now, or `never`")
+    .option("--expires <time>", "end the peer's traffic after a time from now, at a date, or `never`")
     .option("--endpoint <host[:port]>", endpointHelp)
     .action(async (name, options) => (await commands()).update(name, options));
   remote(

@@ -15,6 +15,7 @@ import { GrpcServer } from "../grpc/grpc-server.ts";
 import type { HttpHandler } from "../http-exchange.ts";
 import { type ControlServerLimits, controlServerLimits } from "../limits.ts";
 import type { CertificateIssuer } from "../trust/index.ts";
+import { peersView } from "../view-items.ts";
 import { CallCount } from "./calls/call-count.ts";
 import type { PoolService } from "./calls/pool-service.ts";
 import { serveCalls } from "./calls/serve-calls.ts";
@@ -39,7 +40,6 @@ import { catalogViewSources } from "./views/catalog-view-sources.ts";
 import { fabricViewSource } from "./views/fabric-view-source.ts";
 import { keyViewSource } from "./views/key-view-source.ts";
 import { nodeListViewSource } from "./views/node-list-view-source.ts";
-import { peersViewSource } from "./views/peers-view-source.ts";
 import { serviceAddressViewSources } from "./views/service-address-views.ts";
 import { trustViewSource } from "./views/trust-view-source.ts";
 import { ViewHub } from "./views/view-hub.ts";
@@ -115,10 +115,14 @@ export class ControlServer {
       waitMaxMs: limits.pendingConnectionMs,
       passMaxMs: limits.enterMs,
     });
-    const sources = [
+    const sources: ViewSource[] = [
       fabricViewSource(store, clock),
       ...catalogViewSources(registry, clock, options.federation),
-      peersViewSource(store, clock),
+      {
+        prefix: peersView(""),
+        open: async (node, sink) =>
+          (await import("./views/peers-view.ts")).openPeersView(store, clock, node, sink),
+      },
       keyViewSource(registry, limits),
       nodeListViewSource(registry, clock),
       ...serviceAddressViewSources(registry, clock),

@@ -25,6 +25,6 @@ export type { NodeReports } from "./reports/node-reports.ts";
 export type { ExpectedServer } from "./reports/server-roster.ts";
 export type { ServerWatch } from "./reports/server-watch.ts";
 export { serverIdentity } from "./server-identity.ts";
-export { type ServerPart, serverPart } from "./server-part.ts";
+export { type ServerHooks, type ServerPart, serverPart } from "./server-part.ts";
 export type { ServerStore } from "./server-store.ts";
 export { assertNoServiceRange, chooseServiceRanges } from "./service-ranges.ts";

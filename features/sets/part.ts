@@ -2,7 +2,13 @@
  * The part for sets. While the fabric has no set, it only watches an empty prefix; all other code is loaded on
  * demand.
  */
-import { type ComponentStatus, type SetBackend, type SetRecords, setLimits } from "../../api/index.ts";
+import {
+  type ComponentStatus,
+  type SetBackend,
+  type SetMember,
+  type SetRecords,
+  setLimits,
+} from "../../api/index.ts";
 import { every } from "../../base/clock/index.ts";
 import { ago, count, someOf } from "../../base/text/index.ts";
 import { backendsPart, serverPart, storePart } from "../../daemon/server/index.ts";
@@ -11,7 +17,7 @@ import { PrefixMirror } from "../../store/index.ts";
 import { peersPart } from "../peers/server/part.ts";
 import { policyPart } from "../policy/server/part.ts";
 import type { openSets } from "./open-sets.ts";
-import { currentReport } from "./records.ts";
+import { currentReport, readSets } from "./records.ts";
 
 export const setsPart = serverPart({
   name: "sets",
@@ -53,6 +59,10 @@ export const setsPart = serverPart({
     };
     return {
       backends: { sets, setRecords },
+      async setOfPeer(peer) {
+        const has = ({ section, name }: SetMember) => section === "peers" && name === peer;
+        return [...(await readSets(store))].find(([, { members }]) => members.some(has))?.[0];
+      },
       serve() {
         const timer = every(setLimits.setCheckMs, clock, () =>
           check().catch((error: unknown) =>

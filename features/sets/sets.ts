@@ -15,6 +15,7 @@ import {
   type PolicyBackend,
   type ServerAcl,
   type SetBackend,
+  type SetChange,
   type SetMember,
   type SetPlan,
   type SetRequest,
@@ -116,7 +117,8 @@ export class Sets implements SetBackend {
         await remove(removals.filter((change) => !change.kind.replaces && !isPolicyChange(change)));
         await store.txn({ success: setWrites(set, record) });
         log.info({ set, plan: id, steps: steps.length }, "applied a set");
-        return plan;
+        const unconfirmed = await whyUnconfirmed(changes);
+        return { ...plan, ...(unconfirmed.length > 0 && { unconfirmed }) };
       }),
     );
   }
@@ -163,6 +165,16 @@ export class Sets implements SetBackend {
       this.#requests--;
     }
   }
+}
+
+async function whyUnconfirmed(changes: readonly SetChange[]): Promise<string[]> {
+  const ended = changes.filter(
+    ({ action }) => action === "change" || action === "replace" || action === "remove",
+  );
+  const reasons = [...Map.groupBy(ended, ({ kind }) => kind)].map(
+    async ([kind, own]) => (await kind.unconfirmed?.(own.flatMap(({ before }) => before ?? []))) ?? [],
+  );
+  return (await Promise.all(reasons)).flat();
 }
 
 function idOf({ section, name }: Pick<SetMember, "section" | "name">): string {

@@ -15,6 +15,7 @@ import { endAt, nodeEnd } from "./ends.ts";
 import type { TraceEnd } from "./facts.ts";
 import { facing, findContainer } from "./find-container.ts";
 import { agentHop, conclude, judgeHops, unchecked } from "./hop.ts";
+import { beyondPeer } from "./hops/ends.ts";
 import { hopKinds, probeKinds } from "./hops/index.ts";
 import { judgeSourceDrops, sourcesHop } from "./hops/sources.ts";
 import { hasAnswer } from "./live.ts";
@@ -76,8 +77,12 @@ export class Tracer {
     const drops = isUnexplained ? await this.#findSourceDrops(sent, caller) : [];
     // A peer has a smaller MTU than containers, and its gateway tells their TCP and UDP so.
     const hasPeer = seen.some(({ hop }) => hop === "peer");
-    const all = [...seen, ...drops, ...probes.filter(({ hop }) => !hasPeer || hop !== "size")];
     const receiver = received?.own ?? other;
+    const all = beyondPeer(hops, receiver) ?? [
+      ...seen,
+      ...drops,
+      ...probes.filter(({ hop }) => !hasPeer || hop !== "size"),
+    ];
     return {
       from: own,
       ...(receiver && { to: receiver }),

@@ -118,11 +118,18 @@ export function updateNetwork(store: Store, name: string, changes: NetworkChange
 
 /**
  * Deletes a network. Refused while nodes hold blocks or static addresses of it, unless `force` is set: the
- * operator then confirms that no container uses them. @throws IPAM_NETWORK_NOT_FOUND, IPAM_NETWORK_IN_USE
+ * operator then confirms that no container uses them. Pinned addresses always prevent it, because their
+ * peers would enter the next network with that pool. @throws IPAM_NETWORK_NOT_FOUND, IPAM_NETWORK_IN_USE
  */
 export async function deleteNetwork(store: Store, name: string, force: boolean): Promise<void> {
   const key = ipamKeys.network(name);
   await decide(store, `delete network "${name}"`, async () => {
+    if ((await store.range(ipamKeys.pinsOf(name), { limit: 1, keysOnly: true })).items.length > 0)
+      throw new FabricError(
+        "IPAM_NETWORK_IN_USE",
+        `delete network "${name}": it has peers; remove those that \`heddle peer ls\` lists in it`,
+        { details: { network: name } },
+      );
     const modRevision = await setDeleting(store, name, true);
     const blocks = await store.range(ipamKeys.blocksOf(name), { limit: 100, keysOnly: true });
     const statics = await store.range(ipamKeys.staticsOf(name), { limit: 100, keysOnly: true });

@@ -18,7 +18,7 @@ import {
 /** The pins in one block: address → `containerId` of its owner. */
 export type BlockPins = Readonly<Record<string, string>>;
 
-/** Its owner keeps it, so that it can be removed after its network. */
+/** Its owner keeps it, so that its removal needs no other record. */
 export interface Pin {
   readonly ip: Ip;
   readonly key: string;

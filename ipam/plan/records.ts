@@ -30,6 +30,7 @@ export const ipamKeys = {
   holdsOf: (network: string) => `ipam/holds/${network}/`,
   /** The static addresses inside one block, by which a block claim and a static claim detect each other. */
   hold: (network: string, block: Cidr) => `ipam/holds/${network}/${block.replace("/", "_")}`,
+  pinsOf: (network: string) => `ipam/pins/${network}/`,
   /** The addresses inside one block that are fixed to their owners (authority/pins.ts). */
   pins: (network: string, block: Cidr) => `ipam/pins/${network}/${block.replace("/", "_")}`,
   node: (node: string) => `ipam/nodes/${encodeURIComponent(node)}`,

@@ -15,7 +15,7 @@ export { nameRecords } from "./endpoint-names.ts";
 export { hasLeases } from "./leases.ts";
 export { type OperationLimits, OperationQueue } from "./operation-queue.ts";
 export { type EndpointLimits, endpointLimits } from "./options.ts";
-export { isPeer, peerEndpoints } from "./peer-endpoints.ts";
+export { peerEndpoints } from "./peer-endpoints.ts";
 export type {
   AddressSource,
   EndpointFlows,

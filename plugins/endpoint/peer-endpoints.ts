@@ -6,7 +6,7 @@ import type { EndpointService } from "./service.ts";
 /** The interface that they share, as the gateway's namespace calls it. */
 const ifname = "node";
 
-export function isPeer({ request }: Endpoint): boolean {
+function isPeer({ request }: Endpoint): boolean {
   return request.origin.plugin === "peer";
 }
 

@@ -55,6 +55,7 @@ export async function measurePeers(): Promise<BenchResult> {
       side.samples.push(await side.transfer(roundMiB));
   const rates = ({ samples }: typeof ours) => samples.map(({ gbitPerSecond }) => gbitPerSecond);
   const removals: number[] = [];
+  other.run(other.heddle("set", "rm", "people", "--keep"));
   for (const { name } of peers.slice(0, 5))
     removals.push(await seconds(() => other.run(other.heddle("peer", "rm", name))));
   const rows = [

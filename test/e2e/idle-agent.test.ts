@@ -30,6 +30,8 @@ const lazy = [
   "node_modules/re2js/",
   "node_modules/yaml/",
   "overlay/wireguard/mesh.ts",
+  "peers/gateway.ts",
+  "peers/directory.ts",
   "render/",
   "store/etcd/",
 ];

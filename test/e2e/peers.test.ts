@@ -178,7 +178,7 @@ test("a peer cannot send from the address of another", async () => {
 });
 
 test("ipam who, flows and trace know a peer by its name", async () => {
-  expect(heddle(other, "ipam", "who", laptop.ipv4).stdout).toContain("laptop");
+  expect(heddle(other, "ipam", "who", laptop.ipv4).stdout).toContain("is peer laptop on h1");
   await waitFor("the refused flow", async () => {
     await reached(vm.place, [laptop.ipv4]);
     return /vm.*laptop/.test(heddle(gateway, "flows").stdout);
@@ -190,6 +190,14 @@ test("ipam who, flows and trace know a peer by its name", async () => {
   ]);
   const refused = heddle(gateway, "trace", "vm", `${far.ipv4}:${webPort}`);
   expect([refused.status, refused.stdout]).toEqual([1, expect.stringMatching(/policy.*db/)]);
+  const node = askApi<{ ip: string; holder: string }[]>(other, "leases").find(
+    ({ holder }) => holder === "node",
+  );
+  for (const host of ["10.77.1.1", gateway.address, node?.ip])
+    expect(heddle(gateway, "trace", "laptop", `${host}:22`)).toMatchObject({
+      status: 1,
+      stdout: expect.stringContaining("the gateway drops"),
+    });
   for (const name of ["db", "ops"]) other.run(other.heddle("policy", "rm", `demo/${name}`));
   await reaches(vm.place, far.addresses);
 });
@@ -266,7 +274,7 @@ test("a peer with its own key expires, and works again with the same file after 
 test("a new pool makes a file outdated, and the printed fix gives a current one that only its owner can read", () => {
   heddle(other, "network", "update", "demo", "--pool", "10.91.0.0/16");
   expect(fabric.peer("ls").stdout).toContain(
-    "outdated: AllowedIPs lacks 10.91.0.0/16; print a new file with `heddle peer file",
+    "laptop: AllowedIPs lacks 10.91.0.0/16; print a new file with `heddle peer file",
   );
   const path = join(other.dataDir, "new.conf");
   const command = other.heddle("peer", "file", "laptop", "--private-key-file", laptop.path);
@@ -277,6 +285,24 @@ test("a new pool makes a file outdated, and the printed fix gives a current one 
   expect(fabric.peer("file", "laptop", "--private-key-file", vm.path).stderr).toContain(
     "not the private key of peer laptop",
   );
+});
+
+test("mistakes are refused by their cause, and leave no peer behind", () => {
+  const add = (name: string, ...options: readonly string[]) => [
+    "peer",
+    "add",
+    name,
+    "--network",
+    "demo",
+    ...options,
+  ];
+  expect(heddle(other, ...add("x", "--expires", "99999999999h")).stderr).toContain("more than 100 years");
+  expect(heddle(other, ...add("x", "--via", "h9")).stderr).toContain('no node "h9"');
+  expect(heddle(other, ...add("laptop")).stderr).toContain("the name is in use");
+  const full = other.tryRun(["sh", "-c", '"$@" > /dev/full', "sh", ...other.heddle(...add("x"))]);
+  expect(full.stderr).toMatch(/^heddle: print the file: ENOSPC.*\n$/);
+  expect(fabric.list().map(({ name }) => name)).toEqual(["laptop"]);
+  expect(heddle(other, "network", "rm", "demo", "--force").stderr).toContain("it has peers");
 });
 
 test("a declaration adds, changes and removes peers by their public keys", async () => {
@@ -293,6 +319,7 @@ test("a declaration adds, changes and removes peers by their public keys", async
   await reaches(machine.place, far.addresses);
   expect(apply({ ...db7, labels: { tier: "data" } }).status).toBe(0);
   expect(shown("db7")).toMatchObject({ labels: { tier: "data" }, file: { addresses: machine.addresses } });
+  expect(fabric.peer("rm", "db7").stderr).toContain('set "people" would undo that');
   expect(apply().status).toBe(0);
   expect(await reached(machine.place, far.addresses)).toEqual([]);
 });

@@ -2,10 +2,11 @@
  * The file of one peer lasts through the bad days of its gateway, and the status names each fault with a fix that works. The
  * network is encrypted, and the nodes use the fast path. The tests build on each other.
  */
-import { existsSync, rmSync } from "node:fs";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest";
 import type { FabricStatus } from "../../api/index.ts";
+import { newKeyPair } from "../../overlay/index.ts";
 import { allApplied } from "../lab/barrier.ts";
 import { wireguardLinkOf } from "../lab/cloud-fabric.ts";
 import { ready, run, waitFor } from "../lab/command.ts";
@@ -162,6 +163,10 @@ test("the status names a firewall that closes the port, and doctor opens it", as
 test("the status names a gateway that is down and a port that is taken, but no laptop that is off", async () => {
   laptop.host.run(["wg-quick", "down", laptop.path]);
   expect(fabric.peer("add", "spare", "--network", "secret").status).toBe(0);
+  const path = join(other.dataDir, "people.json");
+  const declared = { name: "db7", network: "secret", via: "h1", publicKey: newKeyPair().publicKey };
+  writeFileSync(path, JSON.stringify({ set: "people", peers: [declared] }));
+  heddle(other, "apply", path);
   await healthy();
   await fabric.powerOff();
   await problem(/gateway h1 is down/);
@@ -170,6 +175,11 @@ test("the status names a gateway that is down and a port that is taken, but no l
   expect(fabric.peer("rm", "spare")).toMatchObject({
     status: 1,
     stderr: expect.stringContaining("may stay connected"),
+  });
+
+  expect(other.tryRun(other.heddle("set", "rm", "people"))).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining("may keep their access"),
   });
 
   const squatter = gateway.start([

@@ -1,6 +1,11 @@
 /** WireGuard peers: machines without an agent. */
 export const peerCodes = [
   /**
+   * The peer belongs to a set, whose servers would undo this change.
+   * Fix: Change or remove the peer in the declaration, and run `heddle apply`.
+   */
+  "PEER_DECLARED",
+  /**
    * Another peer has this name, or has this public key at the same gateway.
    * Fix: Choose another name or key, or remove the other peer with `heddle peer rm NAME`.
    */

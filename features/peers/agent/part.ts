@@ -1,5 +1,4 @@
 /** The part that serves WireGuard peers. It loads its code only when the fabric has a gateway, or this node becomes one. */
-import { existsSync } from "node:fs";
 import type { Cidr } from "../../../base/addr/index.ts";
 import {
   agentPart,
@@ -8,8 +7,8 @@ import {
   nodePart,
   rangesPart,
 } from "../../../daemon/agent/index.ts";
-import { removeRouter, routerPath } from "../../../peers/index.ts";
-import { isPeer } from "../../../plugins/index.ts";
+import { peersLink } from "../../../overlay/index.ts";
+import { removeRouter } from "../../../peers/index.ts";
 import { peerKeys } from "../../../registry/index.ts";
 import type { NodePeers } from "./node-peers.ts";
 
@@ -49,7 +48,8 @@ export const peersPart = agentPart({
       await (await opening)?.close();
     });
     const hasRemains =
-      needs.dataplane.endpoints.list().some(isPeer) || existsSync(routerPath(context.options.runDir));
+      needs.dataplane.endpoints.list().some(({ request }) => request.origin.plugin === "peer") ||
+      (await context.kernel.link(peersLink));
     if (hasRemains || isNamed(fabric.items.keys())) await load();
     const answer = (kind: keyof NodePeers["answers"]) => async (json: string) =>
       JSON.stringify(await (await load()).answers[kind](json));

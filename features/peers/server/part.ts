@@ -12,10 +12,17 @@ import { loadPeerDirectory, type PeerDirectory } from "../../../peers/index.ts";
 import { peerKeys } from "../../../registry/index.ts";
 import { PrefixMirror } from "../../../store/index.ts";
 
+declare module "../../../daemon/server/index.ts" {
+  interface ServerHooks {
+    /** Returns the set that declares a peer. One part has this hook. */
+    setOfPeer?(name: string): Promise<string | undefined>;
+  }
+}
+
 export const peersPart = serverPart({
   name: "peers",
   needs: { storage: storePart, api: backendsPart, questions: questionsPart },
-  async open({ clock, teardown }, { storage: { store }, api: { registry, fabric }, questions }) {
+  async open({ clock, teardown, parts }, { storage: { store }, api: { registry, fabric }, questions }) {
     const gateways = await PrefixMirror.open(store, peerKeys.gateways, clock);
     teardown.add("peers", () => gateways.close());
     let opened: Promise<PeerDirectory> | undefined;
@@ -26,6 +33,7 @@ export const peersPart = serverPart({
         registry,
         networks: () => fabric.networks(),
         ask: (nodes, json) => questions.ask(nodes, json),
+        setOf: async (name) => parts.hooks.find((hooks) => hooks.setOfPeer)?.setOfPeer?.(name),
         assertOffered: (action) => assertFabricOffers(registry, action, { hasPeers: true }),
       }));
     return {

@@ -1,4 +1,5 @@
 /** Hops at the ends of a connection: the container's interface, its name, the health behind the name, the policies. */
+import type { TraceHop } from "../../../api/index.ts";
 import { count } from "../../../base/text/index.ts";
 import type { ExplainedInstance } from "../../../dns/index.ts";
 import type { NameFacts, TraceEnd } from "../facts.ts";
@@ -51,6 +52,15 @@ export const peer: HopKind = {
   judge: ({ interface: { peer: tunnel } = {} }) =>
     tunnel && (tunnel.fix === undefined ? passed(tunnel.summary) : failed(tunnel.summary, tunnel.fix)),
 };
+
+/** Returns the only hops of a trace from a peer to a host, which its gateway drops. Only the receiver knows a node's pool address. */
+export function beyondPeer(ofSender: readonly TraceHop[], to: TraceEnd | undefined): TraceHop[] | undefined {
+  const own = ofSender.find(({ hop }) => hop === peer.hop);
+  if (!own || !to || to.kind === "container" || ofSender.some(({ hop }) => hop === "service"))
+    return undefined;
+  const text = `the gateway drops the packet, because ${to.address} is no container, peer or service address`;
+  return [{ node: own.node, hop: own.hop, ...failed(text, "give that program a service address") }];
+}
 
 /** Policies and proximity make the answer depend on the client. */
 function seeExplain({ name: dnsName, client }: NameFacts): string {

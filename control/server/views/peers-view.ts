@@ -1,0 +1,54 @@
+/** The view `peers/<node>`: the private key and the peers of one gateway. Only that node may subscribe to it. */
+import type { Clock } from "../../../base/clock/index.ts";
+import { peerKeys } from "../../../registry/index.ts";
+import {
+  follow,
+  RevisionWaiters,
+  readAll,
+  readKeys,
+  type Store,
+  type StoreItem,
+  type WatchBatch,
+} from "../../../store/index.ts";
+import type { ViewFeed, ViewSink } from "./view-source.ts";
+
+export async function openPeersView(
+  store: Store,
+  clock: Clock,
+  node: string,
+  sink: ViewSink,
+): Promise<ViewFeed> {
+  const prefix = peerKeys.servedBy(node);
+  const ending = new AbortController();
+  const waiters = new RevisionWaiters();
+  const entryOf = ({ key, value }: StoreItem) =>
+    [key.slice(prefix.length), Buffer.from(value).toString()] as const;
+  let applied = 0;
+  const reach = (revision: number) => {
+    applied = revision;
+    waiters.reached(revision);
+    return revision;
+  };
+  const load = async () => {
+    const { items, first } = await readAll(store, [prefix]);
+    sink.load(first, new Map(items.map(entryOf)));
+    return reach(first);
+  };
+  const apply = ({ revision, events }: WatchBatch) => {
+    // A key may be deleted and written again in one batch, so each event is a change of its own.
+    for (const event of events) {
+      if (event.kind === "put") sink.change(revision, new Map([entryOf(event.item)]), []);
+      else sink.change(revision, new Map(), [event.key.slice(prefix.length)]);
+    }
+    reach(revision);
+  };
+  void follow(store, { prefix, clock, signal: ending.signal, load, apply, resumes: true }, await load());
+  return {
+    // The watch of a prefix does not see the revisions of other keys.
+    async caughtUp(_revision, signal) {
+      const [own] = await readKeys(store, [prefix + peerKeys.ownItem]);
+      if (own && own.modRevision > applied) await waiters.add(own.modRevision, signal);
+    },
+    close: () => ending.abort(),
+  };
+}

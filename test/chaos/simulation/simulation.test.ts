@@ -11,7 +11,8 @@ import type { PlantedBug } from "./simulation-state.ts";
 const steps = 400;
 const huntSteps = 1000;
 const allSeeds = Array.from({ length: 200 }, (_, at) => at + 1);
-const seeds = casesOfSuite(allSeeds, 10);
+/** With fewer seeds, chance decides whether the runs do enough work. */
+const seeds = casesOfSuite(allSeeds, 40);
 
 async function firstFailure(bug: PlantedBug, seedsMax: number): Promise<RunResult | undefined> {
   for (let seed = 1; seed <= seedsMax; seed++) {

@@ -2,7 +2,7 @@
  * Adds, lists, changes and removes peers. Runs on servers.
  *
  * A new peer gets its addresses from its gateway, like a container, so that the blocks of that node carry its packets. The
- * gateway keeps them for a while, and for good once it sees the record. Only an addition needs a running gateway.
+ * gateway keeps them for a while, and for good once it sees the record. Only an addition and a new file need a running gateway.
  */
 import { randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
@@ -17,7 +17,14 @@ import { containerServiceName, type NodeRecord, type RegistryReads } from "../re
 import type { Store } from "../store/index.ts";
 import { peerLimits } from "./limits.ts";
 import { changeAnswer, digestOf, type GatewayState, reserveAnswer, stateAnswer } from "./messages.ts";
-import { addressesOf, definePeerSpec, invalidPeer, type PeerRecord, type PeerSpec } from "./peer.ts";
+import {
+  addressesOf,
+  definePeerSpec,
+  expiryMs,
+  invalidPeer,
+  type PeerRecord,
+  type PeerSpec,
+} from "./peer.ts";
 import { currentRoute, type FabricRanges } from "./peer-file.ts";
 import { batchPeersMax, firstOf, PeerRecords, peerNotFound, type StoredPeer } from "./peer-records.ts";
 import { fileOf, type ShownPeer, showPeer } from "./shown-peer.ts";
@@ -79,6 +86,8 @@ export class PeerDirectory {
   /** Without `via`, it chooses the gateway. @throws as `declare` */
   async add(given: Omit<PeerSpec, "via"> & { readonly via?: string }): Promise<Confirmed<ShownPeer>> {
     const spec = this.define({ ...given, via: given.via ?? (await this.#defaultGateway(given.name)) });
+    if (expiryMs(spec) <= this.#options.clock.wallMs())
+      throw invalidPeer(spec.name, `it would have expired at ${spec.expires}; give a later time`);
     const sharesName = this.#options.registry.hasInstance(
       containerServiceName(spec.name, spec.network),
       () => true,

@@ -297,6 +297,7 @@ test("mistakes are refused by their cause, and leave no peer behind", () => {
     ...options,
   ];
   expect(heddle(other, ...add("x", "--expires", "99999999999h")).stderr).toContain("more than 100 years");
+  expect(heddle(other, ...add("x", "--expires", "2020-01-31")).stderr).toContain("give a later time");
   expect(heddle(other, ...add("x", "--via", "h9")).stderr).toContain('no node "h9"');
   expect(heddle(other, ...add("laptop")).stderr).toContain("the name is in use");
   const full = other.tryRun(["sh", "-c", '"$@" > /dev/full', "sh", ...other.heddle(...add("x"))]);

@@ -87,15 +87,7 @@ export class PeerFabric {
   }
 
   connect(file: string, host: Host = this.#home.addHost()): Machine {
-    // wireguard-go has one socket directory for all namespaces.
-    const link = `wg${process.pid}x${links++}`;
-    const path = join(host.dataDir, `${link}.conf`);
-    writeFileSync(path, file, { mode: 0o600 });
-    host.run(["wg-quick", "up", path]);
-    const addresses = (/^Address = (.*)/m.exec(file)?.[1] ?? "")
-      .split(", ")
-      .map((each) => each.replace(/\/.*/, ""));
-    const machine = { host, place: host, link, path, addresses, ipv4: addresses[0] ?? "" };
+    const machine = startTunnel(host, file);
     this.#machines.push(machine);
     serve(host);
     return machine;
@@ -119,7 +111,7 @@ export class PeerFabric {
   async powerOff(): Promise<void> {
     const { cluster, gateway } = this;
     await cluster.fabric.agent(gateway).killHard();
-    this.#deleteTunnels(gateway);
+    deleteTunnels(gateway);
     cluster.lab.resetNetwork(gateway);
   }
 
@@ -127,20 +119,32 @@ export class PeerFabric {
     for (const { host, link } of this.#machines) host.tryRun(["ip", "link", "delete", link]);
     for (const host of this.cluster.hosts) {
       await this.cluster.fabric.agent(host).killHard();
-      this.#deleteTunnels(host);
+      deleteTunnels(host);
     }
     await this.#home.dispose();
     await this.cluster.dispose();
   }
+}
 
-  /** `wireguard-go` would keep the namespaces alive. */
-  #deleteTunnels(host: Host): void {
-    const namespace = join(host.runDir, "peers.netns");
-    for (const enter of [host.enter, ["nsenter", `--net=${namespace}`]])
-      for (const link of tryRun([...enter, "ip", "-brief", "link"]).stdout.match(/^heddle(wg|pr)\w+/gm) ?? [])
-        tryRun([...enter, "ip", "link", "delete", link]);
-    tryRun(["umount", namespace]);
-  }
+export function startTunnel(host: Host, file: string): Machine {
+  // wireguard-go has one socket directory for all namespaces.
+  const link = `wg${process.pid}x${links++}`;
+  const path = join(host.dataDir, `${link}.conf`);
+  writeFileSync(path, file, { mode: 0o600 });
+  host.run(["wg-quick", "up", path]);
+  const addresses = (/^Address = (.*)/m.exec(file)?.[1] ?? "")
+    .split(", ")
+    .map((each) => each.replace(/\/.*/, ""));
+  return { host, place: host, link, path, addresses, ipv4: addresses[0] ?? "" };
+}
+
+/** `wireguard-go` would keep the namespaces alive. */
+export function deleteTunnels(host: Host): void {
+  const namespace = join(host.runDir, "peers.netns");
+  for (const enter of [host.enter, ["nsenter", `--net=${namespace}`]])
+    for (const link of tryRun([...enter, "ip", "-brief", "link"]).stdout.match(/^heddle(wg|pr)\w+/gm) ?? [])
+      tryRun([...enter, "ip", "link", "delete", link]);
+  tryRun(["umount", namespace]);
 }
 
 /** Answers HTTP on all addresses of the place. */

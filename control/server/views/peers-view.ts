@@ -35,11 +35,9 @@ export async function openPeersView(
     return reach(first);
   };
   const apply = ({ revision, events }: WatchBatch) => {
-    // A key may be deleted and written again in one batch, so each event is a change of its own.
-    for (const event of events) {
-      if (event.kind === "put") sink.change(revision, new Map([entryOf(event.item)]), []);
-      else sink.change(revision, new Map(), [event.key.slice(prefix.length)]);
-    }
+    const puts = events.flatMap((event) => (event.kind === "put" ? [entryOf(event.item)] : []));
+    const deletes = events.flatMap((event) => (event.kind === "put" ? [] : event.key.slice(prefix.length)));
+    sink.change(revision, new Map(puts), deletes);
     reach(revision);
   };
   void follow(store, { prefix, clock, signal: ending.signal, load, apply, resumes: true }, await load());

@@ -19,7 +19,7 @@ export interface ShownPeer extends PeerSpec {
   readonly problem?: string;
   /** Only for a new peer: a container of its network has the same DNS name. */
   readonly sharesName?: true;
-  /** What its file lacks. */
+  /** The reason why its file is outdated. */
   readonly outdated?: string;
 }
 

@@ -2,5 +2,4 @@
 export * from "./cni/index.ts";
 export * from "./docker/index.ts";
 export * from "./endpoint/index.ts";
-export { peerEndpoints } from "./endpoint/index.ts";
 export * from "./netavark/index.ts";

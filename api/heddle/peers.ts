@@ -48,7 +48,7 @@ const peer = wireguardPeerSpec
       .literal(true)
       .exactOptional()
       .describe("For a new peer: a container has the same DNS name."),
-    outdated: z.string().exactOptional().describe("What that file lacks."),
+    outdated: z.string().exactOptional().describe("The reason why that file is outdated."),
     unconfirmed,
   })
   .register(models, { id: "Peer" });

@@ -160,7 +160,7 @@ export interface ControlClientLimits {
   readonly silenceMinMs: number;
   /** A connection that lasted this long resets the silence timeout to its minimum. */
   readonly calmAfterMs: number;
-  /** Maximum time after the loss of a connection during which HTTP requests wait for another server. */
+  /** Maximum time after the agent's start or the loss of a connection during which requests wait for a server. */
   readonly failoverHoldMs: number;
   /** Timeout for a block or static claim. */
   readonly callTimeoutMs: number;

@@ -29,6 +29,7 @@ export interface DockerNetworkOptions {
   readonly limits?: ProcessLimits["endpoints"];
   readonly dataplane: Dataplane;
   readonly client: Pick<ControlClient, "http">;
+  readonly failover: { over(signal: AbortSignal): Promise<void> };
   readonly fabric: ViewHandle;
   readonly kernel: Kernel;
   readonly journal: Store;
@@ -117,10 +118,11 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
   };
 }
 
-function fabricPlan({ dataplane, client, fabric, clock }: DockerNetworkOptions): FabricPlan {
+function fabricPlan({ dataplane, client, failover, fabric, clock }: DockerNetworkOptions): FabricPlan {
   const change = async (method: string, target: string, body: object | undefined, signal: AbortSignal) => {
     const headers = { "content-type": "application/json" };
     const bytes = Buffer.from(body === undefined ? "" : JSON.stringify(body));
+    await failover.over(signal);
     const response = await client.http.whole({ method, target, headers, body: bytes }, { signal });
     if (response.status >= 300) throw refusalOf(response.body);
   };

@@ -76,6 +76,7 @@ export const dockerDriverPart = agentPart({
     const docker = await openDockerNetwork({
       dataplane,
       client: connection.client,
+      failover: connection.failover,
       fabric: connection.fabric,
       kernel,
       journal,

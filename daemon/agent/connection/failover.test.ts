@@ -139,6 +139,32 @@ describe("a request after the loss of the connection", () => {
   });
 });
 
+test("a claim of addresses waits for the first welcome, also with one server, and is repeated at the next one", async () => {
+  const clock = new ManualClock();
+  const servers = ["a"];
+  const failover = new Failover({ ...fixedServers([]), all: () => servers }, clock);
+  const calls: PromiseWithResolvers<string>[] = [];
+  const connect = (address: string) => {
+    failover.follow({ kind: "connected", address, welcome: {} as ServerWelcome });
+    return clock.advance(0);
+  };
+  failover.begin();
+  const claim = failover.across(() => {
+    const call = Promise.withResolvers<string>();
+    calls.push(call);
+    return call.promise;
+  });
+  await clock.advance(controlClientLimits.failoverHoldMs - 1);
+  expect(calls).toHaveLength(0);
+  await connect("a");
+  servers.push("b");
+  calls[0]?.reject(lost);
+  failover.follow({ kind: "disconnected", address: "a", error: lost });
+  await connect("b");
+  calls[1]?.resolve("10.0.0.0/26");
+  expect(await claim).toBe("10.0.0.0/26");
+});
+
 describe("a request in flight", () => {
   test("is repeated only once", async () => {
     const { send, lose, connect, sent, failures } = agent();

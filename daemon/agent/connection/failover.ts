@@ -1,9 +1,9 @@
 /**
  * Hides a change of server from the clients of an agent, like Consul's `rpc_hold_timeout`.
  *
- * A failover begins when an agent that knows several servers loses its connection. It ends with the next connection,
- * when every server has failed once, or after `failoverHoldMs`. Requests wait only during a failover, so they fail at
- * once for the rest of an outage.
+ * A failover begins when the agent starts, and when an agent that knows several servers loses its connection. It ends
+ * with the next connection, when every server has failed once, or after `failoverHoldMs`. Requests wait only during a
+ * failover, so they fail at once for the rest of an outage.
  *
  * Always holds: a write is sent at most once, and a read at most twice. A response that has begun is not repeated.
  */
@@ -43,7 +43,7 @@ export class Failover {
     }
   }
 
-  /** An agent also calls this at its start, if clients have waited for it in the queue of a kept socket. */
+  /** An agent calls this at its start, because it accepts clients before a slow server has welcomed it. */
   begin(): void {
     const timer = this.#clock.setTimer(controlClientLimits.failoverHoldMs, () => this.#end());
     this.#running = { untried: new Set(this.#servers.all()), timer };
@@ -51,28 +51,38 @@ export class Failover {
 
   /** Returns a handler that holds requests during a failover, and repeats the reads that the failover interrupted. */
   around(forward: ApiHandler): ApiHandler {
-    const acrossFailover: ApiHandler = async (request) => {
-      if (this.#running) await this.#hold(request);
-      const sentOn = this.#connection;
-      if (!sentOn || !isRepeatable(request)) return forward(request);
-      const sentAtMs = this.#clock.monotonicMs();
-      try {
-        return await forward(request);
-      } catch (error) {
-        if (request.signal?.aborted) throw error;
-        // The calls of a connection may fail just before the client reports its loss.
-        await pause(this.#clock, 0);
-        if (this.#running) await this.#hold(request);
-        if (!this.#connection || this.#connection === sentOn) throw error;
-        return forward(withRemainingWait(request, this.#clock.monotonicMs() - sentAtMs));
-      }
+    return (request) => {
+      if (this.#servers.all().length < 2 && !this.#running) return forward(request);
+      const send = () => forward(request);
+      if (!isRepeatable(request)) return this.#running ? this.over(request.signal).then(send) : send();
+      return this.across(send, (waitedMs) => forward(withRemainingWait(request, waitedMs)), request.signal);
     };
-    return (request) =>
-      (this.#servers.all().length < 2 && !this.#running ? forward : acrossFailover)(request);
   }
 
-  /** Resolves at the end of the failover. @throws the reason of the request's signal */
-  async #hold({ signal }: ApiRequest): Promise<void> {
+  /** Makes a call once no failover runs. If a failover interrupts it, `repeat` makes it at the next server. */
+  async across<T>(
+    call: () => Promise<T>,
+    repeat: (waitedMs: number) => Promise<T> = call,
+    signal?: AbortSignal,
+  ): Promise<T> {
+    if (this.#running) await this.over(signal);
+    const sentOn = this.#connection;
+    const sentAtMs = this.#clock.monotonicMs();
+    try {
+      return await call();
+    } catch (error) {
+      if (!sentOn || signal?.aborted) throw error;
+      // The calls of a connection may fail just before the client reports its loss.
+      await pause(this.#clock, 0);
+      await this.over(signal);
+      if (!this.#connection || this.#connection === sentOn) throw error;
+      return repeat(this.#clock.monotonicMs() - sentAtMs);
+    }
+  }
+
+  /** Resolves when no failover runs. @throws the reason of the signal */
+  async over(signal?: AbortSignal): Promise<void> {
+    if (!this.#running) return;
     signal?.throwIfAborted();
     const { promise, resolve } = Promise.withResolvers<void>();
     const release = () => resolve();

@@ -1,7 +1,6 @@
 /** The parts that talk to the servers: the session with its certificate and views, and the rights of ACL tokens. */
 import { join } from "node:path";
 import { waitAtMost } from "../../../base/clock/index.ts";
-import { socketKeeper } from "../../../base/files/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import {
   AgentTrust,
@@ -79,7 +78,6 @@ export const connectionPart = agentPart({
     if (saved) servers.restore(saved);
     const logEvent = controlLog(log, (error) => wireguard?.refused(error));
     const failover = new Failover(servers, clock);
-    if (socketKeeper()) failover.begin();
     const cache = storeViewCache(journal);
     const recordChanges = new Listeners();
     const lease = () => parts.hooks.find((hooks) => hooks.lease)?.lease;
@@ -142,6 +140,7 @@ export const connectionPart = agentPart({
           ),
       },
       start: () => {
+        failover.begin();
         client.start();
         return connectedOnce(client, fabric, clock, lease()?.worksAlone() ? knownNodeWaitMs : newNodeWaitMs);
       },

@@ -27,7 +27,8 @@ export const dataplanePart = agentPart({
   async open(context, { node, underlay, journal, registrations, connection }) {
     const { options, kernel, clock, log, teardown, parts } = context;
     const { vxlanPort, zone } = options;
-    const { client, fabric } = connection;
+    const { client, fabric, failover } = connection;
+    const blocks = controlBlockSource(client, fabric);
     const [mesh] = parts.earlier("mesh");
     const dataplane = await Dataplane.open(
       {
@@ -36,7 +37,12 @@ export const dataplanePart = agentPart({
         journal,
         clock,
         self: { name: node.name, underlay: underlay.addresses, vtepMac: node.vtepMac, vni, vxlanPort, zone },
-        source: controlBlockSource(client, fabric),
+        // A container waits for its claim, and a repeated claim has the same result. A later tick repeats a release.
+        source: {
+          ...blocks,
+          claimBlock: (request) => failover.across(() => blocks.claimBlock(request)),
+          claimStatic: (request) => failover.across(() => blocks.claimStatic(request)),
+        },
         fabric,
         ...(mesh && { mesh }),
         relinquish: (epoch) => relinquishNodeLease(client, epoch),

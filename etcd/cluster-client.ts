@@ -6,9 +6,11 @@
  *
  * Cost of a view: one call per member, one linearizable read and one list.
  */
+
 import type { Ip } from "../base/addr/index.ts";
 import type { Clock } from "../base/clock/index.ts";
 import { FabricError, messageOf } from "../base/errors/index.ts";
+import { compareText } from "../base/text/index.ts";
 import type { EtcdAdmin, EtcdStatus, ListedMember } from "../store/index.ts";
 import { addressIn, clientAddress, peerUrl } from "./addresses.ts";
 import { type ClusterView, isUp, type MemberView, spareVoters, votersOf } from "./cluster-view.ts";
@@ -65,7 +67,7 @@ export class ClusterClient {
     );
     return {
       hasQuorum: current !== undefined,
-      members: members.toSorted((a, b) => a.name.localeCompare(b.name, "en")),
+      members: members.toSorted((a, b) => compareText(a.name, b.name)),
       lossesSurvived: current ? Math.max(0, spareVoters(members)) : 0,
       alarms: [...new Set(statuses.flatMap(({ alarms }) => alarms))],
     };

@@ -1,8 +1,8 @@
 /** The cluster as one server sees it, and the arithmetic of its quorum. */
 import type { Ip } from "../base/addr/index.ts";
+import { compareVersions } from "../base/text/index.ts";
 import type { EtcdStatus } from "../store/index.ts";
 import type { KnownMember } from "./member-directory.ts";
-import { compareVersions } from "./program.ts";
 
 /** `name` is empty until the member has started. */
 export interface MemberView extends KnownMember {

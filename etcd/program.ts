@@ -2,11 +2,13 @@
  * Chooses the etcd program: that of the package `heddle-etcd`, or else the one in PATH. etcd upgrades its data by one
  * minor version at a time and never downgrades it, so a program that does not fit the cluster is passed over.
  */
+
 import { execFile } from "node:child_process";
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { FabricError } from "../base/errors/index.ts";
+import { compareVersions } from "../base/text/index.ts";
 
 export const packagedEtcd = "/usr/lib/heddle/etcd";
 
@@ -26,10 +28,6 @@ const versionWaitMs = 10_000;
 /** Earlier releases of 3.5 can lose promotions and removals at the upgrade to 3.6 (etcd#19557, etcd#20793). */
 const lastStepTo36 = "3.5.26";
 const versions = new Map<string, { readonly stamp: string; readonly version: string }>();
-
-export function compareVersions(a: string, b: string): number {
-  return a.localeCompare(b, "en", { numeric: true });
-}
 
 /** Returns why a program cannot run in a cluster whose oldest member has the version `inUse`. */
 export function versionProblem(version: string, inUse?: string): string | undefined {

@@ -1,4 +1,5 @@
 /** Functions on text that several layers need. */
+export { compareText, compareVersions } from "./compare.ts";
 export { editDistance } from "./edit-distance.ts";
 export { parseJson } from "./parse-json.ts";
 export { ago, count, formatAge, formatDuration, formatNumber } from "./quantities.ts";

@@ -2,6 +2,7 @@
  * The release of another agent or server. Releases up to 0.2.0 send no capabilities, so theirs follow from what they do
  * send. Where that is ambiguous, the result is the earlier release: a capability is never assumed.
  */
+import { compareVersions } from "../../base/text/index.ts";
 import type { FabricIdentity, Release, ServerRecord } from "../../registry/index.ts";
 import type { Hello, Welcome } from "../proto/gen/fabric_pb.ts";
 import { type Capability, capabilities, featureOf } from "./capabilities.ts";
@@ -18,9 +19,7 @@ const withoutKey: Release = { version: unknownVersion, capabilities: [] };
 /** Returns the capabilities that a release of this version or an earlier one introduced. */
 export function capabilitiesOfVersion(version: string): Capability[] {
   if (!/^\d+\.\d+\.\d+/.test(version)) return [];
-  return capabilities.filter(
-    (each) => featureOf(each).since.localeCompare(version, "en", { numeric: true }) <= 0,
-  );
+  return capabilities.filter((each) => compareVersions(featureOf(each).since, version) <= 0);
 }
 
 export function releaseOfHello(hello: Hello): Release {

@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { hostname, networkInterfaces } from "node:os";
 import type { SelfInfo } from "../../api/index.ts";
 import { type Ip, parseIp } from "../../base/addr/index.ts";
+import { compareText } from "../../base/text/index.ts";
 import { uplinkOf } from "../../host/index.ts";
 import { derivedNodeId, type ServerRecord } from "../../registry/index.ts";
 import type { ServerOptions } from "../process/options.ts";
@@ -24,7 +25,7 @@ function hostAddress(allowsIpv6: boolean): Ip {
   const links = networkInterfaces();
   const uplink = uplinkOf({ read: (path) => (existsSync(path) ? readFileSync(path, "utf8") : undefined) });
   const found = [links[uplink ?? ""], ...Object.values(links)]
-    .flatMap((addresses = []) => addresses.toSorted((a, b) => a.family.localeCompare(b.family)))
+    .flatMap((addresses = []) => addresses.toSorted((a, b) => compareText(a.family, b.family)))
     .find(({ internal, family, scopeid }) => !internal && (family === "IPv4" || (allowsIpv6 && !scopeid)));
   return parseIp(found?.address ?? "127.0.0.1");
 }

@@ -3,6 +3,7 @@
  * contains the same subset (the first ones in a fixed order), which is then shuffled. Otherwise, clients that maintain
  * a list, such as HAProxy, would see servers appear and disappear.
  */
+import { compareText } from "../../base/text/index.ts";
 import { shuffled } from "../shuffled.ts";
 import { type DnsRecord, encodeMessage, type Message } from "../wire/index.ts";
 
@@ -41,8 +42,4 @@ function answerCount(bytes: Uint8Array): number {
 
 function sortKey(record: DnsRecord): string {
   return JSON.stringify(record.data);
-}
-
-function compareText(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
 }

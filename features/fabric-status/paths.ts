@@ -6,7 +6,7 @@
  * node is down or has found that its own host disturbs the containers' packets.
  */
 import type { FabricProblem } from "../../api/index.ts";
-import { count, someOf } from "../../base/text/index.ts";
+import { compareText, count, someOf } from "../../base/text/index.ts";
 import { fabricStatusLimits, type NodeStatus } from "../../daemon/process/index.ts";
 import { earliest, type Findings } from "./findings.ts";
 import type { NodeFacts } from "./nodes.ts";
@@ -99,7 +99,7 @@ function mergedProblems(witnesses: readonly Witness[]): FabricProblem[] {
   }
   const weight = (node: string) => peers.get(node)?.size ?? 0;
   const groups = Map.groupBy(witnesses, ({ from, node }) => {
-    const [a = "", b = ""] = [from, node].sort((x, y) => weight(y) - weight(x) || x.localeCompare(y));
+    const [a = "", b = ""] = [from, node].sort((x, y) => weight(y) - weight(x) || compareText(x, y));
     return weight(a) >= commonCausePeers ? a : `${a} ${b}`;
   });
   return [...groups]

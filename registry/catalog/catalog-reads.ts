@@ -2,7 +2,9 @@
  * Query results computed from the catalog's state. The liveness of a fabric node appears as its `serfHealth` check.
  * That check is created on reading, so that the heartbeats of ten thousand nodes cause no catalog writes.
  */
+
 import type { Ip } from "../../base/addr/index.ts";
+import { compareText } from "../../base/text/index.ts";
 import {
   type CheckEntry,
   type CheckStatus,
@@ -15,7 +17,7 @@ import { serverService } from "../servers/server-record.ts";
 import { type CatalogState, fold } from "./catalog-state.ts";
 
 export function listNodes(state: CatalogState): NodeEntry[] {
-  return [...state.nodes.values()].sort((a, b) => compare(a.name, b.name));
+  return [...state.nodes.values()].sort((a, b) => compareText(a.name, b.name));
 }
 
 export function findNode(state: CatalogState, nameOrId: string): NodeEntry | undefined {
@@ -55,7 +57,7 @@ export function providersOf(state: CatalogState, needs: readonly string[]): Serv
 export function servicesOn(state: CatalogState, node: string): ServiceEntry[] {
   const key = fold(node);
   const servers = state.serverInstances.flatMap(({ service }) => (fold(service.node) === key ? service : []));
-  return [...(state.services.get(key)?.values() ?? []), ...servers].sort((a, b) => compare(a.id, b.id));
+  return [...(state.services.get(key)?.values() ?? []), ...servers].sort((a, b) => compareText(a.id, b.id));
 }
 
 export function serviceOn(state: CatalogState, node: string, id: string): ServiceEntry | undefined {
@@ -69,7 +71,7 @@ export function checksOn(state: CatalogState, nodeName: string, serviceId?: stri
   if (serviceId !== undefined) return checksOf(state, node, serviceId);
   const liveness = livenessCheck(state, node);
   const registered = [...(state.checks.get(fold(nodeName))?.values() ?? [])];
-  registered.sort((a, b) => compare(a.id, b.id));
+  registered.sort((a, b) => compareText(a.id, b.id));
   if (!liveness) return registered;
   return [liveness, ...registered.filter((check) => check.id !== livenessCheckId)];
 }
@@ -100,7 +102,7 @@ export function checksWithStatus(state: CatalogState, status: CheckStatus | "any
     const liveness = livenessCheck(state, node);
     if (liveness && statuses.includes(liveness.status)) found.push(liveness);
   }
-  return found.sort((a, b) => compare(a.node, b.node) || compare(a.id, b.id));
+  return found.sort((a, b) => compareText(a.node, b.node) || compareText(a.id, b.id));
 }
 
 export function entriesAt(
@@ -108,7 +110,7 @@ export function entriesAt(
   ip: Ip,
 ): { nodes: readonly NodeEntry[]; services: readonly ServiceInstance[] } {
   const nodes = [...(state.nodesByAddress.get(ip)?.values() ?? [])];
-  nodes.sort((a, b) => compare(a.name, b.name));
+  nodes.sort((a, b) => compareText(a.name, b.name));
   return { nodes, services: instances(state, state.servicesByAddress.get(ip)?.values() ?? []) };
 }
 
@@ -196,9 +198,5 @@ function countAll(groups: ReadonlyMap<string, ReadonlyMap<string, unknown>>): nu
 }
 
 function byNodeAndId(a: ServiceInstance, b: ServiceInstance): number {
-  return compare(a.node.name, b.node.name) || compare(a.service.id, b.service.id);
-}
-
-function compare(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
+  return compareText(a.node.name, b.node.name) || compareText(a.service.id, b.service.id);
 }

@@ -5,7 +5,9 @@
  * Always holds: a configured address is never dropped. A learned address is used only after the agent has verified it, so
  * an address that this node cannot reach delays no failover.
  */
+
 import { Listeners } from "../../../base/listeners/index.ts";
+import { compareText } from "../../../base/text/index.ts";
 import type { ControlEvent, ServerList } from "../../../control/index.ts";
 import { learningLimits } from "../../process/limits.ts";
 import type { ServerDirectory } from "../../process/status/shares.ts";
@@ -157,7 +159,7 @@ export class KnownServers implements ServerList {
     if (this.#learned().length === 0) return undefined;
     const servers = [...this.#entries.values()]
       .map((entry) => ({ address: entry.address, isVerified: this.#isVerified(entry) }))
-      .sort((a, b) => a.address.localeCompare(b.address));
+      .sort((a, b) => compareText(a.address, b.address));
     return { fabric: this.#options.fabric(), storeId: this.#storeId, configured: this.configured, servers };
   }
 

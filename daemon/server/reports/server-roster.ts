@@ -5,10 +5,12 @@
  *
  * The id covers host name, address and port, so servers with one host name stay apart.
  */
+
 import * as z from "zod";
 import type { FabricStatus } from "../../../api/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
+import { compareText } from "../../../base/text/index.ts";
 import type { RegistryReads, ServerRecord } from "../../../registry/index.ts";
 import { PrefixMirror, type Store } from "../../../store/index.ts";
 import { printHostPort } from "../../process/host-port.ts";
@@ -128,7 +130,7 @@ export class ServerRoster {
         process ? { ...other, state: "present" } : { ...other, state: "missing", ...this.#missing.of(id) },
       ];
     });
-    return servers.sort((a, b) => a.name.localeCompare(b.name) || a.address.localeCompare(b.address));
+    return servers.sort((a, b) => compareText(a.name, b.name) || compareText(a.address, b.address));
   }
 
   /** Returns the servers of `list` with the addresses at which agents reach them. */

@@ -2,6 +2,7 @@
  * Makes one flow of the reports about one connection: that of conntrack, and the records of audit policies at either end.
  * A record is not merged into a later connection, which a corrected policy may allow. Pure.
  */
+import { compareText } from "../../../base/text/index.ts";
 import { flowLogLimits } from "./limits.ts";
 import type { ReportedFlow } from "./questions.ts";
 
@@ -34,7 +35,7 @@ function withRecord(flow: ReportedFlow, record: ReportedFlow): ReportedFlow {
   // Egress first, so that policies and reasons are in the same order.
   const audits = [flow.audit ?? [], record.audit ?? []]
     .flat()
-    .sort((a, b) => `${a.rules}`.localeCompare(`${b.rules}`));
+    .sort((a, b) => compareText(`${a.rules}`, `${b.rules}`));
   const all = (texts: readonly string[]) => [...new Set(texts)];
   return {
     ...record,

@@ -17,6 +17,7 @@ export { cannotMove, MovableStore, type MoveStep, moveLimits } from "./movable-s
 export { isShared, movedTo, openStore } from "./open-store.ts";
 export { type PagedRead, pages, readAll } from "./pages.ts";
 export { PrefixMirror } from "./prefix-mirror.ts";
+export { withDiskThreads } from "./sqlite/disk.ts";
 export { placeMarker, readMarker, type StoreLocation, syncPath } from "./sqlite/move-marker.ts";
 export { SqliteStore } from "./sqlite/sqlite-store.ts";
 export type * from "./store.ts";

@@ -1,8 +1,8 @@
 /**
- * The thread that waits for the disk, so that the event loop never blocks. It opens the file, sends its contents, then
+ * The thread that waits for the disk, so that the event loop never blocks. It opens the file of its first message, sends its contents, then
  * commits one group at a time and replies after each COMMIT.
  */
-import { parentPort, workerData } from "node:worker_threads";
+import { parentPort } from "node:worker_threads";
 import { messageOf } from "../../base/errors/index.ts";
 import { presenceCheckMs } from "../../base/files/index.ts";
 import { shrinkHeap } from "../../base/memory/index.ts";
@@ -16,11 +16,10 @@ const loadRowsMax = 250;
 /** The thread returns the garbage of its start once, when the process no longer waits for it. Its heap is always small. */
 const shrinkAfterMs = 3000;
 
-const options = workerData as DiskOptions;
 const port = parentPort;
-if (port) serve((reply) => port.postMessage(reply));
+port?.once("message", (options: DiskOptions) => serve(options, (reply) => port.postMessage(reply)));
 
-function serve(send: (reply: DiskReply) => void): void {
+function serve(options: DiskOptions, send: (reply: DiskReply) => void): void {
   const fail = (error: unknown, action: string, undone = isUndone(error)) =>
     send({ kind: "failed", failure: describeFailure(error, action, options.path), undone });
 

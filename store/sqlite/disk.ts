@@ -18,6 +18,34 @@ export interface OpenedDisk {
   readonly rows: readonly ItemRow[];
 }
 
+/** Threads that wait for their file. */
+const spareThreads = new Set<Worker>();
+
+/**
+ * Starts threads for the files that `work` will open, so that they get ready on another core while this one loads code.
+ * Those that it has not used end with it.
+ */
+export async function withDiskThreads<T>(count: number, work: () => Promise<T>): Promise<T> {
+  for (let started = 0; started < count; started++) {
+    const thread = newThread();
+    // The replacement of a failed thread reports the error.
+    spareThreads.add(thread.on("error", () => spareThreads.delete(thread)));
+  }
+  try {
+    return await work();
+  } finally {
+    for (const thread of spareThreads) void thread.terminate();
+    spareThreads.clear();
+  }
+}
+
+function newThread(): Worker {
+  // Options of the main thread, such as a test runner's loader, do not apply to this thread.
+  return new Worker(new URL(`./disk-thread${extname(import.meta.filename)}`, import.meta.url), {
+    execArgv: [],
+  });
+}
+
 export class WorkerDisk implements Disk {
   readonly #worker: Worker;
   readonly #path: string;
@@ -28,11 +56,9 @@ export class WorkerDisk implements Disk {
 
   private constructor(options: DiskOptions) {
     this.#path = options.path;
-    // Options of the main thread, such as a test runner's loader, do not apply to this thread.
-    this.#worker = new Worker(new URL(`./disk-thread${extname(import.meta.filename)}`, import.meta.url), {
-      workerData: options,
-      execArgv: [],
-    });
+    this.#worker = spareThreads.values().next().value ?? newThread();
+    spareThreads.delete(this.#worker);
+    this.#worker.postMessage(options);
     this.#worker.on("message", (reply: DiskReply) => {
       if (reply.kind === "restored") announceRestoration({ ...reply, path: this.#path });
       else this.#waiting?.(reply);

@@ -1,4 +1,5 @@
 import {
+  globSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -44,6 +45,14 @@ test("a run that adds a chunk keeps the chunks that it did not load", () => {
   cachedOf(["a", "b"]);
   expect(cachedOf(["a", "c"])).toEqual(["a"]);
   expect(cachedOf(["a", "b", "c"])).toEqual(["a", "b", "c"]);
+});
+
+test("the first run uses precompiled chunks, and leaves a file that replaces them", () => {
+  new CodeCache(parent, "one").precompile("a", '"a"', "a");
+  vi.runAllTimers();
+  expect(cachedOf(["a"])).toEqual(["a"]);
+  for (const file of globSync(`${parent}/*/*.pre`)) rmSync(file);
+  expect(cachedOf(["a"])).toEqual(["a"]);
 });
 
 test("another bundle gets no code of this one", () => {

@@ -47,16 +47,30 @@ export class CodeCache {
 
   /** Returns the compiler for the chunk `first` and the chunks that it loads. */
   open(first: string): Compile {
-    const file = `${this.#directory}/${first}.${engineTag()}`;
+    const tag = engineTag();
+    const file = `${this.#directory}/${first}.${tag}`;
     const code = read(file);
     return (name, source, filename) => {
-      const cachedData = code.get(name);
-      const isCached = cachedData instanceof Buffer;
-      const script = new Script(source, isCached ? { filename, cachedData } : { filename });
+      const isCached = code.has(name);
+      const cachedData = (isCached ? code : read(this.#precompiled(name, tag))).get(name);
+      const script = new Script(
+        source,
+        cachedData instanceof Buffer ? { filename, cachedData } : { filename },
+      );
       code.set(name, script);
       if (!isCached || script.cachedDataRejected) this.#saveLater(file, code);
       return script;
     };
+  }
+
+  /** Compiles a chunk's top level without running it. A process starts from this while it has no file of its own. */
+  precompile(name: string, source: string, filename: string): void {
+    const script = new Script(source, { filename });
+    this.#saveLater(this.#precompiled(name, engineTag()), new Map([[name, script]]));
+  }
+
+  #precompiled(name: string, tag: string): string {
+    return `${this.#directory}/${name}.${tag}.pre`;
   }
 
   #saveLater(file: string, code: Code): void {

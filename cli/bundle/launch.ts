@@ -3,7 +3,7 @@
  * `dist/<id>/`, and are compiled at every start, so they stay small. A process runs the sources if they changed since the build;
  * they are slower to start and use more memory.
  */
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { compileCacheOf } from "../compile-cache.ts";
@@ -25,6 +25,7 @@ const unsettledStatus = 13;
 export async function launchProgram(entry: Entry): Promise<void> {
   const bundle = dirname(entry.filename);
   const root = join(bundle, "..", "..");
+  if (process.argv[2] === "--precompile") return precompile(entry);
   const unsettled = () => {
     process.exitCode ??= unsettledStatus;
   };
@@ -35,10 +36,28 @@ export async function launchProgram(entry: Entry): Promise<void> {
   process.off("beforeExit", unsettled);
 }
 
-/** Returns the exports of the first chunk. */
-export function launchModule({ filename, chunk, digest }: Entry): unknown {
+/** The packages do this before an upgrade restarts the units, because DNS queries wait for the start. */
+function precompile(entry: Entry): void {
+  const bundle = dirname(entry.filename);
+  const cache = cacheOf(entry);
+  for (const name of readdirSync(bundle).filter((each) => each.endsWith(".js")))
+    cache.precompile(
+      name,
+      readFileSync(`${bundle}/${name}`, "utf8"),
+      pathToFileURL(`${bundle}/${name}`).href,
+    );
+}
+
+function cacheOf({ filename, digest }: Entry): CodeCache {
   const bundle = dirname(filename);
-  const cache = new CodeCache(compileCacheOf(join(bundle, "..", "..")), `${digest} ${bundle}`);
+  return new CodeCache(compileCacheOf(join(bundle, "..", "..")), `${digest} ${bundle}`);
+}
+
+/** Returns the exports of the first chunk. */
+export function launchModule(entry: Entry): unknown {
+  const { filename, chunk } = entry;
+  const bundle = dirname(filename);
+  const cache = cacheOf(entry);
   const meta = { filename, dirname: bundle, url: pathToFileURL(filename).href };
   const bundleUrl = meta.url.slice(0, meta.url.lastIndexOf("/"));
   const importFile = (url: string) => import(url);

@@ -110,9 +110,12 @@ export const egressNamesPart = agentPart({
       sweeps.cancel();
       own?.close();
     });
+    const serving = Promise.withResolvers<void>();
     const guard: LookupGuard = {
       async begin(ip, name) {
         if (isLoopback(ip)) return ignoreAnswer;
+        // DNS may begin before the packet filter has had its first pass.
+        if (policies.all.some(usesDomainNames)) await serving.promise;
         if (!loaded)
           await load().catch((error: unknown) => {
             // An upgrade may have removed the code. Without such a policy, only the history is lost.
@@ -123,6 +126,7 @@ export const egressNamesPart = agentPart({
       judge: async (ip, name) => (isLoopback(ip) ? "allowed" : (await load()).judge(ip, name)),
     };
     return {
+      serve: () => serving.resolve(),
       lookupGuard: guard,
       learnedNames: {
         of: (source) => loaded?.admitted.of(source) ?? [],

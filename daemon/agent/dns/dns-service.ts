@@ -179,6 +179,8 @@ export class DnsService {
 
   /** Listens on the containers' gateway address, now or as soon as it is available. */
   async serveContainers(): Promise<void> {
+    if (this.#gateway) return;
+    this.#retry?.cancel();
     const server = this.#server(gatewayListen);
     try {
       await server.start();

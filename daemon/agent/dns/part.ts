@@ -1,4 +1,5 @@
 /** The parts for names: the agent's views of the catalog, and the DNS listeners that answer from them. */
+import { socketKeeper } from "../../../base/files/index.ts";
 import { DampedCatalog, dampingDefaults, dnsLimitDefaults } from "../../../dns/index.ts";
 import { containerNetworks } from "../../../plugins/index.ts";
 import { linksComponents } from "../../process/federation-component.ts";
@@ -106,6 +107,8 @@ export const dnsPart = agentPart({
     );
     return {
       value: dns,
+      // Queries wait in a kept socket, and the kernel still has the state that the other parts are about to check.
+      start: () => socketKeeper() && dns.serveContainers(),
       serve: () => dns.serveContainers(),
       status: () => dns.components(),
       metrics: () => dns.metrics(),

@@ -5,6 +5,7 @@
 import { parseArgs } from "node:util";
 import { bundle } from "../../cli/bundle/build.ts";
 import { installFor } from "../../packaging/setup/packages.ts";
+import { containerDebian, prepareDebianRoot } from "../lab/debian-root.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import { insideSandbox, runInSandbox } from "../world.ts";
 import type { BenchResult } from "./result.ts";
@@ -28,6 +29,11 @@ const benches: Readonly<Record<string, Bench>> = {
         ...(rounds !== undefined && { rounds: Number(rounds) }),
         ...(idle !== undefined && { idleSeconds: Number(idle) }),
       }),
+  },
+  restart: {
+    title: "the longest wait of a DNS query while a packaged unit restarts",
+    options: { rounds: "5" },
+    measure: async ({ rounds = "5" }) => (await import("./restart.ts")).measureRestart(Number(rounds)),
   },
   cni: {
     title: "CNI ADD and DEL, whole processes",
@@ -165,6 +171,7 @@ async function main(): Promise<number> {
     installFor("bench");
     if ("store" in values) (await import("../lab/releases.ts")).buildEarlierReleases();
     if (name === "pod-labels") (await import("../lab/programs.ts")).installPrograms();
+    if (name === "restart") await prepareDebianRoot(containerDebian);
     await bundle(projectRoot);
     return runInSandbox([process.execPath, import.meta.filename, ...process.argv.slice(2)]);
   }

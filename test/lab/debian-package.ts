@@ -15,11 +15,11 @@ let file: Promise<string> | undefined;
 
 /** Returns the path of the package. */
 export function debianPackage(): Promise<string> {
-  file ??= findOrBuild(inject("runFolder"));
+  file ??= findOrBuildPackage(inject("runFolder"));
   return file;
 }
 
-async function findOrBuild(folder: string): Promise<string> {
+export async function findOrBuildPackage(folder: string): Promise<string> {
   const found = readdirSync(folder).find((name) => name.endsWith(".deb"));
   if (found) return join(folder, found);
   const output = mkdtempSync(join(folder, "debian-"));

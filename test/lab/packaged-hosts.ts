@@ -51,13 +51,19 @@ export class PackagedHost extends DebianMachine {
 export class PackagedHosts {
   readonly #lab = new Lab();
   readonly #hosts: PackagedHost[] = [];
+  readonly #package: () => Promise<string>;
+
+  /** A benchmark brings its own package, because the default belongs to a run of the tests. */
+  constructor(packageFile = debianPackage) {
+    this.#package = packageFile;
+  }
 
   /** Returns a running machine with the package installed and nothing enabled. `/srv/box.tar` is an image to import. */
   async add(name: string): Promise<PackagedHost> {
     const machine = new PackagedHost(this.#lab.addHost(name, 1), containerDebian);
     this.#hosts.push(machine);
     for (const [path, text] of Object.entries(engineSettings)) machine.write(path, text);
-    const [, file] = await Promise.all([machine.boot(), debianPackage()]);
+    const [, file] = await Promise.all([machine.boot(), this.#package()]);
     copyFileSync(file, join(machine.root, "srv/heddle.deb"));
     machine.sh(`dpkg --install /srv/heddle.deb\n${makeImage}`);
     return machine;

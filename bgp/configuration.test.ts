@@ -5,10 +5,11 @@ import { describe, expect, test } from "vitest";
 import { type Ip, parseCidr, parseIp, parseIpv4 } from "../base/addr/index.ts";
 import { suiteDirectory } from "../test/fixtures/directory.ts";
 import { tryRun } from "../test/lab/command.ts";
-import { birdConfiguration, rejectServed, type SpeakerDesired } from "./configuration.ts";
+import { birdConfiguration, type SpeakerDesired } from "./configuration.ts";
 import { type BgpPeerSpec, definePeer } from "./peer.ts";
 import { peeringsOf } from "./peering.ts";
 import { keepSessionIds } from "./reload.ts";
+import { rejectServed } from "./route-marks.ts";
 
 const directory = suiteDirectory();
 

@@ -22,16 +22,7 @@ import type { Address } from "../kernel/index.ts";
 import { bgpLimits } from "./limits.ts";
 import type { Peering } from "./peering.ts";
 import { installCondition, type Precedence } from "./precedence.ts";
-
-/** Metric of learned routes in the main table. Other programs' routes and Heddle's own have lower ones. */
-export const learnedMetric = 5000;
-/** rtm_protocol of routes written by BIRD (RTPROT_BIRD). */
-export const birdProtocol = 12;
-
-/** Metric of public addresses among the announced routes. It is the same on all nodes, so that a router can use them all. */
-export const servedMetric = 100;
-/** The statement that withdraws them. */
-export const rejectServed = `if krt_metric = ${servedMetric} then reject;`;
+import { learnedMetric } from "./route-marks.ts";
 
 /** The kernel routes that are announced. */
 export interface AnnouncedTable {

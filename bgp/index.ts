@@ -4,7 +4,7 @@
  */
 
 export { BirdProcess, birdPid } from "./bird-process.ts";
-export { birdProtocol, type SpeakerDesired, servedMetric } from "./configuration.ts";
+export type { SpeakerDesired } from "./configuration.ts";
 export type { IgnoredRoute } from "./ignored-routes.ts";
 export { deleteLearned, isLearned, learnedRoutes } from "./learned-routes.ts";
 export { bgpLimits } from "./limits.ts";
@@ -21,6 +21,7 @@ export { assertNoDuplicate, PeerStore } from "./peer-store.ts";
 export { type Peering, type PeeringNode, peeringsOf } from "./peering.ts";
 export type { Precedence } from "./precedence.ts";
 export { blocksRollback } from "./release-change.ts";
+export { birdProtocol, servedMetric } from "./route-marks.ts";
 export { describeFault, familyFault, sessionFault } from "./session-faults.ts";
 export { type BgpSession, bgpPort, carries, lacksPort } from "./sessions.ts";
 export { BgpSpeaker, type SpeakerEvent, type SpeakerStatus } from "./speaker.ts";

@@ -1,6 +1,6 @@
 /** The routes that BIRD learned. They remain in the kernel when BIRD ends, so that a restart loses no packet. */
 import type { Kernel, KernelOperation, Route } from "../kernel/index.ts";
-import { birdProtocol, learnedMetric } from "./configuration.ts";
+import { birdProtocol, learnedMetric } from "./route-marks.ts";
 
 export function isLearned({ protocol, metric }: Route): boolean {
   return protocol === birdProtocol && metric === learnedMetric;

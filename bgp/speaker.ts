@@ -12,14 +12,7 @@ import { type Clock, Runner } from "../base/clock/index.ts";
 import { FabricError, isFabricError, messageOf } from "../base/errors/index.ts";
 import { applyAll, type Kernel } from "../kernel/index.ts";
 import { BirdProcess } from "./bird-process.ts";
-import {
-  type AnnouncedTable,
-  birdConfiguration,
-  type NextHopOverride,
-  type SpeakerDesired,
-  scanHostRoutes,
-  showIgnored,
-} from "./configuration.ts";
+import type { AnnouncedTable, NextHopOverride, SpeakerDesired } from "./configuration.ts";
 import type { ControlSocket } from "./control-socket.ts";
 import { type IgnoredRoute, readIgnoredRoutes } from "./ignored-routes.ts";
 import { deleteLearned, learnedRoutes } from "./learned-routes.ts";
@@ -110,6 +103,7 @@ export class BgpSpeaker {
   /** Undefined if the node has no peer. */
   async status(): Promise<SpeakerStatus | undefined> {
     if (!this.#desired) return undefined;
+    const { showIgnored } = await import("./configuration.ts");
     await this.#runner.settled();
     const peerings = this.#peerings;
     const sessions = withOverrides(
@@ -135,6 +129,7 @@ export class BgpSpeaker {
   }
 
   async #settle(desired: SpeakerDesired): Promise<void> {
+    const { birdConfiguration, scanHostRoutes } = await import("./configuration.ts");
     const { announced, log } = this.#options;
     const { logFile, withdrawalFile } = this.#bird;
     const previous = this.#bird.configuration();

@@ -14,8 +14,8 @@ import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { type Clock, every, type Timer } from "../base/clock/index.ts";
 import { messageOf } from "../base/errors/index.ts";
 import { type BirdProcess, birdPath } from "./bird-process.ts";
-import { rejectServed } from "./configuration.ts";
 import { bgpLimits } from "./limits.ts";
+import { rejectServed } from "./route-marks.ts";
 
 const heartbeatMs = 1000;
 

@@ -6,20 +6,17 @@ import type { RunningAgent } from "../daemon/agent/agent.ts";
 import type { AgentOptions, ServerOptions } from "../daemon/process/index.ts";
 import type { RunningServer } from "../daemon/server/server.ts";
 import type { RunningUp, UpOptions } from "../daemon/up.ts";
-import { withDiskThreads } from "../store/index.ts";
 
 /** @throws errors of `startServer` and `startAgent` */
-export function startUp(options: UpOptions): Promise<RunningUp> {
-  return withDiskThreads(2, async () => {
-    const [{ startUp: start }, { restartUntilStarted: startAgain }, { serverParts }, { agentParts }] =
-      await Promise.all([
-        import("../daemon/up.ts"),
-        import("../daemon/server/restart-until-started.ts"),
-        import("./server-parts.ts"),
-        import("./agent-parts.ts"),
-      ]);
-    return startAgain((onRolledBack) => start(serverParts, agentParts, options, onRolledBack), options.log);
-  });
+export async function startUp(options: UpOptions): Promise<RunningUp> {
+  const [{ startUp: start }, { restartUntilStarted: startAgain }, { serverParts }, { agentParts }] =
+    await Promise.all([
+      import("../daemon/up.ts"),
+      import("../daemon/server/restart-until-started.ts"),
+      import("./server-parts.ts"),
+      import("./agent-parts.ts"),
+    ]);
+  return startAgain((onRolledBack) => start(serverParts, agentParts, options, onRolledBack), options.log);
 }
 
 /** @throws DAEMON_INSECURE, and errors of components that cannot start */
@@ -33,12 +30,10 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
 }
 
 /** @throws KERNEL_PERMISSION, STORE_LOCKED, and errors of components that cannot start */
-export function startAgent(options: AgentOptions): Promise<RunningAgent> {
-  return withDiskThreads(1, async () => {
-    const [{ startAgent: start }, { agentParts }] = await Promise.all([
-      import("../daemon/agent/agent.ts"),
-      import("./agent-parts.ts"),
-    ]);
-    return start(agentParts, options);
-  });
+export async function startAgent(options: AgentOptions): Promise<RunningAgent> {
+  const [{ startAgent: start }, { agentParts }] = await Promise.all([
+    import("../daemon/agent/agent.ts"),
+    import("./agent-parts.ts"),
+  ]);
+  return start(agentParts, options);
 }

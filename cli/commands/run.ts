@@ -19,6 +19,7 @@ import {
 } from "../../daemon/index.ts";
 import { type NameServer, parseForwardZone, parseNameServer } from "../../dns/index.ts";
 import { startAgent, startServer, startUp } from "../../features/index.ts";
+import { withDiskThreads } from "../../store/index.ts";
 import { configPath, type Reread } from "../config/configured.ts";
 import { processLimits } from "../config/limit-settings.ts";
 import { invocation } from "../invocation.ts";
@@ -90,7 +91,7 @@ export async function up(
       ...joining,
       ...(now.grpc !== undefined && { grpc: parseHostPort("--grpc", now.grpc) }),
     }),
-    start: startUp,
+    start: (options) => withDiskThreads(2, () => startUp(options)),
     problems: ignored === undefined ? [] : [ignored],
     live: liveOfAgent,
     where: {
@@ -200,7 +201,7 @@ export async function agent(flags: JoiningFlags, reread: Reread<JoiningFlags>): 
       servers: serversOf(now),
       learnsServers: now.learnServers ?? true,
     }),
-    start: startAgent,
+    start: (options) => withDiskThreads(1, () => startAgent(options)),
     live: liveOfAgent,
     where: {
       HTTP: `http://${flags.http}`,

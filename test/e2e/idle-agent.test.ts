@@ -17,6 +17,7 @@ const lazy = [
   "api/create-api.ts",
   "api/declaration/planner.ts",
   "api/declaration/schema.ts",
+  "bgp/configuration.ts",
   "control/federation/importer/",
   "features/flow-log/agent/flow-log.ts",
   "features/trace/hops/",

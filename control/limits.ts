@@ -41,7 +41,7 @@ export interface ControlServerLimits {
   readonly historyItemsMax: number;
   /** Maximum wait for this server to reach the revision that an agent has seen on another one. */
   readonly catchUpMs: number;
-  /** Maximum number of concurrent calls per agent. */
+  /** Maximum number of concurrent calls per agent, which is the sum of the agent's two limits. */
   readonly callsPerAgentMax: number;
   /** Concurrent calls of all agents. */
   readonly callsMax: number;
@@ -101,7 +101,7 @@ export const controlServerLimits: ControlServerLimits = {
   historyChangesMax: 256,
   historyItemsMax: 8192,
   catchUpMs: 5000,
-  callsPerAgentMax: 1024,
+  callsPerAgentMax: 1152,
   callsMax: 20_000,
   registrationsPendingMax: 4,
   helloTimeoutMs: 10_000,
@@ -133,8 +133,10 @@ export interface ControlClientLimits {
   readonly viewStampMs: number;
   /** Delay before subscribing again to a view that the server could not read from its store. */
   readonly viewRetryMs: number;
-  /** Maximum number of concurrent unary calls. */
+  /** Number of concurrent calls from which the agent refuses blocking queries and event streams. */
   readonly callsMax: number;
+  /** Further calls, which only other requests may use. */
+  readonly callsReserved: number;
   /** First timeout for a TCP connection to a server; doubled after each expiry, up to 4 s. */
   readonly connectTimeoutMs: number;
   /** Hedging delay: time before the next server is tried in parallel. Up to the same time is added at random. */
@@ -185,6 +187,7 @@ export const controlClientLimits: ControlClientLimits = {
   viewStampMs: 30_000,
   viewRetryMs: 1000,
   callsMax: 1024,
+  callsReserved: 128,
   connectTimeoutMs: 1000,
   hedgeMs: 200,
   handshakeTimeoutMs: 5000,

@@ -88,13 +88,13 @@ export class ControlClient {
       onRefused: (address, error) => this.#refused(address, error),
     });
     this.#store = new StoreContact(clock);
-    this.#calls = new OpenCalls(limits.callsMax, () => this.#connection?.streams ?? 0);
+    this.#calls = new OpenCalls(limits, () => this.#connection?.streams ?? 0);
     this.http = new HttpCalls({
       client: this,
       calls: this.#calls,
       timeoutMs: limits.httpTimeoutMs,
       welcome: () => this.#welcome,
-      connectionFor: (action) => this.#connectionFor(action),
+      connectionFor: (action, request) => this.#connectionFor(action, request),
     });
     const onFailure = (action: string, error: unknown) => this.#log({ kind: "failed", action, error });
     this.#views = new ViewTable({ clock, limits, cache, onFailure });
@@ -194,7 +194,7 @@ export class ControlClient {
     options: Omit<CallOptions, "timeoutMs"> & { readonly timeoutMs?: number },
   ): Promise<UnaryOutput<Name>> {
     const { action, timeoutMs = this.#limits.callTimeoutMs, signal } = options;
-    const connection = this.#connectionFor(action);
+    const connection = this.#connectionFor(action, request);
     return this.#calls.during(request, () => connection.call(name, request, { action, timeoutMs, signal }));
   }
 
@@ -210,9 +210,9 @@ export class ControlClient {
     await this.#views.close();
   }
 
-  #connectionFor(action: string): Connection {
+  #connectionFor(action: string, request: object): Connection {
     if (!this.#connected || !this.#connection) throw unavailable(action, this.#error);
-    this.#calls.assertRoom(action);
+    this.#calls.assertRoom(action, request);
     return this.#connection;
   }
 

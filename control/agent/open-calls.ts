@@ -1,15 +1,21 @@
 /** Counts the calls of an agent that are in progress, to limit them and to find a moment at which no write would break. */
 import { FabricError } from "../../base/errors/index.ts";
+import type { ControlClientLimits } from "../limits.ts";
+
+type CallLimits = Pick<ControlClientLimits, "callsMax" | "callsReserved">;
+
+/** The targets of blocking queries and event streams. */
+const waitingTarget = /[?&]index=|^\/v1\/heddle\/watch\//;
 
 export class OpenCalls {
-  readonly #max: number;
+  readonly #limits: CallLimits;
   readonly #streams: () => number;
   #reads = 0;
   #writes = 0;
 
   /** `streams` returns the number of open HTTP streams, which count as calls. */
-  constructor(max: number, streams: () => number) {
-    this.#max = max;
+  constructor(limits: CallLimits, streams: () => number) {
+    this.#limits = limits;
     this.#streams = streams;
   }
 
@@ -18,10 +24,14 @@ export class OpenCalls {
     return this.#writes + this.#streams() === 0;
   }
 
-  /** @throws CONTROL_LIMIT */
-  assertRoom(action: string): void {
-    const max = this.#max;
-    if (this.#reads + this.#writes + this.#streams() < max) return;
+  /** Watchers leave a reserve, so that sessions are renewed and containers get addresses. @throws CONTROL_LIMIT */
+  assertRoom(action: string, request: object): void {
+    const { callsMax, callsReserved } = this.#limits;
+    const open = this.#reads + this.#writes + this.#streams();
+    if (open < callsMax) return;
+    const waits = "target" in request && waitingTarget.test(String(request.target));
+    const max = waits ? callsMax : callsMax + callsReserved;
+    if (open < max) return;
     throw new FabricError(
       "CONTROL_LIMIT",
       `${action}: ${max} calls are in progress; send fewer calls at a time`,

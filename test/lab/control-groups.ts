@@ -9,6 +9,11 @@ import { randomUUID } from "node:crypto";
 const groupVariable = "HEDDLE_TEST_CONTROL_GROUP";
 /** A group can be removed once the kernel has ended its last process. */
 const removalAttemptsMax = 300;
+/**
+ * The scheduler treats a group like one process, and so it treats each service of another test's machine. With the default
+ * weight, a whole cluster would get the CPU time of one of these, and its etcd would keep losing its leader.
+ */
+const cpuWeight = 4;
 const inOwnMounts = ["unshare", "--mount", "--propagation", "private"];
 
 /** A script for a new mount namespace. Mounts the hierarchies of cgroup v1 if the machine uses them, otherwise cgroup v2. */
@@ -41,6 +46,8 @@ for hierarchy in $hierarchies; do
   for file in cpuset.cpus cpuset.mems; do
     [ ! -e $hierarchy/$file ] || for each in ${parent} ${group}; do cat $hierarchy/$file > $each/$file; done
   done
+  [ ! -e ${parent}/cpu.shares ] || echo ${1024 * cpuWeight} > ${parent}/cpu.shares
+  [ ! -e ${parent}/cpu.weight ] || echo ${100 * cpuWeight} > ${parent}/cpu.weight
   echo $$ > ${group}/cgroup.procs
 done
 exec "$@"`;

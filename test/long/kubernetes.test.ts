@@ -496,18 +496,22 @@ describe("three servers", () => {
     expect(await reach(client, whoUrl(late.address))).toMatchObject([{ pod: "late" }]);
   });
 
-  test("a node that is set up again under its old name joins without a person, and its server once it is forgotten", async () => {
+  test("a node that is set up again under its old name joins without a person", async () => {
     node2.wipe();
     await cluster.boot(node2);
     await allPodsTalk();
+  });
+
+  test("its server joins once it is forgotten", async () => {
     await eventually("the advice", () =>
       expect(release.kubectl("logs", release.serverPod("node2"))).toContain("run `heddle server forget`"),
     );
     await eventually("the old server to be forgotten", () => heddle("server", "forget", "node2"));
     await release.survivesALoss("node2");
     expect(await release.key("node2", "during")).toBe("kept");
-    await fabricIsWell(6);
   });
+
+  test("the fabric is healthy again", () => fabricIsWell(6));
 });
 
 describe("the removal", () => {

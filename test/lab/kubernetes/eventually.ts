@@ -4,15 +4,18 @@ import { waitFor } from "../command.ts";
 
 /** A kubelet retries a sandbox every 12 s or so, and it pauses for longer before it restarts a container again. */
 export const settleMaxMs = 240_000;
-const pauseMs = 300;
+const pauseMinMs = 300;
+const pauseMaxMs = 3000;
 
 /** Returns the probe's result once it does not throw. A timeout reports the last error. */
 export async function eventually<Result>(what: string, probe: () => Result): Promise<Result> {
   const attempt = async () => {
+    const startMs = performance.now();
     try {
       return { result: probe() };
     } catch (error) {
-      await setTimeout(pauseMs);
+      // A command in a pod takes a second of CPU time, which the cluster needs for the awaited change.
+      await setTimeout(Math.min(Math.max(pauseMinMs, 2 * (performance.now() - startMs)), pauseMaxMs));
       throw error;
     }
   };

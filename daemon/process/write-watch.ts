@@ -3,6 +3,8 @@
  *
  * Only a trial write ends the report. Small writes may still fit into a file that cannot grow, and an idle process
  * writes nothing. A healthy store gets no trial writes.
+ *
+ * etcd loses the writes in flight whenever it loses its leader. So an unknown outcome counts only if a trial fails too.
  */
 import type { ComponentStatus } from "../../api/index.ts";
 import { type Clock, Runner } from "../../base/clock/index.ts";
@@ -26,6 +28,8 @@ export class WriteWatch {
   readonly #options: WriteWatchOptions;
   readonly #trials: Runner;
   #failure: FabricError | undefined;
+  /** An unknown outcome that waits for its trial. */
+  #doubt: FabricError | undefined;
 
   constructor(store: Store, options: WriteWatchOptions) {
     this.#options = options;
@@ -34,10 +38,14 @@ export class WriteWatch {
       clock: options.clock,
       pass: () => this.#try(store),
       retryMs: resourceLimits.resourceCheckMs,
+      onFailure: () => this.#doubt && this.#note(this.#doubt),
       hasOwnStatus: true,
     });
     const failed = (error: unknown): never => {
-      if (isOutage(error)) this.#note(error);
+      if (!this.#failure && isFabricError(error, "STORE_AMBIGUOUS")) {
+        this.#doubt = error;
+        this.#trials.request();
+      } else if (isOutage(error)) this.#note(error);
       throw error;
     };
     this.store = {
@@ -68,14 +76,15 @@ export class WriteWatch {
     if (error.code !== this.#failure?.code) log.error({ error }, `the ${name} refuses writes`);
     if (!this.#failure) this.#trials.requestIn(resourceLimits.resourceCheckMs);
     this.#failure = error;
+    this.#doubt = undefined;
   }
 
   async #try(store: Store): Promise<void> {
     const value = new Uint8Array(resourceLimits.trialWriteBytes);
     await store.txn({ success: [{ op: "put", key: trialKey, value }] });
     await store.txn({ success: [{ op: "delete", key: trialKey }] });
+    if (this.#failure) this.#options.log.info({}, `the ${this.#options.name} accepts writes again`);
     this.#failure = undefined;
-    this.#options.log.info({}, `the ${this.#options.name} accepts writes again`);
   }
 }
 

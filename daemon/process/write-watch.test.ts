@@ -1,0 +1,37 @@
+import { expect, test, vi } from "vitest";
+import { FabricError } from "../../base/errors/index.ts";
+import { MemoryStore, type Store } from "../../store/index.ts";
+import { ManualClock } from "../../test/fakes/manual-clock.ts";
+import { resourceLimits } from "./limits.ts";
+import { WriteWatch } from "./write-watch.ts";
+
+/** Sends one write to a store whose next writes fail with these codes. */
+async function afterFailures(...codes: ("STORE_AMBIGUOUS" | "STORE_UNAVAILABLE" | "STORE_CLOSED")[]) {
+  const clock = new ManualClock();
+  const store: Store = new MemoryStore({ clock });
+  const txn = vi.spyOn(store, "txn");
+  for (const code of codes) txn.mockRejectedValueOnce(new FabricError(code, code));
+  const log = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() };
+  const watch = new WriteWatch(store, { name: "store", clock, log });
+  await expect(watch.store.txn({ success: [] })).rejects.toMatchObject({ code: codes[0] });
+  await clock.advance(0);
+  return { clock, log, summaries: () => watch.components().map(({ summary }) => summary) };
+}
+
+test("one write with an unknown outcome is no outage if the trial succeeds", async () => {
+  const { log, summaries } = await afterFailures("STORE_AMBIGUOUS");
+  expect(summaries()).toEqual([]);
+  expect([log.error.mock.calls, log.info.mock.calls]).toEqual([[], []]);
+});
+
+test.each([
+  [["STORE_UNAVAILABLE"]],
+  [["STORE_AMBIGUOUS", "STORE_AMBIGUOUS"]],
+  [["STORE_AMBIGUOUS", "STORE_CLOSED"]],
+] as const)("the first of the failures %j is reported until a trial succeeds", async (codes) => {
+  const { clock, log, summaries } = await afterFailures(...codes);
+  expect(summaries()).toEqual([codes[0]]);
+  await clock.advance(resourceLimits.resourceCheckMs);
+  expect(summaries()).toEqual([]);
+  expect([log.error.mock.calls.length, log.info.mock.calls.length]).toEqual([1, 1]);
+});

@@ -46,15 +46,22 @@ export const longest = {
     "test/long/engine-dns.test.ts",
     "test/long/host-networks.test.ts",
     "test/long/own-etcd.test.ts",
+    // The labs of advice mostly wait too. Together at the end, they would leave the cores idle.
+    "test/long/advice-filters.test.ts",
     "test/e2e/docker.test.ts",
     "test/e2e/trace.test.ts",
+    "test/long/advice-machines.test.ts",
     "test/long/pods-and-containers.test.ts",
     "test/long/policy-changes.test.ts",
+    "test/long/advice-nat.test.ts",
     "test/long/web.test.ts",
     "test/hosts/firewalls.test.ts",
+    "test/long/advice-routing.test.ts",
     "test/long/sources.test.ts",
     "etcd/etcd-member.test.ts",
+    "test/long/advice-routes.test.ts",
     "overlay/policy/filter-under-load.test.ts",
+    "test/long/advice-names.test.ts",
   ],
 } satisfies Record<string, readonly string[]>;
 

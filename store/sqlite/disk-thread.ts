@@ -1,6 +1,6 @@
 /**
- * The thread that waits for the disk, so that the event loop never blocks. It opens the file of its first message, sends its contents, then
- * commits one group at a time and replies after each COMMIT.
+ * The thread that waits for the disk, so that the event loop never blocks. It opens the file that its first message names,
+ * sends its contents, then commits one group at a time and replies after each COMMIT.
  */
 import { parentPort } from "node:worker_threads";
 import { messageOf } from "../../base/errors/index.ts";

@@ -48,8 +48,8 @@ export async function lookUpDuring(machine: PackagedHost, command: string): Prom
     await further(5);
     machine.sh(command);
     // The answers that have waited come first. A lost query is reported after 100 later ones.
-    await further(1);
     await waitFor("the next process", () => machine.sh("heddle status"));
+    await further(1);
     await further(120);
   } finally {
     await Promise.all(streams.map((stream) => stream.killHard()));

@@ -12,7 +12,6 @@ export const longest = {
     "test/e2e/docker.test.ts",
     "test/e2e/fast-path.test.ts",
     "test/e2e/direct.test.ts",
-    "test/e2e/grow.test.ts",
     "test/e2e/clouds.test.ts",
     "test/e2e/container-names.test.ts",
     "overlay/real-kernel.test.ts",

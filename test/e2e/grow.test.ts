@@ -27,14 +27,13 @@ let agent: ApiClient;
 let session: string;
 let asker: Background;
 
-/** Asks the agent's DNS server every 10 ms, and prints a dot per right answer. */
-const askForever = `
-  const resolver = new (require("node:dns/promises").Resolver)({ timeout: 2000, tries: 1 });
-  resolver.setServers(["127.0.0.1:8600"]);
-  setInterval(async () => {
-    const answer = String(await resolver.resolve4("web.service.consul").catch(String));
-    process.stdout.write(answer === "192.0.2.7" ? "." : answer);
-  }, 10);`;
+const lookupStream = join(import.meta.dirname, "../lab/lookup-stream.ts");
+
+/** Each lookup at the agent so far has got the right answer within 2 s. */
+function expectAllAnswered(): void {
+  expect(asker.stdout).toMatch(/^\.+$/);
+  expect(Number(asker.stderr.trim().split("\n").at(-1))).toBeLessThan(2000);
+}
 
 async function row(host: Host, name: string) {
   return (await fabric.api(host, admin).status()).components.find((each) => each.name === name);
@@ -128,7 +127,7 @@ test("two further servers join, and clients lose no write, no answer and no lock
   const lock = await agent.json("GET", "/v1/kv/lock");
   const second = await fabric.joinOptions(s1);
   const third = await fabric.joinOptions(s1);
-  asker = node.start([process.execPath, "-e", askForever]);
+  asker = node.start([process.execPath, lookupStream, "web.service.consul", "192.0.2.7"]);
 
   const longestMs = await whileWriting(async () => {
     // The second server is killed while the first one moves its store, and the same command continues.
@@ -141,7 +140,7 @@ test("two further servers join, and clients lose no write, no answer and no lock
   }, false);
 
   expect(longestMs).toBeLessThan(5000);
-  expect(asker.stdout).toMatch(/^\.+$/);
+  expectAllAnswered();
   expect(await fabric.api(s3, admin).json("GET", "/v1/kv/lock")).toEqual(lock);
   expect(await refusal(spare, ...second, "--data-dir", join(spare.dataDir, "new"))).toContain("used up");
 }, 90_000);
@@ -169,7 +168,7 @@ test("after the loss of the first server and its etcd, writes work within 5 s", 
     await waitFor("a write", async () => (await agent.kvPut("after", "1")) || undefined);
   }, true);
   expect(longestMs).toBeLessThan(5000);
-  expect(asker.stdout).toMatch(/^\.+$/);
+  expectAllAnswered();
   expect(await agent.json("GET", "/v1/kv/lock")).toMatchObject([{ Session: session }]);
 
   await fabric.start(s1, "--acl", "deny");

@@ -34,8 +34,13 @@ const loopback = parseIp("127.0.0.1");
 const common = { datacenter: "dc1", insecure: false, acl: "allow", log: openLog("error", "up") } as const;
 const places = ["--run-dir", runDir, "--data-dir", dataDir];
 const earlier = programOf(earlierReleases.fifth);
-const resolver = new Resolver({ timeout: 2000, tries: 1 });
-resolver.setServers(["127.0.0.1:8600"]);
+
+/** Each lookup has a new resolver, because Node's shortens its timeout to 250 ms after a few quick answers. */
+function lookUpWeb(): Promise<string[]> {
+  const resolver = new Resolver({ timeout: 2000, tries: 1 });
+  resolver.setServers(["127.0.0.1:8600"]);
+  return resolver.resolve4("web.service.consul");
+}
 
 let etcd: EtcdCluster;
 let up: RunningUp | undefined;
@@ -123,7 +128,7 @@ test("clients notice nothing of the move, and the server then works as one of se
   ({ ID: session } = await api.json<{ ID: string }>("PUT", "/v1/session/create", { TTL: "1h" }));
   expect(await api.json("PUT", `/v1/kv/shop/lock?acquire=${session}`, "held")).toBe(true);
   await api.send("PUT", "/v1/heddle/kv/shop/passing?ttl=1h", "1");
-  await expect.poll(() => resolver.resolve4("web.service.consul")).toEqual(["192.0.2.7"]);
+  await expect.poll(lookUpWeb).toEqual(["192.0.2.7"]);
   const before = await facts();
   expect(before[5]).toHaveLength(3);
   const [{ ModifyIndex: index }] = await api.json<[Entry]>("GET", "/v1/kv/shop/colour");
@@ -134,7 +139,7 @@ test("clients notice nothing of the move, and the server then works as one of se
     while (isMoving) await Promise.all([request(), setTimeout(2)]);
   };
   const clients = Promise.all([
-    repeat(async () => expect(await resolver.resolve4("web.service.consul")).toEqual(["192.0.2.7"])),
+    repeat(async () => expect(await lookUpWeb()).toEqual(["192.0.2.7"])),
     repeat(() => api.send("PUT", `/v1/session/renew/${session}`)),
     repeat(async () => {
       await api.kvPut("round", `${++rounds}`);

@@ -27,12 +27,24 @@ let agent: ApiClient;
 let session: string;
 let asker: Background;
 
-const lookupStream = join(import.meta.dirname, "../lab/lookup-stream.ts");
+/**
+ * Asks the agent's DNS server every 10 ms, and prints a dot per right answer, in the order of the queries. Each query has a
+ * new resolver, because Node's shortens its timeout to 250 ms after a few quick answers.
+ */
+const askForever = `
+  let printed;
+  setInterval(() => {
+    const resolver = new (require("node:dns/promises").Resolver)({ timeout: 2000, tries: 1 });
+    resolver.setServers(["127.0.0.1:8600"]);
+    const asking = resolver.resolve4("web.service.consul").then(String, String);
+    printed = Promise.all([asking, printed]).then(([answer]) => process.stdout.write(answer === "192.0.2.7" ? "." : answer));
+  }, 10);`;
 
-/** Each lookup at the agent so far has got the right answer within 2 s. */
-function expectAllAnswered(): void {
+/** A lost query holds up the output until its timeout, so further output shows that the earlier queries have ended. */
+async function expectAllAnswered(): Promise<void> {
+  const { length } = asker.stdout;
+  await waitFor("further answers", () => asker.stdout.length > length + 10);
   expect(asker.stdout).toMatch(/^\.+$/);
-  expect(Number(asker.stderr.trim().split("\n").at(-1))).toBeLessThan(2000);
 }
 
 async function row(host: Host, name: string) {
@@ -127,7 +139,7 @@ test("two further servers join, and clients lose no write, no answer and no lock
   const lock = await agent.json("GET", "/v1/kv/lock");
   const second = await fabric.joinOptions(s1);
   const third = await fabric.joinOptions(s1);
-  asker = node.start([process.execPath, lookupStream, "web.service.consul", "192.0.2.7"]);
+  asker = node.start([process.execPath, "-e", askForever]);
 
   const longestMs = await whileWriting(async () => {
     // The second server is killed while the first one moves its store, and the same command continues.
@@ -140,7 +152,7 @@ test("two further servers join, and clients lose no write, no answer and no lock
   }, false);
 
   expect(longestMs).toBeLessThan(5000);
-  expectAllAnswered();
+  await expectAllAnswered();
   expect(await fabric.api(s3, admin).json("GET", "/v1/kv/lock")).toEqual(lock);
   expect(await refusal(spare, ...second, "--data-dir", join(spare.dataDir, "new"))).toContain("used up");
 }, 90_000);
@@ -168,7 +180,7 @@ test("after the loss of the first server and its etcd, writes work within 5 s", 
     await waitFor("a write", async () => (await agent.kvPut("after", "1")) || undefined);
   }, true);
   expect(longestMs).toBeLessThan(5000);
-  expectAllAnswered();
+  await expectAllAnswered();
   expect(await agent.json("GET", "/v1/kv/lock")).toMatchObject([{ Session: session }]);
 
   await fabric.start(s1, "--acl", "deny");

@@ -114,7 +114,7 @@ export const egressNamesPart = agentPart({
     const guard: LookupGuard = {
       async begin(ip, name) {
         if (isLoopback(ip)) return ignoreAnswer;
-        // DNS may begin before the packet filter has had its first pass.
+        // DNS may begin before the first pass over the kernel has reported the ranges that no name may admit.
         if (policies.all.some(usesDomainNames)) await serving.promise;
         if (!loaded)
           await load().catch((error: unknown) => {

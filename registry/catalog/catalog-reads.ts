@@ -16,8 +16,9 @@ import {
 import { serverService } from "../servers/server-record.ts";
 import { type CatalogState, fold } from "./catalog-state.ts";
 
-export function listNodes(state: CatalogState): NodeEntry[] {
-  return [...state.nodes.values()].sort((a, b) => compareText(a.name, b.name));
+export function listNodes(state: CatalogState): readonly NodeEntry[] {
+  state.sortedNodes ??= [...state.nodes.values()].sort((a, b) => compareText(a.name, b.name));
+  return state.sortedNodes;
 }
 
 export function findNode(state: CatalogState, nameOrId: string): NodeEntry | undefined {

@@ -63,6 +63,8 @@ export interface LivenessCheck {
 
 export class CatalogState {
   readonly nodes = new Map<string, NodeEntry>();
+  /** Caches the list of nodes, which a server reads every two seconds. */
+  sortedNodes: readonly NodeEntry[] | undefined;
   readonly nodeNamesById = new Map<string, string>();
   readonly liveness = new Map<string, Liveness>();
   /** Caches the check derived from a node's liveness, so that all its instances share one object. */
@@ -98,6 +100,7 @@ export class CatalogState {
     if (before) this.#unlinkNode(name, before);
     else this.#countServicesOf(name, 1);
     this.nodes.set(name, node);
+    this.sortedNodes = undefined;
     if (node.id !== "") this.nodeNamesById.set(fold(node.id), name);
     index(this.nodesByAddress, node.address, node);
     this.#nodeChanged(name, before, node);
@@ -108,6 +111,7 @@ export class CatalogState {
     const before = this.nodes.get(name);
     if (!before) return;
     this.nodes.delete(name);
+    this.sortedNodes = undefined;
     this.#countServicesOf(name, -1);
     this.livenessChecks.delete(name);
     this.#unlinkNode(name, before);

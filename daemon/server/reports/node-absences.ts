@@ -8,6 +8,7 @@
  * After an outage of the store, every node gets the whole grace. A frozen leader of etcd can end all leases when it
  * resumes (etcd#15247), and the nodes are not to blame for that.
  */
+import { isDeepStrictEqual } from "node:util";
 import { reportLimits } from "../../process/limits.ts";
 import { keepOnly, Onsets } from "./onsets.ts";
 
@@ -28,6 +29,7 @@ export class NodeAbsences {
   readonly #onsets = new Onsets();
   /** By node: its `liveSince` when it last served, so that no time down is missed between two updates. */
   #served: Map<string, number> | undefined;
+  #names: readonly string[] = [];
   #startedMs = 0;
   #storeMissedMs = Number.NEGATIVE_INFINITY;
   readonly #isAlone: boolean;
@@ -42,7 +44,10 @@ export class NodeAbsences {
     if (isFirst) this.#startedMs = nowMs;
     this.#served ??= new Map();
     const names = nodes.map(({ name }) => name);
-    keepOnly(this.#served, names);
+    if (!isDeepStrictEqual(names, this.#names)) {
+      keepOnly(this.#served, names);
+      this.#names = names;
+    }
     const absent: string[] = [];
     for (const { name, liveSince, owesReport, hasLeft } of nodes) {
       const serves = liveSince !== undefined && !owesReport;

@@ -27,6 +27,7 @@ export class Onsets {
  * thousand nodes would cause a full garbage collection every minute.
  */
 export function keepOnly(map: Map<string, unknown>, keys: readonly string[]): void {
+  if (map.size === 0) return;
   const kept = new Set(keys);
   for (const key of map.keys()) if (!kept.has(key)) map.delete(key);
 }

@@ -20,7 +20,8 @@ export function encodeHeartbeat(sequence: bigint): Uint8Array | undefined {
   for (; left >= 0x80; left = Math.floor(left / 0x80)) bytes.push((left % 0x80) + 0x80);
   bytes.push(left);
   bytes[1] = bytes.length - 2;
-  return Uint8Array.from(bytes);
+  // A small `Uint8Array` would get memory of its own as soon as someone reads its `buffer`.
+  return Buffer.from(bytes);
 }
 
 /** Returns the sequence number if the message contains only a heartbeat, otherwise undefined. */

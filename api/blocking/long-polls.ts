@@ -1,8 +1,8 @@
 /**
- * Reads that wait for their topic to change, thousands at once. Each is one object, which the registry and the
- * deadlines share.
+ * Reads that wait for their topic to change, thousands at once. Each is one object, which the registry and its
+ * deadline share.
  */
-import { type Clock, Deadlines, type Due } from "../../base/clock/index.ts";
+import { type Clock, type Deadline, Deadlines, type Due } from "../../base/clock/index.ts";
 import type { Topic, Waiter } from "../../registry/index.ts";
 import type { RegistryProgress } from "../access/guarded-reads.ts";
 import type { ReadMode } from "./read-mode.ts";
@@ -59,7 +59,7 @@ class WaitingRead implements Waiter, Due {
   readonly #owner: LongPolls;
   readonly #resolve: () => void;
   readonly #reject: (reason: unknown) => void;
-  #dueMs = 0;
+  readonly #deadline: Deadline;
 
   constructor(
     owner: LongPolls,
@@ -75,21 +75,22 @@ class WaitingRead implements Waiter, Due {
     this.needsStore = needsStore;
     this.#resolve = resolve;
     this.#reject = reject;
+    this.#deadline = owner.deadlines.of(this);
   }
 
   /** @throws REGISTRY_LIMIT, REGISTRY_CLOSED, STORE_UNAVAILABLE */
   begin(delayMs: number): void {
     this.#owner.registry.park(this);
-    this.#dueMs = this.#owner.deadlines.add(this, delayMs);
+    this.#deadline.set(delayMs);
   }
 
   changed(): void {
-    this.#owner.deadlines.remove(this, this.#dueMs);
+    this.#deadline.cancel();
     this.#resolve();
   }
 
   ended(reason: unknown): void {
-    this.#owner.deadlines.remove(this, this.#dueMs);
+    this.#deadline.cancel();
     this.#reject(reason);
   }
 

@@ -9,9 +9,10 @@ test("an item is due after its delay, and never once it is removed", async () =>
   const clock = new ManualClock();
   const deadlines = new Deadlines(clock);
   const due: string[] = [];
-  deadlines.add({ due: () => due.push("kept") }, 1000);
-  const removed = { due: () => due.push("removed") };
-  deadlines.remove(removed, deadlines.add(removed, 1000));
+  deadlines.of({ due: () => due.push("kept") }).set(1000);
+  const removed = deadlines.of({ due: () => due.push("removed") });
+  removed.set(1000);
+  removed.cancel();
   await clock.advance(999);
   expect(due).toEqual([]);
   await clock.advance(20);
@@ -24,13 +25,15 @@ test("each item is notified once, within a 64th of its delay, and not after its 
     fc.asyncProperty(waits, async (all) => {
       const clock = new ManualClock();
       const deadlines = new Deadlines(clock);
-      const notified = all.map(({ delayMs, removed }) => {
+      const waiting = all.map(({ delayMs, removed }) => {
         const times: number[] = [];
-        const item = { due: () => times.push(clock.monotonicMs()) };
-        const atMs = deadlines.add(item, delayMs);
-        if (removed) deadlines.remove(item, atMs);
-        return times;
+        const deadline = deadlines.of({ due: () => times.push(clock.monotonicMs()) });
+        deadline.set(1000);
+        return { times, deadline, delayMs, removed };
       });
+      for (const { deadline, delayMs } of waiting) deadline.set(delayMs);
+      for (const { deadline, removed } of waiting) if (removed) deadline.cancel();
+      const notified = waiting.map(({ times }) => times);
       await clock.advance(800_000);
       for (const [i, { delayMs, removed }] of all.entries()) {
         const [atMs = Number.NaN] = notified[i] ?? [];
@@ -53,9 +56,27 @@ test("ten thousand waits of a minute share a few timers; removing the last one c
     },
   };
   const deadlines = new Deadlines(clock);
-  const items = Array.from({ length: 10_000 }, (_, i) => ({ due: () => undefined, delayMs: 60_000 + i / 4 }));
-  const added = items.map((item) => [item, deadlines.add(item, item.delayMs)] as const);
+  const all = Array.from({ length: 10_000 }, () => deadlines.of({ due: () => undefined }));
+  for (const [i, deadline] of all.entries()) deadline.set(60_000 + i / 4);
   expect(timers).toBeLessThan(20);
-  for (const [item, atMs] of added) deadlines.remove(item, atMs);
+  for (const deadline of all) deadline.cancel();
   expect(timers).toBe(0);
+});
+
+test("a notified item can set its deadline again, and cancel one that shares its timer", async () => {
+  const clock = new ManualClock();
+  const deadlines = new Deadlines(clock);
+  const due: string[] = [];
+  const first = deadlines.of({
+    due: () => {
+      if (due.push("first") === 1) first.set(0);
+      second.cancel();
+    },
+  });
+  const second = deadlines.of({ due: () => due.push("second") });
+  const third = deadlines.of({ due: () => due.push("third") });
+  for (const deadline of [first, second, third]) deadline.set(1000);
+  await clock.advance(2000);
+  expect(due).toEqual(["first", "third", "first"]);
+  expect([first, second, third].map(({ isSet }) => isSet)).toEqual([false, false, false]);
 });

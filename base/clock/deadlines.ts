@@ -1,7 +1,9 @@
 /**
  * Shared timers for many long waits, most of which are cancelled or postponed. Waits that end at about the same time
- * share one timer and are notified slightly late. One timer per wait would be expensive: with ten thousand sessions
- * renewed every few seconds, timers outlive the young generation and garbage collection takes over the process.
+ * share one timer and are notified slightly late.
+ *
+ * Setting a deadline again allocates nothing. A timer or an entry of a set per wait would outlive V8's young generation:
+ * with ten thousand sessions, that garbage causes a full collection every few minutes.
  */
 import type { Clock, Timer } from "./clock.ts";
 
@@ -9,9 +11,12 @@ export interface Due {
   due(): void;
 }
 
-interface Slot {
-  readonly items: Set<Due>;
-  readonly timer: Timer;
+export interface Deadline {
+  /** True from `set` until the notification or `cancel`. */
+  readonly isSet: boolean;
+  /** Calls `due` after `delayMs`, or up to a 64th of it later. Replaces an earlier time. */
+  set(delayMs: number): void;
+  cancel(): void;
 }
 
 /**
@@ -29,29 +34,84 @@ export class Deadlines {
     this.#clock = clock;
   }
 
-  /** Calls `due` after `delayMs`, or up to a 64th of it later. Returns the `atMs` that `remove` needs. */
-  add(item: Due, delayMs: number): number {
+  /** Returns a deadline that is not set yet. */
+  of(item: Due): Deadline {
+    return new Entry(item, this.#slotAfter);
+  }
+
+  readonly #slotAfter = (delayMs: number): Slot => {
     const widthMs = 2 ** Math.floor(Math.log2(Math.max(1, Math.min(slotMs, delayMs / slotsInWait))));
     const nowMs = this.#clock.monotonicMs();
     const atMs = Math.ceil((nowMs + delayMs) / widthMs) * widthMs;
-    const slot = this.#slots.get(atMs);
-    if (slot) slot.items.add(item);
-    else this.#slots.set(atMs, { items: new Set([item]), timer: this.#arm(atMs, atMs - nowMs) });
-    return atMs;
-  }
+    return this.#slots.get(atMs) ?? this.#open(atMs, atMs - nowMs);
+  };
 
-  remove(item: Due, atMs: number): void {
-    const slot = this.#slots.get(atMs);
-    if (!slot?.items.delete(item) || slot.items.size > 0) return;
-    slot.timer.cancel();
-    this.#slots.delete(atMs);
-  }
-
-  #arm(atMs: number, delayMs: number): Timer {
-    return this.#clock.setTimer(delayMs, () => {
-      const { items } = this.#slots.get(atMs) ?? { items: new Set<Due>() };
-      this.#slots.delete(atMs);
-      for (const item of items) item.due();
+  #open(atMs: number, delayMs: number): Slot {
+    const forget = () => {
+      if (this.#slots.get(atMs) === slot) this.#slots.delete(atMs);
+    };
+    const timer = this.#clock.setTimer(delayMs, () => {
+      forget();
+      while (slot.first) slot.first.notify();
     });
+    const slot: Slot = { first: undefined, last: undefined, timer, forget };
+    this.#slots.set(atMs, slot);
+    return slot;
+  }
+}
+
+/** A doubly linked list of the entries that share a timer. */
+interface Slot {
+  first: Entry | undefined;
+  last: Entry | undefined;
+  readonly timer: Timer;
+  /** Makes later entries with the same time open a new slot. */
+  forget(): void;
+}
+
+class Entry implements Deadline {
+  readonly #item: Due;
+  readonly #slotAfter: (delayMs: number) => Slot;
+  #slot: Slot | undefined;
+  #previous: Entry | undefined;
+  #next: Entry | undefined;
+
+  constructor(item: Due, slotAfter: (delayMs: number) => Slot) {
+    this.#item = item;
+    this.#slotAfter = slotAfter;
+  }
+
+  get isSet(): boolean {
+    return this.#slot !== undefined;
+  }
+
+  set(delayMs: number): void {
+    this.cancel();
+    const slot = this.#slotAfter(delayMs);
+    this.#slot = slot;
+    this.#previous = slot.last;
+    if (slot.last) slot.last.#next = this;
+    else slot.first = this;
+    slot.last = this;
+  }
+
+  cancel(): void {
+    const slot = this.#slot;
+    if (!slot) return;
+    if (this.#previous) this.#previous.#next = this.#next;
+    else slot.first = this.#next;
+    if (this.#next) this.#next.#previous = this.#previous;
+    else slot.last = this.#previous;
+    this.#slot = undefined;
+    this.#previous = undefined;
+    this.#next = undefined;
+    if (slot.first) return;
+    slot.timer.cancel();
+    slot.forget();
+  }
+
+  notify(): void {
+    this.cancel();
+    this.#item.due();
   }
 }

@@ -4,7 +4,7 @@
  */
 export { Backoff, backoffMs } from "./backoff.ts";
 export type { Clock, Timer } from "./clock.ts";
-export { Deadlines, type Due } from "./deadlines.ts";
+export { type Deadline, Deadlines, type Due } from "./deadlines.ts";
 export { Durations, durationBoundsMs } from "./durations.ts";
 export { every } from "./every.ts";
 export { pause } from "./pause.ts";

@@ -3,21 +3,13 @@
  * the connection is lost. A connection is used once; the client creates the next one. Every kind of loss calls `onLost`
  * exactly once.
  */
-import { create } from "@bufbuild/protobuf";
 import type { Clock, Timer } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import type { UnaryInput, UnaryName, UnaryOutput } from "../control-service.ts";
 import type { CallOptions } from "../grpc/grpc-client.ts";
 import { inParts, type StreamedRequest, type StreamedResponse } from "../http-exchange.ts";
 import type { ControlClientLimits } from "../limits.ts";
-import {
-  type AgentMessage,
-  AgentMessageSchema,
-  HeartbeatSchema,
-  type Hello,
-  type ServerMessage,
-  type Welcome,
-} from "../proto/gen/fabric_pb.ts";
+import type { AgentMessage, Hello, ServerMessage, Welcome } from "../proto/gen/fabric_pb.ts";
 import type { Channel, HttpStreamCall, SessionCall } from "./channel.ts";
 import { HttpBatches } from "./http-batches.ts";
 import { exchangeStreams } from "./http-stream.ts";
@@ -130,7 +122,7 @@ export class Connection {
 
   send(kind: AgentMessage["kind"]): void {
     if (this.#lost) return;
-    this.#session?.write(create(AgentMessageSchema, { kind }));
+    this.#session?.write({ $typeName: "heddle.control.v1.AgentMessage", kind });
   }
 
   /** @throws the server's error, CONTROL_UNAVAILABLE, CONTROL_TIMEOUT, the signal's reason */
@@ -269,7 +261,7 @@ export class Connection {
     }
     // On a congested stream a heartbeat would only queue; the messages before it show that the agent is alive.
     if (!this.#session?.isCongested) {
-      const value = create(HeartbeatSchema, { sequence: this.#sequence });
+      const value = { $typeName: "heddle.control.v1.Heartbeat" as const, sequence: this.#sequence };
       this.send({ case: "heartbeat", value });
     }
     this.#timer = this.#clock.setTimer(intervalMs, () => this.#sendHeartbeat(intervalMs, nowMs + intervalMs));

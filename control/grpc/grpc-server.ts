@@ -17,7 +17,7 @@ import {
   type ServerHttp2Stream,
 } from "node:http2";
 import type { Socket } from "node:net";
-import type { Clock, Deadlines, Due } from "../../base/clock/index.ts";
+import type { Clock, Deadline, Deadlines, Due } from "../../base/clock/index.ts";
 import { statusCode } from "../../base/grpc/index.ts";
 import type { Caller, Certified } from "./caller.ts";
 import { cancellationsPerSecond, sessionMemoryMiB } from "./limits.ts";
@@ -134,14 +134,12 @@ class Connection implements Caller, Due {
   readonly session: ServerHttp2Session;
   readonly address: string;
   readonly certified: Certified | undefined;
-  readonly #deadlines: Deadlines;
+  readonly #idleCheck: Deadline;
   readonly #clock: Clock;
   readonly #idleMs: number;
   #calls = 0;
   #isLeaving = false;
   #idleSinceMs: number;
-  /** Deadline of the next idle check; undefined while none is scheduled. */
-  #checkAtMs: number | undefined;
 
   constructor(
     session: ServerHttp2Session,
@@ -152,10 +150,10 @@ class Connection implements Caller, Due {
     this.address = socket.remotePort === undefined ? "unix" : `${socket.remoteAddress}:${socket.remotePort}`;
     this.certified = certified;
     this.#clock = clock;
-    this.#deadlines = deadlines;
+    this.#idleCheck = deadlines.of(this);
     this.#idleMs = idleMs;
     this.#idleSinceMs = clock.monotonicMs();
-    this.#checkAtMs = deadlines.add(this, idleMs);
+    this.#idleCheck.set(idleMs);
   }
 
   called(): void {
@@ -174,25 +172,24 @@ class Connection implements Caller, Due {
   }
 
   due(): void {
-    this.#checkAtMs = undefined;
     if ((this.#calls > 0 && !this.#isLeaving) || this.session.destroyed) return;
     const leftMs = this.#idleSinceMs + this.#idleMs - this.#clock.monotonicMs();
-    if (leftMs > 0) this.#checkAtMs = this.#deadlines.add(this, leftMs);
+    if (leftMs > 0) this.#idleCheck.set(leftMs);
     else if (this.session.closed) this.session.destroy();
     else {
       this.session.close();
       // A disconnected peer does not receive the final message.
-      this.#checkAtMs = this.#deadlines.add(this, this.#idleMs);
+      this.#idleCheck.set(this.#idleMs);
     }
   }
 
   closed(): void {
-    if (this.#checkAtMs !== undefined) this.#deadlines.remove(this, this.#checkAtMs);
+    this.#idleCheck.cancel();
   }
 
   #startIdleTime(): void {
     this.#idleSinceMs = this.#clock.monotonicMs();
-    this.#checkAtMs ??= this.#deadlines.add(this, this.#idleMs);
+    if (!this.#idleCheck.isSet) this.#idleCheck.set(this.#idleMs);
   }
 }
 

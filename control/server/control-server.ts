@@ -106,7 +106,7 @@ export class ControlServer {
     this.#options = options;
     this.#limits = limits;
     this.#table = new SessionTable(registry);
-    this.#reports = new ReportSender(() => this.#table.values(), clock);
+    this.#reports = new ReportSender(() => this.#table.values());
     this.#deadlines = new Deadlines(clock);
     this.#admission = new AdmissionControl({
       clock,
@@ -241,7 +241,6 @@ export class ControlServer {
   async close(): Promise<void> {
     this.#ending.abort();
     this.#admission.close();
-    this.#reports.close();
     for (const session of [...this.#streams]) session.end(stopping());
     this.#hub.close();
     for (const listener of this.#secure) await listener.close();

@@ -6,7 +6,7 @@
  * Always holds: `expire` is called once per lease, within a millisecond of its TTL having passed since the last
  * keep-alive.
  */
-import { type Clock, Deadlines, type Due, type Timer } from "../../base/clock/index.ts";
+import { type Clock, type Deadline, Deadlines, type Due, type Timer } from "../../base/clock/index.ts";
 import type { Lease } from "../store.ts";
 
 /** Fractions of the TTL: the remaining time at which a lease gets its own timer, and how much earlier it is checked. */
@@ -15,16 +15,15 @@ const earlier = 1 / 32;
 
 class Entry implements Due {
   readonly #clock: Clock;
-  readonly #deadlines: Deadlines;
+  readonly #check: Deadline;
   readonly #ttlMs: number;
   readonly #over: () => void;
   #deadlineMs = 0;
-  #checkAtMs = Number.NaN;
   #last: Timer | undefined;
 
   constructor(clock: Clock, deadlines: Deadlines, ttlMs: number, over: () => void) {
     this.#clock = clock;
-    this.#deadlines = deadlines;
+    this.#check = deadlines.of(this);
     this.#ttlMs = ttlMs;
     this.#over = over;
     this.#deadlineMs = clock.monotonicMs() + ttlMs;
@@ -42,12 +41,12 @@ class Entry implements Due {
     const leftMs = this.#deadlineMs - this.#clock.monotonicMs();
     if (leftMs <= 0) this.#over();
     else if (leftMs <= this.#ttlMs * lastPart) this.#last = this.#clock.setTimer(leftMs, () => this.due());
-    else this.#checkAtMs = this.#deadlines.add(this, leftMs - this.#ttlMs * earlier);
+    else this.#check.set(leftMs - this.#ttlMs * earlier);
   }
 
   stop(): void {
     this.#last?.cancel();
-    this.#deadlines.remove(this, this.#checkAtMs);
+    this.#check.cancel();
   }
 }
 

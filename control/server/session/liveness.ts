@@ -48,8 +48,8 @@ export class Liveness {
   readonly #node: string;
   #lease: string | undefined;
   #renewedAtMs = 0;
-  #busy: Promise<void> = Promise.resolve();
-  #isBusy = false;
+  /** Cleared when it has settled, so that it does not reach V8's old generation. */
+  #renewal: Promise<void> | undefined;
   #ended = false;
 
   constructor(node: string, options: LivenessOptions) {
@@ -87,19 +87,18 @@ export class Liveness {
   heartbeat(): void {
     const { clock, ttlMs } = this.#options;
     const isDue = clock.monotonicMs() - this.#renewedAtMs >= ttlMs / 3;
-    if (this.#isBusy || this.#ended || !(isDue || this.#lacksKey())) return;
-    this.#isBusy = true;
-    this.#busy = this.#renew()
+    if (this.#renewal || this.#ended || !(isDue || this.#lacksKey())) return;
+    this.#renewal = this.#renew()
       .catch(this.#options.onFailure)
       .finally(() => {
-        this.#isBusy = false;
+        this.#renewal = undefined;
       });
   }
 
   /** With `goodbye` the node is dead on return, otherwise when its lease expires. */
   async stop(goodbye: boolean): Promise<void> {
     this.#ended = true;
-    await this.#busy;
+    await this.#renewal;
     if (goodbye && this.#lease !== undefined) await this.#options.store.revokeLease(this.#lease);
   }
 

@@ -1,30 +1,30 @@
-import { expect, test } from "vitest";
-import { ManualClock } from "../../../test/fakes/manual-clock.ts";
-import { ReportSender, reportPace } from "./report-sender.ts";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { TestFabric } from "../../../test/control/fabric.ts";
+import { ReportSender, reportsAtOnceMax } from "./report-sender.ts";
 
-function fabricOf(count: number) {
-  const clock = new ManualClock();
-  const agents = Array.from({ length: count }, () => {
+test("a small fabric gets each changed report at once, and further agents get it with a heartbeat", () => {
+  const agents = Array.from({ length: reportsAtOnceMax + 1 }, () => {
     const got: string[] = [];
-    return { got, report: (frame: Uint8Array) => got.push(Buffer.from(frame).toString().slice(-1)) };
+    const report = (frame: Uint8Array, order: string) =>
+      got.push(`${Buffer.from(frame).toString().slice(-1)} ${order}`);
+    return { got, report };
   });
-  return { clock, agents, sender: new ReportSender(() => agents, clock) };
-}
-
-test("a small fabric gets each changed report at once", () => {
-  const { agents, sender } = fabricOf(reportPace.agents);
+  const sender = new ReportSender(() => agents);
   for (const json of ["1", "1", "2"]) sender.update(json);
-  for (const { got } of agents) expect(got).toEqual(["1", "2"]);
+  for (const { got } of agents.slice(0, -1)) expect(got).toEqual(["1 at once", "2 at once"]);
+  expect(agents.at(-1)?.got).toEqual(["1 with the next heartbeat", "2 with the next heartbeat"]);
 });
 
-test("a large fabric gets it in slices, and a report that keeps changing starves no agent", async () => {
-  const { clock, agents, sender } = fabricOf(3 * reportPace.agents);
-  const served = () => agents.filter(({ got }) => got.length > 0).length;
-  for (const slices of [1, 2, 3]) {
-    if (slices > 1) await clock.advance(reportPace.everyMs);
-    sender.update(`${slices}`);
-    expect(served()).toBe(slices * reportPace.agents);
-  }
-  await clock.advance(3 * reportPace.everyMs);
-  expect(new Set(agents.map(({ got }) => got.at(-1)))).toEqual(new Set(["3"]));
+test("every agent of a large fabric ends up with the latest report", async () => {
+  const fabric = new TestFabric();
+  onTestFinished(() => fabric.close());
+  const { address, server } = await fabric.server();
+  const states = Array.from({ length: reportsAtOnceMax + 4 }, (_, at) => {
+    const { client } = fabric.agent([address], { node: fabric.identity(`h${at}`) });
+    return () => client.state;
+  });
+  await vi.waitFor(() => expect(states.every((state) => state().connected)).toBe(true), 20_000);
+  for (const json of ["1", "2"]) server.report(json);
+  const reports = () => new Set(states.map((state) => state().serverReport));
+  await vi.waitFor(() => expect(reports()).toEqual(new Set(["2"])), 10_000);
 });

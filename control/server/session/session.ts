@@ -6,7 +6,7 @@
  * retries.
  */
 import { create } from "@bufbuild/protobuf";
-import type { Clock, Deadlines, Due, Timer } from "../../../base/clock/index.ts";
+import type { Clock, Deadline, Deadlines, Due, Timer } from "../../../base/clock/index.ts";
 import { type FabricError, isFabricError } from "../../../base/errors/index.ts";
 import type { EmptyBlocksRequest, NodeLease } from "../../../ipam/index.ts";
 import type { RegistryReads, RegistryWrites } from "../../../registry/index.ts";
@@ -37,6 +37,7 @@ import { NodeLeaseRenewal } from "./node-lease-renewal.ts";
 import { NodeQuestions, nodeUnreachable, type QuestionOrder } from "./node-questions.ts";
 import { nodeRecordOf, readHello } from "./read-hello.ts";
 import { handleRegistrations } from "./registrations.ts";
+import type { ReportOrder } from "./report-sender.ts";
 import { SendQueue } from "./send-queue.ts";
 import { broken, type ReceivedReport, type SessionEvent, silent } from "./session-events.ts";
 import type { SessionTable } from "./session-table.ts";
@@ -85,11 +86,12 @@ export class Session implements Due, MessageReader<AgentMessage> {
   readonly #sendQueue: SendQueue;
   readonly #subscriptions: Subscriptions;
   #phase: Phase = { kind: "new" };
-  #contactAtMs: number;
+  /** V8 changes a number in place only in a field that never held `undefined`. */
+  #contactAtMs = 0;
   /** Timeout for the hello. */
   #deadline: Timer | undefined;
-  /** Deadline of the next silence check. */
-  #checkAtMs: number | undefined;
+  readonly #silenceCheck: Deadline;
+  #unsentReport: Uint8Array | undefined;
   #agent: AgentIdentity | undefined;
   #registrations: Promise<void> = Promise.resolve();
   #registrationsPending = 0;
@@ -104,6 +106,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
     this.#sendQueue = new SendQueue(stream, limits.sendWindowBytes);
     this.#subscriptions = new Subscriptions(hub, this.#sendQueue, clock, limits);
     this.#contactAtMs = clock.monotonicMs();
+    this.#silenceCheck = context.deadlines.of(this);
     this.#deadline = clock.setTimer(limits.helloTimeoutMs, () => this.end(silent("hello")));
     stream.read(this);
   }
@@ -127,7 +130,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
     if (phase.kind === "closed") return;
     this.#phase = { kind: "closed" };
     this.#deadline?.cancel();
-    if (this.#checkAtMs !== undefined) this.#context.deadlines.remove(this, this.#checkAtMs);
+    this.#silenceCheck.cancel();
     this.#subscriptions.close();
     this.#questions?.close();
     this.#sendQueue.close();
@@ -147,12 +150,11 @@ export class Session implements Due, MessageReader<AgentMessage> {
    */
   due(): void {
     if (this.#isClosed()) return;
-    const { clock, deadlines } = this.#context;
     const leftMs = this.#silenceLeftMs();
     if (leftMs > 0) {
-      this.#checkAtMs = deadlines.add(this, leftMs);
+      this.#silenceCheck.set(leftMs);
     } else {
-      this.#deadline = clock.setTimer(0, () => {
+      this.#deadline = this.#context.clock.setTimer(0, () => {
         if (this.#silenceLeftMs() > 0) this.due();
         else this.end(silent("heartbeat"));
       });
@@ -165,8 +167,9 @@ export class Session implements Due, MessageReader<AgentMessage> {
     this.#sendQueue.send(`emptyBlocksWanted/${network}`, { case: "emptyBlocksWanted", value });
   }
 
-  report(frame: Uint8Array): void {
-    if (this.#phase.kind === "open") this.#sendQueue.sendFrame("report", frame);
+  report(frame: Uint8Array, order: ReportOrder): void {
+    this.#unsentReport = order === "at once" ? undefined : frame;
+    if (order === "at once" && this.#phase.kind === "open") this.#sendQueue.sendFrame("report", frame);
   }
 
   /**
@@ -225,6 +228,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
       case "heartbeat":
         this.#reportStoreLost(phase.live);
         this.#sendQueue.send("heartbeat", { case: "heartbeat", value: kind.value });
+        if (this.#unsentReport) this.report(this.#unsentReport, "at once");
         phase.live.heartbeat();
         phase.renewal.heartbeat(kind.value.sequence);
         return;

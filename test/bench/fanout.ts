@@ -3,8 +3,8 @@
  * to the server, an agent's memory in a large fabric, and recovery after a server restart. No peer is
  * comparable, because Consul agents know only their servers.
  *
- * The server process has one core. The agent processes share the others, and do the decoding that thousands
- * of machines would share. Fan-out times therefore reflect the slower side. If `generator_…_cpu_percent` is
+ * The server process has one core. The agent processes share the others, and do the work of thousands
+ * of machines (fanout/shared-work.ts). Fan-out times therefore reflect the slower side. If `generator_…_cpu_percent` is
  * near 100, the agents are the bottleneck, and the server's share is its CPU time. Each agent has its own
  * connection and sends real heartbeats.
  *
@@ -154,6 +154,7 @@ export async function measureFanout({
     const usedS = cpuSecondsOf(server.pid) - busyCpu;
     row("register_to_all_p50_ms", at(common.lastMs, 0.5));
     row("register_to_all_p99_ms", at(common.lastMs, 0.99), { budget: 1000 });
+    row("register_to_all_slowest_ms", Math.max(...common.lastMs), { budget: 1000 });
     row("register_to_each_p50_ms", at(common.eachMs, 0.5));
     row("register_to_each_p99_ms", at(common.eachMs, 0.99));
     row("register_to_all_server_cpu_ms", ((usedS - idleShare * busyS) / registrations) * 1000);

@@ -5,6 +5,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type JoinBy, LightAgent, nowMs } from "./light-agent.ts";
+import { decodeUpdatesOnce } from "./shared-work.ts";
 
 export type CrowdCommand =
   /** Agents `first` to `first + count - 1` join and register, a few at a time. */
@@ -46,6 +47,7 @@ const joinsAtOnce = 8;
 const agents: LightAgent[] = [];
 let sought: { readonly view: string; readonly key: string } | undefined;
 let arrivalsMs: number[] = [];
+decodeUpdatesOnce();
 
 function onPut(view: string, key: string): void {
   if (sought?.key === key && sought.view === view) arrivalsMs.push(nowMs());

@@ -18,6 +18,7 @@ import type { ServerMessage, ViewUpdate } from "../../../control/proto/gen/fabri
 import { AgentTrust, type ServerTls } from "../../../control/trust/index.ts";
 import type { ServiceRecord } from "../../../registry/index.ts";
 import { service } from "../../control/fabric.ts";
+import { crowdClock } from "./shared-work.ts";
 
 const retryMs = 200;
 
@@ -140,7 +141,7 @@ export class LightAgent {
     const connection = new Connection(
       this.#server,
       grpcChannels(controlClientLimits)(this.#server, own),
-      systemClock,
+      crowdClock,
       controlClientLimits,
       {
         onMessage: (kind) => this.#receive(kind),

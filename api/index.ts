@@ -114,6 +114,7 @@ export type { CertificateSource, ServingCertificate } from "./http/certificate-s
 export { guardHost, guardPosts } from "./http/host-guard.ts";
 export { defaultHttpLimits, type HttpLimits, HttpServer } from "./http/index.ts";
 export { clientAddressHeader } from "./http/origin.ts";
+export { httpsRefreshMs, PemFiles } from "./http/pem-files.ts";
 export {
   type ApiHandler,
   type ApiRequest,

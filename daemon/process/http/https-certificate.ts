@@ -5,6 +5,7 @@
  */
 import { hostname, networkInterfaces } from "node:os";
 import type { CertificateSource, ServingCertificate } from "../../../api/index.ts";
+import { PemFiles } from "../../../api/index.ts";
 import { type Ip, parseIp } from "../../../base/addr/index.ts";
 import { systemClock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
@@ -17,7 +18,6 @@ import {
 } from "../../../control/index.ts";
 import type { HttpsOptions, ProcessOptions } from "../options.ts";
 import type { Teardown } from "../teardown.ts";
-import { PemFiles } from "./pem-files.ts";
 
 /** Issues the fabric's certificates: on a server its own authority, on an agent its servers. */
 export interface FabricIssuer

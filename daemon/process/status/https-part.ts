@@ -1,13 +1,13 @@
 /**
  * The part that warns before the operator's certificate for HTTPS expires. Heddle renews its own certificates, but cannot
- * renew this one. A file that cannot be used is reported by its reader (http/pem-files.ts).
+ * renew this one. A file that cannot be used is reported by its reader (api/http/pem-files.ts).
  */
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { ComponentStatus } from "../../../api/index.ts";
+import { httpsRefreshMs } from "../../../api/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { formatAge } from "../../../base/text/index.ts";
-import { httpsRefreshMs } from "../http/pem-files.ts";
 import { fabricStatusLimits } from "../limits.ts";
 import type { ProcessOptions } from "../options.ts";
 

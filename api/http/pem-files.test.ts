@@ -1,9 +1,9 @@
 import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import { ManualClock } from "../../../test/fakes/manual-clock.ts";
-import { testAuthority } from "../../../test/fixtures/certificates.ts";
-import { testDirectory } from "../../../test/fixtures/directory.ts";
+import { ManualClock } from "../../test/fakes/manual-clock.ts";
+import { testAuthority } from "../../test/fixtures/certificates.ts";
+import { testDirectory } from "../../test/fixtures/directory.ts";
 import { httpsRefreshMs, PemFiles, type PemPaths } from "./pem-files.ts";
 
 const failed = (what: RegExp) =>

@@ -4,11 +4,11 @@
  */
 
 import { createSecureContext } from "node:tls";
-import type { ServingCertificate } from "../../../api/index.ts";
-import { type Clock, every, type Timer } from "../../../base/clock/index.ts";
-import { FabricError, messageOf } from "../../../base/errors/index.ts";
-import { readPem } from "../../../base/files/index.ts";
-import { Listeners } from "../../../base/listeners/index.ts";
+import { type Clock, every, type Timer } from "../../base/clock/index.ts";
+import { FabricError, messageOf } from "../../base/errors/index.ts";
+import { readPem } from "../../base/files/index.ts";
+import { Listeners } from "../../base/listeners/index.ts";
+import type { ServingCertificate } from "./certificate-source.ts";
 
 /** Paths of the files. */
 export interface PemPaths {

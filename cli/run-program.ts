@@ -5,6 +5,8 @@ import { serverSubcommands } from "./definitions/servers.ts";
 import { exitStatusOf, reportError } from "./exit.ts";
 import { processCommands, processDefinitions, programWith } from "./root-command.ts";
 
+export { loadProcesses } from "./definitions/processes.ts";
+
 /** Runs the command line of this process and sets its exit status. */
 export async function runProgram(): Promise<void> {
   cleanVariables();

@@ -2,14 +2,14 @@
  * The agent of `heddle up` while its server cannot open a replicated store. It works like any agent without a server: it
  * answers DNS from its cache and keeps the kernel's rules. The usual agent replaces it as soon as the server has started.
  */
-import { join } from "node:path";
 import { pause, systemClock } from "../base/clock/index.ts";
 import { messageOf } from "../base/errors/index.ts";
 import { type RunningAgent, startAgent } from "./agent/agent.ts";
 import { type AgentPart, agentPart } from "./agent/agent-part.ts";
-import { type AgentOptions, controlSocket } from "./process/options.ts";
+import type { AgentOptions } from "./process/options.ts";
 
 const retryMs = 1000;
+const interruption = new Error("the server needs a stand-in");
 
 export class StandInAgent {
   readonly #parts: readonly AgentPart[];
@@ -18,13 +18,14 @@ export class StandInAgent {
   readonly #first = Promise.withResolvers<RunningAgent>();
   #running: Promise<RunningAgent> | undefined;
   #why = () => "";
+  #interrupt: (() => void) | undefined;
 
-  constructor(parts: readonly AgentPart[], options: Omit<AgentOptions, "servers">) {
+  constructor(parts: readonly AgentPart[], options: AgentOptions) {
     const status = () => [{ name: "store", state: "failed" as const, summary: this.#why() }];
     this.#parts = [...parts, agentPart({ name: "store", open: () => ({ status }) })];
     // The certificate for HTTPS comes from the server.
     const { https: _, ...withoutHttps } = options;
-    this.#options = { ...withoutHttps, servers: [`unix:${join(options.runDir, controlSocket)}`] };
+    this.#options = withoutHttps;
   }
 
   /** Settles with the first start, and never if the server does not need a stand-in. */
@@ -35,7 +36,8 @@ export class StandInAgent {
   /** Starts the agent unless it runs. `why` returns the current reason, for the status. */
   begin(why: () => string): void {
     this.#why = why;
-    if (this.#running || this.#ending.signal.aborted) return;
+    this.#interrupt?.();
+    if (this.#interrupt || this.#running || this.#ending.signal.aborted) return;
     const { log } = this.#options;
     log.warn({ reason: why() }, "the server cannot start yet; the agent starts without it");
     this.#running = startAgent(this.#parts, this.#options);
@@ -44,6 +46,24 @@ export class StandInAgent {
       log.error({ error }, "start the agent without its server");
       this.#running = undefined;
     });
+  }
+
+  /**
+   * Runs the start of the usual agent, which waits for its server on the way. `begin` rejects `needed` meanwhile. This one
+   * then starts when the other has freed the ports and the journal, and the result is undefined.
+   */
+  async unlessNeeded(start: (needed: Promise<never>) => Promise<RunningAgent>) {
+    const needed = Promise.withResolvers<never>();
+    this.#interrupt = () => needed.reject(interruption);
+    try {
+      return await start(needed.promise);
+    } catch (error) {
+      if (error !== interruption) throw error;
+    } finally {
+      this.#interrupt = undefined;
+    }
+    this.begin(this.#why);
+    return undefined;
   }
 
   /** Returns the agent that runs in place of a server that has failed to start. @throws that failure if there is none */

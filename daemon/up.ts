@@ -1,11 +1,19 @@
-/** `heddle up`: server and agent in one process. They use the same protocol as over a network, on a Unix socket. */
-
+/**
+ * `heddle up`: server and agent in one process. They use the same protocol as over a network, on a Unix socket.
+ *
+ * The server starts first, so that a refused start leaves nothing of an agent behind. After a restart with kept sockets,
+ * queries are waiting: the agent then opens its parts up to DNS first, and answers from its cache meanwhile.
+ */
+import { join } from "node:path";
 import type { Cidr } from "../base/addr/index.ts";
-import { type RunningAgent, runAgent } from "./agent/agent.ts";
+import { systemClock } from "../base/clock/index.ts";
+import { socketKeeper } from "../base/files/index.ts";
+import { type RunningAgent, startAgent } from "./agent/agent.ts";
 import type { AgentPart } from "./agent/agent-part.ts";
-import type { AgentOptions, ServerOptions } from "./process/options.ts";
+import { type AgentOptions, controlSocket, type ServerOptions } from "./process/options.ts";
 import { startOrUnwind } from "./process/teardown.ts";
-import { type RunningServer, runServer } from "./server/server.ts";
+import type { LocalServer } from "./server/local-server.ts";
+import type { RunningServer } from "./server/server.ts";
 import type { ServerEvents, ServerPart } from "./server/server-part.ts";
 import { StandInAgent } from "./stand-in-agent.ts";
 
@@ -30,35 +38,47 @@ export interface RunningUp extends RunningAgent, Pick<RunningServer, "moveStore"
   readonly containerPools: readonly Cidr[];
 }
 
+/** Loading the server's code blocks the thread, so the queries that have waited are answered first. */
+const answerQueueMs = 20;
+
 /**
  * Resolves when both run, or when the agent runs while the server waits for a replicated store. `onRolledBack` is that of
  * `startServer`; only a store that has moved can cause it. @throws errors of `startServer` and `startAgent`
  */
 export async function startUp(
-  serverParts: readonly ServerPart[],
+  loadServerParts: () => Promise<readonly ServerPart[]>,
   agentParts: readonly AgentPart[],
   options: UpOptions,
   onRolledBack?: ServerEvents["onRolledBack"],
 ): Promise<RunningUp> {
-  const standIn = new StandInAgent(agentParts, options);
+  const servers = [`unix:${join(options.runDir, controlSocket)}`];
+  const standIn = new StandInAgent(agentParts, { ...options, servers });
+  const events = { onRolledBack, onStoreMissing: (why: () => string) => standIn.begin(why) };
+  // The server's rows include the configuration.
+  const { configuration: _, ...ofAgent } = { ...options, servers };
   let both: RunningUp | undefined;
-  const startBoth = () =>
+  const startBoth = (isDnsFirst = false) =>
     startOrUnwind(async (teardown) => {
-      const onStoreMissing = (why: () => string) => standIn.begin(why);
-      const server = await runServer(serverParts, options, teardown, { onRolledBack, onStoreMissing });
+      const run = async () => {
+        if (isDnsFirst) await systemClock.sleep(answerQueueMs);
+        const { runServer } = await import("./server/server.ts");
+        return runServer(await loadServerParts(), options, teardown, events);
+      };
+      let starting: Promise<LocalServer> | undefined;
+      const startServer = () => (starting ??= run());
+      let agent = isDnsFirst
+        ? await standIn.unlessNeeded((needed) =>
+            startAgent(agentParts, ofAgent, () => Promise.race([startServer(), needed])),
+          )
+        : undefined;
+      const { containerPools, moveStore } = await startServer();
       await standIn.makeWay();
-      // The server's rows include the configuration.
-      const { configuration: _, ...ofAgent } = options;
-      const agent = await runAgent(
-        agentParts,
-        { ...ofAgent, servers: [server.localAddress] },
-        teardown,
-        server,
-      );
-      both = { ...agent, containerPools: server.containerPools, moveStore: server.moveStore };
+      agent ??= await startAgent(agentParts, ofAgent, startServer);
+      teardown.add("agent", agent.stop);
+      both = { ...agent, containerPools, moveStore, stop: () => teardown.stop(options.log) };
       return both;
     });
-  const first = startBoth();
+  const first = startBoth(socketKeeper()?.hasInherited);
   const agent = await Promise.race([
     first.catch((error: unknown) => standIn.instead(error)),
     standIn.started,

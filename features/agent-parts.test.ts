@@ -8,6 +8,7 @@ import { parseCidr, parseIp } from "../base/addr/index.ts";
 import { systemClock } from "../base/clock/index.ts";
 import { type AgentPart, agentPart } from "../daemon/agent/agent-part.ts";
 import { dataplanePart } from "../daemon/agent/dataplane/part.ts";
+import { dnsPart, ownServerPart } from "../daemon/agent/index.ts";
 import { purgeParts } from "../daemon/agent/node/purge.ts";
 import type { Log } from "../daemon/process/log.ts";
 import type { AgentOptions, ServerOptions } from "../daemon/process/options.ts";
@@ -18,6 +19,7 @@ import { applyAll } from "../kernel/index.ts";
 import { announcedTable } from "../overlay/index.ts";
 import { MemoryKernel } from "../test/fakes/kernel/memory-kernel.ts";
 import { agentParts } from "./agent-parts.ts";
+import { registrarPart } from "./docker/part.ts";
 import { serverParts } from "./server-parts.ts";
 
 const prefix = parseCidr("198.51.100.0/24");
@@ -73,7 +75,7 @@ async function startNode() {
   const parts = await Parts.run(list, {
     options,
     kernel,
-    server: undefined,
+    startServer: undefined,
     clock: systemClock,
     log,
     teardown,
@@ -121,4 +123,9 @@ test.each<[string, NonNullable<AgentPart["purge"]>]>([
 
 test("every part of the agent stands after the parts that it needs", () => {
   expect(() => assertOrder(agentParts)).not.toThrow();
+});
+
+test("DNS opens before the parts that wait for the store and for Docker", () => {
+  for (const slow of [ownServerPart, registrarPart])
+    expect(agentParts.indexOf(slow)).toBeGreaterThan(agentParts.indexOf(dnsPart));
 });

@@ -22,6 +22,7 @@ import {
   memoryPart,
   nodePart,
   observationsPart,
+  ownServerPart,
   rangesPart,
   registrationsPart,
   releasesPart,
@@ -33,7 +34,7 @@ import {
 import { configurationPart, filesPart, httpsCertificatePart } from "../daemon/process/index.ts";
 import { bgpPart } from "./bgp/part.ts";
 import { enginePart } from "./docker/engine-part.ts";
-import { containersPart, dockerDriverPart } from "./docker/part.ts";
+import { containersPart, dockerDriverPart, registrarPart } from "./docker/part.ts";
 import { egressNamesPart } from "./egress-names/part.ts";
 import { fastPathPart } from "./fast-path/part.ts";
 import { flowLogPart } from "./flow-log/agent/part.ts";
@@ -79,7 +80,6 @@ export const agentParts: readonly AgentPart[] = [
   publicAddressesPart,
   serviceAddressesPart,
   peersPart,
-  leavePart,
   cniPart,
   dockerDriverPart,
   catalogPart,
@@ -87,6 +87,10 @@ export const agentParts: readonly AgentPart[] = [
   kubernetesServicesPart,
   egressNamesPart,
   dnsPart,
+  // After a restart, DNS answers from here on. These two wait for the store and for the engine's list of containers.
+  ownServerPart,
+  registrarPart,
+  leavePart,
   tracePart,
   flowLogPart,
   releasesPart,

@@ -8,4 +8,4 @@ export { nodeNameInFabric } from "./kubernetes/cluster-access.ts";
 export type { PathsDetails, ProbedNode } from "./paths/paths-component.ts";
 export { planPurge, purge } from "./purge.ts";
 export { rollBack } from "./rollback.ts";
-export { startAgent, startServer, startUp } from "./start.ts";
+export { loadParts, startAgent, startServer, startUp } from "./start.ts";

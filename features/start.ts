@@ -7,33 +7,28 @@ import type { AgentOptions, ServerOptions } from "../daemon/process/index.ts";
 import type { RunningServer } from "../daemon/server/server.ts";
 import type { RunningUp, UpOptions } from "../daemon/up.ts";
 
+const loadServerParts = async () => (await import("./server-parts.ts")).serverParts;
+const loadAgentParts = async () => (await import("./agent-parts.ts")).agentParts;
+export const loadParts = () => Promise.all([loadAgentParts(), loadServerParts()]);
+
 /** @throws errors of `startServer` and `startAgent` */
 export async function startUp(options: UpOptions): Promise<RunningUp> {
-  const [{ startUp: start }, { restartUntilStarted: startAgain }, { serverParts }, { agentParts }] =
-    await Promise.all([
-      import("../daemon/up.ts"),
-      import("../daemon/server/restart-until-started.ts"),
-      import("./server-parts.ts"),
-      import("./agent-parts.ts"),
-    ]);
-  return startAgain((onRolledBack) => start(serverParts, agentParts, options, onRolledBack), options.log);
+  const { startUp: start } = await import("../daemon/up.ts");
+  const { restartUntilStarted: startAgain } = await import("../daemon/server/restart-until-started.ts");
+  const agentParts = await loadAgentParts();
+  return startAgain((onRolledBack) => start(loadServerParts, agentParts, options, onRolledBack), options.log);
 }
 
 /** @throws DAEMON_INSECURE, and errors of components that cannot start */
 export async function startServer(options: ServerOptions): Promise<RunningServer> {
-  const [{ startServer: start }, { restartUntilStarted: startAgain }, { serverParts }] = await Promise.all([
-    import("../daemon/server/server.ts"),
-    import("../daemon/server/restart-until-started.ts"),
-    import("./server-parts.ts"),
-  ]);
+  const { startServer: start } = await import("../daemon/server/server.ts");
+  const { restartUntilStarted: startAgain } = await import("../daemon/server/restart-until-started.ts");
+  const serverParts = await loadServerParts();
   return startAgain((onRolledBack) => start(serverParts, options, onRolledBack), options.log);
 }
 
 /** @throws KERNEL_PERMISSION, STORE_LOCKED, and errors of components that cannot start */
 export async function startAgent(options: AgentOptions): Promise<RunningAgent> {
-  const [{ startAgent: start }, { agentParts }] = await Promise.all([
-    import("../daemon/agent/agent.ts"),
-    import("./agent-parts.ts"),
-  ]);
-  return start(agentParts, options);
+  const { startAgent: start } = await import("../daemon/agent/agent.ts");
+  return start(await loadAgentParts(), options);
 }

@@ -39,6 +39,7 @@ const backlog = 4096;
 const release = { tries: 100, pauseMs: 10 } as const;
 
 export class DescriptorStore implements SocketKeeper {
+  readonly hasInherited: boolean;
   readonly #manager: Buffer;
   readonly #sockets = new Map<string, number>();
   /** Names of the inherited sockets that no listener has asked for. */
@@ -54,6 +55,7 @@ export class DescriptorStore implements SocketKeeper {
   }
 
   private constructor(manager: string, inherited: readonly string[]) {
+    this.hasInherited = inherited.length > 0;
     this.#manager = unixAddress(manager.replace(/^@/, "\0"));
     for (const [index, name] of inherited.entries()) {
       this.#sockets.set(name, duplicateDescriptor(firstInherited + index));

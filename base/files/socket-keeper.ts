@@ -12,6 +12,8 @@ export interface SocketAddress {
 
 /** All functions throw an Error with `code`, like Node's sockets. */
 export interface SocketKeeper {
+  /** True after a restart, when clients may be waiting. */
+  readonly hasInherited: boolean;
   /** `open` binds a new socket, if none was kept for this address. */
   udp(address: SocketAddress, open: () => number): number;
   tcp(address: SocketAddress): number;

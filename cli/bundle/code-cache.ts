@@ -46,7 +46,7 @@ export class CodeCache {
   }
 
   /** Returns the compiler for the chunk `first` and the chunks that it loads. */
-  open(first: string): Compile {
+  readonly open = (first: string): Compile => {
     const tag = engineTag();
     const file = `${this.#directory}/${first}.${tag}`;
     const code = read(file);
@@ -61,13 +61,14 @@ export class CodeCache {
       if (!isCached || script.cachedDataRejected) this.#saveLater(file, code);
       return script;
     };
-  }
+  };
 
-  /** Compiles a chunk's top level without running it. A process starts from this while it has no file of its own. */
-  precompile(name: string, source: string, filename: string): void {
+  /** Compiles a chunk, and keeps what has run of it by the end. A process starts from this while it has no file of its own. */
+  readonly precompile: Compile = (name, source, filename) => {
     const script = new Script(source, { filename });
     this.#saveLater(this.#precompiled(name, engineTag()), new Map([[name, script]]));
-  }
+    return script;
+  };
 
   #precompiled(name: string, tag: string): string {
     return `${this.#directory}/${name}.${tag}.pre`;

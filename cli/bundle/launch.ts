@@ -19,6 +19,8 @@ export interface Entry {
   readonly digest: string;
 }
 
+type Program = typeof import("../run-program.ts");
+
 /** Node's exit status for a program that still waits when nothing can wake it. */
 const unsettledStatus = 13;
 
@@ -31,21 +33,23 @@ export async function launchProgram(entry: Entry): Promise<void> {
   };
   process.on("beforeExit", unsettled);
   if (isCurrent(root, bundle, { command: process.argv[2] }))
-    await (launchModule(entry) as typeof import("../run-program.ts")).runProgram();
+    await (launchModule(entry) as Program).runProgram();
   else await import(join(root, "cli", "main.ts"));
   process.off("beforeExit", unsettled);
 }
 
 /** The packages do this before an upgrade restarts the units, because DNS queries wait for the start. */
-function precompile(entry: Entry): void {
+async function precompile(entry: Entry): Promise<void> {
   const bundle = dirname(entry.filename);
-  const cache = cacheOf(entry);
-  for (const name of readdirSync(bundle).filter((each) => each.endsWith(".js")))
-    cache.precompile(
-      name,
-      readFileSync(`${bundle}/${name}`, "utf8"),
-      pathToFileURL(`${bundle}/${name}`).href,
-    );
+  const { precompile: compile } = cacheOf(entry);
+  const others = new Set(readdirSync(bundle).filter((each) => each.endsWith(".js")));
+  const program = launchModule(entry, () => (name, source, filename) => {
+    others.delete(name);
+    return compile(name, source, filename);
+  }) as Program;
+  await program.loadProcesses();
+  for (const name of others)
+    compile(name, readFileSync(`${bundle}/${name}`, "utf8"), pathToFileURL(`${bundle}/${name}`).href);
 }
 
 function cacheOf({ filename, digest }: Entry): CodeCache {
@@ -54,10 +58,9 @@ function cacheOf({ filename, digest }: Entry): CodeCache {
 }
 
 /** Returns the exports of the first chunk. */
-export function launchModule(entry: Entry): unknown {
+export function launchModule(entry: Entry, compilerOf = cacheOf(entry).open): unknown {
   const { filename, chunk } = entry;
   const bundle = dirname(filename);
-  const cache = cacheOf(entry);
   const meta = { filename, dirname: bundle, url: pathToFileURL(filename).href };
   const bundleUrl = meta.url.slice(0, meta.url.lastIndexOf("/"));
   const importFile = (url: string) => import(url);
@@ -69,7 +72,7 @@ export function launchModule(entry: Entry): unknown {
     if (known) return known;
     const source = readFileSync(`${bundle}/${name}`, "utf8");
     const outer = compile;
-    compile ??= cache.open(name);
+    compile ??= compilerOf(name);
     try {
       const run = compile(name, source, `${bundleUrl}/${name}`).runInThisContext({ displayErrors: false });
       const exported: object = run(load, importFile, meta);

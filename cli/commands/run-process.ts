@@ -83,7 +83,7 @@ export async function runProcess<Flags extends ProcessFlags, Options>(
     removeReloadResult(flags.runDir, role);
     giveBack();
     // The clients of kept sockets wait for the next process.
-    exitSoon(socketKeeper() ? 20 : undefined);
+    exitSoon(socketKeeper() ? 0 : undefined);
   }
 }
 

@@ -222,3 +222,9 @@ async function withAgent(command: Command, run: Parameters<typeof configured<Age
   await (await import("../service-manager.ts")).keepSockets();
   await configured(command, run);
 }
+
+/** Loads the code with which the processes start, so that V8 compiles the functions that loading calls. */
+export async function loadProcesses(): Promise<void> {
+  await Promise.all([import("../commands/run.ts"), import("../config/config-file.ts")]);
+  await (await import("../../features/index.ts")).loadParts();
+}

@@ -23,8 +23,8 @@ import type { HostHooks } from "./host/hooks.ts";
 export interface AgentContext extends ProcessContext {
   readonly options: AgentOptions;
   readonly kernel: Kernel;
-  /** The server of the same process, with `heddle up`. */
-  readonly server: LocalServer | undefined;
+  /** Present with `heddle up`. Only `ownServerPart` calls it, and has the server as its value. */
+  readonly startServer: (() => Promise<LocalServer>) | undefined;
 }
 
 export interface AgentHooks extends DataplaneHooks, ConnectionHooks, DnsHooks, HostHooks {

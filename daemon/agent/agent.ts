@@ -6,9 +6,8 @@ import { systemClock } from "../../base/clock/index.ts";
 import { openKernel } from "../../kernel/index.ts";
 import type { AgentOptions } from "../process/options.ts";
 import { Parts } from "../process/part.ts";
-import { startOrUnwind, type Teardown } from "../process/teardown.ts";
-import type { LocalServer } from "../server/local-server.ts";
-import type { AgentPart } from "./agent-part.ts";
+import { startOrUnwind } from "../process/teardown.ts";
+import type { AgentContext, AgentPart } from "./agent-part.ts";
 import { connectionPart } from "./connection/part.ts";
 import { dataplanePart } from "./dataplane/part.ts";
 
@@ -24,29 +23,26 @@ export interface RunningAgent {
 }
 
 /** @throws KERNEL_PERMISSION, STORE_LOCKED, and errors of parts that cannot start */
-export function startAgent(list: readonly AgentPart[], options: AgentOptions): Promise<RunningAgent> {
-  return startOrUnwind((teardown) => runAgent(list, options, teardown));
-}
-
-export async function runAgent(
+export function startAgent(
   list: readonly AgentPart[],
   options: AgentOptions,
-  teardown: Teardown,
-  server?: LocalServer,
+  startServer?: AgentContext["startServer"],
 ): Promise<RunningAgent> {
-  const { log, servers } = options;
-  const kernel = openKernel();
-  teardown.add("kernel", () => kernel.close());
-  // A copy, so that the status does not list the runners of a server in the same process again.
-  const clock = { ...systemClock };
-  const parts = await Parts.run(list, { options, kernel, server, clock, log, teardown });
-  const { client } = parts.get(connectionPart);
-  const { connected, error } = client.state;
-  const hasJoined = connected || parts.get(dataplanePart).worksAlone;
-  return {
-    node: client.node.name,
-    connected,
-    notJoined: hasJoined ? undefined : (error?.message ?? `no server responds at ${servers.join(", ")}`),
-    stop: () => teardown.stop(log),
-  };
+  return startOrUnwind(async (teardown) => {
+    const { log, servers } = options;
+    const kernel = openKernel();
+    teardown.add("kernel", () => kernel.close());
+    // A copy, so that the status does not list the runners of a server in the same process again.
+    const clock = { ...systemClock };
+    const parts = await Parts.run(list, { options, kernel, startServer, clock, log, teardown });
+    const { client } = parts.get(connectionPart);
+    const { connected, error } = client.state;
+    const hasJoined = connected || parts.get(dataplanePart).worksAlone;
+    return {
+      node: client.node.name,
+      connected,
+      notJoined: hasJoined ? undefined : (error?.message ?? `no server responds at ${servers.join(", ")}`),
+      stop: () => teardown.stop(log),
+    };
+  });
 }

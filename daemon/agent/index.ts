@@ -6,9 +6,10 @@
 export { type AgentContext, type AgentHooks, type AgentPart, agentPart } from "./agent-part.ts";
 export { barrierPart } from "./barrier/part.ts";
 export { cniPart } from "./cni/part.ts";
-export { connectionPart, rightsPart } from "./connection/part.ts";
+export { connectionPart } from "./connection/part.ts";
 export { answerByKind, readMessage } from "./connection/questions.ts";
 export type { RightsNow } from "./connection/rights-now.ts";
+export { ownServerPart, rightsPart } from "./connection/rights-part.ts";
 export { ServerAddresses } from "./connection/server-addresses.ts";
 export type { ContainerNames } from "./containers/container-names.ts";
 export { blocksPart, containerNamesPart } from "./containers/part.ts";

@@ -19,7 +19,7 @@ export interface LocalServer {
   announce(identity: ServerIdentity): Promise<void>;
   /** `ServerStore.moveTo`, for callers that are not parts. */
   moveStore(target: StoreLocation): Promise<void>;
-  readonly replication: Pick<Replication, "member" | "withMember">;
+  readonly replication: Pick<Replication, "member">;
   status(): Promise<readonly ComponentStatus[]>;
   readonly metrics: Meter;
   /** The backends that parts add to the routes about this process. An agent has its own. */

@@ -1,4 +1,4 @@
-/** Docker's parts: the registration of its containers, and the network driver. */
+/** Docker's parts: what the journal knows about its containers, their registration, and the network driver. */
 import { join } from "node:path";
 import {
   agentPart,
@@ -18,25 +18,33 @@ import { openEngineDns } from "./engine-dns.ts";
 import { enginePart } from "./engine-part.ts";
 import { rememberedSockets } from "./plugin-socket.ts";
 
-/** Its value has the labels of the containers, for network policies. */
+/** Has the labels of the containers, for network policies, and the engine's bridges, for DNS. */
 export const containersPart = agentPart({
+  name: "docker-facts",
+  needs: { journal: journalPart, engine: enginePart },
+  async open({ clock, log, teardown }, { journal, engine }) {
+    const labels = await DockerLabels.open(journal, (error) => log.warn({ error }, "store labels"));
+    const dns = engine && (await openEngineDns(engine, journal, clock, teardown));
+    const hostUses = () => (dns?.servedLinks().length ? { dnsLinks: dns.servedLinks() } : {});
+    return { value: { labels, dns }, ...(dns && { guests: dns.bridges, hostUses }) };
+  },
+});
+
+export const registrarPart = agentPart({
   name: "docker",
   needs: {
     node: nodePart,
     underlay: underlayPart,
-    journal: journalPart,
+    facts: containersPart,
     engine: enginePart,
     registrations: registrationsPart,
     dataplane: dataplanePart,
     names: containerNamesPart,
   },
-  async open(
-    { options, clock, log, teardown },
-    { node, underlay, journal, engine, registrations, dataplane, names },
-  ) {
-    const labels = await DockerLabels.open(journal, (error) => log.warn({ error }, "store labels"));
-    if (!engine) return { value: labels };
-    const dns = await openEngineDns(engine, journal, clock, teardown);
+  async open({ options, clock, log, teardown }, needed) {
+    const { node, underlay, facts, engine, registrations, dataplane, names } = needed;
+    const { labels, dns } = facts;
+    if (!engine || !dns) return {};
     const status = await followContainers(
       {
         engine,
@@ -61,11 +69,7 @@ export const containersPart = agentPart({
       },
       teardown,
     );
-    const hostUses = () => {
-      const dnsLinks = dns.servedLinks();
-      return dnsLinks.length > 0 ? { dnsLinks } : {};
-    };
-    return { value: labels, guests: dns.bridges, hostUses, status };
+    return { status };
   },
 });
 

@@ -52,6 +52,20 @@ describe.each(["heddle-agent", "heddle"] as const)("%s", (unit) => {
   });
 });
 
+test("a server loses no query in a restart while its etcd and its engine hang, nor when they continue", async () => {
+  const first = machines.heddle;
+  const third = await hosts.add("third");
+  third.sh(`heddle join ${JSON.parse(first.sh("heddle token create --role server --json")).join}`);
+  const pids = first.sh("grep -lxE 'etcd|dockerd' /proc/[0-9]*/comm | cut -d/ -f3 | xargs");
+  const { faults } = await lookUpDuring(
+    first,
+    `trap 'kill -CONT ${pids}' EXIT; kill -STOP ${pids}; systemctl restart heddle; heddle status >/tmp/status || true`,
+  );
+  expect(faults).toBe("");
+  expect(first.sh("cat /tmp/status")).toMatch(/^store +failed/m);
+  expect(first.sh("heddle status")).toMatch(/^store +ok/m);
+});
+
 describe("the kept sockets", () => {
   const node = () => machines["heddle-agent"];
   /** Reads the kernel's table of TCP sockets. */

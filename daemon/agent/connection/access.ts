@@ -1,17 +1,21 @@
 /** ACL rights on an agent whose server is in the same process. */
 import { everybody, type RightsSource, type ServerAcl } from "../../../api/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
-import { allRights, noRights, type Registry } from "../../../registry/index.ts";
+import { allRights, noRights, type Registry, type Rights } from "../../../registry/index.ts";
 import type { LiveSetting } from "../../process/live-setting.ts";
 import type { AgentTokens } from "./agent-tokens.ts";
 import type { RightsNow } from "./rights-now.ts";
+
+export interface RightsBeside extends RightsNow {
+  readonly own: Rights;
+}
 
 /** Returns the rights that DNS uses in a process with a server. */
 export function rightsBeside(
   acl: ServerAcl | undefined,
   registry: Pick<Registry, "onChange">,
   ownToken: LiveSetting<string>,
-): RightsNow {
+): RightsBeside {
   return {
     get own() {
       if (!acl) return allRights;

@@ -2,7 +2,8 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { ApiRequest, ApiResponse, RightsAnswer } from "../../../api/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
-import type { Rights } from "../../../registry/index.ts";
+import { Listeners } from "../../../base/listeners/index.ts";
+import { allRights, noRights, type Rights } from "../../../registry/index.ts";
 import { MemoryStore } from "../../../store/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { LiveSetting } from "../../process/live-setting.ts";
@@ -212,4 +213,23 @@ test("without a server, requests do not inherit the rights of the agent's previo
   const restarted = await agent(says, journal);
   for (const each of [rights, restarted.rights])
     await expect(reads(each, "")).rejects.toMatchObject({ code: "API_NO_SERVER" });
+});
+
+test("the rights of a server in the same process apply at once, and before that server at the next start", async () => {
+  const { rights, journal } = await agent({ "": "gone" });
+  const changes = new Listeners();
+  const beside = { own: allRights, onChange: (listener: () => void) => changes.add(listener) };
+  const atNextStart = async () => (await agent({ "": "gone" }, journal)).rights.own;
+  const waiting = rights.own;
+  rights.mirror(beside);
+  expect(await waiting).toBe(allRights);
+  expect(await atNextStart()).toBe(allRights);
+
+  let notified = 0;
+  rights.onChange(() => notified++);
+  beside.own = noRights;
+  changes.notify();
+  changes.notify();
+  expect([rights.own, notified]).toEqual([noRights, 1]);
+  expect((await atNextStart()).allows("service", "web", "read")).toBe(false);
 });

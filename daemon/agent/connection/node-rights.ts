@@ -1,7 +1,7 @@
 /**
- * ACL rights on an agent without a local server. The agent asks its servers once per token, and caches the result for a
- * while. The rights of its own token (or of the anonymous one), used for DNS and for requests without a token, are kept
- * up to date.
+ * ACL rights on an agent. Without a server in its process, it asks its servers once per token, and caches the result for
+ * a while. The rights of its own token (or of the anonymous one), used for DNS and for requests without a token, are
+ * kept up to date.
  *
  * Always holds: while no server responds, the last known rights apply, even after a restart (Consul's down policy
  * `extend-cache`); an unknown or expired token is refused then. An agent that never reached a server does not know
@@ -9,6 +9,7 @@
  */
 
 import { hash } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
 import type { ApiHandler, ApiResponse, RightsAnswer } from "../../../api/index.ts";
 import { Backoff, type Clock, pause, type Timer, waitAtMost } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
@@ -17,6 +18,7 @@ import { allRights, hasExpired, noRights, Rights, unknownSecret } from "../../..
 import type { Store } from "../../../store/index.ts";
 import type { LiveSetting } from "../../process/live-setting.ts";
 import { readJson, writeJson } from "../node/agent-journal.ts";
+import type { RightsBeside } from "./access.ts";
 
 /**
  * TTL of these cache entries.
@@ -70,6 +72,7 @@ export class NodeRights {
   /** The token to which `#own` belongs. It differs from the current one until a server has responded. */
   #ownSecret: string | undefined;
   #expiry: Timer | undefined;
+  #beside: RightsBeside | undefined;
 
   static async open(options: NodeRightsOptions): Promise<NodeRights> {
     const rights = new NodeRights(options);
@@ -87,7 +90,7 @@ export class NodeRights {
 
   /** Rights of the agent's own token. While they are unknown, a promise that may reject with API_NO_SERVER. */
   get own(): Rights | Promise<Rights> {
-    return this.#own ?? this.#first(this.#options.ownToken.current);
+    return this.#beside?.own ?? this.#own ?? this.#first(this.#options.ownToken.current);
   }
 
   onChange(listener: () => void): () => void {
@@ -136,8 +139,7 @@ export class NodeRights {
         if (response.status !== 200 && response.status !== 403) throw unexpected(response);
         const answer = response.status === 200 ? parse(response) : refusing;
         index = response.status === 200 ? Number(response.headers["X-Consul-Index"] ?? 0) : 0;
-        this.#set(answer, secret);
-        await writeJson(this.#options.journal, journalKey, { ...answer, digest: hash("sha256", secret) });
+        await this.#store(answer, secret);
         if (index > 0) backoff.reset();
       } catch (error) {
         index = 0;
@@ -152,6 +154,30 @@ export class NodeRights {
       if (index > 0) continue;
       await this.#pause(backoff.nextMs());
     }
+  }
+
+  /**
+   * Takes the own rights from a server in this process, instead of `follow`. They are stored all the same, because DNS
+   * answers before that server at the next start. Returns a function that ends it.
+   */
+  mirror(beside: RightsBeside): () => void {
+    const { ownToken, log } = this.#options;
+    this.#beside = beside;
+    let stored: unknown;
+    const store = () => {
+      const { own } = beside;
+      const answer = { enabled: own !== allRights, ...own.spec, rules: [...own.spec.rules] };
+      if (isDeepStrictEqual(stored, [answer, ownToken.current])) return;
+      stored = [answer, ownToken.current];
+      this.#store(answer, ownToken.current).catch(log);
+    };
+    store();
+    return beside.onChange(store);
+  }
+
+  #store(answer: RightsAnswer, secret: string): Promise<unknown> {
+    this.#set(answer, secret);
+    return writeJson(this.#options.journal, journalKey, { ...answer, digest: hash("sha256", secret) });
   }
 
   /** Waits for the given time, or until a server is reached or the token changes. */

@@ -1,4 +1,4 @@
-/** The parts that talk to the servers: the session with its certificate and views, and the rights of ACL tokens. */
+/** The part that talks to the servers: the session with its certificate and views. */
 import { join } from "node:path";
 import { waitAtMost } from "../../../base/clock/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
@@ -11,22 +11,17 @@ import {
   type RegistrationSource,
   storeViewCache,
 } from "../../../control/index.ts";
-import { forwardDuringRecovery, forwardTo } from "../../process/http/forwarding.ts";
-import { LiveSetting } from "../../process/live-setting.ts";
 import { directoryReportShape, readReport } from "../../process/status/shares.ts";
 import { type AgentContext, agentPart } from "../agent-part.ts";
 import { journalPart, nodePart, underlayPart } from "../node/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
 import type { Registrations } from "../registrations/registrations.ts";
-import { rightsBeside, rightsOfServer } from "./access.ts";
 import { agentIdentity } from "./agent-identity.ts";
-import { AgentTokens } from "./agent-tokens.ts";
 import { connectionMetrics } from "./connection-meter.ts";
 import { Failover } from "./failover.ts";
 import type { ConnectionHooks, JoinProof } from "./hooks.ts";
 import { KnownServers } from "./known-servers.ts";
 import { NodeReporter } from "./node-reporter.ts";
-import { NodeRights } from "./node-rights.ts";
 import { answerByKind } from "./questions.ts";
 import {
   connectedOnce,
@@ -147,40 +142,6 @@ export const connectionPart = agentPart({
       serve: () => reporter.start(),
       status: () => [serverComponent(client, joinProof?.refusalOf(client.state.address))],
       metrics: () => connectionMetrics({ client, trust, clock }),
-    };
-  },
-});
-
-export const rightsPart = agentPart({
-  name: "rights",
-  needs: { node: nodePart, journal: journalPart, connection: connectionPart },
-  async open({ options, server, clock, log, teardown }, { node, journal, connection }) {
-    const { client, failover, trust } = connection;
-    const { aclToken = new LiveSetting("") } = options;
-    const tokens = new AgentTokens(node.name, aclToken);
-    const ofServers = await NodeRights.open({
-      ask: forwardTo(client),
-      askAcrossFailover: failover.around(forwardTo(client)),
-      askWithoutSession: forwardDuringRecovery(client, trust),
-      onConnected: (listener) => client.onState(({ connected }) => connected && listener()),
-      clock,
-      journal,
-      ownToken: tokens.forDns,
-      log: (error) => log.warn({ error }, "watch the permissions of the agent's token"),
-    });
-    teardown.add("rights", () => ofServers.close());
-    const follow = () => void ofServers.follow();
-    if (server) {
-      const own = rightsBeside(server.api.acl, server.registry, tokens.forDns);
-      return {
-        value: { aclToken, tokens, own, ofRequest: rightsOfServer(server.api.acl, tokens) },
-        // A replicated store may be missing at the next start, and DNS then needs the rights from the journal.
-        start: () => teardown.add("wait for a member", server.replication.withMember(follow)),
-      };
-    }
-    return {
-      value: { aclToken, tokens, own: ofServers, ofRequest: tokens.around((secret) => ofServers.of(secret)) },
-      start: follow,
     };
   },
 });

@@ -5,8 +5,9 @@ import { containerNetworks } from "../../../plugins/index.ts";
 import { linksComponents } from "../../process/federation-component.ts";
 import { lostNamesShare } from "../../process/status/shares.ts";
 import { type AgentContext, agentPart } from "../agent-part.ts";
-import { connectionPart, rightsPart } from "../connection/part.ts";
+import { connectionPart } from "../connection/part.ts";
 import type { RightsNow } from "../connection/rights-now.ts";
+import { rightsPart } from "../connection/rights-part.ts";
 import { hostsOfServers } from "../connection/server-connection.ts";
 import { containerNamesPart } from "../containers/part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
@@ -21,18 +22,24 @@ import { ViewCatalog } from "./view-catalog.ts";
 export const catalogPart = agentPart({
   name: "catalog",
   needs: { connection: connectionPart, registrations: registrationsPart },
-  open({ options, server, clock, log, teardown, parts }, { connection: { client, cache }, registrations }) {
+  open(context, { connection: { client, cache }, registrations }) {
+    const { options, startServer, clock, log, teardown, parts } = context;
     const [unreachable] = parts.earlier("unreachable");
     const lookups = new LostNames(clock);
     let logged = new Set<string>();
+    let isStarting = true;
     const catalog = new ViewCatalog(client, clock, options.datacenter, {
       isFederated: true,
       unreachable,
       lookups,
+      isStarting: () => isStarting,
     });
     teardown.add("catalog", () => catalog.close());
     return {
       value: catalog,
+      start() {
+        isStarting = false;
+      },
       serve: async () => catalog.warm(await cache.list()),
       report() {
         // Docker answers for the containers of its own host, so the first question comes after their end.
@@ -48,7 +55,7 @@ export const catalogPart = agentPart({
         return lost.length > 0 ? { [lostNamesShare]: lost } : {};
       },
       // A server in the same process reports the links itself.
-      status: () => (server ? [] : linksComponents(catalog.links())),
+      status: () => (startServer ? [] : linksComponents(catalog.links())),
     };
   },
 });
@@ -105,10 +112,10 @@ export const dnsPart = agentPart({
       },
       teardown,
     );
+    // Queries wait in a kept socket, and the kernel still has the state that the other parts are about to check.
+    if (socketKeeper()) await dns.serveContainers();
     return {
       value: dns,
-      // Queries wait in a kept socket, and the kernel still has the state that the other parts are about to check.
-      start: () => socketKeeper() && dns.serveContainers(),
       serve: () => dns.serveContainers(),
       status: () => dns.components(),
       metrics: () => dns.metrics(),

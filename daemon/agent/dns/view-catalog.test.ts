@@ -95,6 +95,19 @@ test("a name without a response in time fails, is released, and is requested aga
   expect(await catalog.node("n1")).toBeUndefined();
 });
 
+test("a new name does not fail while the agent starts", async () => {
+  let isStarting = true;
+  const limits = { firstAnswerMs: 100 };
+  const early = new ViewCatalog(views, clock, "dc1", { limits, isStarting: () => isStarting });
+  const outcome = Promise.resolve(early.node("n1")).catch((error) => error.code);
+  await clock.advance(990);
+  isStarting = false;
+  await clock.advance(99);
+  expect(await Promise.race([outcome, Promise.resolve("waits")])).toBe("waits");
+  await clock.advance(101);
+  expect(await outcome).toBe("DAEMON_NAME_UNAVAILABLE");
+});
+
 test("names are released when unused or too many, the longest unused first, and each release is announced", async () => {
   for (const name of ["a", "b", "c", "d"]) views.contents.set(`service/${name}`, new Map());
   for (const name of ["a", "b", "c", "a", "d"]) await catalog.service(name);

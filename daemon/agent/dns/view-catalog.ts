@@ -8,7 +8,7 @@
  */
 
 import { type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
-import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { type Clock, every, type Timer } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import { formatDuration } from "../../../base/text/index.ts";
@@ -80,6 +80,8 @@ interface ViewCatalogOptions {
   readonly unreachable?: UnreachableAddresses | undefined;
   /** Learns the outcome of each lookup of a service or a container. */
   readonly lookups?: Pick<LostNames, "found" | "missed">;
+  /** While it is true, no server has been asked yet. A new name gets its whole `firstAnswerMs` afterwards. */
+  readonly isStarting?: () => boolean;
 }
 
 interface OpenView {
@@ -100,12 +102,14 @@ export class ViewCatalog implements CatalogReader {
   readonly #links: FederatedViews | undefined;
   readonly #unreachableAt: ((node: string) => readonly Ip[]) | undefined;
   readonly #lookups: ViewCatalogOptions["lookups"];
+  readonly #isStarting: ViewCatalogOptions["isStarting"];
   #sweep: Timer | undefined;
 
   constructor(opener: ViewOpener, clock: Clock, datacenter: string, options: ViewCatalogOptions = {}) {
     const { limits, isFederated, unreachable } = options;
     this.#opener = opener;
     this.#lookups = options.lookups;
+    this.#isStarting = options.isStarting;
     this.#clock = clock;
     this.#datacenter = datacenter.toLowerCase();
     this.#limits = { ...viewCatalogLimits, ...limits };
@@ -297,14 +301,16 @@ export class ViewCatalog implements CatalogReader {
 
   async #firstContent(handle: ViewHandle): Promise<void> {
     const giveUp = new AbortController();
-    const timer = this.#clock.setTimer(this.#limits.firstAnswerMs, () =>
-      giveUp.abort(
-        new FabricError(
-          "DAEMON_NAME_UNAVAILABLE",
-          `look up ${handle.view}: no server responded within ${formatDuration(this.#limits.firstAnswerMs)}; check \`heddle status\``,
-        ),
-      ),
-    );
+    const { firstAnswerMs } = this.#limits;
+    let beganInStart = this.#isStarting?.();
+    const timer = every(firstAnswerMs, this.#clock, () => {
+      if (beganInStart) {
+        beganInStart = this.#isStarting?.();
+        return;
+      }
+      const why = `no server responded within ${formatDuration(firstAnswerMs)}; check \`heddle status\``;
+      giveUp.abort(new FabricError("DAEMON_NAME_UNAVAILABLE", `look up ${handle.view}: ${why}`));
+    });
     try {
       await (this.#opener.state.connected ? handle.whenConfirmed : handle.whenReady)(giveUp.signal);
     } catch (error) {

@@ -14,6 +14,7 @@ import type { Kernel } from "../../../kernel/index.ts";
 import { openDescriptorWatch } from "../../process/descriptor-watch.ts";
 import { agentPart } from "../agent-part.ts";
 import { connectionPart } from "../connection/part.ts";
+import { ownServerPart } from "../connection/rights-part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
 import { journalPart, nodePart, underlayPart } from "../node/part.ts";
 import { agentUses } from "./agent-uses.ts";
@@ -72,8 +73,9 @@ export const hostWatchPart = agentPart({
     underlay: underlayPart,
     dataplane: dataplanePart,
     ranges: rangesPart,
+    server: ownServerPart,
   },
-  open({ options, server, kernel, clock, log, teardown, parts }, { node, underlay, dataplane, ranges }) {
+  open({ options, kernel, clock, log, teardown, parts }, { node, underlay, dataplane, ranges, server }) {
     const shares = parts.earlier("hostUses");
     const [probes] = parts.earlier("hostProbes");
     const arriving = (): Partial<HostUses> => Object.assign({}, ...shares.map((share) => share()));
@@ -119,5 +121,5 @@ function countNftChanges(kernel: Kernel): number | undefined {
 export const descriptorsPart = agentPart({
   name: "descriptors",
   // A server in the same process has this watch already.
-  open: (context) => (context.server ? {} : openDescriptorWatch(context)),
+  open: (context) => (context.startServer ? {} : openDescriptorWatch(context)),
 });

@@ -11,7 +11,8 @@ import { inStatusOrder } from "../../process/status-order.ts";
 import { version } from "../../process/version.ts";
 import { agentPart } from "../agent-part.ts";
 import { agentIssuer, followingAddress } from "../connection/certificate-issuer.ts";
-import { connectionPart, rightsPart } from "../connection/part.ts";
+import { connectionPart } from "../connection/part.ts";
+import { ownServerPart, rightsPart } from "../connection/rights-part.ts";
 import { seenByServer } from "../connection/server-connection.ts";
 import { containerNamesPart } from "../containers/part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
@@ -34,12 +35,13 @@ export const httpPart = agentPart({
     rights: rightsPart,
     status: statusPart,
     dns: dnsPart,
+    server: ownServerPart,
   },
   async open(
     context,
-    { node, underlay, registrations, connection, dataplane, containers, leave, rights, status, dns },
+    { node, underlay, registrations, connection, dataplane, containers, leave, rights, status, dns, server },
   ) {
-    const { options, server, clock, log, teardown, parts } = context;
+    const { options, clock, log, teardown, parts } = context;
     const { datacenter } = options;
     const { client, trust, identityDirectory: directory } = connection;
     const startedAtMs = clock.wallMs();

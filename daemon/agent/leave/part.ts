@@ -1,14 +1,20 @@
 /** The part for `heddle node leave`. Its value takes the node out of the fabric. */
 import { agentPart } from "../agent-part.ts";
 import { connectionPart } from "../connection/part.ts";
+import { ownServerPart } from "../connection/rights-part.ts";
 import { containerNamesPart } from "../containers/part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
 import type { Departure } from "./departure.ts";
 
 export const leavePart = agentPart({
   name: "leave",
-  needs: { connection: connectionPart, dataplane: dataplanePart, names: containerNamesPart },
-  open({ server, log }, { connection: { client, trust, servers }, dataplane, names }) {
+  needs: {
+    connection: connectionPart,
+    dataplane: dataplanePart,
+    names: containerNamesPart,
+    server: ownServerPart,
+  },
+  open({ log }, { connection: { client, trust, servers }, dataplane, names, server }) {
     let departure: Departure | undefined;
     const serverAdvice = () => {
       if (!server) return undefined;

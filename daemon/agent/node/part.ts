@@ -39,11 +39,10 @@ export const journalPart = agentPart({
 
 export const nodePart = agentPart({
   name: "node",
-  needs: { journal: journalPart, underlay: underlayPart },
-  async open({ options, kernel, server }, { journal, underlay }) {
+  needs: { journal: journalPart },
+  async open({ options, kernel }, { journal }) {
     let identity = await nodeIdentity({ ...options, kernel, journal });
     const { name, id } = identity;
-    await server?.announce({ name, id, address: underlay.addresses[0] });
     return {
       value: {
         name,

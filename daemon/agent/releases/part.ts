@@ -21,12 +21,12 @@ export const releasesPart = agentPart({
     dataplane: dataplanePart,
     catalog: catalogPart,
   },
-  open({ server, parts }, { connection, dataplane, catalog }) {
+  open({ startServer, parts }, { connection, dataplane, catalog }) {
     const shares = parts.earlier("featuresInUse");
     return {
       status: (reason) => {
         // A server in the same process knows more, and reports this row itself.
-        if (server || reason === "report") return [];
+        if (startServer || reason === "report") return [];
         const { networks, nodes, peers } = dataplane.view;
         const ofFeatures: FabricUse = Object.assign({}, ...shares.map((share) => share()));
         const use = {

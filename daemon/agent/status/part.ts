@@ -11,7 +11,8 @@ import { rowOfFindings } from "../../process/status/row-findings.ts";
 import { RowWatch } from "../../process/status/row-watch.ts";
 import { type NodeStatus, readReport, serverReportShape, statusShare } from "../../process/status/shares.ts";
 import { agentPart } from "../agent-part.ts";
-import { connectionPart, rightsPart } from "../connection/part.ts";
+import { connectionPart } from "../connection/part.ts";
+import { rightsPart } from "../connection/rights-part.ts";
 import { ClockWatch } from "./clock-watch.ts";
 import { nodeStatus } from "./node-status.ts";
 
@@ -21,7 +22,7 @@ const ofServers = ["server", "redundancy", "links", "releases", "public addresse
 export const statusPart = agentPart({
   name: "redundancy",
   needs: { connection: connectionPart, rights: rightsPart },
-  open({ options, server, clock, teardown, parts }, { connection, rights }) {
+  open({ options, startServer, clock, teardown, parts }, { connection, rights }) {
     const { client, trust } = connection;
     const watch = new RowWatch();
     let share: NodeStatus | undefined;
@@ -73,7 +74,7 @@ export const statusPart = agentPart({
       }),
       status() {
         // A server in the same process reports this row itself.
-        const row = server ? undefined : serverReport()?.redundancy;
+        const row = startServer ? undefined : serverReport()?.redundancy;
         return [
           ...(row ? [{ name: "redundancy", ...row }] : []),
           ...rowOfFindings(clockRow, clockFindings()),

@@ -29,12 +29,12 @@ export const policyPart = agentPart({
     journal: journalPart,
     connection: connectionPart,
     dataplane: dataplanePart,
-    labels: containersPart,
+    docker: containersPart,
     names: containerNamesPart,
   },
   async open(
     { kernel, clock, log, teardown, parts },
-    { node: { name: node }, journal, connection, dataplane, labels, names },
+    { node: { name: node }, journal, connection, dataplane, docker: { labels }, names },
   ) {
     const { client, fabric, recordsChanged } = connection;
     const peers = new PeerRegistrations({ node, clock, client, onChange: recordsChanged });

@@ -32,7 +32,7 @@ export const publicAddressesPart = agentPart({
     bgp: bgpPart,
   },
   open(
-    { options, server, kernel, clock, log, teardown, parts },
+    { options, startServer, kernel, clock, log, teardown, parts },
     { connection, dataplane, registrations, bgp },
   ) {
     const addresses = new PublicAddresses({
@@ -59,7 +59,7 @@ export const publicAddressesPart = agentPart({
       },
       status() {
         // Only a server knows whether another node announces an address. One in this process reports the row itself.
-        const row = server
+        const row = startServer
           ? undefined
           : readReport(serverReportShape, connection.client.state.serverReport)?.publicAddresses;
         return row ? [{ name: publicAddressesRow, ...row }] : [];

@@ -7,7 +7,7 @@ import type { Ip } from "../base/addr/index.ts";
 import { type Durations, waitAtMost } from "../base/clock/index.ts";
 import { drainMs, socketKeeper } from "../base/files/index.ts";
 import { Counters, type DnsStats } from "./counters.ts";
-import { type ExplainParts, type ExplainQuestion, type Explanation, explain } from "./explain/index.ts";
+import type { ExplainParts, ExplainQuestion, Explanation } from "./explain/index.ts";
 import { FailureLog } from "./failure-log.ts";
 import { ResponseCache, WorkerUdpListener } from "./fast/index.ts";
 import type { UpstreamForwarder } from "./forward/index.ts";
@@ -155,7 +155,8 @@ class Server implements DnsServer {
     this.#cache.setNotice(since === undefined ? undefined : staleNotice(since, rcodes.NOERROR));
   }
 
-  explain(question: ExplainQuestion): Promise<Explanation> {
+  async explain(question: ExplainQuestion): Promise<Explanation> {
+    const { explain } = await import("./explain/index.ts");
     return explain(question, {
       resolver: this.#resolverOptions,
       exchange: this.#exchangeOptions,

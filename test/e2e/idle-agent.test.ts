@@ -19,6 +19,7 @@ const lazy = [
   "api/declaration/schema.ts",
   "bgp/configuration.ts",
   "control/federation/importer/",
+  "dns/explain/explain.ts",
   "features/flow-log/agent/flow-log.ts",
   "features/trace/hops/",
   "features/sets/sets.ts",

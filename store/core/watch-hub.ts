@@ -126,6 +126,10 @@ export class WatchHub {
       );
     }
     this.#watchers++;
+    // One listener for all sleeps, because a busy store ends one at every change.
+    let sleeper: Sleeper | undefined;
+    const onAbort = () => sleeper?.wake();
+    signal.addEventListener("abort", onAbort, { once: true });
     try {
       let next = fromRevision;
       while (!signal.aborted) {
@@ -138,10 +142,13 @@ export class WatchHub {
         } else {
           // No batch so far concerns this watch, and the first one that does will wake it, so sleeping does not count
           // as lag.
-          next = Math.max(next, await this.#sleep(prefix, this.#last + 1, signal));
+          const { promise: woken, resolve } = Promise.withResolvers<number>();
+          sleeper = this.#sleep(prefix, this.#last + 1, resolve);
+          next = Math.max(next, await woken);
         }
       }
     } finally {
+      signal.removeEventListener("abort", onAbort);
       this.#watchers--;
     }
   }
@@ -170,21 +177,17 @@ export class WatchHub {
     return partitionPoint(this.#history, (batch) => batch.revision < revision, this.#head);
   }
 
-  /** Returns the revision to read next: that of the batch that woke it, or `quiet` when it must end. */
-  #sleep(prefix: string, quiet: number, signal: AbortSignal): Promise<number> {
-    return new Promise((resolve) => {
-      const sleeper: Sleeper = {
-        prefix,
-        wake: (revision = quiet) => {
-          this.#sleepers.delete(sleeper);
-          signal.removeEventListener("abort", onAbort);
-          resolve(revision);
-        },
-      };
-      const onAbort = () => sleeper.wake();
-      this.#sleepers.add(sleeper);
-      signal.addEventListener("abort", onAbort, { once: true });
-    });
+  /** `woken` gets the revision to read next: that of the batch that woke the watch, or `quiet` when it must end. */
+  #sleep(prefix: string, quiet: number, woken: (revision: number) => void): Sleeper {
+    const sleeper: Sleeper = {
+      prefix,
+      wake: (revision = quiet) => {
+        this.#sleepers.delete(sleeper);
+        woken(revision);
+      },
+    };
+    this.#sleepers.add(sleeper);
+    return sleeper;
   }
 
   #wakeAll(): void {

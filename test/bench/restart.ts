@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { stage } from "../../packaging/stage.ts";
 import { findOrBuildPackage } from "../lab/debian-package.ts";
 import { PackagedHosts } from "../lab/packaged-hosts.ts";
-import { lookUpDuring, startRestartFabric } from "../lab/restart-fabric.ts";
+import { addServer, lookUpDuring, startRestartFabric } from "../lab/restart-fabric.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import { type BenchResult, type BenchRow, benchRow, machine } from "./result.ts";
 
@@ -22,14 +22,21 @@ export async function measureRestart(rounds: number): Promise<BenchResult> {
   await using cleanup = new AsyncDisposableStack();
   const hosts = cleanup.adopt(new PackagedHosts(async () => file), (each) => each.dispose());
   const rows: BenchRow[] = [];
-  for (const [unit, host] of Object.entries(await startRestartFabric(hosts))) {
-    host.sh("docker run -d --network shop box sleep 1000");
+  const machines = await startRestartFabric(hosts);
+  const measure = async (unit: keyof typeof machines, label: string = unit) => {
     for (const { name, budget, command } of changes) {
       const heddle: number[] = [];
       for (let round = 0; round < rounds; round++)
-        heddle.push((await lookUpDuring(host, command(unit))).slowestMs);
-      rows.push(benchRow({ metric: `${unit}_${name}_ms`, heddle, peers: {}, budget }));
+        heddle.push((await lookUpDuring(machines[unit], command(unit))).slowestMs);
+      rows.push(benchRow({ metric: `${label}_${name}_ms`, heddle, peers: {}, budget }));
+      process.stderr.write(`${label}, ${name}: ${heddle.join(", ")} ms\n`);
     }
-  }
+  };
+  for (const host of Object.values(machines))
+    host.sh("docker run -d --network shop --dns 169.254.1.1 box sleep 2000");
+  await measure("heddle-agent");
+  await measure("heddle");
+  for (const name of ["third", "fourth"]) await addServer(hosts, machines, name);
+  await measure("heddle", "one_of_three");
   return { bench: "restart", machine: machine(), rows };
 }

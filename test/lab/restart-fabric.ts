@@ -27,6 +27,16 @@ export async function startRestartFabric(hosts: PackagedHosts): Promise<RestartF
   return { heddle: first, "heddle-agent": second };
 }
 
+/** The first further server moves the store into etcd. */
+export async function addServer(
+  hosts: PackagedHosts,
+  { heddle }: RestartFabric,
+  name: string,
+): Promise<void> {
+  const machine = await hosts.add(name);
+  machine.sh(`heddle join ${JSON.parse(heddle.sh("heddle token create --role server --json")).join}`);
+}
+
 /** Runs a script of this folder in the machine's network. */
 export function startClient(machine: PackagedHost, script: string, ...words: readonly string[]): Background {
   return machine.host.start([process.execPath, join(import.meta.dirname, script), ...words]);

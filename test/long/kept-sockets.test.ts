@@ -11,7 +11,13 @@ import {
 } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import { PackagedHosts } from "../lab/packaged-hosts.ts";
-import { lookUpDuring, type RestartFabric, startClient, startRestartFabric } from "../lab/restart-fabric.ts";
+import {
+  addServer,
+  lookUpDuring,
+  type RestartFabric,
+  startClient,
+  startRestartFabric,
+} from "../lab/restart-fabric.ts";
 
 const hosts = new PackagedHosts();
 let machines: RestartFabric;
@@ -54,8 +60,7 @@ describe.each(["heddle-agent", "heddle"] as const)("%s", (unit) => {
 
 test("a server loses no query in a restart while its etcd and its engine hang, nor when they continue", async () => {
   const first = machines.heddle;
-  const third = await hosts.add("third");
-  third.sh(`heddle join ${JSON.parse(first.sh("heddle token create --role server --json")).join}`);
+  await addServer(hosts, machines, "third");
   const pids = first.sh("grep -lxE 'etcd|dockerd' /proc/[0-9]*/comm | cut -d/ -f3 | xargs");
   const { faults } = await lookUpDuring(
     first,

@@ -21,7 +21,7 @@ import { routeBackends } from "./access/route-backends.ts";
 import type { ApiOptions, ServerBackends } from "./api-options.ts";
 import type { ReadContext } from "./blocking/blocking.ts";
 import { confirmed } from "./blocking/confirmation.ts";
-import { forwardingLists } from "./blocking/forwarded-lists.ts";
+import { forwardingReads } from "./blocking/forwarded-reads.ts";
 import { withIndexFloor } from "./blocking/index-floor.ts";
 import { LockQueues } from "./blocking/lock-queues.ts";
 import { LongPolls } from "./blocking/long-polls.ts";
@@ -170,7 +170,7 @@ function passedRoutesOf(options: ApiOptions): readonly PassedRoute[] {
     ...(options.fabricStatus ? [{ path: fabricStatusPath, handle: options.fabricStatus }] : []),
     ...(server
       ? []
-      : forwardedRoutes(forward ? forwardingLists(forward, clock, ownToken) : refuseWithoutServer)),
+      : forwardedRoutes(forward ? forwardingReads(forward, clock, ownToken) : refuseWithoutServer)),
   ];
 }
 

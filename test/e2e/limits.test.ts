@@ -81,7 +81,10 @@ test("counts refuse one more entry and name their key", () => {
 
 test("blocking-queries refuses a second waiting reader", async () => {
   const index = /x-consul-index: (\d+)/i.exec(curl("-i", `${url}/kv/x`))?.[1];
-  const readers = [1, 2].map(() => host.start(["curl", "-s", `${url}/kv/x?index=${index}`]));
+  // The agent would merge equal queries into one.
+  const readers = ["5m", "6m"].map((wait) =>
+    host.start(["curl", "-s", `${url}/kv/x?index=${index}&wait=${wait}`]),
+  );
   const refused = await waitFor("a refusal", () => readers.find(({ stdout }) => stdout !== "")?.stdout);
   expect(refused).toContain("raise limits.blocking-queries");
 });

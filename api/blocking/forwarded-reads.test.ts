@@ -1,8 +1,9 @@
 import { buffer } from "node:stream/consumers";
 import { describe, expect, test } from "vitest";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
+import { kvEntryJson } from "../consul/json/kv-json.ts";
 import { type ApiRequest, type ApiResponse, type ByteStream, jsonText } from "../http/request.ts";
-import { forwardingLists } from "./forwarded-lists.ts";
+import { forwardingReads } from "./forwarded-reads.ts";
 import { fanoutLimits } from "./limits.ts";
 
 const poll = "/v1/health/service/web?index=7&wait=16s";
@@ -16,13 +17,13 @@ function start() {
     sent.push({ ...answer, request });
     return answer.promise;
   };
-  const handle = forwardingLists(forward, clock, () => agent.token);
+  const handle = forwardingReads(forward, clock, () => agent.token);
   const get = (target = poll, more: Partial<ApiRequest> = {}) =>
     handle({ method: "GET", target, headers: {}, body: new Uint8Array(0), ...more });
   return { clock, agent, sent, get };
 }
 
-describe("forwardingLists()", () => {
+describe("forwardingReads()", () => {
   test("sends equal blocking queries once, and again after their answer", async () => {
     const { get, sent } = start();
     const polls = [get(), get(), get()];
@@ -38,12 +39,61 @@ describe("forwardingLists()", () => {
     ["locations", `${poll}&near=_ip`, { remote: "192.0.2.9" }],
     ["consistent reads", `${poll}&consistent`, {}],
     ["reads without an index", "/v1/health/service/web", {}],
-    ["reads of one key", "/v1/kv/lock?index=7", {}],
+    ["consistent reads of one key", "/v1/kv/a?index=7&consistent", {}],
+    ["reads of anything else", "/v1/acl/tokens?index=7", {}],
   ])("keeps %s apart", (_name, target, other) => {
     const { get, sent } = start();
     void get(target);
     void get(target, other);
     expect(sent).toHaveLength(2);
+  });
+
+  test("reads a key again for clients that have joined, so that none gets an answer older than its request", async () => {
+    const { get, sent } = start();
+    const target = "/v1/kv/a&index=1?index=7&raw";
+    const polls = Array.from({ length: 300 }, () => get(target));
+    sent[0]?.resolve(jsonText("old"));
+    await expect.poll(() => sent[1]?.request.target).toBe("/v1/kv/a&index=1?raw");
+    const later = get(target);
+    sent[1]?.resolve(jsonText("new"));
+    expect(new Set((await Promise.all(polls)).map(({ body }) => body))).toEqual(new Set(["new"]));
+    sent[2]?.resolve(jsonText("alone"));
+    expect([(await later).body, sent.length]).toEqual(["alone", 3]);
+  });
+
+  test.each([
+    [0, false, 1],
+    [3, false, 2],
+    [3, true, 2],
+  ])(
+    "after an answer with the LockIndex %i (pretty: %s), two queries take %i requests",
+    async (lockIndex, pretty, count) => {
+      const { get, sent } = start();
+      const entry = {
+        key: "a",
+        value: new Uint8Array(0),
+        flags: 0n,
+        lockIndex,
+        createIndex: 1,
+        modifyIndex: 8,
+      };
+      const first = get("/v1/kv/a?index=7");
+      sent[0]?.resolve({ ...jsonText(""), body: Buffer.from(`[${kvEntryJson(entry, pretty)}]`) });
+      await first;
+      for (const _ of [1, 2]) void get("/v1/kv/a?index=8");
+      expect(sent).toHaveLength(1 + count);
+    },
+  );
+
+  test("merges the queries for a former lock again when an answer has shown a plain key", async () => {
+    const { get, sent } = start();
+    for (const lockIndex of [1, 0]) {
+      const read = get("/v1/kv/a?index=7");
+      sent.at(-1)?.resolve(jsonText(`[{"LockIndex":${lockIndex}}]`));
+      await read;
+    }
+    for (const _ of [1, 2]) void get("/v1/kv/a?index=8");
+    expect(sent).toHaveLength(3);
   });
 
   test("starts a new request after a sixteenth of the wait, and when the agent's token changes", async () => {

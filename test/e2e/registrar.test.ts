@@ -283,11 +283,22 @@ longDescribe("no stale instance", () => {
 
   test("is registered by an agent that starts while the engine is down", async () => {
     container("web1", "-p", "8081:80", ...web);
-    await until("web", [":8081"]);
+    container("web2", "-p", "8082:80", ...web);
+    await waitFor("both", () => passing("web").length === 2 || undefined);
+    const kill = (name: string) => {
+      const pid = Number(engine.docker("inspect", "-f", "{{.State.Pid}}", name));
+      return () => process.kill(pid, "SIGKILL");
+    };
+    const killFirst = kill("web1");
+    const killSecond = kill("web2");
     await engine.killHard();
     await fabric.agent(host).killHard();
+    killFirst();
     await fabric.startAgent(host, ...agentOptions);
-    expect(services()).toEqual({});
+    expect(Object.keys(services())).toEqual(["h1:web2:80"]);
+    expect(status().state).toBe("degraded");
+    killSecond();
+    await until("web", []);
     await engine.start();
     engine.docker("start", "web1");
     await until("web", [":8081"]);

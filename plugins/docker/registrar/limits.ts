@@ -10,7 +10,7 @@ export interface RegistrarLimits extends FactLimits {
   readonly pendingMax: number;
   /** Maximum number of concurrent inspections. */
   readonly inspectionsMax: number;
-  /** Maximum wait for the engine at the start; unconfirmed registrations are then withdrawn. */
+  /** Maximum wait for the engine at the start; only the registrations of containers whose process runs are then kept. */
   readonly startMs: number;
   /** Interval at which everything is read again, regardless of events. */
   readonly resyncMs: number;

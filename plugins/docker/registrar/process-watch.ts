@@ -3,7 +3,7 @@
  * its control group contains the container's id, which proves that agent and engine share a pid namespace. The
  * start time then distinguishes it from a later process with the same pid (proc(5)).
  */
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 
 export interface ProcessMark {
   readonly pid: number;
@@ -16,6 +16,20 @@ export function markProcess(pid: number, containerId: string): ProcessMark | und
   const startTicks = startTicksOf(pid);
   if (startTicks === undefined || !read(`/proc/${pid}/cgroup`)?.includes(containerId)) return undefined;
   return { pid, startTicks };
+}
+
+/** Returns the oldest process of each of these containers that runs, without asking the engine. */
+export function findProcesses(containerIds: ReadonlySet<string>): ReadonlyMap<string, ProcessMark> {
+  const found = new Map<string, ProcessMark>();
+  if (containerIds.size === 0) return found;
+  for (const pid of readdirSync("/proc").map(Number).filter(Boolean)) {
+    const id = read(`/proc/${pid}/cgroup`)
+      ?.match(/[0-9a-f]{64}/g)
+      ?.find((each) => containerIds.has(each));
+    const mark = id && markProcess(pid, id);
+    if (mark && Number(mark.startTicks) < Number(found.get(id)?.startTicks ?? Infinity)) found.set(id, mark);
+  }
+  return found;
 }
 
 export function isAlive({ pid, startTicks }: ProcessMark): boolean {

@@ -10,7 +10,7 @@
  * ended are removed.
  */
 
-import type { Ip } from "../../../base/addr/index.ts";
+import { type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 import { Backoff, type Clock, pause, type Timer, waitAtMost } from "../../../base/clock/index.ts";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import type { EngineClient } from "../engine/index.ts";
@@ -20,7 +20,7 @@ import { Inspections } from "./inspections.ts";
 import { type RegistrarLimits, registrarLimits } from "./limits.ts";
 import { ownedServices } from "./owned.ts";
 import type { RegistrarLog, ServiceRegistry } from "./ports.ts";
-import { isAlive, markProcess, type ProcessMark } from "./process-watch.ts";
+import { findProcesses, isAlive, markProcess, type ProcessMark } from "./process-watch.ts";
 import { initialState, type RegistrarEvent, type RegistrarState, step } from "./step.ts";
 import { isRouted } from "./traefik.ts";
 
@@ -47,7 +47,7 @@ export interface RegistrarOptions {
 
 export interface RegistrarStatus {
   readonly socketPath: string;
-  /** `absent`: no contact since the start. */
+  /** `absent`: no contact since the start, and no registered container runs. */
   readonly engine: "connected" | "lost" | "absent";
   readonly problem?: string;
   readonly containers: number;
@@ -75,6 +75,7 @@ export class Registrar {
   #session = new AbortController();
   #connected = false;
   #everConnected = false;
+  #hasListed = false;
   #problem: string | undefined;
   #loop: Promise<void> = Promise.resolve();
 
@@ -96,15 +97,14 @@ export class Registrar {
 
   /**
    * Resolves when all previous registrations are confirmed or withdrawn. The engine confirms them if it
-   * replies in time. Otherwise all are withdrawn, because current and outdated ones are indistinguishable.
-   * Then continues in the background.
+   * replies in time, and otherwise the processes of their containers do. Then continues in the background.
    */
   async start(): Promise<void> {
     const { clock } = this.#options;
     const first = Promise.withResolvers<void>();
     this.#loop = this.#run(first.resolve);
     await waitAtMost(clock, this.#limits.startMs, first.promise);
-    if (!this.#connected) this.#dispatch({ kind: "listed", ids: [], owned: this.#owned() });
+    if (!this.#hasListed) this.#keepRunning();
     await this.#effects.idle();
   }
 
@@ -119,6 +119,8 @@ export class Registrar {
 
   /** Withdraws the container of an endpoint that was just cut off. The engine sends no event for that. */
   noteCutOff(endpointId: string): void {
+    // Without the engine's word, it may be any container.
+    if (!this.#hasListed) this.#keep(new Map());
     for (const [id, { facts }] of this.#state.containers)
       if (facts?.endpointIds?.includes(endpointId))
         this.#dispatch({ kind: "inspected", id, facts: cutOff(facts) });
@@ -135,9 +137,13 @@ export class Registrar {
     );
     return {
       socketPath: this.#options.engine.socketPath,
-      engine: this.#connected ? "connected" : this.#everConnected ? "lost" : "absent",
+      engine: this.#connected
+        ? "connected"
+        : this.#everConnected || this.#processes.size > 0
+          ? "lost"
+          : "absent",
       ...(this.#problem !== undefined && { problem: this.#problem }),
-      containers: this.#state.containers.size,
+      containers: this.#hasListed ? this.#state.containers.size : this.#processes.size,
       leftOut: this.#state.leftOut,
       registrations: this.#state.registered.size,
       problems: all.slice(0, this.#limits.problemsShownMax),
@@ -192,6 +198,7 @@ export class Registrar {
     try {
       const ids = await engine.running(signal);
       await this.#effects.idle();
+      this.#hasListed = true;
       this.#dispatch({ kind: "listed", ids, owned: this.#owned() });
       await this.#inspections.idle();
       signal.throwIfAborted();
@@ -271,6 +278,25 @@ export class Registrar {
       this.#dispatch({ kind: "overdue", id });
     });
     this.#stopTimers.set(id, timer);
+  }
+
+  /** An address of one of Docker's own networks may belong to another container by now, so those are not kept. */
+  #keepRunning(): void {
+    const { registry, networkOf, nodeAddress } = this.#options;
+    const isOfThisNode = (address: string) =>
+      address === "" ||
+      (isIp(address) && (address === nodeAddress || networkOf(parseIp(address)) !== undefined));
+    const containers = new Set(this.#owned().map(({ containerId }) => containerId));
+    const doubtful = registry.services().filter(({ address }) => !isOfThisNode(address));
+    for (const { containerId } of ownedServices(doubtful)) containers.delete(containerId);
+    this.#keep(findProcesses(containers));
+  }
+
+  /** Withdraws the registrations of all other containers. */
+  #keep(processes: ReadonlyMap<string, ProcessMark>): void {
+    this.#processes.clear();
+    for (const [id, mark] of processes) this.#processes.set(id, mark);
+    this.#dispatch({ kind: "found", ids: [...processes.keys()], owned: this.#owned() });
   }
 
   /** Finds containers whose process ended while the engine was unreachable. */

@@ -52,6 +52,8 @@ export type RegistrarEvent =
    * changed.
    */
   | { readonly kind: "listed"; readonly ids: readonly string[]; readonly owned: readonly OwnedService[] }
+  /** Like `listed`, but found without the engine, so that nothing can be inspected. */
+  | { readonly kind: "found"; readonly ids: readonly string[]; readonly owned: readonly OwnedService[] }
   | { readonly kind: "inspected"; readonly id: string; readonly facts: ContainerFacts | undefined }
   | { readonly kind: "happened"; readonly event: EngineEvent }
   /** The process of a container has ended while the engine is unreachable. */
@@ -83,6 +85,9 @@ export function step(state: RegistrarState, event: RegistrarEvent, options: Step
   const draft = new Draft(state, options);
   switch (event.kind) {
     case "listed":
+      draft.inspect(draft.relist(event.ids, event.owned));
+      break;
+    case "found":
       draft.relist(event.ids, event.owned);
       break;
     case "inspected":
@@ -137,7 +142,8 @@ class Draft {
     };
   }
 
-  relist(ids: readonly string[], owned: readonly OwnedService[]): void {
+  /** Returns the containers that are within the limit. */
+  relist(ids: readonly string[], owned: readonly OwnedService[]): readonly string[] {
     this.#registered.clear();
     for (const each of owned) this.#registered.set(each.serviceId, each);
     const taken = ids.slice(0, this.#options.containersMax);
@@ -145,7 +151,11 @@ class Draft {
     const running = new Set(taken);
     for (const id of [...this.#containers.keys()]) if (!running.has(id)) this.#containers.delete(id);
     for (const { serviceId, containerId } of owned) if (!running.has(containerId)) this.#withdraw(serviceId);
-    for (const id of taken) this.#effects.push({ kind: "inspect", id });
+    return taken;
+  }
+
+  inspect(ids: readonly string[]): void {
+    for (const id of ids) this.#effects.push({ kind: "inspect", id });
   }
 
   know(id: string, facts: ContainerFacts | undefined): void {

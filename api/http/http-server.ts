@@ -28,6 +28,9 @@ import { createTlsFront, type TlsFront, type TlsFrontOptions } from "./tls-front
 import { WriteBatch } from "./write-batch.ts";
 import { abandon, writeResponse } from "./write-response.ts";
 
+/** Polls that a stop repeats at a time. Thousands may have shared one call to the server, and its calls are limited. */
+const repeatLanes = 256;
+
 export type HttpAddress =
   | { readonly kind: "tcp"; readonly host: string; readonly port: number }
   /** Created with mode 0600. */
@@ -65,6 +68,8 @@ export class HttpServer implements Departures {
 
   /** The long polls of a kept socket, which end before the other requests. */
   #polls: { closing: FabricError | undefined; readonly waiting: Set<AbortController> } | undefined;
+  readonly #repeats: Promise<void>[] = [];
+  #repeated = 0;
 
   /** @throws API_LISTEN */
   static async listen(options: HttpServerOptions): Promise<HttpServer> {
@@ -206,7 +211,13 @@ export class HttpServer implements Departures {
       if (answer && (answer.status < 500 || !polls.closing)) return this.#write(response, answer);
       if (!polls.closing || response.closed) return this.#giveUp(response);
       message.url = withoutWait(message.url);
-      this.#answer(message, response, noBody);
+      const lane = this.#repeated++ % repeatLanes;
+      this.#repeats[lane] = Promise.resolve(this.#repeats[lane])
+        .then(() => this.#handle(new IncomingRequest(message, response, this, noBody)))
+        .then(
+          (repeated) => this.#write(response, repeated),
+          () => this.#giveUp(response),
+        );
     };
     this.#handle(new IncomingRequest(message, response, polls, noBody)).then(finish, () => finish());
   }

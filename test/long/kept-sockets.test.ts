@@ -51,6 +51,16 @@ describe.each(["heddle-agent", "heddle"] as const)("%s", (unit) => {
     expect(holder.stdout).toBe("held\nkept\n");
   });
 
+  test("a restart answers more watchers of a key than an agent has calls", async () => {
+    const token = machines.heddle.sh("cat /etc/heddle/admin.token");
+    const watchers = startClient(machine(), "key-watchers.ts", `watched/${unit}`, token, "1300");
+    onTestFinished(() => watchers.killHard());
+    await waitFor("the watchers", () => watchers.stdout.includes("waiting") || undefined);
+    machine().sh(`systemctl restart ${unit}`);
+    await waitFor("their end", () => !watchers.running || undefined);
+    expect(watchers.stdout).toBe("waiting\n200\n");
+  });
+
   test("after kill -9, the queries that were waiting get their answers", async () => {
     const faults = await faultsDuring(`systemctl kill -s KILL --kill-who=main ${unit}`);
     // The process may have taken one query of each listener with it.

@@ -16,6 +16,9 @@ import { type ReloadResult, removeReloadResult, writeReloadResult } from "../rel
 import { notifyReady } from "../service-manager.ts";
 import { table } from "../table.ts";
 
+/** Time that a start may still take after the signal to stop, while clients wait in kept sockets. */
+const startAfterSignalMs = 3000;
+
 export interface Running {
   /** The reason why the node has not joined a fabric yet. */
   readonly notJoined?: string | undefined;
@@ -56,8 +59,10 @@ export async function runProcess<Flags extends ProcessFlags, Options>(
   // Clock timers do not keep a process alive, and a process without clients has no other handles.
   const alive = setInterval(() => undefined, 60_000);
   try {
-    const running = await plan.start({ ...options, configuration });
-    const stopRequested = signalled();
+    const starting = plan.start({ ...options, configuration });
+    const early = socketKeeper() && signalledDuring(starting);
+    const running = await starting;
+    const stopRequested = early ?? signalled();
     const readyMs = Math.round(process.uptime() * 1000);
     const { notJoined, containerPools: pools = [] } = running;
     const where = { ...plan.where, ...(pools.length > 0 && { "container addresses": pools.join(", ") }) };
@@ -157,7 +162,7 @@ function flagName(name: string): string {
 }
 
 /**
- * Resolves at the first SIGTERM or SIGINT. A second signal, or one during startup, ends the process at once. That is safe,
+ * Resolves at the first SIGTERM or SIGINT. A second signal, or one before this call, ends the process at once. That is safe,
  * because every process can recover from a crash.
  */
 function signalled(): Promise<void> {
@@ -165,4 +170,12 @@ function signalled(): Promise<void> {
     process.once("SIGTERM", () => resolve());
     process.once("SIGINT", () => resolve());
   });
+}
+
+/** Like `signalled`, but lets the start finish first, because the process has already read queries from its sockets. */
+async function signalledDuring(starting: Promise<unknown>): Promise<void> {
+  await signalled();
+  const late = setTimeout(() => process.kill(process.pid, "SIGTERM"), startAfterSignalMs);
+  await starting.catch(() => undefined);
+  clearTimeout(late);
 }

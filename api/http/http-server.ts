@@ -13,6 +13,7 @@ import type { Socket } from "node:net";
 import { systemClock, waitAtMost } from "../../base/clock/index.ts";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { keepSocket, socketKeeper } from "../../base/files/index.ts";
+import { Slots } from "../../base/queue/index.ts";
 import { mayWait, type ResponseTimes, withoutWait } from "../metrics/response-times.ts";
 import { type Departures, gatherBody, IncomingRequest, noBody, uploadOf } from "./incoming-request.ts";
 import { defaultHttpLimits, type HttpLimits } from "./limits.ts";
@@ -29,7 +30,7 @@ import { WriteBatch } from "./write-batch.ts";
 import { abandon, writeResponse } from "./write-response.ts";
 
 /** Polls that a stop repeats at a time. Thousands may have shared one call to the server, and its calls are limited. */
-const repeatLanes = 256;
+const repeatsMax = 256;
 
 export type HttpAddress =
   | { readonly kind: "tcp"; readonly host: string; readonly port: number }
@@ -68,8 +69,7 @@ export class HttpServer implements Departures {
 
   /** The long polls of a kept socket, which end before the other requests. */
   #polls: { closing: FabricError | undefined; readonly waiting: Set<AbortController> } | undefined;
-  readonly #repeats: Promise<void>[] = [];
-  #repeated = 0;
+  readonly #repeats = new Slots(repeatsMax);
 
   /** @throws API_LISTEN */
   static async listen(options: HttpServerOptions): Promise<HttpServer> {
@@ -211,13 +211,12 @@ export class HttpServer implements Departures {
       if (answer && (answer.status < 500 || !polls.closing)) return this.#write(response, answer);
       if (!polls.closing || response.closed) return this.#giveUp(response);
       message.url = withoutWait(message.url);
-      const lane = this.#repeated++ % repeatLanes;
-      this.#repeats[lane] = Promise.resolve(this.#repeats[lane])
-        .then(() => this.#handle(new IncomingRequest(message, response, this, noBody)))
-        .then(
+      void this.#repeats.run(() =>
+        this.#handle(new IncomingRequest(message, response, this, noBody)).then(
           (repeated) => this.#write(response, repeated),
           () => this.#giveUp(response),
-        );
+        ),
+      );
     };
     this.#handle(new IncomingRequest(message, response, polls, noBody)).then(finish, () => finish());
   }

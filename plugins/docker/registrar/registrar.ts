@@ -74,7 +74,6 @@ export class Registrar {
   #lastContactMs: number;
   #session = new AbortController();
   #connected = false;
-  #everConnected = false;
   #hasListed = false;
   #problem: string | undefined;
   #loop: Promise<void> = Promise.resolve();
@@ -137,11 +136,7 @@ export class Registrar {
     );
     return {
       socketPath: this.#options.engine.socketPath,
-      engine: this.#connected
-        ? "connected"
-        : this.#everConnected || this.#processes.size > 0
-          ? "lost"
-          : "absent",
+      engine: this.#connected ? "connected" : this.#hasListed || this.#processes.size > 0 ? "lost" : "absent",
       ...(this.#problem !== undefined && { problem: this.#problem }),
       containers: this.#hasListed ? this.#state.containers.size : this.#processes.size,
       leftOut: this.#state.leftOut,
@@ -206,7 +201,6 @@ export class Registrar {
       if (!this.#connected)
         log("info", "connected to the Docker Engine", { engine: this.#engineId, containers: ids.length });
       this.#connected = true;
-      this.#everConnected = true;
       this.#problem = undefined;
       established();
     } catch (error) {

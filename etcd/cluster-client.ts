@@ -117,11 +117,16 @@ export class ClusterClient {
     return this.#admin.updatePeerUrl(via(view), id, peerUrl(address));
   }
 
+  /**
+   * The leader changes first if the member is silent too. Its socket to a lost host may be full, and closing that blocks
+   * etcd for up to 10 s (`RemovePeer` in rafthttp). A blocked leader lets all leases run out; a new one extends them.
+   */
   async remove(view: ClusterView, member: MemberView): Promise<void> {
     const at = via(view, member);
     const rest = votersOf(view.members).flatMap(({ id }) => (id === member.id ? [] : id));
     const isLastStep = !member.isLearner && rest.length === 1;
-    await this.handOver(view, member);
+    const leader = view.members.find(({ isLeader }) => isLeader);
+    await this.handOver(view, member.state === "silent" && leader ? leader : member);
     if (isLastStep && !(await this.#admin.recordVoters(at, rest)))
       throw refused("record the voters", "another server wrote at the same time; try again");
     await this.#admin.remove(at, member.id);

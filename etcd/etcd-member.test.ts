@@ -101,7 +101,11 @@ longDescribe("members of etcd that join, leave and fail", () => {
       await until(() => expect(lab.causes(2)).toEqual(["member-down s1"]));
       await expect(lab.invite(4, 2)).rejects.toThrow("no answer from s1");
       await expect(lab.server(2).forget("s3")).rejects.toThrow("no quorum; first start or forget s1");
+      const leader = async () =>
+        (await lab.server(2).members()).members.find(({ isLeader }) => isLeader)?.name;
+      const before = await leader();
       expect([await lab.server(2).forget("s1"), await lab.server(2).forget("s1")]).toEqual([true, false]);
+      expect(await leader()).toBe(before === "s2" ? "s3" : "s2");
       await lab.open(1);
       // At once, because the server opens the store next, and the other members would serve it.
       expect([lab.causes(1), lab.pid(1)]).toEqual([["removed s1"], undefined]);

@@ -30,6 +30,8 @@ export const bgpLimits = {
   birdAnswerBytesMax: 16 * 1024 * 1024,
   /** Time for BIRD to start, to check a configuration, or to end. */
   birdRunMs: 10_000,
+  /** Pause before BIRD starts again after its end, so that it and its peers do not connect at the same moment. */
+  birdRestartPauseMs: 450,
   /** Size of BIRD's log file, of which one older copy is kept. */
   birdLogBytesMax: 1024 * 1024,
   /** Delay until the next attempt after a failure; it doubles up to the maximum. */

@@ -1,13 +1,14 @@
 /** The life of a real BIRD: started, reloaded, started again after its end, left running by the agent, and stopped. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { parseIp, parseIpv4 } from "../base/addr/index.ts";
 import { systemClock } from "../base/clock/index.ts";
 import { MemoryKernel } from "../test/fakes/kernel/memory-kernel.ts";
 import { testDirectory } from "../test/fixtures/directory.ts";
 import { requireSandbox } from "../test/world.ts";
 import type { SpeakerDesired } from "./configuration.ts";
+import { bgpLimits } from "./limits.ts";
 import { definePeer } from "./peer.ts";
 import { peeringsOf } from "./peering.ts";
 import { BgpSpeaker } from "./speaker.ts";
@@ -83,11 +84,13 @@ test("starts BIRD for the first peer, reloads it for others, and stops it withou
   await expect.poll(() => isRunning(first)).toBe(false);
 });
 
-test("starts a killed BIRD again, which asks its peers to keep their routes", async () => {
+test("starts a killed BIRD again after a pause, and it asks its peers to keep their routes", async () => {
+  using sleep = vi.spyOn(systemClock, "sleep");
   speaker.setDesired(withPeers("tor1"));
   await isIn("started");
   process.kill(pid(), "SIGKILL");
   await isIn("started", "ended", "recovered");
+  expect(sleep.mock.calls).toEqual([[bgpLimits.birdRestartPauseMs]]);
 });
 
 test("leaves BIRD running when the agent ends, and takes it over at the next start", async () => {

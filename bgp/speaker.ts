@@ -163,6 +163,8 @@ export class BgpSpeaker {
       await control.ask("configure");
       log({ kind: "reloaded" });
     } else {
+      // Both sides connect after 0.75 to 1 s. If they meet, BIRD can close both connections and delete the routes.
+      if (recovers) await this.#options.clock.sleep(bgpLimits.birdRestartPauseMs);
       this.#follow(await this.#bird.start({ recovers }));
       if (recovers) await Promise.all(scanHostRoutes.map((command) => this.#tryAsk(command)));
       log({ kind: "started", recovers });

@@ -57,6 +57,8 @@ describe.each(["heddle-agent", "heddle"] as const)("%s", (unit) => {
     onTestFinished(() => watchers.killHard());
     await waitFor("the watchers", () => watchers.stdout.includes("waiting") || undefined);
     machine().sh(`systemctl restart ${unit}`);
+    // The next process holds the queries that the previous one had not yet accepted.
+    machines.heddle.sh(`heddle kv put watched/${unit} last`);
     await waitFor("their end", () => !watchers.running || undefined);
     expect(watchers.stdout).toBe("waiting\n200\n");
   });

@@ -29,7 +29,7 @@ export interface DockerNetworkOptions {
   readonly limits?: ProcessLimits["endpoints"];
   readonly dataplane: Dataplane;
   readonly client: Pick<ControlClient, "http">;
-  readonly failover: { over(signal: AbortSignal): Promise<void> };
+  readonly failover: { over(): Promise<void> };
   readonly fabric: ViewHandle;
   readonly kernel: Kernel;
   readonly journal: Store;
@@ -65,6 +65,7 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
     hasLink: async (name) => (await kernel.link(name)) !== undefined,
     isTunnelPort: (port) => dataplane.reconciler.ownsUdpPort(port),
     onPublished: () => dataplane.republish(),
+    afterFailover: () => options.failover.over(),
     onAnswer: ({ method, durationMs, error }) => {
       if (error === undefined) return log.debug({ method, durationMs }, "docker: call");
       log.warn({ method, durationMs, error }, "docker: call failed");
@@ -118,11 +119,10 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
   };
 }
 
-function fabricPlan({ dataplane, client, failover, fabric, clock }: DockerNetworkOptions): FabricPlan {
+function fabricPlan({ dataplane, client, fabric, ...options }: DockerNetworkOptions): FabricPlan {
   const change = async (method: string, target: string, body: object | undefined, signal: AbortSignal) => {
     const headers = { "content-type": "application/json" };
     const bytes = Buffer.from(body === undefined ? "" : JSON.stringify(body));
-    await failover.over(signal);
     const response = await client.http.whole({ method, target, headers, body: bytes }, { signal });
     if (response.status >= 300) throw refusalOf(response.body);
   };
@@ -131,12 +131,10 @@ function fabricPlan({ dataplane, client, failover, fabric, clock }: DockerNetwor
     network: (name) => dataplane.view.networks.get(name),
     isClaimed: (ip) => {
       const cidr = hostCidr(ip);
-      return [...dataplane.view.prefixes.values()].some((prefixes) =>
-        prefixes.some((prefix) => prefix.cidr === cidr),
-      );
+      return dataplane.view.prefixes.values().some((claims) => claims.some((each) => each.cidr === cidr));
     },
     create: (spec) =>
-      withinTime(clock, `create network "${spec.name}"`, async (signal) => {
+      withinTime(options, `create network "${spec.name}"`, async (signal) => {
         const made = change("POST", "/v1/heddle/networks", spec, signal).catch((error: unknown) => {
           if (!isFabricError(error, "IPAM_NETWORK_EXISTS")) throw error;
         });
@@ -149,7 +147,7 @@ function fabricPlan({ dataplane, client, failover, fabric, clock }: DockerNetwor
           );
       }),
     remove: (name) =>
-      withinTime(clock, `remove network "${name}"`, async (signal) => {
+      withinTime(options, `remove network "${name}"`, async (signal) => {
         await dataplane.ipam.surrenderEmptyBlocks(name);
         await change("DELETE", `/v1/heddle/networks/${encodeURIComponent(name)}`, undefined, signal);
       }),
@@ -179,10 +177,11 @@ function seenNetwork(
 }
 
 async function withinTime<T>(
-  clock: Clock,
+  { clock, failover }: Pick<DockerNetworkOptions, "clock" | "failover">,
   what: string,
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
+  await failover.over();
   const controller = new AbortController();
   const timer = clock.setTimer(changeMs, () =>
     controller.abort(

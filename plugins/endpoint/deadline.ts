@@ -7,24 +7,25 @@ import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
 
-/** @throws ENDPOINT_DEADLINE after `deadlineMs`, right after calling `onExpire` */
+/** The time counts from when `begins` resolves. @throws ENDPOINT_DEADLINE, right after calling `onExpire` */
 export function withinDeadline<T>(
   clock: Clock,
   deadlineMs: number,
   what: string,
   work: Promise<T>,
-  onExpire: () => void = () => undefined,
+  { begins, onExpire }: { readonly begins?: Promise<void> | undefined; readonly onExpire?: () => void } = {},
 ): Promise<T> {
   return new Promise((resolve, reject) => {
-    const timer = clock.setTimer(deadlineMs, () => {
-      onExpire();
+    const expire = () => {
+      onExpire?.();
       reject(
         new FabricError(
           "ENDPOINT_DEADLINE",
           `${what}: the operation timed out after ${formatDuration(deadlineMs)}; try again later`,
         ),
       );
-    });
-    work.then(resolve, reject).finally(() => timer.cancel());
+    };
+    const timer = Promise.resolve(begins).then(() => clock.setTimer(deadlineMs, expire));
+    work.then(resolve, reject).finally(() => void timer.then((set) => set.cancel()));
   });
 }

@@ -28,6 +28,8 @@ export interface DockerNode {
   engine: readonly EngineNetwork[] | undefined;
   /** Simulates an unresponsive server. */
   planHangs: boolean;
+  /** Resolves at the end of a change of servers. */
+  failover?: Promise<void>;
   epoch?: number;
 }
 
@@ -86,6 +88,7 @@ export async function dockerRig(node: DockerNode): Promise<DockerRig> {
       },
     },
     clock,
+    afterFailover: async () => node.failover,
     hasLink: async (name) => (await kernel.link(name)) !== undefined,
     onPublished: async () => undefined,
   });

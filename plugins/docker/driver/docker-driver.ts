@@ -10,7 +10,7 @@ import type { Store } from "../../../store/index.ts";
 import type { EndpointService } from "../../endpoint/index.ts";
 import { AddressDriver } from "./address-driver.ts";
 import { Collector, type CollectorLimits, type CollectReport, type DockerEngine } from "./collector.ts";
-import { type AnsweredDockerCall, DockerPlugin, type DockerPluginLimits } from "./docker-plugin.ts";
+import { DockerPlugin, type DockerPluginLimits, type DockerPluginOptions } from "./docker-plugin.ts";
 import type { DockerAddresses, FabricPlan } from "./fabric-plan.ts";
 import { DockerJournal, type DockerJournalLimits } from "./journal.ts";
 import { endpointRef, NetworkDriver } from "./network-driver.ts";
@@ -22,7 +22,7 @@ import type { DockerEndpoint } from "./records.ts";
 /** The driver's name in Docker: the name of the socket or spec file. */
 export const driverName = "heddle";
 
-export interface DockerDriverOptions {
+export interface DockerDriverOptions extends Pick<DockerPluginOptions, "afterFailover" | "onAnswer"> {
   /** The agent's own store, with the journal under `docker/`. */
   readonly store: Store;
   readonly plan: FabricPlan;
@@ -36,7 +36,6 @@ export interface DockerDriverOptions {
   readonly onPublished: () => Promise<void>;
   /** Returns true for a UDP port on which the node receives tunnels or probes. */
   readonly isTunnelPort?: (port: number) => boolean;
-  readonly onAnswer?: (call: AnsweredDockerCall) => void;
   readonly onCollected?: (report: CollectReport) => void;
   readonly limits?: Partial<DockerPluginLimits & CollectorLimits & DockerJournalLimits>;
 }
@@ -82,6 +81,7 @@ export class DockerDriver {
       clock,
       ...(limits && { limits }),
       ...(onAnswer && { onAnswer }),
+      ...(options.afterFailover && { afterFailover: options.afterFailover }),
     });
     this.collector = new Collector({
       ...parts,

@@ -154,6 +154,23 @@ describe("the protocol", () => {
     await node.clock.advance(1900);
     expect(await created).toMatchObject({ Err: expect.stringContaining("ENDPOINT_DEADLINE") });
   });
+
+  test("during a failover, calls without a server are answered, and the deadline of the others begins at its end", async () => {
+    const node = await dockerNode();
+    const rig = await dockerRig(node);
+    node.planHangs = true;
+    node.failover = node.clock.sleep(4000);
+    const pool = await requestPool(rig, { Pool: "10.5.0.0/24" });
+    const answers: unknown[] = [];
+    void rig
+      .call("NetworkDriver.CreateNetwork", networkMessage("n1", pool, {}))
+      .then((each) => answers.push(each));
+    await node.clock.advance(4000);
+    await node.clock.advance(1899);
+    expect(answers).toEqual([]);
+    await node.clock.advance(1);
+    await expect.poll(() => answers).toMatchObject([{ Err: expect.stringContaining("ENDPOINT_DEADLINE") }]);
+  });
 });
 
 describe("pools", () => {

@@ -2,7 +2,7 @@
  * Handles the calls of engines. Each call gets one reply within the deadline, whatever the control plane does:
  * an engine waits without limit and holds its locks meanwhile (moby, pkg/plugins). Nothing here ever calls the
  * engine. Calls for one object run one after the other. After a timeout the operation continues in the
- * background, and the call may be repeated.
+ * background, and the call may be repeated. While the agent starts or changes its server, the deadline begins later.
  *
  * Success is always an object, because engines cannot decode an empty reply. An error is in both `Err`
  * (networks) and `Error` (addresses). An unknown method is 404, which engines treat as "not supported".
@@ -38,7 +38,7 @@ export interface PluginAnswer {
   readonly body: object;
 }
 
-export interface AnsweredDockerCall {
+interface AnsweredDockerCall {
   /** For example `NetworkDriver.Join`. */
   readonly method: string;
   readonly durationMs: number;
@@ -52,6 +52,8 @@ export interface DockerPluginOptions {
   readonly addresses: AddressDriver;
   readonly clock: Clock;
   readonly limits?: Partial<DockerPluginLimits>;
+  /** Resolves when the agent is not about to reach a server, which takes a bounded time. Deadlines count from then. */
+  readonly afterFailover?: () => Promise<void>;
   /** Called after every call, for the log and metrics. */
   readonly onAnswer?: (call: AnsweredDockerCall) => void;
 }
@@ -98,7 +100,8 @@ export class DockerPlugin {
 
   #run(method: string, handler: Handler, body: Uint8Array): Promise<object> {
     const message = parseBody(method, body);
-    return this.#queue.run(handler.keyOf(message), method, () => handler.run(message));
+    const begins = this.#options.afterFailover?.();
+    return this.#queue.run(handler.keyOf(message), method, () => handler.run(message), begins);
   }
 }
 

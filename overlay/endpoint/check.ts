@@ -42,7 +42,9 @@ async function missingOnHost(kernel: Kernel, spec: EndpointSpec): Promise<string
     ...(link.up ? [] : [`link ${name} up`]),
     ...(link.mac === hostMac ? [] : [`link ${name} address ${hostMac}`]),
     ...(link.mtu === mtu ? [] : [`link ${name} mtu ${mtu}`]),
-    ...(link.masterIndex === bridge?.index || !bridge ? [] : [`link ${name} master ${bridge.name}`]),
+    ...(link.masterIndex === bridge?.index
+      ? []
+      : [`link ${name} ${bridge ? `master ${bridge.name}` : "nomaster"}`]),
     ...hostEntries(spec)
       .map(entryText)
       .filter((text) => !observed.has(text)),

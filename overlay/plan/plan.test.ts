@@ -392,6 +392,20 @@ describe("planNode", () => {
     ]);
   });
 
+  test("takes a routed endpoint out of another program's bridge", async () => {
+    const kernel = await host();
+    const endpoint = await endpointOn(kernel, "c1", "10.1.1.5");
+    const desired = nodeWith({ endpoints: [endpoint] });
+    await done(kernel, await planOn(kernel, desired));
+    const link = endpoint.hostIfname;
+    await done(kernel, [
+      { op: "link.create", link: { kind: "bridge", name: "br9" } },
+      { op: "link.change", link, change: { masterIndex: "br9" } },
+    ]);
+    await done(kernel, await planOn(kernel, desired));
+    expect((await kernel.link(link))?.masterIndex).toBeUndefined();
+  });
+
   test("deletes host ends that no endpoint claims, but not spared ones", async () => {
     const kernel = await host();
     const endpoint = await endpointOn(kernel, "c1", "10.1.1.5");

@@ -133,10 +133,14 @@ function endpointLinks(
     const link = links.get(hostIfname);
     if (!link || spared.has(hostIfname)) return [];
     const bridge = segment?.bridge.name;
-    const isPort =
-      link.hairpin && link.masterIndex === links.get(bridge ?? "")?.index && !gone.has(bridge ?? "");
-    if (link.up && link.mac === mac && link.mtu === mtu && (isPort || bridge === undefined)) return [];
-    const port = bridge === undefined ? {} : { masterIndex: bridge, hairpin: true };
+    const isPlaced =
+      bridge === undefined
+        ? link.masterIndex === undefined
+        : link.hairpin && link.masterIndex === links.get(bridge)?.index && !gone.has(bridge);
+    if (link.up && link.mac === mac && link.mtu === mtu && isPlaced) return [];
+    // Another program's bridge would take all packets of a routed container.
+    const port =
+      bridge === undefined ? !isPlaced && { masterIndex: 0 } : { masterIndex: bridge, hairpin: true };
     return [{ op: "link.change", link: link.index, change: { mac, mtu, up: true, ...port } }];
   });
 }

@@ -45,7 +45,7 @@ export const container: HopKind = {
       ? passed(`${own.container} answers its own node`)
       : warning(
           `${own.container} does not answer its own node${reasonOf(localEcho)}`,
-          "look at the routes and packet filters inside the container",
+          "look at the routes and packet filters inside the container, and at `tc -s qdisc` on its node",
         );
   },
 };

@@ -64,15 +64,13 @@ export function examineWaitingNodes(nodes: readonly NodeFacts[]): Findings<"node
   };
 }
 
-/** Returns a test for the losses of packets and names that follow from a full table or a taken address on their node. */
+/** Returns a test for the losses of packets and names that follow from a full table, IPsec or a taken address on their node. */
 export function isExplained(nodes: readonly NodeFacts[]): (problem: FabricProblem) => boolean {
-  const causes = nodes.filter(({ name: node, status }) =>
-    status?.rows.some(
-      ({ name, summary }) =>
-        (name === "conntrack" && summary.startsWith(conntrackFullWords)) ||
-        (name === "address conflict" && summary.includes(` of node ${node},`)),
-    ),
-  );
+  const isCause = (node: string, { name, summary }: NodeStatus["rows"][number]) =>
+    (name === "conntrack" && summary.startsWith(conntrackFullWords)) ||
+    (name === "host" && summary.includes("the IPsec policy ")) ||
+    (name === "address conflict" && summary.includes(` of node ${node},`));
+  const causes = nodes.filter(({ name, status }) => status?.rows.some((row) => isCause(name, row)));
   return ({ kind, subject, node, summary }) =>
     causes.some(({ name }) =>
       kind === "path" || kind === "mtu"

@@ -48,6 +48,7 @@ export const serviceAddressesPart = agentPart({
       value: services,
       unreachable,
       featuresInUse: () => ({ hasServiceAddresses: services.byName.size > 0 }),
+      hostUses: () => (services.byName.size > 0 ? { serviceRanges: services.ranges } : {}),
       start: () => balancer.start(),
       desired: (state) => {
         services.placeAt(state);

@@ -58,6 +58,8 @@ export interface HostUses {
   readonly directEnds?: readonly { readonly from: Ip; readonly to: Ip }[];
   /** Containers of this node that serve a public address. */
   readonly publicTargets?: readonly { readonly address: Ip; readonly ip: Ip; readonly port: number }[];
+  /** Ranges of service addresses, while a service has one. */
+  readonly serviceRanges?: readonly Cidr[];
   /** Bridges of a container engine whose containers ask the agent for names. */
   readonly dnsLinks?: readonly { readonly link: string; readonly subnet: Cidr }[];
   /** The findings of the agent's container probes. */

@@ -7,6 +7,7 @@ import { checksReversePath } from "../../firewalls/filter/packet-filter.ts";
 import { readFilters } from "../../firewalls/filter/read-filters.ts";
 import { type Check, fixedBy, type HostProblem } from "../check.ts";
 import type { HostUses, ProbeFindings } from "../uses.ts";
+import { ipsec } from "./ipsec.ts";
 import { dnsRedirect } from "./nat-rules.ts";
 
 /** A rule of another program, typically a VPN, that sends the containers' packets to its own routing table. */
@@ -18,7 +19,7 @@ export const routingRule: Check<ProbeFindings> = {
 
 export const containerProbes: Check<ProbeFindings> = {
   name: "container probes",
-  explainedBy: ["firewall", routingRule.name, dnsRedirect.name],
+  explainedBy: ["firewall", routingRule.name, ipsec.name, dnsRedirect.name],
   async read(host, { probes }) {
     if (!probes?.losses.some(({ failsReversePath }) => failsReversePath)) return probes;
     // Such a rule, as firewalld has for IPv6, drops the probes and lets the containers' own packets pass.

@@ -7,6 +7,7 @@ import { containerProbes, routingRule } from "./container-probes.ts";
 import { disk } from "./disk.ts";
 import { firewall } from "./firewall.ts";
 import { forwarding } from "./forwarding.ts";
+import { ipsec } from "./ipsec.ts";
 import { kernelModules } from "./kernel-modules.ts";
 import { nameLoop } from "./name-loop.ts";
 import { dnsRedirect, masquerade } from "./nat-rules.ts";
@@ -24,6 +25,7 @@ export const checks: readonly Check<any>[] = [
   openFiles,
   clock,
   routingRule,
+  ipsec,
   addressRange,
   firewall,
   dnsRedirect,

@@ -24,7 +24,9 @@ export function readNft(
   const rules = new Map<string, FilterRule[]>();
   const chains = new Map<string, FilterChain>();
   for (const object of objects) {
-    const { chain } = object as { chain?: { name: string; type?: string; hook?: string; policy?: string } };
+    const { chain } = object as {
+      chain?: { name: string; type?: string; hook?: string; prio?: number; policy?: string };
+    };
     if (!chain) continue;
     const ofChain: FilterRule[] = [];
     rules.set(chain.name, ofChain);
@@ -32,6 +34,7 @@ export function readNft(
     chains.set(chain.name, {
       rules: ofChain,
       ...(isBase && { hook: chain.hook, policy: chain.policy === "drop" ? "drop" : "accept" }),
+      ...(chain.prio !== undefined && { priority: chain.prio }),
     });
   }
   for (const object of objects) {

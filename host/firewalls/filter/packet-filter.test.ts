@@ -81,3 +81,13 @@ describe("dropOf()", () => {
     expect(iptables("-A FORWARD -j mine\n-A mine -j mine\n", forwarded)).toEqual(["FORWARD"]);
   });
 });
+
+test.each([
+  [-300, ["bogons"]],
+  [0, undefined],
+])("a chain with priority %i judges a service address only before NAT", (prio, trail) => {
+  const chain = { name: "bogons", type: "filter", hook: "prerouting", prio, policy: "drop" };
+  const ends = { from: parseIp("10.72.0.2"), to: parseIp("240.72.0.1"), inLink: "hd1" };
+  const toService = { hook: "prerouting", protocol: "tcp", port: 80, ...ends, isBeforeNat: true } as const;
+  expect(dropOf(readNft("inet", "site", [{ chain }]), toService)).toEqual(trail);
+});

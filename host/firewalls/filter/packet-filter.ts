@@ -29,6 +29,8 @@ export interface Packet {
   readonly states?: readonly ("new" | "established" | "dnat")[];
   /** Unknown matches count as met, except in a rule that drops, untracks or translates the packet. */
   readonly hasBenefitOfDoubt?: boolean;
+  /** True if destination NAT will change it, so that later chains see another packet. */
+  readonly isBeforeNat?: boolean;
 }
 
 export type Condition =
@@ -83,6 +85,8 @@ export interface FilterChain {
   /** Only for base chains. */
   readonly hook?: string;
   readonly policy?: "accept" | "drop";
+  /** Only for base chains of nft. Before routing, those of iptables all precede NAT. */
+  readonly priority?: number;
 }
 
 export interface PacketFilter {
@@ -137,9 +141,15 @@ export function checksReversePath(filter: PacketFilter, family: Family): boolean
   );
 }
 
+/** The priority `dstnat`. */
+const natPriority = -100;
+
 function baseChains({ family, chains }: PacketFilter, packet: Packet) {
   if (family !== undefined && family !== familyOf(packet.to)) return [];
-  return [...chains].filter(([, { hook }]) => hook === packet.hook);
+  return [...chains].filter(
+    ([, { hook, priority }]) =>
+      hook === packet.hook && !(packet.isBeforeNat && priority !== undefined && priority >= natPriority),
+  );
 }
 
 interface Walk {

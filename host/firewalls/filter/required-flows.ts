@@ -55,7 +55,28 @@ export function requiredFlows(
     ...(underlayLink === undefined ? [] : arrivingFlows(uses, underlayLink)),
     ...(uplink === undefined ? [] : nodeFlows(uses, uplink)),
   ];
-  return [...flows, ...flows.flatMap(beforeRouting)];
+  return [...flows, ...flows.flatMap(beforeRouting), ...serviceFlows(uses)];
+}
+
+/** Filters of reserved addresses often list the default range, which lies in 240.0.0.0/4. */
+function serviceFlows({ pools, serviceRanges = [] }: HostUses): RequiredFlow[] {
+  return serviceRanges.flatMap((range) => {
+    const pool = pools.find(({ cidr }) => cidrFamily(cidr) === cidrFamily(range));
+    if (!pool) return [];
+    const ends = { from: cidrNth(pool.cidr, 2), to: cidrNth(range, 1), inLink: one };
+    return {
+      kind: "containers",
+      purpose: `service addresses (${range})`,
+      packet: {
+        hook: "prerouting",
+        protocol: "tcp",
+        port,
+        ...ends,
+        isBeforeNat: true,
+        hasBenefitOfDoubt: true,
+      },
+    };
+  });
 }
 
 /** Filters before routing often drop documentation addresses, so only flows with real addresses are judged there. */

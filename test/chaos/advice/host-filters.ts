@@ -128,6 +128,24 @@ export const hostFilters: readonly AdviceOutage[] = [
       works: ({ cluster }) => connects(cluster.lab.router.netns, publicAddress, memberPort),
     },
   ),
+  chain(
+    "a filter of reserved addresses drops the service addresses",
+    `${base("prerouting", -300)}; ip daddr 240.0.0.0/4 drop`,
+    /^host on node h2: nftables blocks service addresses \(240\./,
+    {
+      prepare: ({ cluster, h1, members }) =>
+        cluster.registered(h1, {
+          Name: "cart",
+          Address: members[0].ipv4,
+          Port: memberPort,
+          Meta: { "heddle-virtual": "true" },
+        }),
+      async works({ members: [, { container }] }) {
+        const { stdout } = await container.runAsync(["dig", "+short", "@169.254.1.1", "cart.virtual.consul"]);
+        return /^240\./.test(stdout) && connects(container.netns, stdout.trim(), memberPort);
+      },
+    },
+  ),
   {
     title: "iptables-legacy drops forwarded packets",
     inject: ({ h2 }) => h2.run(["iptables-legacy", "-P", "FORWARD", "DROP"]),
@@ -176,6 +194,16 @@ export const hostRouting: readonly AdviceOutage[] = [
     meanwhile: doctorAgrees,
     cleanUp: ({ h2 }) =>
       h2.tryRun(["sh", "-c", "ip rule del priority 5270; ip rule del priority 5269; ip link del vpn0"]),
+  },
+  {
+    title: "an IPsec policy without a tunnel takes the containers' addresses",
+    inject({ h2, members }) {
+      const template = `tmpl src ${h2.address} dst 10.77.1.250 proto esp mode tunnel`;
+      h2.run(`ip xfrm policy add src 0.0.0.0/0 dst ${members[0].ipv4}/16 dir out ${template}`.split(" "));
+    },
+    cause: /^host on node h2: the IPsec policy "src 0\.0\.0\.0\/0 dst \S+" takes packets for containers/,
+    wrongCause: blamesPath,
+    cleanUp: ({ h2 }) => h2.run(["ip", "xfrm", "policy", "flush"]),
   },
   chain(
     "a rule exempts all packets from conntrack",

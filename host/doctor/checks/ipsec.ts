@@ -1,0 +1,27 @@
+/**
+ * An IPsec policy of another program that takes the packets for containers. The probes provide the evidence, and the
+ * policies provide the name. The fix is no single command, because deleting a policy in use ends its encryption.
+ */
+import { cidrFromIp, cidrOverlaps, parseIpWithPrefix } from "../../../base/addr/index.ts";
+import type { Check } from "../check.ts";
+
+/** A line of `ip -o xfrm policy` for outgoing packets, whose selector has only addresses. */
+const outgoing = /^(src \S+ dst ([\da-f.:]+\/\d+)) \\\s+dir out (.*)$/gm;
+
+export const ipsec: Check<string> = {
+  name: "ipsec",
+  read: (host, { probes }) => (probes?.losses.length ? host.run(["ip", "-o", "xfrm", "policy"]) : undefined),
+  judge(policies, { pools }) {
+    const found = [...policies.matchAll(outgoing)].flatMap(([, selector, to = "", rest = ""]) => {
+      const { ip, prefix } = parseIpWithPrefix(to);
+      const pool = pools.find(({ cidr }) => cidrOverlaps(cidr, cidrFromIp(ip, prefix)));
+      return pool ? [{ selector, pool: pool.cidr, isExemption: !/\btmpl |action block/.test(rest) }] : [];
+    });
+    return found
+      .filter(({ pool }) => !found.some((each) => each.isExemption && each.pool === pool))
+      .map(({ selector, pool }) => ({
+        summary: `the IPsec policy "${selector}" takes packets for containers in ${pool}, and probes are lost`,
+        fix: `exempt ${pool} in the configuration of your IPsec program, or delete a leftover policy with \`ip xfrm policy delete ${selector} dir out\``,
+      }));
+  },
+};

@@ -5,8 +5,8 @@
 import { cidrFromIp, cidrOverlaps, parseIpWithPrefix } from "../../../base/addr/index.ts";
 import type { Check } from "../check.ts";
 
-/** A line of `ip -o xfrm policy` for outgoing packets, whose selector has only addresses. */
-const outgoing = /^(src \S+ dst ([\da-f.:]+\/\d+)) \\\s+dir out (.*)$/gm;
+/** A line of `ip -o xfrm policy` for outgoing packets, whose selector has only addresses, and no mark or interface. */
+const outgoing = /^(src \S+ dst ([\da-f.:]+\/\d+)) \\\s+dir out (?!.*\b(?:mark|if_id) )(.*)$/gm;
 
 export const ipsec: Check<string> = {
   name: "ipsec",

@@ -118,7 +118,7 @@ export class ClusterClient {
   }
 
   /**
-   * The leader changes first if the member is silent too. Its socket to a lost host may be full, and closing that blocks
+   * The leader also changes before a silent member leaves. Its socket to a lost host may be full, and closing that blocks
    * etcd for up to 10 s (`RemovePeer` in rafthttp). A blocked leader lets all leases run out; a new one extends them.
    */
   async remove(view: ClusterView, member: MemberView): Promise<void> {

@@ -22,7 +22,7 @@ import { PluginSocket } from "./plugin-socket.ts";
 
 /** The first directory in which engines look for plugins. */
 const defaultPluginDir = "/run/docker/plugins";
-/** Timeout for a change of the plan to appear in the view; engines wait for at most 2 s. */
+/** Timeout for a change of the plan to appear in the view; it ends before the deadline of the engine's call. */
 const changeMs = 1700;
 
 export interface DockerNetworkOptions {

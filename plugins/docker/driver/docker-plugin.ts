@@ -27,7 +27,7 @@ import { addressSpace, type PoolDriver } from "./pool-driver.ts";
 export interface DockerPluginLimits {
   /** Concurrent calls of Docker Engines. */
   readonly callsMax: number;
-  /** Maximum time until a call is answered; its work continues afterwards. */
+  /** Maximum time until a call is answered, after a wait of up to `failoverHoldMs`; its work continues afterwards. */
   readonly deadlineMs: number;
 }
 

@@ -24,7 +24,7 @@ export async function rollBack(
   if (!existsSync(journalPath(dataDir))) return [];
   const offered = capabilitiesOfVersion(target);
   const ofBgp = offered.includes("bgp")
-    ? await handOverBird(runDir, isDryRun)
+    ? await handOverBird(runDir, target, isDryRun)
     : await purgeBgp(runDir, isDryRun);
   const files = offered.includes("wireguard")
     ? []
@@ -32,7 +32,7 @@ export async function rollBack(
   const kernel = openKernel();
   try {
     const ofFastPath = await turnOffFastPath(kernel, dataDir, isDryRun);
-    const ofPeers = await removeRouter(kernel, runDir, isDryRun);
+    const ofPeers = offered.includes("peers") ? [] : await removeRouter(kernel, runDir, isDryRun);
     const ofKernel = await rollBackKernel(kernel, target, isDryRun);
     if (!isDryRun) for (const path of files) rmSync(path, { force: true });
     return [...ofBgp, ...ofFastPath, ...ofPeers, ...ofKernel, ...files.map((path) => `rm ${path}`)];
@@ -41,9 +41,13 @@ export async function rollBack(
   }
 }
 
-async function handOverBird(runDir: string, isDryRun: boolean): Promise<readonly string[]> {
+async function handOverBird(
+  runDir: string,
+  target: RollbackTarget,
+  isDryRun: boolean,
+): Promise<readonly string[]> {
   const bird = new BirdProcess(runDir, systemClock);
-  if (!blocksRollback(bird.configuration())) return [];
+  if (target !== "0.2.0" || !blocksRollback(bird.configuration())) return [];
   if (!isDryRun) await bird.kill();
   return ["end BIRD for a graceful restart; its peers keep the routes if the agent starts within 2 minutes"];
 }

@@ -43,7 +43,8 @@ const pollMs = 20;
 
 export async function down(flags: DownFlags): Promise<void> {
   const running = runningProcesses(flags.runDir);
-  if (flags.rollback && !flags.force && readMarker(join(flags.dataDir, "store.sqlite")))
+  const lacksEtcd = flags.rollback !== undefined && flags.rollback < "0.6.0";
+  if (lacksEtcd && !flags.force && readMarker(join(flags.dataDir, "store.sqlite")))
     throw new FabricError(
       "CLI_USAGE",
       `roll back to ${flags.rollback}: that release cannot open a store that has moved to etcd; keep this release on the servers, or save a complete backup, add --force, and restore the backup`,

@@ -19,7 +19,7 @@ import { removeFloatingAddresses } from "../public-addresses/index.ts";
 import { servicesTableName } from "../service-addresses/index.ts";
 
 /** The releases to which a node can return. */
-export type RollbackTarget = "0.1.0" | "0.2.0" | "0.3.0" | "0.4.0" | "0.5.0";
+export type RollbackTarget = "0.1.0" | "0.2.0" | "0.3.0" | "0.4.0" | "0.5.0" | "0.6.0";
 
 interface Unknown {
   readonly tables: readonly (readonly [family: string, name: string])[];
@@ -43,6 +43,7 @@ const unknownTo: Readonly<Record<RollbackTarget, Unknown>> = {
   "0.3.0": { tables: [], hasEntry: () => false, hasDevice: () => false },
   "0.4.0": { tables: [], hasEntry: () => false, hasDevice: () => false },
   "0.5.0": { tables: [], hasEntry: () => false, hasDevice: () => false },
+  "0.6.0": { tables: [], hasEntry: () => false, hasDevice: () => false },
 };
 
 /** Returns the steps, one line per step; without `isDryRun` it also takes them. @throws KERNEL_REFUSED */
@@ -54,7 +55,8 @@ export async function rollBackKernel(
   const unknown = unknownTo[target];
   const observed = await observe(kernel, { remotes: [] }, new PathCache());
   const operations = removals(unknown, observed);
-  const unknownTables = [...unknown.tables, [nftFamily, endedTableName] as const];
+  const unknownTables =
+    target >= "0.6.0" ? unknown.tables : [...unknown.tables, [nftFamily, endedTableName] as const];
   const listed = await Promise.all(unknownTables.map(([family, name]) => kernel.nftTable(family, name)));
   const tables = unknownTables.filter((_table, i) => listed[i] !== undefined);
   // Releases before 0.4.0 lack public addresses. Each removes their routes and rules itself.

@@ -118,7 +118,7 @@ const directoryShape = z.object({
 
 export type ServerDirectory = z.infer<typeof directoryShape>;
 
-/** The member of a server's report from which agents learn the servers. Releases up to 0.6.0 send none. */
+/** The member of a server's report from which agents learn the servers. Releases before 0.6.0 send none. */
 export const directoryReportShape = z.object({ directory: directoryShape });
 
 /** The report of a server to its agents. */

@@ -1,29 +1,67 @@
-/** Configuration of `npm test`, and of the rules that `npm run check` runs. The other suites derive theirs from it. */
-import { join } from "node:path";
+/** Configuration of all tests. `test/run.ts` selects the tiers, and `npm run check` runs the project `rules`. */
+import { join, relative } from "node:path";
 import { defineConfig } from "vitest/config";
-import { FailureSummary } from "./test/failure-summary.ts";
-import { LongestFirst, SlowestFiles } from "./test/order.ts";
-import { testFiles } from "./test/test-files.ts";
+import { BaseSequencer, type TestSpecification } from "vitest/node";
+import { missingPrograms } from "./test/lab/programs.ts";
+import { plannedFiles } from "./test/plan.ts";
+import type { PlannedFile } from "./test/planned-files.ts";
+import { programsOf } from "./test/prerequisites.ts";
+import { RecordedSeconds } from "./test/recorded-seconds.ts";
+import { RunSummary } from "./test/run-summary.ts";
+import { selectedTiers } from "./test/tiers.ts";
 
-export const files = testFiles();
+const planned = plannedFiles();
+const selected = selectedTiers();
+const runnable = planned.filter(
+  (file) => selected.includes(file.tier) && missingPrograms(programsOf(file)).length === 0,
+);
 
 /** `vi.mock` needs Vite's module runner. */
 const withVite = { experimental: { viteModuleRunner: true } };
 
+function projectOf(file: PlannedFile): string {
+  if (file.isRule) return "rules";
+  if (file.company) return file.company;
+  if (!file.isUnit || file.tier !== "quick") return file.isMocking ? "mocking system" : "system";
+  if (file.isMocking) return "mocking";
+  return file.changesProcess ? "isolated" : "unit";
+}
+
+/** The projects of one group run side by side, and the groups one after the other. */
+function project(name: string, groupOrder: number, settings: object = {}) {
+  const include = runnable.filter((file) => projectOf(file) === name).map(({ path }) => path);
+  return { test: { name, include, sequence: { groupOrder }, ...settings } };
+}
+
 export const unitProjects = [
-  { test: { name: "mocking", include: files.mockingUnit, ...withVite } },
-  { test: { name: "isolated", include: files.isolatedUnit } },
-  { test: { name: "unit", include: files.sharedUnit, isolate: false } },
+  project("mocking", 3, withVite),
+  project("isolated", 3),
+  // Loading the modules again would take most of the time of these files.
+  project("unit", 3, { isolate: false }),
 ];
+
+/** Starts the longest files first, so that no core waits for one of them at the end. Files that share a process come last. */
+class LongestFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const seconds = new Map(planned.map((file) => [file.path, file.seconds]));
+    const secondsOf = ({ moduleId }: TestSpecification) =>
+      seconds.get(relative(import.meta.dirname, moduleId)) ?? 0;
+    const isShared = ({ project }: TestSpecification) => Number(!project.config.isolate);
+    return files.toSorted((a, b) => isShared(a) - isShared(b) || secondsOf(b) - secondsOf(a));
+  }
+}
 
 export default defineConfig({
   test: {
     root: import.meta.dirname,
     projects: [
-      { test: { name: "system", include: files.system } },
-      { test: { name: "mocking system", include: files.mockingSystem, ...withVite } },
+      project("alone", 1),
+      project("idle", 1, { setupFiles: ["test/idle-priority.ts"] }),
+      project("timed", 2, { maxWorkers: 2 }),
+      project("system", 3),
+      project("mocking system", 3, withVite),
       ...unitProjects,
-      { test: { name: "rules", include: ["test/rules/**/*.test.ts"] } },
+      project("rules", 3),
     ],
     // Processes and not threads, so that setns(2) cannot affect another test.
     pool: "forks",
@@ -34,9 +72,11 @@ export default defineConfig({
     execArgv: ["--no-wasm-code-gc"],
     // Test files, and the threads and programs that they start, then need not strip the types again.
     env: { NODE_COMPILE_CACHE: join(import.meta.dirname, "node_modules/.cache/heddle") },
-    globalSetup: ["test/declared-programs.ts", "test/bundled.ts"],
+    // Vitest would keep the results of this run for the next one.
+    cache: false,
+    globalSetup: ["test/fresh-run.ts", "test/declared-programs.ts", "test/bundled.ts"],
     setupFiles: ["test/own-namespace.ts", "test/wait-timeout.ts", "test/property-seed.ts"],
-    reporters: ["default", new SlowestFiles(), new FailureSummary()],
+    reporters: [new RecordedSeconds(), new RunSummary(planned.filter((file) => !file.isRule))],
     sequence: { sequencer: LongestFirst },
     testTimeout: 300_000,
     hookTimeout: 300_000,

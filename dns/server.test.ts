@@ -8,7 +8,6 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { parseCidr, parseIp } from "../base/addr/index.ts";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../test/fakes/memory-catalog.ts";
-import { bySuite, shortDescribe, shortTest } from "../test/suite.ts";
 import {
   type CatalogReader,
   type DnsServerOptions,
@@ -42,11 +41,8 @@ function instance(n: number, more: Partial<ServiceInstance> = {}): ServiceInstan
   };
 }
 
-/**
- * The mode of the tests that use UDP and name no mode: they run once per suite. Starting a worker thread from the sources
- * takes longer than most tests, so that mode belongs to the long suite.
- */
-const udpMode = bySuite({ short: "main", long: "worker" } as const);
+/** The threads that can answer UDP queries. */
+const udpModes = ["main", "worker"] as const;
 
 async function start(more: Partial<DnsServerOptions> = {}) {
   const catalog = new MemoryCatalog();
@@ -69,7 +65,7 @@ async function start(more: Partial<DnsServerOptions> = {}) {
   const server = dnsServer({
     listen: [{ address: loopback, port: 0 }],
     catalog,
-    udp: udpMode,
+    udp: "main",
     reversePools: () => [parseCidr("10.1.0.0/16")],
     ...more,
   });
@@ -86,9 +82,10 @@ const dig = async (port: number, ...args: string[]) =>
 const kdig = async (port: number, ...args: string[]) =>
   (await run("kdig", ["@127.0.0.1", "-p", String(port), "+retry=0", "+time=4", ...args])).stdout;
 
-describe("client subnet", () => {
+describe.each(udpModes)("client subnet (%s)", (udpMode) => {
   test("orders answers by proximity to the subnet and returns a scope, even when a cached response exists", async () => {
     const { port, catalog } = await start({
+      udp: udpMode,
       whereIs: (subnet) => (subnet === "10.9.8.0/24" ? { zone: "z2" } : undefined),
     });
     catalog.setService("web", [instance(1, { zone: "z1" }), instance(2, { zone: "z2" })]);
@@ -107,7 +104,7 @@ describe("client subnet", () => {
   });
 
   test("applies to a query's name, with the query's TTL", async () => {
-    const { port, catalog } = await start();
+    const { port, catalog } = await start({ udp: udpMode });
     catalog.setQuery("q", { service: "web", instances: [instance(4)], ttlSeconds: 12, near: "" });
     for (let turn = 0; turn < 3; turn++)
       expect(await dig(port, "q.query.consul", "A", "+noall", "+answer")).toMatch(
@@ -118,9 +115,9 @@ describe("client subnet", () => {
   });
 });
 
-describe("dig and kdig", () => {
+describe.each(udpModes)("dig and kdig (%s)", (udpMode) => {
   test("get the addresses of healthy instances, with the name in the case of the question", async () => {
-    const { port } = await start();
+    const { port } = await start({ udp: udpMode });
     const lines = (await dig(port, "WeB.service.consul", "A", "+short")).trim().split("\n").sort();
     expect(lines).toEqual(["10.1.0.1", "10.1.0.2"]);
     const full = await dig(port, "WeB.Service.consul", "A");
@@ -142,13 +139,13 @@ describe("dig and kdig", () => {
     ["ns.consul", "A", ["127.0.0.1"]],
     ["1.0.1.10.in-addr.arpa", "PTR", ["n1.node.dc1.consul."]],
   ] as const)("%s %s", async (name, type, expected) => {
-    const { port } = await start();
+    const { port } = await start({ udp: udpMode });
     expect((await dig(port, name, type, "+short")).trim().split("\n").sort()).toEqual(expected);
     expect((await kdig(port, name, type, "+short", "+tcp")).trim().split("\n").sort()).toEqual(expected);
   });
 
   test("SRV includes the addresses of its targets in the additional section", async () => {
-    const { port } = await start();
+    const { port } = await start({ udp: udpMode });
     const full = await kdig(port, "web.service.consul", "SRV");
     expect(full).toMatch(/ANSWER: 2; AUTHORITY: 0; ADDITIONAL: 2/);
     expect(full).toMatch(/n1\.node\.dc1\.consul\.\s+0\s+IN\s+A\s+10\.1\.0\.1/);
@@ -162,7 +159,7 @@ describe("dig and kdig", () => {
     ["9.9.1.10.in-addr.arpa", "NXDOMAIN"],
     ["service.consul", "NOERROR"],
   ])("%s returns %s, with SOA", async (name, status) => {
-    const { port } = await start();
+    const { port } = await start({ udp: udpMode });
     const full = await dig(port, name, "A");
     expect(full).toContain(`status: ${status}`);
     expect(full).toMatch(/SOA\tns\.consul\. hostmaster\.consul\. \d+ 3600 600 86400 0/);
@@ -175,21 +172,21 @@ describe("dig and kdig", () => {
     [["+opcode=4", "web.service.consul", "A"], "NOTIMP"],
     [["+edns=1", "+noednsneg", "web.service.consul", "A"], "BADVERS"],
   ])("%j gets %s", async (args, status) => {
-    const { port } = await start();
+    const { port } = await start({ udp: udpMode });
     expect(await dig(port, ...args)).toMatch(new RegExp(status, "i"));
   });
 
-  shortTest("pipelined TCP queries are all answered on one connection", async () => {
-    const { port } = await start();
+  test("pipelined TCP queries are all answered on one connection", async () => {
+    const { port } = await start({ udp: udpMode });
     const names = Array.from({ length: 40 }, () => ["web.service.consul", "SRV"]).flat();
     const out = await kdig(port, "+tcp", "+keepopen", "+short", ...names);
     expect(out.trim().split("\n")).toHaveLength(80);
   });
 });
 
-describe("size of answers", () => {
+describe.each(udpModes)("size of answers (%s)", (udpMode) => {
   test("without EDNS: 512 bytes, TC, and the same subset each time, in whatever order the catalog returns it", async () => {
-    const { port, catalog } = await start();
+    const { port, catalog } = await start({ udp: udpMode });
     const seen = new Set<string>();
     const all = Array.from({ length: 300 }, (_, i) => instance(i));
     for (let i = 0; i < 5; i++) {
@@ -212,7 +209,7 @@ describe("size of answers", () => {
     [4096, 1232],
     [100, 512],
   ])("a query with EDNS size %i gets at most %i bytes, with OPT", async (asked, limit) => {
-    const { port } = await start();
+    const { port } = await start({ udp: udpMode });
     const edns = { udpBytes: asked, version: 0, dnssecOk: true, options: [] };
     const reply = await udp(port, { ...query("big.service.consul", typeNumbers.SRV), edns });
     expect(reply.bytes.length).toBeLessThanOrEqual(limit);
@@ -222,14 +219,14 @@ describe("size of answers", () => {
   });
 
   test("TCP returns the complete answer", async () => {
-    const { ask } = await start();
+    const { ask } = await start({ udp: udpMode });
     expect((await ask("big.service.consul", "A")).answers).toHaveLength(300);
     expect((await ask("big.service.consul", "SRV", { tcp: true })).additionals).toHaveLength(300);
   });
 });
 
-shortDescribe("concurrent queries", () => {
-  test.each(["worker", "main"] as const)(
+describe("concurrent queries", () => {
+  test.each(udpModes)(
     "from one socket each get their own answer (%s)",
     async (udpMode) => {
       const { port, catalog } = await start({ udp: udpMode });
@@ -266,61 +263,61 @@ shortDescribe("concurrent queries", () => {
 });
 
 describe("cookies", () => {
-  shortTest.each(["worker", "main"] as const)(
-    "are created, accepted, and required if configured (%s)",
-    async (udpMode) => {
-      const { port } = await start({ udp: udpMode, cookies: { required: true } });
-      const asked = (cookie: readonly number[] | Uint8Array) => ({
-        ...query("web.service.consul", typeNumbers.A),
-        edns: {
-          udpBytes: 1232,
-          version: 0,
-          dnssecOk: false,
-          options: [{ code: 10, data: Uint8Array.from(cookie) }],
-        },
+  test.each(udpModes)("are created, accepted, and required if configured (%s)", async (udpMode) => {
+    const { port } = await start({ udp: udpMode, cookies: { required: true } });
+    const asked = (cookie: readonly number[] | Uint8Array) => ({
+      ...query("web.service.consul", typeNumbers.A),
+      edns: {
+        udpBytes: 1232,
+        version: 0,
+        dnssecOk: false,
+        options: [{ code: 10, data: Uint8Array.from(cookie) }],
+      },
+    });
+    const first = (await udp(port, asked([1, 2, 3, 4, 5, 6, 7, 8]))).message;
+    expect(first.rcode).toBe(rcodes.BADCOOKIE);
+    const given = first.edns?.options[0]?.data ?? [];
+    expect([...given.slice(0, 8)]).toEqual([1, 2, 3, 4, 5, 6, 7, 8]);
+    for (let i = 0; i < 3; i++) {
+      const { message } = await udp(port, asked(given));
+      expect(message).toMatchObject({
+        rcode: rcodes.NOERROR,
+        edns: { options: [{ code: 10, data: given }] },
       });
-      const first = (await udp(port, asked([1, 2, 3, 4, 5, 6, 7, 8]))).message;
-      expect(first.rcode).toBe(rcodes.BADCOOKIE);
-      const given = first.edns?.options[0]?.data ?? [];
-      expect([...given.slice(0, 8)]).toEqual([1, 2, 3, 4, 5, 6, 7, 8]);
-      for (let i = 0; i < 3; i++) {
-        const { message } = await udp(port, asked(given));
-        expect(message).toMatchObject({
-          rcode: rcodes.NOERROR,
-          edns: { options: [{ code: 10, data: given }] },
-        });
-        expect(message.answers).toHaveLength(2);
-      }
-      const wrong = [...given.slice(0, 23), (given[23] ?? 0) ^ 1];
-      expect((await udp(port, asked(wrong))).message.rcode).toBe(rcodes.BADCOOKIE);
-      expect((await udp(port, asked([1, 2, 3]))).message.rcode).toBe(rcodes.FORMERR);
-      expect((await udp(port, { ...asked(given), questions: [] })).message.rcode).toBe(rcodes.NOERROR);
-      expect((await udp(port, query("web.service.consul", typeNumbers.A))).message.answers).toHaveLength(2);
-    },
-  );
+      expect(message.answers).toHaveLength(2);
+    }
+    const wrong = [...given.slice(0, 23), (given[23] ?? 0) ^ 1];
+    expect((await udp(port, asked(wrong))).message.rcode).toBe(rcodes.BADCOOKIE);
+    expect((await udp(port, asked([1, 2, 3]))).message.rcode).toBe(rcodes.FORMERR);
+    expect((await udp(port, { ...asked(given), questions: [] })).message.rcode).toBe(rcodes.NOERROR);
+    expect((await udp(port, query("web.service.consul", typeNumbers.A))).message.answers).toHaveLength(2);
+  });
 
-  test("are understood by kdig", async () => {
-    const { port } = await start();
+  test.each(udpModes)("are understood by kdig (%s)", async (udpMode) => {
+    const { port } = await start({ udp: udpMode });
     expect(await kdig(port, "web.service.consul", "A", "+cookie")).toMatch(/COOKIE: [0-9a-f]{48}/i);
   });
 });
 
 describe("hostile clients", () => {
-  test("bytes that are not a query get FORMERR or no reply, and the server keeps running", async () => {
-    const { port, ask } = await start();
-    const garbage = Buffer.concat([
-      Buffer.from([7, 7, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0]),
-      Buffer.alloc(20, 0xc0),
-    ]);
-    expect((await udp(port, garbage)).message).toMatchObject({ id: 0x0707, rcode: rcodes.FORMERR });
-    const socket = createSocket("udp4");
-    for (const bytes of [[], [1], new Array(12).fill(0xff)])
-      socket.send(Buffer.from(bytes), port, "127.0.0.1");
-    expect((await ask("web.service.consul", "A")).answers).toHaveLength(2);
-    socket.close();
-  });
+  test.each(udpModes)(
+    "bytes that are not a query get FORMERR or no reply, and the server keeps running (%s)",
+    async (udpMode) => {
+      const { port, ask } = await start({ udp: udpMode });
+      const garbage = Buffer.concat([
+        Buffer.from([7, 7, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0]),
+        Buffer.alloc(20, 0xc0),
+      ]);
+      expect((await udp(port, garbage)).message).toMatchObject({ id: 0x0707, rcode: rcodes.FORMERR });
+      const socket = createSocket("udp4");
+      for (const bytes of [[], [1], new Array(12).fill(0xff)])
+        socket.send(Buffer.from(bytes), port, "127.0.0.1");
+      expect((await ask("web.service.consul", "A")).answers).toHaveLength(2);
+      socket.close();
+    },
+  );
 
-  shortTest("a TCP client that only sends single bytes is disconnected", async () => {
+  test("a TCP client that only sends single bytes is disconnected", async () => {
     const { port } = await start({ limits: { tcpIdleTimeoutMs: 150 } });
     const socket = connect(port, "127.0.0.1");
     const drip = setInterval(() => socket.write(Buffer.from([0x0f])), 20);
@@ -328,7 +325,7 @@ describe("hostile clients", () => {
     clearInterval(drip);
   });
 
-  shortTest.each([{ tcpConnectionsMax: 2 }, { tcpConnectionsPerClientMax: 2 }])(
+  test.each([{ tcpConnectionsMax: 2 }, { tcpConnectionsPerClientMax: 2 }])(
     "an oversized TCP query and connections beyond %j are dropped",
     async (limits) => {
       const { port, server } = await start({ limits });
@@ -344,7 +341,7 @@ describe("hostile clients", () => {
     },
   );
 
-  shortTest("many queries on one TCP connection are all answered, a few at a time", async () => {
+  test("many queries on one TCP connection are all answered, a few at a time", async () => {
     const { port } = await start({ limits: { tcpInflightPerConnectionMax: 4 } });
     const socket = connect(port, "127.0.0.1");
     const frames = new FrameReader(65535);
@@ -365,15 +362,15 @@ describe("hostile clients", () => {
 });
 
 describe("catalog", () => {
-  test("a reader that fails or never returns causes SERVFAIL", async () => {
-    const { ask, catalog } = await start({ limits: { replyTimeoutMs: 100 } });
+  test.each(udpModes)("a reader that fails or never returns causes SERVFAIL (%s)", async (udpMode) => {
+    const { ask, catalog } = await start({ udp: udpMode, limits: { replyTimeoutMs: 100 } });
     catalog.service = (() => Promise.reject(new Error("no server"))) as never;
     expect((await ask("web.service.consul", "A")).rcode).toBe(rcodes.SERVFAIL);
     catalog.service = (() => new Promise(() => {})) as never;
     expect((await ask("other.service.consul", "A")).rcode).toBe(rcodes.SERVFAIL);
   });
 
-  shortTest.each(["worker", "main"] as const)(
+  test.each(udpModes)(
     "data while disconnected is marked with its age, with a TTL of at most 30 s (%s)",
     async (udpMode) => {
       let since: number | undefined;
@@ -412,28 +409,25 @@ describe("catalog", () => {
     },
   );
 
-  shortTest.each(["worker", "main"] as const)(
-    "a change is visible in the next answer (%s)",
-    async (udpMode) => {
-      const { port, catalog, server } = await start({ udp: udpMode });
-      const asked = query("web.service.consul", typeNumbers.A);
-      for (let i = 1; i <= 150; i++) {
-        catalog.setService("web", [instance(i)]);
-        for (let again = 0; again < 3; again++) {
-          const { message } = await udp(port, asked);
-          expect(message.answers.map(({ data }) => data)).toEqual([{ kind: "A", address: `10.1.0.${i}` }]);
-        }
+  test.each(udpModes)("a change is visible in the next answer (%s)", async (udpMode) => {
+    const { port, catalog, server } = await start({ udp: udpMode });
+    const asked = query("web.service.consul", typeNumbers.A);
+    for (let i = 1; i <= 150; i++) {
+      catalog.setService("web", [instance(i)]);
+      for (let again = 0; again < 3; again++) {
+        const { message } = await udp(port, asked);
+        expect(message.answers.map(({ data }) => data)).toEqual([{ kind: "A", address: `10.1.0.${i}` }]);
       }
-      catalog.setService("web", undefined);
-      expect((await udp(port, asked)).message.rcode).toBe(rcodes.NXDOMAIN);
-      expect(server.stats().ready).toBeGreaterThan(150);
-      expect(server.stats().udp).toBe(451);
-      expect(server.durations.count).toBe(451 - server.stats().ready);
-      if (udpMode === "worker") expect(server.stats().readyInThreads).toBeGreaterThan(150);
-    },
-  );
+    }
+    catalog.setService("web", undefined);
+    expect((await udp(port, asked)).message.rcode).toBe(rcodes.NXDOMAIN);
+    expect(server.stats().ready).toBeGreaterThan(150);
+    expect(server.stats().udp).toBe(451);
+    expect(server.durations.count).toBe(451 - server.stats().ready);
+    if (udpMode === "worker") expect(server.stats().readyInThreads).toBeGreaterThan(150);
+  });
 
-  shortTest("the reply comes from the queried address, on each of several", async () => {
+  test("the reply comes from the queried address, on each of several", async () => {
     const other = parseIp("127.0.0.2");
     const six = parseIp("::1");
     const catalog = new MemoryCatalog();
@@ -458,25 +452,22 @@ describe("catalog", () => {
     }
   });
 
-  shortTest(
-    "a thread on demand takes over without losing a query, and the port is never shared",
-    async () => {
-      const { port, server } = await start({ udp: "worker on demand", clock: new ManualClock() });
-      const other = createSocket({ type: "udp4", reuseAddr: true }).bind(port, loopback);
-      await expect(once(other, "listening")).rejects.toMatchObject({ code: "EADDRINUSE" });
-      other.close();
-      let asked = 0;
-      for (; server.stats().readyInThreads === 0 && asked < 100_000; asked++) {
-        const { message } = await udp(port, query("web.service.consul", typeNumbers.A));
-        expect(message.answers).toHaveLength(2);
-      }
-      expect(server.stats().readyInThreads).toBeGreaterThan(0);
-      await expect.poll(() => server.stats().udp).toBe(asked);
-    },
-  );
+  test("a thread on demand takes over without losing a query, and the port is never shared", async () => {
+    const { port, server } = await start({ udp: "worker on demand", clock: new ManualClock() });
+    const other = createSocket({ type: "udp4", reuseAddr: true }).bind(port, loopback);
+    await expect(once(other, "listening")).rejects.toMatchObject({ code: "EADDRINUSE" });
+    other.close();
+    let asked = 0;
+    for (; server.stats().readyInThreads === 0 && asked < 100_000; asked++) {
+      const { message } = await udp(port, query("web.service.consul", typeNumbers.A));
+      expect(message.answers).toHaveLength(2);
+    }
+    expect(server.stats().readyInThreads).toBeGreaterThan(0);
+    await expect.poll(() => server.stats().udp).toBe(asked);
+  });
 
-  test("a port in use is reported", async () => {
-    const { port, catalog } = await start();
+  test.each(udpModes)("a port in use is reported (%s)", async (udpMode) => {
+    const { port, catalog } = await start({ udp: udpMode });
     const second = dnsServer({ listen: [{ address: loopback, port }], catalog, udp: "main" });
     await expect(second.start()).rejects.toMatchObject({
       code: "DNS_LISTEN_FAILED",

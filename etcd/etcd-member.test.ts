@@ -9,7 +9,6 @@ import { parseIp } from "../base/addr/index.ts";
 import { systemClock } from "../base/clock/index.ts";
 import { hasReplaced, type Store } from "../store/index.ts";
 import { EtcdMembers } from "../test/lab/etcd-members.ts";
-import { longDescribe, shortDescribe } from "../test/suite.ts";
 import { EtcdMember, etcdPhase, etcdPorts, findEtcd, type Invitation, purgeEtcd } from "./index.ts";
 
 const put = (store: Store, key: string, value = Buffer.from(key)) =>
@@ -17,7 +16,7 @@ const put = (store: Store, key: string, value = Buffer.from(key)) =>
 const keysOf = async (store: Store) => (await store.range("")).items.map(({ key }) => key);
 const until = (check: () => unknown) => vi.waitFor(check, { interval: 200, timeout: 60_000 });
 
-shortDescribe("members of etcd", () => {
+describe("members of etcd", () => {
   describe.concurrent("side by side", () => {
     test("one member serves a store, outlives its server, returns after a kill, and never founds twice", async () => {
       await using lab = new EtcdMembers(1);
@@ -66,7 +65,7 @@ shortDescribe("members of etcd", () => {
   });
 });
 
-longDescribe("members of etcd that join, leave and fail", () => {
+describe("members of etcd that join, leave and fail", () => {
   describe.concurrent("side by side", () => {
     test("the second server stays a learner until the third joins, and a leave makes one a learner again", async () => {
       await using lab = new EtcdMembers(3, { limits: { twoVotersMs: 7000 } });

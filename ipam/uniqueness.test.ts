@@ -11,7 +11,6 @@ import type { Clock } from "../base/clock/index.ts";
 import { isFabricError } from "../base/errors/index.ts";
 import { MemoryStore, type Store } from "../store/index.ts";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
-import { bySuite, shortTest } from "../test/suite.ts";
 import {
   type BlockSource,
   type LeaseJournal,
@@ -469,7 +468,7 @@ async function perform(fabric: Fabric, action: Op): Promise<void> {
   }
 }
 
-shortTest("containers of two nodes get different addresses, also after a restart", async () => {
+test("containers of two nodes get different addresses, also after a restart", async () => {
   const scheduler = fc.schedulerFor(Array.from({ length: 1000 }, (_, at) => at + 1));
   const fabric = new Fabric(scheduler, [1, 1]);
   const play = async () => {
@@ -489,11 +488,7 @@ shortTest("containers of two nodes get different addresses, also after a restart
 });
 
 test("no two live containers ever hold the same address", async () => {
-  // `path` is the number of the first case, so the long suite continues where `npm test` ends.
-  const { path, numRuns } = bySuite({
-    short: { path: "0", numRuns: 100 },
-    long: { path: "100", numRuns: 200 },
-  });
+  const numRuns = 300;
   let allocated = 0;
   await fc.assert(
     fc.asyncProperty(
@@ -531,7 +526,7 @@ test("no two live containers ever hold the same address", async () => {
         allocated += fabric.allocated;
       },
     ),
-    { path, numRuns },
+    { numRuns },
   );
   expect(allocated).toBeGreaterThan((800 * numRuns) / 300);
 });

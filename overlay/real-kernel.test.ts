@@ -163,9 +163,10 @@ async function until(what: string, isSo: () => boolean | Promise<boolean>): Prom
   return performance.now() - startMs;
 }
 
-/** Prints figures for the reader. */
+/** `npm test -- overlay/real-kernel --silent=false` shows these figures. */
 function report(line: string): void {
-  process.stdout.write(`${line}\n`);
+  // biome-ignore lint/suspicious/noConsole: Vitest hides the console of a test that passes
+  console.info(line);
 }
 
 const before = new Map<string, string>();

@@ -1,21 +1,20 @@
-/**
- * `npm run check`: runs all checks that need no running fabric, one after the other. The argument `tools` or `rules`
- * selects a part of them.
- */
+/** `npm run check`: runs the types, the linters and the rules, one after the other. */
 import { spawnSync } from "node:child_process";
+import { installFor } from "../packaging/setup/packages.ts";
 import { projectRoot } from "./rules/source-files.ts";
 
 type Step = readonly [title: string, command: readonly string[]];
 
-const tools: readonly Step[] = [
+const steps: readonly Step[] = [
   ["types", ["tsc"]],
   ["types of the web page", ["tsc", "--build", "web"]],
   ["format and lint", ["biome", "ci", "--colors=off", "--diagnostic-level=warn", "."]],
   ["promises", ["oxlint", "--type-aware", "--quiet"]],
+  ["rules", ["vitest", "run", "test/rules/"]],
 ];
-const rules: readonly Step[] = [["rules", ["vitest", "run", "test/rules/"]]];
-const part = process.argv[2];
-const steps = [...(part === "rules" ? [] : tools), ...(part === "tools" ? [] : rules)];
+
+// One rule follows the README, which starts Heddle. Without root, that rule fails and says why.
+if (process.getuid?.() === 0) installFor("demo");
 
 let failed = 0;
 for (const [title, [program = "", ...args]] of steps) {

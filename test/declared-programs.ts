@@ -2,7 +2,7 @@
  * Runs once before all tests in the sandbox: hides every program that a fresh machine would lack. A test that runs an
  * undeclared program then fails on every machine, and not only on a newcomer's.
  *
- * The programs that stay are those of a minimal Debian, of the packages that `npm test` installs, and of their
+ * The programs that stay are those of a minimal Debian, of the packages that the selected tiers install, and of their
  * dependencies. The others get a whiteout in an overlay over their folder, so an absolute path does not find them
  * either. The mounts end with the sandbox. A machine without dpkg keeps all its programs.
  */
@@ -10,17 +10,24 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, linkSync, mkdirSync, mkdtempSync, readdirSync, realpathSync, rmdirSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, delimiter, dirname, join } from "node:path";
-import { declaredFor } from "../packaging/setup/packages.ts";
+import { declaredFor, type Purpose } from "../packaging/setup/packages.ts";
+import type { Tier } from "./planned-files.ts";
+import { selectedTiers } from "./tiers.ts";
 import { insideSandbox } from "./world.ts";
 
 const systemFolders = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"];
 /** The README asks for npm, which brings Node. */
 const given = ["node", "npm", "npx"];
 
+/** The tier `quick` has a short list of packages, and all other tiers share the long one. */
+export function purposeOf(tiers: readonly Tier[]): Purpose {
+  return tiers.every((tier) => tier === "quick") ? "quick" : "test";
+}
+
 export function setup(): void {
   if (!insideSandbox() || spawnSync("dpkg-query", ["--version"]).error) return;
   const path = (process.env["PATH"] ?? "").split(delimiter);
-  const { packages, programs } = declaredFor("test");
+  const { packages, programs } = declaredFor(purposeOf(selectedTiers()));
   const named = new Set([...given, ...programs]);
   const found = [...named].flatMap((name) => [...path, ...systemFolders].map((folder) => join(folder, name)));
   // A program may come from another package than the declared one, such as Docker CE.

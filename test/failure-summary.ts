@@ -1,25 +1,13 @@
 /**
- * Ends a failed run with a short list of all failures. CI systems show the end of the output, where the process logs of
+ * Describes failures in a few lines each, for the end of a failed run. CI systems show the end of the output, where the process logs of
  * one failure would otherwise hide the others.
  */
 import { stripVTControlCharacters } from "node:util";
-import type { Reporter, SerializedError, TestModule } from "vitest/node";
+import type { SerializedError, TestModule } from "vitest/node";
 
 const excerptCharactersMax = 400;
 
-export class FailureSummary implements Reporter {
-  /** Vitest prints causes only at the end, which an interrupted run never reaches. */
-  onTestModuleEnd(file: TestModule): void {
-    process.stdout.write(failuresOf(file).join(""));
-  }
-
-  onTestRunEnd(files: readonly TestModule[], unhandled: readonly SerializedError[]): void {
-    const entries = [...files.flatMap(failuresOf), ...entriesOf("outside of a test", unhandled)];
-    if (entries.length > 0) process.stdout.write(`Failures:\n${entries.join("")}`);
-  }
-}
-
-function failuresOf(file: TestModule): string[] {
+export function failuresOf(file: TestModule): string[] {
   const title = (name: string) => `${file.relativeModuleId} > ${name}`;
   return [
     ...entriesOf(file.relativeModuleId, file.errors()),
@@ -30,7 +18,7 @@ function failuresOf(file: TestModule): string[] {
   ];
 }
 
-function entriesOf(title: string, errors: readonly SerializedError[]): string[] {
+export function entriesOf(title: string, errors: readonly SerializedError[]): string[] {
   return errors.map(({ message, diff, stack }) => {
     const place = /[\w.-]+\.test\.ts:\d+/.exec(stack ?? "")?.[0];
     const details = [place, message, diff].filter((text) => typeof text === "string");

@@ -1,75 +1,93 @@
-/**
- * `npm test`: installs missing packages, checks the rules, then runs the short suite in a sandbox. Types and lint are
- * checked meanwhile. Arguments go to Vitest: `npm test -- ipam/`.
- * With `--long` (`npm run test:long`) it runs the long suite instead.
- */
-
-import { spawn } from "node:child_process";
-import { once } from "node:events";
+/** `npm test`: installs the packages of the selected tests, builds what they need, and starts Vitest in a sandbox. */
+import { parseCLI } from "vitest/node";
 import { messageOf } from "../base/errors/index.ts";
 import { installFor } from "../packaging/setup/packages.ts";
-import { Background } from "./lab/command.ts";
-import { containerDebian, type DebianRoot, minimalDebian, prepareDebianRoot } from "./lab/debian-root.ts";
-import { describeMissing, filesWithoutPrograms, installPrograms } from "./lab/programs.ts";
-import { buildEarlierReleases } from "./lab/releases.ts";
-import { buildHostRoot } from "./lab/root/build.ts";
-import { manualDebian } from "./manual/debian.ts";
+import { purposeOf } from "./declared-programs.ts";
+import { fillCache } from "./lab/cache.ts";
+import { describeMissing, filesWithoutPrograms } from "./lab/programs.ts";
+import { plannedFiles } from "./plan.ts";
+import type { PlannedFile } from "./planned-files.ts";
+import { prerequisitesOf, programsOf } from "./prerequisites.ts";
+import { recordVariable } from "./recorded-seconds.ts";
 import { projectRoot } from "./rules/source-files.ts";
-import { testFiles } from "./test-files.ts";
+import { tiersNamed, tiersVariable } from "./tiers.ts";
 import { runInSandbox } from "./world.ts";
 
-async function main(): Promise<number> {
-  installFor("test");
-  const [first, ...rest] = process.argv.slice(2);
-  return first === "--long" ? runLong(rest) : runShort(process.argv.slice(2));
-}
+const usage = `npm test                          run the tier quick of test/plan.ts
+npm test -- ipam/                 run the files of any tier whose path contains this text
+npm test -- --tier landing        run another tier: landing, share1 to share4, share (that of this commit), shares or all
+npm test -- --record              also write the measured seconds into test/plan.ts
 
-async function runLong(filters: readonly string[]): Promise<number> {
-  await prepare(
-    [minimalDebian, manualDebian, containerDebian],
-    [buildHostRoot, installPrograms, buildEarlierReleases],
-  );
-  const leftOut = filesWithoutPrograms(testFiles().programs);
+Other options go to Vitest, such as -t TITLE; \`npx vitest --help\` lists them.
+`;
+
+async function main(words: readonly string[]): Promise<number> {
+  if (words.includes("--help") || words.includes("-h")) {
+    process.stdout.write(usage);
+    return 0;
+  }
+  const names: string[] = [];
+  const args: string[] = [];
+  const rest = words.values();
+  for (const word of rest) {
+    if (word === "--record") process.env[recordVariable] = "1";
+    else if (word === "--tier") names.push(rest.next().value ?? "");
+    else if (word.startsWith("--tier=")) names.push(word.slice("--tier=".length));
+    else args.push(word);
+  }
+  const files = select(names, parseCLI(["vitest", "run", ...args]).filter);
+  if (process.getuid?.() !== 0)
+    throw new Error(
+      "run the tests: network namespaces need root; run this as root, or run `npm run test:unit`",
+    );
+
+  const selected = [...new Set(files.map(({ tier }) => tier))];
+  installFor(purposeOf(selected));
+  await fillCache(files.flatMap(prerequisitesOf));
+  const leftOut = filesWithoutPrograms(new Map(files.map((file) => [file.path, programsOf(file)])));
   if (leftOut.size > 0 && process.env["HEDDLE_TEST_PROGRAMS_REQUIRED"] === "1")
     throw new Error(describeMissing(leftOut));
-  const status = runVitest(["--config", "test/long.config.ts", ...filters]);
+
+  process.env[tiersVariable] = selected.join();
+  const status = runInSandbox([
+    process.execPath,
+    "node_modules/vitest/vitest.mjs",
+    "run",
+    "--project=!rules",
+    ...args,
+  ]);
   if (leftOut.size > 0) process.stderr.write(`${describeMissing(leftOut)}\n`);
   return status;
 }
 
-async function runShort(filters: readonly string[]): Promise<number> {
-  if (filters.length > 0) {
-    await prepare(filters.some((filter) => filter.includes("packages")) ? [minimalDebian] : [], [
-      buildHostRoot,
-    ]);
-    return runVitest(filters);
-  }
-  // The tools have no time limits, so they can use the CPU time that the tests leave.
-  const tools = new Background(["nice", "-n", "19", process.execPath, "test/check.ts", "tools"]);
-  // On a new machine, the Debian system and the hosts' root folder are built while the rules run.
-  const rules = spawn(process.execPath, ["test/check.ts", "rules"], { stdio: "inherit" });
-  await Promise.all([once(rules, "exit"), prepare([minimalDebian], [buildHostRoot])]);
-  const status = rules.exitCode === 0 ? runVitest(["--project=!rules"]) : 1;
-  const toolsStatus = await tools.ended;
-  process.stdout.write(tools.stdout + tools.stderr);
-  return status || toolsStatus;
+/** @throws if a filter selects nothing, because a mistyped path beside a right one would go unnoticed */
+function select(names: readonly string[], filters: readonly string[]): PlannedFile[] {
+  const fallback = filters.length > 0 ? "all" : "quick";
+  const chosen = (names.length > 0 ? names : [fallback]).flatMap(tiersNamed);
+  const isChosen = ({ isRule, tier }: PlannedFile) => !isRule && chosen.includes(tier);
+  const files = plannedFiles();
+  if (filters.length === 0) return files.filter(isChosen);
+  return filters.flatMap((filter) => {
+    // Vitest matches anywhere in the path, in any case, and without a line number.
+    const part = filter
+      .replace(`${projectRoot}/`, "")
+      .replace(/^\.\/|:\d+$/g, "")
+      .toLowerCase();
+    const found = files.filter(({ path }) => path.includes(part));
+    if (found.some(isChosen)) return found.filter(isChosen);
+    throw new Error(`select ${filter}: ${whyNotChosen(found[0])}`);
+  });
 }
 
-/** The steps block this process, and meanwhile other processes build the Debian systems. */
-async function prepare(roots: readonly DebianRoot[], steps: readonly (() => unknown)[]): Promise<void> {
-  const takeSteps = async () => {
-    for (const step of steps) step();
-  };
-  await Promise.all([...roots.map(prepareDebianRoot), takeSteps()]);
-}
-
-function runVitest(args: readonly string[]): number {
-  return runInSandbox([process.execPath, "node_modules/vitest/vitest.mjs", "run", ...args]);
+function whyNotChosen(file: PlannedFile | undefined): string {
+  if (!file) return "no test file has this path; `npm run test:plan` lists the files";
+  if (file.isRule) return `${file.path} is a rule; run \`npm run check\`, or \`npx vitest run ${file.path}\``;
+  return `${file.path} is in the tier ${file.tier}; name that tier, or none`;
 }
 
 process.chdir(projectRoot);
 try {
-  process.exitCode = await main();
+  process.exitCode = await main(process.argv.slice(2));
 } catch (error) {
   process.stderr.write(`${messageOf(error)}\n`);
   process.exitCode = 1;

@@ -1,11 +1,11 @@
 /** Configuration of `npm run test:unit`, which needs neither root nor Debian packages. */
 import { availableParallelism } from "node:os";
 import { defineConfig } from "vitest/config";
-import short, { unitProjects } from "../vitest.config.ts";
+import all, { unitProjects } from "../vitest.config.ts";
 
 export default defineConfig({
   test: {
-    ...short.test,
+    ...all.test,
     projects: unitProjects,
     globalSetup: [],
     setupFiles: ["test/wait-timeout.ts", "test/property-seed.ts"],

@@ -7,11 +7,34 @@
  *   node test/world.ts COMMAND [ARGUMENT…]      runs a command in a new sandbox and exits with its status
  */
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync } from "node:fs";
 import { constants } from "node:os";
 import { withSandboxGroup } from "./lab/control-groups.ts";
 
 const marker = "HEDDLE_TEST_WORLD";
+/** The settings and data of a Heddle or a container runtime that is installed on this machine. */
+const hiddenFolders = [
+  "/etc/heddle",
+  "/etc/docker",
+  "/etc/cni",
+  "/var/lib/heddle",
+  "/var/lib/heddle-backup",
+  "/var/lib/cni",
+  "/usr/lib/heddle",
+  "/opt/cni",
+];
+
+/**
+ * A script for new network and mount namespaces. It brings up loopback, and mounts an empty /run, so that no program finds the
+ * machine's sockets or leaves a file for a later one. Only the target of /etc/resolv.conf is copied, if it is there.
+ */
+export const settleNamespaces = `
+ip link set lo up
+conf=$(readlink -m /etc/resolv.conf)
+case $conf in /run/*) servers=$(cat "$conf" 2>/dev/null || true) ;; esac
+mount -t tmpfs -o mode=755 tmpfs /run
+mkdir /run/netns /run/wireguard /run/lock /run/home
+mount -t tmpfs tmpfs /run/netns
+case $conf in /run/*) mkdir -p "$(dirname "$conf")"; echo "$servers" >"$conf" ;; esac`;
 
 /** Returns true in a process inside a sandbox. */
 export function insideSandbox(): boolean {
@@ -49,23 +72,15 @@ export function runInSandbox(command: readonly string[]): number {
   );
 }
 
-/** Prepares the sandbox: loopback, a private /run for names of namespaces and sockets, and a private /sys. */
+/** Prepares the sandbox: loopback, its own /run and /sys, and empty `hiddenFolders`. */
 function settle(): void {
-  for (const path of ["/run/netns", "/run/wireguard"]) mkdirSync(path, { recursive: true });
-  const steps = [
-    ["mount", "-t", "tmpfs", "tmpfs", "/run/netns"],
-    ["mount", "-t", "sysfs", "sysfs", "/sys"],
-    ["ip", "link", "set", "lo", "up"],
-  ];
-  for (const path of ["/run/heddle", "/run/docker", "/run/wireguard"])
-    if (existsSync(path)) steps.push(["mount", "-t", "tmpfs", "tmpfs", path]);
-  for (const [program = "", ...rest] of steps) {
-    const result = spawnSync(program, rest, { encoding: "utf8" });
-    if (result.status !== 0)
-      throw new Error(
-        `create a sandbox: ${program} ${rest.join(" ")}: ${result.stderr || result.error?.message}`,
-      );
-  }
+  const script = `${settleNamespaces}
+mount -t sysfs sysfs /sys
+for folder; do [ ! -d "$folder" ] || mount -t tmpfs -o mode=755 hidden "$folder"; done`;
+  const { status, stderr, error } = spawnSync("sh", ["-ec", script, "sh", ...hiddenFolders], {
+    encoding: "utf8",
+  });
+  if (status !== 0) throw new Error(`create a sandbox: ${stderr || error?.message}`);
 }
 
 function run(program: string, args: readonly string[], env: NodeJS.ProcessEnv = {}): number {

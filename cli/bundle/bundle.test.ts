@@ -14,12 +14,11 @@ import {
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { type ESTree, parseAst } from "vite";
-import { afterAll, beforeAll, describe, expect, onTestFinished } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { ApiClient } from "../../api/index.ts";
 import { Background, ready, tryRun } from "../../test/lab/command.ts";
 import { recordLoadedCode } from "../../test/lab/loaded-code.ts";
 import { productFiles, projectRoot } from "../../test/rules/source-files.ts";
-import { longTest, shortTest } from "../../test/suite.ts";
 import { bundle } from "./build.ts";
 import { type Input, isCurrent, readInput } from "./inputs.ts";
 
@@ -55,14 +54,14 @@ beforeAll(async () => {
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 describe("the bundle", () => {
-  shortTest("runs while its sources are unchanged", () => {
+  test("runs while its sources are unchanged", () => {
     unnoticed(program, "Container", "Cpntainer");
     expect(heddle("--help").stdout).toContain("Container networking");
     unnoticed(program, "Cpntainer", "Container");
   });
 
   // Stands before the tests that change sources: a new modification time makes the launcher load `crypto`, to compare digests.
-  shortTest("loads no heavy module for a command that asks the API, and compiles it only once", async () => {
+  test("loads no heavy module for a command that asks the API, and compiles it only once", async () => {
     await startServer();
     const loadedBy = (line: string) => {
       const { env, read } = recordLoadedCode(root);
@@ -87,13 +86,13 @@ describe("the bundle", () => {
     expect(loadedBy("kv get a").compiled).toEqual([]);
   });
 
-  shortTest("never runs after a source changed", () => {
+  test("never runs after a source changed", () => {
     replaceIn(program, "Container networking", "Changed  networking");
     expect(heddle("--help").stdout).toContain("Changed  networking");
     replaceIn(program, "Changed  networking", "Container networking");
   });
 
-  shortTest("never runs a command after a source changed that it loads on demand", () => {
+  test("never runs a command after a source changed that it loads on demand", () => {
     const source = join(root, "cli/connection.ts");
     const text = readFileSync(source);
     onTestFinished(() => writeFileSync(source, text));
@@ -103,7 +102,7 @@ describe("the bundle", () => {
     );
   });
 
-  shortTest("compares only the sources that a command can run, including those of its threads", () => {
+  test("compares only the sources that a command can run, including those of its threads", () => {
     const comparedBy = (command: string) =>
       (JSON.parse(readFileSync(join(current, `inputs/${command}.json`), "utf8")) as Input[]).map(
         ([path]) => path,
@@ -113,7 +112,7 @@ describe("the bundle", () => {
     expect(comparedBy("render")).toContain("render/evaluate/module-thread.ts");
   });
 
-  shortTest("runs through a link to the launcher or to its folder, and by a relative path", () => {
+  test("runs through a link to the launcher or to its folder, and by a relative path", () => {
     mkdirSync(join(root, "links/cli"), { recursive: true });
     mkdirSync(join(root, "folder"));
     symlinkSync(join(root, "cli/heddle"), join(root, "links/cli/heddle"));
@@ -128,7 +127,7 @@ describe("the bundle", () => {
       expect(tryRun(["env", "-C", root, path, "version"])).toMatchObject({ status: 0, stderr: "" });
   });
 
-  shortTest("has no chunk that changes an export after it has loaded, or that calls import() itself", () => {
+  test("has no chunk that changes an export after it has loaded, or that calls import() itself", () => {
     const chunks = readdirSync(current).filter((name) => name.endsWith(".js"));
     expect(unfitIn("(function(){var a,b=1;a=2;function f(){a++;import(b)}return{c:a,b};return{}})")).toEqual([
       "a++",
@@ -137,31 +136,31 @@ describe("the bundle", () => {
     expect(chunks.flatMap((name) => unfitIn(readFileSync(join(current, name), "utf8")))).toEqual([]);
   });
 
-  shortTest("is current when only modification times changed, unless checked with byTimes", () => {
+  test("is current when only modification times changed, unless checked with byTimes", () => {
     utimesSync(program, new Date(), new Date(0));
     expect(isCurrent(root, current)).toBe(true);
     expect(isCurrent(root, current, { byTimes: true })).toBe(false);
   });
 
-  shortTest("finds the Node modules that are loaded on demand", () => {
+  test("finds the Node modules that are loaded on demand", () => {
     const { stderr } = heddle("kv", "get", "x", "--http", "https://127.0.0.1:1");
     expect(stderr).toContain("ECONNREFUSED");
   });
 
-  shortTest("contains the error codes without their comments", () => {
+  test("contains the error codes without their comments", () => {
     const scripts = readdirSync(current).filter((name) => name.endsWith(".js"));
     const code = scripts.map((name) => readFileSync(join(current, name), "utf8")).join("");
     expect(/"ADDR_INVALID_IP",\s*"ADDR_INVALID_MAC"/.test(code)).toBe(true);
   });
 
-  shortTest("contains only the zod locale that is used", () => {
+  test("contains only the zod locale that is used", () => {
     const sources: readonly string[] = JSON.parse(readFileSync(join(current, "sources.json"), "utf8"));
     expect(sources.filter((path) => path.includes("/zod/v4/locales/")).map((path) => basename(path))).toEqual(
       ["en.js"],
     );
   });
 
-  shortTest("is not current when a source or the bundle itself is missing", () => {
+  test("is not current when a source or the bundle itself is missing", () => {
     const error = join(root, "cli/exit.ts");
     const text = readFileSync(error);
     rmSync(error);
@@ -171,7 +170,7 @@ describe("the bundle", () => {
     expect(isCurrent(root, join(root, "dist/none"))).toBe(false);
   });
 
-  shortTest("is not current when a missing input appears", () => {
+  test("is not current when a missing input appears", () => {
     const bundle = mkdtempSync(join(root, "bundle-"));
     writeFileSync(join(bundle, "inputs.json"), JSON.stringify([readInput(root, "later.json").input]));
     expect(isCurrent(root, bundle)).toBe(true);
@@ -179,7 +178,7 @@ describe("the bundle", () => {
     expect(isCurrent(root, bundle)).toBe(false);
   });
 
-  shortTest("shows source locations in stack traces", () => {
+  test("shows source locations in stack traces", () => {
     const lines = readFileSync(join(root, "cli/commands/status.ts"), "utf8").split("\n");
     const line = lines.findIndex((each) => each.includes("throwsHere")) + 1;
     const { stderr } = heddle("status", "--run-dir", root);
@@ -187,45 +186,36 @@ describe("the bundle", () => {
     expect(stderr).toMatch(new RegExp(`at .*status.*/cli/commands/status\\.ts:${line}\\b`));
   });
 
-  shortTest("runs a server, whose disk thread and regular expressions are bundled too", async () => {
+  test("runs a server, whose disk thread and regular expressions are bundled too", async () => {
     const api = await startServer();
     const filter = encodeURIComponent('Node matches "^n"');
     expect(await api.exchange("GET", `/v1/catalog/nodes?filter=${filter}`)).toMatchObject({ status: 200 });
   });
 
-  shortTest(
-    "tells the operator to restart when an upgrade has removed a chunk before its first use",
-    async () => {
-      const api = await startServer();
-      const chunk = join(
-        current,
-        readdirSync(current).find((name) => /^create-api-.*\.js$/.test(name)) ?? "",
-      );
-      renameSync(chunk, `${chunk}.old`);
-      onTestFinished(() => renameSync(`${chunk}.old`, chunk));
-      const { status, body } = await api.exchange("GET", "/v1/catalog/nodes");
-      expect(status).toBe(500);
-      expect(String(body)).toContain("files were replaced after this process started; restart it");
-    },
-  );
+  test("tells the operator to restart when an upgrade has removed a chunk before its first use", async () => {
+    const api = await startServer();
+    const chunk = join(current, readdirSync(current).find((name) => /^create-api-.*\.js$/.test(name)) ?? "");
+    renameSync(chunk, `${chunk}.old`);
+    onTestFinished(() => renameSync(`${chunk}.old`, chunk));
+    const { status, body } = await api.exchange("GET", "/v1/catalog/nodes");
+    expect(status).toBe(500);
+    expect(String(body)).toContain("files were replaced after this process started; restart it");
+  });
 
-  longTest(
-    "is rebuilt only after a change, and keeps the previous bundle for running processes",
-    async () => {
-      const made = () => readdirSync(join(root, "dist")).filter((name) => name !== "current");
+  test("is rebuilt only after a change, and keeps the previous bundle for running processes", async () => {
+    const made = () => readdirSync(join(root, "dist")).filter((name) => name !== "current");
+    await bundle(root);
+    const first = made();
+    await bundle(root);
+    expect(made()).toEqual(first);
+    for (const text of ["One", "Two"]) {
+      replaceIn(program, /Container networking|One|Two/, text);
       await bundle(root);
-      const first = made();
-      await bundle(root);
-      expect(made()).toEqual(first);
-      for (const text of ["One", "Two"]) {
-        replaceIn(program, /Container networking|One|Two/, text);
-        await bundle(root);
-        expect(heddle("--help").stdout).toContain(text);
-        expect(made()).toHaveLength(2);
-      }
-      expect(made().filter((id) => first.includes(id))).toEqual([]);
-    },
-  );
+      expect(heddle("--help").stdout).toContain(text);
+      expect(made()).toHaveLength(2);
+    }
+    expect(made().filter((id) => first.includes(id))).toEqual([]);
+  });
 });
 
 /** The server stops with the test. */

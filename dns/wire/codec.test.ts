@@ -9,7 +9,6 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Ip, ipFromBytes } from "../../base/addr/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
-import { bySuite, shortDescribe, shortTest } from "../../test/suite.ts";
 import {
   type DnsRecord,
   decodeMessage,
@@ -119,7 +118,7 @@ const message: fc.Arbitrary<Message> = fc
   )
   .map((made): Message => (made.edns ? made : { ...made, rcode: made.rcode & 15 }));
 
-shortDescribe("the codec", () => {
+describe("the codec", () => {
   test("encodes a query for the address of db.consul, and decodes it again", () => {
     const query = {
       ...emptyMessage,
@@ -202,7 +201,7 @@ shortDescribe("the codec", () => {
   });
 });
 
-shortDescribe("public codecs", () => {
+describe("public codecs", () => {
   const plainName = fc
     .array(fc.stringMatching(/^[a-z0-9][a-z0-9-]{0,10}[a-z0-9]$/), { minLength: 1, maxLength: 4 })
     .map((labels) => labels.join("."));
@@ -300,23 +299,23 @@ describe("hostile bytes", () => {
     ["a reserved label type", [0x80, 0, 0, 1, 0, 1], /not in use/],
     ["bytes after the last record", [0, 0, 1, 0, 1, 9], /bytes follow/],
   ];
-  shortTest.each(cases)("%s is refused", (_what, question, why) => {
+  test.each(cases)("%s is refused", (_what, question, why) => {
     const header = [0, 1, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0];
     expect(() => decodeMessage(Uint8Array.from([...header, ...question]))).toThrow(why);
   });
 
-  shortTest("a message that announces 65535 records without containing them is cheap to refuse", () => {
+  test("a message that announces 65535 records without containing them is cheap to refuse", () => {
     const header = [0, 1, 0x80, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff];
     expect(() => decodeMessage(Uint8Array.from(header))).toThrow(/more records/);
   });
 
   /** Set HEDDLE_FUZZ_MESSAGES=10000000 for a long run. */
-  const runs = Number(process.env["HEDDLE_FUZZ_MESSAGES"] ?? bySuite({ short: 15_000, long: 120_000 }));
-  test(
-    `${runs} mutated messages are refused, or can be encoded again after decoding`,
-    () => {
+  const runs = Number(process.env["HEDDLE_FUZZ_MESSAGES"] ?? 70_000);
+  test.each([0x9e3779b9, 0x7f4a7c15])(
+    `${runs} mutated messages are refused, or can be encoded again after decoding (seed %i)`,
+    (seed) => {
       const seeds = fc.sample(message, { numRuns: 150, seed: 7 }).map((sample) => encodeMessage(sample));
-      let state = bySuite({ short: 0x9e3779b9, long: 0x7f4a7c15 });
+      let state = seed;
       const random = (below: number) => {
         state = (Math.imul(state, 1664525) + 1013904223) >>> 0;
         return Math.floor((state / 0x100000000) * below);

@@ -14,7 +14,6 @@ import {
 } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { ReceivedReset, SynSegment } from "../../kernel/index.ts";
-import { longTest, shortDescribe, shortTest } from "../../test/suite.ts";
 import type { RemoteNode } from "../desired.ts";
 import { monitorLimits } from "./limits.ts";
 import { type MonitoredFabric, monitoredPaths } from "./monitored-paths.ts";
@@ -96,7 +95,7 @@ function refuse(errnoName: string): never {
   throw new FabricError("KERNEL_REFUSED", "send a packet: refused", { details: { errnoName } });
 }
 
-shortDescribe("a permanent neighbour entry for the other node", () => {
+describe("a permanent neighbour entry for the other node", () => {
   const ip = parseIp("192.0.2.1");
   const mac = parseMac("02:00:00:00:00:99");
   const eth0 = {
@@ -127,7 +126,7 @@ shortDescribe("a permanent neighbour entry for the other node", () => {
   });
 });
 
-shortDescribe("a path", () => {
+describe("a path", () => {
   test("gets one probe of full size per turn, fails after six missed turns, and works after one answer", () => {
     const rig = new Rig();
     expect(rig.run(2)).toMatchObject({ state: "working" });
@@ -282,7 +281,7 @@ shortDescribe("a path", () => {
   });
 });
 
-shortDescribe("monitoredPaths()", () => {
+describe("monitoredPaths()", () => {
   const tunnel = { probeAddress: parseIp("254.0.0.1"), avoidsVxlan: true, mtu: 1380 };
 
   test.each([
@@ -305,27 +304,24 @@ describe("with 10,000 nodes", () => {
   const remotes = Array.from({ length: 10_000 }, (_, i) => node(i + 1));
   const failing = (rig: Rig) => [...rig.monitor.observations()].filter(({ state }) => state === "failing");
 
-  shortTest(
-    "a busy path is named as fast as in a small fabric, and every idle one gets its turn",
-    async () => {
-      const rig = new Rig(remotes);
-      const ends = { source: addressOf(0), sourcePort: 1, destination: addressOf(9000), destinationPort: 80 };
-      await rig.monitor.readTraffic({
-        async *connections() {
-          yield [{ ...ends, protocol: "tcp", id: 1, isReplied: true, isOpen: true, idleMs: 0 }];
-        },
-      });
-      rig.run(2);
-      expect(rig.sent).toHaveLength(workingPathsMax);
-      rig.passes = ({ destination }) => destination !== addressOf(9000);
-      rig.run(missedTurnsMax + 1);
-      expect(rig.changes).toEqual(["n9000"]);
-      rig.run(100);
-      expect([...rig.monitor.observations()].filter(({ state }) => state === "working")).toHaveLength(9999);
-    },
-  );
+  test("a busy path is named as fast as in a small fabric, and every idle one gets its turn", async () => {
+    const rig = new Rig(remotes);
+    const ends = { source: addressOf(0), sourcePort: 1, destination: addressOf(9000), destinationPort: 80 };
+    await rig.monitor.readTraffic({
+      async *connections() {
+        yield [{ ...ends, protocol: "tcp", id: 1, isReplied: true, isOpen: true, idleMs: 0 }];
+      },
+    });
+    rig.run(2);
+    expect(rig.sent).toHaveLength(workingPathsMax);
+    rig.passes = ({ destination }) => destination !== addressOf(9000);
+    rig.run(missedTurnsMax + 1);
+    expect(rig.changes).toEqual(["n9000"]);
+    rig.run(100);
+    expect([...rig.monitor.observations()].filter(({ state }) => state === "working")).toHaveLength(9999);
+  });
 
-  longTest("the rate stays bounded while half of them are cut off, and all of those are named", () => {
+  test("the rate stays bounded while half of them are cut off, and all of those are named", () => {
     const rig = new Rig(remotes);
     rig.run(101);
     const cut = new Set(remotes.flatMap((_, i) => (i % 2 === 0 ? [addressOf(i + 1)] : [])));

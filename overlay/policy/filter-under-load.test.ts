@@ -5,7 +5,6 @@ import { systemClock } from "../../base/clock/index.ts";
 import { openKernel } from "../../kernel/index.ts";
 import { labelSelector } from "../../policy/index.ts";
 import { Background, run } from "../../test/lab/command.ts";
-import { bySuite, shortTest } from "../../test/suite.ts";
 import { requireSandbox } from "../../test/world.ts";
 import { canonicalTable, nodeTable } from "../nft/index.ts";
 import { OwnTable } from "../reconcile/own-table.ts";
@@ -78,7 +77,7 @@ async function underFlood(rounds: number, change: () => Promise<void>) {
   return { lost: sent - passed, leaked };
 }
 
-shortTest("restarts neither lose nor leak a packet", async () => {
+test("restarts neither lose nor leak a packet", async () => {
   await restart();
   expect(await underFlood(50, restart)).toEqual({ lost: 0, leaked: 0 });
 });
@@ -91,7 +90,7 @@ test.each(["routed", "layer-2"])(
     await change();
     const handle = () => /handle \d+/.exec(sh("nft --handle list table inet heddle_policy"))?.[0];
     const before = handle();
-    expect(await underFlood(bySuite({ short: 20, long: 100 }), change)).toEqual({ lost: 0, leaked: 0 });
+    expect(await underFlood(100, change)).toEqual({ lost: 0, leaked: 0 });
     expect(handle()).toBe(before);
   },
 );
@@ -112,10 +111,10 @@ test("published ports and new networks cost an isolated network no packet", asyn
   };
   await Promise.all([own.refresh(), restart()]);
   await change();
-  expect(await underFlood(bySuite({ short: 20, long: 100 }), change)).toEqual({ lost: 0, leaked: 0 });
+  expect(await underFlood(100, change)).toEqual({ lost: 0, leaked: 0 });
 });
 
-shortTest.each([
+test.each([
   ["routed", "routed"],
   ["routed", "layer-2"],
   ["layer-2", "routed"],
@@ -142,7 +141,7 @@ test.each(["routed", "layer-2"])(
       input: () => inputOf(last++, kind === "layer-2"),
     });
     await filter.update();
-    expect(await underFlood(bySuite({ short: 150, long: 1500 }), () => filter.update())).toEqual({
+    expect(await underFlood(1500, () => filter.update())).toEqual({
       lost: 0,
       leaked: 0,
     });
@@ -150,7 +149,7 @@ test.each(["routed", "layer-2"])(
   },
 );
 
-shortTest.each([
+test.each([
   "add element inet heddle_policy peers4 { 10.1.0.9 . 1 }",
   "insert rule inet heddle_policy ingress accept",
   "add chain inet heddle_policy ingress { policy drop; }",

@@ -7,7 +7,7 @@ import { spawnSync } from "node:child_process";
 import { accessSync, constants, existsSync, rmSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 
-export type Purpose = "run" | "demo" | "shop" | "test" | "vm" | "bench";
+export type Purpose = "run" | "demo" | "shop" | "quick" | "test" | "vm" | "bench";
 
 interface Need {
   readonly name: string;
@@ -59,23 +59,23 @@ const demo = [
   procps,
 ];
 
+/** The packages of `npm test`. */
+const quick = [...demo, cniPlugins, dnsmasq, etcd, need("etcd-client", "etcdctl", "administers etcd")];
+
 const needs: Readonly<Record<Purpose, readonly Need[]>> = {
   run: [nftables, curl, dig],
   demo,
   shop: [...demo, etcd],
+  quick,
   test: [
-    ...demo,
+    ...quick,
     ...wireguard,
-    cniPlugins,
     docker,
     iptables,
-    dnsmasq,
-    etcd,
     need("podman", "podman", "starts containers on Heddle's networks by CNI"),
     need("containerd", "containerd", "starts pods on Heddle's networks by CNI"),
     need("crun", "crun", "runs podman's containers"),
     need("unbound", "unbound", "is a resolver in front of Heddle"),
-    need("etcd-client", "etcdctl", "administers etcd"),
     need("knot-dnsutils", "kdig", "sends DNS queries over TLS"),
     need("docker-compose", "docker-compose", "starts docker-compose.yml"),
     need("haproxy", "haproxy", "balances load over the services in DNS"),

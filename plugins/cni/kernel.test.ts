@@ -4,7 +4,6 @@ import { type CniAgent, startCniAgent } from "../../test/lab/cni-agent.ts";
 import { CniCallError, CniRuntime, type NetworkList } from "../../test/lab/cni-runtime.ts";
 import { run } from "../../test/lab/command.ts";
 import { Container } from "../../test/lab/container.ts";
-import { casesOfSuite, shortTest } from "../../test/suite.ts";
 import { requireSandbox } from "../../test/world.ts";
 
 const debianPlugins = "/usr/lib/cni";
@@ -38,32 +37,29 @@ const ipsOf = (result: { ips?: { address: string }[] | undefined }) =>
   (result.ips ?? []).map(({ address }) => address.split("/")[0] ?? "");
 const hostLinks = () => run(["ip", "-o", "link"]).match(/hd[0-9a-f]{12}/g) ?? [];
 
-shortTest("the binary supports the versions that it reports", async () => {
+test("the binary supports the versions that it reports", async () => {
   expect(await runtime.version("heddle")).toContain("1.1.0");
   await runtime.status();
 });
 
-shortTest(
-  "two containers reach each other and their gateway over both families, and DEL leaves nothing",
-  async () => {
-    const a = container("a1");
-    const b = container("b1");
-    const first = await runtime.add(attachmentOf(a));
-    const second = await runtime.add(attachmentOf(b));
-    await runtime.check(attachmentOf(a));
-    for (const ip of [...ipsOf(second), "169.254.1.1"]) a.run(["ping", "-c", "1", "-W", "2", ip]);
-    expect(first.interfaces?.[1]).toMatchObject({ name: "eth0", sandbox: a.netns, mtu: 1450 });
-    await runtime.del(attachmentOf(a));
-    await runtime.del(attachmentOf(a));
-    await runtime.del(attachmentOf(b));
-    expect(run(["ip", "route", "show", "proto", "72"])).not.toContain("hd");
-    await vi.waitFor(() => expect(hostLinks()).toEqual([]));
-    expect(agent.endpoints.list()).toEqual([]);
-    expect(agent.ipam.leases()).toEqual([]);
-  },
-);
+test("two containers reach each other and their gateway over both families, and DEL leaves nothing", async () => {
+  const a = container("a1");
+  const b = container("b1");
+  const first = await runtime.add(attachmentOf(a));
+  const second = await runtime.add(attachmentOf(b));
+  await runtime.check(attachmentOf(a));
+  for (const ip of [...ipsOf(second), "169.254.1.1"]) a.run(["ping", "-c", "1", "-W", "2", ip]);
+  expect(first.interfaces?.[1]).toMatchObject({ name: "eth0", sandbox: a.netns, mtu: 1450 });
+  await runtime.del(attachmentOf(a));
+  await runtime.del(attachmentOf(a));
+  await runtime.del(attachmentOf(b));
+  expect(run(["ip", "route", "show", "proto", "72"])).not.toContain("hd");
+  await vi.waitFor(() => expect(hostLinks()).toEqual([]));
+  expect(agent.endpoints.list()).toEqual([]);
+  expect(agent.ipam.leases()).toEqual([]);
+});
 
-shortTest("twenty containers at once have twenty addresses", async () => {
+test("twenty containers at once have twenty addresses", async () => {
   const many = Array.from({ length: 20 }, (_, i) => container(`m${i}`));
   const results = await Promise.all(many.map((each) => runtime.add(attachmentOf(each))));
   expect(new Set(results.flatMap(ipsOf)).size).toBe(40);
@@ -71,7 +67,7 @@ shortTest("twenty containers at once have twenty addresses", async () => {
   expect(agent.ipam.leases()).toEqual([]);
 });
 
-shortTest("DEL works after the namespace is gone", async () => {
+test("DEL works after the namespace is gone", async () => {
   const gone = new Container("gone1");
   await runtime.add(attachmentOf(gone));
   await gone.dispose();
@@ -79,14 +75,14 @@ shortTest("DEL works after the namespace is gone", async () => {
   expect(agent.endpoints.list()).toEqual([]);
 });
 
-shortTest("CHECK detects an address that was removed from the container", async () => {
+test("CHECK detects an address that was removed from the container", async () => {
   const a = container("c1");
   const result = await runtime.add(attachmentOf(a));
   a.run(["ip", "addr", "del", `${ipsOf(result)[0]}/32`, "dev", "eth0"]);
   await expect(runtime.check(attachmentOf(a))).rejects.toThrow(/error 104/);
 });
 
-shortTest("ADD fails for an interface name in use, and leaves nothing behind", async () => {
+test("ADD fails for an interface name in use, and leaves nothing behind", async () => {
   const a = container("d1");
   a.run(["ip", "link", "add", "eth0", "type", "bridge"]);
   await expect(runtime.add(attachmentOf(a))).rejects.toBeInstanceOf(CniCallError);
@@ -95,7 +91,7 @@ shortTest("ADD fails for an interface name in use, and leaves nothing behind", a
   expect(agent.ipam.leases()).toEqual([]);
 });
 
-shortTest("the interface has the address and MAC requested by capability", async () => {
+test("the interface has the address and MAC requested by capability", async () => {
   const a = container("e1");
   const capabilityArgs = { ips: ["10.1.200.9/16"], mac: "02:00:00:00:00:99" };
   const result = await runtime.add({ ...attachmentOf(a), capabilityArgs });
@@ -103,7 +99,7 @@ shortTest("the interface has the address and MAC requested by capability", async
   expect(a.run(["ip", "addr", "show", "eth0"])).toMatch(/02:00:00:00:00:99(.|\n)*10\.1\.200\.9\/32/);
 });
 
-shortTest("GC removes endpoints that the runtime does not list", async () => {
+test("GC removes endpoints that the runtime does not list", async () => {
   const kept = container("f1");
   const lost = container("g1");
   await runtime.add(attachmentOf(kept));
@@ -112,32 +108,29 @@ shortTest("GC removes endpoints that the runtime does not list", async () => {
   expect(agent.endpoints.list().map(({ request }) => request.containerId)).toEqual([kept.id]);
 });
 
-shortTest(
-  "a full pool is error 101 for ADD and 50 for STATUS, and a released address is in quarantine",
-  async () => {
-    const small = await startCniAgent({ name: "default", pools: [{ cidr: "10.9.0.0/31" }] });
-    try {
-      const full = new CniRuntime({ binDirs: [small.binDir], conf: small.confDir });
-      const a = container("s1");
-      const b = container("s2");
-      const c = container("s3");
-      await full.status();
-      await full.add(attachmentOf(a));
-      await full.add(attachmentOf(b));
-      await expect(full.status()).rejects.toMatchObject({
-        code: 50,
-        message: expect.stringContaining("10.9.0.0/31"),
-      });
-      await expect(full.add(attachmentOf(c))).rejects.toMatchObject({ code: 101 });
-      expect(c.run(["ip", "-o", "link"])).not.toContain("eth0");
-      await full.del(attachmentOf(a));
-      await expect(full.add(attachmentOf(c))).rejects.toMatchObject({ code: 101 });
-      await full.del(attachmentOf(b));
-    } finally {
-      await small.stop();
-    }
-  },
-);
+test("a full pool is error 101 for ADD and 50 for STATUS, and a released address is in quarantine", async () => {
+  const small = await startCniAgent({ name: "default", pools: [{ cidr: "10.9.0.0/31" }] });
+  try {
+    const full = new CniRuntime({ binDirs: [small.binDir], conf: small.confDir });
+    const a = container("s1");
+    const b = container("s2");
+    const c = container("s3");
+    await full.status();
+    await full.add(attachmentOf(a));
+    await full.add(attachmentOf(b));
+    await expect(full.status()).rejects.toMatchObject({
+      code: 50,
+      message: expect.stringContaining("10.9.0.0/31"),
+    });
+    await expect(full.add(attachmentOf(c))).rejects.toMatchObject({ code: 101 });
+    expect(c.run(["ip", "-o", "link"])).not.toContain("eth0");
+    await full.del(attachmentOf(a));
+    await expect(full.add(attachmentOf(c))).rejects.toMatchObject({ code: 101 });
+    await full.del(attachmentOf(b));
+  } finally {
+    await small.stop();
+  }
+});
 
 describe("with other plugins", () => {
   const list = (plugins: NetworkList["plugins"]): NetworkList => ({
@@ -146,7 +139,7 @@ describe("with other plugins", () => {
     plugins,
   });
 
-  shortTest("Debian's tuning accepts Heddle's result as its prevResult", async () => {
+  test("Debian's tuning accepts Heddle's result as its prevResult", async () => {
     const conf = list([
       { type: "heddle" },
       { type: "tuning", sysctl: { "net.ipv4.conf.eth0.arp_filter": "1" } },
@@ -160,12 +153,10 @@ describe("with other plugins", () => {
     await chained.del(attachmentOf(a));
   });
 
-  test.each(
-    casesOfSuite<[string, object]>([
-      ["bridge", { bridge: "hbr0", isGateway: true, isDefaultGateway: true }],
-      ["ptp", {}],
-    ]),
-  )("Debian's %s takes its addresses from Heddle", async (type, more) => {
+  test.each<[string, object]>([
+    ["bridge", { bridge: "hbr0", isGateway: true, isDefaultGateway: true }],
+    ["ptp", {}],
+  ])("Debian's %s takes its addresses from Heddle", async (type, more) => {
     const conf = list([{ type, ...more, ipam: { type: "heddle" } }]);
     const delegating = new CniRuntime({ binDirs: [debianPlugins, agent.binDir], conf });
     const a = container(`${type}1`);

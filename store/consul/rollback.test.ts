@@ -4,7 +4,6 @@ import { systemClock } from "../../base/clock/index.ts";
 import { put, text, write } from "../../test/contract/store-subject.ts";
 import { waitFor } from "../../test/lab/command.ts";
 import { type ConsulApiServer, consulApiServer } from "../../test/lab/consul-api-server.ts";
-import { casesOfSuite, shortTest } from "../../test/suite.ts";
 import { restoreState } from "../core/state.ts";
 import { ConsulApi } from "./consul-api.ts";
 import { ConsulStore } from "./consul-store.ts";
@@ -43,12 +42,10 @@ async function values(store: ConsulStore): Promise<Record<string, string | undef
 }
 
 describe("Consul restored from a backup", () => {
-  test.each(
-    casesOfSuite([
-      ["a few entries", 3],
-      ["more entries than the log keeps", 70],
-    ]),
-  )(
+  test.each([
+    ["a few entries", 3],
+    ["more entries than the log keeps", 70],
+  ])(
     "after %s closes the open stores; opened again it is another store and has the marks",
     async (_, count) => {
       const closed: string[] = [];
@@ -76,7 +73,7 @@ describe("Consul restored from a backup", () => {
     },
   );
 
-  shortTest("does not get a snapshot from a server that has not detected the restore yet", async () => {
+  test("does not get a snapshot from a server that has not detected the restore yet", async () => {
     const limits = { ...consulLimits, snapshotEntries: 1 };
     const api = new ConsulApi({ addresses: [server.address] }, limits);
     const keys = new LogKeys("heddle/");
@@ -94,7 +91,7 @@ describe("Consul restored from a backup", () => {
     api.close();
   });
 
-  shortTest("is another store when the caller that opens it says so", async () => {
+  test("is another store when the caller that opens it says so", async () => {
     const before = await openStore("before");
     await write(before, put("k", "1"));
     const after = await openStore("after", undefined, true);

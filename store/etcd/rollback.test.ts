@@ -3,7 +3,6 @@ import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { put, text, write } from "../../test/contract/store-subject.ts";
 import { waitFor } from "../../test/lab/command.ts";
 import { EtcdCluster } from "../../test/lab/etcd-cluster.ts";
-import { longDescribe, longTest, shortTest } from "../../test/suite.ts";
 import type { EtcdStore } from "./etcd-store.ts";
 import { Member } from "./member.ts";
 
@@ -32,7 +31,7 @@ async function values(store: EtcdStore): Promise<Record<string, string | undefin
   return Object.fromEntries(items.map((item) => [item.key, text(item)]));
 }
 
-shortTest("one outdated answer of a member is read again, and is not taken for a restore", async () => {
+test("one outdated answer of a member is read again, and is not taken for a restore", async () => {
   etcd = await EtcdCluster.start({ size: 1 });
   const store = await openStore("only");
   await write(store, put("k", "1"));
@@ -46,7 +45,7 @@ shortTest("one outdated answer of a member is read again, and is not taken for a
 });
 
 describe("etcd restored from a backup in place", () => {
-  shortTest("closes a store that was open; opened again it is another store and has the marks", async () => {
+  test("closes a store that was open; opened again it is another store and has the marks", async () => {
     etcd = await EtcdCluster.start({ size: 1 });
     const closed: string[] = [];
     const first = await openStore("first", () => closed.push("first"));
@@ -66,35 +65,32 @@ describe("etcd restored from a backup in place", () => {
     expect((await openStore("later")).id).toBe(again.id);
   });
 
-  shortTest(
-    "is another store when no server ran meanwhile, since the terms of etcd's leaders start again at 1",
-    async () => {
-      etcd = await EtcdCluster.start({ size: 1 });
-      // Each start of a single member causes an election.
-      for (let start = 0; start < 2; start++) {
-        await etcd.kill(0);
-        etcd.startMember(0);
-        await etcd.healthy();
-      }
-      const before = await openStore("before");
-      await write(before, put("k", "backup"));
-      await before.close();
-      await etcd.restoreInPlace(etcd.saveSnapshot());
-      const after = await openStore("after");
-      expect(after.id).not.toBe(before.id);
-      expect(await values(after)).toEqual({ k: "backup", mark: "after" });
-      expect(evidence).toEqual([expect.stringMatching(/^the term \d+ has become \d+$/)]);
-    },
-  );
+  test("is another store when no server ran meanwhile, since the terms of etcd's leaders start again at 1", async () => {
+    etcd = await EtcdCluster.start({ size: 1 });
+    // Each start of a single member causes an election.
+    for (let start = 0; start < 2; start++) {
+      await etcd.kill(0);
+      etcd.startMember(0);
+      await etcd.healthy();
+    }
+    const before = await openStore("before");
+    await write(before, put("k", "backup"));
+    await before.close();
+    await etcd.restoreInPlace(etcd.saveSnapshot());
+    const after = await openStore("after");
+    expect(after.id).not.toBe(before.id);
+    expect(await values(after)).toEqual({ k: "backup", mark: "after" });
+    expect(evidence).toEqual([expect.stringMatching(/^the term \d+ has become \d+$/)]);
+  });
 
-  shortTest("is another store when the caller that opens it says so", async () => {
+  test("is another store when the caller that opens it says so", async () => {
     etcd = await EtcdCluster.start({ size: 1 });
     const before = await openStore("before");
     const after = await openStore("after", undefined, true);
     expect(after.id).not.toBe(before.id);
   });
 
-  longTest("is not assumed after restarts of members and a change of the leader", async () => {
+  test("is not assumed after restarts of members and a change of the leader", async () => {
     etcd = await EtcdCluster.start();
     const closed: string[] = [];
     const store = await openStore("store", () => closed.push("store"));
@@ -111,7 +107,7 @@ describe("etcd restored from a backup in place", () => {
   });
 });
 
-longDescribe("etcd restarted with --force-new-cluster", () => {
+describe("etcd restarted with --force-new-cluster", () => {
   test("is another store, also for a process that missed no revision", async () => {
     etcd = await EtcdCluster.start();
     const closed: string[] = [];

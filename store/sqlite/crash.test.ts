@@ -10,10 +10,9 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, describe, expect, test } from "vitest";
 import { loops, parts } from "../../test/crash/store-writer.ts";
-import { bySuite } from "../../test/suite.ts";
 import { SqliteStore } from "./sqlite-store.ts";
 
-const rounds = bySuite({ short: 4, long: 20 });
+const rounds = 20;
 const writer = fileURLToPath(new URL("../../test/crash/store-writer.ts", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "heddle-crash-"));
 const path = join(directory, "store.db");

@@ -6,11 +6,11 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { waitFor } from "../lab/command.ts";
 import { current, MixedFabric, type Release } from "../lab/mixed-fabric.ts";
-import { buildEarlierReleases, earlierReleases } from "../lab/releases.ts";
+import { earlierRelease } from "../lab/releases.ts";
 import { type Rates, startPacketSender } from "./packet-sender.ts";
 import { type BenchResult, type BenchRow, benchRow, machine } from "./result.ts";
 
-const previous = earlierReleases.third;
+const earlier = earlierRelease("0.3.0");
 const floodProgram = [process.execPath, join(import.meta.dirname, "../lab/flood.ts")];
 const policy = `{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: db, namespace: bench},
   spec: {podSelector: {matchLabels: {app: db}}, ingress: [{from: [{podSelector: {matchLabels: {app: web}}}]}]}}`;
@@ -18,7 +18,7 @@ const apiLoad = `const { load } = await import("${import.meta.resolve("./http-lo
   const spec = { port: 8500, connections: 4, seconds: 1, method: "GET", path: "/v1/agent/services", keys: 1 };
   const result = await load(spec);
   console.log(result.failures === 0 ? result : "requests failed");`;
-/** The least share of the previous release's figure. */
+/** The least share of the figure of 0.3.0, the last release without a flow log. */
 const budgets = { packets: 0.99, inFlood: 0.95 } as const;
 const packetsPerTrial = 1000;
 /** Trials of the packet path in each round. */
@@ -26,7 +26,6 @@ const trialsPerRound = 10;
 
 export async function measureFlowLog(rounds: number): Promise<BenchResult> {
   if (!Number.isInteger(rounds) || rounds < 1) throw new Error("--rounds: expected a positive whole number");
-  buildEarlierReleases();
   const rows = [
     ...(await packetRows("vxlan", rounds * trialsPerRound)),
     ...(await packetRows("direct", rounds * trialsPerRound)),
@@ -41,7 +40,7 @@ export async function measureFlowLog(rounds: number): Promise<BenchResult> {
  */
 async function packetRows(backend: string, trials: number): Promise<BenchRow[]> {
   await using cleanup = new AsyncDisposableStack();
-  const { fabric, db, web } = await openFabric(previous, backend, cleanup);
+  const { fabric, db, web } = await openFabric(earlier, backend, cleanup);
   const [to = ""] = db.addresses;
   const [from = ""] = web.addresses;
   const saveRules = async (name: string) => {
@@ -54,7 +53,7 @@ async function packetRows(backend: string, trials: number): Promise<BenchRow[]> 
     });
     return () => loads.map((load) => load());
   };
-  const theirs = { load: await saveRules("previous.nft"), rates: [] as Rates[] };
+  const theirs = { load: await saveRules("earlier.nft"), rates: [] as Rates[] };
   for (const agent of fabric.agents) await fabric.install(agent, current);
   const ours = { load: await saveRules("current.nft"), rates: [] as Rates[] };
   for (const name of [...fabric.agents, ...fabric.servers]) await fabric.down(name);
@@ -67,7 +66,7 @@ async function packetRows(backend: string, trials: number): Promise<BenchRow[]> 
   return (["first", "established"] as const).map((kind) => {
     const of = (side: typeof ours) => side.rates.map((rates) => rates[kind]);
     const metric = `${backend}_${kind}_packets_per_cpu_s`;
-    const peers = { [previous.version]: of(theirs) };
+    const peers = { [earlier.version]: of(theirs) };
     return benchRow({
       metric,
       heddle: of(ours),
@@ -83,11 +82,11 @@ async function packetRows(backend: string, trials: number): Promise<BenchRow[]> 
 async function floodRows(rounds: number): Promise<BenchRow[]> {
   await using cleanup = new AsyncDisposableStack();
   const ours = await openFloodSide(current, cleanup);
-  const theirs = await openFloodSide(previous, cleanup);
+  const theirs = await openFloodSide(earlier, cleanup);
   for (let round = 0; round < rounds; round++)
     for (const side of round % 2 === 0 ? [ours, theirs] : [theirs, ours]) await side.measure();
   return (["dns_in_flood_queries_per_s", "api_in_flood_requests_per_s"] as const).map((metric) => {
-    const peers = { [previous.version]: theirs[metric] };
+    const peers = { [earlier.version]: theirs[metric] };
     return benchRow({
       metric,
       heddle: ours[metric],

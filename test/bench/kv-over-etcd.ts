@@ -1,5 +1,5 @@
 /**
- * KV GET at a server over etcd, where the store confirms default reads, beside the previous release over the same
+ * KV GET at a server over etcd, where the store confirms default reads, beside release 0.2.0 over the same
  * etcd. The servers run on core 0 with etcd, the load on core 1, in turns. CPU time is the server's and etcd's.
  */
 import { cpuSeconds, type Loaded, loaded, withServersOverEtcd } from "./kv-servers.ts";

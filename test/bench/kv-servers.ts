@@ -6,7 +6,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Background, runAsync, waitFor } from "../lab/command.ts";
-import { earlierReleases, programOf } from "../lab/releases.ts";
+import { earlierRelease, programOf } from "../lab/releases.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import { requireSandbox } from "../world.ts";
 import { consulCommand, consulProgram, consulReady } from "./consul-agent.ts";
@@ -34,7 +34,7 @@ export function withAllKvServers<T>(measure: (servers: readonly KvServer[]) => P
   return withServers([startHeddle, startEtcd, ...(consulProgram ? [startConsul] : [])], measure);
 }
 
-/** Starts etcd, and over it a server of this checkout and one of the previous release, each with its own prefix. */
+/** Starts etcd, and over it a server of this checkout and one of release 0.2.0, each with its own prefix. */
 export function withServersOverEtcd<T>(
   measure: (etcd: KvServer<string>, servers: readonly KvServer<"heddle" | "before">[]) => Promise<T>,
 ): Promise<T> {
@@ -46,7 +46,7 @@ export function withServersOverEtcd<T>(
     return ready({ name, port, process }, "/v1/status/leader");
   };
   const current = over("heddle", join(projectRoot, "cli/heddle"), 8500);
-  const before = over("before", programOf(earlierReleases.second), 8600);
+  const before = over("before", programOf(earlierRelease("0.2.0")), 8600);
   return withServers<"etcd" | "heddle" | "before", T>([startEtcd, current, before], ([etcd, ...servers]) =>
     measure(etcd as KvServer, servers as KvServer<"heddle" | "before">[]),
   );

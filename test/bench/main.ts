@@ -5,7 +5,10 @@
 import { parseArgs } from "node:util";
 import { bundle } from "../../cli/bundle/build.ts";
 import { installFor } from "../../packaging/setup/packages.ts";
-import { containerDebian, prepareDebianRoot } from "../lab/debian-root.ts";
+import { fillCache } from "../lab/cache.ts";
+import { containerDebian } from "../lab/debian-root.ts";
+import { condaPrograms } from "../lab/programs.ts";
+import { builtRelease, earlierRelease } from "../lab/releases.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import { insideSandbox, runInSandbox } from "../world.ts";
 import type { BenchResult } from "./result.ts";
@@ -169,9 +172,10 @@ async function main(): Promise<number> {
   const { values } = parseArgs({ args, options: { json: { type: "boolean" }, ...Object.fromEntries(own) } });
   if (!insideSandbox()) {
     installFor("bench");
-    if ("store" in values) (await import("../lab/releases.ts")).buildEarlierReleases();
-    if (name === "pod-labels") (await import("../lab/programs.ts")).installPrograms();
-    if (name === "restart") await prepareDebianRoot(containerDebian);
+    if ("store" in values) await fillCache([builtRelease(earlierRelease("0.2.0"))]);
+    if (name === "flow-log") await fillCache([builtRelease(earlierRelease("0.3.0"))]);
+    if (name === "pod-labels") await fillCache(condaPrograms());
+    if (name === "restart") await fillCache([containerDebian]);
     await bundle(projectRoot);
     return runInSandbox([process.execPath, import.meta.filename, ...process.argv.slice(2)]);
   }

@@ -9,7 +9,6 @@ import type { EtcdStore, WatchBatch } from "../../store/index.ts";
 import { put, write } from "../contract/store-subject.ts";
 import { waitFor } from "../lab/command.ts";
 import { EtcdCluster } from "../lab/etcd-cluster.ts";
-import { casesOfSuite, longTest, shortDescribe } from "../suite.ts";
 
 let cluster: EtcdCluster;
 let store: EtcdStore;
@@ -171,7 +170,7 @@ const faults: readonly (readonly [what: string, of: (flow: Traffic) => Promise<v
 ];
 
 describe("a store over etcd", () => {
-  test.each(casesOfSuite(faults))(
+  test.each(faults)(
     "loses nothing and invents nothing while %s",
     async (_, fault) => {
       const flow = await traffic();
@@ -182,7 +181,7 @@ describe("a store over etcd", () => {
     90_000,
   );
 
-  longTest("reports an error when no member can be reached, and recovers", async () => {
+  test("reports an error when no member can be reached, and recovers", async () => {
     for (const index of [0, 1, 2]) await cluster.kill(index);
     await expect(store.range("")).rejects.toMatchObject({ code: "STORE_UNAVAILABLE" });
     await expect(write(store, put("k", "1"))).rejects.toMatchObject({ code: "STORE_UNAVAILABLE" });
@@ -195,7 +194,7 @@ describe("a store over etcd", () => {
   });
 });
 
-shortDescribe("two fabrics on one etcd", () => {
+describe("two fabrics on one etcd", () => {
   test("do not see each other, and each knows its own last revision", async () => {
     const other = await cluster.open("other/");
     const mine = await write(store, put("k", "mine"));

@@ -17,7 +17,6 @@ import { eventKey } from "../../registry/keys.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { startApi } from "../fixtures/api.ts";
 import { endpointRig } from "../lab/endpoint-rig.ts";
-import { casesOfSuite, shortTest } from "../suite.ts";
 
 type Create = (at: number) => Promise<unknown>;
 
@@ -36,7 +35,7 @@ async function expectRoomFor(room: number, create: Create, statusOf = httpStatus
   expect(errors.map(statusOf)).toEqual(Array.from({ length: surplus }, () => 429));
 }
 
-shortTest("history rules; an existing rule can still be changed", async () => {
+test("history rules; an existing rule can still be changed", async () => {
   const { writer } = await startApi();
   const put = (at: number) => writer.putHistoryRule({ prefix: `p${at}/`, versions: 1, ageMs: 1000 });
   await expectRoomFor(registryLimits.historyRulesMax, put);
@@ -45,21 +44,16 @@ shortTest("history rules; an existing rule can still be changed", async () => {
 
 const Coord = { Vec: [0, 0, 0, 0, 0, 0, 0, 0], Error: 1, Adjustment: 0, Height: 1 };
 
-test.each(
-  casesOfSuite(
-    [
-      ["queriesMax", "POST", "/v1/query", () => ({ Service: { Service: "web" } })],
-      [
-        "segmentsPerNodeMax",
-        "PUT",
-        "/v1/coordinate/update",
-        (at: number) => ({ Node: "n1", Segment: `s${at}`, Coord }),
-      ],
-      ["sessionsMax", "PUT", "/v1/session/create", () => ({})],
-    ] as const,
-    2,
-  ),
-)("%s", { timeout }, async (limit, method, target, bodyOf) => {
+test.each([
+  ["queriesMax", "POST", "/v1/query", () => ({ Service: { Service: "web" } })],
+  [
+    "segmentsPerNodeMax",
+    "PUT",
+    "/v1/coordinate/update",
+    (at: number) => ({ Node: "n1", Segment: `s${at}`, Coord }),
+  ],
+  ["sessionsMax", "PUT", "/v1/session/create", () => ({})],
+] as const)("%s", { timeout }, async (limit, method, target, bodyOf) => {
   const { handle } = await startApi();
   const create = async (at: number) => {
     const { status } = await handle({
@@ -73,7 +67,7 @@ test.each(
   await expectRoomFor(registryLimits[limit], create, (error) => Number((error as Error).message));
 });
 
-shortTest("ACL policies", { timeout }, async () => {
+test("ACL policies", { timeout }, async () => {
   const { store, registry } = await startApi();
   const acl = new AclWriter({ store, registry, clock });
   await expectRoomFor(registryLimits.policiesMax - registry.acl.policies.size, (at) =>
@@ -81,7 +75,7 @@ shortTest("ACL policies", { timeout }, async () => {
   );
 });
 
-shortTest("network policies", { timeout }, async () => {
+test("network policies", { timeout }, async () => {
   const { store, registry } = await startApi();
   const writer = new NetworkPolicyWriter({ store, registry, clock });
   const policy = (name: string) =>
@@ -99,46 +93,43 @@ shortTest("network policies", { timeout }, async () => {
 
 const network = (at: number) => ({ name: `n${at}`, pools: [{ cidr: `10.${at >> 8}.${at & 255}.0/24` }] });
 
-shortTest("networks", { timeout }, async () => {
+test("networks", { timeout }, async () => {
   const pools = new PoolAuthority(new MemoryStore(), clock);
   await expectRoomFor(ipamLimits.networksMax, (at) => pools.createNetwork(network(at)));
 });
 
-shortTest(
-  "concurrent creations of networks share transactions, and a refusal concerns only its own request",
-  async () => {
-    const store = new MemoryStore();
-    const txn = vi.spyOn(store, "txn");
-    const pools = new PoolAuthority(store, clock);
-    const specs = [network(0), network(1), network(1), { ...network(1), name: "overlapping" }];
-    const errors = await refusals(60, (at) => pools.createNetwork(specs[at] ?? network(at)));
-    expect(errors).toMatchObject([{ code: "IPAM_NETWORK_EXISTS" }, { code: "IPAM_NETWORK_INVALID" }]);
-    expect(new Set((await pools.networks()).map(({ createdAtMs }) => createdAtMs)).size).toBe(58);
-    expect(txn.mock.calls.filter(([{ success }]) => success[0]?.op === "put")).toHaveLength(3);
-  },
-);
+test("concurrent creations of networks share transactions, and a refusal concerns only its own request", async () => {
+  const store = new MemoryStore();
+  const txn = vi.spyOn(store, "txn");
+  const pools = new PoolAuthority(store, clock);
+  const specs = [network(0), network(1), network(1), { ...network(1), name: "overlapping" }];
+  const errors = await refusals(60, (at) => pools.createNetwork(specs[at] ?? network(at)));
+  expect(errors).toMatchObject([{ code: "IPAM_NETWORK_EXISTS" }, { code: "IPAM_NETWORK_INVALID" }]);
+  expect(new Set((await pools.networks()).map(({ createdAtMs }) => createdAtMs)).size).toBe(58);
+  expect(txn.mock.calls.filter(([{ success }]) => success[0]?.op === "put")).toHaveLength(3);
+});
 
-shortTest("BGP peers", { timeout }, async () => {
+test("BGP peers", { timeout }, async () => {
   const book = new PeerStore(new MemoryStore());
   await expectRoomFor(bgpLimits.peersMax, (at) =>
     book.add({ name: `p${at}`, address: `10.${at >> 8}.${at & 255}.1` }),
   );
 });
 
-shortTest("join tokens", async () => {
+test("join tokens", async () => {
   const tokens = new JoinTokens(new MemoryStore(), clock, { ...trustLimits, tokensMax: 10 });
   await expectRoomFor(10, () => tokens.create({}, "fingerprint"));
 });
 
 const event = { name: "deploy", payload: "", nodeFilter: "", serviceFilter: "", tagFilter: "" };
 
-shortTest("a burst of user events leaves the maximum", async () => {
+test("a burst of user events leaves the maximum", async () => {
   const { writer, registry } = await startApi();
   expect(await refusals(600, () => writer.fireEvent(event))).toEqual([]);
   expect(registry.events()).toHaveLength(registryLimits.eventsMax);
 });
 
-shortTest("a store with far too many user events accepts new ones and returns to the maximum", async () => {
+test("a store with far too many user events accepts new ones and returns to the maximum", async () => {
   const { writer, registry, store } = await startApi();
   for (let at = 0; at < 600; at++)
     await store.txn({
@@ -149,7 +140,7 @@ shortTest("a store with far too many user events accepts new ones and returns to
   expect(registry.events()).toHaveLength(registryLimits.eventsMax);
 });
 
-shortTest("records of Docker", async () => {
+test("records of Docker", async () => {
   const table = new RecordTable(new MemoryStore(), "pool", 3);
   expect(await refusals(4, (at) => table.put({ id: `${at}` }))).toMatchObject([{ code: "DOCKER_LIMIT" }]);
 });
@@ -159,13 +150,13 @@ function attachRequest(at: number, form: AttachRequest["form"]): AttachRequest {
   return { containerId: `c${at}`, ifname: "eth0", network: "default", origin, form, addresses: [] };
 }
 
-shortTest("endpoints", async () => {
+test("endpoints", async () => {
   const { endpoints } = await endpointRig({ limits: { endpointsMax: 3 } });
   const errors = await refusals(4, (at) => endpoints.attach(attachRequest(at, { kind: "addresses" })));
   expect(errors).toMatchObject([{ code: "ENDPOINT_LIMIT" }]);
 });
 
-shortTest("one container per port of the host", async () => {
+test("one container per port of the host", async () => {
   const { endpoints, kernel } = await endpointRig({ netnsExists: () => true });
   const ports = [{ protocol: "tcp", hostPort: 8080, port: 80 }] as const;
   const errors = await refusals(2, (at) => {
@@ -176,7 +167,7 @@ shortTest("one container per port of the host", async () => {
   expect(errors).toMatchObject([{ code: "ENDPOINT_PORT_TAKEN" }]);
 });
 
-shortTest.each([
+test.each([
   ["(", ")"],
   ["not ", ""],
 ])("levels of %j in a filter", (open, close) => {

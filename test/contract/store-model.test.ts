@@ -7,11 +7,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
-import { expect } from "vitest";
+import { expect, test } from "vitest";
 import { isFabricError } from "../../base/errors/index.ts";
 import { MemoryStore, type Operation, SqliteStore, type Store, type WatchBatch } from "../../store/index.ts";
 import { ManualClock } from "../fakes/manual-clock.ts";
-import { longTest, shortTest } from "../suite.ts";
 import { key, prefix, type Shape, shape } from "./store-shapes.ts";
 
 const limits = { totalBytesMax: 200, keyBytesMax: 12, valueBytesMax: 40, operationsMax: 6 };
@@ -195,7 +194,7 @@ const commands = [
   ),
 ];
 
-shortTest("SQLite and memory return the same results for a put and a read", async () => {
+test("SQLite and memory return the same results for a put and a read", async () => {
   const directory = mkdtempSync(join(tmpdir(), "heddle-store-"));
   const { store: memory, clock } = new Model();
   const sqlite = await SqliteStore.open(join(directory, "store.db"), { clock, limits, newId: () => "store" });
@@ -210,7 +209,7 @@ shortTest("SQLite and memory return the same results for a put and a read", asyn
   }
 });
 
-longTest("SQLite and memory return the same results for any history", async () => {
+test("SQLite and memory return the same results for any history", async () => {
   await fc.assert(
     fc.asyncProperty(fc.commands(commands, { maxCommands: 40 }), async (history) => {
       const directory = mkdtempSync(join(tmpdir(), "heddle-store-"));

@@ -6,7 +6,6 @@ import { CniRuntime } from "../lab/cni-runtime.ts";
 import { type Background, ready, run, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { ipv4Of, type Member, TestCluster } from "../lab/test-cluster.ts";
-import { longDescribe, longTest, shortTest } from "../suite.ts";
 import { joined, reaches } from "./conditions.ts";
 
 let cluster: TestCluster;
@@ -36,18 +35,14 @@ function renumber(host: Host, from: string, to: string, gateway: string): void {
 describe("a host whose address changes", () => {
   const next = "10.77.2.99";
 
-  async function moveToNext(): Promise<void> {
+  test("is reached at the new one within seconds, with its containers", async () => {
+    await reaches(near, far);
+    const startMs = performance.now();
     renumber(h2, h2.address, next, "10.77.2.1");
     await waitFor(
       "the tunnel of h1 to lead to the new address",
       () => h1.run(["bridge", "fdb", "show", "dev", "heddle0"]).includes(`dst ${next} `) || undefined,
     );
-  }
-
-  shortTest("is reached at the new one within seconds, with its containers", async () => {
-    await reaches(near, far);
-    const startMs = performance.now();
-    await moveToNext();
     await reaches(near, far);
     await reaches(far, near);
     console.info(`both ways again after ${Math.round(performance.now() - startMs)} ms`);
@@ -55,9 +50,7 @@ describe("a host whose address changes", () => {
     expect(partOf(h2, "underlay")).toMatchObject({ state: "ok", summary: expect.stringContaining(next) });
   });
 
-  longTest("reports that it has no address, and recovers with the old one", async () => {
-    await reaches(near, far);
-    await moveToNext();
+  test("reports that it has no address, and recovers with the old one", async () => {
     h2.run(["ip", "address", "del", `${next}/24`, "dev", "eth0"]);
     await waitFor("the loss to be reported", () => partOf(h2, "underlay")?.state === "degraded" || undefined);
     h2.run(["ip", "address", "add", `${h2.address}/24`, "dev", "eth0"]);
@@ -77,7 +70,7 @@ function newToken(): string {
   return (cluster.fabric.ask(h1, "token", "create") as { token: string }).token;
 }
 
-longDescribe("a host with two uplinks", () => {
+describe("a host with two uplinks", () => {
   const second = "10.77.3.99";
   const gateway = "10.77.3.1";
 
@@ -105,7 +98,7 @@ longDescribe("a host with two uplinks", () => {
   });
 });
 
-longDescribe("heddle up under another name", () => {
+describe("heddle up under another name", () => {
   test("is refused while a container is attached, and continues under the old name without one", async () => {
     const solo = cluster.lab.addHost("solo", 1);
     const up = (...options: readonly string[]) =>
@@ -131,7 +124,7 @@ longDescribe("heddle up under another name", () => {
   });
 });
 
-longDescribe("a host that has no address yet", () => {
+describe("a host that has no address yet", () => {
   test("starts, reports it, and joins when the DHCP lease arrives", async () => {
     const late = cluster.lab.addHost("late", 2);
     late.run(["ip", "address", "flush", "dev", "eth0"]);
@@ -151,7 +144,7 @@ longDescribe("a host that has no address yet", () => {
   });
 });
 
-longDescribe("a renamed host", () => {
+describe("a renamed host", () => {
   const start = (...options: readonly string[]) => startAgent(h2, options);
 
   test("is refused while its containers run, which keep their network", async () => {
@@ -174,7 +167,7 @@ longDescribe("a renamed host", () => {
   });
 });
 
-longDescribe("a machine that was cloned", () => {
+describe("a machine that was cloned", () => {
   const identityOf = (host: Host) =>
     JSON.parse(readFileSync(join(host.dataDir, "node.json"), "utf8")) as Record<
       "name" | "id" | "vtepMac",

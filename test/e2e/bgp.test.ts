@@ -16,7 +16,6 @@ import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
 import { plainOrTunnelledIcmp, Sniffer } from "../lab/sniffer.ts";
 import { difference, TestCluster } from "../lab/test-cluster.ts";
-import { longBeforeAll, longTest, shortDescribe, shortTest } from "../suite.ts";
 
 interface Member {
   readonly container: Container;
@@ -156,16 +155,7 @@ function addPeers(): BgpPeerShape {
   return peer;
 }
 
-longBeforeAll(async () => {
-  addPeers();
-  for (const member of [first, second]) await reaches(client, ipOf(member));
-  // The next agent adopts the running BIRD, so it must notice the end of a process that is not its child.
-  await cluster.fabric.agent(h1).killHard();
-  await cluster.startAgent(h1);
-  await waitFor("the session of h1", () => sessions(h1)[0]?.isEstablished);
-});
-
-shortDescribe("a top-of-rack router", () => {
+describe("a top-of-rack router", () => {
   test("learns the blocks of an advertised network, so a client behind it reaches the containers", async () => {
     expect(client.tryRun(["ping", "-c1", "-W1", ipOf(first)]).status).not.toBe(0);
     const intruder = h2.start([
@@ -207,12 +197,12 @@ shortDescribe("a top-of-rack router", () => {
   });
 });
 
-shortTest("`heddle doctor` does not take the node's own BIRD for another program on port 179", () => {
+test("`heddle doctor` does not take the node's own BIRD for another program on port 179", () => {
   expect(h1.tryRun(h1.heddle("doctor", "--data-dir", h1.dataDir)).stdout).not.toContain("port 179");
 });
 
 describe("no packet is lost", () => {
-  shortTest("while the agent is killed and started again", async () => {
+  test("while the agent is killed and started again", async () => {
     const pid = pidOfBird(h1);
     const lost = await lostDuring(ipOf(first), async () => {
       await cluster.fabric.agent(h1).killHard();
@@ -223,7 +213,7 @@ describe("no packet is lost", () => {
     expect(pidOfBird(h1)).toBe(pid);
   });
 
-  longTest("while BIRD is killed, which the agent starts again", async () => {
+  test("while BIRD is killed, which the agent starts again", async () => {
     const pid = pidOfBird(h1);
     const lost = await lostDuring(ipOf(first), async () => {
       process.kill(pid, "SIGKILL");
@@ -241,7 +231,7 @@ async function crosses(): Promise<void> {
   expect(h1.run(["ip", "route", "get", ipOf(far)])).toContain(`via ${h2.address} dev eth0`);
 }
 
-shortDescribe("a network with backend `bgp`", () => {
+describe("a network with backend `bgp`", () => {
   test("crosses between nodes by the routes of BGP, without encapsulation", async () => {
     await crosses();
     expect(learned(h1)).toContain("metric 5000");
@@ -254,7 +244,7 @@ shortDescribe("a network with backend `bgp`", () => {
 });
 
 describe("the blocks of a node are withdrawn", () => {
-  longTest("when its link is lost: after a second with BFD, else when the hold time ends", async () => {
+  test("when its link is lost: after a second with BFD, else when the hold time ends", async () => {
     for (const host of [h1, h2]) cluster.lab.cable(host, false);
     await waitFor("the router to miss h2", () => routesTo(h2) === "" || undefined);
     expect(routesTo(h1)).toContain("10.95.");
@@ -263,7 +253,7 @@ describe("the blocks of a node are withdrawn", () => {
     for (const member of [first, second]) await reaches(client, ipOf(member));
   });
 
-  shortTest("when it is in maintenance and their last container has gone", async () => {
+  test("when it is in maintenance and their last container has gone", async () => {
     const maintenance = (isOn: boolean) => cluster.http(h2, "PUT", `/v1/agent/maintenance?enable=${isOn}`);
     expect(await maintenance(true)).toMatchObject({ status: 200 });
     await reaches(client, ipOf(second));
@@ -277,7 +267,7 @@ describe("the blocks of a node are withdrawn", () => {
     await waitFor("the router to learn it again", () => routesTo(h2).includes("10.95.") || undefined);
   });
 
-  shortTest("when its last peer is removed, which ends BIRD", async () => {
+  test("when its last peer is removed, which ends BIRD", async () => {
     for (const name of ["tor1", "tor2"]) cluster.fabric.ask(h1, "bgp", "peer", "rm", name);
     for (const host of [h1, h2]) {
       await waitFor("BIRD to end", () => !existsSync(join(host.runDir, "bird.pid")) || undefined);
@@ -289,7 +279,7 @@ describe("the blocks of a node are withdrawn", () => {
   });
 });
 
-shortDescribe("a mesh", () => {
+describe("a mesh", () => {
   test("makes each node a peer of the others, without a router", async () => {
     cluster.fabric.ask(h1, "bgp", "peer", "add", "mesh", "--mesh");
     await crosses();

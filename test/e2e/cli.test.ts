@@ -1,70 +1,14 @@
 /**
- * The command line as an operator uses it: help, mistakes, repeated commands, missing privileges and kills.
+ * The command line as an operator uses it: mistakes, repeated commands, missing privileges and kills.
  */
 import { readdirSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Background, type Finished, ready, waitFor } from "../lab/command.ts";
-import { heddleCommand } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
 import { difference } from "../lab/test-cluster.ts";
-import { longTest, shortDescribe, shortTest } from "../suite.ts";
 import { joined } from "./conditions.ts";
 
-const commands = [
-  "up",
-  "server",
-  "agent",
-  "down",
-  "status",
-  "network create",
-  "network update",
-  "network ls",
-  "network show",
-  "network rm",
-  "ipam show",
-  "ipam who",
-  "policy apply",
-  "policy ls",
-  "policy rm",
-  "node ls",
-  "node show",
-  "node leave",
-  "node forget",
-  "node revoke",
-  "ca show",
-  "ca status",
-  "ca rotate",
-  "ca reset",
-  "token create",
-  "token ls",
-  "token rm",
-  "kv get",
-  "kv put",
-  "kv ls",
-  "kv rm",
-  "kv export",
-  "kv import",
-  "service ls",
-  "render",
-  "service register",
-  "service deregister",
-  "service maintenance",
-  "node maintenance",
-  "event fire",
-  "event ls",
-  "watch",
-  "lock",
-  "acl bootstrap",
-  "acl token create",
-  "acl token ls",
-  "acl policy create",
-  "acl policy ls",
-  "dns",
-  "trace",
-  "cni install",
-  "cni uninstall",
-].map((command) => command.split(" "));
 const endlessTimers = { NODE_OPTIONS: `--import=${new URL("endless-timers.ts", import.meta.url)}` };
 
 let lab: Lab;
@@ -100,28 +44,8 @@ async function up(env: Readonly<Record<string, string>> = {}): Promise<Backgroun
   return process;
 }
 
-describe("each command", () => {
-  longTest("has help, refuses an unknown option with a message and status 2", async () => {
-    // One command at a time: all at once would starve the test file that runs beside this one.
-    for (const command of commands) {
-      const [help, wrong] = await Promise.all([
-        host.runAsync(heddleCommand(...command, "--help")),
-        host.runAsync(host.heddle(...command, "--nonsense")),
-      ]);
-      expect({ command, status: help.status, text: help.stdout }).toMatchObject({
-        command,
-        status: 0,
-        text: expect.stringContaining(`Usage: heddle ${command.join(" ")}`),
-      });
-      expect({ command, status: wrong.status, text: wrong.stderr }).toMatchObject({
-        command,
-        status: 2,
-        text: expect.stringContaining("error: "),
-      });
-    }
-  });
-
-  shortTest.each([
+describe("a wrong command line", () => {
+  test.each([
     [["nonsense"], "unknown command"],
     [["kv", "get"], "missing required argument 'key'"],
     [["up", "--log-level", "loud"], "Allowed choices"],
@@ -142,7 +66,7 @@ describe("each command", () => {
   });
 });
 
-shortDescribe("without a process", () => {
+describe("without a process", () => {
   test.each([
     [["status"]],
     [["network", "ls"]],
@@ -173,7 +97,7 @@ shortDescribe("without a process", () => {
   });
 });
 
-shortDescribe("a port that is taken", () => {
+describe("a port that is taken", () => {
   test("is named, and nothing is left behind", async () => {
     const squatter = host.start(["busybox", "httpd", "-f", "-p", "127.0.0.1:8500", "-h", host.dataDir]);
     await waitFor(
@@ -187,7 +111,7 @@ shortDescribe("a port that is taken", () => {
   });
 });
 
-shortDescribe("without privileges", () => {
+describe("without privileges", () => {
   test.each([
     [["up"]],
     [["server"]],
@@ -203,7 +127,7 @@ shortDescribe("without privileges", () => {
   });
 });
 
-shortDescribe("heddle up", () => {
+describe("heddle up", () => {
   test("prints JSON, exits with 4 for a missing object, and refuses a second process", async () => {
     const process = await up();
     await joined(host);

@@ -1,7 +1,7 @@
 /** One fabric over three clouds with NAT between them (test/lab/cloud-fabric.ts). The tests of a suite build on each other. */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { afterAll, beforeAll, beforeEach, describe, expect } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { apiSockets, type NodePath } from "../../daemon/index.ts";
 import {
   allPairsTalk,
@@ -15,7 +15,6 @@ import { run, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { Sniffer } from "../lab/sniffer.ts";
 import { difference } from "../lab/test-cluster.ts";
-import { longBeforeAll, longTest, shortTest } from "../suite.ts";
 
 const fabric = new CloudFabric();
 const { a1, a2, b1, b2, c1, c2 } = fabric.hosts;
@@ -77,14 +76,8 @@ async function bestPathsChosen(): Promise<void> {
   await pathBecomes(a2, c2, { way: "relay" });
 }
 
-longBeforeAll(async () => {
-  await allPairsTalk(workloads);
-  await bestPathsChosen();
-  await pathBecomes(a2, b1, { wireguard: { mtu: 1420 } });
-});
-
 describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
-  shortTest("connects all pairs of containers, and each node to them", async () => {
+  test("connects all pairs of containers, and each node to them", async () => {
     await allPairsTalk(workloads);
     for (const { ipv4 } of workloads)
       await waitFor(`a2 to reach ${ipv4}`, () => a2.tryRun(["ping", "-c1", "-W1", ipv4]).status === 0);
@@ -92,7 +85,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     expect(fabric.component(c2, "overlay")?.details?.["problems"]).toEqual([]);
   });
 
-  shortTest("chooses the best path for each pair, and shows why", async () => {
+  test("chooses the best path for each pair, and shows why", async () => {
     await bestPathsChosen();
     expect(a2.run(a2.heddle("node", "ls"))).toMatch(/^c2 .* relay [bc]1 +VXLAN does not pass; /m);
     expect(a2.run(a2.heddle("node", "ls", "--history"))).toMatch(/^a1 +\S+Z +direct .*\na1 +\S+Z +vxlan /m);
@@ -102,51 +95,48 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     expect(a2.run(a2.heddle("trace", on(a2, "secret").ipv4, on(a1).ipv4))).toContain("WireGuard tunnel");
   });
 
-  shortTest(
-    "leaves out instances at the private address of a node in another cloud, and publishes public addresses",
-    async () => {
-      const api = (host: Host, path: string, ...options: readonly string[]) =>
-        host.run([
-          "curl",
-          "-sSf",
-          ...options,
-          "--unix-socket",
-          `${host.runDir}/${apiSockets.agent}`,
-          `http://localhost/v1/${path}`,
-        ]);
-      const instances = [
-        [a1, ""],
-        [b2, ""],
-        [c2, on(c2).ipv4],
-      ] as const;
-      for (const [host, Address] of instances) {
-        const service = { Name: "web", Address, Port: 8080, Meta: { "heddle-virtual": "true" } };
-        api(host, "agent/service/register", "-XPUT", "-d", JSON.stringify(service));
-      }
-      const dig = (name: string) =>
-        a2.run(["dig", "+short", "@127.0.0.1", "-p8600", name]).trim().split("\n").toSorted();
-      const balanced = () =>
-        a2
-          .tryRun(["nft", "list map inet heddle_services instances4"])
-          .stdout.match(/(?<= : )[\d.]+(?= \. 8080)/g)
-          ?.toSorted();
-      await waitFor("the status", () =>
-        fabric.component(a2, "service addresses")?.summary.includes("web on b2;"),
-      );
-      const reachable = [a1.address, on(c2).ipv4];
-      await expect.poll(() => dig("web.service.consul")).toEqual(reachable);
-      await expect.poll(balanced).toEqual(reachable);
-      const { Node } = JSON.parse(api(a2, "catalog/node/b1"));
-      expect(Node.TaggedAddresses).toMatchObject({
-        lan: b1.address,
-        wan: fabric.b.publicAddress,
-        wan_ipv4: fabric.b.publicAddress,
-      });
-      for (const [host] of instances) api(host, "agent/service/deregister/web", "-XPUT");
-    },
-  );
+  test("leaves out instances at the private address of a node in another cloud, and publishes public addresses", async () => {
+    const api = (host: Host, path: string, ...options: readonly string[]) =>
+      host.run([
+        "curl",
+        "-sSf",
+        ...options,
+        "--unix-socket",
+        `${host.runDir}/${apiSockets.agent}`,
+        `http://localhost/v1/${path}`,
+      ]);
+    const instances = [
+      [a1, ""],
+      [b2, ""],
+      [c2, on(c2).ipv4],
+    ] as const;
+    for (const [host, Address] of instances) {
+      const service = { Name: "web", Address, Port: 8080, Meta: { "heddle-virtual": "true" } };
+      api(host, "agent/service/register", "-XPUT", "-d", JSON.stringify(service));
+    }
+    const dig = (name: string) =>
+      a2.run(["dig", "+short", "@127.0.0.1", "-p8600", name]).trim().split("\n").toSorted();
+    const balanced = () =>
+      a2
+        .tryRun(["nft", "list map inet heddle_services instances4"])
+        .stdout.match(/(?<= : )[\d.]+(?= \. 8080)/g)
+        ?.toSorted();
+    await waitFor("the status", () =>
+      fabric.component(a2, "service addresses")?.summary.includes("web on b2;"),
+    );
+    const reachable = [a1.address, on(c2).ipv4];
+    await expect.poll(() => dig("web.service.consul")).toEqual(reachable);
+    await expect.poll(balanced).toEqual(reachable);
+    const { Node } = JSON.parse(api(a2, "catalog/node/b1"));
+    expect(Node.TaggedAddresses).toMatchObject({
+      lan: b1.address,
+      wan: fabric.b.publicAddress,
+      wan_ipv4: fabric.b.publicAddress,
+    });
+    for (const [host] of instances) api(host, "agent/service/deregister/web", "-XPUT");
+  });
 
-  shortTest("finds the MTU of a path that drops large packets, and lowers the MSS", async () => {
+  test("finds the MTU of a path that drops large packets, and lowers the MSS", async () => {
     await pathBecomes(a2, b1, { wireguard: { mtu: 1420 } });
     await waitFor("the MTU", () => a2.run(["ip", "route", "get", on(c1).ipv4]).includes("mtu 1380"));
     const sniffer = await Sniffer.start(on(c1).container.netns, "eth0", "tcp");
@@ -155,7 +145,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     await sniffer.stop();
   });
 
-  longTest("names a path that is too narrow for IPv6, and gives IPv4 a size that passes", async () => {
+  test("names a path that is too narrow for IPv6, and gives IPv4 a size that passes", async () => {
     const ends = `{ ${fabric.a.publicAddress}, ${fabric.b.publicAddress} }`;
     const large = `ip saddr ${ends} ip daddr ${ends} ip protocol udp ip length gt 1300`;
     const input = `table ip narrow { chain forward { type filter hook forward priority 0; ${large} drop; }; }`;
@@ -178,7 +168,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     fabric.clouds.internet.run(["nft", "delete table ip narrow"]);
   });
 
-  longTest("keeps a TCP connection from the direct path to a relay and back", async () => {
+  test("keeps a TCP connection from the direct path to a relay and back", async () => {
     const flows = await connect(on(a2), on(b2));
     const direct = "udp sport 51873 udp dport 51873";
     const input = `table ip direct { chain forward { type filter hook forward priority 0; ${direct} drop; }; }`;
@@ -194,7 +184,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     await flows();
   });
 
-  longTest("keeps a TCP connection when the relay dies, and when a cloud is cut off and heals", async () => {
+  test("keeps a TCP connection when the relay dies, and when a cloud is cut off and heals", async () => {
     const flows = await connect(on(a2, "secret"), on(c2, "secret"));
     const { relay } = await pathBecomes(a2, c2, { way: "relay" });
     const [dead, spare] = relay === "b1" ? [fabric.b, fabric.c] : [fabric.c, fabric.b];
@@ -215,7 +205,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     await allPairsTalk(workloads);
   });
 
-  longTest("moves a TCP connection off a relay that the operator no longer allows", async () => {
+  test("moves a TCP connection off a relay that the operator no longer allows", async () => {
     const flows = await connect(on(a2, "secret"), on(c2, "secret"));
     const { relay } = await pathBecomes(a2, c2, { way: "relay" });
     const [refused, allowed] = relay === "b1" ? [b1, c1] : [c1, b1];
@@ -231,7 +221,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     await allPairsTalk(workloads);
   });
 
-  shortTest("gives a new key to a node that starts with the key of another", async () => {
+  test("gives a new key to a node that starts with the key of another", async () => {
     const file = (host: Host) => join(host.dataDir, "wireguard.json");
     const read = (host: Host) => JSON.parse(readFileSync(file(host), "utf8"));
     const taken = read(c2).current;
@@ -246,7 +236,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     await allPairsTalk([on(a2), on(b2), on(c2)]);
   });
 
-  longTest("keeps a TCP connection without the agent, and through a rotation of the key", async () => {
+  test("keeps a TCP connection without the agent, and through a rotation of the key", async () => {
     const flows = await connect(on(a2), on(c2));
     const first = wg(c2, "public-key");
     expect(wg(b1, "peers")).toContain(first);
@@ -258,31 +248,28 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     await flows();
   });
 
-  shortTest(
-    "never sends an encrypted network in plain text, even without its device and with a plain route",
-    async () => {
-      const from = on(a2, "secret");
-      const to = on(a1, "secret");
-      const sniffer = await Sniffer.start(a2.netns, "eth0", "icmp or udp port 4789");
-      await allPairsTalk([from, to, on(a1)]);
-      await fabric.killAgent(a2);
-      a2.run(["ip", "link", "delete", wireguardLinkOf(a2)]);
-      a2.run(["ip", "route", "add", to.ipv4, "via", a1.address]);
-      const answers = await Promise.all([
-        pings(from, to.ipv4),
-        pings(from, on(a1).ipv4),
-        pings(on(a2), to.ipv4),
-      ]);
-      expect(answers).toEqual([false, false, false]);
-      expect(a2.tryRun(["ping", "-c1", "-W1", to.ipv4]).status).not.toBe(0);
-      await allPairsTalk([on(a2), on(a1)]);
-      await sniffer.seen(`${on(a2).ipv4} > ${on(a1).ipv4}`);
-      expect(sniffer.lines.filter((line) => /10\.91\.|fd91:/.test(line))).toEqual([]);
-      await sniffer.stop();
-    },
-  );
+  test("never sends an encrypted network in plain text, even without its device and with a plain route", async () => {
+    const from = on(a2, "secret");
+    const to = on(a1, "secret");
+    const sniffer = await Sniffer.start(a2.netns, "eth0", "icmp or udp port 4789");
+    await allPairsTalk([from, to, on(a1)]);
+    await fabric.killAgent(a2);
+    a2.run(["ip", "link", "delete", wireguardLinkOf(a2)]);
+    a2.run(["ip", "route", "add", to.ipv4, "via", a1.address]);
+    const answers = await Promise.all([
+      pings(from, to.ipv4),
+      pings(from, on(a1).ipv4),
+      pings(on(a2), to.ipv4),
+    ]);
+    expect(answers).toEqual([false, false, false]);
+    expect(a2.tryRun(["ping", "-c1", "-W1", to.ipv4]).status).not.toBe(0);
+    await allPairsTalk([on(a2), on(a1)]);
+    await sniffer.seen(`${on(a2).ipv4} > ${on(a1).ipv4}`);
+    expect(sniffer.lines.filter((line) => /10\.91\.|fd91:/.test(line))).toEqual([]);
+    await sniffer.stop();
+  });
 
-  shortTest("doctor names the closed port, and down --purge leaves nothing", async () => {
+  test("doctor names the closed port, and down --purge leaves nothing", async () => {
     c2.run([
       "nft",
       "table inet closed { chain input { type filter hook input priority 0; udp dport 51873 drop; }; }",

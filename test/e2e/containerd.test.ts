@@ -2,14 +2,13 @@
  * containerd of Debian with its CRI plugin on a node, called as kubelet calls it: pods, hostPort, 50 at a
  * time, an agent that is down.
  */
-import { afterAll, beforeAll, expect } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { greeting } from "../lab/busybox-root.ts";
 import { waitFor } from "../lab/command.ts";
 import { Containerd, containerdImage } from "../lab/containerd.ts";
 import type { CriClient } from "../lab/cri-client.ts";
 import type { Host } from "../lab/host.ts";
 import { TestCluster } from "../lab/test-cluster.ts";
-import { longTest, shortTest } from "../suite.ts";
 
 let cluster: TestCluster;
 let h1: Host;
@@ -36,7 +35,7 @@ async function remove(pod: string): Promise<void> {
   await cri.removePod(pod);
 }
 
-shortTest("a pod has an address of each family, and its hostPort answers to other hosts", async () => {
+test("a pod has an address of each family, and its hostPort answers to other hosts", async () => {
   const pod = await cri.runPod("web", [{ containerPort: 80, hostPort: 8080 }]);
   await cri.startContainer(pod, "web", containerdImage, ["httpd", "-f", "-p", "80"]);
   const addresses = await cri.addressesOf(pod);
@@ -53,7 +52,7 @@ shortTest("a pod has an address of each family, and its hostPort answers to othe
   expect(await cluster.leases(h1)).toEqual([]);
 });
 
-longTest("50 pods at a time have 50 addresses, and leave nothing", async () => {
+test("50 pods at a time have 50 addresses, and leave nothing", async () => {
   const pods = await Promise.all(Array.from({ length: 50 }, (_, i) => cri.runPod(`many-${i}`)));
   const addresses = await Promise.all(pods.map((pod) => cri.addressesOf(pod)));
   expect(new Set(addresses.map(([ipv4]) => ipv4)).size).toBe(50);
@@ -61,7 +60,7 @@ longTest("50 pods at a time have 50 addresses, and leave nothing", async () => {
   expect(await cluster.leases(h1)).toEqual([]);
 });
 
-longTest("a pod that ends while the agent is down is removed when it is back", async () => {
+test("a pod that ends while the agent is down is removed when it is back", async () => {
   expect((await cri.status()).find(({ type }) => type === "NetworkReady")?.ok).toBe(true);
   const pod = await cri.runPod("ends");
   await cluster.fabric.agent(h1).killHard();

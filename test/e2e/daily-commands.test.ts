@@ -2,12 +2,11 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Background, type Finished, waitFor } from "../lab/command.ts";
 import { commandPoll, heddleCommand } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
-import { longTest, shortTest } from "../suite.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "heddle-daily-"));
 const inDirectory = (name: string) => join(directory, name);
@@ -49,7 +48,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-shortTest("keys move between stores as JSON, in Consul's form", () => {
+test("keys move between stores as JSON, in Consul's form", () => {
   const exported = `[
 	{
 		"key": "config/color",
@@ -77,7 +76,7 @@ shortTest("keys move between stores as JSON, in Consul's form", () => {
   expect(heddle("kv", "import", '[{"key": "a", "value": "blue!"}]')).toMatchObject({ status: 2 });
 });
 
-shortTest("standard input has the limit and the encodings of a file", () => {
+test("standard input has the limit and the encodings of a file", () => {
   const piped = (source: string, ...args: readonly string[]) =>
     host.tryRun(["sh", "-c", `"$@" <${source}`, "sh", ...host.heddle(...args)]);
   expect(piped("/dev/zero", "kv", "put", "endless", "-")).toMatchObject({
@@ -88,7 +87,7 @@ shortTest("standard input has the limit and the encodings of a file", () => {
   expect(piped(inDirectory("utf16.txt"), "kv", "import").stdout).toBe("imported 1 key\n");
 });
 
-shortTest("JSON of keys has escapes for what a terminal would execute", () => {
+test("JSON of keys has escapes for what a terminal would execute", () => {
   heddle("kv", "put", "odd/\u009b2J\u202e", "1");
   for (const args of [
     ["kv", "export", "odd/"],
@@ -97,7 +96,7 @@ shortTest("JSON of keys has escapes for what a terminal would execute", () => {
     expect(heddle(...args).stdout).toContain(String.raw`"odd/\u009b2J\u202e"`);
 });
 
-shortTest("a registration prints the agent's warnings", () => {
+test("a registration prints the agent's warnings", () => {
   expect(heddle("service", "register", "--name", "my.db")).toMatchObject({
     status: 0,
     stderr: expect.stringContaining('service "my.db" has no DNS name'),
@@ -105,7 +104,7 @@ shortTest("a registration prints the agent's warnings", () => {
   heddle("service", "deregister", "my.db");
 });
 
-shortTest("a failing check is in the log, and in the tables with its output and age", async () => {
+test("a failing check is in the log, and in the tables with its output and age", async () => {
   const put = (path: string, body: object) =>
     host.run(["curl", "-sf", "-XPUT", "-d", JSON.stringify(body), `127.0.0.1:8500/v1/${path}`]);
   put("agent/service/register", { Name: "cart", Port: 80, Tags: ["v2"], Check: { TTL: "1h" } });
@@ -137,21 +136,21 @@ shortTest("a failing check is in the log, and in the tables with its output and 
   expect(heddle("service", "show", "nothing")).toMatchObject({ status: 4 });
 });
 
-shortTest("a redirected token is alone in its file", () => {
+test("a redirected token is alone in its file", () => {
   expect(heddle("token", "create", "--datacenter", "dc2")).toMatchObject({
     stdout: expect.stringMatching(/^\S+\n$/),
     stderr: expect.stringContaining("heddle link add"),
   });
 });
 
-shortTest("nodes have their metadata", () => {
+test("nodes have their metadata", () => {
   const nodes = (filter: string) =>
     host.run(["curl", "-s", `http://127.0.0.1:8500/v1/catalog/nodes?node-meta=${filter}`]);
   expect(JSON.parse(nodes("rack:7"))).toMatchObject([{ Node: "h1", Meta: { rack: "7" } }]);
   expect(JSON.parse(nodes("rack:8"))).toEqual([]);
 });
 
-shortTest("a watch prints a value once, or runs a command for each change", async () => {
+test("a watch prints a value once, or runs a command for each change", async () => {
   expect(heddle("watch", "--type", "key", "--key", "config/color").stdout).toMatch(
     /^\{.*"Flags":18446744073709551615.*"Value":"Ymx1ZQ=="/,
   );
@@ -164,7 +163,7 @@ shortTest("a watch prints a value once, or runs a command for each change", asyn
   await watch.ended;
 });
 
-shortTest("events reach their watchers once", async () => {
+test("events reach their watchers once", async () => {
   heddle("event", "fire", "deploy", "1.0");
   const watch = host.start(host.heddle("watch", "--type", "event", "--name", "deploy", "--follow"));
   await waitFor("the event before the watch", () => watch.stdout.includes("\n") || undefined);
@@ -183,7 +182,7 @@ shortTest("events reach their watchers once", async () => {
   expect(heddle("event", "ls", "--name", "deploy").stdout).toMatch(/deploy +1\.0[\s\S]*deploy +2\.0/);
 });
 
-shortTest("a lock lets one command run at a time, and passes on its status", async () => {
+test("a lock lets one command run at a time, and passes on its status", async () => {
   const first = host.start(
     wrapper("lock", "locks/job", "sh", "-c", `echo held > ${inDirectory("lock")}; exec sleep 60`),
   );
@@ -201,26 +200,23 @@ shortTest("a lock lets one command run at a time, and passes on its status", asy
   expect(heddle("kv", "ls", "locks/").stdout).toBe("");
 });
 
-shortTest(
-  "two commands share a semaphore, and their children end with a signal or the loss of the slot",
-  async () => {
-    const hold = (name: string) => {
-      const file = inDirectory(name);
-      const line = `(trap 'echo ended > ${file}; exit' TERM; (echo held > ${file}; exec sleep 600) & wait); true`;
-      return host.start(wrapper("lock", "-n", "2", "locks/two", "--", line));
-    };
-    const first = hold("first");
-    const second = hold("second");
-    await waitFor("both slots", () => (contentOf("first") && contentOf("second")) || undefined);
-    first.kill("SIGTERM");
-    expect([await first.ended, contentOf("first")]).toEqual([143, "ended\n"]);
-    heddle("kv", "rm", "locks/two/.lock");
-    expect([await second.ended, contentOf("second")]).toEqual([1, "ended\n"]);
-    expect(second.stderr).toContain("the lock was lost");
-  },
-);
+test("two commands share a semaphore, and their children end with a signal or the loss of the slot", async () => {
+  const hold = (name: string) => {
+    const file = inDirectory(name);
+    const line = `(trap 'echo ended > ${file}; exit' TERM; (echo held > ${file}; exec sleep 600) & wait); true`;
+    return host.start(wrapper("lock", "-n", "2", "locks/two", "--", line));
+  };
+  const first = hold("first");
+  const second = hold("second");
+  await waitFor("both slots", () => (contentOf("first") && contentOf("second")) || undefined);
+  first.kill("SIGTERM");
+  expect([await first.ended, contentOf("first")]).toEqual([143, "ended\n"]);
+  heddle("kv", "rm", "locks/two/.lock");
+  expect([await second.ended, contentOf("second")]).toEqual([1, "ended\n"]);
+  expect(second.stderr).toContain("the lock was lost");
+});
 
-shortTest("a file is registered with its check before its service, and with settings of Consul", () => {
+test("a file is registered with its check before its service, and with settings of Consul", () => {
   const file = inDirectory("once.txt");
   writeFileSync(
     file,
@@ -232,7 +228,7 @@ shortTest("a file is registered with its check before its service, and with sett
   });
 });
 
-longTest("ACL tokens get their rights from policies", async () => {
+test("ACL tokens get their rights from policies", async () => {
   heddle("kv", "put", "app/mode", "dark");
   heddle("kv", "put", "config/color", "blue");
   const cart = JSON.stringify({ Name: "cart", Port: 80, Check: { TTL: "1h" } });

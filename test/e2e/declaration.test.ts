@@ -1,7 +1,7 @@
 /** A fabric of three nodes is declared, changed and taken away again, with the commands of an operator. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import type { SetPlan } from "../../api/index.ts";
 import { allApplied } from "../lab/barrier.ts";
 import { tryRun, waitFor } from "../lab/command.ts";
@@ -9,7 +9,6 @@ import { commandPoll } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
 import { ipv4Of, TestCluster } from "../lab/test-cluster.ts";
 import { projectRoot } from "../rules/source-files.ts";
-import { longTest, shortTest } from "../suite.ts";
 
 const declaration = `set: shop
 networks:
@@ -62,7 +61,7 @@ async function value(key: string): Promise<string> {
   return (await cluster.http(cluster.host("h3"), "GET", `/v1/kv/${key}?raw`)).body;
 }
 
-shortTest("a plan changes nothing, an apply declares everything, and a second one does nothing", async () => {
+test("a plan changes nothing, an apply declares everything, and a second one does nothing", async () => {
   const file = save("shop.yaml", declaration);
   const { stdout } = heddle("plan", file);
   expect(stdout).toContain("set shop: 15 to create, 0 unchanged");
@@ -74,7 +73,7 @@ shortTest("a plan changes nothing, an apply declares everything, and a second on
   expect(heddle("apply", file).stdout).toBe("set shop: nothing to do, 15 unchanged\n");
 });
 
-shortTest("a key that is changed by hand stops a planned apply, and is restored and reported", async () => {
+test("a key that is changed by hand stops a planned apply, and is restored and reported", async () => {
   const file = save("shop.yaml", changed);
   const { id } = JSON.parse(heddle("plan", file, "--json").stdout) as SetPlan;
   await cluster.http(h1, "PUT", "/v1/kv/shop/k1", "by hand");
@@ -99,7 +98,7 @@ export default {
 } satisfies Declaration;
 `;
 
-shortTest("a module is planned like a file, and its mistakes have lines", () => {
+test("a module is planned like a file, and its mistakes have lines", () => {
   const utf16 = Buffer.from(`\uFEFF${module}`, "utf16le");
   expect(heddle("plan", save("good.ts", utf16)).stdout).toContain("set typed: 2 to create");
   const overlapping = heddle("plan", save("bad.ts", module.replace("10.52", "10.41")));
@@ -109,7 +108,7 @@ shortTest("a module is planned like a file, and its mistakes have lines", () => 
   );
 });
 
-shortTest("a syntax error and a malformed ID get one line each", () => {
+test("a syntax error and a malformed ID get one line each", () => {
   expect(heddle("plan", save("bad.ts", "export default { a: 1 b: 2 };")).stderr).toMatch(
     /^heddle: .*line 1.*\n$/,
   );
@@ -118,7 +117,7 @@ shortTest("a syntax error and a malformed ID get one line each", () => {
   );
 });
 
-shortTest("commands warn before a policy, a secret or a set loses its effect", () => {
+test("commands warn before a policy, a secret or a set loses its effect", () => {
   const audited = changed.replace(
     "namespace: back",
     "namespace: back, annotations: { heddle.io/mode: audit }",
@@ -136,7 +135,7 @@ shortTest("commands warn before a policy, a secret or a set loses its effect", (
   expect(heddle("snapshot", "restore", snapshot).stdout).toContain("the snapshot lacks: late.");
 });
 
-shortTest("the types accept a module, and find its mistakes", () => {
+test("the types accept a module, and find its mistakes", () => {
   save("heddle.d.ts", heddle("plan", "--types").stdout);
   const files = [save("good.ts", module), save("bad.ts", module.replace("1400", '"1400"'))];
   const { stdout } = tryRun([
@@ -163,9 +162,9 @@ async function removeSet(): Promise<void> {
     );
 }
 
-shortTest("removing the set leaves nothing", removeSet);
+test("removing the set leaves nothing", removeSet);
 
-longTest("a declared policy filters, and a network in use is refused in the plan", async () => {
+test("a declared policy filters, and a network in use is refused in the plan", async () => {
   expect(heddle("apply", save("shop.yaml", changed))).toMatchObject({ status: 0 });
   await allApplied(h2);
   const attach = async (host: Host, args: string) => {
@@ -193,4 +192,4 @@ longTest("a declared policy filters, and a network in use is refused in the plan
 });
 
 // The addresses of the two containers are in quarantine for 30 s, and the removal is refused until then.
-longTest("a set whose network was in use can be removed after the quarantine, and leaves nothing", removeSet);
+test("a set whose network was in use can be removed after the quarantine, and leaves nothing", removeSet);

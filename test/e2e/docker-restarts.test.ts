@@ -3,12 +3,11 @@
  * that Docker gave up on, and operation without a server.
  */
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import { createNetwork, DockerFabric } from "../lab/docker-fabric.ts";
 import { refusePlugin } from "../lab/refusing-plugin.ts";
 import { restartMatrix } from "../lab/restart-matrix.ts";
-import { longDescribe } from "../suite.ts";
 
 const lab = new DockerFabric(2);
 const h1 = lab.host(0);
@@ -18,16 +17,14 @@ restartMatrix(lab, {
   "killed agent": {
     kill: () => lab.fabric.agent(h1).killHard(),
     start: async () => void (await lab.startAgent(h1)),
-    shortSteps: ["the container joins"],
   },
   "killed server": {
     kill: () => lab.fabric.server.killHard(),
     start: async () => void (await lab.fabric.startServer()),
-    shortSteps: ["the endpoint is created"],
   },
 });
 
-longDescribe("containers whose exit Docker never reported", () => {
+describe("containers whose exit Docker never reported", () => {
   test("have their address again when they start, or leave nothing", async () => {
     const ip = "10.90.211.1";
     lab.run(h1, "demo", "again", "--ip", ip);
@@ -58,7 +55,7 @@ longDescribe("containers whose exit Docker never reported", () => {
   });
 });
 
-longDescribe("without a server", () => {
+describe("without a server", () => {
   test("containers start and stop; calls that need the server are refused in time", async () => {
     lab.run(h1, "demo", "warm");
     lab.docker(h1, ...createNetwork, "--subnet", "10.93.0.0/16", "--ip-range", "10.93.7.0/24", "ranged");

@@ -4,7 +4,6 @@ import { waitFor } from "../lab/command.ts";
 import { createNetwork, DockerFabric, type Running } from "../lab/docker-fabric.ts";
 import { image } from "../lab/engine.ts";
 import { commandPoll } from "../lab/heddle.ts";
-import { longDescribe, longTest, shortTest } from "../suite.ts";
 
 const lab = new DockerFabric(2);
 const h1 = lab.host(0);
@@ -63,7 +62,7 @@ function made(): readonly string[] {
 /** Removed from their engine immediately. The fabric deletes them later, which the last test checks. */
 let drawn: readonly string[] = [];
 
-shortTest("docker network create allocates a new pool each time", () => {
+test("docker network create allocates a new pool each time", () => {
   const names = ["auto1", "auto2"];
   for (const name of names) lab.docker(h1, ...createNetwork, name);
   drawn = made();
@@ -72,7 +71,7 @@ shortTest("docker network create allocates a new pool each time", () => {
 });
 
 describe("containers of two engines", () => {
-  shortTest("have unique addresses of both families and reach each other", async () => {
+  test("have unique addresses of both families and reach each other", async () => {
     const all = [h1, h2].flatMap((host) =>
       ["c1", "c2", "c3"].map((name) => lab.run(host, "demo", `${host.name}${name}`)),
     );
@@ -81,7 +80,7 @@ describe("containers of two engines", () => {
     for (const from of all) await lab.reaches(from, ...addresses);
   });
 
-  shortTest("share one allocator with CNI and the command line", () => {
+  test("share one allocator with CNI and the command line", () => {
     lab.run(h1, "demo", "c1");
     const shown = lab.fabric.ask(h1, "ipam", "show", "demo") as {
       pools: { pool: string; blocksClaimed: number }[];
@@ -90,7 +89,7 @@ describe("containers of two engines", () => {
     expect(shown.pools.every(({ blocksClaimed }) => blocksClaimed > 0)).toBe(true);
   });
 
-  shortTest("are known by their names on every node", async () => {
+  test("are known by their names on every node", async () => {
     const { ipv4 } = lab.run(h1, "demo", "c1");
     const id = lab.docker(h1, "inspect", "-f", "{{.Id}}", "c1");
     lab.docker(h1, "rename", "c1", "shop-web");
@@ -101,7 +100,7 @@ describe("containers of two engines", () => {
     );
   });
 
-  longTest("get addresses of a pool that was added later, although Docker does not know it", async () => {
+  test("get addresses of a pool that was added later, although Docker does not know it", async () => {
     lab.createNetwork("grown", "--subnet", "10.85.0.0/30", "-o", "heddle.network=grown");
     const [first] = ["c1", "c2"].map((name) => lab.run(h1, "grown", name));
     expect(() => lab.run(h2, "grown", "c3")).toThrow("heddle network update grown --pool");
@@ -116,13 +115,13 @@ describe("containers of two engines", () => {
     for (const host of lab.hosts) lab.docker(host, "network", "rm", "grown");
   });
 
-  shortTest("reach addresses outside the fabric", () => {
+  test("reach addresses outside the fabric", () => {
     const container = lab.run(h1, "demo", "c1");
     expect(lab.pings(container, "10.77.1.1")).toBe(true);
     expect(lab.pings(container, "fd77:0:0:1::1")).toBe(true);
   });
 
-  longTest("have the requested MAC address", async () => {
+  test("have the requested MAC address", async () => {
     const body = {
       Image: image,
       Cmd: ["/bin/sleep", "1000"],
@@ -147,7 +146,7 @@ describe("containers of two engines", () => {
 });
 
 describe("a requested address", () => {
-  shortTest("is assigned, and again after a restart of the container", async () => {
+  test("is assigned, and again after a restart of the container", async () => {
     const first = lab.run(h1, "demo", "c1", "--ip", "10.90.200.7", "--ip6", "fd90::77");
     expect([first.ipv4, first.ipv6]).toEqual(["10.90.200.7", "fd90::77"]);
     lab.docker(h1, "restart", "-t", "0", "c1");
@@ -155,7 +154,7 @@ describe("a requested address", () => {
     await lab.reaches(lab.run(h2, "demo", "c2"), "10.90.200.7");
   });
 
-  longTest("is refused to a second container, on either engine, which leaves the first alone", async () => {
+  test("is refused to a second container, on either engine, which leaves the first alone", async () => {
     const first = lab.run(h1, "demo", "c1", "--ip", "10.90.200.8");
     for (const host of [h1, h2]) {
       const second = tryDocker(
@@ -180,25 +179,22 @@ describe("a requested address", () => {
 });
 
 describe("a published port", () => {
-  shortTest(
-    "is reached at the host, at localhost, from another host, and from the container itself",
-    async () => {
-      const { ipv4 } = serve(h1, "web1", "-p", "8080:80");
-      await waitFor("the server", () => ask(h1, `${ipv4}`) === "hello from web1" || undefined);
-      for (const address of ["127.0.0.1:8080", "[::1]:8080", "10.77.1.10:8080", "[fd77:0:0:1::10]:8080"])
-        expect(ask(h1, address)).toBe("hello from web1");
-      expect(ask(h2, "10.77.1.10:8080")).toBe("hello from web1");
-      expect(ask(h2, "[fd77:0:0:1::10]:8080")).toBe("hello from web1");
-      const hairpin = lab.docker(h1, "exec", "web1", "/bin/sh", "-c", asking("10.77.1.10", 8080));
-      expect(hairpin).toContain("hello from web1");
-      const other = lab.run(h2, "demo", "c2");
-      expect(lab.docker(other.host, "exec", "c2", "/bin/sh", "-c", asking("10.77.1.10", 8080))).toContain(
-        "hello from web1",
-      );
-    },
-  );
+  test("is reached at the host, at localhost, from another host, and from the container itself", async () => {
+    const { ipv4 } = serve(h1, "web1", "-p", "8080:80");
+    await waitFor("the server", () => ask(h1, `${ipv4}`) === "hello from web1" || undefined);
+    for (const address of ["127.0.0.1:8080", "[::1]:8080", "10.77.1.10:8080", "[fd77:0:0:1::10]:8080"])
+      expect(ask(h1, address)).toBe("hello from web1");
+    expect(ask(h2, "10.77.1.10:8080")).toBe("hello from web1");
+    expect(ask(h2, "[fd77:0:0:1::10]:8080")).toBe("hello from web1");
+    const hairpin = lab.docker(h1, "exec", "web1", "/bin/sh", "-c", asking("10.77.1.10", 8080));
+    expect(hairpin).toContain("hello from web1");
+    const other = lab.run(h2, "demo", "c2");
+    expect(lab.docker(other.host, "exec", "c2", "/bin/sh", "-c", asking("10.77.1.10", 8080))).toContain(
+      "hello from web1",
+    );
+  });
 
-  longTest("moves a UDP client that never pauses to the next container", async () => {
+  test("moves a UDP client that never pauses to the next container", async () => {
     const who = [process.execPath, new URL("../lab/who.ts", import.meta.url).pathname];
     const client = h2.start([...who, "udp", h1.address, "5140"]);
     await waitFor("a refusal", () => client.stdout.includes("ECONNREFUSED"));
@@ -213,7 +209,7 @@ describe("a published port", () => {
     await client.killHard();
   });
 
-  shortTest("is refused when another container or a program of the host has it", () => {
+  test("is refused when another container or a program of the host has it", () => {
     lab.run(h1, "demo", "c1", "-p", "8081:80");
     const taken = tryDocker(
       h1,
@@ -247,7 +243,7 @@ describe("a published port", () => {
     expect(ours.stderr).toContain("DOCKER_PORT_TAKEN");
   });
 
-  longTest("is removed with its container, and survives a restart of the agent", async () => {
+  test("is removed with its container, and survives a restart of the agent", async () => {
     const { ipv4 } = serve(h1, "web2", "-p", "8082:80");
     await lab.fabric.agent(h1).killHard();
     await lab.startAgent(h1);
@@ -258,7 +254,7 @@ describe("a published port", () => {
   });
 });
 
-longDescribe("several networks of one container", () => {
+describe("several networks of one container", () => {
   test("each reply through their own interface, also as they are connected and disconnected", async () => {
     lab.createNetwork("back", "--subnet", "10.94.0.0/16", "-o", "heddle.network=back");
     const one = lab.run(h1, "demo", "c1");
@@ -286,7 +282,7 @@ longDescribe("several networks of one container", () => {
   });
 });
 
-longDescribe("networks are isolated", () => {
+describe("networks are isolated", () => {
   const addDefaultRoute = (host: typeof h1, name: string) => {
     const pid = lab.docker(host, "inspect", "-f", "{{.State.Pid}}", name);
     host.run(["nsenter", `--net=/proc/${pid}/ns/net`, "ip", "route", "add", "default", "via", "169.254.1.1"]);
@@ -353,7 +349,7 @@ longDescribe("networks are isolated", () => {
 describe("docker network create", () => {
   const create = (...args: readonly string[]) =>
     tryDocker(h1, "network", "create", "-d", "heddle", ...args, "wrong");
-  shortTest.each([
+  test.each([
     ["without Heddle's IPAM driver", [], "add --ipam-driver heddle"],
     [
       "with a subnet in the way of a network",
@@ -402,22 +398,19 @@ describe("docker network create", () => {
     expect(lab.docker(h1, "network", "ls", "-q", "-f", "name=wrong")).toBe("");
   });
 
-  shortTest(
-    "with --ipam-opt needs no subnet, unless a container of that network runs on the host",
-    async () => {
-      const named = ["--ipam-driver", "heddle", "--ipam-opt", "heddle.network=demo"];
-      expect(create("--ipv6", ...named).status).toBe(0);
-      const { ipv4, ipv6 } = lab.run(h1, "wrong", "c1");
-      expect(`${ipv4} ${ipv6}`).toMatch(/^10\.90\.\S+ fd90:/);
-      expect(tryDocker(h1, "network", "create", "-d", "heddle", ...named, "second").stderr).toContain(
-        "--ipv6 --subnet 10.90.0.0/16 --subnet fd90::/64 -o heddle.network=demo",
-      );
-      await lab.removeContainers(h1);
-      lab.docker(h1, "network", "rm", "wrong");
-    },
-  );
+  test("with --ipam-opt needs no subnet, unless a container of that network runs on the host", async () => {
+    const named = ["--ipam-driver", "heddle", "--ipam-opt", "heddle.network=demo"];
+    expect(create("--ipv6", ...named).status).toBe(0);
+    const { ipv4, ipv6 } = lab.run(h1, "wrong", "c1");
+    expect(`${ipv4} ${ipv6}`).toMatch(/^10\.90\.\S+ fd90:/);
+    expect(tryDocker(h1, "network", "create", "-d", "heddle", ...named, "second").stderr).toContain(
+      "--ipv6 --subnet 10.90.0.0/16 --subnet fd90::/64 -o heddle.network=demo",
+    );
+    await lab.removeContainers(h1);
+    lab.docker(h1, "network", "rm", "wrong");
+  });
 
-  longTest("keeps a gateway and auxiliary addresses of a new network free", async () => {
+  test("keeps a gateway and auxiliary addresses of a new network free", async () => {
     const options = [
       "--subnet",
       "10.92.0.0/29",
@@ -435,7 +428,7 @@ describe("docker network create", () => {
     lab.docker(h1, "network", "rm", "small");
   });
 
-  longTest("takes addresses from the --ip-range of the engine", async () => {
+  test("takes addresses from the --ip-range of the engine", async () => {
     lab.docker(h1, ...createNetwork, "--subnet", "10.93.0.0/16", "--ip-range", "10.93.7.0/28", "ranged");
     const ips = ["c1", "c2"].map((name) => lab.run(h1, "ranged", name).ipv4);
     for (const ip of ips) expect(ip).toMatch(/^10\.93\.7\.(\d|1[0-5])$/);
@@ -445,7 +438,7 @@ describe("docker network create", () => {
   });
 });
 
-shortTest("the fabric forgets the networks that were made for engines", async () => {
+test("the fabric forgets the networks that were made for engines", async () => {
   const left = () => made().filter((name) => drawn.includes(name));
   await waitFor("made networks to go", () => left().length === 0 || undefined, 60_000);
 });

@@ -1,11 +1,10 @@
 /** `--fast-path` on running nodes: every kind of path with real data, and its life from the start to the purge. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { difference, ipv4Of, type Member, TestCluster } from "../lab/test-cluster.ts";
-import { longDescribe, shortBeforeAll, shortDescribe, shortTest } from "../suite.ts";
 
 const transfer = [process.execPath, new URL("../lab/transfer.ts", import.meta.url).pathname];
 const port = "8080";
@@ -23,7 +22,7 @@ let client: Member;
 let servers: Record<"local" | "direct" | "vxlan", Member>;
 let formerSettings: string;
 
-shortBeforeAll(async () => {
+beforeAll(async () => {
   cluster = await TestCluster.open({ hosts: { h1: 1, h2: 1, far: 2 }, agent: () => ["--fast-path"] });
   h1 = cluster.host("h1");
   far = cluster.host("far");
@@ -120,7 +119,7 @@ function heddle(host: Host, ...args: readonly string[]): string {
   return host.run(host.heddle(...args, "--data-dir", host.dataDir));
 }
 
-shortDescribe("established flows take the fast path, and their data arrives intact", () => {
+describe("established flows take the fast path, and their data arrives intact", () => {
   test.each(["local", "direct", "vxlan"] as const)("%s, in both families", async (path) => {
     const to = servers[path];
     for (const address of [to.ipv4, ipv6Of(to)]) await expectCached(client, address, [h1, to.host]);
@@ -199,7 +198,7 @@ shortDescribe("established flows take the fast path, and their data arrives inta
   });
 });
 
-shortTest("the start names the settings that it changes, and the status shows the hit rate", () => {
+test("the start names the settings that it changes, and the status shows the hit rate", () => {
   for (const name of settingNames)
     expect(cluster.fabric.agent(h1).stderr).toContain(`nf_conntrack_tcp_${name} from`);
   expect(cluster.fabric.component(h1, "fast path")).toMatchObject({
@@ -210,7 +209,7 @@ shortTest("the start names the settings that it changes, and the status shows th
   });
 });
 
-shortTest("the bandwidth plugin's limits see all traffic of a container", async () => {
+test("the bandwidth plugin's limits see all traffic of a container", async () => {
   const limits = { ingressRate: 4e9, ingressBurst: 4e7, egressRate: 4e9, egressBurst: 4e7 };
   const [conf] = cluster.cni(h1).list.plugins;
   const plugins = [...(conf ? [conf] : []), { type: "bandwidth", ...limits }];
@@ -226,7 +225,7 @@ shortTest("the bandwidth plugin's limits see all traffic of a container", async 
   await runtime.del(container.attachment);
 });
 
-shortDescribe("a cached connection continues", () => {
+describe("a cached connection continues", () => {
   let round: () => Promise<void>;
   beforeAll(async () => {
     round = await heldConnection();
@@ -259,7 +258,7 @@ shortDescribe("a cached connection continues", () => {
   });
 });
 
-shortTest("a purge removes programs and table, and restores the settings", () => {
+test("a purge removes programs and table, and restores the settings", () => {
   const h2 = cluster.host("h2");
   const steps = heddle(h2, "down", "--purge", "--dry-run");
   expect(steps).toContain("heddle_leave from eth0");
@@ -270,7 +269,7 @@ shortTest("a purge removes programs and table, and restores the settings", () =>
   expect(existsSync(join(h2.dataDir, "before-fast-path.conf"))).toBe(false);
 });
 
-longDescribe("over an IPv6 underlay", () => {
+describe("over an IPv6 underlay", () => {
   test("flows are cached up to the VXLAN device, in both families", async () => {
     const advertised = ({ address }: Host) => address.replace(/^10\.77\.(\d+)\./, "fd77:0:0:$1::");
     const agent = (host: Host) => ["--fast-path", "--advertise", advertised(host)];

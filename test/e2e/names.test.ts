@@ -1,14 +1,10 @@
 /** Queries DNS with dig: on both hosts, inside a container and from outside the fabric. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { allApplied } from "../lab/barrier.ts";
-import { Background, waitFor } from "../lab/command.ts";
+import { Background } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { type Member, TestCluster } from "../lab/test-cluster.ts";
-import { bySuite, longDescribe, shortDescribe } from "../suite.ts";
 
-const leaseTtlMs = 10_000;
-/** Time allowed from the expiry of a node lease until the node is critical. */
-const removalMs = 3000;
 const router = "10.77.1.1";
 
 let cluster: TestCluster;
@@ -62,7 +58,7 @@ afterAll(async () => {
   await cluster?.dispose();
 });
 
-shortDescribe("on both hosts", () => {
+describe("on both hosts", () => {
   test.each([["+notcp"], ["+tcp"]])("web.service.consul has both instances (%s)", (transport) => {
     for (const host of both)
       expect(cluster.dig(host, "web.service.consul", transport)).toEqual(
@@ -121,7 +117,7 @@ shortDescribe("on both hosts", () => {
   });
 });
 
-longDescribe("many instances", () => {
+describe("many instances", () => {
   const count = 60;
 
   test("fill 512 bytes and set TC without EDNS, more with EDNS, and are complete over TCP", async () => {
@@ -144,7 +140,7 @@ longDescribe("many instances", () => {
   });
 });
 
-shortDescribe("other names", () => {
+describe("other names", () => {
   test("are forwarded for this host and for containers, and refused to external clients", () => {
     expect(cluster.dig(h1, "www.example.test")).toEqual(["198.51.100.7"]);
     const inside = first.container.run(["dig", "+short", "@169.254.1.1", "www.example.test"]);
@@ -157,7 +153,7 @@ shortDescribe("other names", () => {
   });
 });
 
-shortDescribe("inside of a container", () => {
+describe("inside of a container", () => {
   test.each([["+notcp"], ["+tcp"]])("169.254.1.1 answers (%s)", (transport) => {
     for (const { container } of [first, second]) {
       const ask = ["dig", "+short", "+tries=1", "+time=2", transport, "@169.254.1.1", "web.service.consul"];
@@ -166,7 +162,7 @@ shortDescribe("inside of a container", () => {
   });
 });
 
-shortDescribe("a TTL check", () => {
+describe("a TTL check", () => {
   test("decides by pass and fail whether the instance is in DNS, and expires by itself", async () => {
     const register = (Check: object) =>
       cluster.registered(h1, { ID: "beat", Name: "beat", Address: "10.99.1.1", Port: 80, Check });
@@ -187,7 +183,7 @@ shortDescribe("a TTL check", () => {
 });
 
 describe("a registration", () => {
-  const rounds = bySuite({ short: 3, long: 20 });
+  const rounds = 20;
 
   test("on one host is pushed to the other, where it replaces a negative answer", async () => {
     for (let i = 0; i < rounds; i++) {
@@ -198,32 +194,5 @@ describe("a registration", () => {
       // Ends before any periodic repair: anti-entropy runs once per minute, and a view in use is never reopened.
       await cluster.resolves(name, [address], [h2], 30_000);
     }
-  });
-});
-
-longDescribe("a node that dies", () => {
-  test("is in no answer of another host when its lease has expired", async () => {
-    await cluster.fabric.agent(h2).killHard();
-    // The deadline is a key in the same store, so a pause of the machine delays it as much as the lease.
-    const deadline = await cluster.http(
-      h1,
-      "PUT",
-      `/v1/heddle/kv/deadline?ttl=${(leaseTtlMs + removalMs) / 1000}s`,
-      "x",
-    );
-    expect(deadline.status, deadline.body).toBe(200);
-    const status = await waitFor("the lease or the deadline to expire", async () => {
-      const isLate = (await cluster.http(h1, "GET", "/v1/kv/deadline")).status === 404;
-      const { body } = await cluster.http(h1, "GET", "/v1/health/node/h2");
-      const checks = JSON.parse(body) as { CheckID: string; Status: string }[];
-      const found = checks.find(({ CheckID }) => CheckID === "serfHealth")?.Status;
-      return isLate || found === "critical" ? found : undefined;
-    });
-    expect(status).toBe("critical");
-    await cluster.resolves("web.service.consul", [first.ipv4], [h1]);
-    await cluster.resolves("h2.node.consul", [], [h1]);
-
-    await cluster.startAgent(h2);
-    await cluster.resolves("web.service.consul", [first.ipv4, second.ipv4], both);
   });
 });

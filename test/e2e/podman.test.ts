@@ -2,12 +2,11 @@
  * podman 4 of Debian on a node: published ports, several networks, fixed addresses, and an agent that is
  * down.
  */
-import { afterAll, beforeAll, expect } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { greeting } from "../lab/busybox-root.ts";
 import type { Host } from "../lab/host.ts";
 import { Podman } from "../lab/podman.ts";
 import { TestCluster } from "../lab/test-cluster.ts";
-import { longTest, shortTest } from "../suite.ts";
 
 let cluster: TestCluster;
 let h1: Host;
@@ -63,47 +62,41 @@ function pings(host: Host, ip: string): boolean {
   return host.tryRun(["ping", "-c1", "-W3", ip]).status === 0;
 }
 
-shortTest(
-  "podman run -p: the port answers on localhost, to other hosts and to containers, by IPv4 and IPv6",
-  async () => {
-    podman.serve("web", "-p", "8080:80", "-p", "127.0.0.1:8081:80");
-    await listens("web");
-    expect(h1.run(h1.heddle("ipam", "show"))).toMatch(/^\S+ +\S+ +web +[0-9a-f]{12} +eth0 /m);
-    const [ipv6] = /fd77[0-9a-f:]+/.exec(h1.run(["ip", "-6", "addr", "show", "dev", "eth0"])) ?? [];
-    for (const address of ["127.0.0.1", "[::1]"]) expect(get(h1, `http://${address}:8080/`)).toBe(greeting);
-    for (const address of [h1.address, `[${ipv6}]`])
-      expect(get(outside, `http://${address}:8080/`), address).toBe(greeting);
-    expect(get(h1, "http://127.0.0.1:8081/")).toBe(greeting);
-    expect(get(outside, `http://${h1.address}:8081/`)).toContain("connect");
-    const request = `printf 'GET / HTTP/1.0\\r\\n\\r\\n' | nc -w 5 ${h1.address} 8080`;
-    expect(podman.exec("web", "sh", "-c", request)).toContain(greeting);
-    podman.podman("rm", "-f", "-t", "0", "web");
-    expect(get(h1, "http://127.0.0.1:8080/")).toContain("connect");
-  },
-);
+test("podman run -p: the port answers on localhost, to other hosts and to containers, by IPv4 and IPv6", async () => {
+  podman.serve("web", "-p", "8080:80", "-p", "127.0.0.1:8081:80");
+  await listens("web");
+  expect(h1.run(h1.heddle("ipam", "show"))).toMatch(/^\S+ +\S+ +web +[0-9a-f]{12} +eth0 /m);
+  const [ipv6] = /fd77[0-9a-f:]+/.exec(h1.run(["ip", "-6", "addr", "show", "dev", "eth0"])) ?? [];
+  for (const address of ["127.0.0.1", "[::1]"]) expect(get(h1, `http://${address}:8080/`)).toBe(greeting);
+  for (const address of [h1.address, `[${ipv6}]`])
+    expect(get(outside, `http://${address}:8080/`), address).toBe(greeting);
+  expect(get(h1, "http://127.0.0.1:8081/")).toBe(greeting);
+  expect(get(outside, `http://${h1.address}:8081/`)).toContain("connect");
+  const request = `printf 'GET / HTTP/1.0\\r\\n\\r\\n' | nc -w 5 ${h1.address} 8080`;
+  expect(podman.exec("web", "sh", "-c", request)).toContain(greeting);
+  podman.podman("rm", "-f", "-t", "0", "web");
+  expect(get(h1, "http://127.0.0.1:8080/")).toContain("connect");
+});
 
-shortTest(
-  "a container in two networks is reached at both addresses, and talks to the outside while it has one of them",
-  async () => {
-    podman.serve("both", "--network", "demo", "--network", "blue");
-    const addresses = ["eth0", "eth1"].flatMap((ifname) => podman.addressesOf("both", ifname));
-    expect(addresses).toHaveLength(3);
-    for (const ip of addresses) {
-      expect(pings(h1, ip), ip).toBe(true);
-      await expect.poll(() => pings(outside, ip), { message: ip }).toBe(true);
-    }
-    const asksOutside = () => podman.exec("both", "ping", "-c1", "-W3", outside.address);
+test("a container in two networks is reached at both addresses, and talks to the outside while it has one of them", async () => {
+  podman.serve("both", "--network", "demo", "--network", "blue");
+  const addresses = ["eth0", "eth1"].flatMap((ifname) => podman.addressesOf("both", ifname));
+  expect(addresses).toHaveLength(3);
+  for (const ip of addresses) {
+    expect(pings(h1, ip), ip).toBe(true);
+    await expect.poll(() => pings(outside, ip), { message: ip }).toBe(true);
+  }
+  const asksOutside = () => podman.exec("both", "ping", "-c1", "-W3", outside.address);
+  expect(asksOutside()).toContain("1 packets received");
+  for (const network of ["demo", "blue"]) {
+    podman.podman("network", "disconnect", network, "both");
     expect(asksOutside()).toContain("1 packets received");
-    for (const network of ["demo", "blue"]) {
-      podman.podman("network", "disconnect", network, "both");
-      expect(asksOutside()).toContain("1 packets received");
-      podman.podman("network", "connect", network, "both");
-    }
-    podman.podman("rm", "-f", "-t", "0", "both");
-  },
-);
+    podman.podman("network", "connect", network, "both");
+  }
+  podman.podman("rm", "-f", "-t", "0", "both");
+});
 
-shortTest("--ip assigns the address, which is reusable as soon as the container is gone", () => {
+test("--ip assigns the address, which is reusable as soon as the container is gone", () => {
   for (const name of ["first", "second"]) {
     podman.serve(name, "--network", "blue", "--ip", "10.93.0.77", "--mac-address", "02:00:00:00:00:77");
     expect(podman.addressesOf(name, "eth0")).toEqual(["10.93.0.77"]);
@@ -113,46 +106,40 @@ shortTest("--ip assigns the address, which is reusable as soon as the container 
   }
 });
 
-longTest(
-  "a container that joins another one's network has its addresses and its published port",
-  async () => {
-    podman.podman(
-      "run",
-      "-d",
-      "--cgroups=disabled",
-      "--name",
-      "first",
-      "-p",
-      "8090:80",
-      "busybox",
-      "sleep",
-      "inf",
-    );
-    podman.serve("joins", "--network", "container:first");
-    await listens("joins");
-    expect(podman.addressesOf("joins", "eth0")).toEqual(podman.addressesOf("first", "eth0"));
-    expect(get(outside, `http://${h1.address}:8090/`)).toBe(greeting);
-    for (const name of ["joins", "first"]) podman.podman("rm", "-f", "-t", "0", name);
-  },
-);
+test("a container that joins another one's network has its addresses and its published port", async () => {
+  podman.podman(
+    "run",
+    "-d",
+    "--cgroups=disabled",
+    "--name",
+    "first",
+    "-p",
+    "8090:80",
+    "busybox",
+    "sleep",
+    "inf",
+  );
+  podman.serve("joins", "--network", "container:first");
+  await listens("joins");
+  expect(podman.addressesOf("joins", "eth0")).toEqual(podman.addressesOf("first", "eth0"));
+  expect(get(outside, `http://${h1.address}:8090/`)).toBe(greeting);
+  for (const name of ["joins", "first"]) podman.podman("rm", "-f", "-t", "0", name);
+});
 
-longTest(
-  "containers keep running and can stop without an agent, and start again when it is back",
-  async () => {
-    podman.serve("stays", "-p", "8080:80");
-    podman.serve("goes");
-    await listens("stays");
-    const [ip = ""] = podman.addressesOf("stays", "eth0");
-    await cluster.fabric.agent(h1).killHard();
-    expect(get(h1, `http://${ip}/`)).toBe(greeting);
-    expect(get(outside, `http://${h1.address}:8080/`)).toBe(greeting);
-    podman.podman("rm", "-f", "-t", "0", "goes");
-    expect(podman.tryPodman("restart", "-t", "0", "stays").stderr).toContain("it is not running; start it");
-    await cluster.startAgent(h1);
-    podman.podman("start", "stays");
-    await listens("stays");
-    expect(get(h1, "http://127.0.0.1:8080/")).toBe(greeting);
-    podman.podman("rm", "-f", "-t", "0", "stays");
-    expect(await cluster.leases(h1)).toEqual([]);
-  },
-);
+test("containers keep running and can stop without an agent, and start again when it is back", async () => {
+  podman.serve("stays", "-p", "8080:80");
+  podman.serve("goes");
+  await listens("stays");
+  const [ip = ""] = podman.addressesOf("stays", "eth0");
+  await cluster.fabric.agent(h1).killHard();
+  expect(get(h1, `http://${ip}/`)).toBe(greeting);
+  expect(get(outside, `http://${h1.address}:8080/`)).toBe(greeting);
+  podman.podman("rm", "-f", "-t", "0", "goes");
+  expect(podman.tryPodman("restart", "-t", "0", "stays").stderr).toContain("it is not running; start it");
+  await cluster.startAgent(h1);
+  podman.podman("start", "stays");
+  await listens("stays");
+  expect(get(h1, "http://127.0.0.1:8080/")).toBe(greeting);
+  podman.podman("rm", "-f", "-t", "0", "stays");
+  expect(await cluster.leases(h1)).toEqual([]);
+});

@@ -12,7 +12,6 @@ import type { Container } from "../lab/container.ts";
 import { commandPoll } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
 import { difference, ipv4Of, TestCluster } from "../lab/test-cluster.ts";
-import { casesOfSuite, longBeforeAll, longTest, shortTest } from "../suite.ts";
 
 const program = join(import.meta.dirname, "../lab/packet-stream.ts");
 const port = 7000;
@@ -84,8 +83,7 @@ function apply(...rules: readonly string[]): void {
 
 const fromWeb = "from: [{podSelector: {matchLabels: {app: web}}}]";
 
-/** Starts four streams to the database, and applies a policy that must end two of them. */
-async function admitOnlyWeb(): Promise<void> {
+test("a policy admits the containers that it names, on every host, and nobody else", async () => {
   const near = await attach(h1, "app=web");
   const far = await attach(h2, "app=web");
   const outsider = await attach(h1, "app=other");
@@ -100,37 +98,23 @@ async function admitOnlyWeb(): Promise<void> {
   await stops("outsider", "far");
   await stops("guest", "far");
   await arrives("near");
-}
-
-async function startLateSender(): Promise<void> {
-  send((await attach(h2, "app=late")).container, "late");
-}
-
-longBeforeAll(async () => {
-  await admitOnlyWeb();
-  await startLateSender();
 });
 
-shortTest("a policy admits the containers that it names, on every host, and nobody else", admitOnlyWeb);
+test("policy show names its container and counts its refusals, and policy apply takes the output", () => {
+  const shown = h2.run(h2.heddle("policy", "show", "demo/db"));
+  expect(shown).toMatch(new RegExp(`^# +now 1 container\\n# +\\S+ on h1 \\(${database.ip}\\b`, "m"));
+  expect(shown).toMatch(/^# refused +[1-9][\d,]* packets? in, 0 packets out/m);
+  expect(h2.run(h2.heddle("policy", "apply", "-"), { input: shown })).toBe("applied policy demo/db\n");
+});
 
-shortTest(
-  "policy show names its container and counts its refusals, and policy apply takes the output",
-  () => {
-    const shown = h2.run(h2.heddle("policy", "show", "demo/db"));
-    expect(shown).toMatch(new RegExp(`^# +now 1 container\\n# +\\S+ on h1 \\(${database.ip}\\b`, "m"));
-    expect(shown).toMatch(/^# refused +[1-9][\d,]* packets? in, 0 packets out/m);
-    expect(h2.run(h2.heddle("policy", "apply", "-"), { input: shown })).toBe("applied policy demo/db\n");
-  },
-);
-
-shortTest("service show names the container at the address of an instance", async () => {
+test("service show names the container at the address of an instance", async () => {
   h2.run(h2.heddle("service", "register", "--name", "db", "--address", database.ip));
   await expect
     .poll(() => h2.tryRun(h2.heddle("service", "show", "db")).stdout, commandPoll)
     .toMatch(/^ +container +\S+-h1-c0$/m);
 });
 
-shortTest("`heddle flows` on the other host shows the refused container, and only as refused", async () => {
+test("`heddle flows` on the other host shows the refused container, and only as refused", async () => {
   const { flows, unobserved } = cluster.fabric.ask(h2, "flows", "--to", database.ip, "--node", "h2") as Flows;
   const shown = flows.map(({ verdict, from, node, policy }) => ({
     verdict,
@@ -161,7 +145,7 @@ async function nothingChanges(meanwhile: () => Promise<void>): Promise<void> {
   }
 }
 
-longTest("nothing leaks and nothing is lost while agents are killed, stopped and started", () =>
+test("nothing leaks and nothing is lost while agents are killed, stopped and started", () =>
   nothingChanges(async () => {
     for (const host of [h1, h2])
       for (const end of ["killHard", "stop"] as const) {
@@ -170,10 +154,9 @@ longTest("nothing leaks and nothing is lost while agents are killed, stopped and
         await cluster.startAgent(host);
         for (const name of ["near", "far"]) await arrives(name);
       }
-  }),
-);
+  }));
 
-longTest("nor while agents start without a server, and it comes back", () =>
+test("nor while agents start without a server, and it comes back", () =>
   nothingChanges(async () => {
     await cluster.fabric.server.killHard();
     for (const host of [h1, h2]) {
@@ -184,10 +167,9 @@ longTest("nor while agents start without a server, and it comes back", () =>
     await cluster.fabric.startServer();
     await cluster.connected();
     expect(cluster.fabric.ask(h2, "policy", "ls")).toHaveLength(1);
-  }),
-);
+  }));
 
-shortTest("nor while the policy is replaced", () =>
+test("nor while the policy is replaced", () =>
   nothingChanges(async () => {
     const rules = () =>
       h1.run(["nft", "list", "table", "inet", "heddle_policy"]).match(/comment/g)?.length ?? 0;
@@ -198,23 +180,20 @@ shortTest("nor while the policy is replaced", () =>
     apply(fromWeb);
     await allApplied(h1);
     expect(rules()).toBe(before);
-  }),
-);
+  }));
 
-shortTest("a new container is closed, or admitted, from its first packet on", async () => {
-  await startLateSender();
+test("a new container is closed, or admitted, from its first packet on", async () => {
+  send((await attach(h2, "app=late")).container, "late");
   const web = await attach(h2, "app=web");
   send(web.container, "web");
   await arrives("web");
   expect(arrived("late")).toEqual([]);
 });
 
-test.each(
-  casesOfSuite([
-    ["whole networks", ""],
-    ["containers of networks", ", podSelector: {matchLabels: {app: web}}"],
-  ]),
-)("a changed label of a network applies at once to a rule for %s", async (_, containers) => {
+test.each([
+  ["whole networks", ""],
+  ["containers of networks", ", podSelector: {matchLabels: {app: web}}"],
+])("a changed label of a network applies at once to a rule for %s", async (_, containers) => {
   const label = (...options: string[]) => cluster.fabric.ask(h2, "network", "update", "demo", ...options);
   const allButDev = "namespaceSelector: {matchExpressions: [{key: stage, operator: NotIn, values: [dev]}]}";
   label("--label", "stage=prod");
@@ -229,7 +208,7 @@ test.each(
   apply(fromWeb);
 });
 
-shortTest("a changed policy applies at once, and without it everybody gets through again", async () => {
+test("a changed policy applies at once, and without it everybody gets through again", async () => {
   apply(fromWeb, "from: [{podSelector: {matchLabels: {app: late}}}]");
   await arrives("late");
   expect(cluster.fabric.ask(h2, "policy", "ls")).toMatchObject([
@@ -248,31 +227,25 @@ shortTest("a changed policy applies at once, and without it everybody gets throu
   expect(h1.run(["nft", "list", "tables"])).not.toContain("heddle_policy");
 });
 
-longTest(
-  "a manifest in UTF-16 on standard input is applied, and the status counts each container once",
-  async () => {
-    cluster.fabric.ask(h1, "policy", "rm", "demo/db");
-    await allApplied(h1);
-    expect(h1.run(["nft", "list", "tables"])).not.toContain("heddle_policy");
-    const manifest = [
-      "{apiVersion: v1, kind: Service}",
-      "{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: db}, spec: {podSelector: {matchLabels: {app: db}}}}",
-    ];
-    const file = join(h1.dataDir, "chart.yaml");
-    writeFileSync(file, `\ufeff${manifest.join("\r\n---\r\n")}`, "utf16le");
-    const command = h1.heddle("policy", "apply", "--network", "demo", "-");
-    expect(h1.tryRun(["sh", "-c", 'exec "$@" <"$0"', file, ...command])).toMatchObject({
-      stdout: "applied policy demo/db\n",
-      stderr: "heddle: skipped other objects: 1 Service\n",
-    });
-    await expect
-      .poll(() => h1.tryRun(h1.heddle("status")).stdout, commandPoll)
-      .toContain("ingress of 1 endpoint and");
-    cluster.fabric.ask(h1, "policy", "rm", "demo/db");
-  },
-);
+test("a manifest in UTF-16 on standard input is applied, and the status counts each container once", async () => {
+  const manifest = [
+    "{apiVersion: v1, kind: Service}",
+    "{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: db}, spec: {podSelector: {matchLabels: {app: db}}}}",
+  ];
+  const file = join(h1.dataDir, "chart.yaml");
+  writeFileSync(file, `\ufeff${manifest.join("\r\n---\r\n")}`, "utf16le");
+  const command = h1.heddle("policy", "apply", "--network", "demo", "-");
+  expect(h1.tryRun(["sh", "-c", 'exec "$@" <"$0"', file, ...command])).toMatchObject({
+    stdout: "applied policy demo/db\n",
+    stderr: "heddle: skipped other objects: 1 Service\n",
+  });
+  await expect
+    .poll(() => h1.tryRun(h1.heddle("status")).stdout, commandPoll)
+    .toContain("ingress of 1 endpoint and");
+  cluster.fabric.ask(h1, "policy", "rm", "demo/db");
+});
 
-shortTest("a policy for a network that does not exist is refused, and so is a misspelt field", () => {
+test("a policy for a network that does not exist is refused, and so is a misspelt field", () => {
   const file = join(h1.dataDir, "wrong.yaml");
   const policy = (namespace: string, field: string) =>
     `apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: {name: a, namespace: ${namespace}}\nspec:\n  ${field}: {}\n`;
@@ -291,7 +264,7 @@ shortTest("a policy for a network that does not exist is refused, and so is a mi
   expect(h1.tryRun(h1.heddle("policy", "rm", "demo/none")).status).toBe(4);
 });
 
-shortTest("a purge leaves the host as it was", async () => {
+test("a purge leaves the host as it was", async () => {
   apply(fromWeb);
   const tables = () => h2.run(["nft", "list", "tables"]);
   await allApplied(h2);

@@ -11,7 +11,6 @@ import { type Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { askApi } from "../lab/local-api.ts";
 import { type Member, TestCluster } from "../lab/test-cluster.ts";
-import { longDescribe, longTest, shortTest } from "../suite.ts";
 import { lostDuring, reaches } from "./conditions.ts";
 
 /** Agents wait up to ten seconds between two tries; three rounds of that on a busy machine. */
@@ -171,7 +170,7 @@ async function openCluster(): Promise<TestCluster> {
   });
 }
 
-longDescribe("a store that is lost without a backup", () => {
+describe("a store that is lost without a backup", () => {
   let lab: TestCluster;
   let h1: Host;
   let h2: Host;
@@ -211,7 +210,7 @@ longDescribe("a store that is lost without a backup", () => {
     expect(report(h1).phase).toBe("done");
   });
 
-  longTest("does not finish recovery while a node is missing, even on a different store engine", async () => {
+  test("does not finish recovery while a node is missing, even on a different store engine", async () => {
     await lab.fabric.server.killHard();
     await lab.fabric.agent(h2).killHard();
     const before = await leased(lab, [h1]);
@@ -256,55 +255,50 @@ describe("a store that is lost with a backup", () => {
 
   const archive = () => join(h1.dataDir, "backup.heddle");
 
-  shortTest(
-    "is the same fabric again: keys, trust, networks, and addresses that were handed out after the backup",
-    async () => {
-      const [left, right] = members as [Member, Member];
-      expect((await lab.http(h1, "PUT", "/v1/kv/a?flags=7", "1")).status).toBe(200);
-      const session = JSON.parse((await lab.http(h1, "PUT", "/v1/session/create", { TTL: "60s" })).body) as {
-        ID: string;
-      };
-      expect((await lab.http(h1, "PUT", `/v1/kv/lock?acquire=${session.ID}`, "held")).body.trim()).toBe(
-        "true",
-      );
-      await lab.http(h1, "PUT", "/v1/catalog/register", {
-        Node: "printer",
-        Address: "192.0.2.9",
-        Service: { Service: "print", Port: 9100 },
-      });
-      await lab.registered(h2, { ID: "web-1", Name: "web", Address: right.ipv4, Port: 80 });
-      lab.fabric.ask(h1, "network", "create", "other", "--pool", "10.91.0.0/24");
-      h1.run(h1.heddle("snapshot", "save", archive(), "--all"));
-      const [head = ""] = gunzipSync(readFileSync(archive())).toString().split("\n");
-      expect(JSON.parse(head)).toMatchObject({ version: 2, content: "whole" });
-      // A backup is available only on a server's socket.
-      expect((await lab.http(h2, "GET", "/v1/heddle/backup")).status).toBe(403);
+  test("is the same fabric again: keys, trust, networks, and addresses that were handed out after the backup", async () => {
+    const [left, right] = members as [Member, Member];
+    expect((await lab.http(h1, "PUT", "/v1/kv/a?flags=7", "1")).status).toBe(200);
+    const session = JSON.parse((await lab.http(h1, "PUT", "/v1/session/create", { TTL: "60s" })).body) as {
+      ID: string;
+    };
+    expect((await lab.http(h1, "PUT", `/v1/kv/lock?acquire=${session.ID}`, "held")).body.trim()).toBe("true");
+    await lab.http(h1, "PUT", "/v1/catalog/register", {
+      Node: "printer",
+      Address: "192.0.2.9",
+      Service: { Service: "print", Port: 9100 },
+    });
+    await lab.registered(h2, { ID: "web-1", Name: "web", Address: right.ipv4, Port: 80 });
+    lab.fabric.ask(h1, "network", "create", "other", "--pool", "10.91.0.0/24");
+    h1.run(h1.heddle("snapshot", "save", archive(), "--all"));
+    const [head = ""] = gunzipSync(readFileSync(archive())).toString().split("\n");
+    expect(JSON.parse(head)).toMatchObject({ version: 2, content: "whole" });
+    // A backup is available only on a server's socket.
+    expect((await lab.http(h2, "GET", "/v1/heddle/backup")).status).toBe(403);
 
-      for (const host of [h1, h2, h1, h2, h1, h2, h1, h2]) members = [...members, await lab.attach(host)];
-      const before = await leased(lab, lab.hosts);
-      const lost = await lostDuring([left, right], async () => {
-        await lab.fabric.server.killHard();
-        loseStore(h1);
-        h1.run(h1.heddle("snapshot", "restore", archive(), "--store", `sqlite:${storeOf(h1)}`));
-        await lab.fabric.startServer();
-        await gathered(lab, h1, ["h1", "h2"]);
-        lab.fabric.ask(h1, "recover", "finish");
-        await lab.connected([h1, h2]);
-        await expectWhole(lab, members, before);
-      });
-      expect(lost).toBe(0);
-      expect(await lab.http(h2, "GET", "/v1/kv/a?raw")).toMatchObject({ status: 200, body: "1" });
-      const [lock] = JSON.parse((await lab.http(h2, "GET", "/v1/kv/lock")).body) as { Session?: string }[];
-      expect(lock).not.toHaveProperty("Session");
-      expect(JSON.parse((await lab.http(h2, "GET", `/v1/session/info/${session.ID}`)).body)).toEqual([]);
-      expect(JSON.parse((await lab.http(h2, "GET", "/v1/catalog/service/print")).body)).toHaveLength(1);
-      await lab.resolves("web.service.consul", [right.ipv4]);
-      const networks = lab.fabric.ask(h1, "network", "ls") as { name: string }[];
-      expect(networks.map(({ name }) => name)).toEqual(["default", "demo", "other"]);
-    },
-  );
+    for (const host of [h1, h2, h1, h2, h1, h2, h1, h2]) members = [...members, await lab.attach(host)];
+    const before = await leased(lab, lab.hosts);
+    const lost = await lostDuring([left, right], async () => {
+      await lab.fabric.server.killHard();
+      loseStore(h1);
+      h1.run(h1.heddle("snapshot", "restore", archive(), "--store", `sqlite:${storeOf(h1)}`));
+      await lab.fabric.startServer();
+      await gathered(lab, h1, ["h1", "h2"]);
+      lab.fabric.ask(h1, "recover", "finish");
+      await lab.connected([h1, h2]);
+      await expectWhole(lab, members, before);
+    });
+    expect(lost).toBe(0);
+    expect(await lab.http(h2, "GET", "/v1/kv/a?raw")).toMatchObject({ status: 200, body: "1" });
+    const [lock] = JSON.parse((await lab.http(h2, "GET", "/v1/kv/lock")).body) as { Session?: string }[];
+    expect(lock).not.toHaveProperty("Session");
+    expect(JSON.parse((await lab.http(h2, "GET", `/v1/session/info/${session.ID}`)).body)).toEqual([]);
+    expect(JSON.parse((await lab.http(h2, "GET", "/v1/catalog/service/print")).body)).toHaveLength(1);
+    await lab.resolves("web.service.consul", [right.ipv4]);
+    const networks = lab.fabric.ask(h1, "network", "ls") as { name: string }[];
+    expect(networks.map(({ name }) => name)).toEqual(["default", "demo", "other"]);
+  });
 
-  longTest("can also be saved and restored offline, and only into an empty store", async () => {
+  test("can also be saved and restored offline, and only into an empty store", async () => {
     expect((await lab.http(h1, "PUT", "/v1/kv/a", "1")).status).toBe(200);
     h1.run(h1.heddle("snapshot", "save", archive(), "--all"));
     // The backup lacks the blocks of these containers.
@@ -334,7 +328,7 @@ describe("a store that is lost with a backup", () => {
   });
 });
 
-longDescribe("an etcd that loses data", () => {
+describe("an etcd that loses data", () => {
   let lab: TestCluster;
   let h1: Host;
   let h2: Host;

@@ -7,7 +7,6 @@ import { waitFor } from "../lab/command.ts";
 import { Engine, image } from "../lab/engine.ts";
 import { Fabric } from "../lab/fabric.ts";
 import { Lab } from "../lab/lab.ts";
-import { longDescribe, longTest, shortTest } from "../suite.ts";
 
 const lab = new Lab();
 const host = lab.addHost("h1", 1);
@@ -80,7 +79,7 @@ function isRunning(name: string): boolean {
 const web = ["-l", "heddle.service=web"];
 
 describe("a container", () => {
-  shortTest("with a label is a service while it runs, and again when it is started again", async () => {
+  test("with a label is a service while it runs, and again when it is started again", async () => {
     container("web1", "-p", "8081:80", ...web, "-l", "heddle.tags=a,b");
     await until("web", [":8081"]);
     expect(Object.values(services())).toMatchObject([{ ID: "h1:web1:80", Tags: ["a", "b"] }]);
@@ -92,7 +91,7 @@ describe("a container", () => {
     await until("web", [":8081"]);
   });
 
-  shortTest("is withdrawn when Docker begins to stop it, before its process ends", async () => {
+  test("is withdrawn when Docker begins to stop it, before its process ends", async () => {
     container("web1", "-p", "8081:80", ...web);
     await until("web", [":8081"]);
     const stopping = host.runAsync([
@@ -111,7 +110,7 @@ describe("a container", () => {
     expect(isRunning("web1")).toBe(false);
   });
 
-  shortTest("stays registered after a signal that does not stop it", async () => {
+  test("stays registered after a signal that does not stop it", async () => {
     container("web1", "-p", "8081:80", ...web);
     await until("web", [":8081"]);
     engine.docker("kill", "-s", "USR1", "web1");
@@ -121,7 +120,7 @@ describe("a container", () => {
     await until("web", [":8081"]);
   });
 
-  shortTest("is no service while it is paused", async () => {
+  test("is no service while it is paused", async () => {
     container("web1", "-p", "8081:80", ...web);
     await until("web", [":8081"]);
     engine.docker("pause", "web1");
@@ -130,7 +129,7 @@ describe("a container", () => {
     await until("web", [":8081"]);
   });
 
-  shortTest("with Registrator's variables has its name, id, tags and HTTP check", async () => {
+  test("with Registrator's variables has its name, id, tags and HTTP check", async () => {
     const variables = {
       SERVICE_NAME: "shop",
       SERVICE_ID: "shop-1",
@@ -148,7 +147,7 @@ describe("a container", () => {
     await until("shop", [":8083"]);
   });
 
-  shortTest("with a HEALTHCHECK is as healthy as Docker says", async () => {
+  test("with a HEALTHCHECK is as healthy as Docker says", async () => {
     const health = [
       "--health-cmd",
       "/bin/test -e /well",
@@ -174,7 +173,7 @@ describe("a container", () => {
     await until("web", [":8081"]);
   });
 
-  longTest("with a label that cannot be read is reported, and harms no other", async () => {
+  test("with a label that cannot be read is reported, and harms no other", async () => {
     container("bad", "-p", "8081:80", ...web, "-l", "heddle.check.ttl=soon");
     container("good", "-p", "8082:80", ...web);
     await until("web", [":8082"]);
@@ -186,7 +185,7 @@ describe("a container", () => {
     );
   });
 
-  shortTest("cannot take the ID of another client's registration", async () => {
+  test("cannot take the ID of another client's registration", async () => {
     const body = JSON.stringify({ ID: "theirs", Name: "theirs", Port: 1 });
     host.run(["curl", "-sf", "-X", "PUT", "-d", body, "http://127.0.0.1:8500/v1/agent/service/register"]);
     container("web1", "-p", "8081:80", ...web, "-l", "heddle.id=theirs");
@@ -196,7 +195,7 @@ describe("a container", () => {
     host.run(["curl", "-sf", "-X", "PUT", "http://127.0.0.1:8500/v1/agent/service/deregister/theirs"]);
   });
 
-  longTest("is registered even when many start at once", async () => {
+  test("is registered even when many start at once", async () => {
     const names = Array.from({ length: 8 }, (_, at) => `web${at}`);
     await Promise.all(
       names.map((name, at) =>
@@ -223,7 +222,7 @@ describe("a container", () => {
   });
 });
 
-longDescribe("no stale instance", () => {
+describe("no stale instance", () => {
   test("is left by an agent that was killed while containers came and went", async () => {
     const body = JSON.stringify({ Name: "theirs", Port: 1 });
     host.run(["curl", "-sf", "-X", "PUT", "-d", body, "http://127.0.0.1:8500/v1/agent/service/register"]);

@@ -5,14 +5,13 @@
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { Agent, get } from "node:http";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import type { Fabric } from "../../render/author.ts";
 import { nginx, parseFrontends } from "../../render/index.ts";
 import { Backend } from "../conformance/backend.ts";
 import { OneNode } from "../conformance/one-node.ts";
 import { type Background, run, tryRun, waitFor } from "../lab/command.ts";
 import { heddleCommand } from "../lab/heddle.ts";
-import { longTest, shortDescribe, shortTest } from "../suite.ts";
 
 const clients = 4;
 let node: OneNode;
@@ -127,22 +126,19 @@ function reloadOf({ pid }: Background): string {
   return `while grep -q '^SigCgt:.*[0-7]..$' /proc/${pid}/status; do sleep 0.02; done; kill -USR2 ${pid}`;
 }
 
-shortTest(
-  "HAProxy: 1 → 20 → 3 instances without one failed request, from no configuration at all",
-  async () => {
-    const file = node.path("haproxy.cfg");
-    const module = ["haproxy", "--service", "web=127.0.0.1:8080", "--output", file];
-    const balancer = { keepAlive: true, file, check: "haproxy -c -f {}" };
-    const load = await grow("web", "1", "http://127.0.0.1:8080/", balancer, async () => {
-      run(render(...module, "--once", "--reload", ""));
-      const haproxy = node.run(["haproxy", "-W", "-db", "-f", file]);
-      return node.run(render(...module, "--quiet", "200ms", "--reload", reloadOf(haproxy)));
-    });
-    expect(load.failures).toEqual([]);
-    expect(load.requests).toBeGreaterThan(300);
-    expect(readFileSync(file, "utf8").match(/^ {2}server /gm)).toHaveLength(3);
-  },
-);
+test("HAProxy: 1 → 20 → 3 instances without one failed request, from no configuration at all", async () => {
+  const file = node.path("haproxy.cfg");
+  const module = ["haproxy", "--service", "web=127.0.0.1:8080", "--output", file];
+  const balancer = { keepAlive: true, file, check: "haproxy -c -f {}" };
+  const load = await grow("web", "1", "http://127.0.0.1:8080/", balancer, async () => {
+    run(render(...module, "--once", "--reload", ""));
+    const haproxy = node.run(["haproxy", "-W", "-db", "-f", file]);
+    return node.run(render(...module, "--quiet", "200ms", "--reload", reloadOf(haproxy)));
+  });
+  expect(load.failures).toEqual([]);
+  expect(load.requests).toBeGreaterThan(300);
+  expect(readFileSync(file, "utf8").match(/^ {2}server /gm)).toHaveLength(3);
+});
 
 /** Writes a main configuration that includes a folder, and returns the command that runs nginx with it. */
 function nginxCommand(folder = "conf.d"): string[] {
@@ -161,7 +157,7 @@ http {
   return ["nginx", "-e", "stderr", "-c", node.path(`${folder}.nginx`, configuration)];
 }
 
-longTest("nginx: 1 → 20 → 3 instances without one failed request", async () => {
+test("nginx: 1 → 20 → 3 instances without one failed request", async () => {
   const command = nginxCommand();
   const check = `${command.join(" ")} -t`;
   const file = node.path("conf.d/heddle.conf");
@@ -178,40 +174,26 @@ longTest("nginx: 1 → 20 → 3 instances without one failed request", async () 
   expect(readFileSync(file, "utf8").match(/^ {2}server 127/gm)).toHaveLength(3);
 });
 
-shortTest(
-  "nginx: names another default server of the port, and shares a port that the previous file shared",
-  async () => {
-    const check = `${nginxCommand("shared").join(" ")} -t`;
-    const site = node.path("shared/stock.conf", "server { listen 8082 default_server; }\n");
-    const file = node.path("shared/port.conf");
-    await node.register({ Name: "shop", Address: "127.0.3.1", Port: 7000 });
-    const once = () =>
-      tryRun(
-        render(
-          "nginx",
-          "--service",
-          "shop=8082",
-          "--once",
-          "--output",
-          file,
-          "--check",
-          check,
-          "--reload",
-          "",
-        ),
-      );
-    const conflict = expect.stringMatching(/port 8082: another site is its default_server.*stock\.conf/);
-    expect(once()).toMatchObject({ status: 1, stderr: conflict });
-    writeFileSync(file, "server {\n  listen 8082;\n}\n");
-    expect(once()).toMatchObject({ status: 0, stderr: conflict });
-    expect(readFileSync(file, "utf8")).toMatch(/127\.0\.3\.1:7000.*listen 8082;/s);
-    rmSync(site);
-    expect(once().status).toBe(0);
-    expect(readFileSync(file, "utf8")).toContain("listen 8082 default_server;");
-  },
-);
+test("nginx: names another default server of the port, and shares a port that the previous file shared", async () => {
+  const check = `${nginxCommand("shared").join(" ")} -t`;
+  const site = node.path("shared/stock.conf", "server { listen 8082 default_server; }\n");
+  const file = node.path("shared/port.conf");
+  await node.register({ Name: "shop", Address: "127.0.3.1", Port: 7000 });
+  const once = () =>
+    tryRun(
+      render("nginx", "--service", "shop=8082", "--once", "--output", file, "--check", check, "--reload", ""),
+    );
+  const conflict = expect.stringMatching(/port 8082: another site is its default_server.*stock\.conf/);
+  expect(once()).toMatchObject({ status: 1, stderr: conflict });
+  writeFileSync(file, "server {\n  listen 8082;\n}\n");
+  expect(once()).toMatchObject({ status: 0, stderr: conflict });
+  expect(readFileSync(file, "utf8")).toMatch(/127\.0\.3\.1:7000.*listen 8082;/s);
+  rmSync(site);
+  expect(once().status).toBe(0);
+  expect(readFileSync(file, "utf8")).toContain("listen 8082 default_server;");
+});
 
-shortTest("nginx: accepts the file for 5,000 instances", async () => {
+test("nginx: accepts the file for 5,000 instances", async () => {
   const instances = Array.from({ length: 5000 }, (_, at) => ({ hostPort: `[fd00::${at}]:80`, weight: 1 }));
   const fabric = { service: () => instances } as unknown as Fabric;
   const command = nginxCommand("many");
@@ -219,7 +201,7 @@ shortTest("nginx: accepts the file for 5,000 instances", async () => {
   expect(tryRun([...command, "-t"]).stderr).toContain("test is successful");
 });
 
-longTest("wrong registrations are left out and logged by the ready modules and the examples", async () => {
+test("wrong registrations are left out and logged by the ready modules and the examples", async () => {
   const wrong = {
     portless: { Port: 0 },
     nameless: { Address: "nowhere.invalid" },
@@ -251,7 +233,7 @@ longTest("wrong registrations are left out and logged by the ready modules and t
   }
 });
 
-longTest("bytes that are not UTF-8 stay, in a value and around HAProxy's section", async () => {
+test("bytes that are not UTF-8 stay, in a value and around HAProxy's section", async () => {
   const latin1 = Buffer.from("# caf\xe9\r\n", "latin1");
   const value = node.path("value");
   const copy = node.path("copy");
@@ -265,7 +247,7 @@ longTest("bytes that are not UTF-8 stay, in a value and around HAProxy's section
   expect(readFileSync(copy).subarray(0, latin1.length)).toEqual(latin1);
 });
 
-shortDescribe("a module of the user's", () => {
+describe("a module of the user's", () => {
   const source = `import type { Render } from "./heddle.d.ts";
 const render: Render = ({ key, quote }) => ({
   "FILE": \`defaults
@@ -353,7 +335,7 @@ export default render;
   });
 });
 
-shortTest("completes a rendering after kill -9 during its check and before its reload", async () => {
+test("completes a rendering after kill -9 during its check and before its reload", async () => {
   const folder = node.path("killed/");
   const file = node.path("killed/a", "old");
   const reloaded = node.path("reloaded");

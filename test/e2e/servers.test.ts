@@ -9,7 +9,6 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { Background, run, waitFor } from "../lab/command.ts";
 import { EtcdCluster } from "../lab/etcd-cluster.ts";
 import { heddleCommand } from "../lab/heddle.ts";
-import { longDescribe, longTest, shortTest } from "../suite.ts";
 import { requireSandbox } from "../world.ts";
 
 interface Server {
@@ -127,7 +126,7 @@ afterAll(async () => {
 });
 
 describe("two servers over one etcd", () => {
-  shortTest("serve each other's registrations, immediately for consistent reads", async () => {
+  test("serve each other's registrations, immediately for consistent reads", async () => {
     await registerDb();
     expect(await passing(second, "db")).toBe(1);
     await fetch(`${second.http}/v1/kv/side`, { method: "PUT", body: "two" });
@@ -135,7 +134,7 @@ describe("two servers over one etcd", () => {
     expect(await read.text()).toBe("two");
   });
 
-  shortTest("are both in the service consul, also in DNS, but are no nodes", async () => {
+  test("are both in the service consul, also in DNS, but are no nodes", async () => {
     expect([await passing(first, "consul"), await passing(second, "consul")]).toEqual([2, 2]);
     const dig = (...question: string[]) =>
       run(["dig", "+short", "@127.0.0.1", "-p", "8600", ...question]).trim();
@@ -148,7 +147,7 @@ describe("two servers over one etcd", () => {
     expect(await nodes.json()).toMatchObject([{ Node: "far" }, { Node: "n1" }]);
   });
 
-  shortTest("have one of them reclaim and end sessions", async () => {
+  test("have one of them reclaim and end sessions", async () => {
     const status = async () => [await storeStatus(first), await storeStatus(second)];
     await waitFor("one to be elected", async () =>
       (await status()).some(({ details }) => details.reclaims) ? true : undefined,
@@ -156,114 +155,98 @@ describe("two servers over one etcd", () => {
     expect((await status()).filter(({ details }) => details.reclaims)).toHaveLength(1);
   });
 
-  shortTest(
-    "lose no registration when one dies: the agent moves, what is registered meanwhile arrives",
-    async () => {
-      await registerWeb();
-      await first.process.killHard();
-      const startMs = performance.now();
-      await put(`${agentHttp}/v1/agent/service/register`, { Name: "late", Port: 81 });
-      await arrivesWhileAlive("late");
-      process.stdout.write(
-        `agent moved and registered after ${Math.round(performance.now() - startMs)} ms\n`,
-      );
-      await waitFor(
-        "the second server to do the work of both",
-        async () => (await storeStatus(second)).details.reclaims || undefined,
-        40_000,
-      );
-      await waitFor(
-        "the dead server to leave",
-        async () => (await passing(second, "consul")) === 1 || undefined,
-      );
-      const status = async () => (await fetch(`${agentHttp}/v1/heddle/status/fabric`)).json();
-      await expect.poll(status, { timeout: 20_000 }).toMatchObject({
-        problems: [{ kind: "server", subject: first.grpc }],
-        store: { members: etcd.addresses.map((address) => ({ address, state: "answering" })) },
-        nodes: [{ name: "n1", state: "ok" }],
-      });
-    },
-  );
-
-  shortTest(
-    "drain on SIGTERM: agents move with their long polls, other polls return early, nothing acknowledged is lost",
-    async () => {
-      await put(`${second.http}/v1/kv/parked`, "before");
-      const index = (await fetch(`${second.http}/v1/kv/parked`)).headers.get("x-consul-index") ?? "1";
-      const poll = `/v1/kv/parked?raw&index=${index}&wait=5m`;
-      const atServer = fetch(`${second.http}${poll}`);
-      const atAgent = fetch(`${agentHttp}${poll}`);
-      // Only now, so that the agent's poll is at the second server: an agent changes servers after a short silence.
-      first = await startServer("s1", 7301);
-      const answered: string[] = [];
-      let stop = false;
-      const writing = (async () => {
-        for (let n = 0; !stop; n++) {
-          const key = `drain/${n}`;
-          const ok = await fetch(`${agentHttp}/v1/kv/${key}`, { method: "PUT", body: "1" }).then(
-            (answer) => answer.ok,
-            () => false,
-          );
-          if (ok) answered.push(key);
-          await put(`${agentHttp}/v1/agent/service/register`, {
-            ID: `drain-${n}`,
-            Name: "drain",
-            Port: n + 1,
-          });
-        }
-      })();
-      const written = (count: number) => () => answered.length >= count || undefined;
-      await waitFor("writes by way of the second server", written(20));
-      second.process.kill("SIGTERM");
-      expect(await second.process.ended).toBe(0);
-      // Long polls at the server end immediately, with the only status after which Consul's Go client keeps a lock.
-      expect((await atServer).status).toBe(500);
-      await waitFor("writes by way of the first server", written(answered.length + 20));
-      stop = true;
-      await writing;
-      await put(`${first.http}/v1/kv/parked`, "after");
-      expect(await (await atAgent).json()).toBe("after");
-      // Its node was alive all the time: it moved before its lease expired.
-      expect(await passing(first, "web")).toBe(1);
-      const there = (await (await fetch(`${first.http}/v1/kv/drain/?keys&consistent`)).json()) as string[];
-      expect(answered.filter((key) => !there.includes(key))).toEqual([]);
-      const registered = (await (await fetch(`${agentHttp}/v1/agent/services`)).json()) as Record<
-        string,
-        unknown
-      >;
-      const drained = Object.keys(registered).filter((id) => id.startsWith("drain-"));
-      await waitFor(
-        "all registrations at the first server",
-        async () => (await passing(first, "drain")) === drained.length || undefined,
-      );
-      second = await startServer("s2", 7401);
-    },
-  );
-
-  shortTest(
-    "are abandoned when they hang: a frozen server closes nothing, and the agent fails over",
-    async () => {
-      await waitFor(
-        "web at the second server",
-        async () => (await passing(second, "web")) === 1 || undefined,
-      );
-      first.process.kill("SIGSTOP");
-      const startMs = performance.now();
-      try {
-        await put(`${agentHttp}/v1/agent/service/register`, { Name: "thawless", Port: 82 });
-        await arrivesWhileAlive("thawless");
-      } finally {
-        first.process.kill("SIGCONT");
-      }
-      process.stdout.write(
-        `agent left the frozen server and registered after ${Math.round(performance.now() - startMs)} ms\n`,
-      );
-    },
-  );
-
-  longTest("report stale data when etcd is down, and refuse other reads", async () => {
-    await registerDb();
+  test("lose no registration when one dies: the agent moves, what is registered meanwhile arrives", async () => {
     await registerWeb();
+    await first.process.killHard();
+    const startMs = performance.now();
+    await put(`${agentHttp}/v1/agent/service/register`, { Name: "late", Port: 81 });
+    await arrivesWhileAlive("late");
+    process.stdout.write(`agent moved and registered after ${Math.round(performance.now() - startMs)} ms\n`);
+    await waitFor(
+      "the second server to do the work of both",
+      async () => (await storeStatus(second)).details.reclaims || undefined,
+      40_000,
+    );
+    await waitFor(
+      "the dead server to leave",
+      async () => (await passing(second, "consul")) === 1 || undefined,
+    );
+    const status = async () => (await fetch(`${agentHttp}/v1/heddle/status/fabric`)).json();
+    await expect.poll(status, { timeout: 20_000 }).toMatchObject({
+      problems: [{ kind: "server", subject: first.grpc }],
+      store: { members: etcd.addresses.map((address) => ({ address, state: "answering" })) },
+      nodes: [{ name: "n1", state: "ok" }],
+    });
+  });
+
+  test("drain on SIGTERM: agents move with their long polls, other polls return early, nothing acknowledged is lost", async () => {
+    await put(`${second.http}/v1/kv/parked`, "before");
+    const index = (await fetch(`${second.http}/v1/kv/parked`)).headers.get("x-consul-index") ?? "1";
+    const poll = `/v1/kv/parked?raw&index=${index}&wait=5m`;
+    const atServer = fetch(`${second.http}${poll}`);
+    const atAgent = fetch(`${agentHttp}${poll}`);
+    // Only now, so that the agent's poll is at the second server: an agent changes servers after a short silence.
+    first = await startServer("s1", 7301);
+    const answered: string[] = [];
+    let stop = false;
+    const writing = (async () => {
+      for (let n = 0; !stop; n++) {
+        const key = `drain/${n}`;
+        const ok = await fetch(`${agentHttp}/v1/kv/${key}`, { method: "PUT", body: "1" }).then(
+          (answer) => answer.ok,
+          () => false,
+        );
+        if (ok) answered.push(key);
+        await put(`${agentHttp}/v1/agent/service/register`, {
+          ID: `drain-${n}`,
+          Name: "drain",
+          Port: n + 1,
+        });
+      }
+    })();
+    const written = (count: number) => () => answered.length >= count || undefined;
+    await waitFor("writes by way of the second server", written(20));
+    second.process.kill("SIGTERM");
+    expect(await second.process.ended).toBe(0);
+    // Long polls at the server end immediately, with the only status after which Consul's Go client keeps a lock.
+    expect((await atServer).status).toBe(500);
+    await waitFor("writes by way of the first server", written(answered.length + 20));
+    stop = true;
+    await writing;
+    await put(`${first.http}/v1/kv/parked`, "after");
+    expect(await (await atAgent).json()).toBe("after");
+    // Its node was alive all the time: it moved before its lease expired.
+    expect(await passing(first, "web")).toBe(1);
+    const there = (await (await fetch(`${first.http}/v1/kv/drain/?keys&consistent`)).json()) as string[];
+    expect(answered.filter((key) => !there.includes(key))).toEqual([]);
+    const registered = (await (await fetch(`${agentHttp}/v1/agent/services`)).json()) as Record<
+      string,
+      unknown
+    >;
+    const drained = Object.keys(registered).filter((id) => id.startsWith("drain-"));
+    await waitFor(
+      "all registrations at the first server",
+      async () => (await passing(first, "drain")) === drained.length || undefined,
+    );
+    second = await startServer("s2", 7401);
+  });
+
+  test("are abandoned when they hang: a frozen server closes nothing, and the agent fails over", async () => {
+    await waitFor("web at the second server", async () => (await passing(second, "web")) === 1 || undefined);
+    first.process.kill("SIGSTOP");
+    const startMs = performance.now();
+    try {
+      await put(`${agentHttp}/v1/agent/service/register`, { Name: "thawless", Port: 82 });
+      await arrivesWhileAlive("thawless");
+    } finally {
+      first.process.kill("SIGCONT");
+    }
+    process.stdout.write(
+      `agent left the frozen server and registered after ${Math.round(performance.now() - startMs)} ms\n`,
+    );
+  });
+
+  test("report stale data when etcd is down, and refuse other reads", async () => {
     for (const index of [0, 1, 2]) await etcd.kill(index);
     const url = `${second.http}/v1/health/service/web?passing`;
     const old = await waitFor("the server to notice", async () => {
@@ -285,7 +268,7 @@ describe("two servers over one etcd", () => {
   });
 });
 
-longDescribe("heddle server over a store that it cannot use", () => {
+describe("heddle server over a store that it cannot use", () => {
   test("exits with the cause", async () => {
     etcd.ctl(["put", "strange/key", "somebody's"]);
     etcd.ctl(["put", "broken/store", "{"]);

@@ -18,7 +18,7 @@ import { suiteDirectory } from "../fixtures/directory.ts";
 import { Background, ready, runAsync } from "../lab/command.ts";
 import { EtcdCluster } from "../lab/etcd-cluster.ts";
 import { heddleCommand } from "../lab/heddle.ts";
-import { earlierReleases, programOf } from "../lab/releases.ts";
+import { earlierRelease, programOf } from "../lab/releases.ts";
 
 interface Entry {
   readonly Session?: string;
@@ -33,7 +33,7 @@ const backup = join(directory, "complete.snap");
 const loopback = parseIp("127.0.0.1");
 const common = { datacenter: "dc1", insecure: false, acl: "allow", log: openLog("error", "up") } as const;
 const places = ["--run-dir", runDir, "--data-dir", dataDir];
-const earlier = programOf(earlierReleases.fifth);
+const earlier = programOf(earlierRelease("0.5.0"));
 
 /** Each lookup has a new resolver, because Node's shortens its timeout to 250 ms after a few quick answers. */
 function lookUpWeb(): Promise<string[]> {

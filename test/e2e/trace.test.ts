@@ -11,7 +11,6 @@ import { allApplied } from "../lab/barrier.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { ipv4Of, type Member, TestCluster } from "../lab/test-cluster.ts";
-import { longDescribe, longTest, shortDescribe, shortTest } from "../suite.ts";
 
 const service = "db.service.consul";
 const port = 5432;
@@ -94,7 +93,7 @@ async function withRival<T>(host: Host, remove: string, monitor: string, work: (
 
 const restrictIngress = (rule: object) => cluster.fabric.applyPolicy("db", { ingress: [rule] });
 
-shortDescribe("a connection that works", () => {
+describe("a connection that works", () => {
   test("shows each hop on both nodes and exits with 0", () => {
     const { status, stdout } = h1.tryRun(h1.heddle("trace", web.container.id, `${service}:${port}`));
     expect(stdout).toContain(
@@ -144,7 +143,7 @@ describe("the first broken hop is named when", () => {
   const checks = (path: string) => cluster.http(h2, "PUT", `/v1/agent/check/${path}/db-alive`);
   const mtuOf = (host: Host, bytes: number) => host.run(["ip", "link", "set", "eth0", "mtu", `${bytes}`]);
 
-  shortTest("the container has lost its routes", async () => {
+  test("the container has lost its routes", async () => {
     const routes = own().run(["ip", "route", "show"]).trim().split("\n").toReversed();
     own().run(["ip", "route", "flush", "table", "main"]);
     await names({ hop: "interface", text: "missing container: route " });
@@ -152,11 +151,10 @@ describe("the first broken hop is named when", () => {
     await works();
   });
 
-  shortTest("the name does not exist", () =>
-    names({ hop: "name", text: "there is no such name", to: () => "nobody.service.consul" }),
-  );
+  test("the name does not exist", () =>
+    names({ hop: "name", text: "there is no such name", to: () => "nobody.service.consul" }));
 
-  shortTest("the only instance of the service is unhealthy", async () => {
+  test("the only instance of the service is unhealthy", async () => {
     await checks("fail");
     const { to, hops } = await names({ hop: "health", text: 'check "alive" is critical', to: () => service });
     expect(to).toMatchObject({ address: db.ipv4 });
@@ -165,7 +163,7 @@ describe("the first broken hop is named when", () => {
     await works(service);
   });
 
-  longTest("a policy separates the networks", async () => {
+  test("a policy separates the networks", async () => {
     cluster.fabric.ask(h2, "network", "create", "vault", "--pool", "10.91.0.0/24", "--policy", "internal");
     const container = cluster.container(h2);
     const { ips = [] } = await cluster
@@ -175,7 +173,7 @@ describe("the first broken hop is named when", () => {
     await names({ hop: "policy", text: "containers of demo do not reach those of vault", to });
   });
 
-  shortTest("a network policy on the node of the receiver closes a container", async () => {
+  test("a network policy on the node of the receiver closes a container", async () => {
     const container = cluster.container(h2);
     const ip = ipv4Of(await cluster.cni(h2).add({ ...container.attachment, args: "app=safe" }));
     await works(ip);
@@ -195,7 +193,7 @@ describe("the first broken hop is named when", () => {
     await works(ip);
   });
 
-  longTest("a policy admits the address of a node, but not the source of its route", async () => {
+  test("a policy admits the address of a node, but not the source of its route", async () => {
     const from = async (peer: object) => {
       restrictIngress({ from: [peer] });
       await allApplied(h2);
@@ -223,11 +221,10 @@ describe("the first broken hop is named when", () => {
     await works();
   });
 
-  shortTest("no node has the address", () =>
-    names({ hop: "path", text: "no node has the address", to: () => "10.90.200.200" }),
-  );
+  test("no node has the address", () =>
+    names({ hop: "path", text: "no node has the address", to: () => "10.90.200.200" }));
 
-  longTest("another program's rule leads elsewhere", async () => {
+  test("another program's rule leads elsewhere", async () => {
     const rule = ["to", db.ipv4, "table", "99", "priority", "1"];
     h1.run(["ip", "route", "add", "default", "via", "10.77.1.1", "table", "99"]);
     h1.run(["ip", "rule", "add", ...rule]);
@@ -236,7 +233,7 @@ describe("the first broken hop is named when", () => {
     await works();
   });
 
-  longTest("the agent leaves the block to another program's route", async () => {
+  test("the agent leaves the block to another program's route", async () => {
     const route = [`${db.ipv4}/32`, "via", "10.77.1.1", "dev", "eth0"];
     h1.run(["ip", "route", "add", ...route]);
     await names({ hop: "path", text: `of node h2 overlaps the route to ${db.ipv4}/32 by eth0` });
@@ -244,7 +241,7 @@ describe("the first broken hop is named when", () => {
     await works();
   });
 
-  longTest("another program removes the route, the neighbour or the FDB entry, on either node", async () => {
+  test("another program removes the route, the neighbour or the FDB entry, on either node", async () => {
     const { hops } = await trace(web.container.id, db.ipv4);
     const entries = { route: "ip route", neighbour: "ip neigh", fdb: "bridge fdb" };
     const monitors = { route: "ip monitor route", neighbour: "ip monitor neigh", fdb: "bridge monitor fdb" };
@@ -262,14 +259,14 @@ describe("the first broken hop is named when", () => {
       }
   });
 
-  longTest("the uplink carries less than the container sends", async () => {
+  test("the uplink carries less than the container sends", async () => {
     mtuOf(h1, 1400);
     await names({ hop: "mtu", text: "1450 bytes, but the path carries 1350" });
     mtuOf(h1, 1500);
     await works();
   });
 
-  longTest("a switch between the nodes drops large packets", async () => {
+  test("a switch between the nodes drops large packets", async () => {
     const port1 = ["ip", "link", "set", "p-h1", "mtu"];
     cluster.lab.router.run([...port1, "1300"]);
     await names({ hop: "size", text: "packets of 1450 bytes do not arrive" });
@@ -279,7 +276,7 @@ describe("the first broken hop is named when", () => {
     await works();
   });
 
-  longTest("a switch drops large packets, and a policy drops pings", async () => {
+  test("a switch drops large packets, and a policy drops pings", async () => {
     const to = () => `${db.ipv4}:${port}`;
     restrictIngress({ ports: [{ port }] });
     const { stdout } = await waitFor("pings to be dropped", async () => {
@@ -298,7 +295,7 @@ describe("the first broken hop is named when", () => {
     await works(db.ipv4);
   });
 
-  longTest("a firewall of the other node drops the packets", async () => {
+  test("a firewall of the other node drops the packets", async () => {
     h2.run(["nft", "add table inet office"]);
     h2.run(["nft", "add chain inet office guard { type filter hook forward priority 0 ; }"]);
     h2.run(["nft", `add rule inet office guard tcp dport ${port} drop`]);
@@ -314,7 +311,7 @@ describe("the first broken hop is named when", () => {
     h2.run(["nft", "delete table inet office"]);
   });
 
-  longTest("the container itself drops packets", async () => {
+  test("the container itself drops packets", async () => {
     db.container.run(["nft", "add table inet own"]);
     db.container.run([
       "nft",
@@ -325,7 +322,7 @@ describe("the first broken hop is named when", () => {
     await works();
   });
 
-  shortTest("one of several instances fails", async () => {
+  test("one of several instances fails", async () => {
     const instances = { "api-1": db.ipv4, "api-2": web.ipv4 };
     for (const [ID, Address] of Object.entries(instances))
       await cluster.registered(h2, { ID, Name: "api", Address, Port: port });
@@ -336,7 +333,7 @@ describe("the first broken hop is named when", () => {
     expect(hops.at(-1)).toMatchObject({ hop: "instances", text: `1 of 2 instances fail: ${web.ipv4} on h1` });
   });
 
-  longTest("a source rule drops packets whose source another program has changed", async () => {
+  test("a source rule drops packets whose source another program has changed", async () => {
     const nat = (source: string) =>
       `table ip own { chain out { type nat hook postrouting priority 0; ip daddr ${db.ipv4} snat to ${source}; }; }`;
     own().run(["nft", nat("10.90.250.9")]);
@@ -349,11 +346,10 @@ describe("the first broken hop is named when", () => {
     await works();
   });
 
-  shortTest("nothing listens on the port", () =>
-    names({ hop: "probe", text: "refuses connections", to: () => `${db.ipv4}:81` }),
-  );
+  test("nothing listens on the port", () =>
+    names({ hop: "probe", text: "refuses connections", to: () => `${db.ipv4}:81` }));
 
-  longTest("the container was stopped, and when it was removed", async () => {
+  test("the container was stopped, and when it was removed", async () => {
     const { container, ipv4 } = await cluster.attach(h2);
     await works(ipv4);
     await container.dispose();
@@ -362,7 +358,7 @@ describe("the first broken hop is named when", () => {
     await names({ hop: "interface", node: "h2", text: "no container of this node has", to: () => ipv4 });
   });
 
-  longTest("the other node is cut off", async () => {
+  test("the other node is cut off", async () => {
     cluster.lab.cable(h2, false);
     await names({ hop: "underlay", text: `node h2 does not answer at ${h2.address}` });
     await waitFor(
@@ -374,7 +370,7 @@ describe("the first broken hop is named when", () => {
     await works();
   });
 
-  longTest("but a stopped agent is only a warning while packets pass", async () => {
+  test("but a stopped agent is only a warning while packets pass", async () => {
     await cluster.fabric.agent(h2).killHard();
     const { broken, hops } = await trace(web.container.id, db.ipv4);
     expect(broken).toBeUndefined();
@@ -384,7 +380,7 @@ describe("the first broken hop is named when", () => {
   });
 });
 
-shortDescribe("a probe of the sender's own host or of the outside", () => {
+describe("a probe of the sender's own host or of the outside", () => {
   const probeOf = ({ hops }: Trace) => hops.find(({ hop }) => hop === "probe");
 
   test("is not sent for another node, and the request is logged", async () => {
@@ -410,7 +406,7 @@ shortDescribe("a probe of the sender's own host or of the outside", () => {
   });
 });
 
-longDescribe("bad input", () => {
+describe("bad input", () => {
   test.each([
     [["nobody", "10.90.0.1"], 4, "no local container, node or DNS record has this name"],
     [["192.0.2.1", "10.90.0.1"], 4, "no node of the fabric has the address 192.0.2.1"],

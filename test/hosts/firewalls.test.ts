@@ -9,7 +9,6 @@ import { commandPoll } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
 import { enableUfw, startFirewalld } from "../lab/root/services.ts";
 import { difference } from "../lab/test-cluster.ts";
-import { casesOfSuite, longTest } from "../suite.ts";
 import { Trial } from "./trial.ts";
 
 interface Kind {
@@ -53,7 +52,7 @@ describe("a host with a firewall", () => {
   let trial: Trial | undefined;
   afterEach(() => trial?.dispose());
 
-  test.each(casesOfSuite(kinds))(
+  test.each(kinds)(
     "$name: doctor fixes it, everything works, it is left as it was",
     async ({ name, start }) => {
       trial = new Trial();
@@ -79,7 +78,7 @@ describe("a host with a firewall", () => {
     },
   );
 
-  longTest("iptables: doctor opens the port of a server that runs without an agent", async () => {
+  test("iptables: doctor opens the port of a server that runs without an agent", async () => {
     trial = new Trial();
     const { own, other } = trial;
     own.run(["iptables", "-A", "INPUT", "-i", "eth0", "-j", "REJECT"]);
@@ -100,7 +99,7 @@ describe("a host with a firewall", () => {
   });
 
   for (const { name, start } of kinds)
-    longTest(`${name}: the commands for a direct path and a public address open them`, async () => {
+    test(`${name}: the commands for a direct path and a public address open them`, async () => {
       trial = new Trial();
       const { own } = trial;
       await start(own);
@@ -128,7 +127,7 @@ describe("a host with a firewall", () => {
       expect(await problems()).toEqual([]);
     });
 
-  longTest("firewalld: the fix lasts when its rules are loaded again", async () => {
+  test("firewalld: the fix lasts when its rules are loaded again", async () => {
     trial = new Trial();
     const { own } = trial;
     await startFirewalld(own);
@@ -137,7 +136,7 @@ describe("a host with a firewall", () => {
     expect(trial.doctor()).toMatchObject({ status: 0, obstacles: [] });
   });
 
-  longTest("nftables: the rules that doctor prints open a table of the host's own", async () => {
+  test("nftables: the rules that doctor prints open a table of the host's own", async () => {
     trial = new Trial();
     const { own } = trial;
     const accepted = "ct state established,related accept; tcp dport 22 accept; meta l4proto icmp accept";

@@ -2,11 +2,10 @@
  * Hosts whose links are managed by another program, which adds and removes addresses and deletes foreign
  * entries. Heddle coexists with it and follows its changes.
  */
-import { afterEach, describe } from "vitest";
+import { afterEach, describe, test } from "vitest";
 import { type Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { startNetworkd, startNetworkManager } from "../lab/root/services.ts";
-import { longTest, shortTest } from "../suite.ts";
 import { Trial } from "./trial.ts";
 
 /** Hands out one address, as a home router does. */
@@ -28,7 +27,7 @@ describe("a host whose links belong to", () => {
   let trial: Trial | undefined;
   afterEach(() => trial?.dispose());
 
-  shortTest("systemd-networkd, which removes foreign routes when it reconfigures a link", async () => {
+  test("systemd-networkd, which removes foreign routes when it reconfigures a link", async () => {
     trial = new Trial();
     const { own, lab } = trial;
     await startNetworkd(own, `Address=${own.address}/24`, `Gateway=${lab.router.address}`);
@@ -42,7 +41,7 @@ describe("a host whose links belong to", () => {
     await trial.connectionWorks();
   });
 
-  longTest("NetworkManager", async () => {
+  test("NetworkManager", async () => {
     trial = new Trial();
     await startNetworkManager(trial.own);
     await trial.connect();
@@ -50,7 +49,7 @@ describe("a host whose links belong to", () => {
     await trial.works();
   });
 
-  longTest("a DHCP client whose lease comes after Heddle has started", async () => {
+  test("a DHCP client whose lease comes after Heddle has started", async () => {
     trial = new Trial();
     const { own, lab } = trial;
     await startNetworkd(own, "DHCP=ipv4");
@@ -61,7 +60,7 @@ describe("a host whose links belong to", () => {
     await trial.works();
   });
 
-  longTest("a DHCP client that gets another address while containers run", async () => {
+  test("a DHCP client that gets another address while containers run", async () => {
     trial = new Trial({ ownJoins: true });
     const { own, other, lab } = trial;
     const server = serveLeases(lab.router, own.address);

@@ -6,8 +6,8 @@ import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
+import type { CacheEntry } from "./cache.ts";
 import { type Background, type Finished, type RunOptions, run, tryRun, waitFor } from "./command.ts";
-import { type DebianRoot, minimalDebian } from "./debian-root.ts";
 import type { Host } from "./host.ts";
 
 /** systemd units that would change settings of the real machine. */
@@ -52,7 +52,7 @@ export class DebianMachine {
   readonly #groups: string;
   #process: Background | undefined;
 
-  constructor(host: Host, { path: base }: DebianRoot = minimalDebian) {
+  constructor(host: Host, { path: base }: CacheEntry) {
     if (!existsSync(base)) throw new Error(`${base} is missing; run the test through npm, which makes it`);
     this.host = host;
     run(["mount", "-t", "tmpfs", "tmpfs", this.#directory]);

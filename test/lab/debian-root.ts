@@ -1,23 +1,8 @@
-/**
- * Debian systems with systemd, for lab machines. Each is built once per machine, online; lab machines are
- * offline.
- */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
-import { dirname } from "node:path";
-import { text } from "node:stream/consumers";
-
-export interface DebianRoot {
-  /** The number at its end changes with the recipe. */
-  readonly path: string;
-  readonly packages: readonly string[];
-  /** A shell command that runs in the finished system. */
-  readonly lastStep: string;
-}
+/** Debian systems with systemd, for lab machines. They are built online, and lab machines are offline. */
+import { buildStep, type CacheEntry, cacheEntry } from "./cache.ts";
 
 /** Reduces apt's lists to the packages in its cache, which saves seconds in each call of apt. */
-export const shortenLists = String.raw`
+const shortenLists = String.raw`
 ls /var/cache/apt/archives | sed "s/_.*//; s/^/Package: /" >/tmp/names
 for list in /var/lib/apt/lists/*_Packages; do
   awk -F "\n" "NR == FNR { keep[\$0]; next } \$1 in keep" /tmp/names RS= ORS="\n\n" $list >/tmp/list
@@ -26,44 +11,44 @@ done
 rm /var/cache/apt/*.bin`;
 
 /** A minimal Debian with Heddle's dependencies in the apt cache. */
-export const minimalDebian: DebianRoot = {
-  path: "/var/cache/heddle-test/debian-bookworm-3",
-  packages: [],
-  lastStep: `apt-get install -y --download-only --no-install-recommends nftables netbase
+export const minimalDebian = debian(
+  "minimal",
+  [],
+  `apt-get install -y --download-only --no-install-recommends nftables netbase
 ${shortenLists}`,
-};
+);
 
 /** A host for containers. Docker, podman and etcd are installed, and their units are disabled. */
-export const containerDebian: DebianRoot = {
-  path: "/var/cache/heddle-test/debian-bookworm-containers-1",
-  packages: ["nftables", "dbus", "docker.io", "podman", "crun", "etcd-server", "busybox-static"],
-  lastStep:
-    "rm -f /etc/systemd/system/*.wants/docker.* /etc/systemd/system/*.wants/containerd.* /etc/systemd/system/*.wants/podman* /etc/systemd/system/*.wants/etcd.*",
-};
+export const containerDebian = debian(
+  "containers",
+  ["nftables", "dbus", "docker.io", "podman", "crun", "etcd-server", "busybox-static"],
+  "rm -f /etc/systemd/system/*.wants/docker.* /etc/systemd/system/*.wants/containerd.* /etc/systemd/system/*.wants/podman* /etc/systemd/system/*.wants/etcd.*",
+);
 
-/** Takes a minute the first time. */
-export async function prepareDebianRoot({ path, packages, lastStep }: DebianRoot): Promise<void> {
-  if (existsSync(path)) return;
-  const making = `${path}.${process.pid}`;
-  mkdirSync(dirname(path), { recursive: true });
-  process.stderr.write(`building a Debian for the package tests: ${path}\n`);
-  const build = spawn(
-    "mmdebstrap",
-    [
+/**
+ * The system on which the commands of the manual run: a server installation with Docker and sshd, whose units are disabled.
+ * The packages that the pages install wait in apt's cache.
+ */
+export const manualDebian = debian(
+  "manual",
+  ["curl", "dbus", "docker.io", "iproute2", "openssh-server"],
+  `apt-get install -y --download-only nftables bind9-dnsutils busybox docker-compose etcd-client etcd-server haproxy jq openssl
+systemctl disable docker.service docker.socket containerd ssh
+${shortenLists}`,
+);
+
+/** `lastStep` is a shell command that runs in the finished system. */
+function debian(name: string, packages: readonly string[], lastStep: string): CacheEntry {
+  return cacheEntry(`debian-${name}`, [import.meta.filename], (folder) =>
+    buildStep([
+      "mmdebstrap",
       "--variant=apt",
       "--mode=root",
       "--skip=cleanup/apt,cleanup/reproducible",
       `--include=${["systemd", "systemd-sysv", ...packages].join(",")}`,
       `--customize-hook=chroot "$1" sh -ec '${lastStep}'`,
       "bookworm",
-      making,
-    ],
-    { stdio: ["ignore", "ignore", "pipe"] },
+      folder,
+    ]),
   );
-  const [stderr, [status]] = await Promise.all([text(build.stderr), once(build, "close")]);
-  if (status !== 0) {
-    rmSync(making, { recursive: true, force: true });
-    throw new Error(`make an empty Debian: status ${status}\n${stderr}`);
-  }
-  renameSync(making, path);
 }

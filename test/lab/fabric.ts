@@ -11,19 +11,73 @@ import { askApi, componentOf } from "./local-api.ts";
 const grpcPort = 8502;
 const serverHttp = "127.0.0.1:8510";
 
-export class Fabric {
-  readonly #serverHost: Host;
+/** What the fabric with one server and the production fabric (`production-fabric.ts`) have in common. */
+export abstract class LabFabric {
+  /** The host of the first server. */
+  protected readonly serverHost: Host;
+  /** The ACL token that has all rights, if the laboratory has turned ACLs on. */
+  readonly adminToken: string | undefined;
+
+  constructor(serverHost: Host, adminToken?: string) {
+    this.serverHost = serverHost;
+    this.adminToken = adminToken;
+  }
+
+  /** Starts all servers and agents. */
+  abstract start(
+    hosts: readonly Host[],
+    serverOptions: readonly string[],
+    agentOptions: (host: Host) => readonly string[],
+  ): Promise<void>;
+  /** Starts or restarts the process that has the host's agent. Resolves when its plugins, DNS and HTTP answer. */
+  abstract startAgent(host: Host, ...options: readonly string[]): Promise<Background>;
+  abstract agent(host: Host): Background;
+  /** Returns the processes' standard error, for a failing test. */
+  abstract logs(): string;
+
+  /** Ends the programs that the hosts do not end by themselves. */
+  async dispose(): Promise<void> {}
+
+  /** Runs a Heddle command on a host with --json and the operator's rights, and returns its output. */
+  ask(host: Host, ...args: readonly string[]): unknown {
+    const text = host.run(host.heddle(...args, "--json"), {
+      env: host.token ? { HEDDLE_TOKEN: host.token } : {},
+    });
+    return text.trim() === "" ? undefined : JSON.parse(text);
+  }
+
+  /** Returns a row of `heddle status` on the host. @throws if any component has failed */
+  component(host: Host, name: string): ComponentStatus | undefined {
+    return componentOf(host, name);
+  }
+
+  /** Applies a network policy to the network `demo`, or to the one given. */
+  applyPolicy(name: string, spec: object, namespace = "demo"): void {
+    const file = join(this.serverHost.dataDir, "policy.json");
+    const kind = { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy" };
+    writeFileSync(file, JSON.stringify({ ...kind, metadata: { name, namespace }, spec }));
+    this.ask(this.serverHost, "policy", "apply", file);
+  }
+}
+
+/** One `heddle server` with the embedded store, and `heddle agent` on each host. */
+export class Fabric extends LabFabric {
   readonly #agents = new Map<Host, Background>();
   #server: Background | undefined;
   #joinToken: string | undefined;
 
-  constructor(serverHost: Host) {
-    this.#serverHost = serverHost;
+  async start(
+    hosts: readonly Host[],
+    serverOptions: readonly string[],
+    agentOptions: (host: Host) => readonly string[],
+  ): Promise<void> {
+    await this.startServer(...serverOptions);
+    await Promise.all(hosts.map((host) => this.startAgent(host, ...agentOptions(host))));
   }
 
   /** Resolves when it answers. */
   async startServer(...options: readonly string[]): Promise<Background> {
-    const host = this.#serverHost;
+    const host = this.serverHost;
     const store = `sqlite:${join(host.dataDir, "store.sqlite")}`;
     const listen = ["--grpc", `${host.address}:${grpcPort}`, "--http", serverHttp];
     this.#server = host.start(
@@ -33,9 +87,8 @@ export class Fabric {
     return this.#server;
   }
 
-  /** Resolves when its plugins, DNS and HTTP answer. */
   async startAgent(host: Host, ...options: readonly string[]): Promise<Background> {
-    const server = `${this.#serverHost.address}:${grpcPort}`;
+    const server = `${this.serverHost.address}:${grpcPort}`;
     const token = this.#token();
     const agent = host.start(
       host.heddle(
@@ -69,30 +122,11 @@ export class Fabric {
     return agent;
   }
 
-  /** Runs a Heddle command on a host with --json and returns its output. */
-  ask(host: Host, ...args: readonly string[]): unknown {
-    const text = host.run(host.heddle(...args, "--json"));
-    return text.trim() === "" ? undefined : JSON.parse(text);
-  }
-
-  /** Returns a row of `heddle status` on the host. @throws if any component has failed */
-  component(host: Host, name: string): ComponentStatus | undefined {
-    return componentOf(host, name);
-  }
-
-  /** Applies a network policy to the network `demo`, or to the one given. */
-  applyPolicy(name: string, spec: object, namespace = "demo"): void {
-    const file = join(this.#serverHost.dataDir, "policy.json");
-    const kind = { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy" };
-    writeFileSync(file, JSON.stringify({ ...kind, metadata: { name, namespace }, spec }));
-    this.ask(this.#serverHost, "policy", "apply", file);
-  }
-
   /** The join token for all nodes, created when the first agent starts. */
   #token(): string {
     if (this.#joinToken === undefined) {
       const body = { uses: 1000, ttlMs: 24 * 3600_000 };
-      this.#joinToken = askApi<{ token: string }>(this.#serverHost, "tokens", {
+      this.#joinToken = askApi<{ token: string }>(this.serverHost, "tokens", {
         prefer: "server",
         body,
       }).token;
@@ -100,7 +134,6 @@ export class Fabric {
     return this.#joinToken;
   }
 
-  /** Returns the processes' standard error, for a failing test. */
   logs(): string {
     const all = [
       ["server", this.#server] as const,

@@ -1,7 +1,7 @@
 /**
  * Observes the fast path of a host in the kernel, without asking its agent.
  *
- * Agents inherit HEDDLE_FAST_PATH, so any suite can show whether the fast path changes a verdict. fabric.ts then requires
+ * Agents inherit HEDDLE_FAST_PATH, so any test file can show whether the fast path changes a verdict. fabric.ts then requires
  * the programs on each node: `HEDDLE_FAST_PATH=true npm test -- test/e2e/trace`.
  */
 import { join } from "node:path";

@@ -77,7 +77,7 @@ export class GrownFabric {
   }
 
   etcdPid(host: Host): number | undefined {
-    return findProcess(`--data-dir=${join(host.dataDir, "etcd", "data")}`, process.getuid?.() ?? 0);
+    return etcdPidOf(host);
   }
 
   /** Kills the server and its etcd. */
@@ -96,4 +96,8 @@ export class GrownFabric {
     for (const host of this.#processes.keys()) await this.kill(host);
     for (const { dataDir } of this.#processes.keys()) await stopEtcd(join(dataDir, "etcd"), systemClock);
   }
+}
+
+export function etcdPidOf({ dataDir }: Host): number | undefined {
+  return findProcess(`--data-dir=${join(dataDir, "etcd", "data")}`, process.getuid?.() ?? 0);
 }

@@ -28,6 +28,8 @@ export class Host {
   readonly confDir: string;
   /** Command prefix that runs a program on this host. */
   readonly enter: readonly string[];
+  /** The ACL token that the operator needs here. `askApi`, `allApplied` and `fabric.ask` send it; `heddle` does not. */
+  token: string | undefined;
   readonly #root: HostRoot | undefined;
   readonly #prefix: string;
   readonly #processes: Background[] = [];

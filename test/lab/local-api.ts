@@ -28,7 +28,7 @@ export function apiCommand(host: Host, path: string, request: ApiRequest = {}): 
   const [first, second] = sockets[prefer];
   const exists = (name: string) => existsSync(join(host.runDir, name));
   const socket = join(host.runDir, !exists(first) && exists(second) ? second : first);
-  const token = process.env["HEDDLE_TOKEN"];
+  const token = host.token ?? process.env["HEDDLE_TOKEN"];
   return [
     "curl",
     "-sS",

@@ -12,7 +12,7 @@ import { heddleCommand } from "./heddle.ts";
 import type { Host } from "./host.ts";
 import { Lab } from "./lab.ts";
 import { componentsOf } from "./local-api.ts";
-import { type EarlierRelease, earlierReleases, programOf } from "./releases.ts";
+import { type EarlierRelease, programOf } from "./releases.ts";
 import { difference } from "./test-cluster.ts";
 
 export const current = { version: currentVersion };
@@ -160,7 +160,7 @@ export class MixedFabric {
     const servers = this.servers.map((server) => `${this.host(server).address}:8502`);
     // Each agent prefers another server, so that both have an agent.
     if (name === "h2") servers.reverse();
-    const wireguard = this.#machine(name).release === earlierReleases.first ? [] : ["--wireguard-go"];
+    const wireguard = this.#machine(name).release.version === "0.1.0" ? [] : ["--wireguard-go"];
     return [
       "agent",
       "--node",

@@ -1,15 +1,13 @@
 /**
- * Programs for `npm run test:long` that Debian lacks: Kubernetes, CoreDNS, Helm, Nomad, Traefik and a current Compose. They come from the folder that
- * `HEDDLE_TEST_PROGRAMS` names. Without that variable, micromamba installs them from conda-forge into a cache (1.2 GB, once
- * per machine). The sandbox has no uplink, so `test/run.ts` does that before it enters it.
+ * Programs that Debian lacks: Kubernetes, CoreDNS, Helm, Nomad, Traefik and a current Compose. They come from the folder that
+ * `HEDDLE_TEST_PROGRAMS` names. Without that variable, micromamba installs them from conda-forge into the cache (1.2 GB).
  *
- * `test/test-files.ts` finds the calls of `programs` in a test and its tools, so write the names as literals. A run leaves
- * out the files whose programs are missing. With `HEDDLE_TEST_PROGRAMS_REQUIRED=1` it fails instead.
+ * `test/prerequisites.ts` finds the calls of `programs` in a test and its tools, so write the names as literals.
  */
 import { spawnSync } from "node:child_process";
-import { hash } from "node:crypto";
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { existsSync, rmSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { buildStep, type CacheEntry, cacheEntry } from "./cache.ts";
 
 const kubernetes = "1.34.3";
 
@@ -30,12 +28,24 @@ const packageOf = {
 
 export type Program = keyof typeof packageOf;
 
-const packages = [...new Set(Object.values(packageOf))];
-const cache = `/var/cache/heddle-tests/programs-${hash("sha256", packages.join(" ")).slice(0, 16)}`;
 const namedFolder = process.env["HEDDLE_TEST_PROGRAMS"];
-const installMaxMs = 600_000;
 
-export const programsFolder = namedFolder ? resolve(namedFolder) : join(cache, "bin");
+const installed = cacheEntry("programs", [import.meta.filename], async (folder) => {
+  const places = ["--root-prefix", join(folder, "root"), "--prefix", join(folder, "programs")];
+  const source = ["--override-channels", "--channel", "conda-forge"];
+  await buildStep([
+    "micromamba",
+    "create",
+    "--quiet",
+    "--yes",
+    ...places,
+    ...source,
+    ...new Set(Object.values(packageOf)),
+  ]);
+  rmSync(join(folder, "root"), { recursive: true, force: true });
+});
+
+export const programsFolder = namedFolder ? resolve(namedFolder) : join(installed.path, "programs/bin");
 
 const advice = namedFolder
   ? `put them into ${programsFolder}, or unset HEDDLE_TEST_PROGRAMS to let micromamba install them`
@@ -52,25 +62,10 @@ export function missingPrograms(names: readonly string[]): string[] {
   return names.filter((name) => !existsSync(join(programsFolder, name)));
 }
 
-/** Fills the cache if it is needed and micromamba is installed. Reports a failure and leaves the programs missing. */
-export function installPrograms(): void {
-  if (namedFolder || existsSync(cache) || spawnSync("micromamba", ["--version"]).error) return;
-  process.stderr.write(`installing from conda-forge into ${cache}: ${packages.join(" ")}\n`);
-  mkdirSync(dirname(cache), { recursive: true });
-  const work = mkdtempSync(`${cache}.`);
-  try {
-    const create = ["create", "--quiet", "--yes", "--root-prefix", join(work, "root")];
-    const source = ["--override-channels", "--channel", "conda-forge"];
-    const { status, stdout, stderr, error } = spawnSync(
-      "micromamba",
-      [...create, "--prefix", join(work, "programs"), ...source, ...packages],
-      { encoding: "utf8", timeout: installMaxMs },
-    );
-    if (status !== 0) process.stderr.write(`micromamba create: ${error?.message ?? stdout + stderr}\n`);
-    else if (!existsSync(cache)) renameSync(join(work, "programs"), cache);
-  } finally {
-    rmSync(work, { recursive: true, force: true });
-  }
+/** Returns the entry of the programs, unless they come from a folder, or are missing and micromamba is not installed. */
+export function condaPrograms(): CacheEntry[] {
+  const isToBeHad = () => existsSync(installed.path) || !spawnSync("micromamba", ["--version"]).error;
+  return !namedFolder && isToBeHad() ? [installed] : [];
 }
 
 /** Returns the test files that cannot run, each with its missing programs. */

@@ -4,7 +4,6 @@
  * stop comes right after the agent answers the call that names the step, so that it hits Docker's next call.
  */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { bySuite } from "../suite.ts";
 import { waitFor } from "./command.ts";
 import type { DockerFabric, Running } from "./docker-fabric.ts";
 import { image } from "./engine.ts";
@@ -13,11 +12,7 @@ import type { Host } from "./host.ts";
 export interface Victim {
   readonly kill: () => Promise<void>;
   readonly start: () => Promise<void>;
-  /** The steps at which `npm test` stops this component. The long suite stops it at all others. */
-  readonly shortSteps?: readonly Step[];
 }
-
-type Step = keyof typeof steps | "a container runs" | "a container with --ip is stopped";
 
 const steps = {
   "an address is requested": "IpamDriver.RequestAddress",
@@ -83,11 +78,8 @@ export function restartMatrix(lab: DockerFabric, victims: Readonly<Record<string
     return lab.inspect(host, "demo", name);
   }
 
-  describe.each(Object.entries(victims))("a %s", (_, { kill, start, shortSteps = [] }) => {
-    const isInSuite = (step: string) =>
-      shortSteps.some((each) => each === step) === bySuite({ short: true, long: false });
-
-    test.each(Object.entries(steps).filter(([step]) => isInSuite(step)))(
+  describe.each(Object.entries(victims))("a %s", (_, { kill, start }) => {
+    test.each(Object.entries(steps))(
       "when %s: nothing leaks and no address is held twice",
       async (_, method) => {
         const name = `c${count++}`;
@@ -114,41 +106,39 @@ export function restartMatrix(lab: DockerFabric, victims: Readonly<Record<string
       },
     );
 
-    if (isInSuite("a container runs"))
-      test("while a container runs: it keeps its address, or gets another when it is started again", async () => {
-        const name = `c${count++}`;
-        const other = run(h2, `n${name}`);
-        const one = run(h1, name);
-        await lab.reaches(one, other.ipv4);
-        await kill();
-        await start();
-        await expectUniqueAddresses();
-        const neighbour = ensureRunning(h2, `n${name}`);
-        const isRunning = lab.docker(h1, "inspect", "-f", "{{.State.Running}}", name) === "true";
-        if (isRunning) expect(lab.pings(one, neighbour.ipv4)).toBe(true);
-        lab.docker(h1, "restart", "-t", "0", name);
-        await expectUniqueAddresses();
-        await lab.reaches(lab.inspect(h1, "demo", name), neighbour.ipv6);
-        await lab.clear();
-      });
+    test("while a container runs: it keeps its address, or gets another when it is started again", async () => {
+      const name = `c${count++}`;
+      const other = run(h2, `n${name}`);
+      const one = run(h1, name);
+      await lab.reaches(one, other.ipv4);
+      await kill();
+      await start();
+      await expectUniqueAddresses();
+      const neighbour = ensureRunning(h2, `n${name}`);
+      const isRunning = lab.docker(h1, "inspect", "-f", "{{.State.Running}}", name) === "true";
+      if (isRunning) expect(lab.pings(one, neighbour.ipv4)).toBe(true);
+      lab.docker(h1, "restart", "-t", "0", name);
+      await expectUniqueAddresses();
+      await lab.reaches(lab.inspect(h1, "demo", name), neighbour.ipv6);
+      await lab.clear();
+    });
 
-    if (isInSuite("a container with --ip is stopped"))
-      test("between two starts with --ip: the container has its address again", async () => {
-        const ip = `10.90.210.${count}`;
-        const name = `c${count++}`;
-        run(h1, name, "--ip", ip);
-        await kill();
-        // Docker retries calls while the agent is down, and the agent returns in time.
-        const stopped = lab.engine(h1).dockerAsync("stop", "-t", "0", name);
-        await start();
-        await stopped;
-        await waitFor(
-          "the container to start",
-          () => lab.engine(h1).tryDocker("start", name).status === 0 || undefined,
-        );
-        expect(lab.inspect(h1, "demo", name).ipv4).toBe(ip);
-        await expectUniqueAddresses();
-        await lab.clear();
-      });
+    test("between two starts with --ip: the container has its address again", async () => {
+      const ip = `10.90.210.${count}`;
+      const name = `c${count++}`;
+      run(h1, name, "--ip", ip);
+      await kill();
+      // Docker retries calls while the agent is down, and the agent returns in time.
+      const stopped = lab.engine(h1).dockerAsync("stop", "-t", "0", name);
+      await start();
+      await stopped;
+      await waitFor(
+        "the container to start",
+        () => lab.engine(h1).tryDocker("start", name).status === 0 || undefined,
+      );
+      expect(lab.inspect(h1, "demo", name).ipv4).toBe(ip);
+      await expectUniqueAddresses();
+      await lab.clear();
+    });
   });
 }

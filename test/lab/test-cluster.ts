@@ -1,6 +1,7 @@
 /**
  * A lab with Heddle on it, as the end-to-end tests need it: a server on the first host, an agent on every
  * host, one network, the CNI plugin installed, and methods for the queries of operators and workloads.
+ * `openProduction` of `production-fabric.ts` returns the same with three servers, TLS and ACLs.
  */
 
 import { allApplied } from "./barrier.ts";
@@ -8,7 +9,7 @@ import type { CniResult } from "./cni-result.ts";
 import { CniRuntime, type NetworkList, type PluginConf } from "./cni-runtime.ts";
 import { type Background, type Finished, waitFor } from "./command.ts";
 import type { Container } from "./container.ts";
-import { Fabric } from "./fabric.ts";
+import { Fabric, type LabFabric } from "./fabric.ts";
 import type { Host } from "./host.ts";
 import { Lab } from "./lab.ts";
 import { askApi } from "./local-api.ts";
@@ -47,9 +48,9 @@ export interface HttpAnswer {
 const network = "demo";
 const defaultPools = ["10.90.0.0/16", "fd90::/64"];
 
-export class TestCluster {
+export class TestCluster<F extends LabFabric = Fabric> {
   readonly lab: Lab;
-  readonly fabric: Fabric;
+  readonly fabric: F;
   /** Snapshots of the hosts before Heddle started. */
   readonly before = new Map<Host, readonly string[]>();
   readonly #hosts = new Map<string, Host>();
@@ -57,11 +58,17 @@ export class TestCluster {
   readonly #agentOptions: (host: Host) => readonly string[];
   #members = 0;
 
-  static async open(spec: ClusterSpec): Promise<TestCluster> {
-    const cluster = new TestCluster(spec);
+  static open(spec: ClusterSpec): Promise<TestCluster> {
+    return TestCluster.openWith(spec, (first) => new Fabric(first));
+  }
+
+  static async openWith<F extends LabFabric>(
+    spec: ClusterSpec,
+    fabricAt: (first: Host) => F,
+  ): Promise<TestCluster<F>> {
+    const cluster = new TestCluster(spec, fabricAt);
     try {
-      await cluster.fabric.startServer(...(spec.server ?? []));
-      await Promise.all(cluster.hosts.map((host) => cluster.startAgent(host)));
+      await cluster.fabric.start(cluster.hosts, spec.server ?? [], cluster.#agentOptions);
       // An agent reports its start after 3 s even if it has not joined yet.
       await cluster.connected();
       const [first] = cluster.hosts;
@@ -77,7 +84,7 @@ export class TestCluster {
     }
   }
 
-  private constructor({ hosts, agent = () => [] }: ClusterSpec) {
+  private constructor({ hosts, agent = () => [] }: ClusterSpec, fabricAt: (first: Host) => F) {
     this.lab = new Lab();
     this.#agentOptions = agent;
     for (const [name, segment] of Object.entries(hosts))
@@ -85,7 +92,7 @@ export class TestCluster {
     for (const host of this.hosts) this.before.set(host, host.snapshot());
     const [first] = this.hosts;
     if (!first) throw new Error("a cluster needs a host");
-    this.fabric = new Fabric(first);
+    this.fabric = fabricAt(first);
   }
 
   get hosts(): readonly Host[] {
@@ -120,10 +127,10 @@ export class TestCluster {
     });
   }
 
-  /** A new container, attached. */
-  async attach(host: Host): Promise<Member> {
+  /** A new container, attached. `labels` has the form `app=web`. */
+  async attach(host: Host, labels?: string): Promise<Member> {
     const container = this.container(host);
-    const result = await this.cni(host).add(container.attachment);
+    const result = await this.cni(host).add({ ...container.attachment, ...(labels && { args: labels }) });
     return { host, container, ipv4: ipv4Of(result), result };
   }
 
@@ -147,7 +154,7 @@ export class TestCluster {
     return host.tryRun(["dig", "+tries=1", "+time=2", ...server, ...options]);
   }
 
-  /** A request to the host's own API. */
+  /** A request to the host's own API, with the admin token if the fabric has one. */
   async http(host: Host, method: string, path: string, body?: unknown): Promise<HttpAnswer> {
     const data =
       body === undefined ? [] : ["--data-binary", typeof body === "string" ? body : JSON.stringify(body)];
@@ -160,6 +167,7 @@ export class TestCluster {
       method,
       "--max-time",
       "15",
+      ...(this.fabric.adminToken ? ["--oauth2-bearer", this.fabric.adminToken] : []),
       ...data,
       `http://127.0.0.1:8500${path}`,
     ];
@@ -231,6 +239,7 @@ export class TestCluster {
   }
 
   async dispose(): Promise<void> {
+    await this.fabric.dispose();
     await this.lab.dispose();
   }
 

@@ -10,7 +10,7 @@ import { announcedTable } from "../../overlay/index.ts";
 import { CniRuntime } from "../lab/cni-runtime.ts";
 import { waitFor } from "../lab/command.ts";
 import { current, type HostName, MixedFabric, type Workload } from "../lab/mixed-fabric.ts";
-import { earlierReleases } from "../lab/releases.ts";
+import { earlierRelease } from "../lab/releases.ts";
 
 const fabric = new MixedFabric(current, "etcd");
 const poll = { interval: 500, timeout: 60_000 };
@@ -120,8 +120,8 @@ test("a node says that its pool is full, until containers elsewhere have release
   await expect.poll(() => fabric.component("h2", "ipam")?.state, poll).toBe("ok");
 }, 120_000);
 
-test("an added pool works on running agents, also on one of the previous release", async () => {
-  await fabric.install("h1", earlierReleases.third);
+test("an added pool works on running agents, also on one of release 0.3.0", async () => {
+  await fabric.install("h1", earlierRelease("0.3.0"));
   expect(who("s2", web.addresses[0])).toMatchObject({
     kind: "unobserved",
     node: "h1",

@@ -2,10 +2,10 @@
 import { afterAll, expect, test } from "vitest";
 import type { CheckShape } from "../../api/index.ts";
 import { current, MixedFabric } from "../lab/mixed-fabric.ts";
-import { earlierReleases } from "../lab/releases.ts";
+import { earlierRelease } from "../lab/releases.ts";
 
-const previous = earlierReleases.third;
-const fabric = new MixedFabric(previous);
+const earlier = earlierRelease("0.3.0");
+const fabric = new MixedFabric(earlier);
 afterAll(() => fabric.dispose());
 
 const put = (path: string, body = "") =>
@@ -33,7 +33,7 @@ test("a check of an earlier agent has a time while the server has this release",
   await fabric.install("s1", current);
   await expect.poll(check).toEqual(dated);
 
-  await fabric.install("s1", previous, "--rollback", previous.version);
+  await fabric.install("s1", earlier, "--rollback", earlier.version);
   await expect.poll(check).toMatchObject({ status: "critical" });
   expect(check()).not.toHaveProperty("changedAtMs");
 });

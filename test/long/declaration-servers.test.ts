@@ -1,11 +1,11 @@
-/** Sets with two servers on etcd: a server that is killed during an apply, and one of the previous release. */
+/** Sets with two servers on etcd: a server that is killed during an apply, and one of release 0.4.0. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import { heddleCommand } from "../lab/heddle.ts";
 import { current, type HostName, MixedFabric } from "../lab/mixed-fabric.ts";
-import { earlierReleases } from "../lab/releases.ts";
+import { earlierRelease } from "../lab/releases.ts";
 
 const keyCount = 200;
 let fabric: MixedFabric;
@@ -56,8 +56,8 @@ test("two applies at once end with one of the two files", async () => {
     .toMatchObject({ state: "ok", summary: "1 set as declared" });
 });
 
-test("a server of the previous release refuses sets, and the other server restores them", async () => {
-  await fabric.install("s1", earlierReleases.fourth);
+test("a server of release 0.4.0 refuses sets, and the other server restores them", async () => {
+  await fabric.install("s1", earlierRelease("0.4.0"));
   const [declared] = values();
   expect((await heddle("s1", "apply", declare("d"))).stderr).toContain(
     "the server runs a release before 0.5.0",

@@ -10,7 +10,7 @@ import type { PathsDetails } from "../../features/index.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { askApi } from "../lab/local-api.ts";
-import { earlierReleases, programOf } from "../lab/releases.ts";
+import { earlierRelease, programOf } from "../lab/releases.ts";
 import { TestCluster } from "../lab/test-cluster.ts";
 
 let cluster: TestCluster;
@@ -170,7 +170,7 @@ test("a stopped agent, a drained node, a node that is down and an earlier releas
     "--data-dir",
     far.dataDir,
   );
-  const earlier = far.start([programOf(earlierReleases.third), ...agent]);
+  const earlier = far.start([programOf(earlierRelease("0.3.0")), ...agent]);
   await names(h1, [], ({ summary }) => summary.includes("not observed: far (its release answers no probes)"));
   await earlier.killHard();
   await cluster.startAgent(far);

@@ -21,7 +21,7 @@ import {
   reaches,
 } from "../lab/peer-fabric.ts";
 import { PingStream } from "../lab/ping-stream.ts";
-import { earlierReleases, programOf } from "../lab/releases.ts";
+import { earlierRelease, programOf } from "../lab/releases.ts";
 import { startResolved } from "../lab/root/services.ts";
 
 vi.setConfig({ testTimeout: 240_000 });
@@ -255,7 +255,7 @@ test("a node of release 0.5.0 prevents new peers, and stays closed to the presen
   });
   const joining = ["--node", "old", "--server", `${other.address}:8502`, "--join-token", token];
   const places = ["--data-dir", old.dataDir, "--run-dir", old.runDir, "--no-docker", "--json"];
-  await ready(old.start([programOf(earlierReleases.fifth), "agent", ...joining, ...places]));
+  await ready(old.start([programOf(earlierRelease("0.5.0")), "agent", ...joining, ...places]));
   await waitFor(
     "the row",
     () => componentOf(gateway, "peers")?.summary.includes("containers of old"),
@@ -263,6 +263,8 @@ test("a node of release 0.5.0 prevents new peers, and stays closed to the presen
   );
   expect(fabric.peer("add", "late", "--network", "demo").stderr).toMatch(/node old .*lacks WireGuard peers/);
 
+  const withPeers = gateway.heddle("down", "--rollback", "0.6.0", "--dry-run", "--data-dir", gateway.dataDir);
+  expect(gateway.run(withPeers)).not.toContain("umount");
   const rollback = gateway.heddle("down", "--rollback", "0.5.0", "--data-dir", gateway.dataDir);
   expect((await gateway.runAsync(rollback)).stderr).toContain("WireGuard peers");
   expect((await gateway.runAsync([...rollback, "--force"])).stdout).toContain("umount");

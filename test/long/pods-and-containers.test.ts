@@ -1,6 +1,6 @@
 /**
- * Policies between pods, containers and nodes, with a real API server and kube-proxy, beside an agent of the previous
- * release. The tests build on each other.
+ * Policies between pods, containers and nodes, with a real API server and kube-proxy, beside an agent of
+ * release 0.3.0. The tests build on each other.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -14,7 +14,7 @@ import type { Host } from "../lab/host.ts";
 import { componentsOf } from "../lab/local-api.ts";
 import { type Attached, PodFabric, podPools } from "../lab/pod-fabric.ts";
 import { programs } from "../lab/programs.ts";
-import { earlierReleases, programOf } from "../lab/releases.ts";
+import { earlierRelease, programOf } from "../lab/releases.ts";
 
 const poll = { interval: 20, timeout: 60_000 };
 /** A probe that takes longer counts as refused, so each refusal is checked beside a probe that passes. */
@@ -116,9 +116,9 @@ test("pods are closed from their first packet until a server has copied the clus
   await isClosed(web, db, 80);
 });
 
-test("an agent of the previous release ignores the cluster's policies, and no status complains", async () => {
-  const previous = (...args: readonly string[]) => [
-    programOf(earlierReleases.third),
+test("an agent of release 0.3.0 ignores the cluster's policies, and no status complains", async () => {
+  const earlier = (...args: readonly string[]) => [
+    programOf(earlierRelease("0.3.0")),
     ...args,
     "--run-dir",
     h3.runDir,
@@ -126,16 +126,16 @@ test("an agent of the previous release ignores the cluster's policies, and no st
   ];
   const { token } = fabric.ask(h1, "token", "create") as { token: string };
   const joining = ["--node", "h3", "--server", `${h1.address}:8502`, "--join-token", token];
-  const agent = h3.start(previous("agent", ...joining, "--no-docker", "--data-dir", h3.dataDir));
+  const agent = h3.start(earlier("agent", ...joining, "--no-docker", "--data-dir", h3.dataDir));
   await ready(agent);
   const faults = (rows: ProcessStatus["components"]) => rows.filter(({ state }) => state !== "ok");
-  await expect.poll(() => faults(rowsOf(h3, previous("status"))), { ...poll, ...commandPoll }).toEqual([]);
-  h3.run(previous("cni", "install", "--bin-dir", h3.binDir, "--conf-dir", h3.confDir));
+  await expect.poll(() => faults(rowsOf(h3, earlier("status"))), { ...poll, ...commandPoll }).toEqual([]);
+  h3.run(earlier("cni", "install", "--bin-dir", h3.binDir, "--conf-dir", h3.confDir));
   report = listening(await pods.attach(h3, "default", "app=report"));
   other = listening(await pods.attach(h3, "default", "app=db"));
   await opens(web, other, 80);
   expect(row(h2, "releases")?.state).toBe("ok");
-  expect(h3.run(previous("policy", "ls"))).toMatch(/"namespace": ?"prod:default"/);
+  expect(h3.run(earlier("policy", "ls"))).toMatch(/"namespace": ?"prod:default"/);
 
   const named = {
     podSelector: app("db"),

@@ -1,4 +1,4 @@
-/** Network policies beside the previous release, and nodes as their peers with every backend and both families. */
+/** Network policies beside release 0.2.0, and nodes as their peers with every backend and both families. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, onTestFailed, test } from "vitest";
@@ -9,7 +9,7 @@ import { waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
 import { current, MixedFabric, type Release } from "../lab/mixed-fabric.ts";
-import { earlierReleases } from "../lab/releases.ts";
+import { earlierRelease } from "../lab/releases.ts";
 
 const nodes = { namespaceSelector: { matchLabels: { "heddle.io/nodes": "true" } } };
 const fromWeb = { podSelector: { matchLabels: { app: "web" } } };
@@ -61,9 +61,9 @@ async function becomes(state: "open" | "closed", from: Container | Host, address
 }
 
 test.each(["s1", "h1", "h2"] as const)(
-  "a member that a client added under the previous release ends with the upgrade of %s",
+  "a member that a client added under release 0.2.0 ends with the upgrade of %s",
   async (upgraded) => {
-    await start(earlierReleases.second, ["vxlan"]);
+    await start(earlierRelease("0.2.0"), ["vxlan"]);
     const db = await fabric.attach("h2", "vxlan", "app=db");
     const web = await fabric.attach("h1", "vxlan", "app=web");
     const other = await fabric.attach("h1", "vxlan", "app=other");

@@ -5,9 +5,9 @@ import { afterEach, expect, onTestFailed, test } from "vitest";
 import type { Trace } from "../../api/index.ts";
 import { waitFor } from "../lab/command.ts";
 import { current, MixedFabric, type Release, type Workload } from "../lab/mixed-fabric.ts";
-import { earlierReleases } from "../lab/releases.ts";
+import { earlierRelease } from "../lab/releases.ts";
 
-const { fourth: previous } = earlierReleases;
+const earlier = earlierRelease("0.4.0");
 const selecting = (app: string) => ({ podSelector: { matchLabels: { app } } });
 const closed = selecting("db");
 const byName = {
@@ -86,7 +86,7 @@ test("a policy in audit mode reports what it refuses once it is enforced, also i
 });
 
 test("both features wait for the last upgrade, and a forced rollback neither enforces an audit nor opens a name", async () => {
-  await start(previous, "vxlan");
+  await start(earlier, "vxlan");
   const web = await fabric.attach("h2", "vxlan", "app=web");
   const other = await fabric.attach("h2", "vxlan");
   const db = await fabric.attach("h2", "vxlan", "app=db");
@@ -110,9 +110,9 @@ test("both features wait for the last upgrade, and a forced rollback neither enf
   expect(refusals()).toEqual(["", ""]);
   await becomes("closed", web, other);
   const listed = fabric.heddle("h1", "policy", "ls", "--json");
-  await expect(fabric.down("h2", "--rollback", previous.version)).rejects.toThrow("lacks policies");
+  await expect(fabric.down("h2", "--rollback", earlier.version)).rejects.toThrow("lacks policies");
   for (const name of ["h2", "s1"] as const)
-    await fabric.install(name, previous, "--rollback", previous.version, "--force");
+    await fabric.install(name, earlier, "--rollback", earlier.version, "--force");
   await waitFor("the earlier agent's rules", () =>
     fabric.component("h2", "policies")?.summary.includes("ingress of 0 endpoints and egress of 1"),
   );

@@ -1,11 +1,23 @@
 /** The production guide and its second day work as they are written, the second under continuous traffic. */
 import { expect, test } from "vitest";
+import { parse } from "yaml";
 import { waitFor } from "../lab/command.ts";
+import type { PackagedHost } from "../lab/packaged-hosts.ts";
+import { productionSettings } from "../lab/production-fabric.ts";
 import { type Interlude, type InterruptedPage, Reader } from "../manual/reader.ts";
 import { ShopTraffic } from "../manual/shop-traffic.ts";
 
 const reader = new Reader();
 const etcdPid = "grep -lsa -e '--data-dir=/var/lib/heddle/etc[d]' /proc/[0-9]*/cmdline || true";
+
+const settingsOf = (machine: PackagedHost): unknown => parse(machine.sh("cat /etc/heddle/heddle.yaml"));
+
+/** The laboratory that stands for this fabric in other tests must have the same settings. */
+const likeTheLaboratory: Interlude = async (machine) => {
+  const drawn = { "default-pool": expect.anything() };
+  expect(settingsOf(machine("s1"))).toEqual({ ...productionSettings.firstServer, ...drawn });
+  expect(settingsOf(machine("s2"))).toEqual(productionSettings.furtherServer);
+};
 
 /** Leaves three servers, as it has found them. */
 const packageAndUnits: Interlude = async (machine) => {
@@ -35,6 +47,7 @@ const packageAndUnits: Interlude = async (machine) => {
   await waitFor("the server to be forgotten", () => s1.sh("heddle server forget s3"));
   await waitFor("the node to be forgotten", () => s1.sh("heddle node forget s3 --force"));
   s3.sh(`apt-get purge -y heddle; apt-get install -y /root/heddle_*.deb; heddle join ${word("node")}`);
+  expect(settingsOf(s3)).toEqual(productionSettings.node(s1.host.address));
   s3.sh(`heddle join ${word("server")}; heddle kv get drill`);
   expect(s3.property("heddle-agent", "UnitFileState")).toBe("disabled");
   await whole();
@@ -95,5 +108,5 @@ const nothingLeft: Interlude = async (machine) => {
 };
 
 test("three empty machines become a fabric that survives its second day", { timeout: 900_000 }, () =>
-  reader.follow(["guides/production.md", packageAndUnits, secondDay(), nothingLeft]),
+  reader.follow(["guides/production.md", likeTheLaboratory, packageAndUnits, secondDay(), nothingLeft]),
 );

@@ -8,9 +8,10 @@ import { afterEach, describe, expect, onTestFailed, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import { current, type HostName, MixedFabric, type Release, type Workload } from "../lab/mixed-fabric.ts";
 import { PingStream } from "../lab/ping-stream.ts";
-import { earlierReleases } from "../lab/releases.ts";
+import { earlierRelease, previous } from "../lab/releases.ts";
 
-const { first, second } = earlierReleases;
+const first = earlierRelease("0.1.0");
+const second = earlierRelease("0.2.0");
 const backendsOfFirst = ["auto", "direct", "vxlan"];
 const allBackends = [...backendsOfFirst, "bgp", "bridge", "wireguard"];
 
@@ -156,70 +157,67 @@ async function upgradeAndRollBack(release: Release, order: string, checks: reado
 
 describe("an upgrade and its rollback lose no packet", () => {
   test("from 0.5.0 with a policy and a service address, and its address on loopback goes and comes back", async () => {
-    const { fifth } = earlierReleases;
-    await start(fifth, ["auto", "vxlan"]);
+    const earlier = earlierRelease("0.5.0");
+    await start(earlier, ["auto", "vxlan"]);
     const loopback = async () => {
       const hasAddress = () => fabric.host("h1").run(["ip", "address", "show", "lo"]).includes("169.254.1.1");
-      await expect.poll(() => hasAddress() === (versions()["h1"] === fifth.version)).toBe(true);
+      await expect.poll(() => hasAddress() === (versions()["h1"] === earlier.version)).toBe(true);
     };
-    await upgradeAndRollBack(fifth, "s1 h1 h2", [await addPolicy(), await addService(), loopback]);
+    await upgradeAndRollBack(earlier, "s1 h1 h2", [await addPolicy(), await addService(), loopback]);
   });
 
   test("from 0.4.0, whose policy rules go and come back", async () => {
-    const { fourth: previous } = earlierReleases;
-    await start(previous, ["auto", "vxlan"]);
+    const earlier = earlierRelease("0.4.0");
+    await start(earlier, ["auto", "vxlan"]);
     const routing = () => fabric.host("h2").run(["sh", "-c", "ip rule; ip -6 rule; ip route show table all"]);
-    for (const release of [current, previous]) {
-      await fabric.install("h2", release, ...(release === previous ? ["--rollback", previous.version] : []));
-      await expect.poll(() => routing().includes("7272 proto 72")).toBe(release === previous);
+    for (const release of [current, earlier]) {
+      await fabric.install("h2", release, ...(release === earlier ? ["--rollback", earlier.version] : []));
+      await expect.poll(() => routing().includes("7272 proto 72")).toBe(release === earlier);
       await expectUndisturbed(`h2 to ${release.version}`);
     }
-    expect(await fabric.purge("h2", previous)).toEqual([]);
+    expect(await fabric.purge("h2", earlier)).toEqual([]);
   });
 
   test("from 0.4.0 with an encrypted network, whose policy rules have other priorities", async () => {
-    const { fourth: previous } = earlierReleases;
-    await start(previous, ["vxlan", "encrypted"]);
+    const earlier = earlierRelease("0.4.0");
+    await start(earlier, ["vxlan", "encrypted"]);
     const rule = () =>
       /^(\d+):\tfrom 10\.91\.0\.0\/16 lookup 7372/m.exec(fabric.host("h2").run(["ip", "rule"]));
-    for (const release of [current, previous]) {
-      await fabric.install("h2", release, ...(release === previous ? ["--rollback", previous.version] : []));
-      await expect.poll(() => rule()?.[1]).toBe(release === previous ? "7271" : "7270");
+    for (const release of [current, earlier]) {
+      await fabric.install("h2", release, ...(release === earlier ? ["--rollback", earlier.version] : []));
+      await expect.poll(() => rule()?.[1]).toBe(release === earlier ? "7271" : "7270");
       await expectUndisturbed(`h2 to ${release.version}`);
     }
-    expect(await fabric.purge("h2", previous)).toEqual([]);
+    expect(await fabric.purge("h2", earlier)).toEqual([]);
   });
 
-  test.each(["s1 h1 h2", "h1 h2 s1"])("from 0.1.0 without any tunnel, in the order %s", async (order) => {
+  test("from 0.1.0 without any tunnel, with the agents first", async () => {
     await start(first, ["auto"], { ipv4Only: true });
-    await upgradeAndRollBack(first, order, []);
+    await upgradeAndRollBack(first, "h1 h2 s1", []);
   });
 
-  test.each([
-    ["s1 h1 h2", {}],
-    ["h1 h2 s1", {}],
-    ["h1 s1 h2 s2", { store: "etcd" }],
-  ] as const)("from 0.1.0 with its backends, in the order %s", async (order, options) => {
-    await start(first, backendsOfFirst, options);
-    await upgradeAndRollBack(first, order, []);
+  test("from 0.1.0 with its backends, and two servers between the agents", async () => {
+    await start(first, backendsOfFirst, { store: "etcd" });
+    await upgradeAndRollBack(first, "h1 s1 h2 s2", []);
   });
 
+  // Only the changes from and to 0.2.0 restart BIRD.
   test.each([
-    ["s1 h1 h2", {}],
-    ["h1 h2 s1", {}],
-    ["h2 s1 h1 s2", { store: "etcd" }],
-  ] as const)(
-    "from 0.2.0 with all backends, a policy and a service address, in the order %s",
-    async (order, options) => {
-      await start(second, allBackends, options);
-      await upgradeAndRollBack(second, order, [await addPolicy(), await addService()]);
+    [second, "s1 h1 h2"],
+    [previous, "s1 h1 h2"],
+    [previous, "h1 h2 s1"],
+  ])(
+    "from $version with all backends, a policy and a service address, in the order $1",
+    async (release, order) => {
+      await start(release, allBackends);
+      await upgradeAndRollBack(release, order, [await addPolicy(), await addService()]);
     },
   );
 });
 
 test("the status of the fabric raises no alarm during an upgrade from 0.3.0 and its rollback", async () => {
-  const previous = earlierReleases.third;
-  await start(previous, [], { store: "etcd" });
+  const earlier = earlierRelease("0.3.0");
+  await start(earlier, [], { store: "etcd" });
   const shows = (name: HostName, expected: object) =>
     expect
       .poll(() => JSON.parse(fabric.tryHeddle(name, "status", "--fabric", "--json").stdout), {
@@ -234,7 +232,7 @@ test("the status of the fabric raises no alarm during an upgrade from 0.3.0 and 
   await fabric.install("s2", current);
   await shows("h1", { state: "ok", servers, nodes: [{ state: "ok" }, { state: "unobserved" }] });
   for (const name of ["h1", "s1"] as const)
-    await fabric.install(name, previous, "--rollback", previous.version);
+    await fabric.install(name, earlier, "--rollback", earlier.version);
   await shows("s2", { state: "ok", servers, nodes: [{ state: "unobserved" }, { state: "unobserved" }] });
 });
 

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { current, type HostName, MixedFabric } from "../lab/mixed-fabric.ts";
-import { earlierReleases } from "../lab/releases.ts";
+import { earlierRelease } from "../lab/releases.ts";
 
 let fabric: MixedFabric;
 
@@ -42,7 +42,7 @@ test("the barrier survives the loss of the client's server", async () => {
 });
 
 test("an agent of an earlier release is named, and passes the request on", async () => {
-  await fabric.install("h2", earlierReleases.fourth);
+  await fabric.install("h2", earlierRelease("0.4.0"));
   const h2 = fabric.host("h2");
   const { status, stdout } = h2.tryRun(h2.heddle("wait"));
   expect(status).toBe(1);

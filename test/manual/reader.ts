@@ -7,11 +7,11 @@ import { copyFileSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { waitFor } from "../lab/command.ts";
 import { debianPackage } from "../lab/debian-package.ts";
+import { manualDebian } from "../lab/debian-root.ts";
 import { Lab } from "../lab/lab.ts";
 import { OutsideNames } from "../lab/outside-names.ts";
 import { PackagedHost } from "../lab/packaged-hosts.ts";
 import { projectRoot } from "../rules/source-files.ts";
-import { manualDebian } from "./debian.ts";
 import { pasted, type Step, showsOutput, stepsOf } from "./page.ts";
 
 /** Stands in for the image `busybox` of Docker Hub. */

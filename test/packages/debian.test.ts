@@ -1,23 +1,23 @@
 /**
  * The Debian package on a machine with nothing but Debian: installed by apt, started by systemd, upgraded,
- * removed and purged. Each step builds on the previous one of its suite.
+ * removed and purged. Each step builds on the previous one.
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { buildEtcdDebian } from "../../packaging/etcd-package.ts";
 import { ready, run, waitFor } from "../lab/command.ts";
 import { DebianMachine } from "../lab/debian-machine.ts";
 import { debianPackage, etcdPackage } from "../lab/debian-package.ts";
+import { minimalDebian } from "../lab/debian-root.ts";
 import { Lab } from "../lab/lab.ts";
 import { projectRoot } from "../rules/source-files.ts";
-import { longBeforeAll, longTest, shortTest } from "../suite.ts";
 
 const lab = new Lab();
 const host = lab.addHost("debian", 1);
-const debian = new DebianMachine(host);
+const debian = new DebianMachine(host, minimalDebian);
 /** Only the restore boots it. */
-const worker = new DebianMachine(lab.addHost("worker", 1));
+const worker = new DebianMachine(lab.addHost("worker", 1), minimalDebian);
 const apt = (...args: readonly string[]) =>
   debian.run(["env", "DEBIAN_FRONTEND=noninteractive", "apt-get", "-y", "--no-install-recommends", ...args]);
 const inMachine = (path: string) => join(debian.root, path);
@@ -45,7 +45,7 @@ afterAll(async () => {
   await lab.dispose();
 });
 
-shortTest("apt installs it with nftables, netbase and nothing else, and nothing starts or changes", () => {
+test("apt installs it with nftables, netbase and nothing else, and nothing starts or changes", () => {
   const installed = apt("install", "/srv/heddle.deb");
   expect(installed).toContain("systemctl enable --now heddle");
   const names = [...installed.matchAll(/^Setting up (\S+?)(?::\S+)? /gm)].map((match) => match[1] ?? "");
@@ -55,20 +55,20 @@ shortTest("apt installs it with nftables, netbase and nothing else, and nothing 
   expect(host.snapshot()).toEqual(network);
 });
 
-shortTest("systemd finds no fault in the units", () => {
+test("systemd finds no fault in the units", () => {
   const units = readdirSync(join(projectRoot, "examples/systemd"));
   const { status, stderr } = debian.tryRun(["systemd-analyze", "verify", "--man=no", ...units]);
   expect(stderr).toBe("");
   expect(status).toBe(0);
 });
 
-shortTest("it opens the data of an earlier release, and answers as soon as systemctl returns", () => {
+test("it opens the data of an earlier release, and answers as soon as systemctl returns", () => {
   startWithEarlierData();
   expect(heddle("kv", "get", "shop/motto")).toBe("woven before");
   expect(heddle("network", "ls")).toMatch(/^shop +10\.90\.0\.0\/16/m);
 });
 
-shortTest("it serves names, and gives containers addresses", async () => {
+test("it serves names, and gives containers addresses", async () => {
   await waitFor("the existing service", () => dig("loom").includes("192.0.2.7") || undefined);
   await registerWeb();
   heddle("cni", "install", "--network", "shop");
@@ -78,7 +78,7 @@ shortTest("it serves names, and gives containers addresses", async () => {
   expect(heddle("status")).toMatch(/^overlay +ok/m);
 });
 
-shortTest("its log has the priorities of the journal, and a reload fails with a wrong file", () => {
+test("its log has the priorities of the journal, and a reload fails with a wrong file", () => {
   const installed = readFileSync(settingsFile, "utf8");
   writeFileSync(settingsFile, "zoen: b\n");
   expect(debian.tryRun(["systemctl", "reload", "heddle"]).status).toBe(1);
@@ -91,7 +91,7 @@ shortTest("its log has the priorities of the journal, and a reload fails with a 
   expect(debian.run(["sh", "-c", "cat /proc/$(systemctl show -P MainPID heddle)/comm"])).toBe("heddle\n");
 });
 
-shortTest("an upgrade restarts it without losing a container's packet", async () => {
+test("an upgrade restarts it without losing a container's packet", async () => {
   const before = debian.run(["systemctl", "show", "--property=MainPID", "heddle"]);
   const ping = host.start(["ping", "-i0.05", "-W5", container.address]);
   // Earlier releases have no such file, and their hosts keep the log in JSON.
@@ -108,15 +108,7 @@ shortTest("an upgrade restarts it without losing a container's packet", async ()
   for (let echo = 1; echo < sent; echo++) expect(ping.stdout).toContain(`icmp_seq=${echo} ttl=`);
 });
 
-longBeforeAll(async () => {
-  apt("install", "/srv/heddle.deb");
-  startWithEarlierData();
-  await registerWeb();
-  heddle("cni", "install", "--network", "shop");
-  container = attachContainer();
-});
-
-longTest("a removal and a purge are refused while a container is connected", () => {
+test("a removal and a purge are refused while a container is connected", () => {
   for (const action of ["remove", "purge"]) {
     const { status, stderr } = debian.tryRun(["apt-get", "-y", action, "heddle"]);
     expect(status).not.toBe(0);
@@ -126,7 +118,7 @@ longTest("a removal and a purge are refused while a container is connected", () 
   }
 });
 
-longTest("a removal cleans up the kernel and keeps the data, which a reinstallation uses", async () => {
+test("a removal cleans up the kernel and keeps the data, which a reinstallation uses", async () => {
   await end(container);
   apt("remove", "heddle");
   expect(host.snapshot()).toEqual(network);
@@ -137,7 +129,7 @@ longTest("a removal cleans up the kernel and keeps the data, which a reinstallat
   await waitFor("the existing services", () => (dig("loom") !== "" && dig("web") !== "") || undefined);
 });
 
-longTest("a purge leaves no file, route, rule or setting", async () => {
+test("a purge leaves no file, route, rule or setting", async () => {
   heddle("cni", "install", "--network", "shop");
   await end(attachContainer());
   expect(host.snapshot()).not.toEqual(network);
@@ -147,7 +139,7 @@ longTest("a purge leaves no file, route, rule or setting", async () => {
   expect(filesOf(debian.root)).toEqual(files);
 });
 
-longTest("heddle-etcd brings only the program and its licences", () => {
+test("heddle-etcd brings only the program and its licences", () => {
   etcdPackage(buildEtcdDebian, inMachine("srv"));
   const before = new Set(filesOf(debian.root));
   debian.run(["sh", "-c", "cd /srv && apt install ./heddle-etcd_*.deb"]);
@@ -158,14 +150,14 @@ longTest("heddle-etcd brings only the program and its licences", () => {
   expect(filesOf(debian.root)).toEqual([...before]);
 });
 
-longTest("an upgrade from a release whose configuration is a conffile keeps it without a question", () => {
+test("an upgrade from a release whose configuration is a conffile keeps it without a question", () => {
   debian.run(["sh", "-ec", earlierPackage]);
   writeFileSync(settingsFile, "zone: b\n");
   apt("install", "/srv/heddle.deb");
   expect(readFileSync(settingsFile, "utf8")).toBe("zone: b\n");
 });
 
-longTest("init changes nothing in a dry run, without root, or with a key of another set-up", () => {
+test("init changes nothing in a dry run, without root, or with a key of another set-up", () => {
   const before = filesWithoutCache();
   expect(heddle("init", "--dry-run")).toMatch(/^TCP 0.0.0.0:8502 .*^\S+\/18 +containers/ms);
   const asNobody = debian.tryRun(["setpriv", "--reuid=65534", "heddle", "init"]);
@@ -177,7 +169,7 @@ longTest("init changes nothing in a dry run, without root, or with a key of anot
   expect(host.snapshot()).toEqual(network);
 });
 
-longTest("init continues after it was killed, and then has nothing more to change", () => {
+test("init continues after it was killed, and then has nothing more to change", () => {
   killedAtSystemctl("init");
   const first = setUp("init");
   expect(first.changes.map(({ kind }) => kind)).toEqual(["enable", "acl", "token", "enable", "start"]);
@@ -193,96 +185,88 @@ longTest("init continues after it was killed, and then has nothing more to chang
   expect(refusal("join", first.join)).toMatch(/set up by `heddle init`; .*`apt purge heddle`/);
 });
 
-longTest(
-  "init --restore brings the fabric back at another address, and no address is used twice",
-  async () => {
-    await worker.boot();
-    run(["cp", inMachine("srv/heddle.deb"), join(worker.root, "srv")]);
-    worker.run(["apt-get", "-y", "--no-install-recommends", "install", "/srv/heddle.deb"]);
-    worker.run(["heddle", "join", setUp("init").join]);
-    const secret = readFileSync(inMachine("etc/heddle/admin.token"), "utf8").trim();
-    heddle("kv", "put", "motto", "kept");
-    heddle("snapshot", "save", "/srv/user");
-    heddle("snapshot", "save", "--all", "/srv/all");
-    const restore = ["init", "--restore", "/srv/all", "--advertise", movedAddress];
-    expect(refusal(...restore)).toContain("this machine already has a fabric");
-    heddle("snapshot", "restore", "/srv/all", "--user-data");
-    // The backup knows neither this network nor the worker's block in it.
-    heddle("network", "create", "late", "--pool", "10.91.0.0/24");
-    worker.run(["heddle", "cni", "install", "--network", "late"]);
-    const { address } = attachContainer(worker);
+test("init --restore brings the fabric back at another address, and no address is used twice", async () => {
+  await worker.boot();
+  run(["cp", inMachine("srv/heddle.deb"), join(worker.root, "srv")]);
+  worker.run(["apt-get", "-y", "--no-install-recommends", "install", "/srv/heddle.deb"]);
+  worker.run(["heddle", "join", setUp("init").join]);
+  const secret = readFileSync(inMachine("etc/heddle/admin.token"), "utf8").trim();
+  heddle("kv", "put", "motto", "kept");
+  heddle("snapshot", "save", "/srv/user");
+  heddle("snapshot", "save", "--all", "/srv/all");
+  const restore = ["init", "--restore", "/srv/all", "--advertise", movedAddress];
+  expect(refusal(...restore)).toContain("this machine already has a fabric");
+  heddle("snapshot", "restore", "/srv/all", "--user-data");
+  // The backup knows neither this network nor the worker's block in it.
+  heddle("network", "create", "late", "--pool", "10.91.0.0/24");
+  worker.run(["heddle", "cni", "install", "--network", "late"]);
+  const { address } = attachContainer(worker);
 
-    apt("purge", "heddle");
-    apt("install", "/srv/heddle.deb");
-    host.run(["ip", "address", "add", `${movedAddress}/32`, "dev", "eth0"]);
-    debian.run(["sh", "-c", "head -c -9 /srv/all >/srv/cut"]);
-    const before = filesWithoutCache();
-    expect(refusal("init", "--restore", "/srv/cut")).toContain("API_SNAPSHOT_DAMAGED");
-    expect(debian.tryRun(["heddle", "init", "--restore", "/srv/user"]).stderr).toContain(
-      "has user data only",
-    );
-    expect(heddle(...restore, "--dry-run")).toMatch(/restore \/srv\/all.*2 nodes: debian, worker/s);
-    expect(filesWithoutCache()).toEqual(before);
+  apt("purge", "heddle");
+  apt("install", "/srv/heddle.deb");
+  host.run(["ip", "address", "add", `${movedAddress}/32`, "dev", "eth0"]);
+  debian.run(["sh", "-c", "head -c -9 /srv/all >/srv/cut"]);
+  const before = filesWithoutCache();
+  expect(refusal("init", "--restore", "/srv/cut")).toContain("API_SNAPSHOT_DAMAGED");
+  expect(debian.tryRun(["heddle", "init", "--restore", "/srv/user"]).stderr).toContain("has user data only");
+  expect(heddle(...restore, "--dry-run")).toMatch(/restore \/srv\/all.*2 nodes: debian, worker/s);
+  expect(filesWithoutCache()).toEqual(before);
 
-    killedAtSystemctl(...restore);
-    const printed = heddle(...restore);
-    console.log(printed);
-    expect(printed).toContain("No report has come yet from debian");
-    expect(setUp(...restore).changes).toEqual([]);
-    const word = /heddle join (\S+)/.exec(printed)?.[1] ?? "";
-    expect(worker.run(["heddle", "join", word])).toContain("joins after `heddle recover finish`");
-    await waitFor("the worker's report", () => /^worker /m.test(heddle("recover", "status")) || undefined);
-    heddle("recover", "finish", "--gone", "debian");
-    await waitFor("the route to the worker's container", () => answers(address) || undefined);
-    heddle("cni", "install", "--network", "late");
-    const added = attachContainer();
-    expect(added.address).not.toBe(address);
-    await end(added);
-    const get = (token: string) => host.run(["curl", "-s", `127.0.0.1:8500/v1/kv/motto?raw&token=${token}`]);
-    expect([get(secret), get("")]).toEqual(["kept", expect.stringContaining("Permission denied")]);
-    expect(heddle(...restore)).toMatch(/^Nothing needs to change.*The recovery has ended/s);
-    await worker.cutPower();
-    host.run(["ip", "address", "del", `${movedAddress}/32`, "dev", "eth0"]);
-  },
-);
+  killedAtSystemctl(...restore);
+  const printed = heddle(...restore);
+  console.log(printed);
+  expect(printed).toContain("No report has come yet from debian");
+  expect(setUp(...restore).changes).toEqual([]);
+  const word = /heddle join (\S+)/.exec(printed)?.[1] ?? "";
+  expect(worker.run(["heddle", "join", word])).toContain("joins after `heddle recover finish`");
+  await waitFor("the worker's report", () => /^worker /m.test(heddle("recover", "status")) || undefined);
+  heddle("recover", "finish", "--gone", "debian");
+  await waitFor("the route to the worker's container", () => answers(address) || undefined);
+  heddle("cni", "install", "--network", "late");
+  const added = attachContainer();
+  expect(added.address).not.toBe(address);
+  await end(added);
+  const get = (token: string) => host.run(["curl", "-s", `127.0.0.1:8500/v1/kv/motto?raw&token=${token}`]);
+  expect([get(secret), get("")]).toEqual(["kept", expect.stringContaining("Permission denied")]);
+  expect(heddle(...restore)).toMatch(/^Nothing needs to change.*The recovery has ended/s);
+  await worker.cutPower();
+  host.run(["ip", "address", "del", `${movedAddress}/32`, "dev", "eth0"]);
+});
 
-longTest("a purge removes the settings of init, and keeps the files of other programs", () => {
+test("a purge removes the settings of init, and keeps the files of other programs", () => {
   writeFileSync(inMachine("etc/heddle/etcd.key"), "");
   apt("purge", "heddle");
   expect(readdirSync(inMachine("etc/heddle"))).toEqual(["etcd.key"]);
   expect(host.snapshot()).toEqual(network);
 });
 
-longTest(
-  "join leaves no trace of a refused token, continues after a kill, and readmits a revoked node",
-  async () => {
-    const server = lab.addHost("server", 1);
-    await ready(
-      server.start(server.heddle("server", "--grpc", "0.0.0.0:8502", "--data-dir", server.dataDir, "--json")),
-    );
-    const token = (...args: readonly string[]): { id: string; join: string } =>
-      JSON.parse(server.run(server.heddle("token", "create", "--json", ...args)));
-    apt("install", "/srv/heddle.deb");
-    const before = filesWithoutCache();
-    expect(refusal("join", token("--node", "other").join)).toContain('the token is for node "other"');
-    expect(filesWithoutCache()).toEqual(before);
+test("join leaves no trace of a refused token, continues after a kill, and readmits a revoked node", async () => {
+  const server = lab.addHost("server", 1);
+  await ready(
+    server.start(server.heddle("server", "--grpc", "0.0.0.0:8502", "--data-dir", server.dataDir, "--json")),
+  );
+  const token = (...args: readonly string[]): { id: string; join: string } =>
+    JSON.parse(server.run(server.heddle("token", "create", "--json", ...args)));
+  apt("install", "/srv/heddle.deb");
+  const before = filesWithoutCache();
+  expect(refusal("join", token("--node", "other").join)).toContain('the token is for node "other"');
+  expect(filesWithoutCache()).toEqual(before);
 
-    // The killed command spends the token's only use.
-    const word = token().join;
-    killedAtSystemctl("join", word);
-    expect(setUp("join", word)).toMatchObject({ node: "debian", doctor: { obstacles: [] } });
-    expect(setUp("join", word).changes).toEqual([]);
+  // The killed command spends the token's only use.
+  const word = token().join;
+  killedAtSystemctl("join", word);
+  expect(setUp("join", word)).toMatchObject({ node: "debian", doctor: { obstacles: [] } });
+  expect(setUp("join", word).changes).toEqual([]);
 
-    server.run(server.heddle("node", "revoke", "debian"));
-    await waitFor("the node to be refused", () => /^server +degraded/m.test(heddle("status")) || undefined);
-    expect(setUp("join", token("--node", "debian").join).changes).toMatchObject([
-      { kind: "certificate" },
-      { kind: "restart" },
-    ]);
-  },
-);
+  server.run(server.heddle("node", "revoke", "debian"));
+  await waitFor("the node to be refused", () => /^server +degraded/m.test(heddle("status")) || undefined);
+  expect(setUp("join", token("--node", "debian").join).changes).toMatchObject([
+    { kind: "certificate" },
+    { kind: "restart" },
+  ]);
+});
 
-/** Installs a package that has only the conffile of the releases up to 0.6.0. */
+/** Installs a package that has only the conffile of the releases before 0.6.0. */
 const earlierPackage = `
   mkdir -p /tmp/earlier/DEBIAN /tmp/earlier/etc/heddle && cd /tmp/earlier
   echo "# earlier" >etc/heddle/heddle.yaml
@@ -359,13 +343,18 @@ function attachContainer(machine = debian): Container {
   const holder = machine.run(["sh", "-c", "unshare --net sleep infinity >/dev/null 2>&1 & echo $!"]).trim();
   const script = `
     until [ "$(readlink /proc/${holder}/ns/net)" != "$(readlink /proc/self/ns/net)" ]; do :; done
+    ${cniCall("ADD", holder)}`;
+  const { ips } = JSON.parse(machine.run(["sh", "-c", script])) as { ips: readonly { address: string }[] };
+  return { address: ips[0]?.address.split("/")[0] ?? "", holder };
+}
+
+function cniCall(command: "ADD" | "DEL", holder: string): string {
+  return `
     conf=/etc/cni/net.d/10-heddle.conflist
     network=$(sed -n 's/.*"network": *"\\([^"]*\\)".*/\\1/p' $conf)
     echo "{\\"cniVersion\\":\\"1.0.0\\",\\"name\\":\\"test\\",\\"type\\":\\"heddle\\",\\"network\\":\\"$network\\"}" |
-      CNI_COMMAND=ADD CNI_CONTAINERID=c${holder} CNI_NETNS=/proc/${holder}/ns/net CNI_IFNAME=eth0 \\
+      CNI_COMMAND=${command} CNI_CONTAINERID=c${holder} CNI_NETNS=/proc/${holder}/ns/net CNI_IFNAME=eth0 \\
       CNI_PATH=/opt/cni/bin /opt/cni/bin/heddle`;
-  const { ips } = JSON.parse(machine.run(["sh", "-c", script])) as { ips: readonly { address: string }[] };
-  return { address: ips[0]?.address.split("/")[0] ?? "", holder };
 }
 
 /** Lists files, except the bookkeeping of apt, dpkg and systemd. */

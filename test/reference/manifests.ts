@@ -8,8 +8,9 @@ import { isRole } from "../../cli/config/roles.ts";
 import { settableLimits } from "../../cli/config/settable-limits.ts";
 import { createProgram } from "../../cli/program.ts";
 import manifest from "../../package.json" with { type: "json" };
+import { fillCache } from "../lab/cache.ts";
 import { run } from "../lab/command.ts";
-import { installPrograms, programs } from "../lab/programs.ts";
+import { condaPrograms, programs } from "../lab/programs.ts";
 import { projectRoot } from "../rules/source-files.ts";
 
 export const examplesPath = join(projectRoot, "examples/kubernetes");
@@ -55,7 +56,7 @@ function rendered(...flags: readonly string[]): string {
 }
 
 if (import.meta.main) {
-  installPrograms();
+  await fillCache(condaPrograms());
   for (const [path, text] of Object.entries(generatedFiles)) {
     writeFileSync(join(examplesPath, path), text());
     process.stdout.write(`wrote examples/kubernetes/${path}\n`);

@@ -25,16 +25,20 @@ describe("README.md", () => {
     expect(readmeText).toContain(`\`${endCommand}\``);
   });
 
-  test("names the test command that .ci/run calls before the long tests", () => {
-    const script = readFileSync(join(projectRoot, ".ci", "run"), "utf8").split("\n");
-    const commands = script.filter((line) => !/^(#.*|set -e|cd .*|)$/.test(line));
-    expect(commands).toEqual([...testBlock, "HEDDLE_TEST_PROGRAMS_REQUIRED=1 npm run test:long"]);
+  test("names the test command that .ci/run calls first", () => {
+    const script = readFileSync(join(projectRoot, ".ci", "run"), "utf8");
+    // `set -e` ignores a failure on the left of `&&`, so the script has a line for each command.
+    expect(script.match(/\bnpm .*/g)).toEqual([
+      ...testBlock.flatMap((line) => line.split(" && ")),
+      "npm run check",
+      "npm run test:landing",
+    ]);
   });
 
   test("names only existing npm scripts", () => {
     const { scripts } = JSON.parse(readFileSync(join(projectRoot, "package.json"), "utf8"));
     const pages = readmeText + readFileSync(join(projectRoot, "CONTRIBUTING.md"), "utf8");
-    const named = [...pages.matchAll(/npm run ([a-z]+)/g)].map((match) => match[1] ?? "");
+    const named = [...pages.matchAll(/npm run ([a-z]+(?::[a-z]+)?)/g)].map((match) => match[1] ?? "");
     expect(named.filter((name) => !Object.hasOwn(scripts, name))).toEqual([]);
   });
 });

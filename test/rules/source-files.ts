@@ -1,7 +1,6 @@
-/** Reads the files that the rules check once: those that git tracks or would track. */
-import { execFileSync } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+/** Reads the files that the rules check once: all that .gitignore does not name. An unpacked archive has no git. */
+import { readdirSync, readFileSync } from "node:fs";
+import { join, matchesGlob } from "node:path";
 
 export const projectRoot = join(import.meta.dirname, "..", "..");
 
@@ -28,12 +27,21 @@ export function productFiles(): readonly SourceFile[] {
 }
 
 export function listFiles(): readonly SourceFile[] {
-  const listed = execFileSync("git", ["ls-files", "--cached", "--others", "--exclude-standard"], {
-    cwd: projectRoot,
-    encoding: "utf8",
-  });
-  return listed
-    .split("\n")
-    .filter((path) => path !== "" && existsSync(join(projectRoot, path)))
-    .map((path) => ({ path, text: readFileSync(join(projectRoot, path), "utf8") }));
+  return listPaths().map((path) => ({ path, text: readFileSync(join(projectRoot, path), "utf8") }));
+}
+
+/** Returns the sorted paths of the project's files. */
+export function listPaths(): string[] {
+  const ignored = [".git", ...readFileSync(join(projectRoot, ".gitignore"), "utf8").split("\n")];
+  // A pattern with a leading slash matches a path, and any other one matches a name.
+  const patterns = ignored.filter(Boolean).map((line) => line.replace(/\/$/, ""));
+  const below = (folder: string): string[] =>
+    readdirSync(join(projectRoot, folder), { withFileTypes: true }).flatMap((entry) => {
+      const path = join(folder, entry.name);
+      if (patterns.some((each) => matchesGlob(each.startsWith("/") ? `/${path}` : entry.name, each)))
+        return [];
+      if (entry.isDirectory()) return below(path);
+      return entry.isFile() ? [path] : [];
+    });
+  return below("").toSorted();
 }

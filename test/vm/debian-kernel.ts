@@ -1,6 +1,7 @@
 /** A kernel of Debian for the virtual machine. Its package is unpacked into a cache, never installed. */
 import { existsSync, mkdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
+import { cacheFolder } from "../lab/cache.ts";
 import { run, tryRun } from "../lab/command.ts";
 
 export interface DebianKernel {
@@ -9,7 +10,6 @@ export interface DebianKernel {
   readonly modules: string;
 }
 
-const cache = "/var/cache/heddle-test";
 const unpackMaxMs = 600_000;
 /** Those of networks, and of the file system by which the machine reads the host's programs. */
 const moduleFolders = [
@@ -42,7 +42,7 @@ export function debianKernel(metapackages: readonly string[]): DebianKernel {
     throw new Error(
       `find a kernel: apt knows no metapackage ${metapackages.join(" or ")}; run apt-get update`,
     );
-  const root = join(cache, name);
+  const root = join(cacheFolder, name);
   if (!existsSync(root)) unpack(name, root);
   return { image: join(root, `boot/vmlinuz-${release}`), modules: join(root, "lib/modules") };
 }

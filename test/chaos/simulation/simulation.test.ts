@@ -3,16 +3,13 @@
  * `npm run chaos` runs more seeds and longer.
  */
 import { expect, test } from "vitest";
-import { casesOfSuite, shortTest } from "../../suite.ts";
 import { type RunResult, simulate } from "./simulate.ts";
 import type { PlantedBug } from "./simulation-state.ts";
 
 /** Short runs for many seeds, longer runs to reach the planted bugs. */
 const steps = 400;
 const huntSteps = 1000;
-const allSeeds = Array.from({ length: 200 }, (_, at) => at + 1);
-/** With fewer seeds, chance decides whether the runs do enough work. */
-const seeds = casesOfSuite(allSeeds, 40);
+const seeds = Array.from({ length: 200 }, (_, at) => at + 1);
 
 async function firstFailure(bug: PlantedBug, seedsMax: number): Promise<RunResult | undefined> {
   for (let seed = 1; seed <= seedsMax; seed++) {
@@ -36,20 +33,16 @@ test(`no invariant is violated under any of ${seeds.length} seeds`, { timeout: 6
   expect(done.watched).toBeGreaterThan(0.5 * seeds.length);
 });
 
-shortTest(
-  "no invariant is violated over the days that a real fabric takes to reclaim blocks of lost nodes",
-  {
-    timeout: 300_000,
-  },
-  async () => {
-    for (const seed of [1, 2]) {
-      const result = await simulate({ seed, steps, pace: "days" });
-      expect(result.violation, `seed ${seed}:\n${result.trace.join("\n")}`).toBeUndefined();
-    }
-  },
-);
+test("no invariant is violated over the days that a real fabric takes to reclaim blocks of lost nodes", {
+  timeout: 300_000,
+}, async () => {
+  for (const seed of [1, 2]) {
+    const result = await simulate({ seed, steps, pace: "days" });
+    expect(result.violation, `seed ${seed}:\n${result.trace.join("\n")}`).toBeUndefined();
+  }
+});
 
-shortTest("a seed gives the same run every time, and another seed another one", async () => {
+test("a seed gives the same run every time, and another seed another one", async () => {
   const one = await simulate({ seed: 7, steps });
   const again = await simulate({ seed: 7, steps });
   const other = await simulate({ seed: 8, steps });
@@ -66,13 +59,9 @@ const plantedBugs: readonly [PlantedBug, RegExp][] = [
   ["forgotten entry", /the kernel of n\d is repaired|the fabric converges: the kernel/],
 ];
 
-test.each(casesOfSuite(plantedBugs))(
-  "finds the planted bug: %s",
-  { timeout: 600_000 },
-  async (bug, message) => {
-    const found = await firstFailure(bug, 300);
-    expect(found?.violation).toMatch(message);
-    const replayed = await simulate({ seed: found?.seed ?? 0, steps: huntSteps, bug, pace: "minutes" });
-    expect(replayed).toEqual(found);
-  },
-);
+test.each(plantedBugs)("finds the planted bug: %s", { timeout: 600_000 }, async (bug, message) => {
+  const found = await firstFailure(bug, 300);
+  expect(found?.violation).toMatch(message);
+  const replayed = await simulate({ seed: found?.seed ?? 0, steps: huntSteps, bug, pace: "minutes" });
+  expect(replayed).toEqual(found);
+});

@@ -18,9 +18,10 @@ import { text } from "node:stream/consumers";
 import { messageOf } from "../../../base/errors/index.ts";
 import { projectRoot } from "../../rules/source-files.ts";
 import { insideSandbox, runInSandbox } from "../../world.ts";
+import { fillCache } from "../cache.ts";
 import { run } from "../command.ts";
 import { Lab } from "../lab.ts";
-import { installPrograms, programs } from "../programs.ts";
+import { condaPrograms, programs } from "../programs.ts";
 import { Cluster } from "./cluster.ts";
 import { buildHeddleImage } from "./images.ts";
 
@@ -97,7 +98,7 @@ if (insideSandbox()) {
   await serve(mode);
 } else {
   mkdirSync(folder, { recursive: true });
-  installPrograms();
+  await fillCache(condaPrograms());
   buildRelease();
   process.exitCode = runInSandbox([process.execPath, import.meta.filename, folder, mode, `${process.pid}`]);
 }

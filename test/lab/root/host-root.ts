@@ -10,7 +10,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { projectRoot } from "../../rules/source-files.ts";
 import { run } from "../command.ts";
-import { hostRootArchive } from "./build.ts";
+import { hostPackages } from "./build.ts";
 
 export interface HostRoot {
   /** Command prefix that runs a program in this root. */
@@ -40,11 +40,9 @@ export function openHostRoot({ hostname, netns }: HostRootSpec): HostRoot {
 }
 
 function unpack(): string {
-  const archive = hostRootArchive();
+  const archive = join(hostPackages().path, "root.tar");
   if (!existsSync(archive))
-    throw new Error(
-      `no packages for laboratory hosts: run \`node test/lab/root/build.ts\` outside of the sandbox`,
-    );
+    throw new Error(`${archive} is missing; run the test through npm, which makes it`);
   const directory = mkdtempSync(join(tmpdir(), "heddle-packages-"));
   run(["mount", "-t", "tmpfs", "tmpfs", directory]);
   run(["tar", "-C", directory, "--xattrs", "--xattrs-include=*", "-xf", archive]);

@@ -1,0 +1,65 @@
+/** The fabric of the production guide: its main job, who may do what, and the loss of a server. The tests build on each other. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import type { FabricStatus } from "../../api/index.ts";
+import type { Host } from "../lab/host.ts";
+import { askApi } from "../lab/local-api.ts";
+import { openProduction, type ProductionCluster } from "../lab/production-fabric.ts";
+import { reaches } from "./conditions.ts";
+import { testMainJob } from "./main-job.ts";
+
+let cluster: ProductionCluster;
+let s1: Host;
+let s2: Host;
+let n1: Host;
+
+beforeAll(async () => {
+  cluster = await openProduction();
+  [s1, s2, n1] = [cluster.host("s1"), cluster.host("s2"), cluster.host("n1")];
+});
+beforeEach(({ onTestFailed }) => onTestFailed(() => void process.stderr.write(cluster.fabric.logs())));
+afterAll(() => cluster?.dispose());
+
+const problemsAt = (host: Host) => askApi<FabricStatus>(host, "status/fabric").problems;
+
+test("three servers vote, all four machines are nodes under their host names, and all is well", async () => {
+  const servers = ["s1", "s2", "s3"].map((name) => ({ name, role: "voter" }));
+  expect(cluster.fabric.ask(n1, "server", "ls")).toMatchObject({ servers });
+  expect(cluster.fabric.ask(s2, "node", "ls")).toMatchObject(
+    ["n1", "s1", "s2", "s3"].map((name) => ({ name })),
+  );
+  for (const host of cluster.hosts) await expect.poll(() => problemsAt(host), { interval: 500 }).toEqual([]);
+});
+
+test("without a token, only root on a server may change the fabric", () => {
+  for (const host of cluster.hosts) {
+    expect(host.run(["curl", "-s", "-XPUT", "127.0.0.1:8500/v1/kv/a"]), host.name).toContain("denied");
+    expect(host.tryRun(host.heddle("kv", "put", "a", "1")).status === 0, host.name).toBe(host !== n1);
+  }
+});
+
+test("the servers answer HTTPS with a certificate of the fabric's CA", () => {
+  const authority = join(n1.dataDir, "ca.pem");
+  writeFileSync(authority, s1.run(s1.heddle("ca", "show")));
+  for (const { address } of cluster.fabric.servers)
+    expect(
+      n1.run(["curl", "-fsS", "--cacert", authority, `https://${address}:8501/v1/catalog/nodes`]),
+    ).toContain('"n1"');
+});
+
+testMainJob(() => cluster, "s2", "n1");
+
+test("after the loss of the first server, the node writes and attaches containers, and the server returns", async () => {
+  await cluster.fabric.kill(s1);
+  await expect
+    .poll(() => cluster.http(n1, "PUT", "/v1/kv/drill", "passed"), { interval: 250 })
+    .toMatchObject({ body: "true" });
+  await reaches(await cluster.attach(n1), await cluster.attach(cluster.host("s3")));
+  await cluster.startAgent(s1);
+  await cluster.fabric.whole();
+  await expect
+    .poll(() => cluster.http(s1, "GET", "/v1/kv/drill?raw"), { interval: 250 })
+    .toMatchObject({ body: "passed" });
+  await expect.poll(() => problemsAt(s1), { interval: 500 }).toEqual([]);
+});

@@ -1,0 +1,54 @@
+/** The production fabric goes from the previous release to this one and back, one machine after the other, under traffic. */
+import { expect, onTestFailed, onTestFinished, test } from "vitest";
+import { version } from "../../daemon/index.ts";
+import { reaches } from "../e2e/conditions.ts";
+import { heddleCommand } from "../lab/heddle.ts";
+import type { Host } from "../lab/host.ts";
+import { askApi } from "../lab/local-api.ts";
+import { PingStream } from "../lab/ping-stream.ts";
+import { openProduction } from "../lab/production-fabric.ts";
+import { previous, programOf } from "../lab/releases.ts";
+
+test("an upgrade and its rollback lose no packet and no write, and leave etcd running", async () => {
+  const cluster = await openProduction({ program: programOf(previous) });
+  const { fabric, hosts } = cluster;
+  onTestFinished(() => cluster.dispose());
+  onTestFailed(() => void process.stderr.write(fabric.logs()));
+  const n1 = cluster.host("n1");
+  const client = await cluster.attach(n1);
+  const target = await cluster.attach(cluster.host("s2"));
+  await reaches(client, target);
+  const stream = new PingStream("the client", client.container, target.ipv4);
+  const members = fabric.servers.map((host) => fabric.etcdPid(host));
+  const written: string[] = [];
+  const poll = { interval: 250 };
+
+  async function install(
+    host: Host,
+    program: string,
+    release: string,
+    ...options: readonly string[]
+  ): Promise<void> {
+    const down = await host.runAsync(host.heddle("down", "--data-dir", host.dataDir, ...options));
+    expect(down.status, down.stderr).toBe(0);
+    fabric.programs.set(host, program);
+    await cluster.startAgent(host);
+    await cluster.connected();
+    await fabric.whole();
+    expect(askApi(host, "status")).toMatchObject({ version: release });
+    const key = `steps/${written.length}`;
+    await expect
+      .poll(() => cluster.http(n1, "PUT", `/v1/kv/${key}`, "1"), poll)
+      .toMatchObject({ body: "true" });
+    written.push(key);
+    expect(JSON.parse((await cluster.http(host, "GET", "/v1/kv/steps/?keys")).body)).toEqual(written);
+    await stream.flows();
+    expect(stream.lost, `${host.name} to ${release}`).toBe(0);
+  }
+
+  for (const host of hosts) await install(host, heddleCommand().join(), version);
+  for (const host of hosts.toReversed())
+    await install(host, programOf(previous), previous.version, "--rollback", previous.version);
+  expect(fabric.servers.map((host) => fabric.etcdPid(host))).toEqual(members);
+  await reaches(await cluster.attach(cluster.host("s3")), client);
+});

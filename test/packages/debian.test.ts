@@ -129,14 +129,18 @@ test("a removal cleans up the kernel and keeps the data, which a reinstallation 
   await waitFor("the existing services", () => (dig("loom") !== "" && dig("web") !== "") || undefined);
 });
 
-test("a purge leaves no file, route, rule or setting", async () => {
+test("a purge right after the last container's removal leaves no file, route, rule or setting", () => {
   heddle("cni", "install", "--network", "shop");
-  await end(attachContainer());
+  const { holder } = attachContainer();
+  // The kill comes before the agent deletes the interface, and the next agent leaves it for 30 s.
+  const kill = 'kill -9 "$agent"; while [ -e "/proc/$agent" ]; do sleep 0.1; done; systemctl restart heddle';
+  debian.run(["sh", "-ec", `agent=$(systemctl show -P MainPID heddle)\n${cniCall("DEL", holder)}\n${kill}`]);
   expect(host.snapshot()).not.toEqual(network);
   // --autoremove keeps netbase, although only Heddle has brought it.
   apt("purge", "--autoremove", "heddle", "netbase");
   expect(host.snapshot()).toEqual(network);
   expect(filesOf(debian.root)).toEqual(files);
+  debian.run(["sh", "-c", `kill ${holder}`]);
 });
 
 test("heddle-etcd brings only the program and its licences", () => {

@@ -252,7 +252,7 @@ const plan: Plan = {
     [19, "test/long/killed-processes.test.ts"],
     [24, "test/long/npm-package.test.ts"],
     [58, "test/long/policy-changes.test.ts", "timed"],
-    [372, "test/long/releases.test.ts", "timed"],
+    [402, "test/long/releases.test.ts", "timed"],
     [280, "test/long/status-faults.test.ts", "alone"],
     [9, "test/long/survive.test.ts", "timed"],
   ],

@@ -11,7 +11,7 @@ import { askApi, componentOf } from "./local-api.ts";
 const grpcPort = 8502;
 const serverHttp = "127.0.0.1:8510";
 
-/** What the fabric with one server and the production fabric (`production-fabric.ts`) have in common. */
+/** The base class of the fabric with one server and of the production fabric (`production-fabric.ts`). */
 export abstract class LabFabric {
   /** The host of the first server. */
   protected readonly serverHost: Host;

@@ -64,8 +64,8 @@ export function missingPrograms(names: readonly string[]): string[] {
 
 /** Returns the entry of the programs, unless they come from a folder, or are missing and micromamba is not installed. */
 export function condaPrograms(): CacheEntry[] {
-  const isToBeHad = () => existsSync(installed.path) || !spawnSync("micromamba", ["--version"]).error;
-  return !namedFolder && isToBeHad() ? [installed] : [];
+  const isAvailable = () => existsSync(installed.path) || !spawnSync("micromamba", ["--version"]).error;
+  return !namedFolder && isAvailable() ? [installed] : [];
 }
 
 /** Returns the test files that cannot run, each with its missing programs. */

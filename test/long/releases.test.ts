@@ -203,13 +203,14 @@ describe("an upgrade and its rollback lose no packet", () => {
 
   // Only the changes from and to 0.2.0 restart BIRD.
   test.each([
-    [second, "s1 h1 h2"],
-    [previous, "s1 h1 h2"],
-    [previous, "h1 h2 s1"],
-  ])(
+    [second, "s1 h1 h2", {}],
+    [previous, "s1 h1 h2", {}],
+    [previous, "h1 h2 s1", {}],
+    [previous, "h2 s1 h1 s2", { store: "etcd" }],
+  ] as const)(
     "from $version with all backends, a policy and a service address, in the order $1",
-    async (release, order) => {
-      await start(release, allBackends);
+    async (release, order, options) => {
+      await start(release, allBackends, options);
       await upgradeAndRollBack(release, order, [await addPolicy(), await addService()]);
     },
   );

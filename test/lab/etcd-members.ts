@@ -7,6 +7,7 @@ import { parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { findProcess, sendSignal } from "../../base/process/index.ts";
 import {
+  type ClusterView,
   EtcdMember,
   InspectedMember,
   type Invitation,
@@ -15,6 +16,14 @@ import {
 } from "../../etcd/index.ts";
 import { openStore, type Store } from "../../store/index.ts";
 import { requireSandbox } from "../world.ts";
+
+/** Returns the members as `s1 (s2) s3!`: learners stand in parentheses, and `!` marks those that do not answer. */
+function rolesIn(view: ClusterView | undefined): string {
+  const roles = (view?.members ?? []).map(
+    ({ name, isLearner, state }) => `${isLearner ? `(${name})` : name}${state === "answering" ? "" : "!"}`,
+  );
+  return roles.join(" ");
+}
 
 export class EtcdMembers implements AsyncDisposable {
   /** The changes that the servers have made, as `s1: promote the etcd member s2`. */
@@ -39,7 +48,6 @@ export class EtcdMembers implements AsyncDisposable {
       clock: systemClock,
       onStep: (step) => this.steps.push(`s${n}: ${step}`),
       ...this.#shared,
-      limits: { checkMs: 400, ...this.#shared.limits },
     };
   }
 
@@ -97,13 +105,9 @@ export class EtcdMembers implements AsyncDisposable {
     await vi.waitUntil(() => this.pid(n) === undefined);
   }
 
-  /** Returns the members as `s1 (s2) s3!`: learners stand in parentheses, and `!` marks those that do not answer. */
+  /** Asks the members now. */
   async roles(n: number): Promise<string> {
-    const { members } = await this.server(n).members();
-    const roles = members.map(
-      ({ name, isLearner, state }) => `${isLearner ? `(${name})` : name}${state === "answering" ? "" : "!"}`,
-    );
-    return roles.join(" ");
+    return rolesIn(await this.server(n).members());
   }
 
   causes(n: number): readonly string[] {
@@ -112,9 +116,13 @@ export class EtcdMembers implements AsyncDisposable {
       .map(({ cause, member }) => (member ? `${cause} ${member}` : cause));
   }
 
-  /** Waits until the server sees these roles, and has only these problems. */
+  /**
+   * Waits until the members have these roles, and the server has only these problems. The server's last pass must have
+   * seen the roles too, because its record, its endpoints and its problems come from that pass.
+   */
   async settled(n: number, roles: string, causes: readonly string[] = []): Promise<void> {
-    await vi.waitFor(async () => expect([await this.roles(n), this.causes(n)]).toEqual([roles, causes]), {
+    const state = async () => [await this.roles(n), rolesIn(this.server(n).lastView), this.causes(n)];
+    await vi.waitFor(async () => expect(await state()).toEqual([roles, roles, causes]), {
       interval: 200,
       timeout: 60_000,
     });

@@ -1,6 +1,6 @@
 /** A fabric whose servers share the etcd that Heddle runs. Each server is a real process on a host of its own. */
 import { join } from "node:path";
-import { ApiClient } from "../../api/index.ts";
+import { ApiClient, type ComponentStatus } from "../../api/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { findProcess, sendSignal } from "../../base/process/index.ts";
 import { stopEtcd } from "../../etcd/index.ts";
@@ -96,6 +96,16 @@ export class GrownFabric {
     for (const host of this.#processes.keys()) await this.kill(host);
     for (const { dataDir } of this.#processes.keys()) await stopEtcd(join(dataDir, "etcd"), systemClock);
   }
+}
+
+/**
+ * True if the server with these status rows has recorded the voters. `server ls` asks etcd and shows them earlier, but a
+ * server that restarts or loses the quorum knows only the members of its record.
+ */
+export function hasRecordedVoters(rows: readonly ComponentStatus[], voters: number): boolean {
+  return rows.some(
+    ({ name, summary }) => name === "etcd" && summary.startsWith(`${voters} voters; survives`),
+  );
 }
 
 export function etcdPidOf({ dataDir }: Host): number | undefined {

@@ -20,10 +20,10 @@ import { stopEtcd } from "../../etcd/index.ts";
 import { anonymousTokenId } from "../../registry/index.ts";
 import { type Background, ready, waitFor } from "./command.ts";
 import { LabFabric } from "./fabric.ts";
-import { etcdPidOf } from "./grown-fabric.ts";
+import { etcdPidOf, hasRecordedVoters } from "./grown-fabric.ts";
 import { heddleCommand } from "./heddle.ts";
 import type { Host } from "./host.ts";
-import { askApi } from "./local-api.ts";
+import { askApi, componentsOf } from "./local-api.ts";
 import { type ClusterSpec, TestCluster } from "./test-cluster.ts";
 
 export interface ProductionSpec extends Partial<ClusterSpec> {
@@ -133,7 +133,9 @@ export class ProductionFabric extends LabFabric {
     for (const host of this.#servers)
       await waitFor(
         `three voters on ${host.name}`,
-        () => askApi<ServerList>(host, "servers").lossesSurvived === 1,
+        () =>
+          askApi<ServerList>(host, "servers").lossesSurvived === 1 &&
+          hasRecordedVoters(componentsOf(host), 3),
         120_000,
       );
   }

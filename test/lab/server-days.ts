@@ -9,7 +9,7 @@ import { expect } from "vitest";
 import { ApiClient, type FabricStatus, type ServerList } from "../../api/index.ts";
 import { CniRuntime } from "./cni-runtime.ts";
 import { type Background, type Finished, ready, waitFor } from "./command.ts";
-import { GrownFabric } from "./grown-fabric.ts";
+import { GrownFabric, hasRecordedVoters } from "./grown-fabric.ts";
 import { heddleCommand } from "./heddle.ts";
 import type { Host } from "./host.ts";
 import { Lab } from "./lab.ts";
@@ -90,6 +90,8 @@ export class ServerDays implements AsyncDisposable {
       for (const host of this.servers) {
         const list = await this.list(host);
         expect(list).toMatchObject({ hasQuorum: true, lossesSurvived, servers, problems: [] });
+        const { components } = await this.fabric.api(host).status();
+        expect(hasRecordedVoters(components, names.length), `the record of ${host.name}`).toBe(true);
         const get = (path: string) => this.fabric.api(host).json("GET", `/v1/${path}`);
         const leader = list.servers.find(({ isLeader }) => isLeader);
         expect(await get("status/leader")).toBe(`${leader?.etcd?.address}:8300`);

@@ -1,13 +1,12 @@
 /** Peers in a fabric of three servers on etcd, of which two are gateways. The tests build on each other. */
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest";
-import type { ServerList } from "../../api/index.ts";
 import type { ShownPeer } from "../../peers/index.ts";
 import { allApplied } from "../lab/barrier.ts";
 import { waitFor } from "../lab/command.ts";
-import { GrownFabric } from "../lab/grown-fabric.ts";
+import { GrownFabric, hasRecordedVoters } from "../lab/grown-fabric.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
-import { askApi } from "../lab/local-api.ts";
+import { askApi, componentsOf } from "../lab/local-api.ts";
 import { deleteTunnels, type Machine, reached, reaches, serve, startTunnel } from "../lab/peer-fabric.ts";
 import { PingStream } from "../lab/ping-stream.ts";
 
@@ -39,7 +38,8 @@ async function connect(name: string, via: Host): Promise<Machine> {
 beforeAll(async () => {
   await fabric.start(s1);
   for (const host of [s2, s3]) await fabric.join(host, s1, "--wireguard-go");
-  await waitFor("three voters", () => askApi<ServerList>(s1, "servers").lossesSurvived === 1, 90_000);
+  for (const host of [s1, s2, s3])
+    await waitFor(`three voters on ${host.name}`, () => hasRecordedVoters(componentsOf(host), 3), 90_000);
   s1.run(s1.heddle("network", "create", "demo", "--pool", "10.90.0.0/16", "fd90::/64"));
   await allApplied(s1);
   laptop = await connect("laptop", s2);

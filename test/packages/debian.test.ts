@@ -189,6 +189,19 @@ test("init continues after it was killed, and then has nothing more to change", 
   expect(refusal("join", first.join)).toMatch(/set up by `heddle init`; .*`apt purge heddle`/);
 });
 
+test("a backup never replaces one that has the name of the same second", () => {
+  const folder = inMachine("var/lib/heddle-backup");
+  const nameAt = (ms: number) => `heddle-${new Date(ms).toISOString().replace(/[-:]|\.\d+/g, "")}.snapshot`;
+  const nowMs = Date.now();
+  const taken = [0, 1, 2].map((seconds) => join(folder, nameAt(nowMs + seconds * 1000)));
+  for (const file of taken) writeFileSync(file, "earlier");
+  const before = readdirSync(folder).length;
+  debian.run(["systemctl", "start", "heddle-backup"]);
+  expect(taken.map((file) => readFileSync(file, "utf8"))).toEqual(["earlier", "earlier", "earlier"]);
+  expect(readdirSync(folder)).toHaveLength(before + 1);
+  for (const file of taken) rmSync(file);
+});
+
 test("init --restore brings the fabric back at another address, and no address is used twice", async () => {
   await worker.boot();
   run(["cp", inMachine("srv/heddle.deb"), join(worker.root, "srv")]);

@@ -65,6 +65,10 @@ export class DebianMachine {
     writeFileSync(join(this.root, "etc/hostname"), `${host.name}\n`);
     writeFileSync(join(this.root, "etc/machine-id"), `${randomBytes(16).toString("hex")}\n`);
     for (const unit of masked) run(["ln", "-sf", "/dev/null", join(this.root, "etc/systemd/system", unit)]);
+    // No timer elapses, so that a test does not depend on the time of day. A test starts the timer's service itself.
+    const timers = join(this.root, "etc/systemd/system/timer.d");
+    mkdirSync(timers);
+    writeFileSync(join(timers, "never.conf"), "[Timer]\nOnCalendar=\nOnCalendar=2199-01-01\n");
   }
 
   /** Resolves when systemd has finished all jobs of the boot. Each boot has a new boot id and an empty /run. */

@@ -168,7 +168,8 @@ export class SourceLab {
   }
 
   async #create(name: string, options: readonly string[], publishes: boolean): Promise<LabNetwork> {
-    const number = 100 + this.#networks.size;
+    // The server draws the pool of its network `default` from 10.112.0.0 upwards.
+    const number = 30 + this.#networks.size;
     const pools = [`10.${number}.0.0/17`, `fd00:${number}::/64`];
     this.cluster.fabric.ask(this.h1, "network", "create", name, "--pool", ...pools, ...options);
     const publishedPort = port + number;

@@ -36,8 +36,10 @@ function linksOf(page: SourceFile): { path: string; anchor: string | undefined }
   });
 }
 
-test("no page outside the reference is too long", () => {
-  const long = pages.filter((page) => !isReference(page) && bytesOf(page) > pageBytesMax);
+test("no page outside the reference and the changelog is too long", () => {
+  // Readers look up one entry in these, and the changelog grows with each release.
+  const isLookedUp = (page) => isReference(page) || page.path === "CHANGELOG.md";
+  const long = pages.filter((page) => !isLookedUp(page) && bytesOf(page) > pageBytesMax);
   expect(long.map(({ path }) => path)).toEqual([]);
 });
 

@@ -45,7 +45,6 @@ export type { BgpBackend, BgpPeerShape } from "./heddle/bgp.ts";
 export type {
   AuthorityBackend,
   AuthorityStatus,
-  ComponentStatus,
   CountedPool,
   FabricBackend,
   JoinTokenInfo,
@@ -61,6 +60,7 @@ export {
   type FabricProblem,
   type FabricStatus,
   type ProblemKind,
+  problemCode,
   problemKinds,
 } from "./heddle/fabric-status.ts";
 export type { FabricStatusBackend } from "./heddle/fabric-status-routes.ts";
@@ -141,3 +141,11 @@ export { withPage } from "./ui/with-page.ts";
 
 /** Loads the schema and the planner of sets, which a fabric without sets does not need. */
 export const loadDeclarations = () => import("./declaration/index.ts");
+export {
+  type ComponentStatus,
+  failedRow,
+  problemRows,
+  problemsOfRow,
+  statusRow,
+  unknownFix,
+} from "./heddle/status-row.ts";

@@ -22,6 +22,6 @@ export { type Peering, type PeeringNode, peeringsOf } from "./peering.ts";
 export type { Precedence } from "./precedence.ts";
 export { blocksRollback } from "./release-change.ts";
 export { birdProtocol, servedMetric } from "./route-marks.ts";
-export { describeFault, familyFault, sessionFault } from "./session-faults.ts";
+export { familyProblem, sessionProblem } from "./session-faults.ts";
 export { type BgpSession, bgpPort, carries, lacksPort } from "./sessions.ts";
 export { BgpSpeaker, type SpeakerEvent, type SpeakerStatus } from "./speaker.ts";

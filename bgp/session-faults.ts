@@ -3,6 +3,7 @@
  * silent peer gets a list of things to check. test/long/frr.test.ts carries out the advice.
  */
 import { type Cidr, cidrFamily } from "../base/addr/index.ts";
+import type { Advice, Problem, ProblemCode } from "../base/problems/index.ts";
 import { bgpLimits } from "./limits.ts";
 import type { Peering } from "./peering.ts";
 import { type BgpSession, bgpPort, lacksPort } from "./sessions.ts";
@@ -10,77 +11,72 @@ import { type BgpSession, bgpPort, lacksPort } from "./sessions.ts";
 /** The default of RFC 4271, and that of most routers. A refusal does not tell the router's minimum. */
 const usualHoldTimesSeconds = [90, 180];
 
-export interface SessionFault {
-  readonly cause: string;
-  readonly fix: string;
+function ofSession(code: ProblemCode, { peer, address }: BgpSession, { summary, fix }: Advice): Problem {
+  return { code, summary: `${peer} (${address}): ${summary}`, fix };
 }
 
-export function describeFault({ peer, address }: BgpSession, { cause, fix }: SessionFault): string {
-  return `${peer} (${address}): ${cause}; ${fix}`;
-}
-
-export function sessionFault(session: BgpSession, peering: Peering): SessionFault | undefined {
-  if (!session.isEstablished) return whyDown(session, peering);
+export function sessionProblem(session: BgpSession, peering: Peering): Problem | undefined {
+  if (!session.isEstablished) return ofSession("bgp-session-down", session, whyDown(session, peering));
   if (session.families.some(({ learned }) => learned >= bgpLimits.learnedRoutesMax))
-    return {
-      cause: `routes beyond ${bgpLimits.learnedRoutesMax} are ignored`,
+    return ofSession("bgp-routes-ignored", session, {
+      summary: `routes beyond ${bgpLimits.learnedRoutesMax} are ignored`,
       fix: "let the peer announce fewer",
-    };
+    });
   return undefined;
 }
 
 /** Explains why an established session does not carry the prefix. */
-export function familyFault(session: BgpSession, prefix: Cidr): SessionFault {
+export function familyProblem(session: BgpSession, prefix: Cidr): Problem {
   const family = cidrFamily(prefix);
   const lost = `so ${prefix} is not announced`;
   if (session.families.some((each) => each.family === family))
-    return {
-      cause: `this node has no IPv${family} address on the link to the peer, ${lost}`,
+    return ofSession("bgp-family-missing", session, {
+      summary: `this node has no IPv${family} address on the link to the peer, ${lost}`,
       fix: "add one to that link",
-    };
-  return {
-    cause: `the peer has not agreed to IPv${family}, ${lost}`,
+    });
+  return ofSession("bgp-family-missing", session, {
+    summary: `the peer has not agreed to IPv${family}, ${lost}`,
     fix: `let the peer activate this neighbour in \`address-family ipv${family} unicast\``,
-  };
+  });
 }
 
-function whyDown(session: BgpSession, peering: Peering): SessionFault {
+function whyDown(session: BgpSession, peering: Peering): Advice {
   if (lacksPort(session))
-    return { cause: `another program has TCP port ${bgpPort}`, fix: "run `heddle doctor`, which names it" };
+    return { summary: `another program has TCP port ${bgpPort}`, fix: "run `heddle doctor`, which names it" };
   const { name, as, localAs, holdTimeSeconds, ttlSecurity } = peering;
   const { state, lastError } = session;
   const cause = lastError ?? `no answer in state ${state}`;
   const reachable = `check that the peer runs, knows this node, and is reachable at TCP ${bgpPort}`;
   // The name of a session in a mesh also has the node. Both ends of it have the same settings.
-  if (name.includes(" ")) return { cause, fix: reachable };
+  if (name.includes(" ")) return { summary: cause, fix: reachable };
   const update = (option: string) => `run \`heddle bgp peer update ${name} ${option}\``;
   const declare = (field: string) => `or set ${field} if a declaration has the peer`;
   switch (cause) {
     case "Received: Unacceptable hold time": {
       const longer = usualHoldTimesSeconds.find((each) => each > holdTimeSeconds) ?? 2 * holdTimeSeconds;
       return {
-        cause: `the router refuses a hold time of ${holdTimeSeconds} s`,
+        summary: `the router refuses a hold time of ${holdTimeSeconds} s`,
         fix: `${update(`--hold-time ${longer}s`)}, ${declare("holdTimeSeconds")}`,
       };
     }
     case "Received: Bad peer AS":
       return {
-        cause: `the router does not expect AS ${localAs} of this node`,
+        summary: `the router does not expect AS ${localAs} of this node`,
         fix: `${update("--local-as NUMBER")} with the number that it expects, ${declare("localAs")}`,
       };
     case "BGP Error: Bad peer AS":
       return {
-        cause: `the router is not in AS ${as}`,
+        summary: `the router is not in AS ${as}`,
         fix: `${update("--as NUMBER")} with its number, ${declare("as")}`,
       };
     default: {
       // A message of the router shows that it is reachable and accepts this node's packets, unless it reports their absence.
       if (cause.startsWith("Received: ") && cause !== "Received: Hold timer expired")
-        return { cause, fix: "see the router's log and its settings for this node" };
+        return { summary: cause, fix: "see the router's log and its settings for this node" };
       const ttl = ttlSecurity
         ? `If it does not use TTL security, ${update("--no-ttl-security")}`
         : `If it uses TTL security, ${update("--ttl-security")}`;
-      return { cause, fix: `${reachable} with the same password. ${ttl}` };
+      return { summary: cause, fix: `${reachable} with the same password. ${ttl}` };
     }
   }
 }

@@ -2,6 +2,7 @@
 import { accessSync, constants, existsSync } from "node:fs";
 import { systemClock } from "../base/clock/index.ts";
 import { FabricError, isFabricError } from "../base/errors/index.ts";
+import { describeProblem } from "../base/problems/index.ts";
 import { memberDirectory } from "../daemon/index.ts";
 import type { InspectedMember } from "../etcd/index.ts";
 import { isLocal } from "./connection.ts";
@@ -47,9 +48,11 @@ export async function explained(failure: unknown, flags: MemberFlags): Promise<u
   if (
     !problem ||
     !isFabricError(failure) ||
-    !["no-quorum", "replaced", "removed", "data-lost"].includes(problem.cause)
+    !["etcd-no-quorum", "etcd-replaced", "etcd-removed", "etcd-data-lost"].includes(problem.code)
   )
     return failure;
   const code = failure.code === "REGISTRY_PERMISSION_DENIED" ? "API_NO_SERVER" : failure.code;
-  return new FabricError(code, `reach the server of this host: ${problem.message}`, { cause: failure });
+  return new FabricError(code, `reach the server of this host: ${describeProblem(problem)}`, {
+    cause: failure,
+  });
 }

@@ -39,7 +39,6 @@ export {
   type RunningProcess,
   runningProcesses,
 } from "./process/pid-file.ts";
-export { findingsOf, splitAdvice } from "./process/status/row-findings.ts";
 export { version } from "./process/version.ts";
 export { replicatedList } from "./server/cluster/server-list.ts";
 export { fullBackup, restoreFullBackup } from "./server/full-backup.ts";

@@ -2,8 +2,10 @@
  * The agent of `heddle up` while its server cannot open a replicated store. It works like any agent without a server: it
  * answers DNS from its cache and keeps the kernel's rules. The usual agent replaces it as soon as the server has started.
  */
+import { failedRow } from "../api/index.ts";
 import { pause, systemClock } from "../base/clock/index.ts";
 import { messageOf } from "../base/errors/index.ts";
+import { problemOfError } from "../base/problems/index.ts";
 import { type RunningAgent, startAgent } from "./agent/agent.ts";
 import { type AgentPart, agentPart } from "./agent/agent-part.ts";
 import type { AgentOptions } from "./process/options.ts";
@@ -21,7 +23,7 @@ export class StandInAgent {
   #interrupt: (() => void) | undefined;
 
   constructor(parts: readonly AgentPart[], options: AgentOptions) {
-    const status = () => [{ name: "store", state: "failed" as const, summary: this.#why() }];
+    const status = () => [failedRow("store", problemOfError("store-lost", this.#why()))];
     this.#parts = [...parts, agentPart({ name: "store", open: () => ({ status }) })];
     // The certificate for HTTPS comes from the server.
     const { https: _, ...withoutHttps } = options;

@@ -87,7 +87,7 @@ describe("members of etcd that join, leave and fail", () => {
       await lab.server(3).leave();
       await lab.open(3);
       expect([lab.pid(3), lab.causes(3)]).toEqual([undefined, ["removed s3"]]);
-      await lab.settled(1, "s1 (s2)", ["two-servers"]);
+      await lab.settled(1, "s1 (s2)", ["servers-too-few"]);
       // The shrink to one voter must not look like a forced new cluster.
       expect([await keysOf(second), (await lab.store(1)).id]).toEqual([["a", "b"], first.id]);
     });
@@ -169,8 +169,8 @@ describe("members of etcd that join, leave and fail", () => {
       const joiner = join(import.meta.dirname, "../test/crash/etcd-joiner.ts");
       const args = [joiner, directory, name, address, JSON.stringify(await lab.invite(3, 1)), "added"];
       await once(spawn(process.execPath, args, { stdio: "inherit" }), "exit");
-      const message = expect.stringContaining(`\`heddle server forget ${address}\``);
-      await until(() => expect(lab.server(1).problems()).toMatchObject([{ cause: "join-stalled", message }]));
+      const fix = expect.stringContaining(`\`heddle server forget ${address}\``);
+      await until(() => expect(lab.server(1).problems()).toMatchObject([{ code: "etcd-join-stalled", fix }]));
       await lab.server(1).forget(address);
       await lab.settled(1, "s1 (s2)");
       await until(() => expect(lab.server(1).problems()).toEqual([]));

@@ -2,10 +2,12 @@
  * The etcd member of one server, from its first start to its removal. Every operation can be repeated after a kill.
  * The passes of the steward and the operations that change something run one at a time.
  */
+
 import type { Ip } from "../base/addr/index.ts";
 import { type Clock, Runner } from "../base/clock/index.ts";
 import { messageOf } from "../base/errors/index.ts";
 import { Listeners } from "../base/listeners/index.ts";
+import { type Problem, type ProblemCode, problemOfError } from "../base/problems/index.ts";
 import { KeyedQueue } from "../base/queue/index.ts";
 import type { EngineAccess } from "../store/index.ts";
 import { assertPortsFree, clientUrl } from "./addresses.ts";
@@ -18,7 +20,7 @@ import { forceIfRequested } from "./forced-cluster.ts";
 import { type MemberLimits, memberLimits } from "./limits.ts";
 import { LocalMember } from "./local-member.ts";
 import { type Invitation, isInvitation, MemberDirectory, type MemberRecord } from "./member-directory.ts";
-import { clusterProblems, differentData, type EtcdProblem, recordProblem, stalledJoin } from "./problems.ts";
+import { clusterProblems, differentData, recordProblem, stalledJoin } from "./problems.ts";
 import { type EtcdProgram, findEtcd } from "./program.ts";
 import { Steward } from "./steward.ts";
 
@@ -171,9 +173,11 @@ export class EtcdMember {
   }
 
   /** Returns the problems, by default those of the last pass. The most urgent one comes first. */
-  problems(lastView = this.lastView): readonly EtcdProblem[] {
+  problems(lastView = this.lastView): readonly Problem[] {
     const { record, options, failure, isDataLost } = this.#local;
-    const own = (cause: EtcdProblem["cause"], message: string) => [{ cause, member: record.name, message }];
+    const own = (code: ProblemCode, text: string) => [
+      { ...problemOfError(code, text), subject: record.name },
+    ];
     const final = recordProblem(record, isDataLost);
     if (final) return [final];
     const { why = "it waits for its turn", sinceMs = Number.POSITIVE_INFINITY } = this.#blocked ?? {};
@@ -181,16 +185,16 @@ export class EtcdMember {
     const cluster = lastView ? clusterProblems(lastView, record, this.#steward.installed) : [];
     if (lastView && this.#steward.isLearnerLate) cluster.push(...stalledJoin(lastView));
     if (lastView && this.#steward.isDiverged && !cluster.includes(differentData)) cluster.push(differentData);
-    const others = cluster.filter(({ member }) => member !== record.name);
-    if (failure !== undefined) return [...own("not-running", messageOf(failure)), ...others];
+    const others = cluster.filter(({ subject }) => subject !== record.name);
+    if (failure !== undefined) return [...own("etcd-not-running", messageOf(failure)), ...others];
     if (record.phase === "joining")
-      return [...own("joining", `this server is joining etcd: ${why}`), ...others];
+      return [...own("etcd-joining", `this server is joining etcd: ${why}`), ...others];
     const { programProblem } = this.#steward;
     return [
-      ...(isFailing ? own("step-failing", why) : []),
+      ...(isFailing ? own("etcd-step-failing", why) : []),
       ...cluster,
       ...(programProblem
-        ? own("no-program", `etcd runs, but a restart would fail to ${programProblem}`)
+        ? own("etcd-no-program", `etcd runs, but a restart would fail to ${programProblem}`)
         : []),
     ];
   }

@@ -9,6 +9,7 @@
  * - After a kill, the next server repeats the steps from the forced start on.
  */
 import { messageOf } from "../base/errors/index.ts";
+import { describeProblem } from "../base/problems/index.ts";
 import { createEtcdAuthority } from "./certificates.ts";
 import { refused } from "./cluster-client.ts";
 import { type ClusterView, labelOf, type MemberView } from "./cluster-view.ts";
@@ -29,7 +30,8 @@ export function membersToConfirm(
   record: MemberRecord,
   hasData: boolean,
 ): readonly MemberView[] {
-  if (record.phase === "removed") throw refused(action, recordProblem(record, false)?.message ?? "");
+  const removal = recordProblem(record, false);
+  if (removal) throw refused(action, describeProblem(removal));
   if (view.hasQuorum)
     throw refused(action, "etcd has a quorum; run `heddle server forget NAME` for servers that are gone");
   const own = view.members.find(({ id }) => id === record.id);

@@ -13,5 +13,4 @@ export {
 export { type ForceOutcome, InspectedMember } from "./inspected-member.ts";
 export { memberLimits } from "./limits.ts";
 export type { Invitation } from "./member-directory.ts";
-export type { EtcdProblem } from "./problems.ts";
 export { findEtcd, packagedEtcd } from "./program.ts";

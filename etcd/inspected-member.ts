@@ -4,13 +4,14 @@
  */
 import type { Clock } from "../base/clock/index.ts";
 import { FabricError } from "../base/errors/index.ts";
+import type { Problem } from "../base/problems/index.ts";
 import { loadEtcdAdmin } from "../store/index.ts";
 import { ClusterClient, refused } from "./cluster-client.ts";
 import { type ClusterView, labelOf } from "./cluster-view.ts";
 import { assertConfirmed, membersToConfirm } from "./forced-cluster.ts";
 import { memberLimits } from "./limits.ts";
 import { MemberDirectory, type MemberRecord, textOf } from "./member-directory.ts";
-import { clusterProblems, type EtcdProblem, recordProblem } from "./problems.ts";
+import { clusterProblems, recordProblem } from "./problems.ts";
 
 /** `prepared`: the server does not run, and forces the cluster at its next start. */
 export type ForceOutcome = "forced" | "prepared";
@@ -45,7 +46,7 @@ export class InspectedMember {
     this.#clock = clock;
   }
 
-  problems(): readonly EtcdProblem[] {
+  problems(): readonly Problem[] {
     const record = this.#record;
     const final = recordProblem(record, record.phase === "member" && !this.#directory.hasData);
     return final ? [final] : clusterProblems(this.view, record);

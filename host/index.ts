@@ -4,7 +4,7 @@
  */
 import type { Examination, ExamineOptions } from "./doctor/examine.ts";
 
-export { type HostProblem, shellLine } from "./doctor/check.ts";
+export { shellLine } from "./doctor/check.ts";
 export { openFilesLimit } from "./doctor/checks/open-files.ts";
 export type { Examination } from "./doctor/examine.ts";
 export { plannedUndo, undoFixes } from "./doctor/fixes.ts";

@@ -111,7 +111,7 @@ export {
   refusingTables,
   unsampledAuditMark,
 } from "./policy/index.ts";
-export type { Problem } from "./problem.ts";
+export type { KernelFailure } from "./problem.ts";
 export {
   type LanAnnouncer,
   type LanFacts,

@@ -1,7 +1,7 @@
 /** A reason why a node differs from its desired state, as shown in the status. */
 import { type ErrorCode, isFabricError } from "../base/errors/index.ts";
 
-export interface Problem {
+export interface KernelFailure {
   /** The subject, for example `node n2`, `endpoint hd0123`, or the operation in ip(8) syntax. */
   readonly what: string;
   readonly code: ErrorCode;
@@ -9,7 +9,7 @@ export interface Problem {
 }
 
 /** Converts a FabricError to a problem of the node; rethrows anything else, which is a defect. */
-export function problemOf(what: string, error: unknown): Problem {
+export function problemOf(what: string, error: unknown): KernelFailure {
   if (!isFabricError(error)) throw error;
   return { what, code: error.code, message: error.message };
 }

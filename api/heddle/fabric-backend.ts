@@ -10,6 +10,7 @@ import type { Flows, FlowsRequest } from "./flows.ts";
 import type { NamedLease } from "./lease-shapes.ts";
 import type { Leave } from "./leave.ts";
 import type { FabricNode } from "./shapes.ts";
+import type { ComponentStatus } from "./status-row.ts";
 import type { Trace, TraceRequest } from "./trace.ts";
 
 /** The claims of a pool, with the counts that its nodes report. */
@@ -180,14 +181,4 @@ export interface ProcessStatus {
   readonly datacenter: string;
   readonly startedAtMs: number;
   readonly components: readonly ComponentStatus[];
-}
-
-export interface ComponentStatus {
-  /** `store`, `registry`, `control`, `dns`, `health`, `overlay`, `ipam`, `cni`, … */
-  readonly name: string;
-  readonly state: "ok" | "starting" | "degraded" | "failed";
-  /** One sentence for operators. */
-  readonly summary: string;
-  /** Counters and details. JSON-safe. */
-  readonly details?: Readonly<Record<string, unknown>>;
 }

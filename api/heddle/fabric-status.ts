@@ -1,5 +1,7 @@
 /** The status of the whole fabric: the response of `/v1/heddle/status/fabric`. `sinceMs` and `…AtMs` are Unix times. */
+
 import * as z from "zod";
+import type { ProblemCode } from "../../base/problems/index.ts";
 import { models } from "./shapes.ts";
 
 /** Causes stand before their consequences. */
@@ -21,7 +23,14 @@ export const problemKinds = [
 
 const sinceMs = z.number().exactOptional().describe("Start of this state; absent if it was not observed.");
 
+export const problemCode = z
+  .string()
+  .describe(
+    "One of docs/reference/problems.md. Later releases may add codes.",
+  ) as z.ZodType as z.ZodType<ProblemCode>;
+
 const problem = z.strictObject({
+  code: problemCode,
   kind: z.enum(problemKinds),
   subject: z.string().describe("Name of the affected server, member, node, pool, link, service or row."),
   node: z.string().exactOptional().describe("Node on which it was observed, or that it concerns."),

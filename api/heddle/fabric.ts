@@ -5,6 +5,7 @@ import { backendNames } from "../../overlay/index.ts";
 import { empty } from "../http/request.ts";
 import { json } from "../http/route.ts";
 import type { FabricBackend, LocalBackend } from "./fabric-backend.ts";
+import { problemCode } from "./fabric-status.ts";
 import { leaseShape } from "./lease-shapes.ts";
 import { type Operation, operation } from "./operation.ts";
 import { flag } from "./parameters.ts";
@@ -85,6 +86,17 @@ const processStatus = z
         name: z.string(),
         state: z.enum(["ok", "starting", "degraded", "failed"]),
         summary: z.string(),
+        problems: z
+          .array(
+            z.strictObject({
+              code: problemCode,
+              subject: z.string().exactOptional(),
+              summary: z.string(),
+              fix: z.string(),
+            }),
+          )
+          .exactOptional()
+          .describe("Present if the row is degraded or has failed."),
         details: z.record(z.string(), z.unknown()).exactOptional(),
       }),
     ),

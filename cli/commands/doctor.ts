@@ -1,19 +1,18 @@
 /** `heddle doctor [--fix]`: lists problems on this host, each with a command that fixes it. Exit status 1 if there are any. */
 
 import { join } from "node:path";
-import type { ComponentStatus } from "../../api/index.ts";
+import { type ComponentStatus, problemsOfRow } from "../../api/index.ts";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
+import { type Problem, traitsOf } from "../../base/problems/index.ts";
 import { count } from "../../base/text/index.ts";
 import {
   apiSockets,
   type Examination,
   examineHost,
-  findingsOf,
   type HostUses,
   type RunningProcess,
   runningProcesses,
   runsEtcd,
-  splitAdvice,
 } from "../../daemon/index.ts";
 import { connect } from "../connection.ts";
 import { print } from "../print.ts";
@@ -43,7 +42,7 @@ const fabricGap: Gap = {
 };
 
 export interface Findings extends Examination {
-  /** Rows of the status that are starting or degraded, and name no fix. */
+  /** Rows of the status that are starting or degraded, and whose problems are not those of the host. */
   readonly degraded: readonly Row[];
 }
 
@@ -84,24 +83,33 @@ export async function examine({ runDir, dataDir, fix = false }: DoctorOptions): 
   const distinct = [...new Map(rows.map((row) => [row.name, row])).values()];
   // A running process observes causes that no single look at the host shows.
   const observed = distinct.flatMap((row) =>
-    problemsOf(row).map(({ summary, fix: cure }) => ({ check: row.name, summary, cure, fixable: false })),
+    problemsOf(row).map(({ code, summary, fix: cure }) => ({
+      code,
+      check: row.name,
+      summary,
+      cure,
+      fixable: false,
+    })),
   );
   const degraded = distinct
     .filter((row) => problemsOf(row).length === 0)
     .map(({ name, state, summary }) => ({ name, state, summary }));
   const silent = [agent, server].flatMap(({ silence }) =>
-    silence ? [{ check: "process", ...silence, fixable: false }] : [],
+    silence ? [{ code: "process-silent" as const, check: "process", ...silence, fixable: false }] : [],
   );
   const obstacles = [...silent, ...examined.obstacles, ...observed];
   return { ...examined, obstacles, unknown: [...examined.unknown, ...gaps], degraded };
 }
 
 /** A failed row is always a problem, as it is for the exit status of `heddle status`. */
-function problemsOf(row: ComponentStatus): ReturnType<typeof findingsOf> {
-  const findings = findingsOf(row);
-  if (findings.length > 0 || row.state !== "failed") return findings;
-  const { summary, fix = "see `heddle status` and the log" } = splitAdvice(row.summary);
-  return [{ summary: `${row.name} has failed: ${summary}`, fix }];
+function problemsOf(row: ComponentStatus): readonly Problem[] {
+  const problems = problemsOfRow(row);
+  if (row.state === "failed")
+    return problems.map((problem) => ({ ...problem, summary: `${row.name} has failed: ${problem.summary}` }));
+  // A process of an earlier release marks the row instead of its problems.
+  return problems.filter(({ code }) =>
+    code === "unclassified" ? row.details?.["findings"] : traitsOf(code).isForDoctor,
+  );
 }
 
 async function askAgent(runDir: string, running: RunningProcess): Promise<Reported> {

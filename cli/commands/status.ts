@@ -66,7 +66,9 @@ export function notReady(components: readonly ComponentStatus[]): ComponentStatu
 
 /** Problems in the format of `heddle doctor`; empty for a server without an agent. */
 function problemsText({ components }: ProcessStatus): string {
-  const details = components.find(({ name }) => name === "host")?.details;
-  const found = (details?.["obstacles"] ?? []) as readonly { summary: string; cure: string }[];
-  return found.map(({ summary, cure }) => `${summary}\n  fix   ${cure}\n\n`).join("");
+  const host = components.find(({ name }) => name === "host");
+  // A process of an earlier release has only `obstacles`.
+  const earlier = (host?.details?.["obstacles"] ?? []) as readonly { summary: string; cure: string }[];
+  const found = host?.problems ?? earlier.map(({ summary, cure: fix }) => ({ summary, fix }));
+  return found.map(({ summary, fix }) => `${summary}\n  fix   ${fix}\n\n`).join("");
 }

@@ -10,7 +10,7 @@ import type { ApiHandler, LocalBackend } from "../../api/index.ts";
 import type { FabricUse } from "../../control/index.ts";
 import type { ContainerExec } from "../../health/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
-import type { Problem } from "../../overlay/index.ts";
+import type { KernelFailure } from "../../overlay/index.ts";
 import type { Store } from "../../store/index.ts";
 import type { AgentOptions } from "../process/options.ts";
 import type { Needs, Part, PartDefinition, ProcessContext } from "../process/part.ts";
@@ -61,7 +61,7 @@ export interface PurgeContext {
   /** The reconciler's steps according to the running agent, in a dry run beside it. */
   readonly kernelSteps: readonly string[] | undefined;
   /** Reports refused steps. The purge continues, keeps all files and fails at its end. */
-  report(problems: readonly Problem[]): void;
+  report(problems: readonly KernelFailure[]): void;
 }
 
 export interface Purge {

@@ -1,5 +1,6 @@
 /** The part that shows in the status where the running process differs from its configuration. */
-import type { ComponentStatus } from "../../api/index.ts";
+import { type ComponentStatus, statusRow } from "../../api/index.ts";
+import { problemOfError } from "../../base/problems/index.ts";
 import type { ProcessOptions } from "./options.ts";
 
 export const configurationPart = {
@@ -7,10 +8,11 @@ export const configurationPart = {
   open: ({ options }: { readonly options: ProcessOptions }) => ({
     status(): readonly ComponentStatus[] {
       const { problems = [], notes = [] } = options.configuration?.() ?? {};
-      const summary = [...problems, ...notes].join("; ");
-      return summary === ""
-        ? []
-        : [{ name: "configuration", state: problems.length > 0 ? "degraded" : "ok", summary }];
+      if (problems.length + notes.length === 0) return [];
+      const ignored = problems.map((text) =>
+        problemOfError("configuration-ignored", text, "correct the configuration"),
+      );
+      return [statusRow("configuration", ignored, { lead: notes.join("; ") })];
     },
   }),
 };

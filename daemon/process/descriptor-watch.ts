@@ -7,9 +7,10 @@
  */
 
 import { closeSync, openSync, readdirSync, readFileSync } from "node:fs";
-import type { ComponentStatus } from "../../api/index.ts";
+import { type ComponentStatus, problemRows } from "../../api/index.ts";
 import { type Clock, every, type Timer } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { problemOfError } from "../../base/problems/index.ts";
 import { ago } from "../../base/text/index.ts";
 import { openFilesLimit } from "../../host/index.ts";
 import { resourceLimits } from "./limits.ts";
@@ -41,7 +42,7 @@ class DescriptorWatch {
   components(): readonly ComponentStatus[] {
     if (!this.#shortage) return [];
     const summary = `${ago(this.#clock.monotonicMs() - this.#shortage.seenMs)}: ${this.#shortage.error.message}`;
-    return [{ name: "descriptors", state: "degraded", summary }];
+    return problemRows("descriptors", [problemOfError("descriptors-exhausted", summary)]);
   }
 
   close(): void {

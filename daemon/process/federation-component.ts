@@ -1,5 +1,6 @@
 /** The row `links` of `heddle status`, on servers and agents. A datacenter without links has none. */
-import type { ComponentStatus } from "../../api/index.ts";
+import { type ComponentStatus, statusRow } from "../../api/index.ts";
+import type { ProblemCode } from "../../base/problems/index.ts";
 import type { LinkSummary } from "../../control/index.ts";
 
 const namedMax = 3;
@@ -10,14 +11,19 @@ export function linksComponents(
   skippedTargets: readonly string[] = [],
 ): readonly ComponentStatus[] {
   if (links.length === 0) return [];
-  const problems = [
-    ...links.filter(({ leftOutCount }) => leftOutCount > 0).map(leftOutText),
-    ...skippedTargets.map((target) => `unknown target in heddle-failover of service ${target}`),
-  ];
-  const isOk = problems.length === 0 && links.every(({ state }) => state === "connected");
   const states = links.map(({ name, state }) => `${name} ${state}`).join(", ");
-  const summary = isOk ? states : [states, ...problems, "see `heddle link ls`"].join("; ");
-  return [{ name: "links", state: isOk ? "ok" : "degraded", summary, details: { links } }];
+  const problem = (code: ProblemCode, summary: string) => ({ code, summary, fix: "see `heddle link ls`" });
+  const isBroken = links.some(({ state }) => state !== "connected");
+  const problems = [
+    ...(isBroken ? [problem("link-broken", states)] : []),
+    ...links
+      .filter(({ leftOutCount }) => leftOutCount > 0)
+      .map((link) => problem("link-collision", leftOutText(link))),
+    ...skippedTargets.map((target) =>
+      problem("failover-unknown", `unknown target in heddle-failover of service ${target}`),
+    ),
+  ];
+  return [statusRow("links", problems, { ...(!isBroken && { lead: states }), details: { links } })];
 }
 
 function leftOutText({ name, leftOut, leftOutCount }: LinkSummary): string {

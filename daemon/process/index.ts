@@ -26,13 +26,11 @@ export type { ProcessContext } from "./part.ts";
 export { clockFinding, clockRow, type NodeClock, nodeClockShape } from "./status/clocks.ts";
 export { filesPart } from "./status/files-part.ts";
 export { httpsCertificatePart } from "./status/https-part.ts";
-export { rowOfFindings, splitAdvice } from "./status/row-findings.ts";
-export { failingRow, shortened } from "./status/row-watch.ts";
+export { type FailingRow, failingRows, shortened } from "./status/row-watch.ts";
 export {
   type Announced,
   announcedShape,
   announcedShare,
-  conntrackFullWords,
   type LostName,
   lostNamesShape,
   lostNamesShare,
@@ -41,6 +39,7 @@ export {
   publicAddressesRow,
   readReport,
   serverReportShape,
+  serversOwnRow,
   standbyShape,
   standbyShare,
   statusShare,

@@ -137,6 +137,7 @@ test("a runner that keeps failing has a row until it succeeds, unless the store 
   expect(await rowsAfterPass()).toEqual([
     {
       name: "background work",
+      problems: [{ code: "work-failing", summary: "tidy up: the disk is slow", fix: "replace it" }],
       state: "degraded",
       summary: "tidy up: the disk is slow; replace it",
       details: { findings: [{ summary: "tidy up: the disk is slow", fix: "replace it" }] },

@@ -12,13 +12,20 @@
  * calls later ones only through hooks: optional members of `OpenPart` that the calling part defines. A part also uses
  * hooks for an earlier part that it must not import, such as a feature; `earlier` returns those while it opens.
  */
-import type { ComponentStatus, Meter, Metric } from "../../api/index.ts";
+import {
+  type ComponentStatus,
+  failedRow,
+  type Meter,
+  type Metric,
+  problemRows,
+  statusRow,
+} from "../../api/index.ts";
 import { type Clock, failingRunners, waitAtMost } from "../../base/clock/index.ts";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
+import { problemOfError } from "../../base/problems/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
 import { fabricStatusLimits } from "./limits.ts";
 import type { Log } from "./log.ts";
-import { rowOfFindings, splitAdvice } from "./status/row-findings.ts";
 import type { Teardown } from "./teardown.ts";
 import { isOutage } from "./write-watch.ts";
 
@@ -142,14 +149,15 @@ export class Parts<Context extends ProcessContext, Hooks> implements PartsView<H
         if (this.#statusFailures.get(name) !== messageOf(error))
           this.#log.error({ error, part: name }, "read the status of a part");
         this.#statusFailures.set(name, messageOf(error));
-        rows.unshift({ name, state: "failed", summary: `read its status: ${messageOf(error)}; see the log` });
+        const summary = `read its status: ${messageOf(error)}`;
+        rows.unshift(failedRow(name, { code: "part-unreadable", summary, fix: "see the log" }));
       }
     }
     rows.push(...backgroundWork(this.#clock));
     const unmeasured = [...this.#metricFailures].map(([name, message]) => `${name} (${message})`);
     if (unmeasured.length === 0) return rows;
-    const summary = `the last request lacked the metrics of ${unmeasured.join(", ")}; see the log`;
-    return [...rows, { name: "metrics", state: "degraded", summary }];
+    const summary = `the last request lacked the metrics of ${unmeasured.join(", ")}`;
+    return [...rows, statusRow("metrics", [{ code: "part-unreadable", summary, fix: "see the log" }])];
   }
 
   async metrics(): Promise<readonly Metric[]> {
@@ -188,10 +196,10 @@ export class Parts<Context extends ProcessContext, Hooks> implements PartsView<H
 
 /** Leaves out work that only waits for the store or the journal, because these have rows of their own. */
 function backgroundWork(clock: Clock): readonly ComponentStatus[] {
-  const findings = failingRunners(clock)
+  const problems = failingRunners(clock)
     .filter(({ error }) => !isOutage(error))
-    .map(({ action, error }) => ({ fix: "see the log", ...splitAdvice(`${action}: ${messageOf(error)}`) }));
-  return rowOfFindings("background work", findings);
+    .map(({ action, error }) => problemOfError("work-failing", `${action}: ${messageOf(error)}`));
+  return problemRows("background work", problems);
 }
 
 /** @throws DAEMON_PART_ORDER if a part stands twice in the list, or not after a part that it needs */

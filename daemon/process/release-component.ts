@@ -1,6 +1,6 @@
 /** The row `releases` of `heddle status`: which versions run, and who lacks a feature that the fabric uses. */
 
-import type { ComponentStatus } from "../../api/index.ts";
+import { type ComponentStatus, statusRow } from "../../api/index.ts";
 import { count } from "../../base/text/index.ts";
 import {
   capabilitiesInUse,
@@ -19,10 +19,10 @@ export function releaseComponent(use: FabricUse, members: readonly Member[]): Co
   const shortfalls = findShortfalls(use, members);
   const policies = policiesByCapability(use);
   const details = { inUse: capabilitiesInUse(use), ...(Object.keys(policies).length > 0 && { policies }) };
-  if (shortfalls.length === 0)
-    return { name: releasesName, state: "ok", summary: countVersions(members), details };
-  const summary = `${shortfalls.map(describeShortfall).join("; ")}; upgrade those processes, or stop using the feature`;
-  return { name: releasesName, state: "degraded", summary, details };
+  if (shortfalls.length === 0) return statusRow(releasesName, [], { ok: countVersions(members), details });
+  const summary = shortfalls.map(describeShortfall).join("; ");
+  const fix = "upgrade those processes, or stop using the feature";
+  return statusRow(releasesName, [{ code: "release-lacks-feature", summary, fix }], { details });
 }
 
 /** Names the first policies that use each capability, for a refused rollback. */

@@ -30,7 +30,7 @@ test.each([
   [["STORE_AMBIGUOUS", "STORE_CLOSED"]],
 ] as const)("the first of the failures %j is reported until a trial succeeds", async (codes) => {
   const { clock, log, summaries } = await afterFailures(...codes);
-  expect(summaries()).toEqual([codes[0]]);
+  expect(summaries()).toEqual([`${codes[0]}; see the log`]);
   await clock.advance(resourceLimits.resourceCheckMs);
   expect(summaries()).toEqual([]);
   expect([log.error.mock.calls.length, log.info.mock.calls.length]).toEqual([1, 1]);

@@ -6,9 +6,10 @@
  *
  * etcd loses the writes in flight whenever it loses its leader. So an unknown outcome counts only if a trial fails too.
  */
-import type { ComponentStatus } from "../../api/index.ts";
+import { type ComponentStatus, problemRows } from "../../api/index.ts";
 import { type Clock, Runner } from "../../base/clock/index.ts";
 import { type FabricError, isFabricError } from "../../base/errors/index.ts";
+import { problemOfError } from "../../base/problems/index.ts";
 import type { Store } from "../../store/index.ts";
 import { resourceLimits } from "./limits.ts";
 import type { Log } from "./log.ts";
@@ -68,7 +69,7 @@ export class WriteWatch {
   /** Nothing while the store accepts writes. */
   components(): readonly ComponentStatus[] {
     if (!this.#failure) return [];
-    return [{ name: this.#options.name, state: "degraded", summary: this.#failure.message }];
+    return problemRows(this.#options.name, [problemOfError("writes-refused", this.#failure.message)]);
   }
 
   #note(error: FabricError): void {

@@ -6,7 +6,7 @@
  *
  * A node from a store that has replaced this one is refused in any case. It shows that this server is the outdated one.
  */
-import type { ComponentStatus } from "../../api/index.ts";
+import { type ComponentStatus, statusRow } from "../../api/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { count, someOf } from "../../base/text/index.ts";
@@ -56,19 +56,23 @@ export class ForeignNodes {
   /** Returns undefined while no node is refused. */
   component(): ComponentStatus | undefined {
     if (this.#witness !== undefined)
-      return {
-        name: "recovery",
-        state: "degraded",
-        summary: `node ${this.#witness} reports that the quorum was recovered without this server, whose store is outdated; run \`heddle down\` here, and join this server to the recovered one again`,
-      };
+      return statusRow("recovery", [
+        {
+          code: "etcd-replaced",
+          summary: `node ${this.#witness} reports that the quorum was recovered without this server, whose store is outdated`,
+          fix: "run `heddle down` here, and join this server to the recovered one again",
+        },
+      ]);
     this.#forgetOld();
     const nodes = [...this.#refused].flatMap(([node, { isRepeated }]) => (isRepeated ? node : [])).toSorted();
     if (nodes.length === 0) return undefined;
-    return {
-      name: "recovery",
-      state: "degraded",
-      summary: `${count(nodes.length, "node is", "nodes are")} refused (${someOf(nodes)}), because containers there have addresses from another store; ${otherStoreFix(nodes.slice(0, namedMax))}`,
-    };
+    return statusRow("recovery", [
+      {
+        code: "nodes-of-other-store",
+        summary: `${count(nodes.length, "node is", "nodes are")} refused (${someOf(nodes)}), because containers there have addresses from another store`,
+        fix: otherStoreFix(nodes.slice(0, namedMax)),
+      },
+    ]);
   }
 
   #note(node: string): void {

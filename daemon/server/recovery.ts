@@ -3,9 +3,10 @@
  * reconnect and report their inventory. When it finishes, all nodes are in the catalog and alive before any of them joins,
  * so that no node drops the routes and services of one that joins a little later.
  */
-import type { ComponentStatus, RecoveryBackend } from "../../api/index.ts";
+import { type ComponentStatus, type RecoveryBackend, statusRow } from "../../api/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import type { Problem } from "../../base/problems/index.ts";
 import type { ControlServer } from "../../control/index.ts";
 import { ipamKeys, isGathering, type Recovery, type ReportedInventory } from "../../ipam/index.ts";
 import { type NodeRecord, type RegistryWrites, refusedWireguardKey } from "../../registry/index.ts";
@@ -43,18 +44,16 @@ export async function watchRecovery(
   };
   void follow(store, { prefix, clock, signal: ending.signal, load, apply: refresh, retryMs }, await load());
   return {
-    component: () =>
-      gathering
-        ? {
-            name: "recovery",
-            state: "degraded",
-            summary:
-              "recovery of the address plan in progress, nodes cannot join; run `heddle recover status` for the next step",
-          }
-        : undefined,
+    component: () => (gathering ? statusRow("recovery", [running]) : undefined),
     close: () => ending.abort(),
   };
 }
+
+const running: Problem = {
+  code: "recovery-running",
+  summary: "recovery of the address plan in progress, nodes cannot join",
+  fix: "run `heddle recover status` for the next step",
+};
 
 export function recoveryBackend(
   recovery: Recovery,

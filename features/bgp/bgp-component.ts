@@ -1,16 +1,10 @@
 /** BGP in `heddle status`. Its details are the output of `heddle bgp status`. Pure. */
 
-import type { ComponentStatus } from "../../api/index.ts";
+import { type ComponentStatus, statusRow } from "../../api/index.ts";
 import { type Cidr, cidrFamily } from "../../base/addr/index.ts";
+import { describeProblem, type Problem, problemOfError } from "../../base/problems/index.ts";
 import { count } from "../../base/text/index.ts";
-import {
-  bgpLimits,
-  carries,
-  describeFault,
-  familyFault,
-  type SpeakerStatus,
-  sessionFault,
-} from "../../bgp/index.ts";
+import { bgpLimits, carries, familyProblem, type SpeakerStatus, sessionProblem } from "../../bgp/index.ts";
 import type { ShownSession } from "../../daemon/agent/index.ts";
 
 /** The node's blocks in advertised networks, and its public addresses. */
@@ -44,24 +38,24 @@ export function bgpComponent(status: SpeakerStatus, own: OwnPrefixes): Component
   const unresolved = ignored.filter(({ reason }) => reason === "unresolved");
   const judged = sessions.map((session, i) => ({
     session,
-    fault: peerings[i] && sessionFault(session, peerings[i]),
+    fault: peerings[i] && sessionProblem(session, peerings[i]),
   }));
   const faults = [
-    ...judged.flatMap(({ session, fault }) => (fault ? describeFault(session, fault) : [])),
+    ...judged.flatMap(({ fault }) => fault ?? []),
     ...familyFaults,
-    ...unresolved
-      .slice(0, 1)
-      .map(
-        ({ to, peer }) =>
-          `${peer}: the next hop of ${to} is unreachable; add a route to it, or let the peer announce another one`,
-      ),
+    ...unresolved.slice(0, 1).map(
+      ({ to, peer }): Problem => ({
+        code: "bgp-routes-ignored",
+        summary: `${peer}: the next hop of ${to} is unreachable`,
+        fix: "add a route to it, or let the peer announce another one",
+      }),
+    ),
   ];
   const [fault] = faults;
   const listed = [...unresolved, ...ignored.filter(({ reason }) => reason !== "unresolved")];
-  return {
-    name: "bgp",
-    state: problem === undefined && fault === undefined ? "ok" : "degraded",
-    summary: problem ?? (fault === undefined ? counts : `${counts}; ${fault}`),
+  const problems = problem === undefined ? faults.slice(0, 1) : [problemOfError("bgp-failing", problem)];
+  return statusRow("bgp", problems, {
+    ...(problem === undefined && { lead: counts }),
     details: {
       sessions: judged.map(
         ({ session, fault }): ShownSession => ({ ...session, ...(fault && { fix: fault.fix }) }),
@@ -70,12 +64,12 @@ export function bgpComponent(status: SpeakerStatus, own: OwnPrefixes): Component
       ...(unannounced.length > 0 && { unannounced }),
       // Without BIRD no session works, and the peers are not to blame.
       ...(problem === undefined &&
-        fault !== undefined && { faults: faults.slice(0, bgpLimits.faultsListedMax) }),
+        fault !== undefined && { faults: faults.slice(0, bgpLimits.faultsListedMax).map(describeProblem) }),
       ...(withdrawn && { withdrawn }),
       ignored: listed.slice(0, bgpLimits.ignoredListedMax),
       ...(problem !== undefined && { problem }),
     },
-  };
+  });
 }
 
 /** Sorts the prefixes by whether a session carries them. A session that is down has a fault of its own. */
@@ -83,7 +77,7 @@ function coverageOf(sessions: SpeakerStatus["sessions"], { offered, routers }: O
   const ofRouters = sessions.filter(({ address }) => routers.includes(address));
   const announced: Cidr[] = [];
   const unannounced: Cidr[] = [];
-  const faults = new Map<string, string>();
+  const faults = new Map<string, Problem>();
   for (const { cidr, needsRouter } of offered) {
     const family = cidrFamily(cidr);
     const candidates = needsRouter && ofRouters.length > 0 ? ofRouters : sessions;
@@ -92,7 +86,7 @@ function coverageOf(sessions: SpeakerStatus["sessions"], { offered, routers }: O
     const session = isCarried ? undefined : candidates.find(({ isEstablished }) => isEstablished);
     if (!session) continue;
     const key = `${session.address} ${family}`;
-    if (!faults.has(key)) faults.set(key, describeFault(session, familyFault(session, cidr)));
+    if (!faults.has(key)) faults.set(key, familyProblem(session, cidr));
   }
   return { announced, unannounced, familyFaults: [...faults.values()] };
 }

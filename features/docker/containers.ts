@@ -4,9 +4,10 @@
  * receives them.
  */
 
-import type { AgentBackend, ComponentStatus } from "../../api/index.ts";
+import { type AgentBackend, type ComponentStatus, statusRow } from "../../api/index.ts";
 import type { Ip } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
+import { problemOfError } from "../../base/problems/index.ts";
 import { count } from "../../base/text/index.ts";
 import type { ContainerNames } from "../../daemon/agent/index.ts";
 import type { Log, Teardown } from "../../daemon/process/index.ts";
@@ -82,20 +83,28 @@ function containersComponent(registrar: Registrar): ComponentStatus {
   const status = registrar.status();
   const { engine, socketPath, containers, leftOut, registrations, problems, problemCount, problem } = status;
   const counted = `${count(containers, "container")}, ${count(registrations, "service or name", "services and names")}`;
-  const [first] = problems;
-  const flaws = first
-    ? `; ${count(problemCount, "problem")}, first: ${first.container}: ${first.problem}`
-    : "";
-  const summary = {
-    connected: `${socketPath}: ${counted}${flaws}${status.unrouted > 0 ? "; Traefik's labels are published only with --docker-tags traefik" : ""}`,
-    lost: `${socketPath} does not respond (${problem ?? "no response"}); still registered: ${counted}`,
-    absent: `no engine at ${socketPath}`,
-  }[engine];
-  const degraded = engine === "lost" || problemCount > 0 || leftOut > 0;
-  return {
-    name: "docker",
-    state: degraded ? "degraded" : "ok",
-    summary,
-    details: { engine, containers, leftOut, registrations, problems, problem },
-  };
+  const details = { engine, containers, leftOut, registrations, problems, problem };
+  if (engine === "absent") return statusRow("docker", [], { ok: `no engine at ${socketPath}`, details });
+  if (engine === "lost") {
+    const summary = `${socketPath} does not respond (${problem ?? "no response"}); still registered: ${counted}`;
+    return statusRow("docker", [{ code: "docker-lost", summary, fix: "start Docker" }], { details });
+  }
+  const code = "registration-unusable";
+  const flaws = problems
+    .slice(0, 1)
+    .map((first) =>
+      problemOfError(
+        code,
+        `${count(problemCount, "problem")}, first: ${first.container}: ${first.problem}`,
+        "correct that container",
+      ),
+    );
+  if (leftOut > 0)
+    flaws.push({
+      code,
+      summary: `${count(leftOut, "container is", "containers are")} beyond the limit, and not registered`,
+      fix: "move containers to other hosts",
+    });
+  const hint = status.unrouted > 0 ? "; Traefik's labels are published only with --docker-tags traefik" : "";
+  return statusRow("docker", flaws, { lead: `${socketPath}: ${counted}${hint}`, details });
 }

@@ -1,7 +1,8 @@
 /** The Docker driver in `heddle status`: it is degraded while engines cannot find it or containers wait for it. */
 
 import { existsSync, statSync } from "node:fs";
-import type { ComponentStatus } from "../../api/index.ts";
+import { type ComponentStatus, statusRow } from "../../api/index.ts";
+import { type Problem, problemOfError } from "../../base/problems/index.ts";
 import { count } from "../../base/text/index.ts";
 import { type DockerJournal, type RestarterStatus, specPath } from "../../plugins/index.ts";
 import type { PluginSocket } from "./plugin-socket.ts";
@@ -23,29 +24,28 @@ export function driverComponent(facts: DriverFacts): ComponentStatus {
   const endpoints = journal.endpoints.list().length;
   const sockets = pluginSocket.state.kind === "listening" ? [ownSocket, pluginSocket.path] : [ownSocket];
   const problem = socketProblem(pluginSocket) ?? waitingProblem(facts);
-  return {
-    name: "docker-driver",
-    state: problem === undefined ? "ok" : "degraded",
-    summary:
-      problem ??
-      `${count(networks.length, "Docker network")}, ${count(endpoints, "endpoint")}; ${sockets.join(", ")}`,
+  return statusRow("docker-driver", problem ? [problem] : [], {
+    ok: `${count(networks.length, "Docker network")}, ${count(endpoints, "endpoint")}; ${sockets.join(", ")}`,
     details: { sockets, networks, endpoints, ...(waiting.length > 0 && { waiting }) },
-  };
+  });
 }
 
 /** A socket of another agent is no problem: engines of this host use that one. */
-function socketProblem({ path, state }: DriverFacts["pluginSocket"]): string | undefined {
+function socketProblem({ path, state }: DriverFacts["pluginSocket"]): Problem | undefined {
   if (state.kind !== "failed" || isSocket(path) || existsSync(specPath(specDir))) return undefined;
-  return `Docker cannot find the plugin (${state.reason}); run \`heddle docker install\``;
+  const summary = `Docker cannot find the plugin (${state.reason})`;
+  return { code: "docker-plugin-missing", summary, fix: "run `heddle docker install`" };
 }
 
-function waitingProblem({ waiting, canAllocate }: DriverFacts): string | undefined {
+function waitingProblem({ waiting, canAllocate }: DriverFacts): Problem | undefined {
   const [first] = waiting;
   if (!first) return undefined;
   const names = waiting.length === 1 ? first.name : `${first.name} and ${waiting.length - 1} more`;
-  return canAllocate
-    ? `containers cannot start (${names}), the agent retries: ${first.error}`
-    : `containers wait for an address (${names}); they start when the agent reaches a server`;
+  const code = "docker-containers-waiting";
+  if (canAllocate)
+    return problemOfError(code, `containers cannot start (${names}), the agent retries: ${first.error}`);
+  const summary = `containers wait for an address (${names}); they start when the agent reaches a server`;
+  return { code, summary, fix: "see the row `server`" };
 }
 
 function isSocket(path: string): boolean {

@@ -1,8 +1,8 @@
 /** The agent as the name server of a whole Docker Engine: its bridges as clients, and the containers that ask another server. */
-import type { ComponentStatus } from "../../api/index.ts";
+import { type ComponentStatus, problemRows } from "../../api/index.ts";
 import { type Clock, Runner } from "../../base/clock/index.ts";
 import { readJson, writeJson } from "../../daemon/agent/index.ts";
-import { rowOfFindings, type Teardown } from "../../daemon/process/index.ts";
+import type { Teardown } from "../../daemon/process/index.ts";
 import {
   type ContainerFacts,
   EngineBridges,
@@ -54,7 +54,7 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
     rows(containers: readonly ContainerFacts[], spansHosts: (network: string) => boolean): ComponentStatus[] {
       if (!containers.some(({ attachments }) => attachments.length > 0)) return [];
       const { finding, note } = otherResolvers(containers, resolver?.(), spansHosts);
-      if (finding) return rowOfFindings("docker dns", [finding]);
+      if (finding) return problemRows("docker dns", [{ code: "docker-other-resolver", ...finding }]);
       return note ? [{ name: "docker dns", state: "ok", summary: note }] : [];
     },
   };

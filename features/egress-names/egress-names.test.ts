@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { type Ip, parseCidr, parseIp } from "../../base/addr/index.ts";
 import { readFabricView } from "../../daemon/agent/dataplane/fabric-view.ts";
-import type { PolicyEndpoint, Problem } from "../../overlay/index.ts";
+import type { KernelFailure, PolicyEndpoint } from "../../overlay/index.ts";
 import type { NetworkPolicy } from "../../policy/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { testDirectory } from "../../test/fixtures/directory.ts";
@@ -40,7 +40,7 @@ class Node {
   readonly hostAddresses: string[] = [];
   readonly file: string;
   readonly filter = {
-    status: { hasSegments: false } as { hasSegments: boolean; problem?: Problem },
+    status: { hasSegments: false } as { hasSegments: boolean; problem?: KernelFailure },
     learn: async () => {},
     onRepaired: () => () => undefined,
     forget: async (sources: readonly Ip[]) => void this.forgotten.push(...sources),
@@ -190,7 +190,7 @@ test("the file does not grow with renewals", async () => {
 test("the status reports a file that cannot be written, until it can", async () => {
   const node = new Node([policy], join(testDirectory(), "missing/egress-names"));
   await node.lookUp("api.example.org", ["192.0.2.1"]);
-  expect(node.row).toMatch(/^degraded: 1 address .*a restart would lose them: ENOENT/);
+  expect(node.row).toMatch(/^degraded: 1 address .*a restart would lose the addresses: ENOENT/);
   mkdirSync(dirname(node.file));
   node.names.sweep();
   expect(node.row).toMatch(/^ok/);

@@ -1,6 +1,7 @@
 /** Counts the events of egress by name, and words them as metrics and as the row `egress names` of the status. */
-import { type ComponentStatus, counter, gauge, type Metric } from "../../api/index.ts";
+import { type ComponentStatus, counter, gauge, type Metric, statusRow } from "../../api/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
+import { type Advice, describeProblem, type Problem } from "../../base/problems/index.ts";
 import { count, someOf } from "../../base/text/index.ts";
 import { gateway4 } from "../../overlay/index.ts";
 import type { LossReason } from "./admitted-addresses.ts";
@@ -22,33 +23,43 @@ export type Mishap = LossReason | "kernel";
 const { admittedPerContainerMax, admittedPerNodeMax, limitShownMs } = egressNameLimits;
 const fewerNames = "use narrower wildcards, or allow the range with an ipBlock";
 
-/** `label` is that of the metric. The operator did not cause an answer that points inside, so it is no fault of the node. */
-const mishaps: Readonly<
-  Record<Mishap, { label: string; isFault: boolean; words: (container: string, lookup: Lookup) => string }>
-> = {
+interface MishapKind {
+  /** That of the metric. */
+  readonly label: string;
+  readonly isFault: boolean;
+  readonly words: (container: string, lookup: Lookup) => string;
+  readonly fix: string;
+}
+
+/** The operator did not cause an answer that points inside, so it is no fault of the node. */
+const mishaps: Readonly<Record<Mishap, MishapKind>> = {
   container: {
     label: "container-limit",
     isFault: true,
     words: (container, { name }) =>
-      `${container} has the maximum of ${admittedPerContainerMax} addresses and lost one of ${name}; ${fewerNames}`,
+      `${container} has the maximum of ${admittedPerContainerMax} addresses and lost one of ${name}`,
+    fix: fewerNames,
   },
   node: {
     label: "node-limit",
     isFault: true,
     words: (container, { name }) =>
-      `the node has the maximum of ${admittedPerNodeMax} addresses, and ${container} lost one of ${name}; ${fewerNames}`,
+      `the node has the maximum of ${admittedPerNodeMax} addresses, and ${container} lost one of ${name}`,
+    fix: fewerNames,
   },
   kernel: {
     label: "kernel",
     isFault: true,
     words: (container, { name }) =>
-      `${container} got an answer for ${name} before the kernel had its addresses; see the row policies`,
+      `${container} got an answer for ${name} before the kernel had its addresses`,
+    fix: "see the row policies",
   },
   inside: {
     label: "inside",
     isFault: false,
     words: (container, { name, destination }) =>
-      `${name} gave ${container} the internal address ${destination}, which no name admits; allow it with a selector or an ipBlock`,
+      `${name} gave ${container} the internal address ${destination}, which no name admits`,
+    fix: "allow it with a selector or an ipBlock",
   },
 };
 
@@ -82,15 +93,22 @@ export class EgressReport {
   /** Empty while no container of the node has such a policy. */
   components({ containers, admitted, silent, fileProblem }: EgressFacts): readonly ComponentStatus[] {
     if (containers === 0) return [];
-    const recent = [...this.#mishaps].filter(
-      ([, { atMs }]) => this.#clock.monotonicMs() - atMs < limitShownMs,
+    const recent = [...this.#mishaps]
+      .filter(([, { atMs }]) => this.#clock.monotonicMs() - atMs < limitShownMs)
+      .map(([kind, { text }]) => ({ summary: text, ...mishaps[kind] }));
+    const faults: Advice[] = recent.filter(({ isFault }) => isFault);
+    if (fileProblem !== undefined)
+      faults.push({
+        summary: `a restart would lose the addresses: ${fileProblem}`,
+        fix: "check the run directory",
+      });
+    const problems = faults.map(
+      ({ summary, fix }): Problem => ({ code: "egress-names-failing", summary, fix }),
     );
-    const isDegraded = fileProblem !== undefined || recent.some(([kind]) => mishaps[kind].isFault);
     const { refused, audited } = this.#queries;
     const findings = [
       `${count(admitted, "address", "addresses")} admitted by name for ${count(containers, "container")}`,
-      ...recent.map(([, { text }]) => text),
-      fileProblem !== undefined && `a restart would lose them: ${fileProblem}; check the run directory`,
+      ...recent.filter(({ isFault }) => !isFault).map(describeProblem),
       silent.length > 0 &&
         `no lookup yet by ${someOf(silent)}; these policies work only with ${gateway4} as the container's DNS server`,
       refused > 0 && `${count(refused, "query", "queries")} refused, last ${this.#lastQuery.refused}`,
@@ -98,12 +116,10 @@ export class EgressReport {
         `${count(audited, "query", "queries")} would be refused, last ${this.#lastQuery.audited}`,
     ];
     return [
-      {
-        name: "egress names",
-        state: isDegraded ? "degraded" : "ok",
-        summary: findings.filter(Boolean).join("; "),
+      statusRow("egress names", problems, {
+        lead: findings.filter(Boolean).join("; "),
         details: { containers, admitted, silent, refusedQueries: refused, auditedQueries: audited },
-      },
+      }),
     ];
   }
 

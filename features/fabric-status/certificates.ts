@@ -43,5 +43,11 @@ function problemOf(certificate: CertificateFacts, nowMs: number): FabricProblem 
       fix: "check the node's clock and disk; its log names the cause of the failed renewal",
     },
   }[kind];
-  return { kind: "certificate", subject, ...text, sinceMs: warnedAtMs(certificate) };
+  return {
+    code: "certificate-expiring",
+    kind: "certificate",
+    subject,
+    ...text,
+    sinceMs: warnedAtMs(certificate),
+  };
 }

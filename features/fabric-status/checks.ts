@@ -67,6 +67,7 @@ function problemOf({ node, id, service, status, output, sinceMs }: FailingCheck)
   const owner = service === undefined ? `node ${node}` : `service ${service} on ${node}`;
   const effect = service === undefined ? "the node's services" : "this instance";
   return {
+    code: "check-failing",
     kind: "check",
     subject: service ?? id,
     node,
@@ -82,6 +83,7 @@ function problemOf({ node, id, service, status, output, sinceMs }: FailingCheck)
 
 function hiddenProblem(hidden: number): FabricProblem {
   return {
+    code: "hidden",
     kind: "check",
     subject: "hidden",
     summary: `${count(hidden, "failing check is", "failing checks are")} hidden from this token`,

@@ -21,8 +21,8 @@ export function clockProblems(all: readonly ClockFacts[]): FabricProblem[] {
         const where = nodesNamed(group.map((each) => each.node));
         const finding = clockFinding({ node: where, server: `server ${server}`, aheadMs, wrong });
         return wrong === "server"
-          ? { kind: "server", subject: server, ...finding, ...earliest(group) }
-          : { kind: "node", subject: clockRow, node, ...finding, ...earliest(group) };
+          ? { ...finding, kind: "server", subject: server, ...earliest(group) }
+          : { ...finding, kind: "node", subject: clockRow, node, ...earliest(group) };
       }),
     );
   });

@@ -7,6 +7,7 @@ export function examineLinks(all: readonly LinkStatus[], nowMs: number): Finding
   const since = ({ state, ageMs }: LinkStatus) =>
     state === "connected" || ageMs === undefined ? {} : { sinceMs: Math.round(nowMs - ageMs) };
   const problemOf = (link: LinkStatus): FabricProblem => ({
+    code: "link-broken",
     kind: "link",
     subject: link.name,
     summary: `the link to datacenter ${link.name} is ${link.state}${link.error ? `: ${link.error}` : ""}`,

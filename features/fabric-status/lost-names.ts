@@ -17,6 +17,7 @@ export function lostNameProblems(all: readonly LostNameFacts[], rights: Rights):
           ? `service ${name} has no instance any more`
           : `network ${network} has no container ${name} any more`;
       return {
+        code: "name-lost",
         kind: "names",
         subject: name,
         node,
@@ -30,6 +31,7 @@ export function lostNameProblems(all: readonly LostNameFacts[], rights: Rights):
 }
 
 const hidden: FabricProblem = {
+  code: "hidden",
   kind: "names",
   subject: "hidden",
   summary: "clients ask for a service without an instance, which is hidden from this token",

@@ -1,8 +1,9 @@
 /** Examines the nodes: those that are down or have not reported, and the rows that the others report. Pure. */
 import type { FabricProblem, FabricStatus } from "../../api/index.ts";
 import { count } from "../../base/text/index.ts";
-import { conntrackFullWords, fabricStatusLimits, type NodeStatus } from "../../daemon/process/index.ts";
+import { fabricStatusLimits, type NodeStatus } from "../../daemon/process/index.ts";
 import { rowProblem } from "../../daemon/process/status/row-problem.ts";
+import type { Causes } from "./causes.ts";
 import { earliest, type Findings, nodesNamed } from "./findings.ts";
 
 export interface NodeFacts {
@@ -23,7 +24,11 @@ export interface NodeFacts {
 }
 
 /** @param isCurrent false while the store is lost */
-export function examineNodes(nodes: readonly NodeFacts[], isCurrent: boolean): Findings<"nodes"> {
+export function examineNodes(
+  nodes: readonly NodeFacts[],
+  isCurrent: boolean,
+  causes: Causes,
+): Findings<"nodes"> {
   const down = nodes.filter(({ isLive, isInMaintenance }) => !isLive && !isInMaintenance);
   const overdue = nodes.filter(({ isOverdue, isInMaintenance }) => isOverdue && !isInMaintenance);
   const unreported = nodes.filter(({ isLive, status }) => isLive && !status);
@@ -39,7 +44,11 @@ export function examineNodes(nodes: readonly NodeFacts[], isCurrent: boolean): F
         ...(state !== "unobserved" && earliest(status?.rows ?? [node])),
       };
     }),
-    problems: [...down.map(downProblem), ...overdue.map(overdueProblem), ...rowProblems(nodes)],
+    problems: [
+      ...down.filter(({ name }) => !causes.explain("node-down", name)).map(downProblem),
+      ...overdue.map(overdueProblem),
+      ...rowProblems(nodes, causes),
+    ],
     unobserved: [
       ...unobserved(unreported, false, "an earlier release reports nothing; upgrade the agent"),
       ...unobserved(unreported, true, "no report yet, or its server runs an earlier release"),
@@ -54,6 +63,7 @@ export function examineWaitingNodes(nodes: readonly NodeFacts[]): Findings<"node
     nodes: nodes.map(({ name, address, version }) => ({ name, address, version, state: "unobserved" })),
     problems: [
       {
+        code: "recovery-running",
         kind: "store",
         subject: "recovery",
         summary: "a recovery of the address plan is in progress, so nodes cannot join or get new addresses",
@@ -62,22 +72,6 @@ export function examineWaitingNodes(nodes: readonly NodeFacts[]): Findings<"node
     ],
     unobserved: nodes.length > 0 ? [{ subject: count(nodes.length, "node"), reason }] : [],
   };
-}
-
-/** Returns a test for the losses of packets and names that follow from a full table, IPsec or a taken address on their node. */
-export function isExplained(nodes: readonly NodeFacts[]): (problem: FabricProblem) => boolean {
-  const isCause = (node: string, { name, summary }: NodeStatus["rows"][number]) =>
-    (name === "conntrack" && summary.startsWith(conntrackFullWords)) ||
-    (name === "host" && summary.includes("the IPsec policy ")) ||
-    (name === "address conflict" && summary.includes(` of node ${node},`));
-  const causes = nodes.filter(({ name, status }) => status?.rows.some((row) => isCause(name, row)));
-  return ({ kind, subject, node, summary }) =>
-    causes.some(({ name }) =>
-      kind === "path" || kind === "mtu"
-        ? subject.split(" and ").includes(name)
-        : node === name &&
-          (subject === "upstream dns" || summary.includes(": probes show that this host loses ")),
-    );
 }
 
 function stateOf(node: NodeFacts, isCurrent: boolean): FabricStatus["nodes"][number]["state"] {
@@ -92,6 +86,7 @@ function stateOf(node: NodeFacts, isCurrent: boolean): FabricStatus["nodes"][num
 function downProblem(node: NodeFacts): FabricProblem {
   const { name, address } = node;
   return {
+    code: "node-down",
     kind: "node",
     subject: name,
     node: name,
@@ -104,16 +99,22 @@ function downProblem(node: NodeFacts): FabricProblem {
 function overdueProblem(node: NodeFacts): FabricProblem {
   return {
     ...downProblem(node),
+    code: "node-silent",
     summary: `node ${node.name} (${node.address}) is connected, but has not reported yet; its agent may still be starting`,
     fix: "if this lasts, run `heddle status` there and read the agent's log",
   };
 }
 
 /** A row that reads the same on several nodes is one problem. */
-function rowProblems(nodes: readonly NodeFacts[]): FabricProblem[] {
+function rowProblems(nodes: readonly NodeFacts[], causes: Causes): FabricProblem[] {
   const all = nodes.flatMap(({ name: node, status }) =>
     status
-      ? status.rows.filter(({ name }) => !hasOwnProblems(name, status)).map((row) => ({ ...row, node }))
+      ? status.rows
+          .filter(
+            ({ name, code, subject = node }) =>
+              !hasOwnProblems(name, status) && !causes.explain(code, subject),
+          )
+          .map((row) => ({ ...row, node }))
       : [],
   );
   return [...Map.groupBy(all, ({ name, summary }) => `${name} ${summary}`).values()].flatMap((rows) => {

@@ -1,7 +1,8 @@
 /** The faults that nodes observe directly become one problem each, with the right machine and without their consequences. */
+
 import { expect, onTestFinished, test } from "vitest";
+import type { ProblemCode } from "../../base/problems/index.ts";
 import { reportLimits } from "../../daemon/process/limits.ts";
-import { conntrackFullWords } from "../../daemon/process/status/shares.ts";
 import { Rights } from "../../registry/index.ts";
 import { failingPaths, observedFabric } from "../../test/fixtures/observed-fabric.ts";
 import { clockProblems } from "./clocks.ts";
@@ -15,13 +16,13 @@ async function start(...nodes: string[]) {
 
 test("a full table explains the paths of its node, and a warning does not", async () => {
   const fabric = await start("h1", "h2");
-  const kinds = async (summary: string) => {
-    fabric.report("h2", { rows: [{ name: "conntrack", summary, fix: "raise it" }] });
+  const kinds = async (code: ProblemCode) => {
+    fabric.report("h2", { rows: [{ name: "conntrack", code, summary: "any words", fix: "raise it" }] });
     return (await fabric.read()).problems.map(({ kind }) => kind);
   };
   fabric.report("h1", failingPaths(["h2"]));
-  expect(await kinds(conntrackFullWords)).toEqual(["node"]);
-  expect(await kinds("the table is nearly full")).toEqual(["node", "path"]);
+  expect(await kinds("conntrack-full")).toEqual(["node"]);
+  expect(await kinds("conntrack-filling")).toEqual(["node", "path"]);
 });
 
 test("the node that has found the cause of a silent path gives the fix", async () => {

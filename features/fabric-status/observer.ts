@@ -8,24 +8,18 @@
  */
 import { X509Certificate } from "node:crypto";
 import type * as z from "zod";
-import type {
-  AuthorityBackend,
-  ComponentStatus,
-  FabricBackend,
-  FabricProblem,
-  FabricStatus,
-} from "../../api/index.ts";
+import type { AuthorityBackend, ComponentStatus, FabricBackend, FabricStatus } from "../../api/index.ts";
 import { type Clock, waitAtMost } from "../../base/clock/index.ts";
 import { type Federation, offers, releaseOfNode } from "../../control/index.ts";
 import {
   clockRow,
+  type FailingRow,
   fabricStatusLimits,
-  failingRow,
+  failingRows,
   lostNamesShape,
   lostNamesShare,
   nodeClockShape,
   nodeStatusShape,
-  shortened,
   standbyShape,
   standbyShare,
   statusShare,
@@ -47,12 +41,13 @@ import {
   type RouterConflict,
   routerConflicts,
 } from "../../registry/index.ts";
+import { Causes } from "./causes.ts";
 import { type CertificateFacts, examineCertificates } from "./certificates.ts";
 import { type CheckFacts, examineChecks } from "./checks.ts";
 import { clockProblems } from "./clocks.ts";
 import { examineLinks } from "./links.ts";
 import { type LostNameFacts, lostNameProblems } from "./lost-names.ts";
-import { examineNodes, examineWaitingNodes, isExplained, type NodeFacts } from "./nodes.ts";
+import { examineNodes, examineWaitingNodes, type NodeFacts } from "./nodes.ts";
 import { examineBgp, examinePaths, withoutConsequences, withResumedPaths } from "./paths.ts";
 import { examinePools, type PoolFacts } from "./pools.ts";
 import { routerProblems } from "./routers.ts";
@@ -149,30 +144,34 @@ export class FabricObserver {
       ),
     ];
     const ofLinks = examineLinks(links, nowMs);
-    // The row `links` repeats the broken links. This server's own row lags behind them, but may name other problems.
-    const linkStates = links.map(({ name, state }) => `${name} ${state}`).join(", ");
+    // This server sees broken links itself, and the rows that repeat them lag behind.
+    const isRepeated = ({ name, code }: FailingRow, isSelf: boolean) =>
+      (name === "recovery" && isRecovering) ||
+      (name === "links" && ofLinks.problems.length > 0) ||
+      (code === "link-broken" && isSelf);
     const servers = watch.roster.list().map((server) => ({
       ...server,
-      rows: server.rows
-        ?.filter(({ name }) => name !== "recovery" || !isRecovering)
-        .filter(
-          ({ name, summary }) =>
-            name !== "links" ||
-            (ofLinks.problems.length === 0 && (!server.isSelf || summary.startsWith(shortened(linkStates)))),
-        ),
+      rows: server.rows?.filter((row) => !isRepeated(row, server.isSelf)),
     }));
-    const ofServers = examineServers({
-      servers,
-      store: watch.store(),
-      storeContactAtMs: nowMs - lastContactMs,
-    });
+    const causes = new Causes([
+      ...servers.map(({ name, rows = [] }) => ({ name, problems: rows })),
+      ...nodes.map(({ name, status }) => ({ name, problems: status?.rows ?? [] })),
+    ]);
+    const ofServers = examineServers(
+      {
+        servers,
+        store: watch.store(),
+        storeContactAtMs: nowMs - lastContactMs,
+      },
+      causes,
+    );
     const ofStandby = examineStandby(
       [...servers, ...watch.roster.advertised()],
       this.#unreachableServers(nodes, standbyShare, standbyShape),
       this.#unreachableServers(nodes, unreachedShare, unreachedShape),
     );
-    const ofNodes = isRecovering ? examineWaitingNodes(nodes) : examineNodes(nodes, following);
-    const ofPaths = examinePaths(nodes);
+    const ofNodes = isRecovering ? examineWaitingNodes(nodes) : examineNodes(nodes, following, causes);
+    const ofPaths = examinePaths(nodes, causes);
     const ofPools = examinePools(this.#stored.pools, nodes);
     const ofBgp = examineBgp(nodes);
     const ofCertificates = examineCertificates(certificates, nowMs);
@@ -201,14 +200,11 @@ export class FabricObserver {
           : [{ subject: "pools, backups and the certificate authority", reason: tooSlow }]),
       ],
     };
-    const releases = this.#stored.releases.filter(({ state }) => state !== "ok");
-    const explained = isExplained(nodes);
-    const notExplained = (problem: FabricProblem) => !explained(problem);
     const problems = [
       ...clockProblems(clocks),
-      ...aspects.flatMap((aspect) => aspect.problems).filter(notExplained),
+      ...aspects.flatMap((aspect) => aspect.problems),
       ...ofBackups.problems,
-      ...releases.map((row) => rowProblem(failingRow(row), "the fabric")),
+      ...this.#stored.releases.flatMap(failingRows).map((row) => rowProblem(row, "the fabric")),
     ];
     const lostNames = this.#shares(nodes, lostNamesShare, lostNamesShape).flatMap(({ node, value }) =>
       value.map((lost) => ({ ...lost, node })),

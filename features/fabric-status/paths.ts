@@ -6,8 +6,10 @@
  * node is down or has found that its own host disturbs the containers' packets.
  */
 import type { FabricProblem } from "../../api/index.ts";
+import type { ProblemCode } from "../../base/problems/index.ts";
 import { compareText, count, someOf } from "../../base/text/index.ts";
 import { fabricStatusLimits, type NodeStatus } from "../../daemon/process/index.ts";
+import type { Causes } from "./causes.ts";
 import { earliest, type Findings } from "./findings.ts";
 import type { NodeFacts } from "./nodes.ts";
 
@@ -68,13 +70,16 @@ export function withoutConsequences(nodes: readonly NodeFacts[]): readonly NodeF
   });
 }
 
-export function examinePaths(nodes: readonly NodeFacts[]): Findings<"paths"> {
+export function examinePaths(nodes: readonly NodeFacts[], causes: Causes): Findings<"paths"> {
   const failing = nodes.flatMap(({ name: from, status }) =>
     (status?.paths?.failing ?? []).map((path) => ({ ...path, from })),
   );
   const total = (field: "probed" | "unprobed" | "failingCount") =>
     nodes.reduce((sum, { status }) => sum + (status?.paths?.[field] ?? 0), 0);
-  const byCause = Map.groupBy(failing, ({ cause }) => cause);
+  const unexplained = failing.filter(
+    (path) => ![path.from, path.node].some((end) => causes.explain(codeOf(path), end)),
+  );
+  const byCause = Map.groupBy(unexplained, codeOf);
   return {
     paths: {
       probed: total("probed"),
@@ -88,6 +93,10 @@ export function examinePaths(nodes: readonly NodeFacts[]): Findings<"paths"> {
     unobserved:
       total("unprobed") > 0 ? [{ subject: count(total("unprobed"), "path"), reason: notProbed }] : [],
   };
+}
+
+function codeOf({ cause }: Witness): ProblemCode {
+  return cause === "silent" ? "path-silent" : "path-mtu";
 }
 
 /** Gives each witness to the end that has more failing peers. */
@@ -116,6 +125,7 @@ function problemOf(node: string, witnesses: readonly [Witness, ...Witness[]]): F
       : `${node} and ${count(others.length, "node")} (${someOf(others)})`;
   const isSilent = first.cause === "silent";
   return {
+    code: codeOf(first),
     kind: isSilent ? "path" : "mtu",
     subject: others.length === 1 ? ends : node,
     node: first.isCauseLocal ? first.from : node,
@@ -137,6 +147,7 @@ export function examineBgp(nodes: readonly NodeFacts[]): Findings<"bgp"> {
   const problems = widestFirst.flatMap(([peer, sessions]) =>
     sessions.slice(0, 1).map(
       (first): FabricProblem => ({
+        code: "bgp-session-down",
         kind: "bgp",
         subject: first.peer,
         node: first.node,

@@ -50,6 +50,7 @@ function fullProblem(
   const effect = nodes.length > 0 ? `, and no block is left for ${nodesNamed(nodes)}` : "";
   const other = held === "" ? "stop containers" : "wait until the quarantine ends";
   return {
+    code: "pool-full",
     kind: "pool",
     subject: cidrs,
     ...(nodes[0] !== undefined && { node: nodes[0] }),

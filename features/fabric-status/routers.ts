@@ -8,6 +8,7 @@ export function routerProblems(conflicts: readonly RouterConflict[], rights: Rig
       instances.every(({ service }) => rights.allows("service", service.name, "read")),
     )
     .map(({ subject, setting, instances }) => ({
+      code: "router-conflict",
       kind: "names",
       subject,
       summary: `Traefik drops ${subject}, because its ${setting} differs between ${instances.map(({ service, node }) => `${service.name} on ${node.name}`).join(" and ")}`,

@@ -9,6 +9,7 @@ import {
   type WatchedMember,
   type WatchedStore,
 } from "../../daemon/server/index.ts";
+import type { Causes } from "./causes.ts";
 import { earliest, type Findings } from "./findings.ts";
 
 export interface ServerFacts {
@@ -18,13 +19,16 @@ export interface ServerFacts {
   readonly storeContactAtMs: number;
 }
 
-export function examineServers(facts: ServerFacts): Findings<"servers" | "store" | "observedBy"> {
+export function examineServers(
+  facts: ServerFacts,
+  causes: Causes,
+): Findings<"servers" | "store" | "observedBy"> {
   const { servers } = facts;
   const { isReplicated, ...store } = facts.store;
   const self = servers.find(({ isSelf }) => isSelf);
   const observedBy = self ? labelOf(self, servers) : "";
   const isStoreLost = store.state === "lost";
-  const rows = rowProblems(servers).filter(({ subject }) => !isStoreLost || subject !== "store");
+  const rows = rowProblems(servers, causes).filter(({ subject }) => !isStoreLost || subject !== "store");
   const refusesWrites = store.state === "ok" && rows.some(({ subject }) => subject === "store");
   const ofMembers = isReplicated ? [] : [...lostMembers(store, observedBy), ...pair(store)];
   const ofLoss = rows.some(({ subject }) => subject === "etcd") ? [] : [lostStore(facts, observedBy)];
@@ -68,6 +72,7 @@ function lostStore(
   if (leaderless.length > 0 && having("answering").length === 0) {
     const others = silent.length > 0 ? `, and no response comes from ${someOf(silent)}` : "";
     return {
+      code: "store-no-quorum",
       ...common,
       summary: `${engine} has lost its quorum: there is no leader at ${someOf(leaderless)}${others}; ${effect}`,
       fix: `start the members or repair the network between them, until ${Math.floor(members.length / 2) + 1} of ${members.length} work; if they are lost for good, see docs/operations/backup-and-recovery.md`,
@@ -75,6 +80,7 @@ function lostStore(
   }
   const cause = silent.length > 0 ? `: no response comes from ${someOf(silent)}` : "";
   return {
+    code: "store-lost",
     ...common,
     summary: `server ${self} has lost its store ${engine}${cause}; ${effect}`,
     fix: "check the store and the network to it; `heddle status --fabric` at another server shows whether only this one is affected",
@@ -104,6 +110,7 @@ function lostMembers({ engine, members }: WatchedStore, self: string): FabricPro
     };
   };
   return members.filter(isLost).map((member) => ({
+    code: "store-member-lost",
     kind: "store",
     subject: member.address,
     ...describe(member),
@@ -115,13 +122,14 @@ function pair({ engine, members }: WatchedStore): FabricProblem[] {
   if (!isPair(members)) return [];
   const summary = `${engine} has only 2 members, so the loss of either one ends its quorum`;
   const fix = `add a third member with \`etcdctl member add\` (${replacementPage})`;
-  return [{ kind: "store", subject: engine, summary, fix }];
+  return [{ code: "store-pair", kind: "store", subject: engine, summary, fix }];
 }
 
 function missing(server: ExpectedServer, all: readonly ExpectedServer[]): FabricProblem {
   const subject = labelOf(server, all);
   const present = all.filter(({ state }) => state === "present").length;
   return {
+    code: "server-missing",
     kind: "server",
     subject,
     summary: `server ${server.name} at ${server.address} has stopped, or cannot reach the store; ${present} of ${count(all.length, "server")} left`,
@@ -131,8 +139,12 @@ function missing(server: ExpectedServer, all: readonly ExpectedServer[]): Fabric
 }
 
 /** Servers share most of their state, so a row that several have is one problem. */
-function rowProblems(servers: readonly ExpectedServer[]): FabricProblem[] {
-  const all = servers.flatMap((server) => (server.rows ?? []).map((row) => ({ ...row, server })));
+function rowProblems(servers: readonly ExpectedServer[], causes: Causes): FabricProblem[] {
+  const all = servers.flatMap((server) =>
+    (server.rows ?? [])
+      .filter(({ code, subject = server.name }) => !causes.explain(code, subject))
+      .map((row) => ({ ...row, server })),
+  );
   return [...Map.groupBy(all, ({ name, summary }) => `${name} ${summary}`).values()].flatMap((rows) => {
     const names = rows.map(({ server }) => labelOf(server, servers));
     const where = `${names.length === 1 ? "server" : "servers"} ${someOf(names)}`;

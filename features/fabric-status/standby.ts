@@ -25,6 +25,7 @@ export function examineStandby(
     // A missing server is a problem already.
     else if (server.state === "present")
       problems.push({
+        code: "server-unreachable",
         kind: "server",
         subject: address,
         summary: `server ${server.name} at ${address} is not available for failover: ${cause}`,

@@ -93,8 +93,12 @@ test.each<[Partial<FastPathStatus>, string, string]>([
     "ok",
     "active on 1 container link, eth0; no packets yet; tc filters or queues keep hd1 on the normal path",
   ],
-  [{ problems }, "degraded", "incomplete at link eth1: attach: refused; retrying every minute"],
-  [{ problems, isActive: false }, "degraded", "not active: attach: refused; retrying every minute"],
+  [{ problems }, "degraded", "incomplete at link eth1: attach: refused; retrying every minute; see the log"],
+  [
+    { problems, isActive: false },
+    "degraded",
+    "not active: attach: refused; retrying every minute; see the log",
+  ],
 ])("the status for %j is %s: %s", (change, state, summary) => {
   expect(fastPathComponent({ ...idle, ...change })).toMatchObject({ state, summary });
 });

@@ -1,9 +1,11 @@
 /** The row `fast path` of `heddle status`, and its metrics. No state is `failed`, because the normal path remains. */
-import { type ComponentStatus, counter, gauge, type Metric } from "../../api/index.ts";
+import { type ComponentStatus, counter, gauge, type Metric, statusRow } from "../../api/index.ts";
+import { problemOfError } from "../../base/problems/index.ts";
 import { count, formatNumber, someOf } from "../../base/text/index.ts";
 import type { FastPathStatus } from "../../overlay/index.ts";
 
 const name = "fast path";
+const code = "fast-path-failing";
 
 export function fastPathComponent(status: FastPathStatus): ComponentStatus {
   const { isActive, hits, misses, uplinks, containers, shaped, problems } = status;
@@ -11,12 +13,8 @@ export function fastPathComponent(status: FastPathStatus): ComponentStatus {
   const [problem] = problems;
   if (problem) {
     const extent = isActive ? `incomplete at ${problem.what}` : "not active";
-    return {
-      name,
-      state: "degraded",
-      summary: `${extent}: ${problem.message}; retrying every minute`,
-      details,
-    };
+    const text = `${extent}: ${problem.message}; retrying every minute`;
+    return statusRow(name, [problemOfError(code, text)], { details });
   }
   const clauses = [
     `active on ${someOf([count(containers, "container link"), ...uplinks])}`,
@@ -34,13 +32,15 @@ function hitRate(hits: number, misses: number): string {
 
 export function refusedComponent(cause: string): ComponentStatus {
   const fix = "use Linux 6.6 or later with bpf(2) allowed, or remove --fast-path";
-  const summary = `not active, so packets take the normal path: ${cause}; ${fix}`;
-  return { name, state: "degraded", summary, details: { active: false } };
+  const summary = `not active, so packets take the normal path: ${cause}`;
+  return statusRow(name, [{ code, summary, fix }], { details: { active: false } });
 }
 
 export function leftoverComponent(cause: string): ComponentStatus {
-  const summary = `turned off, but not removed: ${cause}; restart the agent to try again`;
-  return { name, state: "degraded", summary, details: { active: false } };
+  const summary = `turned off, but not removed: ${cause}`;
+  return statusRow(name, [{ code, summary, fix: "restart the agent to try again" }], {
+    details: { active: false },
+  });
 }
 
 /** `status` is undefined if the kernel has refused the programs. */

@@ -2,6 +2,7 @@
  * The part that ends the flows which got in while another program had removed or changed the rules, as a reload of the
  * host's firewall does. It loads its code at the first repair that may have let a flow in.
  */
+import { problemRows } from "../../api/index.ts";
 import type { Ip } from "../../base/addr/index.ts";
 import { agentPart, dataplanePart } from "../../daemon/agent/index.ts";
 import {
@@ -89,7 +90,9 @@ export const gapPart = agentPart({
         if (!closer?.problem) return [];
         const cause = closer.problem.message.split("\n")[0];
         const summary = `flows that got in while the rules were missing may still be open: ${cause}; the agent keeps trying`;
-        return [{ name: "flow repair", state: "degraded", summary }];
+        return problemRows("flow repair", [
+          { code: "flows-not-ended", summary, fix: "if this lasts, see the log" },
+        ]);
       },
     };
   },

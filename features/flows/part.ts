@@ -5,6 +5,7 @@
  * A flow with a container of another node is not translated here, or it belongs to a service address, which follows its
  * instances. So it matters only as a verdict of a network policy, and nodes publish ends only while there are policies.
  */
+import { problemRows } from "../../api/index.ts";
 import type { Ip } from "../../base/addr/index.ts";
 import type { ControlClient, ServiceViewItem, ViewHandle } from "../../control/index.ts";
 import {
@@ -77,8 +78,10 @@ export const flowsPart = agentPart({
       records: () => releases.records(),
       status: () => {
         if (!sweeper.problem) return [];
-        const summary = `tracked connections of removed containers and ports cannot be deleted: ${sweeper.problem.message}; run \`modprobe nf_conntrack_netlink\``;
-        return [{ name: "flows", state: "degraded", summary }];
+        const summary = `tracked connections of removed containers and ports cannot be deleted: ${sweeper.problem.message}`;
+        return problemRows("flows", [
+          { code: "flows-not-ended", summary, fix: "run `modprobe nf_conntrack_netlink`" },
+        ]);
       },
     };
   },

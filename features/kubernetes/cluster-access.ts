@@ -1,6 +1,7 @@
 /** The code for Kubernetes clusters that agents and servers share: names, the client, and the row of the status. */
 import { createHash } from "node:crypto";
-import type { ComponentStatus } from "../../api/index.ts";
+import { type ComponentStatus, statusRow } from "../../api/index.ts";
+import { problemOfError } from "../../base/problems/index.ts";
 import { formatNumber } from "../../base/text/index.ts";
 import type { ClusterOptions, ProcessContext } from "../../daemon/process/index.ts";
 import type { KubernetesClient } from "../../kubernetes/index.ts";
@@ -42,13 +43,10 @@ export function clusterRow(
 ): ComponentStatus {
   const watches = client.watchStates();
   const problems = [...watches.flatMap(({ problem }) => problem ?? []), ...otherProblems];
-  const row = (state: ComponentStatus["state"], text: string) => ({
-    name,
-    state,
-    summary: text,
-    details: { cluster: client.name, watches, problems },
-  });
-  if (problems[0] !== undefined) return row("degraded", problems[0]);
+  const details = { cluster: client.name, watches, problems };
+  if (problems[0] !== undefined)
+    return statusRow(name, [problemOfError("kubernetes-failing", problems[0])], { details });
+  const row = (state: "ok" | "starting", summary: string) => ({ name, state, summary, details });
   const waiting = watches.filter(({ synced }) => !synced).map(({ resource }) => resource);
   if (waiting.length > 0) return row("starting", `listing ${waiting.join(", ")}`);
   if (watches.length === 0) return row("ok", "another server watches this cluster");

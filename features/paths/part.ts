@@ -2,7 +2,7 @@
  * The part that probes the paths to other nodes and the containers' way through this host, and adds the rules for both
  * to the desired state.
  */
-import type { ComponentStatus } from "../../api/index.ts";
+import { type ComponentStatus, statusRow } from "../../api/index.ts";
 import { type Cidr, cidrFamily, type Ip } from "../../base/addr/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import {
@@ -127,7 +127,8 @@ function openSocket(kernel: Kernel): { socket?: SynSocket | undefined; problem?:
     return { socket: kernel.openSynSocket?.(answerLogGroup) };
   } catch (error) {
     if (!isFabricError(error)) throw error;
-    const summary = `paths are not probed: ${error.message}; run \`modprobe nfnetlink_log\` or stop the program that uses nflog group ${answerLogGroup}, and restart the agent`;
-    return { problem: { name: "paths", state: "degraded", summary } };
+    const summary = `paths are not probed: ${error.message}`;
+    const fix = `run \`modprobe nfnetlink_log\` or stop the program that uses nflog group ${answerLogGroup}, and restart the agent`;
+    return { problem: statusRow("paths", [{ code: "paths-unprobed", summary, fix }]) };
   }
 }

@@ -1,9 +1,8 @@
 /** The row `paths` of `heddle status`, and its metrics. Pure. */
-import { type ComponentStatus, counter, gauge, type Metric } from "../../api/index.ts";
+import { type ComponentStatus, counter, gauge, type Metric, statusRow } from "../../api/index.ts";
 import { count, formatNumber, someOf } from "../../base/text/index.ts";
 import { nodePathsMax } from "../../daemon/agent/index.ts";
-import type { MeshPath, PathObservation } from "../../overlay/index.ts";
-import { type FailingPath, failingPath } from "../../overlay/index.ts";
+import { type FailingPath, failingPath, type MeshPath, type PathObservation } from "../../overlay/index.ts";
 import { nodeIsDown } from "./absent-nodes.ts";
 
 /** Maximum number of failing paths in the status; all are counted. */
@@ -53,11 +52,16 @@ export function pathsComponent(
     nodes: worstPerNode([...failing, ...excused, ...working, ...unprobed]),
   };
   const [first] = listed;
-  const others = nodesOf(failing).filter((node) => node !== first?.node);
-  const summary = first
-    ? [first.summary, first.fix, ...(others.length > 0 ? [`paths to ${someOf(others)} fail too`] : [])]
-    : [...workingText(working, mesh), ...unprobedText(unprobed)];
-  return { name: "paths", state: first ? "degraded" : "ok", summary: summary.join("; "), details };
+  if (!first)
+    return statusRow("paths", [], {
+      ok: [...workingText(working, mesh), ...unprobedText(unprobed)].join("; "),
+      details,
+    });
+  const { node: subject, cause, summary, fix } = first;
+  const code = cause === "silent" ? "path-silent" : "path-mtu";
+  const row = statusRow("paths", [{ code, subject, summary, fix }], { details });
+  const others = nodesOf(failing).filter((node) => node !== subject);
+  return others.length > 0 ? { ...row, summary: `${row.summary}; paths to ${someOf(others)} fail too` } : row;
 }
 
 export function pathsMetrics(observations: readonly PathObservation[], probes: number): readonly Metric[] {

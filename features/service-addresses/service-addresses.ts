@@ -7,8 +7,9 @@
  * out; `components` reports both.
  */
 
-import type { ComponentStatus } from "../../api/index.ts";
+import { type ComponentStatus, statusRow } from "../../api/index.ts";
 import type { Cidr } from "../../base/addr/index.ts";
+import { type Advice, problemOfError } from "../../base/problems/index.ts";
 import { count, someOf } from "../../base/text/index.ts";
 import {
   type BalancedInstanceItem,
@@ -110,26 +111,28 @@ export class ServiceAddresses {
     const { problem } = this.#options.balancer.status;
     if (this.#offered.length === 0 && !(problem && this.#options.publicAddresses?.entries.size)) return [];
     const [shared] = this.#shared;
-    const trouble =
-      problem?.message ??
-      (shared &&
-        `this host uses ${shared.use}, so it does not balance ${shared.pool}; start the servers with a free --service-range`) ??
-      this.#leftOutProblem();
-    return [
-      {
-        name: serviceRangesName,
-        state: trouble === undefined ? "ok" : "degraded",
-        summary: trouble ?? `${count(this.#services.size, "service")} in ${this.#ranges.join(" and ")}`,
-      },
-    ];
+    const code = "service-addresses-failing";
+    const trouble: Advice | undefined = problem
+      ? problemOfError(code, problem.message)
+      : shared
+        ? {
+            summary: `this host uses ${shared.use}, so it does not balance ${shared.pool}`,
+            fix: "start the servers with a free --service-range",
+          }
+        : this.#leftOutProblem();
+    const ok = `${count(this.#services.size, "service")} in ${this.#ranges.join(" and ")}`;
+    return [statusRow(serviceRangesName, trouble ? [{ code, ...trouble }] : [], { ok })];
   }
 
-  #leftOutProblem(): string | undefined {
+  #leftOutProblem(): Advice | undefined {
     const all = [...this.#leftOut].flatMap(([service, nodes]) =>
       nodes.map((node) => `service ${decodeURIComponent(service)} on ${node}`),
     );
     if (all.length === 0) return undefined;
-    return `this node leaves out instances at private host addresses that it cannot reach: ${someOf(all)}; run them in containers of the fabric`;
+    return {
+      summary: `this node leaves out instances at private host addresses that it cannot reach: ${someOf(all)}`,
+      fix: "run them in containers of the fabric",
+    };
   }
 
   #read({ puts, deletes }: ViewChange): void {

@@ -10,7 +10,9 @@ test("the status and the list show an interrupted apply before any server has co
   await expect(fabric.apply(declaration)).rejects.toThrow("killed");
   const problem = "its apply is in progress or was interrupted";
   expect(await fabric.sets.list()).toMatchObject([{ problem }]);
-  await expect.poll(fabric.status).toMatchObject({ state: "degraded", summary: `set app: ${problem}` });
+  await expect
+    .poll(fabric.status)
+    .toMatchObject({ state: "degraded", problems: [{ summary: `set app: ${problem}` }] });
   await fabric.restorer.check();
   expect(await fabric.sets.list()).toMatchObject([{ problem: "its apply did not finish; repeat it" }]);
   await fabric.apply(declaration);

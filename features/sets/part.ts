@@ -4,12 +4,14 @@
  */
 import {
   type ComponentStatus,
+  problemRows,
   type SetBackend,
   type SetMember,
   type SetRecords,
   setLimits,
 } from "../../api/index.ts";
 import { every } from "../../base/clock/index.ts";
+import { problemOfError } from "../../base/problems/index.ts";
 import { ago, count, someOf } from "../../base/text/index.ts";
 import { backendsPart, serverPart, storePart } from "../../daemon/server/index.ts";
 import { declaredSetsPrefix, setsPrefix } from "../../registry/index.ts";
@@ -84,7 +86,10 @@ function setsComponent(records: ReadonlyMap<string, string>, nowMs: number): rea
   });
   if (sets.length === 0) return [];
   const problems = sets.flatMap(({ name, problem }) => (problem ? `set ${name}: ${problem}` : []));
-  if (problems.length > 0) return [{ name: "sets", state: "degraded", summary: someOf(problems, 1) }];
+  if (problems.length > 0)
+    return problemRows("sets", [
+      problemOfError("set-not-restored", someOf(problems, 1), "run `heddle apply` with its file again"),
+    ]);
   const [last] = sets
     .flatMap(({ name, restored }) => (restored ? { name, ...restored } : []))
     .toSorted((a, b) => b.atMs - a.atMs);

@@ -1,8 +1,7 @@
 /** Finds rules of other programs on this node that drop a connection, and a full table that does. Starts nft and iptables, about 0.1 s. */
 import { familyOf, type Ip } from "../../base/addr/index.ts";
 import { conntrackFinding, type FabricView } from "../../daemon/agent/index.ts";
-import type { HostView } from "../../host/index.ts";
-import { dropOf, type Packet, type PacketFilter, readFilters } from "../../host/index.ts";
+import { dropOf, type HostView, type Packet, type PacketFilter, readFilters } from "../../host/index.ts";
 import { nodeEnd } from "./ends.ts";
 import type { FirewallFinding, PathFacts, SideFacts, TraceEnd } from "./facts.ts";
 
@@ -39,7 +38,7 @@ export async function readFirewalls(
   return {
     firewalls: findDrops(filters, packets),
     unreadFilters: unread,
-    ...(table?.isFull && { fullTable: table }),
+    ...(table?.code === "conntrack-full" && { fullTable: table }),
   };
 }
 

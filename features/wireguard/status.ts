@@ -1,5 +1,6 @@
 /** The WireGuard device in `heddle status`. The row `paths` covers the paths through it. */
-import type { ComponentStatus } from "../../api/index.ts";
+import { type ComponentStatus, problemRows, statusRow } from "../../api/index.ts";
+import { problemOfError } from "../../base/problems/index.ts";
 import { printEndpoint } from "../../kernel/index.ts";
 import type { WireguardIdentity } from "../../registry/index.ts";
 
@@ -19,7 +20,7 @@ export function wireguardComponents(facts: WireguardFacts): readonly ComponentSt
   const { identity, link, keyCreatedAtMs, engine, problem } = facts;
   const details = { ...identity, link, engine, keyCreatedAtMs };
   if (problem !== undefined || engine === undefined)
-    return [{ name: "wireguard", state: "degraded", summary: problem ?? "starting", details }];
+    return problemRows("wireguard", [problemOfError("wireguard-failing", problem ?? "starting")], details);
   const { port, publicAddress, isRelay } = identity;
   const summary = [
     `${link} (${engine}) on UDP port ${port}`,
@@ -30,9 +31,7 @@ export function wireguardComponents(facts: WireguardFacts): readonly ComponentSt
 }
 
 export function refusedRelayComponent(node: string): ComponentStatus {
-  return {
-    name: "relay",
-    state: "degraded",
-    summary: `the servers do not allow this node to be a relay; add ${node} to \`heddle node relays --only\` on a server's host, or start without --relay`,
-  };
+  const summary = "the servers do not allow this node to be a relay";
+  const fix = `add ${node} to \`heddle node relays --only\` on a server's host, or start without --relay`;
+  return statusRow("relay", [{ code: "relay-refused", summary, fix }]);
 }

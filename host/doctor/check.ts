@@ -2,6 +2,7 @@
  * A check for one common problem: a host setting or program that prevents Heddle from working. `read` collects facts
  * and changes nothing; `judge` is pure. To add a check, create one file in `checks/` and add one line to its list.
  */
+import type { Advice, ProblemCode } from "../../base/problems/index.ts";
 import type { HostView } from "./host-view.ts";
 import type { HostUses } from "./uses.ts";
 
@@ -13,11 +14,8 @@ export interface Fix {
   readonly reverse: readonly Command[];
 }
 
-export interface HostProblem {
-  /** A sentence without a full stop that names the problem and its effect. */
-  readonly summary: string;
-  /** One shell command line. */
-  readonly fix: string;
+/** The words of a problem of the host. `summary` is a sentence without a full stop, and `fix` is one shell command line. */
+export interface Finding extends Advice {
   /** Present if `heddle doctor --fix` may apply it: it can be undone and does not affect other programs. */
   readonly safeFix?: Fix;
 }
@@ -27,19 +25,18 @@ export interface Check<Facts> {
   readonly name: string;
   /** True if only root can read the facts. */
   readonly needsRoot?: boolean;
-  /** Names of checks that find the causes of this one's problems. While one of them has a problem, this one reports none. */
-  readonly explainedBy?: readonly string[];
+  readonly code: ProblemCode;
   /** Returns undefined when the facts are not available on this host or to this user. */
   read(host: HostView, uses: HostUses): Promise<Facts | undefined> | Facts | undefined;
   /** Returns why `read` found no facts. Absent if that means that the check does not apply to this host. */
   whyUnknown?(host: HostView): string;
   /** Returns which part of the facts could not be read. */
   whyPartial?(facts: Facts): string | undefined;
-  judge(facts: Facts, uses: HostUses): readonly HostProblem[];
+  judge(facts: Facts, uses: HostUses): readonly Finding[];
 }
 
 /** Returns a problem that `heddle doctor --fix` may fix. */
-export function fixedBy(summary: string, safeFix: Fix): HostProblem {
+export function fixedBy(summary: string, safeFix: Fix): Finding {
   return { summary, fix: shellLine(safeFix.commands), safeFix };
 }
 

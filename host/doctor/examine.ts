@@ -1,4 +1,5 @@
 /** Runs all checks on this host, with or without a running Heddle, and applies fixes on request. */
+import type { ProblemCode } from "../../base/problems/index.ts";
 import { type AppliedFix, applyFixes } from "./fixes.ts";
 import { systemHost } from "./host-view.ts";
 import { inspect } from "./inspect.ts";
@@ -20,6 +21,7 @@ export interface ExamineOptions {
 export interface Examination {
   /** Remaining problems. `obstacles` and `cure` are released keys of the `--json` output. */
   readonly obstacles: readonly {
+    readonly code: ProblemCode;
     readonly summary: string;
     readonly cure: string;
     readonly check: string;
@@ -48,7 +50,8 @@ export async function examineHost(options: ExamineOptions): Promise<Examination>
   if (fixed.length > 0) reports = await inspect(host, used);
   return {
     obstacles: reports.flatMap(({ name, problems }) =>
-      problems.map(({ summary, fix: cure, safeFix }) => ({
+      problems.map(({ code, summary, fix: cure, safeFix }) => ({
+        code,
         check: name,
         summary,
         cure,

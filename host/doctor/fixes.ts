@@ -7,7 +7,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { makeDirectory, writeWhole } from "../../base/files/index.ts";
-import { type Command, type Fix, type HostProblem, shellLine } from "./check.ts";
+import { type Command, type Finding, type Fix, shellLine } from "./check.ts";
 
 export interface AppliedFix {
   readonly summary: string;
@@ -21,7 +21,7 @@ export interface AppliedFix {
 const commandTimeoutMs = 30_000;
 
 /** Applies all safe fixes and skips other problems. @throws FILES_DIRECTORY_FAILED, FILES_WRITE_FAILED */
-export function applyFixes(dataDir: string, problems: readonly HostProblem[]): readonly AppliedFix[] {
+export function applyFixes(dataDir: string, problems: readonly Finding[]): readonly AppliedFix[] {
   return problems.flatMap(({ summary, safeFix }): AppliedFix[] => {
     if (!safeFix) return [];
     const before = readFixes(dataDir);

@@ -1,8 +1,9 @@
 /** Runs all checks in parallel. A check that fails or times out has the state `unknown` and does not affect the others. */
 
 import { messageOf } from "../../base/errors/index.ts";
+import { type Problem, traitsOf } from "../../base/problems/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
-import type { Check, HostProblem } from "./check.ts";
+import type { Check, Finding } from "./check.ts";
 import { checks } from "./checks/index.ts";
 import type { HostView } from "./host-view.ts";
 import type { HostUses } from "./uses.ts";
@@ -11,7 +12,7 @@ export interface CheckReport {
   readonly name: string;
   /** `unknown` means that the facts are not available on this host or to this user. */
   readonly state: "ok" | "problem" | "unknown";
-  readonly problems: readonly HostProblem[];
+  readonly problems: readonly (Problem & Finding)[];
   /** Why the check, or a part of it, could not be made. Absent if it does not apply to this host. */
   readonly reason?: string;
 }
@@ -26,14 +27,13 @@ export async function inspect(
   list: readonly Check<any>[] = checks,
 ): Promise<readonly CheckReport[]> {
   const reports = await Promise.all(list.map((check) => run(check, host, uses)));
-  const hasProblem = (name: string) => reports.some((each) => each.name === name && each.state === "problem");
-  return reports.map((report, at) =>
-    list[at]?.explainedBy?.some(hasProblem) ? { ...report, problems: [] } : report,
-  );
+  const found = new Set(reports.flatMap(({ problems }) => problems.map(({ code }) => code)));
+  const isCause = ({ code }: Problem) => !traitsOf(code).explainedBy?.some((cause) => found.has(cause));
+  return reports.map((report) => ({ ...report, problems: report.problems.filter(isCause) }));
 }
 
 async function run<Facts>(check: Check<Facts>, host: HostView, uses: HostUses): Promise<CheckReport> {
-  const { name, needsRoot = false } = check;
+  const { name, code, needsRoot = false } = check;
   const unknown = (reason: string): CheckReport => ({ name, state: "unknown", problems: [], reason });
   if (needsRoot && !host.isRoot) return unknown("only root can read it");
   const late = Promise.withResolvers<"late">();
@@ -43,7 +43,7 @@ async function run<Facts>(check: Check<Facts>, host: HostView, uses: HostUses): 
     if (facts === "late") return unknown(`it took more than ${formatDuration(checkTimeoutMs)}`);
     if (facts === undefined && check.whyUnknown) return unknown(check.whyUnknown(host));
     if (facts === undefined) return { name, state: "unknown", problems: [] };
-    const problems = check.judge(facts, uses);
+    const problems = check.judge(facts, uses).map((finding) => ({ code, ...finding }));
     const reason = check.whyPartial?.(facts);
     if (problems.length > 0) return { name, state: "problem", problems, ...(reason && { reason }) };
     return reason === undefined ? { name, state: "ok", problems } : unknown(reason);

@@ -10,7 +10,7 @@ import {
   refusedErrno,
   type TrafficControl,
 } from "../../kernel/index.ts";
-import { type Problem, problemOf } from "../problem.ts";
+import { type KernelFailure, problemOf } from "../problem.ts";
 import { linkHooks, type Placement } from "./placement.ts";
 
 type Control = Pick<TrafficControl, "attach" | "attached">;
@@ -27,8 +27,12 @@ export class Attachments {
   }
 
   /** Continues after a refusal; the next call tries that link again. */
-  async apply(links: readonly Link[], { programs }: Placement, signal: AbortSignal): Promise<Problem[]> {
-    const problems: Problem[] = [];
+  async apply(
+    links: readonly Link[],
+    { programs }: Placement,
+    signal: AbortSignal,
+  ): Promise<KernelFailure[]> {
+    const problems: KernelFailure[] = [];
     const indexes = new Set(links.map(({ index }) => index));
     for (const hook of linkHooks) {
       const known = this.#known[hook];

@@ -11,7 +11,7 @@ import type { Ip } from "../../base/addr/index.ts";
 import { type Clock, every } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { Kernel, KernelEvent, KernelTopic, TrafficControl } from "../../kernel/index.ts";
-import { type Problem, problemOf } from "../problem.ts";
+import { type KernelFailure, problemOf } from "../problem.ts";
 import { Attachments } from "./attachments.ts";
 import { type FormerSettings, relaxConntrack, type SettingChange } from "./conntrack-settings.ts";
 import { type CacheCounts, FlowCache } from "./flow-cache.ts";
@@ -32,7 +32,7 @@ export interface FastPathStatus extends CacheCounts, Pick<Placement, "uplinks" |
   /** False while the table or the settings are missing. */
   readonly isActive: boolean;
   /** The refusals in the last pass. */
-  readonly problems: readonly Problem[];
+  readonly problems: readonly KernelFailure[];
 }
 
 const loopbackIndex = 1;
@@ -46,7 +46,7 @@ export class FastPath {
   readonly #attachments: Attachments;
   readonly #stopping = new AbortController();
   #placement: Placement | undefined;
-  #problems: readonly Problem[] = [];
+  #problems: readonly KernelFailure[] = [];
   /** The table and the settings are in place. */
   #isPrepared = false;
   #isTableStale = true;
@@ -143,7 +143,7 @@ export class FastPath {
     }
   }
 
-  async #place(): Promise<readonly Problem[]> {
+  async #place(): Promise<readonly KernelFailure[]> {
     const { kernel, underlay } = this.#options;
     const links = await kernel.links();
     const addresses = await kernel.addresses();

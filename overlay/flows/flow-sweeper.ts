@@ -20,7 +20,7 @@ import {
 import type { Clock, Timer } from "../../base/clock/index.ts";
 import type { FlowFilter, Kernel } from "../../kernel/index.ts";
 import type { NodeDesired, PublishedPort } from "../desired.ts";
-import { type Problem, problemOf } from "../problem.ts";
+import { type KernelFailure, problemOf } from "../problem.ts";
 import type { BalancerChange, ServiceAddress } from "../service-addresses/index.ts";
 import { type Ended, isStale, nothingEnded, type RemoteRelease, type Translations } from "./stale-flow.ts";
 
@@ -65,7 +65,7 @@ export class FlowSweeper {
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
   /** Set between `start` and `stop`. */
   #fullSweep: Timer | undefined;
-  #problem: Problem | undefined;
+  #problem: KernelFailure | undefined;
 
   constructor(options: FlowSweeperOptions) {
     this.#options = options;
@@ -75,7 +75,7 @@ export class FlowSweeper {
   }
 
   /** The failure of the last sweep. */
-  get problem(): Problem | undefined {
+  get problem(): KernelFailure | undefined {
     return this.#problem;
   }
 

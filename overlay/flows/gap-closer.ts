@@ -12,7 +12,7 @@ import type { Flow, Kernel } from "../../kernel/index.ts";
 import type { FabricNetwork } from "../desired.ts";
 import { startRecording } from "../nft/index.ts";
 import { endedTable, removeTable } from "../policy/script.ts";
-import { type Problem, problemOf } from "../problem.ts";
+import { type KernelFailure, problemOf } from "../problem.ts";
 import { endedElements, endedScript } from "./ended-table.ts";
 import { judgeFlow, type Opening } from "./refused-flow.ts";
 
@@ -57,7 +57,7 @@ export class GapCloser {
   #next: Timer | undefined;
   #removal: Timer | undefined;
   #removeAtMs = 0;
-  #problem: Problem | undefined;
+  #problem: KernelFailure | undefined;
   #isStopped = false;
 
   constructor(options: GapCloserOptions) {
@@ -65,12 +65,12 @@ export class GapCloser {
   }
 
   /** Resolves when the searches that are due have ended, with the failure of the last one. */
-  async settled(): Promise<Problem | undefined> {
+  async settled(): Promise<KernelFailure | undefined> {
     await this.#turn;
     return this.#problem;
   }
 
-  get problem(): Problem | undefined {
+  get problem(): KernelFailure | undefined {
     return this.#problem;
   }
 

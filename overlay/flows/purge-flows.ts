@@ -1,7 +1,7 @@
 /** The flows that a purge removes. Without this, conntrack would go on translating packets to containers that are gone. */
 import type { Cidr, Ip } from "../../base/addr/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
-import { type Problem, problemOf } from "../problem.ts";
+import { type KernelFailure, problemOf } from "../problem.ts";
 import { hasAddress, isWithin } from "./stale-flow.ts";
 
 /** Deletes all flows of the node's fabric addresses and of service addresses. The rules must be gone already. */
@@ -9,7 +9,7 @@ export async function purgeFlows(
   kernel: Pick<Kernel, "deleteFlows">,
   addresses: readonly Ip[],
   serviceRanges: readonly Cidr[],
-): Promise<readonly Problem[]> {
+): Promise<readonly KernelFailure[]> {
   const own = new Set(addresses);
   try {
     await kernel.deleteFlows(

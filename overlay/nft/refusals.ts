@@ -11,7 +11,7 @@
  */
 import { hash } from "node:crypto";
 import type { Kernel } from "../../kernel/index.ts";
-import { type Problem, problemOf } from "../problem.ts";
+import { type KernelFailure, problemOf } from "../problem.ts";
 import { sourceTable } from "./source-table.ts";
 import { counter, drop, type NftObject, place } from "./syntax.ts";
 
@@ -113,7 +113,7 @@ export function isRecording({ set, rule }: Listed): boolean {
 export async function startRecording(
   kernel: Pick<Kernel, "nftApply">,
   table: string,
-): Promise<Problem | undefined> {
+): Promise<KernelFailure | undefined> {
   try {
     await kernel.nftApply(`${recordingScript(table).join("\n")}\n`);
     return undefined;

@@ -25,7 +25,7 @@ import {
 import { gatewayEntry } from "../host/index.ts";
 import { kernelHasIpv6, type TablesObserved } from "../observed/index.ts";
 import { type PoolGuard, poolGuards } from "../pool-guard.ts";
-import type { Problem } from "../problem.ts";
+import type { KernelFailure } from "../problem.ts";
 import { serviceRoutes } from "../service-addresses/index.ts";
 import { underlayLinks } from "../underlay.ts";
 import { announcedEntries } from "./announced-entries.ts";
@@ -38,12 +38,12 @@ export interface Design extends RemoteEntries {
   /** Endpoints whose host end exists. */
   readonly endpoints: readonly AttachedEndpoint[];
   readonly poolGuards: readonly PoolGuard[];
-  readonly problems: readonly Problem[];
+  readonly problems: readonly KernelFailure[];
 }
 
 export function designNode(desired: NodeDesired, observed: TablesObserved): Design {
   const entries = new Map<string, TableEntry>();
-  const problems: Problem[] = [];
+  const problems: KernelFailure[] = [];
   const hasIpv6 = kernelHasIpv6(observed.links);
   const put = (what: string, entry: TableEntry) => {
     if (!hasIpv6 && familyOfEntry(entry) === 6) return;
@@ -84,7 +84,7 @@ function isOvertaken(entry: TableEntry, { foreign }: Pick<TablesObserved, "forei
 }
 
 /** Without `other`, the conflicting entry is not Heddle's. */
-function conflict(what: string, entry: TableEntry, other?: TableEntry): Problem {
+function conflict(what: string, entry: TableEntry, other?: TableEntry): KernelFailure {
   const rival = other ? `"${entryText(other)}" of this fabric` : "a route of another program";
   return {
     what,
@@ -93,7 +93,7 @@ function conflict(what: string, entry: TableEntry, other?: TableEntry): Problem 
   };
 }
 
-function underlayMissing({ self }: NodeDesired): Problem {
+function underlayMissing({ self }: NodeDesired): KernelFailure {
   return {
     what: `node ${self.name}`,
     code: "OVERLAY_UNDERLAY_MISSING",
@@ -101,7 +101,7 @@ function underlayMissing({ self }: NodeDesired): Problem {
   };
 }
 
-function endpointLost(endpoint: AttachedEndpoint): Problem {
+function endpointLost(endpoint: AttachedEndpoint): KernelFailure {
   const { hostIfname, containerId, ifname } = endpoint;
   return {
     what: `endpoint ${hostIfname}`,

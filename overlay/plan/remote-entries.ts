@@ -17,7 +17,7 @@ import type { FabricNetwork, NodeDesired, RemoteNode, RemotePrefix } from "../de
 import { entryLink, isOurs, type TableEntry, vxlanDevice } from "../entry/index.ts";
 import type { TablesObserved } from "../observed/index.ts";
 import { type DirectCandidate, pathKey } from "../path/index.ts";
-import type { Problem } from "../problem.ts";
+import type { KernelFailure } from "../problem.ts";
 import { underlayMtu } from "../underlay.ts";
 import { vxlanProbeEntries, wireguardEntries } from "./wireguard-entries.ts";
 
@@ -33,7 +33,7 @@ export function designRemotes(
   desired: NodeDesired,
   observed: TablesObserved,
   put: (what: string, entry: TableEntry) => void,
-  problems: Problem[],
+  problems: KernelFailure[],
 ): RemoteEntries {
   const shared = sharedContext(desired, observed);
   const contexts = new Map(desired.networks.map((network) => [network.name, { ...shared, network }]));
@@ -48,7 +48,7 @@ export function designRemotes(
   const used = new Set(bridges.map(({ name }) => name));
 
   for (const remote of desired.remotes.toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
-    const refused = new Map<string, Problem>();
+    const refused = new Map<string, KernelFailure>();
     for (const prefix of remote.prefixes) {
       const context = contexts.get(prefix.network);
       if (context === undefined) continue;
@@ -119,7 +119,11 @@ interface Refusal {
 const defaultFix = "change the network's backend or the node's underlay addresses";
 
 /** One problem per remote, network and family, regardless of the number of blocks. */
-function unreachable(remote: RemoteNode, prefix: RemotePrefix, { why, fix = defaultFix }: Refusal): Problem {
+function unreachable(
+  remote: RemoteNode,
+  prefix: RemotePrefix,
+  { why, fix = defaultFix }: Refusal,
+): KernelFailure {
   return {
     what: `node ${remote.name}`,
     code: "OVERLAY_REMOTE_UNREACHABLE",
@@ -127,7 +131,7 @@ function unreachable(remote: RemoteNode, prefix: RemotePrefix, { why, fix = defa
   };
 }
 
-function foreignDevice({ kind, name }: DeviceLink): Problem {
+function foreignDevice({ kind, name }: DeviceLink): KernelFailure {
   return {
     what: `link ${name}`,
     code: "OVERLAY_NAME_TAKEN",

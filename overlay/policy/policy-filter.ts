@@ -14,7 +14,7 @@ import { Listeners } from "../../base/listeners/index.ts";
 import type { Kernel, NftTopic } from "../../kernel/index.ts";
 import { nftFamily } from "../entry/index.ts";
 import { startRecording } from "../nft/index.ts";
-import { type Problem, problemOf } from "../problem.ts";
+import { type KernelFailure, problemOf } from "../problem.ts";
 import { auditRecording } from "./audit-recording.ts";
 import { FilterDesigner } from "./design-filter.ts";
 import { isAuditChain, isRestricting } from "./endpoint-chain.ts";
@@ -50,9 +50,9 @@ export interface PolicyFilterOptions {
 export interface PolicyFilterStatus {
   /** A policy applies to a layer-2 network with containers on this node. */
   readonly hasSegments: boolean;
-  readonly problem?: Problem;
+  readonly problem?: KernelFailure;
   /** Why refused packets are not recorded. They are refused anyway. */
-  readonly recordingProblem?: Problem;
+  readonly recordingProblem?: KernelFailure;
 }
 
 interface Applied {
@@ -80,8 +80,8 @@ export class PolicyFilter {
   #running: Promise<void> = Promise.resolve();
   #next: Promise<void> | undefined;
   #retry: Timer | undefined;
-  #problem: Problem | undefined;
-  #recordingProblem: Problem | undefined;
+  #problem: KernelFailure | undefined;
+  #recordingProblem: KernelFailure | undefined;
 
   constructor(options: PolicyFilterOptions) {
     this.#options = options;

@@ -41,7 +41,7 @@ import type { DirectCandidate, PathProber } from "../path/index.ts";
 import { DesignCache, orphanLinks, planDesign, removesPoolEntry } from "../plan/index.ts";
 import { endedTableName, policyTableName, segmentFamily } from "../policy/index.ts";
 import type { PoolGuard } from "../pool-guard.ts";
-import { type Problem, problemOf } from "../problem.ts";
+import { type KernelFailure, problemOf } from "../problem.ts";
 import { servicesTableName } from "../service-addresses/index.ts";
 import type { Attachments } from "./attachments.ts";
 import { OwnTable, tableTopic } from "./own-table.ts";
@@ -54,7 +54,7 @@ export interface NodePlan {
   readonly words: readonly string[];
   /** The nftables transaction, as libnftables-json(5) commands; absent when the table needs no change. */
   readonly ruleset?: readonly unknown[];
-  readonly problems: readonly Problem[];
+  readonly problems: readonly KernelFailure[];
   /** Another node is reached by VXLAN. */
   readonly usesVxlan: boolean;
 }
@@ -63,7 +63,7 @@ export interface PassResult extends Omit<NodePlan, "words"> {
   /** This kernel has IPv6. */
   readonly hasIpv6: boolean;
   /** Operations that Linux refused; the next passes retry them. */
-  readonly refused: readonly Problem[];
+  readonly refused: readonly KernelFailure[];
 }
 
 interface Planned extends Omit<NodePlan, "words"> {
@@ -92,7 +92,7 @@ export interface Comparison extends Pick<TablesObserved, "links" | "addresses"> 
   readonly published: readonly PublishedPort[];
   readonly desired: EntryTable;
   readonly kernel: EntryTable;
-  readonly problems: readonly Problem[];
+  readonly problems: readonly KernelFailure[];
 }
 
 /** The state that a pass has read, and the desired state for which it read it. */
@@ -126,7 +126,7 @@ export class NodePass {
     this.#userChain = new UserChain(options.kernel);
   }
 
-  get recordingProblem(): Problem | undefined {
+  get recordingProblem(): KernelFailure | undefined {
     return this.#packetTable.recordingProblem ?? this.#frameTable.recordingProblem;
   }
 
@@ -320,7 +320,7 @@ export class NodePass {
   async #apply(
     operations: readonly KernelOperation[],
     observed: Pick<NodeObserved, "links">,
-  ): Promise<Problem[]> {
+  ): Promise<KernelFailure[]> {
     if (operations.length === 0) return [];
     const errors = await this.#options.kernel.apply(operations);
     const refused = operations.flatMap((operation, i) =>
@@ -334,7 +334,10 @@ export class NodePass {
   }
 
   /** Loads the table `inet heddle` and Docker's chain. */
-  async #load(ruleset: readonly unknown[] | undefined, makes: readonly NftObject[]): Promise<Problem[]> {
+  async #load(
+    ruleset: readonly unknown[] | undefined,
+    makes: readonly NftObject[],
+  ): Promise<KernelFailure[]> {
     if (!ruleset) return this.#packetTable.load([], makes);
     this.#userChain.settled();
     const problems = await this.#packetTable.load(ruleset, makes);
@@ -343,7 +346,7 @@ export class NodePass {
   }
 
   /** Has a transaction of its own, because a kernel may lack the family. */
-  #loadFrameTable({ networks }: NodeDesired): Promise<Problem[]> {
+  #loadFrameTable({ networks }: NodeDesired): Promise<KernelFailure[]> {
     const table = frameTable(networks);
     return this.#frameTable.load(this.#frameTable.commands(table), table);
   }
@@ -357,7 +360,7 @@ export class NodePass {
   }
 
   /** Lists the nftables that changed, or all. Each listing starts a process, so they run side by side. */
-  async #refreshTables(all = true): Promise<Problem[]> {
+  async #refreshTables(all = true): Promise<KernelFailure[]> {
     const refreshesDocker = all || this.#isUserChainStale;
     this.#isUserChainStale = false;
     const refresh = (table: OwnTable) => (all || table.isStale ? table.refresh() : []);

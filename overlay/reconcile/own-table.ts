@@ -12,7 +12,7 @@ import {
   replaceTable,
   startRecording,
 } from "../nft/index.ts";
-import { type Problem, problemOf } from "../problem.ts";
+import { type KernelFailure, problemOf } from "../problem.ts";
 
 export function tableTopic(family: string): NftTopic {
   return `nft ${family} ${nftTableName}`;
@@ -34,7 +34,7 @@ export class OwnTable {
 
   #lacksRecording = false;
   /** Why refused packets are not recorded. They are refused anyway. */
-  recordingProblem: Problem | undefined;
+  recordingProblem: KernelFailure | undefined;
 
   constructor(kernel: Kernel, family: string) {
     this.#kernel = kernel;
@@ -45,7 +45,7 @@ export class OwnTable {
     return Boolean(this.#contents);
   }
 
-  refresh(): Promise<Problem[]> {
+  refresh(): Promise<KernelFailure[]> {
     this.isStale = false;
     return this.#settle(async () => (await this.#kernel.nftTable(this.family, nftTableName)) ?? []);
   }
@@ -58,7 +58,7 @@ export class OwnTable {
   }
 
   /** Runs commands after which the table has these objects. After a refusal it is unknown until it is listed again. */
-  async load(commands: readonly unknown[], desired: readonly NftObject[]): Promise<Problem[]> {
+  async load(commands: readonly unknown[], desired: readonly NftObject[]): Promise<KernelFailure[]> {
     const problems = commands.length === 0 ? [] : await this.#replace(commands, desired);
     if (this.#lacksRecording) {
       this.#lacksRecording = false;
@@ -67,7 +67,7 @@ export class OwnTable {
     return problems;
   }
 
-  async #replace(commands: readonly unknown[], desired: readonly NftObject[]): Promise<Problem[]> {
+  async #replace(commands: readonly unknown[], desired: readonly NftObject[]): Promise<KernelFailure[]> {
     const before = this.#contents;
     const problems = await this.#settle(async () => {
       await this.#kernel.nftApply(commands);
@@ -94,7 +94,7 @@ export class OwnTable {
     this.#contents = written;
   }
 
-  async #settle(work: () => Promise<readonly unknown[]>): Promise<Problem[]> {
+  async #settle(work: () => Promise<readonly unknown[]>): Promise<KernelFailure[]> {
     this.#contents = undefined;
     try {
       const objects = await work();

@@ -21,7 +21,7 @@ import { nftFamily } from "../entry/index.ts";
 import type { HostStateJournal } from "../host/index.ts";
 import { frameFamily, ownUdpPorts } from "../nft/index.ts";
 import { type PathLimits, PathProber, type PathReport } from "../path/index.ts";
-import { type Problem, problemOf } from "../problem.ts";
+import { type KernelFailure, problemOf } from "../problem.ts";
 import { type AttachmentLimits, Attachments } from "./attachments.ts";
 import { type Comparison, NodePass, type NodePlan, type PassResult } from "./node-pass.ts";
 import { tableTopic } from "./own-table.ts";
@@ -64,7 +64,7 @@ export interface ReconcileReport {
   /** Number of operations, refused ones included. */
   readonly done: number;
   readonly rulesetReplaced: boolean;
-  readonly problems: readonly Problem[];
+  readonly problems: readonly KernelFailure[];
   readonly durationMs: number;
 }
 
@@ -75,7 +75,7 @@ export interface ReconcilerStatus {
   /** Operations that undid changes of other programs. */
   readonly repairs: number;
   readonly lastDurationMs: number;
-  readonly problems: readonly Problem[];
+  readonly problems: readonly KernelFailure[];
   readonly problemCount: number;
   /** False on a kernel without IPv6: IPv4 works alone. */
   readonly hasIpv6: boolean;
@@ -174,7 +174,7 @@ export class Reconciler {
   }
 
   /** Why refused packets are not recorded. They are refused anyway. */
-  get recordingProblem(): Problem | undefined {
+  get recordingProblem(): KernelFailure | undefined {
     return this.#pass.recordingProblem;
   }
 
@@ -227,7 +227,7 @@ export class Reconciler {
   }
 
   /** Runs the pass that is due without its delay, and returns the first problem that remains. Retries keep their pace. */
-  settled(): Promise<Problem | undefined> {
+  settled(): Promise<KernelFailure | undefined> {
     return this.#inTurn(async () => {
       const isDue = this.#desired !== this.#attempted || (this.#next && this.#status.problemCount === 0);
       if (this.#running && isDue) await this.#run(this.#thoroughNext);

@@ -7,7 +7,7 @@ import {
   userChainRemoval,
   userChainTable,
 } from "../nft/index.ts";
-import { type Problem, problemOf } from "../problem.ts";
+import { type KernelFailure, problemOf } from "../problem.ts";
 
 /** Notifications of changes to the tables that contain the chain. */
 export const userChainTopics = userChainFamilies.map((family): NftTopic => `nft ${family} ${userChainTable}`);
@@ -25,7 +25,7 @@ export class UserChain {
     this.#kernel = kernel;
   }
 
-  async refresh(): Promise<Problem[]> {
+  async refresh(): Promise<KernelFailure[]> {
     this.settled();
     try {
       const listed = await Promise.all(

@@ -12,7 +12,7 @@ import type { Cidr } from "../../base/addr/index.ts";
 import { Backoff, type Clock, Runner, type Timer } from "../../base/clock/index.ts";
 import type { Kernel, NftTopic } from "../../kernel/index.ts";
 import { nftFamily } from "../entry/index.ts";
-import { type Problem, problemOf } from "../problem.ts";
+import { type KernelFailure, problemOf } from "../problem.ts";
 import { noElements, type ServiceElements, serviceElements } from "./elements.ts";
 import {
   type BalancingPlace,
@@ -32,7 +32,7 @@ export interface BalancerDesired extends BalancingPlace {
 
 export interface BalancerStatus {
   readonly services: number;
-  readonly problem: Problem | undefined;
+  readonly problem: KernelFailure | undefined;
 }
 
 export interface ServiceBalancerOptions {
@@ -77,7 +77,7 @@ export class ServiceBalancer {
   #loaded: Loaded | undefined;
   /** Not the runner's, because a change in between must neither cancel nor postpone the whole table. */
   #timer: Timer | undefined;
-  #problem: Problem | undefined;
+  #problem: KernelFailure | undefined;
   readonly #backoff = new Backoff(retryMinMs, retryMaxMs);
   #writtenAtMs = Number.NEGATIVE_INFINITY;
 
@@ -112,7 +112,7 @@ export class ServiceBalancer {
   }
 
   /** Like `settled`, but does not wait for later changes. Returns the failure, if there is one. */
-  async caughtUp(): Promise<Problem | undefined> {
+  async caughtUp(): Promise<KernelFailure | undefined> {
     await this.#runner.caughtUp();
     return this.#problem;
   }
@@ -224,7 +224,7 @@ export class ServiceBalancer {
 }
 
 /** nft 0.9.8 refuses a map whose keys and values are different concatenations. */
-function explained(problem: Problem): Problem {
+function explained(problem: KernelFailure): KernelFailure {
   if (!problem.message.includes("datatype mismatch, expected concatenation")) return problem;
   return {
     ...problem,

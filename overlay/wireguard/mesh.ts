@@ -9,7 +9,7 @@ import type { Kernel, Link, WireguardDevice } from "../../kernel/index.ts";
 import type { FabricSelf, RemoteTunnel, SelfTunnel } from "../desired.ts";
 import { vxlanDevice } from "../entry/index.ts";
 import { ProbePorts } from "../path/index.ts";
-import { type Problem, problemOf } from "../problem.ts";
+import { type KernelFailure, problemOf } from "../problem.ts";
 import { UnderlayMtu } from "../underlay-mtu.ts";
 import { type InheritedPaths, newPath, readInheritedPaths } from "./inherited-paths.ts";
 import { wireguardLimits } from "./limits.ts";
@@ -38,7 +38,7 @@ export interface MeshOptions {
   /** Called when `tunnels` has changed. */
   readonly onChange: () => void;
   readonly onPath: (path: MeshPath) => void;
-  readonly onProblem: (problem: Problem) => void;
+  readonly onProblem: (problem: KernelFailure) => void;
 }
 
 export interface MeshDesired {
@@ -62,7 +62,7 @@ export class Mesh {
   #startOf: InheritedPaths;
   #desired: MeshDesired | undefined;
   #engine: WireguardDevice["engine"] | undefined;
-  #problem: Problem | undefined;
+  #problem: KernelFailure | undefined;
   /** The link and the tunnels at the last `onChange`. */
   #notified: unknown;
   #passes: Promise<void> = Promise.resolve();
@@ -95,7 +95,7 @@ export class Mesh {
   /** The engine is undefined until the device works. */
   get status(): {
     readonly engine: WireguardDevice["engine"] | undefined;
-    readonly problem: Problem | undefined;
+    readonly problem: KernelFailure | undefined;
   } {
     return { engine: this.#engine, problem: this.#problem };
   }

@@ -113,7 +113,7 @@ export class EtcdMembers implements AsyncDisposable {
   causes(n: number): readonly string[] {
     return this.server(n)
       .problems()
-      .map(({ cause, member }) => (member ? `${cause} ${member}` : cause));
+      .map(({ code, subject }) => [code.replace("etcd-", ""), subject].join(" ").trim());
   }
 
   /**

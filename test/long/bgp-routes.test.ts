@@ -89,8 +89,8 @@ function installed(): string[] {
 }
 
 async function status() {
-  const [component] = await bgp.components();
-  const details = component?.details as { sessions: BgpSession[]; ignored: IgnoredRoute[] };
+  const [component = expect.unreachable()] = await bgp.components();
+  const details = component.details as { sessions: BgpSession[]; ignored: IgnoredRoute[] };
   const learned = details.sessions
     .flatMap(({ families }) => families)
     .reduce((sum, each) => sum + each.learned, 0);

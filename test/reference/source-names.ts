@@ -36,8 +36,7 @@ function findWithin(sources: readonly SourceFile[], outer: RegExp, inner: RegExp
 /** These files build a row with a name that their caller passes. */
 const rowBuilders = [
   "daemon/process/part.ts",
-  "daemon/process/status/row-findings.ts",
-  "daemon/process/status/row-watch.ts",
+  "daemon/process/status/shares.ts",
   "daemon/process/write-watch.ts",
   "features/kubernetes/cluster-access.ts",
 ];
@@ -47,9 +46,9 @@ export function statusRows(): string[] {
   return below("daemon/", "features/").flatMap((file) =>
     find(
       [file],
-      /\{\s*name: ([^,\n]+),\s*(?:state[:,]|\.\.\.row\b)/g,
+      /\{\s*name: ([^,\n]+),\s*state[:,]/g,
       /\{\s*(name),\s*state:/g,
-      /(?<!function )\b(?:rowOfFindings|clusterRow)\(\s*([^,]+),/g,
+      /(?<!function )\b(?:statusRow|problemRows|failedRow|serversOwnRow|clusterRow)\(\s*([^,]+),/g,
       /new WriteWatch\(\w+, \{ name: ([^,]+),/g,
     ).flatMap(
       (expression) =>

@@ -1,7 +1,14 @@
-/** Compares the error codes in the registry with the code that throws them. */
+/** Compares the codes of errors and problems with the source that uses them. */
+
 import { describe, expect, test } from "vitest";
 import { errorCodes } from "../../base/errors/index.ts";
+import { problemCodes } from "../../base/problems/index.ts";
 import { productFiles } from "./source-files.ts";
+
+test("every code of a problem is used in the product", () => {
+  const files = productFiles().filter(({ path }) => !path.startsWith("base/problems/"));
+  expect(problemCodes.filter((code) => !files.some(({ text }) => text.includes(`"${code}"`)))).toEqual([]);
+});
 
 describe("error codes", () => {
   test("are declared once", () => {

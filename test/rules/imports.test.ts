@@ -16,7 +16,16 @@ const layers: readonly (readonly string[])[] = [
   ["ipam", "registry"],
   ["store", "kernel", "health", "policy", "kubernetes"],
   ["base/addr", "base/files", "base/grpc", "base/process", "base/x509"],
-  ["base/clock", "base/errors", "base/listeners", "base/memory", "base/queue", "base/search", "base/text"],
+  [
+    "base/clock",
+    "base/errors",
+    "base/listeners",
+    "base/memory",
+    "base/problems",
+    "base/queue",
+    "base/search",
+    "base/text",
+  ],
 ];
 
 /** npm packages and Node modules that only some folders may import, with the reason. */

@@ -38,7 +38,7 @@ function linksOf(page: SourceFile): { path: string; anchor: string | undefined }
 
 test("no page outside the reference and the changelog is too long", () => {
   // Readers look up one entry in these, and the changelog grows with each release.
-  const isLookedUp = (page) => isReference(page) || page.path === "CHANGELOG.md";
+  const isLookedUp = (page: (typeof pages)[number]) => isReference(page) || page.path === "CHANGELOG.md";
   const long = pages.filter((page) => !isLookedUp(page) && bytesOf(page) > pageBytesMax);
   expect(long.map(({ path }) => path)).toEqual([]);
 });

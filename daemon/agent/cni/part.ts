@@ -1,5 +1,6 @@
 /** The part that serves the sockets of the CNI plugin and of podman's netavark plugin. */
 import { join } from "node:path";
+import { problemRows } from "../../../api/index.ts";
 import { messageOf } from "../../../base/errors/index.ts";
 import { CniPlugin, CniServer, NetavarkPlugin } from "../../../plugins/index.ts";
 import { cniSocket, netavarkSocket } from "../../process/options.ts";
@@ -32,8 +33,9 @@ export const cniPart = agentPart({
           await endpoints.assertWritable();
           return [{ name: "cni", state: "ok", summary: join(runDir, cniSocket) }];
         } catch (error) {
-          const summary = `no container can be added: ${messageOf(error)}; make room on the disk of the agent's data directory`;
-          return [{ name: "cni", state: "degraded", summary }];
+          const summary = `no container can be added: ${messageOf(error)}`;
+          const fix = "make room on the disk of the agent's data directory";
+          return problemRows("cni", [{ code: "cni-unavailable", summary, fix }]);
         }
       },
     };

@@ -1,7 +1,8 @@
 /** The agent's connection to its servers, for use by the rest of the agent. */
 
-import type { AgentBackend, ComponentStatus } from "../../../api/index.ts";
+import { type AgentBackend, type ComponentStatus, statusRow } from "../../../api/index.ts";
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
+import { type Problem, problemOfError } from "../../../base/problems/index.ts";
 import { ago } from "../../../base/text/index.ts";
 import {
   type AgentTrust,
@@ -84,16 +85,17 @@ export async function whenConnected(client: Pick<ControlClient, "state" | "onSta
 export function serverComponent({ state }: ControlClient, refusal?: string): ComponentStatus {
   const { connected, address, lastContactMs, storeSilentMs, welcome, error, views } = state;
   const contact = lastContactMs === undefined ? "never heard" : `last contact ${ago(lastContactMs)}`;
-  const lostStore =
-    storeSilentMs === undefined
-      ? ""
-      : `, which lost its store ${ago(storeSilentMs)}; run \`heddle server ls\` on that server`;
-  return {
-    name: "server",
-    state: connected && storeSilentMs === undefined ? "ok" : "degraded",
-    summary: connected
-      ? `connected to ${welcome?.server} at ${address}${lostStore}`
-      : `not connected (${contact}): ${refusal ?? error?.message ?? address}`,
+  const connection = `connected to ${welcome?.server} at ${address}`;
+  const problems: Problem[] = [];
+  if (!connected) {
+    const why = `not connected (${contact}): ${refusal ?? error?.message ?? address}`;
+    problems.push(problemOfError("not-connected", why, "see `heddle status --fabric`"));
+  } else if (storeSilentMs !== undefined) {
+    const summary = `${connection}, which lost its store ${ago(storeSilentMs)}`;
+    problems.push({ code: "server-without-store", summary, fix: "run `heddle server ls` on that server" });
+  }
+  return statusRow("server", problems, {
+    ok: connection,
     details: {
       address,
       views,
@@ -101,7 +103,7 @@ export function serverComponent({ state }: ControlClient, refusal?: string): Com
       lastContactMs,
       errorCode: connected ? undefined : error?.code,
     },
-  };
+  });
 }
 
 /** Logs control events. A refusal is a warning the first time, and a debug message when it repeats every few seconds. */

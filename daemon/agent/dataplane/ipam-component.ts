@@ -4,8 +4,9 @@
  * this happens only when the servers' store was restored from an older copy.
  */
 
-import type { ComponentStatus } from "../../../api/index.ts";
+import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import { type Cidr, cidrContains } from "../../../base/addr/index.ts";
+import type { Problem } from "../../../base/problems/index.ts";
 import { count } from "../../../base/text/index.ts";
 import type { NodeIpam, Shortage } from "../../../ipam/index.ts";
 
@@ -19,21 +20,30 @@ export function ipamComponent(ipam: IpamFacts, claimed: readonly Cidr[] | undefi
   const lost = claimed ? unclaimed(pools, leases, claimed) : [];
   const used = `${count(leases.length, "address")} in use`;
   const details = { epoch: ipam.epoch(), pools, ...(lost.length > 0 && { unclaimed: lost }) };
-  if (fence.kind === "fenced")
-    return { name: "ipam", state: "degraded", summary: `no new addresses (${fence.why}), ${used}`, details };
-  const shortages = ipam.shortages();
-  if (lost.length === 0 && shortages.length > 0) {
-    const summary = shortages.map(describeShortage).join("; ");
-    return { name: "ipam", state: "degraded", summary, details: { ...details, shortages } };
+  if (fence.kind === "fenced") {
+    const summary = `no new addresses (${fence.why}), ${used}`;
+    return statusRow("ipam", [{ code: "ipam-fenced", summary, fix: "see the row `server`" }], { details });
   }
-  if (lost.length === 0) return { name: "ipam", state: "ok", summary: used, details };
-  const summary = `the servers do not know the blocks ${lost.join(", ")} of this node; if this persists, their store was restored from an older copy: run \`heddle node forget\` for this node`;
-  return { name: "ipam", state: "degraded", summary, details };
+  if (lost.length > 0) {
+    const summary = `the servers do not know the blocks ${lost.join(", ")} of this node`;
+    const fix =
+      "if this persists, their store was restored from an older copy: run `heddle node forget` for this node";
+    return statusRow("ipam", [{ code: "blocks-unknown", summary, fix }], { details });
+  }
+  const shortages = ipam.shortages();
+  return statusRow("ipam", shortages.map(shortageProblem), {
+    ok: used,
+    details: { ...details, ...(shortages.length > 0 && { shortages }) },
+  });
 }
 
-function describeShortage({ network, pools }: Shortage): string {
+function shortageProblem({ network, pools }: Shortage): Problem {
   const full = pools.length === 1 ? `pool ${pools[0]} is full` : `pools ${pools.join(", ")} are full`;
-  return `no container can join network "${network}" on this node: ${full}; stop containers, or add a pool with \`heddle network update ${network} --pool CIDR\``;
+  return {
+    code: "pool-full",
+    summary: `no container can join network "${network}" on this node: ${full}`,
+    fix: `stop containers, or add a pool with \`heddle network update ${network} --pool CIDR\``,
+  };
 }
 
 function unclaimed(

@@ -4,10 +4,11 @@
  * address is missing or port 53 is in use. It is then retried, and never prevents the node from working.
  */
 
-import type { ComponentStatus, Metric } from "../../../api/index.ts";
+import { type ComponentStatus, type Metric, problemRows, statusRow } from "../../../api/index.ts";
 import { type Cidr, cidrContains, hostCidr, type Ip, isLoopback } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { isFabricError, messageOf } from "../../../base/errors/index.ts";
+import { type Problem, problemOfError } from "../../../base/problems/index.ts";
 import {
   type CatalogReader,
   type ClientLocation,
@@ -27,7 +28,6 @@ import { type HostPort, printHostPort } from "../../process/host-port.ts";
 import type { ProcessLimits } from "../../process/limits.ts";
 import type { Log } from "../../process/log.ts";
 import type { AnswerOptions } from "../../process/options.ts";
-import { rowOfFindings } from "../../process/status/row-findings.ts";
 import type { Teardown } from "../../process/teardown.ts";
 import { dnsMetrics } from "./dns-meter.ts";
 import type { GuestClients } from "./hooks.ts";
@@ -103,23 +103,34 @@ export class DnsService {
     const failing = [host, containers].flatMap((stats) => stats?.forward.failing ?? []);
     const { upstreams } = host.forward;
     const circle = upstreams.length > 0 && upstreams.every(({ loops }) => loops);
-    const others = circle
-      ? `; other names fail: ${upstreams[0]?.server} forwards them back to this server`
-      : "";
+    const problems: Problem[] = [];
+    if (!this.#gateway)
+      problems.push(
+        problemOfError(
+          "dns-not-for-containers",
+          `not for containers: ${this.#gatewayProblem}`,
+          "see the rows `server` and `overlay`",
+        ),
+      );
+    if (circle)
+      problems.push({
+        code: "dns-loop",
+        summary: `other names fail: ${upstreams[0]?.server} forwards them back to this server`,
+        fix: "give that server another name server, or start the agent with --upstream",
+      });
     const hidden = this.#options.whyAllHidden();
     const gateway = this.#gateway ? `, ${printHostPort(gatewayListen)} for containers` : "";
     return [
-      {
-        name: "dns",
-        state: this.#gateway && !circle ? "ok" : "degraded",
-        summary: `${printHostPort(listen)}${gateway}${this.#gateway ? "" : `; not for containers: ${this.#gatewayProblem}`}${others}`,
+      statusRow("dns", problems, {
+        lead: `${printHostPort(listen)}${gateway}`,
         details: { names: nameCount(), host, containers },
-      },
+      }),
       // Components of their own, because the node is ready for containers all the same.
-      ...rowOfFindings("upstream dns", upstreamFindings(failing, this.#options.upstream !== undefined)),
-      ...(hidden
-        ? [{ name: "names", state: "degraded" as const, summary: `DNS returns no service: ${hidden}` }]
-        : []),
+      ...problemRows("upstream dns", upstreamFindings(failing, this.#options.upstream !== undefined)),
+      ...problemRows(
+        "names",
+        hidden ? [problemOfError("names-hidden", `DNS returns no service: ${hidden}`)] : [],
+      ),
     ];
   }
 

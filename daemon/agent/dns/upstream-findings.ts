@@ -1,7 +1,7 @@
 /** Words the failures of upstream name servers for the row `upstream dns`. Pure. */
+import type { Problem } from "../../../base/problems/index.ts";
 import { someOf } from "../../../base/text/index.ts";
 import type { DnsStats } from "../../../dns/index.ts";
-import type { RowFinding } from "../../process/status/row-findings.ts";
 
 type Failing = NonNullable<DnsStats["forward"]["failing"]>[number];
 
@@ -12,7 +12,7 @@ type Failing = NonNullable<DnsStats["forward"]["failing"]>[number];
  * @param all of both listeners, which ask the same servers
  * @param isUpstreamGiven the agent runs with `--upstream`
  */
-export function upstreamFindings(all: readonly Failing[], isUpstreamGiven: boolean): RowFinding[] {
+export function upstreamFindings(all: readonly Failing[], isUpstreamGiven: boolean): Problem[] {
   const counted = all.filter(({ zones, isMissed }) => isMissed || isUpstreamGiven || !zones.includes(""));
   return [...new Map(counted.map((each) => [`${each.server} ${each.isStub}`, each])).values()].map(
     ({ server, kind, zones, isStub, hasOther }) => {
@@ -27,6 +27,7 @@ export function upstreamFindings(all: readonly Failing[], isUpstreamGiven: boole
           ? "/etc/resolv.conf"
           : `${option} and restart the agent`;
       return {
+        code: "dns-upstream-failing",
         summary: `name server ${server} ${fault}, so ${effect}`,
         fix: `repair that server or the network to it; if it is retired, replace it in ${source}`,
       };

@@ -9,11 +9,11 @@
  */
 import { cidrFamily, cidrPrefix, type Family, familyOf, type Ip, parseIp } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
+import type { Problem } from "../../../base/problems/index.ts";
 import { isLearned } from "../../../bgp/index.ts";
 import { isDefaultRoute } from "../../../ipam/index.ts";
 import { chosenRoute, type Kernel, mainTable, type Route, scopeUniverse } from "../../../kernel/index.ts";
 import { routeProtocol } from "../../../overlay/index.ts";
-import type { RowFinding } from "../../process/status/row-findings.ts";
 import { hostWatchLimits } from "./limits.ts";
 
 export interface DefaultRouteOptions {
@@ -58,7 +58,7 @@ export class DefaultRoute {
   }
 
   /** @throws KERNEL_REFUSED */
-  async findings(): Promise<RowFinding[]> {
+  async findings(): Promise<Problem[]> {
     const { kernel, clock, isNeeded } = this.#options;
     const family = this.#family;
     if (!this.#last) return [];
@@ -72,7 +72,7 @@ export class DefaultRoute {
     return isLost && this.#last && isNeeded(family) ? this.#describe(this.#last) : [];
   }
 
-  async #describe({ via, linkIndex, metric, onlink }: Route): Promise<RowFinding[]> {
+  async #describe({ via, linkIndex, metric, onlink }: Route): Promise<Problem[]> {
     const { kernel, underlay } = this.#options;
     const family = this.#family;
     const [links, addresses] = await Promise.all([kernel.links(), kernel.addresses()]);
@@ -85,17 +85,21 @@ export class DefaultRoute {
     const gateway = via && `via ${familyOf(via) > family ? "inet6 " : ""}${via}`;
     const hop = [gateway, link && `dev ${link.name}`].filter(Boolean).join(" ");
     const summary = `the host has lost its IPv${family} default route${hop && ` (${hop})`}, so its containers reach nothing outside of the fabric and the host's own networks`;
+    const code = "default-route-lost";
     const dismissal = "if the host is meant to have none, restart the agent";
     if (!link?.up || !hasAddress || !(onlink || (await this.#isOnLink(via, link.index))))
       return [
         {
+          code,
           summary,
           fix: `bring the uplink up, and add a default route via its current gateway; ${dismissal}`,
         },
       ];
     const options = `${metric === undefined ? "" : ` metric ${metric}`}${onlink ? " onlink" : ""}`;
     const command = `ip -${family} route replace default ${hop}${options}`;
-    return [{ summary, fix: `run \`${command}\`, and check the host's network configuration; ${dismissal}` }];
+    return [
+      { code, summary, fix: `run \`${command}\`, and check the host's network configuration; ${dismissal}` },
+    ];
   }
 
   /** Every link has the link-local addresses, so a lookup says nothing about them. */

@@ -16,11 +16,11 @@ import {
   cidrFromIp,
   cidrPrefix,
 } from "../../../base/addr/index.ts";
+import type { Problem } from "../../../base/problems/index.ts";
 import { isLearned } from "../../../bgp/index.ts";
 import { chosenRoute, type Kernel, mainTable, type Route } from "../../../kernel/index.ts";
 import { routeProtocol } from "../../../overlay/index.ts";
 import { reportLimits } from "../../process/limits.ts";
-import type { RowFinding } from "../../process/status/row-findings.ts";
 import type { FabricView } from "../dataplane/fabric-view.ts";
 
 export interface DiscardingRouteOptions {
@@ -29,7 +29,7 @@ export interface DiscardingRouteOptions {
   readonly view: () => Pick<FabricView, "pools" | "prefixes">;
 }
 
-interface Suspect extends RowFinding {
+interface Suspect extends Problem {
   readonly to: Cidr;
 }
 
@@ -52,12 +52,12 @@ export class DiscardingRoutes {
   }
 
   /** Asks Linux again, because the route may be gone, or an earlier rule may lead around it. @throws KERNEL_REFUSED */
-  async findings(): Promise<RowFinding[]> {
+  async findings(): Promise<Problem[]> {
     if (this.#inPools.length === 0) return [];
     const { kernel, node } = this.#options;
     const view = this.#options.view();
     if (this.#matched?.view !== view) this.#matched = { view, suspects: suspects(this.#inPools, view, node) };
-    const findings: RowFinding[] = [];
+    const findings: Problem[] = [];
     for (const { to, ...finding } of this.#matched.suspects)
       if (!(await chosenRoute(kernel, cidrFirst(to)))) findings.push(finding);
     return findings;
@@ -94,6 +94,7 @@ function suspects(
     const command = `ip -${cidrFamily(to)} route del ${type} ${to}${metric === undefined ? "" : ` metric ${metric}`}`;
     found.push({
       to,
+      code: "route-discards",
       summary: `the route "${type} ${to}" of another program discards packets to containers of network ${block.network} on node ${block.node}`,
       fix: `run \`${command}\`, and let the program that added it, such as fail2ban, ignore the pools of the fabric`,
     });

@@ -1,8 +1,7 @@
 /** The row `routing`. A node without containers and without other nodes does not load its checks. */
-import type { ComponentStatus } from "../../../api/index.ts";
+import { type ComponentStatus, problemRows } from "../../../api/index.ts";
 import { isNodeGateway } from "../../../plugins/index.ts";
 import type { Log } from "../../process/log.ts";
-import { rowOfFindings } from "../../process/status/row-findings.ts";
 import type { Dataplane } from "../dataplane/dataplane.ts";
 import type { RangeWatch } from "./range-watch.ts";
 import type { RoutingWatch, RoutingWatchOptions } from "./routing-watch.ts";
@@ -39,7 +38,7 @@ export function routingRow({
     return [];
   };
   return async () => {
-    if (watch) return rowOfFindings("routing", await watch.findings().catch(skip));
+    if (watch) return problemRows("routing", await watch.findings().catch(skip));
     if (isOpening || (dataplane.view.nodes.size < 2 && containers().length === 0)) return [];
     isOpening = true;
     void open()

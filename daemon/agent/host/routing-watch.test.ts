@@ -146,6 +146,7 @@ describe("another program's route", () => {
       const { watch, change } = await start({ routes: [uplink, uplink6, foreign] });
       expect(await watch.findings()).toEqual([
         {
+          code: "route-discards",
           summary: expect.stringContaining("network shop on node h2"),
           fix: expect.stringContaining(command),
         },

@@ -1,8 +1,8 @@
 /** The findings of the row `routing`: faults of the host's routes that cut containers off while every path answers. */
 import { cidrContains, type Family, familyOf, type Ip } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
+import type { Problem } from "../../../base/problems/index.ts";
 import type { Route } from "../../../kernel/index.ts";
-import type { RowFinding } from "../../process/status/row-findings.ts";
 import type { FabricView } from "../dataplane/fabric-view.ts";
 import { DefaultRoute, type DefaultRouteOptions } from "./default-route.ts";
 import { DiscardingRoutes } from "./discarding-routes.ts";
@@ -40,7 +40,7 @@ export class RoutingWatch {
   }
 
   /** @throws KERNEL_REFUSED */
-  async findings(): Promise<RowFinding[]> {
+  async findings(): Promise<Problem[]> {
     return (await Promise.all(this.#checks.map((check) => check.findings()))).flat();
   }
 }

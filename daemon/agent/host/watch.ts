@@ -2,10 +2,10 @@
  * The agent's checks of its own host: at startup, periodically, and when a status is requested. Each problem is logged
  * when it appears. One run takes about 0.1 s of CPU time, in separate programs.
  */
-import type { ComponentStatus } from "../../../api/index.ts";
+import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import { type Clock, type Timer, waitAtMost } from "../../../base/clock/index.ts";
-import type { HostProblem, HostUses } from "../../../host/index.ts";
-import { type CheckReport, type HostView, inspect } from "../../../host/index.ts";
+import type { Problem } from "../../../base/problems/index.ts";
+import { type CheckReport, type HostUses, type HostView, inspect } from "../../../host/index.ts";
 import type { Log } from "../../process/log.ts";
 import type { StatusReason } from "../../process/part.ts";
 import { hostWatchLimits } from "./limits.ts";
@@ -50,15 +50,19 @@ export class HostWatch {
     if (reason === "report" && isOld && hasProblem) void this.poll();
     // A known problem may have just been fixed.
     if (reason === "request" && (isOld || hasProblem)) await waitAtMost(clock, hostPollWaitMs, this.poll());
-    const problems = this.#reports.flatMap((report) => report.problems);
+    const problems = this.#reports
+      .flatMap((report) => report.problems)
+      .map(({ safeFix: _, ...problem }) => problem);
     const [first] = problems;
     const details = {
+      // A released field.
       obstacles: problems.map(({ summary, fix: cure }) => ({ summary, cure })),
       unknown: this.#reports.flatMap(({ name: check, reason }) => (reason ? [{ check, reason }] : [])),
       uses: uses(),
     };
+    // The fixes are long command lines, which `heddle status` prints above its table.
     if (first)
-      return { name: "host", state: "degraded", summary: summaryOf(first, problems.length), details };
+      return { ...statusRow("host", problems, { details }), summary: summaryOf(first, problems.length) };
     return this.#polledAtMs === undefined
       ? { name: "host", state: "starting", summary: "not checked yet", details }
       : { name: "host", state: "ok", summary: "nothing is in the way", details };
@@ -98,6 +102,6 @@ export class HostWatch {
   }
 }
 
-function summaryOf({ summary }: HostProblem, count: number): string {
+function summaryOf({ summary }: Problem, count: number): string {
   return count === 1 ? summary : `${count} problems, first: ${summary}`;
 }

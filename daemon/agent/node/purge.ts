@@ -9,7 +9,7 @@ import { systemClock } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
 import { count } from "../../../base/text/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
-import type { Problem } from "../../../overlay/index.ts";
+import type { KernelFailure } from "../../../overlay/index.ts";
 import type { AgentPart, Purge } from "../agent-part.ts";
 import { journalPath, openAgentJournal } from "./agent-journal.ts";
 
@@ -29,8 +29,8 @@ export async function purgeParts(
   kernel: Kernel,
   { dataDir, runDir, isDryRun, kernelSteps }: PurgeRun,
 ): Promise<readonly string[]> {
-  const problems: Problem[] = [];
-  const report = (found: readonly Problem[]) => void problems.push(...found);
+  const problems: KernelFailure[] = [];
+  const report = (found: readonly KernelFailure[]) => void problems.push(...found);
   const attempt = async <T>(what: string, step: () => T): Promise<Awaited<T> | undefined> => {
     try {
       return await step();
@@ -59,7 +59,7 @@ export async function purgeParts(
   return [...steps, ...files.map((path) => `rm ${path}`), ...problems.map(({ message }) => `# ${message}`)];
 }
 
-function assertComplete(problems: readonly Problem[]): void {
+function assertComplete(problems: readonly KernelFailure[]): void {
   const [first] = problems;
   if (!first) return;
   throw new FabricError(

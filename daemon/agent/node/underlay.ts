@@ -9,7 +9,7 @@
  * while a tunnel has the default route.
  */
 
-import type { ComponentStatus } from "../../../api/index.ts";
+import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import { familyOf, type Ip, isLinkLocal, isLoopback, parseIp } from "../../../base/addr/index.ts";
 import { type Clock, Runner } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
@@ -103,15 +103,16 @@ export class NodeUnderlay {
   component(isAlone: boolean): ComponentStatus {
     const name = "underlay";
     const shown = this.#addresses.join(", ");
-    if (isLoopback(this.#addresses[0]))
-      return {
-        name,
-        state: isAlone ? "ok" : "degraded",
-        summary: "this host has no address yet; other nodes can reach it once it has one",
-      };
+    const missing = (summary: string) =>
+      statusRow(name, [{ code: "address-missing", summary, fix: "check the host's network configuration" }]);
+    if (isLoopback(this.#addresses[0])) {
+      const summary = "this host has no address yet; other nodes can reach it once it has one";
+      return isAlone ? { name, state: "ok", summary } : missing(summary);
+    }
     if (this.#lostAtMs === undefined) return { name, state: "ok", summary: shown };
-    const summary = `this host lost the address ${shown}; other nodes cannot reach it until it has an address again`;
-    return { name, state: "degraded", summary };
+    return missing(
+      `this host lost the address ${shown}; other nodes cannot reach it until it has an address again`,
+    );
   }
 
   async #poll(): Promise<void> {

@@ -1,8 +1,8 @@
 /** Runs address-conflict.ts on the link that has the node's IPv4 address, and follows that address when it changes. */
 import { familyOf, type Ip, type Mac } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
+import type { Problem } from "../../../base/problems/index.ts";
 import type { Kernel, LanPort } from "../../../kernel/index.ts";
-import type { RowFinding } from "../../process/status/row-findings.ts";
 import type { FabricView } from "../dataplane/fabric-view.ts";
 import { AddressConflict } from "./address-conflict.ts";
 
@@ -52,7 +52,7 @@ export class ConflictWatch {
   }
 
   /** Addresses that no node has are not the fabric's concern. */
-  findings(): RowFinding[] {
+  findings(): Problem[] {
     const { node: self, view } = this.#options;
     const ownerOf = (address: Ip) =>
       address === this.#open?.address
@@ -64,6 +64,8 @@ export class ConflictWatch {
       const node = ownerOf(address);
       if (node === undefined) return [];
       return {
+        code: "address-taken",
+        subject: node,
         summary: `another machine, with MAC ${mac}, has taken the address ${address} of node ${node}, so packets to that node are lost on and off`,
         fix: `remove ${address} from the machine with MAC ${mac}, or give node ${node} another address`,
       };

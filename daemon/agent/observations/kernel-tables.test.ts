@@ -10,7 +10,8 @@ test.each([
   [1000, 0, undefined],
 ])("conntrackFinding() with %i of %i entries says that the table is full: %s", (used, max, isFull) => {
   const read = (path: string) => `${path.endsWith("_max") ? max : used}\n`;
-  expect(conntrackFinding({ read })?.isFull).toBe(isFull);
+  const code = conntrackFinding({ read })?.code;
+  expect(code && code === "conntrack-full").toBe(isFull);
 });
 
 test("a neighbour table is a finding while Linux evicts or refuses entries, not for permanent ones", async () => {
@@ -28,10 +29,10 @@ test("a neighbour table is a finding while Linux evicts or refuses entries, not 
   const tables = new NeighbourTables({ read }, clock);
   expect(tables.findings()).toEqual([]);
   table.collections++;
-  expect(tables.findings()).toMatchObject([{ isFull: false }]);
+  expect(tables.findings()).toMatchObject([{ summary: expect.stringContaining("is nearly full") }]);
   table.refusals++;
   const fix = "run `sysctl -w net.ipv4.neigh.default.gc_thresh2=2048 net.ipv4.neigh.default.gc_thresh3=4096`";
-  expect(tables.findings()).toMatchObject([{ isFull: true, fix }]);
+  expect(tables.findings()).toMatchObject([{ summary: expect.stringContaining("is full"), fix }]);
   await clock.advance(observationLimits.tableEventShownMs);
   expect(tables.findings()).toEqual([]);
 });

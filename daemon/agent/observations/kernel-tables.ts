@@ -7,20 +7,15 @@
  * Sources: nf_conntrack-sysctl.rst and ip-sysctl.rst in the kernel's documentation, lnstat(8).
  */
 import type { Clock } from "../../../base/clock/index.ts";
+import type { Problem } from "../../../base/problems/index.ts";
 import type { HostView } from "../../../host/index.ts";
 import { observationLimits } from "../../process/limits.ts";
-import type { RowFinding } from "../../process/status/row-findings.ts";
-import { conntrackFullWords } from "../../process/status/shares.ts";
 
 type Files = Pick<HostView, "read">;
 
-export interface TableFinding extends RowFinding {
-  readonly isFull: boolean;
-}
-
 const { tableWarningPercent, tableFullPercent, tableEventShownMs } = observationLimits;
 
-export function conntrackFinding(files: Files): TableFinding | undefined {
+export function conntrackFinding(files: Files): Problem | undefined {
   const used = Number(files.read("/proc/sys/net/netfilter/nf_conntrack_count"));
   const max = Number(files.read("/proc/sys/net/netfilter/nf_conntrack_max"));
   // A limit of 0 means none.
@@ -28,9 +23,9 @@ export function conntrackFinding(files: Files): TableFinding | undefined {
   const isFull = used * 100 >= max * tableFullPercent;
   const limit = `(nf_conntrack_max is ${max})`;
   return {
-    isFull,
+    code: isFull ? "conntrack-full" : "conntrack-filling",
     summary: isFull
-      ? `${conntrackFullWords} ${limit}, so Linux drops new connections and DNS queries`
+      ? `the connection tracking table is full ${limit}, so Linux drops new connections and DNS queries`
       : `the connection tracking table is over ${tableWarningPercent}% full ${limit}, and Linux will drop new connections when it is full`,
     fix: `run \`sysctl -w net.netfilter.nf_conntrack_max=${2 * max}\`, or end the connections that fill the table, which \`conntrack -L\` lists`,
   };
@@ -51,7 +46,7 @@ export class NeighbourTables {
     this.#clock = clock;
   }
 
-  findings(): TableFinding[] {
+  findings(): Problem[] {
     return neighbourTables.flatMap(({ family, name, path }) => {
       const text = this.#files.read(path);
       const max = Number(this.#files.read(`/proc/sys/net/${family}/neigh/default/gc_thresh3`));
@@ -62,7 +57,7 @@ export class NeighbourTables {
       if (!isFull && !(evicts && entries * 100 >= max * tableWarningPercent)) return [];
       const setting = `net.${family}.neigh.default.gc_thresh`;
       return {
-        isFull,
+        code: "neighbours-full",
         summary: isFull
           ? `the ${name} table is full (gc_thresh3 is ${max}), so Linux drops packets to further containers and hosts`
           : `the ${name} table is nearly full (gc_thresh3 is ${max}), and Linux will drop packets when it is full`,

@@ -1,9 +1,9 @@
 /** The part for the faults that a node sees on its own host: full kernel tables, a taken address, and removed files. */
+import { problemRows } from "../../../api/index.ts";
 import { every } from "../../../base/clock/index.ts";
 import { isSocket } from "../../../control/index.ts";
 import { systemHost } from "../../../host/index.ts";
 import { observationLimits, reportLimits } from "../../process/limits.ts";
-import { rowOfFindings } from "../../process/status/row-findings.ts";
 import { agentPart } from "../agent-part.ts";
 import { connectionPart } from "../connection/part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
@@ -50,9 +50,9 @@ export const observationsPart = agentPart({
       status() {
         const conntrack = conntrackFinding(host);
         return [
-          ...rowOfFindings("conntrack", conntrack ? [conntrack] : []),
-          ...rowOfFindings("neighbours", neighbours.findings()),
-          ...rowOfFindings("address conflict", conflicts?.findings() ?? []),
+          ...problemRows("conntrack", conntrack ? [conntrack] : []),
+          ...problemRows("neighbours", neighbours.findings()),
+          ...problemRows("address conflict", conflicts?.findings() ?? []),
         ];
       },
     };

@@ -7,10 +7,10 @@
  * that was deleted while the agent was stopped is noticed at the next start.
  */
 
-import type { AgentBackend, ComponentStatus } from "../../../api/index.ts";
-import { locatedError } from "../../../api/index.ts";
+import { type AgentBackend, type ComponentStatus, locatedError, statusRow } from "../../../api/index.ts";
 import { type Clock, every, type Timer } from "../../../base/clock/index.ts";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
+import { problemOfError } from "../../../base/problems/index.ts";
 import { KeyedQueue } from "../../../base/queue/index.ts";
 import { count } from "../../../base/text/index.ts";
 import type { Store } from "../../../store/index.ts";
@@ -99,15 +99,20 @@ export class DefinitionFolder {
     const services = [...this.#origins.keys()].filter((subject) => subject.startsWith("service ")).length;
     const checks = this.#origins.size - services;
     const counted = `${count(services, "service")} and ${count(checks, "check")} from ${this.#options.folder}`;
-    const flaws =
-      first === undefined ? "" : `; ${count(this.#problems.length, "problem")}, first: ${messageOf(first)}`;
     const problems = this.#problems.map(messageOf);
-    const state = first === undefined ? "ok" : "degraded";
+    const flaws = problems
+      .slice(0, 1)
+      .map((text) =>
+        problemOfError(
+          "registration-unusable",
+          `${count(problems.length, "problem")}, first: ${text}`,
+          "correct that file",
+        ),
+      );
     const warnings = warningsOf(this.#files);
-    const notes =
-      warnings.length === 0 ? "" : `; ${count(warnings.length, "warning")}, first: ${warnings[0]}`;
+    const ok = warnings.length === 0 ? "" : `${count(warnings.length, "warning")}, first: ${warnings[0]}`;
     const details = { folder: this.#options.folder, services, checks, problems, warnings };
-    return [{ name: "definitions", state, summary: `${counted}${flaws || notes}`, details }];
+    return [statusRow("definitions", flaws, { lead: counted, ok, details })];
   }
 
   async close(): Promise<void> {

@@ -4,9 +4,10 @@
  * a check, the registration stays unchanged.
  */
 
-import type { AgentBackend, ApiHandler, ComponentStatus } from "../../../api/index.ts";
+import { type AgentBackend, type ApiHandler, type ComponentStatus, problemRows } from "../../../api/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
+import { problemOfError } from "../../../base/problems/index.ts";
 import {
   type CheckDefinition,
   type ContainerExec,
@@ -159,15 +160,19 @@ function unusableComponents({ unusable }: AgentState): readonly ComponentStatus[
   ];
   if (first === undefined) return [];
   const entries = more.length > 0 ? `${first} and ${more.length} more` : first;
-  const summary = `restore ${entries}: the journal entry is damaged or nested too deeply; register it again or deregister it`;
-  return [{ name: "registrations", state: "degraded", summary, details: { services, checks } }];
+  const summary = `restore ${entries}: the journal entry is damaged or nested too deeply`;
+  const fix = "register it again or deregister it";
+  return problemRows("registrations", [{ code: "registration-unusable", summary, fix }], {
+    services,
+    checks,
+  });
 }
 
 /** Nothing unless the last attempt to send the registrations to a server has failed. */
 function syncComponents(failure: FabricError | undefined): readonly ComponentStatus[] {
   if (!failure) return [];
   const summary = `changes to this node's services and checks have not reached the servers: ${failure.message}`;
-  return [{ name: "catalog-sync", state: "degraded", summary, details: { code: failure.code } }];
+  return problemRows("catalog-sync", [problemOfError("catalog-not-synced", summary)], { code: failure.code });
 }
 
 function agentBackend(state: AgentState, runner: HealthRunner): AgentBackend {

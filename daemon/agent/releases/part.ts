@@ -1,5 +1,6 @@
 /** The part that reports the row `releases`: the features in use, and the nodes whose release lacks one. */
-import type { ComponentStatus } from "../../../api/index.ts";
+import { type ComponentStatus, statusRow } from "../../../api/index.ts";
+import type { Problem } from "../../../base/problems/index.ts";
 import {
   type ControlState,
   type FabricUse,
@@ -7,7 +8,7 @@ import {
   membersOf,
   withheldBy,
 } from "../../../control/index.ts";
-import { releaseComponent } from "../../process/release-component.ts";
+import { releaseComponent, releasesName } from "../../process/release-component.ts";
 import { readReport, serverReportShape } from "../../process/status/shares.ts";
 import { agentPart } from "../agent-part.ts";
 import { connectionPart } from "../connection/part.ts";
@@ -54,6 +55,7 @@ function nodeReleaseComponent(use: FabricUse, { welcome, serverReport }: Control
   const component = releaseComponent(use, members);
   const withheld = welcome ? withheldBy(welcome).map((each) => featureOf(each).title) : [];
   if (!welcome || withheld.length === 0) return component;
-  const summary = `server ${welcome.server} (${welcome.version}) lacks ${withheld.join(" and ")}, so this node keeps its last settings; upgrade the server`;
-  return { ...component, state: "degraded", summary };
+  const summary = `server ${welcome.server} (${welcome.version}) lacks ${withheld.join(" and ")}, so this node keeps its last settings`;
+  const problem: Problem = { code: "release-lacks-feature", summary, fix: "upgrade the server" };
+  return statusRow(releasesName, [problem], { details: component.details });
 }

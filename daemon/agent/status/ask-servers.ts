@@ -2,6 +2,7 @@
  * The status of the fabric on an agent. Its server answers; without a session, whichever server responds first. If none
  * does, the agent describes its own node and marks everything else as not observed.
  */
+
 import {
   type ApiRequest,
   type ApiResponse,
@@ -9,10 +10,12 @@ import {
   type FabricStatus,
   type RightsSource,
   secretOfRequest,
+  unknownFix,
   withReadableSentences,
 } from "../../../api/index.ts";
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
+import { type Problem, problemOfError, traitsOf } from "../../../base/problems/index.ts";
 import {
   type AgentTrust,
   type ControlClient,
@@ -22,9 +25,8 @@ import {
 import { headersOf } from "../../process/http/forwarding.ts";
 import { fabricStatusLimits } from "../../process/limits.ts";
 import type { PartsView } from "../../process/part.ts";
-import { clockRow } from "../../process/status/clocks.ts";
 import { rowProblem } from "../../process/status/row-problem.ts";
-import { failingRow } from "../../process/status/row-watch.ts";
+import { failingRows } from "../../process/status/row-watch.ts";
 import { withProblems } from "../../process/status/verdict.ts";
 
 export interface AskingNode {
@@ -80,6 +82,7 @@ function noServer(node: AskingNode): FabricProblem {
     return noSession(node);
   const { name } = node.client.node;
   return {
+    code: "not-connected",
     kind: "server",
     subject: node.servers.join(", "),
     node: name,
@@ -91,8 +94,13 @@ function noServer(node: AskingNode): FabricProblem {
 
 function noSession(node: AskingNode): FabricProblem {
   const { name } = node.client.node;
-  const summary = `not connected: ${node.client.state.error?.message ?? "still joining"}`;
-  const problem = rowProblem({ name: "server", summary, ...disconnectedSince(node) }, `node ${name}`, name);
+  const why = `not connected: ${node.client.state.error?.message ?? "still joining"}`;
+  const row = {
+    name: "server",
+    ...problemOfError("not-connected", why, unknownFix),
+    ...disconnectedSince(node),
+  };
+  const problem = rowProblem(row, `node ${name}`, name);
   return { ...problem, kind: "node", subject: name };
 }
 
@@ -113,8 +121,9 @@ async function ownView(
 ): Promise<FabricStatus> {
   const { name } = client.node;
   const problems = (await parts.status("report"))
-    .filter((row) => row.state !== "ok" && (row.name !== "server" || causes.length === 0))
-    .map((row) => rowProblem(failingRow(row), `node ${name}`, name));
+    .filter((row) => row.name !== "server" || causes.length === 0)
+    .flatMap(failingRows)
+    .map((row) => rowProblem(row, `node ${name}`, name));
   const unknown: FabricStatus = {
     state: "unknown",
     observedAtMs: clock.wallMs(),
@@ -134,7 +143,11 @@ async function ownView(
     maintenance: [],
     unobserved: [{ subject: `everything except node ${name}`, reason }],
   };
-  // A wrong clock explains why no server is reached.
-  const isExplained = !client.state.connected && problems.some(({ subject }) => subject === clockRow);
-  return withProblems(unknown, isExplained ? problems : [...causes, ...problems]);
+  const all = [...causes, ...problems];
+  const isExplained = ({ code }: Problem) =>
+    all.some((other) => traitsOf(code).explainedBy?.includes(other.code));
+  return withProblems(
+    unknown,
+    all.filter((problem) => !isExplained(problem)),
+  );
 }

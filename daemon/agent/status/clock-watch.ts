@@ -3,6 +3,7 @@
  * prevent the session itself; the node then concludes from the refused certificate.
  */
 import type { Clock } from "../../../base/clock/index.ts";
+import type { Problem } from "../../../base/problems/index.ts";
 import { observationLimits, reportLimits } from "../../process/limits.ts";
 import {
   type ClockReading,
@@ -11,7 +12,6 @@ import {
   clockReader,
   type NodeClock,
 } from "../../process/status/clocks.ts";
-import type { RowFinding } from "../../process/status/row-findings.ts";
 
 export interface SessionFacts {
   /** The connected server, and its clock if it reports one. */
@@ -41,7 +41,7 @@ export class ClockWatch {
     return this.#share;
   }
 
-  update({ server, error }: SessionFacts): RowFinding[] {
+  update({ server, error }: SessionFacts): Problem[] {
     this.#share = server?.clock && this.#compare(server.name, server.clock);
     if (!server) return this.#ofRefusal(error);
     if (!this.#share?.difference) return [];
@@ -77,7 +77,7 @@ export class ClockWatch {
     return isSmall(aheadMs + serverMs) ? "server" : undefined;
   }
 
-  #ofRefusal(error: unknown): RowFinding[] {
+  #ofRefusal(error: unknown): Problem[] {
     const isEarly = hasCode(error, "CERT_NOT_YET_VALID");
     if (!isEarly && !hasCode(error, "CERT_HAS_EXPIRED")) return [];
     const hasMoved = !isSmall(this.#read().movedMs - (this.#agreed?.own ?? 0));
@@ -90,7 +90,7 @@ export class ClockWatch {
           ? [theirs, "the server's host"]
           : [`${own} or ${theirs}`, undefined];
     const effect = `the server's certificate counts as ${isEarly ? "not yet valid" : "expired"} here`;
-    return [{ summary: `${cause}, so ${effect}`, fix: clockFix(machine) }];
+    return [{ code: "clock-differs", summary: `${cause}, so ${effect}`, fix: clockFix(machine) }];
   }
 
   #wentBack(): boolean {

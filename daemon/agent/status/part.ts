@@ -2,14 +2,20 @@
  * The part between the node and the status of the fabric. It reports the node's rows that are not `ok`, shows the
  * redundancy that its server reports, compares their clocks, and answers `/v1/heddle/status/fabric` on an agent without a server of its own.
  */
+
 import { statSync } from "node:fs";
-import type { ApiHandler } from "../../../api/index.ts";
+import { type ApiHandler, problemRows } from "../../../api/index.ts";
 import { every } from "../../../base/clock/index.ts";
 import { reportLimits } from "../../process/limits.ts";
 import { clockRow } from "../../process/status/clocks.ts";
-import { rowOfFindings } from "../../process/status/row-findings.ts";
 import { RowWatch } from "../../process/status/row-watch.ts";
-import { type NodeStatus, readReport, serverReportShape, statusShare } from "../../process/status/shares.ts";
+import {
+  type NodeStatus,
+  readReport,
+  serverReportShape,
+  serversOwnRow,
+  statusShare,
+} from "../../process/status/shares.ts";
 import { agentPart } from "../agent-part.ts";
 import { connectionPart } from "../connection/part.ts";
 import { rightsPart } from "../connection/rights-part.ts";
@@ -75,10 +81,7 @@ export const statusPart = agentPart({
       status() {
         // A server in the same process reports this row itself.
         const row = startServer ? undefined : serverReport()?.redundancy;
-        return [
-          ...(row ? [{ name: "redundancy", ...row }] : []),
-          ...rowOfFindings(clockRow, clockFindings()),
-        ];
+        return [...serversOwnRow("redundancy", row), ...problemRows(clockRow, clockFindings())];
       },
     };
   },

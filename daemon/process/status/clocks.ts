@@ -6,9 +6,9 @@
  */
 import * as z from "zod";
 import type { Clock } from "../../../base/clock/index.ts";
+import type { Problem } from "../../../base/problems/index.ts";
 import { formatAge } from "../../../base/text/index.ts";
 import { observationLimits } from "../limits.ts";
-import type { RowFinding } from "./row-findings.ts";
 
 /** Name of the row, and of the share in a node's report. */
 export const clockRow = "clock";
@@ -51,11 +51,12 @@ export interface ClockVerdict {
   readonly wrong: "node" | "server" | undefined;
 }
 
-export function clockFinding({ node, server, aheadMs, wrong }: ClockVerdict): RowFinding {
+export function clockFinding({ node, server, aheadMs, wrong }: ClockVerdict): Problem {
   const [first, second] = wrong === "server" ? [server, node] : [node, server];
   const isAhead = aheadMs > 0 !== (wrong === "server");
   const gap = `${formatAge(Math.abs(aheadMs))} ${isAhead ? "ahead of" : "behind"}`;
   return {
+    code: "clock-differs",
     summary: `the clock of ${first} is ${gap} that of ${second}, so certificates and tokens may be refused`,
     fix: clockFix(wrong && first),
   };

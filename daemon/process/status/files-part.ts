@@ -1,9 +1,10 @@
 /** Logs the files and sockets that the process has made again (base/files/keep-present.ts), and reports those that it cannot. */
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
+import { problemRows } from "../../../api/index.ts";
 import { onRestoration } from "../../../base/files/index.ts";
+import type { Problem } from "../../../base/problems/index.ts";
 import type { OpenPart, ProcessContext } from "../part.ts";
-import { rowOfFindings } from "./row-findings.ts";
 
 /** A part of agents and servers. Beside a server in the same process, the agent leaves the work to it. */
 export const filesPart = {
@@ -27,9 +28,12 @@ function watchFiles({ log, teardown }: ProcessContext): OpenPart<undefined> {
   const findings = () =>
     [...failures]
       .filter(([path]) => !existsSync(path))
-      .map(([path, error]) => ({
-        summary: `${path} is gone, and cannot be made again: ${error}`,
-        fix: `make ${dirname(path)} a writable directory, and keep the process running until this problem has ended`,
-      }));
-  return { status: () => rowOfFindings("files", findings()) };
+      .map(
+        ([path, error]): Problem => ({
+          code: "file-gone",
+          summary: `${path} is gone, and cannot be made again: ${error}`,
+          fix: `make ${dirname(path)} a writable directory, and keep the process running until this problem has ended`,
+        }),
+      );
+  return { status: () => problemRows("files", findings()) };
 }

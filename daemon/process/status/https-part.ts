@@ -4,8 +4,7 @@
  */
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
-import type { ComponentStatus } from "../../../api/index.ts";
-import { httpsRefreshMs } from "../../../api/index.ts";
+import { type ComponentStatus, httpsRefreshMs, problemRows } from "../../../api/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { formatAge } from "../../../base/text/index.ts";
 import { fabricStatusLimits } from "../limits.ts";
@@ -44,13 +43,8 @@ function expiryRows(file: string, nowMs: number): readonly ComponentStatus[] | u
     const toMs = Date.parse(validTo);
     if (toMs - nowMs > Math.min(fabricStatusLimits.httpsWarningMs, (toMs - fromMs) / 6)) return [];
     const end = toMs > nowMs ? `expires in ${formatAge(toMs - nowMs)}` : "has expired";
-    return [
-      {
-        name: "https",
-        state: "degraded",
-        summary: `the certificate ${file} ${end}; replace the file and its key`,
-      },
-    ];
+    const summary = `the certificate ${file} ${end}`;
+    return problemRows("https", [{ code: "https-expiring", summary, fix: "replace the file and its key" }]);
   } catch {
     return undefined;
   }

@@ -1,6 +1,5 @@
 /** Turns a status row of one process into a problem of the fabric. Pure. */
 import type { FabricProblem, ProblemKind } from "../../../api/index.ts";
-import { splitAdvice } from "./row-findings.ts";
 import type { FailingRow } from "./row-watch.ts";
 
 /** Any other row has the kind `component`, so a new part needs no entry. */
@@ -24,15 +23,14 @@ const kindOfRow: ReadonlyMap<string, ProblemKind> = new Map([
 
 /** @param where completes "… on", for example `node h1` */
 export function rowProblem(row: FailingRow, where: string, node?: string): FabricProblem {
-  const { name, sinceMs } = row;
-  // Earlier releases report the whole summary.
-  const { summary, fix } = row.fix === undefined ? splitAdvice(row.summary) : row;
+  const { name, code, summary, fix, sinceMs } = row;
   return {
+    code,
     kind: kindOfRow.get(name) ?? "component",
     subject: name,
     ...(node !== undefined && { node }),
     summary: `${name} on ${where}: ${summary}`,
-    fix: fix ?? "run `heddle status` and `heddle doctor` there",
+    fix,
     ...(sinceMs !== undefined && { sinceMs }),
   };
 }

@@ -1,11 +1,15 @@
 import { expect, test } from "vitest";
-import { RowWatch } from "./row-watch.ts";
+import { statusRow } from "../../../api/index.ts";
+import { reportLimits } from "../limits.ts";
+import { failingRowShape, failingRows, RowWatch } from "./row-watch.ts";
+
+const problem = { code: "dns-loop", summary: "x", fix: "y" } as const;
 
 test("a row counts from its second reading, with the time of the first", () => {
   const watch = new RowWatch();
   const read = (state: "ok" | "degraded", nowMs: number) =>
-    watch.update([{ name: "dns", state, summary: "x" }], nowMs);
-  const lasting = [{ name: "dns", summary: "x", sinceMs: 3 }];
+    watch.update([statusRow("dns", state === "ok" ? [] : [problem])], nowMs);
+  const lasting = [{ name: "dns", ...problem, sinceMs: 3 }];
   const readings = [
     read("degraded", 1),
     read("ok", 2),
@@ -14,4 +18,21 @@ test("a row counts from its second reading, with the time of the first", () => {
     read("ok", 5),
   ];
   expect(readings).toEqual([[], [], [], lasting, []]);
+});
+
+test("each problem of a row is reported, and a long one keeps its fix", () => {
+  const long = { ...problem, summary: "x".repeat(2 * reportLimits.reportTextMax) };
+  expect(failingRows(statusRow("dns", [problem, long]))).toEqual([
+    { name: "dns", ...problem },
+    { name: "dns", ...problem, summary: `${"x".repeat(reportLimits.reportTextMax)}…` },
+  ]);
+});
+
+test.each([
+  ["an earlier release", { summary: "it is full; raise the limit" }, "unclassified"],
+  ["0.6.0", { summary: "it is full", fix: "raise the limit" }, "unclassified"],
+  ["a later release", { code: "new", summary: "it is full", fix: "raise the limit" }, "new"],
+])("the row of %s is read as a problem", (_, row, code) => {
+  const read = failingRowShape.parse({ name: "a", ...row });
+  expect(read).toEqual({ name: "a", code, summary: "it is full", fix: "raise the limit" });
 });

@@ -1,22 +1,33 @@
 /**
- * Finds the rows of a process that stay in a state other than `ok`, and since when. A row counts from its second
+ * Finds the problems of the rows that stay in a state other than `ok`, and since when. A row counts from its second
  * consecutive reading, because several parts are degraded for a moment while they start or catch up.
  */
-import * as z from "zod";
-import type { ComponentStatus } from "../../../api/index.ts";
-import { reportLimits } from "../limits.ts";
-import { findingsOf, splitAdvice } from "./row-findings.ts";
 
-/** A row that is not `ok`, as nodes and servers report it. */
-export const failingRowShape = z.object({
-  name: z.string(),
+import * as z from "zod";
+import { type ComponentStatus, problemCode, unknownFix } from "../../../api/index.ts";
+import { type Problem, problemOfError } from "../../../base/problems/index.ts";
+import { reportLimits } from "../limits.ts";
+
+export const problemShape = z.object({
+  code: problemCode,
+  subject: z.string().exactOptional(),
   summary: z.string(),
-  /** Absent if the row gives no advice, or if the summary of an earlier release contains it. */
-  fix: z.string().exactOptional(),
-  sinceMs: z.number().exactOptional(),
+  fix: z.string(),
 });
 
-export type FailingRow = z.infer<typeof failingRowShape>;
+/** A problem with the name of its row, as nodes and servers report it. */
+export type FailingRow = Problem & { readonly name: string; readonly sinceMs?: number };
+
+/** Releases before 0.7.0 send no code, and may leave the fix in the summary. */
+export const failingRowShape = problemShape
+  .partial({ code: true, fix: true })
+  .extend({ name: z.string(), sinceMs: z.number().exactOptional() })
+  .transform(
+    ({ code = "unclassified", fix, ...row }): FailingRow => ({
+      ...row,
+      ...(fix === undefined ? problemOfError(code, row.summary, unknownFix) : { code, fix }),
+    }),
+  );
 
 export class RowWatch {
   #sinceMs = new Map<string, number>();
@@ -27,26 +38,19 @@ export class RowWatch {
     this.#sinceMs = new Map(failing.map(({ name }) => [name, before.get(name) ?? nowMs]));
     return failing.flatMap((row) => {
       const sinceMs = before.get(row.name);
-      if (sinceMs === undefined) return [];
-      const further = findingsOf(row).slice(1, reportLimits.reportItemsMax);
-      return [failingRow(row), ...further.map((each) => worded(row.name, each))].map((each) => ({
-        ...each,
-        sinceMs,
-      }));
+      return sinceMs === undefined ? [] : failingRows(row).map((each) => ({ ...each, sinceMs }));
     });
   }
 }
 
-/** Returns the first cause of the row. */
-export function failingRow(row: ComponentStatus): FailingRow {
-  const { name, summary, details } = row;
-  const [obstacle] = (details?.["obstacles"] ?? []) as readonly { readonly cure: string }[];
-  const [finding] = obstacle ? [{ summary, fix: obstacle.cure }] : findingsOf(row);
-  return worded(name, finding ?? splitAdvice(summary));
-}
-
-function worded(name: string, { summary, fix }: Omit<FailingRow, "name">): FailingRow {
-  return { name, summary: shortened(summary), ...(fix !== undefined && { fix: shortened(fix) }) };
+/** Returns the problems of the row, within the limits of a report. */
+export function failingRows({ name, problems = [] }: ComponentStatus): FailingRow[] {
+  return problems.slice(0, reportLimits.reportItemsMax).map((problem) => ({
+    name,
+    ...problem,
+    summary: shortened(problem.summary),
+    fix: shortened(problem.fix),
+  }));
 }
 
 export function shortened(text: string): string {

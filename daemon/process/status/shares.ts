@@ -2,15 +2,14 @@
  * The state that agents and servers report to each other. Later releases may add fields, and readers ignore them.
  * Nothing in it changes while the state stays the same, because each change is sent and stored.
  */
+
 import * as z from "zod";
+import { type ComponentStatus, problemsOfRow, statusRow } from "../../../api/index.ts";
 import { clockReadingShape } from "./clocks.ts";
-import { failingRowShape } from "./row-watch.ts";
+import { failingRowShape, problemShape } from "./row-watch.ts";
 
 /** Name of the share in a node's report. */
 export const statusShare = "status";
-
-/** The row `conntrack` begins with these words when it is more than a warning. */
-export const conntrackFullWords = "the connection tracking table is full";
 
 const failingPathShape = z.object({
   node: z.string(),
@@ -100,7 +99,16 @@ export const announcedShape = z.object({
 
 export type Announced = z.infer<typeof announcedShape>;
 
-const rowShape = z.object({ state: z.enum(["ok", "degraded"]), summary: z.string() });
+const rowShape = z.object({
+  state: z.enum(["ok", "degraded"]),
+  summary: z.string(),
+  problems: z.array(problemShape).exactOptional(),
+});
+
+/** Returns a row that the server has reported to this agent. */
+export function serversOwnRow(name: string, row: z.infer<typeof rowShape> | undefined): ComponentStatus[] {
+  return row ? [{ ...statusRow(name, problemsOfRow(row)), summary: row.summary }] : [];
+}
 
 export const advertisedAddressShape = z
   .string()

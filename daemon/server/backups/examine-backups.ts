@@ -44,6 +44,7 @@ function problemOf(record: BackupRecord, isExpected: boolean, nowMs: number): Fa
   const about = { kind: "backup", subject: server } as const;
   if (failure && state === "failed")
     return {
+      code: "backup-failed",
       ...about,
       summary: `the backup on ${server} has failed; ${last}`,
       output: failure.message,
@@ -51,6 +52,7 @@ function problemOf(record: BackupRecord, isExpected: boolean, nowMs: number): Fa
       sinceMs: failure.sinceMs,
     };
   return {
+    code: "backup-overdue",
     ...about,
     summary: `${server} has reported no backup for ${formatAge(nowMs - ranAtMs)}, but one is due every ${formatDuration(everyMs)}; ${last}`,
     fix: `run \`systemctl enable --now heddle-backup.timer\` and \`systemctl start heddle-backup\` on ${host}, or repair your own backup job; ${ended}`,

@@ -1,9 +1,8 @@
 /** The part behind `heddle server ls`, `leave` and `forget`, with the row and the metrics of the replicated store. */
-import { type ComponentStatus, gauge, type Metric } from "../../../api/index.ts";
+import { type ComponentStatus, gauge, type Metric, problemRows } from "../../../api/index.ts";
 import { Runner } from "../../../base/clock/index.ts";
 import { count } from "../../../base/text/index.ts";
 import type { EtcdMember } from "../../../etcd/index.ts";
-import { rowOfFindings } from "../../process/status/row-findings.ts";
 import { storePart } from "../parts/state.ts";
 import { serverWatchPart } from "../parts/watch.ts";
 import { replicationPart } from "../replication/part.ts";
@@ -50,12 +49,9 @@ export const clusterPart = serverPart({
 });
 
 function rowsOf(member: EtcdMember): ComponentStatus[] {
-  const findings = member.problems().map(({ message }) => {
-    const [summary = "", ...fix] = message.split("; ");
-    return { summary, fix: fix.join("; ") || "see the log" };
-  });
+  const problems = member.problems();
   const view = member.lastView;
-  if (findings.length > 0 || !view) return rowOfFindings("etcd", findings);
+  if (problems.length > 0 || !view) return problemRows("etcd", problems);
   const learners = view.members.filter(({ isLearner }) => isLearner).length;
   const roles = [
     count(view.members.length - learners, "voter"),

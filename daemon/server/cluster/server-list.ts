@@ -1,7 +1,8 @@
 /** Combines the servers that the fabric expects with the members of their store. Pure. */
 import type { ServerList } from "../../../api/index.ts";
+import { describeProblem, type Problem } from "../../../base/problems/index.ts";
 import { splitHostPort } from "../../../control/index.ts";
-import type { ClusterView, EtcdProblem, MemberView } from "../../../etcd/index.ts";
+import type { ClusterView, MemberView } from "../../../etcd/index.ts";
 import type { WatchedStore } from "../reports/member-watch.ts";
 import type { ExpectedServer } from "../reports/server-roster.ts";
 
@@ -20,7 +21,7 @@ export function serverOfMember(member: MemberView, servers: readonly Server[]): 
 export function replicatedList(
   view: ClusterView,
   servers: readonly Server[] | undefined,
-  problems: readonly EtcdProblem[],
+  problems: readonly Problem[],
 ): ServerList {
   const withMember = view.members.map((member) => {
     const { id, name, address, state, version, databaseBytes, isLeader } = member;
@@ -39,7 +40,7 @@ export function replicatedList(
     hasQuorum: view.hasQuorum,
     lossesSurvived: Math.min(view.lossesSurvived, servers ? spareServers(servers) : view.lossesSurvived),
     servers: [...withMember, ...others.map(shown)],
-    problems: problems.map(({ message }) => message),
+    problems: problems.map(describeProblem),
   };
 }
 

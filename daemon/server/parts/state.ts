@@ -1,5 +1,7 @@
 /** The parts with the server's state: the store, its copy in memory, and the address plan. */
 
+import { statusRow } from "../../../api/index.ts";
+import type { Problem } from "../../../base/problems/index.ts";
 import { count } from "../../../base/text/index.ts";
 import { PoolAuthority } from "../../../ipam/index.ts";
 import { liveKey, Registry, RegistryWriter } from "../../../registry/index.ts";
@@ -54,16 +56,16 @@ export const registryPart = serverPart({
         // As `service ls` and `check ls` show them: without internal records, with the liveness of nodes.
         const services = registry.serviceNames().size;
         const livenessChecks = registry.nodes().filter(({ fabric }) => fabric).length;
+        const unreadable: Problem = {
+          code: "store-damaged",
+          summary: `${count(damaged, "record")} of the store cannot be read`,
+          fix: "install the same release on all servers, or restore a backup",
+        };
         return [
-          {
-            name: "registry",
-            state: damaged === 0 ? "ok" : "degraded",
-            summary:
-              damaged > 0
-                ? `${count(damaged, "record")} of the store cannot be read; install the same release on all servers, or restore a backup`
-                : `${count(nodes, "node")}, ${count(services, "service")}, ${count(checks + livenessChecks, "check")}, ${count(keys, "key")}`,
+          statusRow("registry", damaged > 0 ? [unreadable] : [], {
+            ok: `${count(nodes, "node")}, ${count(services, "service")}, ${count(checks + livenessChecks, "check")}, ${count(keys, "key")}`,
             details: { revision: registry.index, waiters, damaged },
-          },
+          }),
         ];
       },
     };

@@ -64,7 +64,7 @@ export const serverWatchPart = serverPart({
       },
       status() {
         const row = watch.redundancy();
-        return row ? [{ name: "redundancy", ...row }] : [];
+        return row ? [row] : [];
       },
     };
   },

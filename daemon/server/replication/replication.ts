@@ -6,6 +6,7 @@ import { existsSync } from "node:fs";
 import { every } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
+import { describeProblem } from "../../../base/problems/index.ts";
 import type { EtcdMember, MemberOptions } from "../../../etcd/index.ts";
 import type { StoreLocation } from "../../../store/index.ts";
 import type { ServerOptions } from "../../process/options.ts";
@@ -69,7 +70,8 @@ export class Replication {
     const member = this.#member;
     if (!member) return open();
     const { clock, onStoreMissing } = this.#context;
-    const why = () => member.problems()[0]?.message ?? "etcd has no quorum; start the other servers";
+    const why = () =>
+      member.problems().map(describeProblem)[0] ?? "etcd has no quorum; start the other servers";
     const refuseIfRemoved = () => {
       if (!member.isRemoved) return;
       onStoreMissing?.(why);

@@ -5,15 +5,16 @@
  * Cost: one pass over the nodes every `reportEveryMs`, which parses the reports that have changed.
  */
 import * as z from "zod";
-import type { ComponentStatus } from "../../../api/index.ts";
+import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import { type Clock, every, type Timer } from "../../../base/clock/index.ts";
+import type { Problem } from "../../../base/problems/index.ts";
 import { count } from "../../../base/text/index.ts";
 import { offers, releaseOfNode, releaseOfServer } from "../../../control/index.ts";
 import type { RegistryReads, ServerRecord } from "../../../registry/index.ts";
 import { reportLimits } from "../../process/limits.ts";
 import { type ClockReading, clockReader } from "../../process/status/clocks.ts";
 import { RowWatch } from "../../process/status/row-watch.ts";
-import { publicAddressesRow, type ServerReport, statusShare } from "../../process/status/shares.ts";
+import { publicAddressesRow, statusShare } from "../../process/status/shares.ts";
 import { isLost, isPair, type MemberWatch, type WatchedStore } from "./member-watch.ts";
 import { NodeAbsences, type NodePresence } from "./node-absences.ts";
 import { endedShape, endedShare, type NodeReports } from "./node-reports.ts";
@@ -43,7 +44,7 @@ export class ServerWatch {
   readonly #options: ServerWatchOptions;
   readonly #rows = new RowWatch();
   readonly #readClock: () => ClockReading;
-  #publicAddresses: Pick<ComponentStatus, "state" | "summary"> | undefined;
+  #publicAddresses: ComponentStatus | undefined;
   #timer: Timer | undefined;
   #writing: Promise<void> | undefined;
 
@@ -83,7 +84,7 @@ export class ServerWatch {
   }
 
   /** The row `redundancy`; undefined with an embedded store, which has none to lose. */
-  redundancy(): ServerReport["redundancy"] {
+  redundancy(): ComponentStatus | undefined {
     if (!this.#options.members) return undefined;
     const { engine, state, members } = this.store();
     const servers = this.roster.list();
@@ -94,9 +95,14 @@ export class ServerWatch {
       `${having("answering")} of ${count(members.length, `${engine} member`)}`,
       ...(having("unobserved") > 0 ? [`${having("unobserved")} not observed`] : []),
     ].join(", ");
-    return state === "ok" && present === servers.length
-      ? { state: "ok", summary: counts }
-      : { state: "degraded", summary: `${counts}; see \`heddle status --fabric\`` };
+    const reduced: Problem = {
+      code: "redundancy-reduced",
+      summary: counts,
+      fix: "see `heddle status --fabric`",
+    };
+    return statusRow("redundancy", state === "ok" && present === servers.length ? [] : [reduced], {
+      ok: counts,
+    });
   }
 
   close(): void {
@@ -107,8 +113,7 @@ export class ServerWatch {
     const { rows, clock } = this.#options;
     this.#noteAbsences();
     const own = (await rows()).filter(({ name }) => name !== "redundancy");
-    const row = own.find(({ name }) => name === publicAddressesRow);
-    this.#publicAddresses = row && { state: row.state, summary: row.summary };
+    this.#publicAddresses = own.find(({ name }) => name === publicAddressesRow);
     const failing = this.#rows.update(own, clock.wallMs());
     // A write can wait for seconds just when the other facts matter.
     this.#writing ??= this.roster.update(failing).finally(() => {
@@ -145,10 +150,14 @@ export class ServerWatch {
       JSON.stringify({
         servers,
         directory: directoryOf(this.roster.advertised()),
-        redundancy: this.redundancy(),
-        publicAddresses: this.#publicAddresses,
+        redundancy: forAgents(this.redundancy()),
+        publicAddresses: forAgents(this.#publicAddresses),
         clock: this.#readClock(),
       }),
     );
   }
+}
+
+function forAgents(row: ComponentStatus | undefined) {
+  return row && { state: row.state, summary: row.summary, problems: row.problems?.slice(0, 1) };
 }

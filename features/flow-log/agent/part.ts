@@ -1,7 +1,8 @@
 /** The part for `heddle flows`. It only listens until the first refused packet, question or reading of metrics. */
-import { counter, gauge, type Metric, type RefusalCount } from "../../../api/index.ts";
+import { counter, gauge, type Metric, problemRows, type RefusalCount } from "../../../api/index.ts";
 import type { Ip } from "../../../base/addr/index.ts";
 import { messageOf } from "../../../base/errors/index.ts";
+import { describeProblem, type Problem } from "../../../base/problems/index.ts";
 import {
   agentPart,
   answerByKind,
@@ -58,19 +59,27 @@ export const flowLogPart = agentPart({
         listenProblem = messageOf(error);
       }
     };
-    const problem = () => {
+    const problem = (): Problem | undefined => {
       if (listenProblem !== undefined) listen();
       const cause =
         listenProblem ?? (dataplane.reconciler.recordingProblem ?? policies.recordingProblem)?.message;
       const fix = `run \`modprobe -a nfnetlink_log nft_log nft_limit\`, and keep other programs off nflog group ${refusalLogGroup}`;
-      return cause && `refused packets are not recorded: ${cause.split("\n")[0]}; ${fix}`;
+      if (!cause) return undefined;
+      return {
+        code: "flow-log-failing",
+        summary: `refused packets are not recorded: ${cause.split("\n")[0]}`,
+        fix,
+      };
     };
     const options: FlowLogOptions = {
       node: self.name,
       clock,
       traffic,
       policies,
-      problem,
+      problem() {
+        const found = problem();
+        return found && describeProblem(found);
+      },
       ...(policies.all.some(({ isAudit }) => isAudit) && { auditsLostAtMs: clock.wallMs() }),
       view: () => dataplane.view,
       holderOf: (ip: Ip) => {
@@ -129,8 +138,8 @@ export const flowLogPart = agentPart({
         clear: async () => undefined,
       },
       status: () => {
-        const summary = problem();
-        return summary ? [{ name: "flow log", state: "degraded", summary }] : [];
+        const found = problem();
+        return problemRows("flow log", found ? [found] : []);
       },
       metrics: async () => {
         const log = await open();

@@ -4,8 +4,10 @@
  * Pods of a previous plugin may still run in the same range. Such a plugin gives this host a route to each node's subnet, so
  * a new pool excludes the parts that this host uses. No new pod then gets the address of an old one.
  */
+import { problemRows } from "../../../api/index.ts";
 import { type Cidr, cidrContainsCidr, cidrFirst, cidrFromIp, cidrPrefix } from "../../../base/addr/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
+import { problemOfError } from "../../../base/problems/index.ts";
 import type { Log, PodNetwork } from "../../../daemon/process/index.ts";
 import { poolsPart, serverPart, storePart } from "../../../daemon/server/index.ts";
 import { usedRanges } from "../../../host/index.ts";
@@ -37,7 +39,7 @@ export const podNetworkPart = serverPart({
     const summary = desired && (await ensurePodNetwork({ store, pools, desired, log }));
     if (summary === undefined) return {};
     log.warn({}, summary);
-    return { status: () => [{ name: "pod network", state: "degraded", summary }] };
+    return { status: () => problemRows("pod network", [problemOfError("pod-network-refused", summary)]) };
   },
 });
 

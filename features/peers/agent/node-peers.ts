@@ -1,7 +1,8 @@
 /** Connects the gateway to the node's views, endpoints and hooks, and publishes the node's own addresses for all gateways. */
-import type { ComponentStatus } from "../../../api/index.ts";
+import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import type { Cidr } from "../../../base/addr/index.ts";
 import { waitAtMost } from "../../../base/clock/index.ts";
+import { problemOfError } from "../../../base/problems/index.ts";
 import {
   type ControlClient,
   hostAddressesView,
@@ -16,7 +17,6 @@ import {
   type RangeWatch,
   readMessage,
 } from "../../../daemon/agent/index.ts";
-import { rowOfFindings, splitAdvice } from "../../../daemon/process/index.ts";
 import { peersLink } from "../../../overlay/index.ts";
 import {
   changeQuestion,
@@ -161,10 +161,13 @@ export async function openNodePeers(sources: Sources) {
       if (!views) return [];
       const silent = hosts.silentSince(clock.monotonicMs() - peerLimits.silentNodeMs);
       const { summary, problems } = describeGateway(served(), gateway.state, silent, clock.wallMs());
-      const findings = problems.map((text) => ({ fix: "see the log", ...splitAdvice(text) }));
-      return findings.length > 0
-        ? rowOfFindings("peers", findings)
-        : [{ name: "peers", state: "ok", summary }];
+      return [
+        statusRow(
+          "peers",
+          problems.map((text) => problemOfError("peers-failing", text)),
+          { ok: summary },
+        ),
+      ];
     },
     async close() {
       for (const unsubscribe of subscriptions) unsubscribe();

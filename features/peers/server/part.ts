@@ -1,6 +1,6 @@
 /** The part behind `heddle peer`. While the fabric has no peer, it only watches an empty prefix. */
-import { someOf } from "../../../base/text/index.ts";
-import { rowOfFindings } from "../../../daemon/process/index.ts";
+import { problemRows } from "../../../api/index.ts";
+import type { Problem } from "../../../base/problems/index.ts";
 import {
   assertFabricOffers,
   backendsPart,
@@ -43,10 +43,15 @@ export const peersPart = serverPart({
         const down = [...gateways.records.keys()]
           .map(decodeURIComponent)
           .filter((node) => !registry.isLive(node));
-        const summary = `the agent of gateway ${someOf(down)} is down, so its peers may have no connection`;
-        const fix =
-          "start its host or agent; if it is gone, remove its peers with `heddle peer rm` and add them again";
-        return rowOfFindings("peer gateways", down.length > 0 ? [{ summary, fix }] : []);
+        const problems = down.map(
+          (subject): Problem => ({
+            code: "gateway-down",
+            subject,
+            summary: `the agent of gateway ${subject} is down, so its peers may have no connection`,
+            fix: "start its host or agent; if it is gone, remove its peers with `heddle peer rm` and add them again",
+          }),
+        );
+        return problemRows("peer gateways", problems);
       },
     };
   },

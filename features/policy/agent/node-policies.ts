@@ -19,10 +19,10 @@ import {
   type EndpointSpec,
   type FilterInput,
   hasSegment,
+  type KernelFailure,
   type LearnedAddress,
   type PolicyEndpoint,
   PolicyFilter,
-  type Problem,
 } from "../../../overlay/index.ts";
 import type { AttachRequest, DockerLabels } from "../../../plugins/index.ts";
 import { GroupIndex, type NetworkPolicy } from "../../../policy/index.ts";
@@ -191,7 +191,7 @@ export class NodePolicies {
     return this.#filter.refusals;
   }
 
-  get recordingProblem(): Problem | undefined {
+  get recordingProblem(): KernelFailure | undefined {
     return this.#filter.status.recordingProblem;
   }
 

@@ -1,7 +1,9 @@
 /** Words the row `policies` of the status. Pure. */
-import type { ComponentStatus } from "../../../api/index.ts";
+
+import { type ComponentStatus, statusRow } from "../../../api/index.ts";
+import { type Advice, describeProblem, type Problem, problemOfError } from "../../../base/problems/index.ts";
 import { count, formatDuration, someOf } from "../../../base/text/index.ts";
-import type { Problem } from "../../../overlay/index.ts";
+import type { KernelFailure } from "../../../overlay/index.ts";
 import { parseScope } from "../../../policy/index.ts";
 import type { FabricPolicies } from "./fabric-policies.ts";
 import { policyChangeLimits } from "./limits.ts";
@@ -19,7 +21,7 @@ export interface PolicyFacts {
   /** Number of Docker's containers whose labels are not known. */
   readonly unknown: number;
   /** Why the packet filter is not up to date. */
-  readonly problem: Problem | undefined;
+  readonly problem: KernelFailure | undefined;
   readonly members?: MemberFacts;
   /** Absent on a node that belongs to no cluster. */
   readonly cluster?: ClusterFacts;
@@ -48,44 +50,46 @@ export interface ClusterFacts {
   readonly hasIpvs: boolean;
 }
 
-interface Finding {
-  readonly text: string;
-  readonly isFault: boolean;
-}
+/** A text is a note, which leaves the row `ok`. */
+type Finding = Problem | string;
 
 /** Empty while there is nothing to enforce or to report. */
 export function policyComponents(facts: PolicyFacts): readonly ComponentStatus[] {
   const { policies, ingress, egress, audited, unknown, problem, members, cluster } = facts;
   if (policies.all.length === 0 && !problem && !cluster && !members?.isWaiting) return [];
   const findings = [
-    ...(problem ? [fault(`the packet filter is not up to date: ${problem.message}`)] : []),
+    ...(problem
+      ? [problemOfError("policies-outdated", `the packet filter is not up to date: ${problem.message}`)]
+      : []),
     ...unreadableFindings(policies, cluster?.name),
     ...(members ? memberFindings(members) : []),
     ...(cluster ? clusterFindings(cluster, ingress + egress > 0) : []),
   ];
   const waiting = count(unknown, "endpoint waits for its labels", "endpoints wait for their labels");
   return [
-    {
-      name: "policies",
-      state: findings.some(({ isFault }) => isFault) ? "degraded" : "ok",
-      summary: [
-        `${count(policies.all.length, "policy restricts", "policies restrict")} ingress of ${count(ingress, "endpoint")} and egress of ${egress}`,
-        ...(audited > 0 ? [`${count(audited, "endpoint is", "endpoints are")} only audited`] : []),
-        ...findings.map(({ text }) => text),
-        ...(unknown > 0 ? [waiting] : []),
-      ].join("; "),
-      details: {
-        policies: policies.all.length,
-        ingress,
-        egress,
-        audited,
-        unknown,
-        damaged: policies.unreadable.length,
-        problem,
-        ...(members?.isWaiting && { isWaiting: true }),
-        ...(cluster && { unknownPods: cluster.unknownPods.length }),
+    statusRow(
+      "policies",
+      findings.filter((each) => typeof each !== "string"),
+      {
+        lead: [
+          `${count(policies.all.length, "policy restricts", "policies restrict")} ingress of ${count(ingress, "endpoint")} and egress of ${egress}`,
+          ...(audited > 0 ? [`${count(audited, "endpoint is", "endpoints are")} only audited`] : []),
+          ...findings.filter((each) => typeof each === "string"),
+          ...(unknown > 0 ? [waiting] : []),
+        ].join("; "),
+        details: {
+          policies: policies.all.length,
+          ingress,
+          egress,
+          audited,
+          unknown,
+          damaged: policies.unreadable.length,
+          problem,
+          ...(members?.isWaiting && { isWaiting: true }),
+          ...(cluster && { unknownPods: cluster.unknownPods.length }),
+        },
       },
-    },
+    ),
   ];
 }
 
@@ -104,16 +108,14 @@ function memberFindings(members: MemberFacts): readonly Finding[] {
   const limit = formatDuration(policyChangeLimits.policyChangeWaitMs);
   const lacking = (nodes: readonly string[]) =>
     `new selectors match no container of ${nodesText(nodes)} until ${nodes.length === 1 ? "its agent reports" : "their agents report"} them`;
+  const fix = "start the agent there, or see its status";
+  const late: Problem = { code: "policy-members-overdue", summary: lacking(overdue), fix };
   return [
-    ...(isWaiting ? [{ text: `${awaitedMembers(members)}, for at most ${limit}`, isFault: false }] : []),
-    ...(overdue.length > 0 ? [fault(`${lacking(overdue)}; start the agent there, or see its status`)] : []),
+    ...(isWaiting ? [`${awaitedMembers(members)}, for at most ${limit}`] : []),
+    ...(overdue.length > 0 ? [late] : []),
     // The status of the fabric reports such a node, which may have no container at all.
-    ...(stopped.length > 0 ? [{ text: lacking(stopped), isFault: false }] : []),
+    ...(stopped.length > 0 ? [lacking(stopped)] : []),
   ];
-}
-
-function fault(text: string): Finding {
-  return { text, isFault: true };
 }
 
 /** A mistake in a cluster's policy concerns only that cluster's nodes. */
@@ -123,12 +125,13 @@ function unreadableFindings(policies: FabricPolicies, cluster: string | undefine
   );
   return [...Map.groupBy(unreadable, ({ problem }) => problem === undefined).values()].map((alike) => {
     const problem = alike[0]?.problem;
-    const fix =
-      problem === undefined ? "; install the servers' release" : ` (${problem}); correct it with kubectl`;
     const subject = alike.length === 1 ? "policy" : "policies";
-    return fault(
-      `unreadable ${subject} ${someOf(alike.map(({ name }) => name))} ${alike.length === 1 ? "allows" : "allow"} nothing${fix}`,
-    );
+    const why = problem === undefined ? "" : ` (${problem})`;
+    return {
+      code: "policy-unreadable",
+      summary: `unreadable ${subject} ${someOf(alike.map(({ name }) => name))} ${alike.length === 1 ? "allows" : "allow"} nothing${why}`,
+      fix: problem === undefined ? "install the servers' release" : "correct it with kubectl",
+    };
   });
 }
 
@@ -136,24 +139,28 @@ function clusterFindings(
   { name, uncopiedMs, unknownPods, hasIpvs }: ClusterFacts,
   isRestricted: boolean,
 ): readonly Finding[] {
+  const closed = (waitedMs: number, words: Advice): Finding =>
+    waitedMs >= podUnknownGraceMs ? { code: "pods-closed", ...words } : describeProblem(words);
   if (uncopiedMs !== undefined)
     return [
-      {
-        text: `pods are closed until a server has copied the policies of cluster ${name}; check that the servers run with --kubernetes ${name}`,
-        isFault: uncopiedMs >= podUnknownGraceMs,
-      },
+      closed(uncopiedMs, {
+        summary: `pods are closed until a server has copied the policies of cluster ${name}`,
+        fix: `check that the servers run with --kubernetes ${name}`,
+      }),
     ];
   const findings: Finding[] = [];
   if (unknownPods.length > 0)
-    findings.push({
-      text: `${count(unknownPods.length, "pod is", "pods are")} closed until the API server reports ${unknownPods.length === 1 ? "it" : "them"}: ${someOf(unknownPods.map((pod) => pod.name))}; see the row kubernetes`,
-      isFault: unknownPods.some(({ waitedMs }) => waitedMs >= podUnknownGraceMs),
-    });
-  if (hasIpvs && isRestricted)
     findings.push(
-      fault(
-        "connections to Services bypass policies, as kube-proxy uses IPVS; set its mode to nftables or iptables, and delete the link kube-ipvs0",
-      ),
+      closed(Math.max(...unknownPods.map(({ waitedMs }) => waitedMs)), {
+        summary: `${count(unknownPods.length, "pod is", "pods are")} closed until the API server reports ${unknownPods.length === 1 ? "it" : "them"}: ${someOf(unknownPods.map((pod) => pod.name))}`,
+        fix: "see the row kubernetes",
+      }),
     );
+  if (hasIpvs && isRestricted)
+    findings.push({
+      code: "pods-unprotected",
+      summary: "connections to Services bypass policies, as kube-proxy uses IPVS",
+      fix: "set its mode to nftables or iptables, and delete the link kube-ipvs0",
+    });
   return findings;
 }

@@ -1,5 +1,5 @@
 /** Collects the facts for the rows `policies` and `bridge filter` of the status. */
-import type { ComponentStatus } from "../../../api/index.ts";
+import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import type { Ip } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import type { Dataplane } from "../../../daemon/agent/index.ts";
@@ -45,7 +45,7 @@ export async function policyStatus(sources: StatusSources): Promise<readonly Com
   });
   if (!hasSegments || (await hasBridgeNetfilter(kernel))) return rows;
   const { cause, fix } = bridgeNetfilterOff;
-  return [...rows, { name: "bridge filter", state: "degraded", summary: `${cause}; ${fix}` }];
+  return [...rows, statusRow("bridge filter", [{ code: "bridge-filter-off", summary: cause, fix }])];
 }
 
 async function clusterFacts(sources: StatusSources, name: string): Promise<ClusterFacts> {

@@ -6,6 +6,7 @@ import {
   publicAddressesRow,
   readReport,
   serverReportShape,
+  serversOwnRow,
 } from "../../../daemon/process/index.ts";
 import { removeFloatingAddresses } from "../../../overlay/index.ts";
 import { bgpPart } from "../../bgp/part.ts";
@@ -62,7 +63,7 @@ export const publicAddressesPart = agentPart({
         const row = startServer
           ? undefined
           : readReport(serverReportShape, connection.client.state.serverReport)?.publicAddresses;
-        return row ? [{ name: publicAddressesRow, ...row }] : [];
+        return serversOwnRow(publicAddressesRow, row);
       },
       metrics() {
         const share = addresses.report();

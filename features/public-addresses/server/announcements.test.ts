@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
 import { parseIp } from "../../../base/addr/index.ts";
-import { rowProblem } from "../../../daemon/process/status/row-problem.ts";
 import type { Announced } from "../../../daemon/process/status/shares.ts";
 import { listAnnouncements, publicAddressesComponent } from "./announcements.ts";
 
@@ -42,8 +41,8 @@ test.each([
 ])("the row names the cause and a fix: %j %j", (report, healthy, cause) => {
   const row = rowOf(report, { healthy });
   expect(row.state).toBe("degraded");
-  expect(rowProblem(row, "server s1")).toMatchObject({
+  expect(row.problems?.[0]).toMatchObject({
     summary: expect.stringContaining(cause),
-    fix: expect.not.stringContaining("heddle doctor"),
+    fix: expect.not.stringContaining("see the log"),
   });
 });

@@ -1,6 +1,7 @@
 /** Which nodes announce each public address, according to their reports, and the row `public addresses`. Pure. */
-import type { ComponentStatus, PublicAddressShape } from "../../../api/index.ts";
+import { type ComponentStatus, type PublicAddressShape, statusRow } from "../../../api/index.ts";
 import { compareIp, familyOf, type Ip } from "../../../base/addr/index.ts";
+import { problemOfError } from "../../../base/problems/index.ts";
 import { count } from "../../../base/text/index.ts";
 import { type Announced, publicAddressesRow } from "../../../daemon/process/index.ts";
 import { serviceOfOwner } from "../../../registry/index.ts";
@@ -90,10 +91,7 @@ export function publicAddressesComponent({
     ...exhausted.map((family) => `the IPv${family} range is exhausted`),
   ].join("; ");
   const others = more.length > 0 ? `first of ${more.length + 1} problems: ` : "";
-  return {
-    name: publicAddressesRow,
-    state: first === undefined ? "ok" : "degraded",
-    summary: first === undefined ? counts : others + first,
-    ...(first !== undefined && { details: { problems: [first, ...more] } }),
-  };
+  if (first === undefined) return statusRow(publicAddressesRow, [], { ok: counts });
+  const problem = problemOfError("public-address-failing", others + first, "see `heddle service ls`");
+  return statusRow(publicAddressesRow, [problem], { details: { problems: [first, ...more] } });
 }

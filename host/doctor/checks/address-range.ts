@@ -16,7 +16,7 @@ import { drawServiceRanges } from "../../../registry/index.ts";
 import { type SharedRange, serviceRangesName } from "../../ranges/shared-ranges.ts";
 import { uniqueLocalBlock } from "../../ranges/unique-local.ts";
 import { usedRanges } from "../../ranges/used-ranges.ts";
-import { type Check, type HostProblem, shellLine } from "../check.ts";
+import { type Check, type Finding, shellLine } from "../check.ts";
 
 const flannelRoute = / by (cni0|flannel[\w.-]*)$/;
 /** The status of the fabric cuts a much longer line after `network rm`. */
@@ -24,11 +24,12 @@ const lineCharsMax = 1000;
 
 export const addressRange: Check<readonly UsedRange[]> = {
   name: "address range",
+  code: "host-address-range",
   read: (host, { sharedRanges }) =>
     sharedRanges.length === 0 ? [] : usedRanges({ read: (path) => host.read(path) ?? "", env: process.env }),
   judge: (used, { pools, sharedRanges, sharedNetworks }) => {
     const networks = new Set(sharedRanges.map(({ network }) => network));
-    return [...networks].flatMap((network): HostProblem[] => {
+    return [...networks].flatMap((network): Finding[] => {
       if (network === serviceRangesName) return [serviceRange(sharedRanges, used)];
       const shared = sharedRanges.filter((range) => range.network === network);
       const [first] = shared;
@@ -81,7 +82,7 @@ function optionsOf(network: NetworkRecord, pools: readonly Cidr[]): string[] {
 }
 
 /** A reboot also removes flannel's masquerade rules, which deleting its interfaces would leave. */
-function flannel({ pool, network }: SharedRange): HostProblem {
+function flannel({ pool, network }: SharedRange): Finding {
   return {
     summary: `interfaces of flannel or another bridge plugin remain in pool ${pool} of network "${network}": its containers are outside of the fabric`,
     fix: "remove that plugin, recreate its containers, then reboot this host",
@@ -89,7 +90,7 @@ function flannel({ pool, network }: SharedRange): HostProblem {
 }
 
 /** The option replaces all ranges, so it repeats those without a conflict. */
-function serviceRange(sharedRanges: readonly SharedRange[], used: readonly UsedRange[]): HostProblem {
+function serviceRange(sharedRanges: readonly SharedRange[], used: readonly UsedRange[]): Finding {
   const shared = sharedRanges.filter(({ network }) => network === serviceRangesName);
   const taken = [...new Set(shared.map(({ pool }) => pool))];
   return {

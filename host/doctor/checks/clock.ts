@@ -13,6 +13,7 @@ const differenceMaxMs = 60_000;
 /** The fact is how far this host's clock is ahead of the server's. */
 export const clock: Check<number> = {
   name: "clock",
+  code: "host-clock",
   needsRoot: true,
   read: (host, { dataDir }) => {
     const path = join(dataDir, "identity", "identity.json");

@@ -6,6 +6,7 @@ const folder = "/etc/cni/net.d";
 /** The facts are the files that runtimes read, in that order. */
 export const cniOrder: Check<readonly string[]> = {
   name: "cni",
+  code: "host-cni",
   read: (host) => host.list(folder).filter((name) => /\.(conflist|conf|json)$/.test(name)),
   judge: (names) => {
     const own = names.findIndex((name) => name.includes("heddle"));

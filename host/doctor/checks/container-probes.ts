@@ -5,21 +5,20 @@
 import { cidrFamily } from "../../../base/addr/index.ts";
 import { checksReversePath } from "../../firewalls/filter/packet-filter.ts";
 import { readFilters } from "../../firewalls/filter/read-filters.ts";
-import { type Check, fixedBy, type HostProblem } from "../check.ts";
+import { type Check, type Finding, fixedBy } from "../check.ts";
 import type { HostUses, ProbeFindings } from "../uses.ts";
-import { ipsec } from "./ipsec.ts";
-import { dnsRedirect } from "./nat-rules.ts";
 
 /** A rule of another program, typically a VPN, that sends the containers' packets to its own routing table. */
 export const routingRule: Check<ProbeFindings> = {
   name: "routing rule",
+  code: "host-routing-rule",
   read: (_host, { probes }) => probes,
   judge: ({ divertedBy }, { pools }) => (divertedBy ? [diversion(divertedBy, pools)] : []),
 };
 
 export const containerProbes: Check<ProbeFindings> = {
   name: "container probes",
-  explainedBy: ["firewall", routingRule.name, ipsec.name, dnsRedirect.name],
+  code: "host-container-probes",
   async read(host, { probes }) {
     if (!probes?.losses.some(({ failsReversePath }) => failsReversePath)) return probes;
     // Such a rule, as firewalld has for IPv6, drops the probes and lets the containers' own packets pass.
@@ -52,7 +51,7 @@ export const containerProbes: Check<ProbeFindings> = {
 function diversion(
   { priority, table, route }: NonNullable<ProbeFindings["divertedBy"]>,
   pools: HostUses["pools"],
-): HostProblem {
+): Finding {
   const family = cidrFamily(route);
   const each = (action: string) =>
     pools

@@ -21,6 +21,7 @@ export interface DiskFacts extends DiskSpace {
 
 export const disk: Check<DiskFacts> = {
   name: "disk",
+  code: "host-disk",
   read: (host, { dataDir }) => {
     // The data directory is created at the first start.
     for (let directory = dataDir; ; directory = directory.replace(/\/[^/]*$/, "") || "/") {

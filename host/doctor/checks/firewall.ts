@@ -17,7 +17,7 @@ import { firewalld } from "../../firewalls/firewalld.ts";
 import { iptables, iptablesCommand } from "../../firewalls/iptables.ts";
 import { nftables } from "../../firewalls/nftables.ts";
 import { ufw } from "../../firewalls/ufw.ts";
-import { type Check, fixedBy, type HostProblem, shellLine } from "../check.ts";
+import { type Check, type Finding, fixedBy, shellLine } from "../check.ts";
 import { uplinkOf } from "../uplink.ts";
 import type { HostUses } from "../uses.ts";
 
@@ -34,6 +34,7 @@ export interface FirewallFacts extends ReadFilters {
 
 export const firewall: Check<FirewallFacts> = {
   name: "firewall",
+  code: "host-firewall",
   needsRoot: true,
   read: async (host, { underlay }) => ({
     ...(await readFilters(host)),
@@ -96,7 +97,7 @@ function admitsSomeClients(
 }
 
 /** Rules that exempt the containers' packets from conntrack. An exception for `hd*` would miss the replies. */
-function untracking(filters: readonly PacketFilter[], flows: readonly RequiredFlow[]): HostProblem[] {
+function untracking(filters: readonly PacketFilter[], flows: readonly RequiredFlow[]): Finding[] {
   const packets = flows
     .filter(({ kind }) => ["containers", "outside", "tunnel", "direct"].includes(kind))
     .map(({ packet: { outLink: _, ...packet } }): Packet => ({ ...packet, hook: "prerouting" }));
@@ -114,7 +115,7 @@ function untracking(filters: readonly PacketFilter[], flows: readonly RequiredFl
   });
 }
 
-function problem(by: Firewall, blocked: readonly Blocked[]): HostProblem {
+function problem(by: Firewall, blocked: readonly Blocked[]): Finding {
   const purposes = [...new Set(blocked.map(({ flow }) => flow.purpose))];
   const summary = `${by.name} blocks ${purposes.join(", ")}`;
   const { isSafe, ...safeFix } = by.open(blocked);

@@ -19,6 +19,7 @@ export interface SysctlFile {
 /** The facts are the files in the order in which they are applied. */
 export const forwarding: Check<readonly SysctlFile[]> = {
   name: "forwarding",
+  code: "host-forwarding",
   read: (host) => {
     const paths = new Map<string, string>();
     for (const folder of folders)

@@ -10,6 +10,7 @@ const outgoing = /^(src ([\da-f.:]+\/\d+) dst ([\da-f.:]+\/\d+)) \\\s+dir out (?
 
 export const ipsec: Check<string> = {
   name: "ipsec",
+  code: "host-ipsec",
   read: (host, { probes }) => (probes?.losses.length ? host.run(["ip", "-o", "xfrm", "policy"]) : undefined),
   judge(policies, { pools }) {
     const found = [...policies.matchAll(outgoing)].flatMap(([, selector, from = "", to = "", rest = ""]) => {

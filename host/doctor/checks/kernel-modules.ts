@@ -2,7 +2,7 @@
  * Kernels without a required driver. The check reads the same lists as modprobe(8). On a host without these lists, such
  * as a container, the state is unknown. Ubuntu for the Raspberry Pi has VXLAN in a separate package.
  */
-import type { Check, HostProblem } from "../check.ts";
+import type { Check, Finding } from "../check.ts";
 import { installCommand } from "../packages.ts";
 
 const needed = [
@@ -19,6 +19,7 @@ export interface KernelFacts {
 
 export const kernelModules: Check<KernelFacts> = {
   name: "kernel",
+  code: "host-kernel",
   read: (host) => {
     const release = host.read("/proc/sys/kernel/osrelease")?.trim() ?? "";
     const folder = `/lib/modules/${release}`;
@@ -35,7 +36,7 @@ export const kernelModules: Check<KernelFacts> = {
     needed
       .filter(({ module }) => missing.includes(module))
       .map(
-        ({ module, purpose }): HostProblem => ({
+        ({ module, purpose }): Finding => ({
           summary: `the kernel ${release} has no driver ${module}, needed for ${purpose}`,
           fix: installCommand(osRelease, {
             debian: `linux-modules-extra-${release}`,

@@ -17,6 +17,7 @@ export interface ResolverFacts {
 
 export const nameLoop: Check<ResolverFacts> = {
   name: "resolver",
+  code: "host-resolver",
   read: (host) => {
     const upstream = host.read(upstreamFile);
     if (upstream === undefined) return undefined;

@@ -10,7 +10,7 @@ import { type ReadFilters, readNat } from "../../firewalls/filter/read-filters.t
 import { arrivingQuery, leavingPacket } from "../../firewalls/filter/required-flows.ts";
 import { distinct } from "../../firewalls/firewall.ts";
 import { iptablesCommand } from "../../firewalls/iptables.ts";
-import { type Check, type Command, type HostProblem, shellLine } from "../check.ts";
+import { type Check, type Command, type Finding, shellLine } from "../check.ts";
 import type { HostView } from "../host-view.ts";
 import { uplinkOf } from "../uplink.ts";
 import { containerDns, type HostUses } from "../uses.ts";
@@ -28,6 +28,7 @@ const iptablesAccept = ["-m", "comment", "--comment", "heddle", "-j", "ACCEPT"];
  */
 export const masquerade: Check<ReadFilters & { readonly outLink: string }> = {
   name: "masquerade",
+  code: "host-masquerade",
   async read(host, uses) {
     const outLink = host.isRoot && uses.directEnds?.length ? linkToPeers(host, uses) : undefined;
     return outLink === undefined ? undefined : { ...(await readNat(host, "postrouting")), outLink };
@@ -45,6 +46,7 @@ export const masquerade: Check<ReadFilters & { readonly outLink: string }> = {
 /** The probes provide the evidence, and the rules provide the name. */
 export const dnsRedirect: Check<ReadFilters> = {
   name: "dns redirect",
+  code: "host-dns-redirect",
   read: (host, { probes }) =>
     host.isRoot && probes?.losses.some(({ isQuery }) => isQuery) ? readNat(host, "prerouting") : undefined,
   whyPartial,
@@ -75,7 +77,7 @@ function problemsOf(
   packets: readonly Packet[],
   effect: string,
   exempt: (found: Found) => readonly Command[],
-): HostProblem[] {
+): Finding[] {
   return filters.flatMap((filter) => {
     const found = packets.flatMap((packet) => {
       const translation = translationOf(filter, packet);

@@ -13,6 +13,7 @@ export interface NftFacts {
 
 export const nftProgram: Check<NftFacts> = {
   name: "nft",
+  code: "host-nft",
   read: async (host) => {
     const [, version] = /v(\d+(?:\.\d+)*)/.exec((await host.run(["nft", "--version"])) ?? "") ?? [];
     return { ...(version !== undefined && { version }), osRelease: host.read("/etc/os-release") ?? "" };

@@ -1,5 +1,5 @@
 /** A process without free file descriptors cannot accept connections or start programs. */
-import { type Check, fixedBy, type HostProblem } from "../check.ts";
+import { type Check, type Finding, fixedBy } from "../check.ts";
 
 const shareMax = 0.9;
 
@@ -11,6 +11,7 @@ export interface ProcessFiles {
 
 export const openFiles: Check<readonly ProcessFiles[]> = {
   name: "open files",
+  code: "host-open-files",
   needsRoot: true,
   read: (host, { pids }) =>
     pids.flatMap((pid) => {
@@ -21,7 +22,7 @@ export const openFiles: Check<readonly ProcessFiles[]> = {
   judge: (processes) =>
     processes
       .filter(({ open, limit }) => open > limit * shareMax)
-      .map(({ pid, open, limit }): HostProblem => {
+      .map(({ pid, open, limit }): Finding => {
         const set = (value: number) => [["prlimit", `--pid=${pid}`, `--nofile=${value}:${value}`]];
         return fixedBy(`process ${pid} of Heddle has ${open} of at most ${limit} files open`, {
           commands: set(limit * 4),

@@ -1,6 +1,6 @@
 /** A port on which Heddle listens is used by another program. ss(8) shows which one, but only to root. */
 import { isIp, parseIp } from "../../../base/addr/index.ts";
-import type { Check, HostProblem } from "../check.ts";
+import type { Check, Finding } from "../check.ts";
 import { installCommand } from "../packages.ts";
 import { containerDns, type HostUses, type ListenAddress } from "../uses.ts";
 
@@ -16,6 +16,7 @@ export interface Listener {
 
 export const ports: Check<readonly Listener[]> = {
   name: "ports",
+  code: "host-ports",
   needsRoot: true,
   read: async (host) => {
     const text = await host.run(["ss", "-Hlntup"]);
@@ -31,7 +32,7 @@ export const ports: Check<readonly Listener[]> = {
   },
   judge: (listeners, uses) => {
     const others = listeners.filter(({ pid }) => pid === undefined || !uses.pids.includes(pid));
-    return requiredPorts(uses).flatMap((each): HostProblem[] => {
+    return requiredPorts(uses).flatMap((each): Finding[] => {
       const other = others.find((listener) => conflicts(listener, each));
       return other ? [portProblem(each, other)] : [];
     });
@@ -54,7 +55,7 @@ function conflicts({ protocol, address, port, program }: Listener, required: Lis
   return address === "*" || address === required.ip || required.ip === anyAddress;
 }
 
-function portProblem({ ip, port, option }: ListenAddress, { program, pid, address }: Listener): HostProblem {
+function portProblem({ ip, port, option }: ListenAddress, { program, pid, address }: Listener): Finding {
   const who = program === undefined ? "another program" : `${program} (process ${pid})`;
   if (ip === containerDns.ip && port === containerDns.port)
     return {

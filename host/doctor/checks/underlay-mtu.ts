@@ -2,7 +2,7 @@
  * Packets between nodes are encapsulated, which reduces the MTU. IPv6 in containers needs 1280 bytes (RFC 8200 section
  * 5) of the rest.
  */
-import type { Check, HostProblem } from "../check.ts";
+import type { Check, Finding } from "../check.ts";
 
 /** 1280 bytes and the 50 bytes of VXLAN over IPv4. */
 const mtuMin = 1330;
@@ -15,6 +15,7 @@ export interface LinkMtu {
 
 export const underlayMtu: Check<readonly LinkMtu[]> = {
   name: "mtu",
+  code: "host-mtu",
   read: (host, { underlay }) =>
     host
       .addresses()
@@ -29,7 +30,7 @@ export const underlayMtu: Check<readonly LinkMtu[]> = {
       : links
           .filter(({ mtu }) => mtu < mtuMin)
           .map(
-            ({ link, mtu }): HostProblem => ({
+            ({ link, mtu }): Finding => ({
               summary: `${link} carries packets of at most ${mtu} bytes; containers of two nodes need ${mtuMin}`,
               fix: `ip link set dev ${link} mtu ${usualMtu}`,
             }),

@@ -93,14 +93,15 @@ function Fallback() {
 }
 
 function problemsOf({ components, node }: ProcessStatus): FabricProblem[] {
-  const broken = components.filter(({ state }) => state !== "ok");
-  return broken.map(({ name, summary }) => ({
-    kind: "component",
-    subject: name,
-    node,
-    summary: `${name}: ${summary}`,
-    fix: "",
-  }));
+  return components.flatMap(({ name, problems = [] }) =>
+    problems.map((problem) => ({
+      ...problem,
+      kind: "component",
+      subject: name,
+      node,
+      summary: `${name}: ${problem.summary}`,
+    })),
+  );
 }
 
 const maintenanceColumns: readonly Column<FabricStatus["maintenance"][number]>[] = [

@@ -1,5 +1,6 @@
 /** Words the row `pods` of the status, for a node that has pods but no `--kubernetes`. Pure. */
-import type { ComponentStatus } from "../../../../api/index.ts";
+import { type ComponentStatus, statusRow } from "../../../../api/index.ts";
+import { describeProblem, type Problem } from "../../../../base/problems/index.ts";
 import { count } from "../../../../base/text/index.ts";
 import type { Endpoint } from "../../../../plugins/index.ts";
 import { podReference } from "./pod-reference.ts";
@@ -15,12 +16,15 @@ export function unwatchedPods(
   const pods = new Set(endpoints.flatMap(({ request }) => podReference(request)?.key ?? [])).size;
   if (pods === 0) return [];
   const processes = hasClusterPolicies ? "this agent" : "the servers and agents";
+  const problem: Problem = {
+    code: "pods-unprotected",
+    summary: `Heddle does not enforce Kubernetes' NetworkPolicy for ${count(pods, "pod")} of this node`,
+    fix: `to enforce it, start ${processes} with --kubernetes NAME`,
+  };
   return [
-    {
-      name: "pods",
-      state: hasClusterPolicies ? "degraded" : "ok",
-      summary: `Heddle does not enforce Kubernetes' NetworkPolicy for ${count(pods, "pod")} of this node; to enforce it, start ${processes} with --kubernetes NAME`,
+    statusRow("pods", hasClusterPolicies ? [problem] : [], {
+      ok: describeProblem(problem),
       details: { pods },
-    },
+    }),
   ];
 }

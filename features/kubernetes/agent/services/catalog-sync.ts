@@ -4,9 +4,10 @@
  *
  * Always holds: before the first whole lists, the instances of the journal stay, except those whose container is gone.
  */
-import type { ComponentStatus } from "../../../../api/index.ts";
+import { type ComponentStatus, statusRow } from "../../../../api/index.ts";
 import { type Ip, isIp, parseIp } from "../../../../base/addr/index.ts";
 import type { Clock } from "../../../../base/clock/index.ts";
+import { type Problem, problemOfError } from "../../../../base/problems/index.ts";
 import { ago, count } from "../../../../base/text/index.ts";
 import { type RightsNow, readJson, writeJson } from "../../../../daemon/agent/index.ts";
 import type { Log } from "../../../../daemon/process/index.ts";
@@ -81,14 +82,14 @@ export class CatalogSync {
     const age = confirmedAtMs === undefined ? "before the start" : ago(clock.wallMs() - confirmedAtMs);
     const names = new Set(records.map(({ name }) => name));
     const counted = `${count(records.length, "instance")} of ${count(names.size, "service")} in the catalog`;
-    const kept = `${counted}, last confirmed by Kubernetes ${age}${isStale ? "; see the row kubernetes" : ""}`;
+    const kept = `${counted}, last confirmed by Kubernetes ${age}`;
+    const code = "kubernetes-failing";
+    const stale: Problem[] = isStale ? [{ code, summary: kept, fix: "see the row kubernetes" }] : [];
     return [
-      {
-        name: "kubernetes services",
-        state: failure !== undefined || isStale ? "degraded" : "ok",
-        summary: failure ?? (isCurrent ? counted : kept),
+      statusRow("kubernetes services", failure === undefined ? stale : [problemOfError(code, failure)], {
+        ok: isCurrent ? counted : kept,
         details: { instances: records.length, isCurrent, confirmedAtMs },
-      },
+      }),
     ];
   }
 

@@ -1,0 +1,61 @@
+/** A row of `heddle status`. One that is degraded or has failed lists its problems, and its summary is made from them. Pure. */
+import { describeProblem, type Problem, problemOfError, traitsOf } from "../../base/problems/index.ts";
+
+interface RowBase {
+  /** `store`, `registry`, `control`, `dns`, `health`, `overlay`, `ipam`, `cni`, … */
+  readonly name: string;
+  /** One sentence for operators. */
+  readonly summary: string;
+  /** Counters and details. JSON-safe. */
+  readonly details?: Readonly<Record<string, unknown>>;
+}
+
+export type ComponentStatus = RowBase &
+  (
+    | { readonly state: "ok" | "starting"; readonly problems?: never }
+    | { readonly state: "degraded" | "failed"; readonly problems: readonly Problem[] }
+  );
+
+interface RowWords {
+  /** The summary while there is no problem. */
+  readonly ok?: string;
+  /** Statements that begin the summary in either case. */
+  readonly lead?: string;
+  readonly details?: RowBase["details"];
+}
+
+export function statusRow(name: string, problems: readonly Problem[], words: RowWords = {}): ComponentStatus {
+  const { ok = "", lead } = words;
+  const text = problems.length > 0 ? problems.map(describeProblem).join(". Also, ") : ok;
+  const summary = [lead, text].filter(Boolean).join("; ");
+  // `findings` is a released field, which the `heddle doctor` of earlier releases reads.
+  const findings = problems
+    .filter(({ code }) => traitsOf(code).isForDoctor)
+    .map((problem) => ({ summary: problem.summary, fix: problem.fix }));
+  const details = findings.length > 0 ? { ...words.details, findings } : words.details;
+  const row = { summary, ...(details && { details }) };
+  return problems.length > 0 ? { name, state: "degraded", ...row, problems } : { name, state: "ok", ...row };
+}
+
+/** Returns a row that exists only while it has a problem. */
+export function problemRows(
+  name: string,
+  problems: readonly Problem[],
+  details?: RowBase["details"],
+): ComponentStatus[] {
+  return problems.length > 0 ? [statusRow(name, problems, { details })] : [];
+}
+
+export function failedRow(name: string, problem: Problem): ComponentStatus {
+  return { ...statusRow(name, [problem]), state: "failed", problems: [problem] };
+}
+
+/** Returns the problems of a row of another process, which may run a release whose rows have only words. */
+export function problemsOfRow(
+  row: Pick<ComponentStatus, "state" | "summary"> & { readonly problems?: readonly Problem[] | undefined },
+): readonly Problem[] {
+  if (row.state === "ok") return [];
+  return row.problems ?? [problemOfError("unclassified", row.summary, unknownFix)];
+}
+
+export const unknownFix = "run `heddle status` and `heddle doctor` there";

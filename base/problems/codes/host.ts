@@ -1,0 +1,46 @@
+/** The findings of the checks of `heddle doctor`, which an agent repeats for its row `host`. */
+export const hostProblems = {
+  /** The program `nft` is missing or too old. */
+  "host-nft": {},
+  /** The kernel lacks a module. */
+  "host-kernel": {},
+  /** The disk of the data directory is nearly full. */
+  "host-disk": {},
+  /** A process of Heddle uses nearly all of its file descriptors. */
+  "host-open-files": {},
+  /** The host's clock was wrong when the node got its certificate. */
+  "host-clock": {},
+  /** An `ip rule` of another program diverts packets for containers. */
+  "host-routing-rule": {},
+  /** An IPsec policy takes packets of containers. */
+  "host-ipsec": {},
+  /** A range of Heddle overlaps addresses that the host uses. */
+  "host-address-range": {},
+  /** A firewall drops packets that Heddle needs, or exempts them from connection tracking. */
+  "host-firewall": {},
+  /** A rule of another program takes the containers' DNS queries. */
+  "host-dns-redirect": {},
+  /** A rule of another program changes the source of traffic between containers. */
+  "host-masquerade": {},
+  /** A file of `sysctl.d` turns forwarding off. */
+  "host-forwarding": {},
+  /** The MTU of the interface to the other nodes is too small. */
+  "host-mtu": {},
+  /** Another program has a port on which Heddle listens. */
+  "host-ports": {},
+  /** systemd-resolved has no name server but the host itself. */
+  "host-resolver": {},
+  /** Container runtimes use the network list of another CNI plugin. */
+  "host-cni": {},
+  /** The host loses probes of containers, and the cause is unknown. */
+  "host-container-probes": {
+    explainedBy: [
+      "host-firewall",
+      "host-routing-rule",
+      "host-ipsec",
+      "host-dns-redirect",
+      "conntrack-full",
+      "address-taken",
+    ],
+  },
+} as const;

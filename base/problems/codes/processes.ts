@@ -1,0 +1,21 @@
+/** Any process of Heddle. */
+export const processProblems = {
+  /** The configuration could not be reloaded, or a part of it is ignored. */
+  "configuration-ignored": {},
+  /** A feature is in use that the release of some process lacks. */
+  "release-lacks-feature": {},
+  /** The process recently ran out of file descriptors. */
+  "descriptors-exhausted": {},
+  /** The certificate of `--https-cert` ends soon. */
+  "https-expiring": {},
+  /** A removed file or socket cannot be made again. */
+  "file-gone": { isForDoctor: true },
+  /** A background task keeps failing. */
+  "work-failing": { isForDoctor: true },
+  /** The process runs, but does not answer `heddle doctor`. */
+  "process-silent": {},
+  /** A part of the process cannot tell its status or its metrics. */
+  "part-unreadable": {},
+  /** The reporting process runs a release without codes. */
+  unclassified: {},
+} as const;

@@ -1,0 +1,85 @@
+/** The store, the servers, and the state that the servers keep. */
+export const serverProblems = {
+  /** A server cannot reach its store. */
+  "store-lost": {},
+  /** The store, or the journal of an agent, refuses writes, for example on a full disk. */
+  "writes-refused": {},
+  /** Records of the store cannot be read. */
+  "store-damaged": {},
+  /** The operator's own etcd or Consul has lost its quorum. */
+  "store-no-quorum": {},
+  /** A member of the operator's own etcd or Consul does not respond, has no leader, or was removed. */
+  "store-member-lost": {},
+  /** The operator's own etcd or Consul has only two members. */
+  "store-pair": {},
+  /** Servers or members of the store are missing; the status of the fabric names them. */
+  "redundancy-reduced": {},
+  /** The etcd that the servers run has no quorum. */
+  "etcd-no-quorum": { isForDoctor: true },
+  /** A member of that etcd does not answer, or does not reach the leader. */
+  "etcd-member-down": { isForDoctor: true },
+  /** The etcd at a member's address belongs to another cluster. */
+  "etcd-member-foreign": { isForDoctor: true },
+  /** This server's member does not run, and the server keeps starting it. */
+  "etcd-not-running": { isForDoctor: true },
+  /** This server has lost the data of its member. */
+  "etcd-data-lost": { isForDoctor: true },
+  /** This server is no longer a member. */
+  "etcd-removed": { isForDoctor: true },
+  /** Another server has recovered the quorum without this one. */
+  "etcd-replaced": { isForDoctor: true },
+  /** This server is joining. */
+  "etcd-joining": { isForDoctor: true },
+  /** The join of a third server has stalled, and has left two voters. */
+  "etcd-join-stalled": { isForDoctor: true },
+  /** The fabric has fewer servers than it is meant to have. */
+  "servers-too-few": { isForDoctor: true },
+  /** etcd's database is full. */
+  "etcd-full": { isForDoctor: true },
+  /** The members have different data. */
+  "etcd-diverged": { isForDoctor: true },
+  /** The program of the running etcd is no longer installed. */
+  "etcd-no-program": { isForDoctor: true },
+  /** A newer etcd is installed, and the only voter cannot restart without a pause of writes. */
+  "etcd-restart-needed": { isForDoctor: true },
+  /** A change of the cluster keeps failing. */
+  "etcd-step-failing": { isForDoctor: true },
+  /** An expected server has stopped, or cannot reach the store. */
+  "server-missing": {},
+  /** A server runs, but nodes cannot connect to it. */
+  "server-unreachable": {},
+  /** The servers collect the address plan from the nodes, and admit none meanwhile. */
+  "recovery-running": {},
+  /** Nodes are refused, because their containers have addresses from another store. */
+  "nodes-of-other-store": {},
+  /** A regular backup has failed. */
+  "backup-failed": {},
+  /** No regular backup was reported for two intervals. */
+  "backup-overdue": {},
+  /** The certificate of the fabric's authority, of a link or of a node ends soon. */
+  "certificate-expiring": {},
+  /** The link to another datacenter is stale, unreachable or refused. */
+  "link-broken": {},
+  /** Instances of another datacenter are left out, because their addresses collide with local ones. */
+  "link-collision": {},
+  /** A service names a failover target that does not exist. */
+  "failover-unknown": {},
+  /** All pools of a network and family are used up, or a node gets no block. */
+  "pool-full": {},
+  /** A member of a set cannot be restored. */
+  "set-not-restored": {},
+  /** `--pod-pool` or `--pod-backend` cannot be applied. */
+  "pod-network-refused": {},
+  /** A public address is not announced or is in conflict, or a service gets none. */
+  "public-address-failing": {},
+  /** The agent of a gateway for peers is down. */
+  "gateway-down": { isForDoctor: true },
+  /** A health check is critical, or has a warning. */
+  "check-failing": {},
+  /** Clients ask for a service or a container that is gone. */
+  "name-lost": {},
+  /** Instances define a router or a middleware of Traefik differently. */
+  "router-conflict": {},
+  /** The token may not read the services or nodes that have a problem. */
+  hidden: {},
+} as const;

@@ -15,6 +15,7 @@ import { defineDocker } from "./definitions/docker.ts";
 import { defineDoctor } from "./definitions/doctor.ts";
 import { defineEvent } from "./definitions/event.ts";
 import { defineFlows } from "./definitions/flows.ts";
+import { defineForget } from "./definitions/forget.ts";
 import { defineIpam } from "./definitions/ipam.ts";
 import { defineKubernetes } from "./definitions/kubernetes.ts";
 import { defineKv } from "./definitions/kv.ts";
@@ -54,6 +55,7 @@ const definitions: readonly Definition[] = [
   defineExport,
   defineIpam,
   defineNode,
+  defineForget,
   defineToken,
   defineAcl,
   defineCa,

@@ -4,9 +4,11 @@
  * The server starts first, so that a refused start leaves nothing of an agent behind. After a restart with kept sockets,
  * queries are waiting: the agent then opens its parts up to DNS first, and answers from its cache meanwhile.
  */
+
 import { join } from "node:path";
 import type { Cidr } from "../base/addr/index.ts";
 import { systemClock } from "../base/clock/index.ts";
+import { isFabricError } from "../base/errors/index.ts";
 import { socketKeeper } from "../base/files/index.ts";
 import { type RunningAgent, startAgent } from "./agent/agent.ts";
 import type { AgentPart } from "./agent/agent-part.ts";
@@ -80,7 +82,11 @@ export async function startUp(
     });
   const first = startBoth(socketKeeper()?.hasInherited);
   const agent = await Promise.race([
-    first.catch((error: unknown) => standIn.instead(error)),
+    first.catch((error: unknown) => {
+      // Only the operator can repair a member, and the containers need their agent meanwhile. A refused join ends the process.
+      if (isFabricError(error, "ETCD_MEMBER_STATE") && !options.join) standIn.begin(() => error.message);
+      return standIn.instead(error);
+    }),
     standIn.started,
   ]);
   if (both) return both;

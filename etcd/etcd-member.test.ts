@@ -87,7 +87,7 @@ describe("members of etcd that join, leave and fail", () => {
       await lab.server(3).leave();
       await lab.open(3);
       expect([lab.pid(3), lab.causes(3)]).toEqual([undefined, ["removed s3"]]);
-      await lab.settled(1, "s1 (s2)", ["servers-too-few"]);
+      await lab.settled(1, "s1 (s2)");
       // The shrink to one voter must not look like a forced new cluster.
       expect([await keysOf(second), (await lab.store(1)).id]).toEqual([["a", "b"], first.id]);
     });

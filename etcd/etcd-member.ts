@@ -94,7 +94,11 @@ export class EtcdMember {
     const isSameCluster = record?.authority.certificate === authority.certificate;
     if (record?.phase === "member" && directory.hasData) {
       if (isSameCluster) return EtcdMember.open(options);
-      throw directory.unfit("join etcd", "it has a member of another cluster", "purge this server first");
+      throw directory.unfit(
+        "join etcd",
+        "it has a member of another cluster",
+        "delete it with `heddle down --purge --delete-etcd-data`",
+      );
     }
     if (record?.phase === "joining" && isSameCluster) record = { ...record, members };
     else {

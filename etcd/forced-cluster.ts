@@ -33,7 +33,7 @@ export function membersToConfirm(
   const removal = recordProblem(record, false);
   if (removal) throw refused(action, describeProblem(removal));
   if (view.hasQuorum)
-    throw refused(action, "etcd has a quorum; run `heddle server forget NAME` for servers that are gone");
+    throw refused(action, "etcd has a quorum; run `heddle forget NAME` for servers that are gone");
   const own = view.members.find(({ id }) => id === record.id);
   // etcd panics when a learner is forced (etcd#13213).
   if (!own || own.isLearner || !hasData)
@@ -99,6 +99,6 @@ async function accept(local: LocalMember): Promise<boolean> {
   }
   await local.process.stop();
   const authority = await createEtcdAuthority(local.record.authority);
-  local.save({ isForcing: true, authority, rejoins: false, wasRedundant: false });
+  local.save({ isForcing: true, authority, rejoins: false });
   return true;
 }

@@ -2,6 +2,7 @@
  * The member of a directory as a command sees it, whether its server runs, waits for the store, or has ended. It leaves
  * the record and the process to the server, and writes only the request for a new cluster.
  */
+
 import type { Clock } from "../base/clock/index.ts";
 import { FabricError } from "../base/errors/index.ts";
 import type { Problem } from "../base/problems/index.ts";
@@ -11,7 +12,7 @@ import { type ClusterView, labelOf } from "./cluster-view.ts";
 import { assertConfirmed, membersToConfirm } from "./forced-cluster.ts";
 import { memberLimits } from "./limits.ts";
 import { MemberDirectory, type MemberRecord, textOf } from "./member-directory.ts";
-import { clusterProblems, recordProblem } from "./problems.ts";
+import { clusterProblems, lostMembers, recordProblem } from "./problems.ts";
 
 /** `prepared`: the server does not run, and forces the cluster at its next start. */
 export type ForceOutcome = "forced" | "prepared";
@@ -44,6 +45,21 @@ export class InspectedMember {
     this.#record = record;
     this.view = view;
     this.#clock = clock;
+  }
+
+  /** `none` if the cluster has removed this member, as far as the answers show, or if it has no data. */
+  get role(): "voter" | "learner" | "none" {
+    const own = this.view.members.find(({ id }) => id === this.#record.id);
+    if (!own || !this.#directory.hasData) return "none";
+    return own.isLearner ? "learner" : "voter";
+  }
+
+  /** The names of the other members whose etcd responds. */
+  get answeringOthers(): readonly string[] {
+    const lost = lostMembers(this.view, this.#record.id);
+    return this.view.members
+      .filter((member) => member.id !== this.#record.id && !lost.includes(member))
+      .map(labelOf);
   }
 
   problems(): readonly Problem[] {

@@ -50,8 +50,6 @@ export interface MemberRecord extends Invitation {
   readonly isForcing?: boolean;
   /** The member that has forced a new cluster without this one. */
   readonly successor?: string;
-  /** True once the cluster had three voters, until it is back at one member. */
-  readonly wasRedundant?: boolean;
 }
 
 /** The operator's order to force a new cluster, or the reason why the server has not followed it. */
@@ -167,7 +165,11 @@ export class MemberDirectory {
     rmSync(this.path, { recursive: true, force: true });
   }
 
-  unfit(action: string, why: string, fix = "forget this server on another one, purge it, and join again") {
+  unfit(
+    action: string,
+    why: string,
+    fix = "forget this server on another one, run `heddle down --purge --delete-etcd-data` here, and join again",
+  ) {
     const options = { details: { path: this.path } };
     return new FabricError("ETCD_MEMBER_STATE", `${action} in ${this.path}: ${why}; ${fix}`, options);
   }

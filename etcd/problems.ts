@@ -3,8 +3,6 @@ import type { Problem, ProblemCode } from "../base/problems/index.ts";
 import { type ClusterView, isUp, labelOf, type MemberView, votersOf } from "./cluster-view.ts";
 import type { MemberRecord } from "./member-directory.ts";
 
-type Own = Pick<MemberRecord, "id" | "wasRedundant">;
-
 const token = "`heddle token create --role server`";
 
 export const differentData: Problem = {
@@ -43,7 +41,7 @@ export function recordProblem(
 /** `installed` is the version that a restart of this server's member would run. */
 export function clusterProblems(
   view: ClusterView,
-  { id: ownId, wasRedundant }: Own,
+  { id: ownId }: Pick<MemberRecord, "id">,
   installed?: string,
 ): Problem[] {
   const problems: Problem[] = [];
@@ -52,13 +50,6 @@ export function clusterProblems(
   if (!view.hasQuorum)
     add("etcd-no-quorum", "etcd has no quorum, so nothing can be changed", quorumFix(view, ownId));
   problems.push(...view.members.flatMap((member) => memberProblem(member, view)));
-  // Two servers are no problem on the way from one to three.
-  if (view.hasQuorum && view.members.length === 2 && wasRedundant)
-    add(
-      "servers-too-few",
-      `only two servers are left, and the loss of one can stop all writes`,
-      `run ${token}, and join a third server with that token`,
-    );
   if (view.alarms.includes("NOSPACE"))
     add("etcd-full", "etcd's database is full and refuses writes", "if this lasts, delete keys");
   if (view.alarms.includes("CORRUPT")) problems.push(differentData);
@@ -115,7 +106,7 @@ function memberProblem(view: MemberView, { hasQuorum }: ClusterView): Problem[] 
   const member = labelOf(view);
   // Without a quorum, that problem names the members. A member without a name is joining, or is removed in time.
   if (isUp(view) || !hasQuorum || view.name === "") return [];
-  const forget = `run \`heddle server forget ${member}\``;
+  const forget = `run \`heddle forget ${member}\``;
   if (view.state === "foreign") {
     const summary = `the etcd at the address of ${member} belongs to another cluster`;
     return [{ code: "etcd-member-foreign", subject: member, summary, fix: forget }];

@@ -4,7 +4,7 @@
  */
 import { FabricError, isFabricError, messageOf } from "../base/errors/index.ts";
 import { refused } from "./cluster-client.ts";
-import { type ClusterView, isUp, labelOf, seemDiverged, votersOf } from "./cluster-view.ts";
+import { type ClusterView, isUp, labelOf, seemDiverged } from "./cluster-view.ts";
 import { conditionsOf, joinStep, type Overdue, type Step, stewardStep } from "./decisions.ts";
 import type { LocalMember } from "./local-member.ts";
 
@@ -58,10 +58,6 @@ export class Steward {
     // A removal that has not happened by now has failed, and a later one is not this member's own.
     if (this.#hasLasted("rejoins", rejoins && view.hasQuorum ? id : undefined, limits.changeMs))
       local.save({ rejoins: false });
-    if (view.hasQuorum && votersOf(view.members).length > 2) local.save({ wasRedundant: true });
-    // One member also remains for a moment when the younger of two voters becomes a learner.
-    if (this.#hasLasted("alone", view.members.length === 1 ? id : undefined, limits.changeMs))
-      local.save({ wasRedundant: false });
     this.isLearnerLate = this.#hasLasted("late", conditionsOf(view).learner, limits.joinWarningMs);
     const diverged = seemDiverged(view.members) ? "diverged" : undefined;
     this.isDiverged = this.#hasLasted("diverged", diverged, limits.divergedMs);

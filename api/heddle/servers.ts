@@ -33,8 +33,14 @@ function listShape() {
       .describe("`replicated`: an etcd that the servers run. `external`: the operator's etcd or Consul."),
     hasQuorum: z.boolean(),
     lossesSurvived: z.int().describe("Number of further servers, whichever they are, that may fail."),
+    intended: z
+      .int()
+      .exactOptional()
+      .describe("Number of servers that the fabric is meant to have; absent with an `external` store."),
     servers: z.array(server),
-    problems: z.array(z.string()).describe("Those of the replicated store, each with its fix."),
+    problems: z
+      .array(z.string())
+      .describe("Those of the replicated store and of the number of servers, each with its fix."),
   });
 }
 
@@ -47,6 +53,8 @@ export interface ClusterBackend {
   recent(): ServerList | undefined;
   /** @throws DAEMON_SERVER_NOT_FOUND, DAEMON_SERVER_RUNNING, ETCD_CHANGE_REFUSED */
   forget(nameOrAddress: string): Promise<void>;
+  /** Sets the intended number of servers. @throws ETCD_CHANGE_REFUSED */
+  expect(count: number): Promise<void>;
   /** Removes the responding server. @throws ETCD_CHANGE_REFUSED */
   leave(): Promise<void>;
 }
@@ -75,6 +83,19 @@ export function serverOperations(backend: ClusterBackend, isOwnSocket: boolean):
       answers: done,
       async handle({ rest }) {
         await backend.forget(rest);
+        return empty(204);
+      },
+    }),
+    operation({
+      id: "expectServers",
+      needs: "operator:write",
+      method: "PUT",
+      path: "/v1/heddle/intended-servers",
+      summary: "Sets the number of servers that the fabric is meant to have.",
+      body: z.strictObject({ count: z.int() }),
+      answers: done,
+      async handle(_, { body }) {
+        await backend.expect(body.count);
         return empty(204);
       },
     }),

@@ -2,7 +2,8 @@
  * `heddle down [--purge | --rollback RELEASE] [--dry-run]`: stops the processes of this run directory. Containers stay
  * connected, because the kernel keeps its configuration. `--purge` also removes that configuration and the node's journal
  * of addresses, `--rollback` only the part that an earlier release does not know. The store (keys, catalog, address
- * plan) belongs to the fabric and is never removed, but `--purge` deletes this server's copy of a replicated one.
+ * plan) belongs to the fabric and is never removed. This server's copy of a replicated one goes only after the server has
+ * left, or with `--delete-etcd-data`.
  *
  * A process of a systemd unit is stopped through systemd, which would otherwise restart it. The unit stays enabled.
  */
@@ -34,6 +35,7 @@ interface DownFlags extends ProcessFlags {
   readonly purge?: boolean;
   readonly rollback?: RollbackTarget;
   readonly keepEtcdData?: boolean;
+  readonly deleteEtcdData?: boolean;
   readonly force?: boolean;
   readonly dryRun?: boolean;
 }
@@ -42,6 +44,11 @@ const stopTimeoutMs = 15_000;
 const pollMs = 20;
 
 export async function down(flags: DownFlags): Promise<void> {
+  if (flags.deleteEtcdData && !flags.purge)
+    throw new FabricError("CLI_USAGE", "stop Heddle: --delete-etcd-data works only in a purge; add --purge");
+  const member =
+    flags.purge && existsSync(memberDirectory(flags.dataDir)) ? await loadMemberPurge() : undefined;
+  if (flags.deleteEtcdData && !flags.force) await member?.assertMayDeleteMember(flags.dataDir);
   const running = runningProcesses(flags.runDir);
   const lacksEtcd = flags.rollback !== undefined && flags.rollback < "0.6.0";
   if (lacksEtcd && !flags.force && readMarker(join(flags.dataDir, "store.sqlite")))
@@ -73,10 +80,9 @@ export async function down(flags: DownFlags): Promise<void> {
     if (flags.purge) done.push(...(await purge(flags)));
   }
   if (flags.purge) done.push(...undoEngineDns(flags));
-  if (flags.purge && existsSync(memberDirectory(flags.dataDir))) {
-    const how = { isDryRun: flags.dryRun ?? false, keepsData: flags.keepEtcdData ?? false };
-    done.push(...(await (await loadMemberPurge()).purgeMember(flags.dataDir, how)));
-  }
+  const data = flags.keepEtcdData ? "keep" : flags.deleteEtcdData ? "delete" : undefined;
+  if (member)
+    done.push(...(await member.purgeMember(flags.dataDir, { data, isDryRun: flags.dryRun ?? false })));
   if (flags.rollback) done.push(...(await rollBack(flags, flags.rollback, flags.dryRun ?? false)));
   print(flags, { dryRun: flags.dryRun ?? false, steps: done }, () =>
     done.length === 0 ? "nothing to do: no Heddle process runs here" : done.join("\n"),

@@ -56,7 +56,8 @@ async function recover(flags: QuorumFlags): Promise<void> {
     state === "forced"
       ? "quorum recovered: this server is now the only member of etcd"
       : "recovery prepared: the server does not run, and recovers the quorum when you start it";
-  const next = `Nodes get no new addresses until you finish the recovery; \`heddle recover status\` shows the next step.
+  const finish = `heddle forget --force ${gone.length > 0 ? gone.join(" ") : "NAME…"}`;
+  const next = `Nodes get no new addresses until you finish the recovery. If no container runs on the lost machines, do that with \`${finish}\`.
 Then add servers again with \`heddle token create --role server\`.`;
   print(flags, { state, gone, isAnswering }, () => `${first}\n${silence}${next}`);
 }

@@ -52,7 +52,7 @@ export async function finish(options: GoneOptions): Promise<void> {
     "nodes keep their addresses and rejoin",
   );
   const next = options.gone?.length
-    ? "\nRun `heddle node forget NAME` for each node that will not return."
+    ? "\nRun `heddle forget NAME` for each machine that will not return."
     : "";
   print(options, report, () => `recovery finished: ${kept} within seconds${next}`);
 }

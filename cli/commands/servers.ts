@@ -1,5 +1,7 @@
-/** `heddle server ls | forget`. */
+/** `heddle server ls | forget | expect`. */
+
 import type { ServerList } from "../../api/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { count } from "../../base/text/index.ts";
 import { replicatedList } from "../../daemon/index.ts";
 import { connect, connectServer, isLocal } from "../connection.ts";
@@ -21,6 +23,7 @@ export async function list(flags: MemberFlags): Promise<void> {
       return replicatedList(member.view, undefined, member.problems());
     });
   print(flags, found, () => listText(found));
+  if (!found.hasQuorum || found.problems.length > 0) process.exitCode = 1;
 }
 
 export function listText(found: ServerList): string {
@@ -71,4 +74,15 @@ export function forgottenText(server: string, rest: ServerList | undefined): str
       ? ["To add a server in its place, run `heddle token create --role server`."]
       : []),
   ].join("\n");
+}
+
+export async function expect(text: string, options: RemoteOptions): Promise<void> {
+  if (!/^\d{1,3}$/.test(text))
+    throw new FabricError(
+      "CLI_USAGE",
+      `expect servers: ${JSON.stringify(text)} is no number; use one such as 3`,
+    );
+  const intended = Number(text);
+  await connect(options).send("PUT", "/v1/heddle/intended-servers", JSON.stringify({ count: intended }));
+  print(options, { intended }, () => `the fabric is now meant to have ${count(intended, "server")}`);
 }

@@ -201,9 +201,15 @@ export function defineProcesses(program: Command): void {
   )
     .option(
       "--purge",
-      "also remove Heddle's interfaces, routes and rules, which disconnects the containers, this node's record of addresses and services, and this server's member of etcd",
+      "also remove Heddle's interfaces, routes and rules, which disconnects the containers, and this node's record of addresses and services; the store stays",
     )
-    .option("--keep-etcd-data", "with --purge: stop this server's member of etcd, but keep its data")
+    .option("--keep-etcd-data", "with --purge: keep etcd's data even if this server has left")
+    .addOption(
+      new Option(
+        "--delete-etcd-data",
+        "with --purge: delete this server's copy of the store, unless no other server votes in etcd",
+      ).conflicts("keepEtcdData"),
+    )
     .addOption(
       new Option(
         "--rollback <release>",
@@ -212,7 +218,10 @@ export function defineProcesses(program: Command): void {
         .choices(["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"])
         .conflicts("purge"),
     )
-    .option("--force", "with --rollback: continue even if that release lacks a feature that is in use")
+    .option(
+      "--force",
+      "with --rollback: continue even if that release lacks a feature that is in use; with --delete-etcd-data: even if this server still votes",
+    )
     .option("--dry-run", "print the changes without making them")
     .action(async (options) => (await import("../commands/down.ts")).down(options));
 }

@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { dataDirOption, define, remote } from "./options.ts";
 
 /** `server` has options of the same names as these subcommands. */
-export const serverSubcommands = ["ls", "list", "leave", "forget"];
+export const serverSubcommands = ["ls", "list", "leave", "forget", "expect"];
 
 export function defineServers(program: Command): void {
   const server = program.commands.find((command) => command.name() === "server") ?? program;
@@ -12,7 +12,7 @@ export function defineServers(program: Command): void {
     define(
       server,
       "ls",
-      "list the servers with their roles in the store, and show how many may fail; works without a quorum too",
+      "list the servers with their roles in the store, and show how many may fail; works without a quorum too; exit status 1 if there is a problem",
       "heddle server ls",
       "heddle server ls --json | jq .lossesSurvived",
     ),
@@ -38,4 +38,14 @@ export function defineServers(program: Command): void {
   )
     .argument("<server>", "name or address, as in `heddle server ls`")
     .action(async (name, options) => (await commands()).forget(name, options));
+  remote(
+    define(
+      server,
+      "expect",
+      "set the number of servers that the fabric is meant to have; the status has a problem while there are fewer",
+      "heddle server expect 1",
+    ),
+  )
+    .argument("<count>", "number of servers")
+    .action(async (count, options) => (await commands()).expect(count, options));
 }

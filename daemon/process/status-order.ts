@@ -9,6 +9,7 @@ const serverRows = [
   "recovery",
   "store",
   "etcd",
+  "servers",
   "redundancy",
   "registry",
   "sets",

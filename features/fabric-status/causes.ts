@@ -1,21 +1,33 @@
 /** Keeps the consequences of a problem out of the status, so that one cause is one problem with one fix. Pure. */
-import { type Problem, type ProblemCode, traitsOf } from "../../base/problems/index.ts";
 
-/** The problems that a node or a server has reported, or that were observed of it. */
-export interface Reporter {
-  readonly name: string;
-  readonly problems: readonly Pick<Problem, "code" | "subject">[];
-}
+import { type ProblemCode, traitsOf } from "../../base/problems/index.ts";
+import { splitHostPort } from "../../control/index.ts";
+import type { FailingRow } from "../../daemon/process/index.ts";
+import type { ExpectedServer, WatchedStore } from "../../daemon/server/index.ts";
+import type { NodeFacts } from "./nodes.ts";
 
+/** The codes that each machine has, whoever has observed them. */
 export class Causes {
-  readonly #all: ReadonlySet<string>;
+  readonly #all = new Set<string>();
 
-  constructor(reporters: readonly Reporter[]) {
-    this.#all = new Set(
-      reporters.flatMap(({ name, problems }) =>
-        problems.map(({ code, subject = name }) => keyOf(code, subject)),
-      ),
-    );
+  constructor(servers: readonly ExpectedServer[], nodes: readonly NodeFacts[], store: WatchedStore) {
+    const report = (reporter: string, rows: readonly FailingRow[] = []) => {
+      for (const { code, subject = reporter } of rows) this.#add(code, subject);
+    };
+    for (const { name, rows } of servers) report(name, rows);
+    for (const { name, status } of nodes) report(name, status?.rows);
+    for (const { name, state } of servers) if (state === "missing") this.#add("server-missing", name);
+    // Without the store nobody can publish the end of a node or a server, but its member is silent.
+    const silent = store.members.filter(({ state }) => store.state === "lost" && state === "silent");
+    const hosts = new Set(silent.map(({ address }) => splitHostPort(address).host));
+    const names = servers.map(({ name }) => name.toLowerCase());
+    for (const { name, isLive, isInMaintenance, underlay } of nodes) {
+      // Servers that share a name are no single machine.
+      const isServer = names.filter((each) => each === name.toLowerCase()).length === 1;
+      const hasStopped = this.has("server-missing", name) || this.has("etcd-member-down", name);
+      if ((isServer && hasStopped && !isLive && !isInMaintenance) || underlay.some((ip) => hosts.has(ip)))
+        this.#add("machine-down", name);
+    }
   }
 
   has(code: ProblemCode, machine: string): boolean {
@@ -25,6 +37,10 @@ export class Causes {
   /** Returns true if the machine has another problem from which this one follows. */
   explain(code: ProblemCode, machine: string): boolean {
     return traitsOf(code).explainedBy?.some((cause) => this.has(cause, machine)) ?? false;
+  }
+
+  #add(code: ProblemCode, machine: string): void {
+    this.#all.add(keyOf(code, machine));
   }
 }
 

@@ -153,10 +153,7 @@ export class FabricObserver {
       ...server,
       rows: server.rows?.filter((row) => !isRepeated(row, server.isSelf)),
     }));
-    const causes = new Causes([
-      ...servers.map(({ name, rows = [] }) => ({ name, problems: rows })),
-      ...nodes.map(({ name, status }) => ({ name, problems: status?.rows ?? [] })),
-    ]);
+    const causes = new Causes(servers, nodes, watch.store());
     const ofServers = examineServers(
       {
         servers,

@@ -42,7 +42,7 @@ export function examineServers(
     },
     problems: [
       ...(isStoreLost ? ofLoss : ofMembers),
-      ...servers.filter(({ state }) => state === "missing").map((server) => missing(server, servers)),
+      ...(isStoreLost ? [] : servers.flatMap((server) => absence(server, facts, causes) ?? [])),
       ...rows,
     ],
     unobserved: isStoreLost
@@ -125,17 +125,35 @@ function pair({ engine, members }: WatchedStore): FabricProblem[] {
   return [{ code: "store-pair", kind: "store", subject: engine, summary, fix }];
 }
 
-function missing(server: ExpectedServer, all: readonly ExpectedServer[]): FabricProblem {
+function absence(
+  server: ExpectedServer,
+  { servers: all, store }: ServerFacts,
+  causes: Causes,
+): FabricProblem | undefined {
+  const { name, address, state } = server;
   const subject = labelOf(server, all);
-  const present = all.filter(({ state }) => state === "present").length;
+  const isLeft = (other: ExpectedServer) => other.state === "present" && !isMachineDown(other, causes);
+  const left = `${all.filter(isLeft).length} of ${count(all.length, "server")} left`;
+  const common = { kind: "server", subject, ...earliest([server]) } as const;
+  if (isMachineDown(server, causes))
+    return {
+      ...common,
+      code: "machine-down",
+      node: name,
+      summary: `machine ${name} at ${address} is down or cut off, with its ${store.isReplicated ? "server, its etcd" : "server"} and its node, so DNS leaves out its services; ${left}`,
+      fix: `start it, or run \`heddle status\` there; if it is lost for good, run \`heddle forget ${name}\``,
+    };
+  if (state !== "missing" || causes.explain("server-missing", name)) return undefined;
   return {
+    ...common,
     code: "server-missing",
-    kind: "server",
-    subject,
-    summary: `server ${server.name} at ${server.address} has stopped, or cannot reach the store; ${present} of ${count(all.length, "server")} left`,
+    summary: `server ${name} at ${address} has stopped, or cannot reach the store; ${left}`,
     fix: `start it, or run \`heddle status\` on its host; if it is retired, run \`heddle server forget ${subject}\``,
-    ...earliest([server]),
   };
+}
+
+function isMachineDown(server: ExpectedServer, causes: Causes): boolean {
+  return causes.has("machine-down", server.name) && !causes.explain("machine-down", server.name);
 }
 
 /** Servers share most of their state, so a row that several have is one problem. */

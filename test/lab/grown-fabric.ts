@@ -104,7 +104,8 @@ export class GrownFabric {
  */
 export function hasRecordedVoters(rows: readonly ComponentStatus[], voters: number): boolean {
   return rows.some(
-    ({ name, summary }) => name === "etcd" && summary.startsWith(`${voters} voters; survives`),
+    ({ name, details }) =>
+      name === "etcd" && details?.["voters"] === voters && details["lossesSurvived"] !== 0,
   );
 }
 

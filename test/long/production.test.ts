@@ -37,15 +37,23 @@ const packageAndUnits: Interlude = async (machine) => {
   );
   expect(JSON.parse(s3.sh(`heddle join ${word("server")} --json --dry-run`)).changes).toEqual([]);
 
-  s3.sh("apt-get remove -y heddle; test -d /var/lib/heddle/etcd/data");
+  // Neither the package nor a purge of the network deletes a voter.
+  for (const command of ["apt-get purge -y heddle", "heddle down --purge --delete-etcd-data"])
+    expect(s3.sh(`! ${command} 2>&1`)).toContain("run `heddle server leave` first");
+  expect(s3.sh(etcdPid)).toBe(pid);
+  s3.sh("heddle down --purge; test -d /var/lib/heddle/etcd/data");
   expect(s3.sh(etcdPid)).toBe("");
-  s3.sh("apt-get install -y /root/heddle_*.deb; systemctl start heddle; heddle down --purge");
-  expect([s3.sh(etcdPid), s3.sh("ls /var/lib/heddle").includes("etcd")]).toEqual(["", false]);
-  expect(s3.sh("timeout 20 heddle up 2>&1 || true")).toContain("run `heddle server forget s3`");
+  s3.sh("systemctl start heddle");
+  await whole();
+
+  // A server without its member still has an agent, which names the cure.
+  s3.sh(
+    "heddle down --purge --delete-etcd-data --force; test ! -e /var/lib/heddle/etcd; systemctl start heddle",
+  );
+  expect(s3.sh("! heddle status")).toMatch(/^store +failed .*run `heddle server forget s3`.*^dns /ms);
 
   // The machine returns as a node, which then becomes a server.
-  await waitFor("the server to be forgotten", () => s1.sh("heddle server forget s3"));
-  await waitFor("the node to be forgotten", () => s1.sh("heddle node forget s3 --force"));
+  await waitFor("the machine to be forgotten", () => s1.sh("heddle forget s3 --force"));
   s3.sh(`apt-get purge -y heddle; apt-get install -y /root/heddle_*.deb; heddle join ${word("node")}`);
   expect(settingsOf(s3)).toEqual(productionSettings.node(s1.host.address));
   s3.sh(`heddle join ${word("server")}; heddle kv get drill`);
@@ -92,7 +100,7 @@ function secondDay(): InterruptedPage {
       },
       Purge: async (machine) => {
         const upgraded = () =>
-          machine("s1").sh("heddle server ls").split(`answering ${newerEtcd}`).length - 1;
+          machine("s1").sh("heddle server ls || true").split(`answering ${newerEtcd}`).length - 1;
         await waitFor("three upgraded members", () => upgraded() === 3, 200_000);
         await checkAfter("the upgrade of etcd");
         traffic.stop();

@@ -35,7 +35,7 @@ function statusWith(days: ServerDays, host: Host, text: string): Promise<string>
 }
 
 async function expectOneDown(days: ServerDays, down: Host, at: Host): Promise<void> {
-  await days.advice(at, `heddle server forget ${down.name}`);
+  await days.advice(at, `heddle forget ${down.name}`);
   expect(await days.list(at)).toMatchObject({ hasQuorum: true, lossesSurvived: 0 });
   const health = await days.fabric.api(at).exchange("GET", "/v1/operator/autopilot/health");
   expect([health.status, JSON.parse(String(health.body)).FailureTolerance]).toEqual([429, 0]);
@@ -64,10 +64,9 @@ const replaced: Day = async (days, a, b, c) => {
     days.lab.cable(a, false);
     return days.fabric.kill(a);
   });
-  await days.run(b, await days.advice(b, `heddle server forget ${a.name}`));
+  await days.run(b, await days.advice(b, `heddle forget ${a.name}`));
   const fresh = days.newHost();
   await joinByAdvice(days, fresh, c, await days.advice(c, "heddle token create"));
-  await days.run(b, await days.advice(b, `heddle node forget ${a.name}`));
   days.servers = [fresh, b, c];
 };
 
@@ -94,7 +93,10 @@ const lostQuorum: Day = async (days, survivor, b, c, random) => {
   const state = (["running", "waiting", "ended"] as const)[random(3)];
   if (state !== "running") await fabric.kill(survivor);
   if (state === "waiting") fabric.launch(survivor);
-  expect(await days.run(survivor, "heddle server ls")).toContain(`\`${recover}\``);
+  expect(await days.attempt(survivor, "heddle server ls")).toMatchObject({
+    status: 1,
+    stdout: expect.stringContaining(`\`${recover}\``),
+  });
   expect((await days.attempt(survivor, "heddle recover quorum --force")).stderr).toContain(`\`${recover}\``);
   days.written.length = safe;
   const outcome = await days.run(survivor, recover);

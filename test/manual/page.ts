@@ -5,7 +5,7 @@
  *     # on host1, host2                         first line: the hosts; it holds for later blocks as well
  *     heddle kv get color  # after a moment     repeated until its output matches
  *     #> blue                                   standard output and error; "…" is any text, or alone any lines
- *     heddle kv get shape  # fails              the exit status is not 0
+ *     heddle kv get shape  # fails              the exit status is not 0; `# fails, after a moment` combines both
  *     heddle join heddle1.…                     copied from the output of an earlier command
  *
  * A command continues on indented lines, up to `done`, and in a here-document. Without `#>` lines it only has to
@@ -54,8 +54,8 @@ function blockSteps(host: string, block: readonly string[]): readonly Step[] {
       host,
       command,
       output: output.map((line) => line.slice(outputMark.length)),
-      repeats: command.endsWith("# after a moment"),
-      fails: command.endsWith("# fails"),
+      repeats: /# (fails, )?after a moment$/.test(command),
+      fails: /# fails(, after a moment)?$/.test(command),
     });
   }
   return steps;

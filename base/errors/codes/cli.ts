@@ -1,6 +1,11 @@
 /** The command line. */
 export const cliCodes = [
   /**
+   * `heddle forget` cannot remove a machine now: its agent runs, the store has no quorum, or a recovery is in progress.
+   * Fix: Do what the message says, and repeat the command.
+   */
+  "CLI_FORGET_REFUSED",
+  /**
    * Another client changed the value after the command had read it, and nothing was written. For `heddle lock`:
    * the lock was not free in time, was lost, or is in use with another number of holders. For `heddle snapshot save`:
    * the store looks emptied beside the previous backup.

@@ -4,7 +4,7 @@ const losesPackets = ["conntrack-full", "host-ipsec", "address-taken"] as const;
 /** Nodes, their paths, and their containers. */
 export const nodeProblems = {
   /** The agent of a node reaches no server. */
-  "node-down": {},
+  "node-down": { explainedBy: ["machine-down"] },
   /** The agent of a node is connected, but its first report is overdue. */
   "node-silent": {},
   /** This agent has no session with a server. */
@@ -28,7 +28,7 @@ export const nodeProblems = {
   /** The journal cannot take a new container. */
   "cni-unavailable": {},
   /** All packets, or a share of them, are lost between two nodes. */
-  "path-silent": { explainedBy: losesPackets },
+  "path-silent": { explainedBy: [...losesPackets, "machine-down"] },
   /** Large packets are lost between two nodes. */
   "path-mtu": { explainedBy: losesPackets },
   /** The node cannot read the answers to its probes. */

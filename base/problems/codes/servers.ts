@@ -17,7 +17,7 @@ export const serverProblems = {
   /** The etcd that the servers run has no quorum. */
   "etcd-no-quorum": { isForDoctor: true },
   /** A member of that etcd does not answer, or does not reach the leader. */
-  "etcd-member-down": { isForDoctor: true },
+  "etcd-member-down": { explainedBy: ["machine-down", "server-missing"], isForDoctor: true },
   /** The etcd at a member's address belongs to another cluster. */
   "etcd-member-foreign": { isForDoctor: true },
   /** This server's member does not run, and the server keeps starting it. */
@@ -33,7 +33,7 @@ export const serverProblems = {
   /** The join of a third server has stalled, and has left two voters. */
   "etcd-join-stalled": { isForDoctor: true },
   /** The fabric has fewer servers than it is meant to have. */
-  "servers-too-few": { isForDoctor: true },
+  "servers-too-few": {},
   /** etcd's database is full. */
   "etcd-full": { isForDoctor: true },
   /** The members have different data. */
@@ -44,8 +44,10 @@ export const serverProblems = {
   "etcd-restart-needed": { isForDoctor: true },
   /** A change of the cluster keeps failing. */
   "etcd-step-failing": { isForDoctor: true },
+  /** A machine is down with its server, its member of etcd and its node. */
+  "machine-down": {},
   /** An expected server has stopped, or cannot reach the store. */
-  "server-missing": {},
+  "server-missing": { explainedBy: ["machine-down"] },
   /** A server runs, but nodes cannot connect to it. */
   "server-unreachable": {},
   /** The servers collect the address plan from the nodes, and admit none meanwhile. */

@@ -8,6 +8,7 @@ const kindOfRow: ReadonlyMap<string, ProblemKind> = new Map([
   ["etcd", "store"],
   ["recovery", "store"],
   ["server", "server"],
+  ["servers", "server"],
   ["https", "certificate"],
   ["bgp", "bgp"],
   ["paths", "path"],

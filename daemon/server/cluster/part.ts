@@ -1,4 +1,4 @@
-/** The part behind `heddle server ls`, `leave` and `forget`, with the row and the metrics of the replicated store. */
+/** The part behind `heddle server ls`, `leave`, `forget` and `expect`, with the rows and the metrics of the replicated store. */
 import { type ComponentStatus, gauge, type Metric, problemRows } from "../../../api/index.ts";
 import { Runner } from "../../../base/clock/index.ts";
 import { count } from "../../../base/text/index.ts";
@@ -7,6 +7,7 @@ import { storePart } from "../parts/state.ts";
 import { serverWatchPart } from "../parts/watch.ts";
 import { replicationPart } from "../replication/part.ts";
 import { serverPart } from "../server-part.ts";
+import { IntendedServers } from "./intended-servers.ts";
 import { ServerCluster } from "./server-cluster.ts";
 
 /** A short interval is cheap, because a pass calls etcd only when it has to forget a server. */
@@ -15,12 +16,14 @@ const followEveryMs = 500;
 export const clusterPart = serverPart({
   name: "cluster",
   needs: { replication: replicationPart, storage: storePart, watch: serverWatchPart },
-  open({ clock, teardown, parts, onRolledBack }, { replication, storage, watch }) {
+  async open({ clock, teardown, parts, onRolledBack }, { replication, storage, watch }) {
     const delist = () => Promise.all(parts.hooks.map(async (hooks) => hooks.delist?.()));
     const onForgotten = () => {
       for (const hooks of parts.hooks) hooks.serverForgotten?.();
     };
-    const cluster = new ServerCluster({ replication, storage, watch, delist, onForgotten });
+    const intended = await IntendedServers.open(storage.store, clock);
+    teardown.add("intended servers", () => intended.close());
+    const cluster = new ServerCluster({ replication, storage, watch, intended, delist, onForgotten });
     let runner: Runner | undefined;
     const tend = (member: EtcdMember) => {
       // The open store has the previous authority, and cannot reach the new cluster.
@@ -33,7 +36,7 @@ export const clusterPart = serverPart({
         isRetired = true;
         onRolledBack?.("this server is no longer a member of etcd, and stops");
       };
-      runner = new Runner({ action: "forget removed servers", clock, intervalMs: followEveryMs, pass });
+      runner = new Runner({ action: "follow the members of etcd", clock, intervalMs: followEveryMs, pass });
       runner.request();
     };
     return {
@@ -42,7 +45,10 @@ export const clusterPart = serverPart({
         teardown.add("wait for a member", replication.withMember(tend));
         teardown.add("cluster", () => runner?.close());
       },
-      status: () => (replication.member ? rowsOf(replication.member) : []),
+      status: () => [
+        ...(replication.member ? rowsOf(replication.member) : []),
+        ...problemRows("servers", cluster.problems()),
+      ],
       metrics: () => (replication.member ? metricsOf(replication.member, cluster) : []),
     };
   },
@@ -53,15 +59,13 @@ function rowsOf(member: EtcdMember): ComponentStatus[] {
   const view = member.lastView;
   if (problems.length > 0 || !view) return problemRows("etcd", problems);
   const learners = view.members.filter(({ isLearner }) => isLearner).length;
-  const roles = [
-    count(view.members.length - learners, "voter"),
-    ...(learners > 0 ? [count(learners, "learner")] : []),
-  ];
+  const details = { voters: view.members.length - learners, learners, lossesSurvived: view.lossesSurvived };
+  const roles = [count(details.voters, "voter"), ...(learners > 0 ? [count(learners, "learner")] : [])];
   const survives =
     view.lossesSurvived > 0
       ? `survives the loss of ${count(view.lossesSurvived, "server")}`
       : "three servers would survive the loss of one";
-  return [{ name: "etcd", state: "ok", summary: `${roles.join(" and ")}; ${survives}` }];
+  return [{ name: "etcd", state: "ok", summary: `${roles.join(" and ")}; ${survives}`, details }];
 }
 
 function metricsOf(member: EtcdMember, cluster: ServerCluster): Metric[] {

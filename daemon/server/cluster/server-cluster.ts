@@ -3,18 +3,23 @@
  * them: a server whose member was removed stops listing itself, and the others then forget it. A removal therefore has
  * one step, and a kill cannot leave it half done.
  */
+
 import type { ClusterBackend, ServerList } from "../../../api/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
+import { describeProblem, type Problem } from "../../../base/problems/index.ts";
+import { count } from "../../../base/text/index.ts";
 import type { ClusterView, EtcdMember } from "../../../etcd/index.ts";
 import type { Replication } from "../replication/replication.ts";
 import type { ServerWatch } from "../reports/server-watch.ts";
 import type { ServerStore } from "../server-store.ts";
+import type { IntendedServers } from "./intended-servers.ts";
 import { plainList, replicatedList, serverOfMember } from "./server-list.ts";
 
 export interface ClusterParts {
   readonly replication: Pick<Replication, "member">;
   readonly storage: Pick<ServerStore, "shared">;
   readonly watch: Pick<ServerWatch, "roster" | "store">;
+  readonly intended: IntendedServers;
   /** Removes this server from the service `consul`. */
   readonly delist: () => Promise<unknown>;
   readonly onForgotten: () => void;
@@ -35,15 +40,51 @@ export class ServerCluster implements ClusterBackend {
   }
 
   async list(): Promise<ServerList> {
-    const { member } = this.#parts.replication;
-    if (!member)
-      return plainList(
-        this.#parts.watch.store(),
-        this.#parts.storage.shared,
-        this.#parts.watch.roster.list(),
+    const {
+      replication: { member },
+      watch,
+      storage,
+      intended,
+    } = this.#parts;
+    if (!member && storage.shared) return plainList(watch.store(), true, watch.roster.list());
+    const view = await member?.members();
+    const servers = watch.roster.list();
+    return {
+      ...(view ? replicatedList(view, servers, []) : plainList(watch.store(), false, servers)),
+      intended: intended.count,
+      problems: [...(member?.problems(view) ?? []), ...this.problems(view)].map(describeProblem),
+    };
+  }
+
+  /** Returns the problems with the number of servers. */
+  problems(view = this.#parts.replication.member?.lastView): readonly Problem[] {
+    const servers = this.#count(view);
+    return servers === undefined ? [] : this.#parts.intended.problems(servers);
+  }
+
+  async expect(servers: number): Promise<void> {
+    const current = this.#count(await this.#parts.replication.member?.members());
+    const refused = (why: string) =>
+      new FabricError("ETCD_CHANGE_REFUSED", `expect ${count(servers, "server")}: ${why}`);
+    if (current === undefined)
+      throw refused("the store is your own etcd or Consul, or has no quorum; see `heddle server ls`");
+    if (servers < current)
+      throw refused(
+        `the fabric has ${current}; remove one with \`heddle server leave\` or \`heddle forget NAME\``,
       );
-    const view = await member.members();
-    return replicatedList(view, this.#parts.watch.roster.list(), member.problems(view));
+    const { membersMax } = (await import("../../../etcd/index.ts")).memberLimits;
+    if (servers > membersMax) throw refused(`the maximum is ${membersMax}; choose a smaller number`);
+    await this.#parts.intended.set(servers);
+  }
+
+  /** Counts running and missing servers. Returns undefined if that is unknown, or the operator runs the store. */
+  #count(view: ClusterView | undefined): number | undefined {
+    const { storage, watch } = this.#parts;
+    if (!storage.shared) return 1;
+    if (!view?.hasQuorum) return undefined;
+    // The younger of two voters is no member for a moment, while it becomes a learner.
+    const present = watch.roster.list().filter(({ state }) => state === "present");
+    return Math.max(view.members.length, present.length);
   }
 
   recent(): ServerList | undefined {
@@ -84,7 +125,11 @@ export class ServerCluster implements ClusterBackend {
     }
     this.#leaving += 1;
     try {
+      const { intended } = this.#parts;
+      const remaining = member.isRemoved ? intended.count : Math.max(1, intended.count - 1);
       await member.leave();
+      // The other members still serve this process. If they do not, the status names the command that lowers the number.
+      await intended.set(remaining).catch(() => undefined);
       await this.follow(member);
     } finally {
       this.#leaving -= 1;
@@ -100,6 +145,7 @@ export class ServerCluster implements ClusterBackend {
       await this.#delisting;
       return;
     }
+    await this.#noteGrowth(member);
     const retired = (view: ClusterView | undefined) => {
       const servers = view?.hasQuorum ? roster.list() : [];
       const kept = view?.members.map((each) => serverOfMember(each, servers));
@@ -108,5 +154,17 @@ export class ServerCluster implements ClusterBackend {
     if (retired(known ?? member.lastView).length === 0) return;
     // The last view may be older than a join.
     for (const { id } of retired(known ?? (await member.members()))) await roster.forget(id);
+  }
+
+  async #noteGrowth(member: EtcdMember): Promise<void> {
+    const { watch, intended } = this.#parts;
+    const running = (view: ClusterView | undefined) => {
+      const servers = view?.hasQuorum ? watch.roster.list() : [];
+      return view?.members.filter((each) => serverOfMember(each, servers)?.state === "present").length ?? 0;
+    };
+    if (running(member.lastView) <= intended.count) return;
+    // The last view may be older than a leave, which lowers the number after the removal.
+    const servers = running(await member.members());
+    if (servers > intended.count) await intended.set(servers);
   }
 }

@@ -1,36 +1,64 @@
 /** Deletes a server's member of etcd. No server of this data directory may run meanwhile. */
+
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { systemClock } from "../../../base/clock/index.ts";
-import { etcdPhase, isOnlyVoter, purgeEtcd, stopEtcd } from "../../../etcd/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import { etcdPhase, InspectedMember, isOnlyVoter, purgeEtcd, stopEtcd } from "../../../etcd/index.ts";
 import { joinRecordPath, memberDirectory, writeJoinRecord } from "./join-record.ts";
 
+export interface PurgeRequest {
+  /** `keep` and `delete` are the operator's words. Without either, the data goes only if the cluster no longer needs it. */
+  readonly data: "keep" | "delete" | undefined;
+  readonly isDryRun: boolean;
+}
+
+/** Asks the members. @throws ETCD_CHANGE_REFUSED if this server votes and other servers answer */
+export async function assertMayDeleteMember(dataDir: string): Promise<void> {
+  const member = await inspect(dataDir);
+  const others = member?.role === "voter" ? member.answeringOthers : [];
+  if (others.length === 0) return;
+  const fix = member?.view.hasQuorum
+    ? "run `heddle server leave` first"
+    : "first repair the quorum, as `heddle server ls` advises, and run `heddle server leave`";
+  throw new FabricError(
+    "ETCD_CHANGE_REFUSED",
+    `delete this server's data: it votes in the etcd that it shares with ${others.join(", ")}; ${fix}`,
+  );
+}
+
 /**
- * `heddle down --purge`: ends etcd and deletes the member, and returns these steps. The only voter keeps its data, because
- * that is the fabric's store. The marker of the store stays too, so that the next start does not found another fabric.
+ * `heddle down --purge`: ends etcd, deletes the member if that is requested or harmless, and returns these steps. The only
+ * voter always keeps its data, because that is the fabric's store. The marker of the store stays too, so that the next start
+ * does not found another fabric.
  */
 export async function purgeMember(
   dataDir: string,
-  { isDryRun, keepsData }: { readonly isDryRun: boolean; readonly keepsData: boolean },
+  { data, isDryRun }: PurgeRequest,
 ): Promise<readonly string[]> {
   const directory = memberDirectory(dataDir);
-  if (keepsData || isOnlyVoter(directory)) {
-    if (!isDryRun) await stopEtcd(directory, systemClock);
-    return [
-      "stop etcd",
-      ...(keepsData ? [] : [`# ${directory} stays, because no other server votes in etcd`]),
-    ];
+  const isOnly = isOnlyVoter(directory);
+  const isNeeded = async () => (await inspect(dataDir))?.role !== "none";
+  const isKept = data === "keep" || (data === "delete" ? isOnly : await isNeeded());
+  if (!isDryRun) await stopEtcd(directory, systemClock);
+  if (isKept) {
+    const why = isOnly
+      ? "no other server votes in etcd"
+      : "this server is a member of etcd; start Heddle again, or remove this server with `heddle forget NAME` on another one";
+    return ["stop etcd", ...(data === "keep" ? [] : [`# ${directory} stays, because ${why}`])];
   }
   if (!isDryRun) {
-    await stopEtcd(directory, systemClock);
     writeJoinRecord(dataDir, {});
     await purgeEtcd(directory, systemClock);
   }
-  return [
-    "stop etcd",
-    `rm -r ${directory}`,
-    "# if `heddle server ls` on another server still lists this one, run `heddle server forget NAME` there",
-  ];
+  const listed =
+    "# if `heddle server ls` on another server still lists this one, run `heddle forget NAME` there";
+  return ["stop etcd", `rm -r ${directory}`, ...(data === "delete" ? [listed] : [])];
+}
+
+/** Returns undefined if the member's record cannot be read. */
+function inspect(dataDir: string): Promise<InspectedMember | undefined> {
+  return InspectedMember.open(memberDirectory(dataDir), systemClock).catch(() => undefined);
 }
 
 /** True if the cluster has removed the member of this data directory. @throws ETCD_MEMBER_STATE */

@@ -1,0 +1,101 @@
+/**
+ * `heddle forget NAME…`: does what `heddle recover finish --gone`, `heddle server forget` and `heddle node forget` do, as far
+ * as each machine needs it. After a failure, the same command continues with what is left.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { ApiClient, ServerList } from "../../api/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { connect, connectServer, isLocal } from "../connection.ts";
+import type { RemoteOptions } from "../options.ts";
+import { print } from "../print.ts";
+import { changeTimeoutMs } from "./servers.ts";
+
+type ForgetOptions = RemoteOptions & { readonly force?: boolean };
+
+/** A machine that was lost a moment ago counts as running for less than this. */
+const deathWaitMs = 20_000;
+const pollMs = 500;
+
+export async function forget(given: readonly string[], options: ForgetOptions): Promise<void> {
+  const { force = false } = options;
+  // An agent has no server during a recovery, so the server of this host comes first.
+  const client = (isLocal(options) ? connectServer : connect)({ ...options, timeoutMs: changeTimeoutMs });
+  const listServers = () => client.json<ServerList>("GET", "/v1/heddle/servers");
+  const { servers, hasQuorum } = await listServers();
+  if (!hasQuorum) throw refused(given, "the store has no quorum; `heddle server ls` names the first step");
+  const nodes = await client.nodes();
+  const machines = [...new Set(given.map((name) => name.toLowerCase()))].map((name) => ({
+    name,
+    server: servers.find((each) => each.name.toLowerCase() === name),
+    node: nodes.find((each) => each.name.toLowerCase() === name),
+  }));
+  const unknown = machines.find(({ server, node }) => !server && !node);
+  if (unknown)
+    throw new FabricError(
+      "DAEMON_SERVER_NOT_FOUND",
+      `forget ${JSON.stringify(unknown.name)}: no server and no node has this name; see \`heddle server ls\` and \`heddle node ls\``,
+    );
+  const gone = machines.flatMap(({ node }) => node?.name ?? []);
+  const steps = await finishRecovery(client, gone, force);
+  for (const { name, server, node } of machines) {
+    if (server) {
+      await forgetServer(client, name);
+      steps.push(`removed server ${server.name}${server.etcd ? " and its member of etcd" : ""}`);
+    }
+    if (!node) continue;
+    if (await hasStopped(client, node.name)) {
+      await client.forgetNode(node.name, { force });
+      steps.push(
+        `removed node ${node.name}: its addresses ${force ? "are free" : "become free within 24 hours"}`,
+      );
+    } else if (server) steps.push(`node ${node.name} stays, because its agent is running`);
+    else
+      throw refused([name], "its agent is running; switch the machine off, or run `heddle node leave` there");
+  }
+  const { problems } = await listServers();
+  print(options, { forgotten: given, steps, problems }, () =>
+    [...steps, ...problems.map((each) => `problem: ${each}`)].join("\n"),
+  );
+}
+
+/** Waits for the reports of the nodes that still run. Returns the step; none without a recovery. */
+async function finishRecovery(client: ApiClient, gone: readonly string[], force: boolean): Promise<string[]> {
+  for (; ; await sleep(pollMs)) {
+    // Only the socket of a server has this route.
+    const report = await client.recovery().catch(() => undefined);
+    if (report?.phase !== "gathering") return [];
+    if (!force)
+      throw refused(
+        gone,
+        `a recovery is in progress, whose end frees their addresses; if none of their containers runs, add --force`,
+      );
+    const running = report.nodes.find(({ node, hasLeft }) => !hasLeft && gone.includes(node));
+    if (running)
+      throw refused([running.node], "its agent has reported to this recovery; see `heddle recover status`");
+    if (report.waitMs === undefined || report.missing.every((node) => gone.includes(node))) break;
+  }
+  await client.finishRecovery(gone);
+  return ["finished the recovery: the other nodes keep their addresses"];
+}
+
+/** The servers forget one whose member is gone by themselves, as after `heddle recover quorum`. */
+async function forgetServer(client: ApiClient, name: string): Promise<void> {
+  await client
+    .send("DELETE", `/v1/heddle/servers/${encodeURIComponent(name)}`)
+    .catch(async (error: unknown) => {
+      const { servers } = await client.json<ServerList>("GET", "/v1/heddle/servers");
+      const isListed = servers.some((server) => server.name.toLowerCase() === name);
+      if (isListed || !isFabricError(error, "DAEMON_SERVER_NOT_FOUND")) throw error;
+    });
+}
+
+async function hasStopped(client: ApiClient, node: string): Promise<boolean> {
+  const endMs = performance.now() + deathWaitMs;
+  for (; performance.now() < endMs; await sleep(pollMs))
+    if (!(await client.nodes()).some(({ name, alive }) => name === node && alive)) return true;
+  return false;
+}
+
+function refused(names: readonly string[], why: string): FabricError {
+  return new FabricError("CLI_FORGET_REFUSED", `forget ${names.join(", ")}: ${why}`);
+}

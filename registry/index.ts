@@ -160,7 +160,9 @@ export { Registry } from "./registry.ts";
 export { RegistryWriter } from "./registry-writer.ts";
 export { isResourcePath, providesMeta } from "./resource/resource-paths.ts";
 export { AutopilotSettings } from "./servers/autopilot-settings.ts";
+export { pulseLimits } from "./servers/pulse-limits.ts";
 export { ServerPresence } from "./servers/server-presence.ts";
+export { ServerPulse } from "./servers/server-pulse.ts";
 export { consulServerPort, type ServerRecord, serverService } from "./servers/server-record.ts";
 export {
   AddressAssigner,

@@ -11,6 +11,8 @@ export const checksPrefix = "catalog/checks/";
 const coordinatesPrefix = "catalog/coordinates/";
 export const livePrefix = "live/";
 export const serversPrefix = "servers/";
+/** The registry does not load the pulses of servers, so they wake no reader. */
+export const pulsesPrefix = "pulses/";
 export const kvPrefix = "kv/";
 export const kvTtlPrefix = "kv-ttl/";
 export const historyPrefix = "kv-history/";
@@ -35,6 +37,10 @@ const assignedPrefix = `${serviceAddressPrefix}names/`;
 
 export function nodeKey(node: string): string {
   return nodesPrefix + encodeSegment(node);
+}
+
+export function pulseKey(id: string): string {
+  return pulsesPrefix + id;
 }
 
 export function liveKey(node: string): string {

@@ -32,6 +32,7 @@ import { queryNameBytesMax } from "./query/query-index.ts";
 import { queriesMax, queryBytesMax } from "./query/query-writer.ts";
 import { regexStepsMax } from "./regex/pattern-steps.ts";
 import { resourceDepthMax, resourcePathBytesMax, resourcePathsMax } from "./resource/resource-paths.ts";
+import { pulseLimits } from "./servers/pulse-limits.ts";
 import { serverLeaveMaxMs, serverTtlMs } from "./servers/server-presence.ts";
 import { serviceAddressesMax, serviceAddressHoldMs, virtualPortsMax } from "./service-addresses/index.ts";
 import {
@@ -97,6 +98,7 @@ export const registryLimits = {
   endsInFlightMax,
   serverTtlMs,
   serverLeaveMaxMs,
+  ...pulseLimits,
   serviceAddressesMax,
   serviceAddressHoldMs,
   virtualPortsMax,

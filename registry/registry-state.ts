@@ -10,7 +10,7 @@ import type { StoreEvent, StoreItem } from "../store/index.ts";
 import { AclState } from "./acl/acl-state.ts";
 import type { BatchChanges, MarkedTopic } from "./batch-changes.ts";
 import { CatalogState, fold } from "./catalog/catalog-state.ts";
-import { decodeLiveSince } from "./catalog/change-time.ts";
+import { decodeLive } from "./catalog/change-time.ts";
 import { compactCheck, compactNode, compactService } from "./catalog/compact-entries.ts";
 import { EntryList } from "./catalog/entry-list.ts";
 import { ChangeRecorder } from "./change/change-recorder.ts";
@@ -186,7 +186,7 @@ export class RegistryState {
           node: parts.node,
           alive: true,
           revision: item.createRevision,
-          changedAtMs: decodeLiveSince(item.value),
+          changedAtMs: decodeLive(item.value).sinceMs,
           ...(item.lease !== undefined && { lease: item.lease }),
         });
         return true;

@@ -9,7 +9,7 @@ import { FabricError } from "../base/errors/index.ts";
 import { Quota } from "../base/queue/index.ts";
 import { readAll, type Store, type Write } from "../store/index.ts";
 import { CatalogWriter } from "./catalog/catalog-writer.ts";
-import { encodeLiveSince, withChangeTime } from "./catalog/change-time.ts";
+import { encodeLive, withChangeTime } from "./catalog/change-time.ts";
 import { decodeCheck, encodeCheck, encodeService } from "./codec.ts";
 import { writeCoordinate } from "./coordinate/coordinate-writer.ts";
 import { EventWriter, eventsMax } from "./event/event-writer.ts";
@@ -155,11 +155,11 @@ export class RegistryWriter implements RegistryWrites {
     return this.#put(node, { full: false, services: [], checks: [{ ...stored, status, output }] });
   }
 
-  async setLive(node: string, lease: string): Promise<WriteResult> {
+  async setLive(node: string, lease: string, pulse?: string): Promise<WriteResult> {
     const sinceMs = this.#registry.isLive(node)
       ? this.#registry.checkOfNode(node, livenessCheckId)?.changedAtMs
       : this.#clock.wallMs();
-    const put: Write = { op: "put", key: liveKey(node), value: encodeLiveSince(sinceMs), lease };
+    const put: Write = { op: "put", key: liveKey(node), value: encodeLive({ sinceMs, pulse }), lease };
     return this.#seen(await this.#catalog.writeBelow(node, undefined, [put]));
   }
 

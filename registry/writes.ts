@@ -82,8 +82,11 @@ export interface RegistryWrites {
   deregisterCheck(node: string, id: string): Promise<WriteResult>;
   /** @throws REGISTRY_CHECK_NOT_FOUND */
   updateCheck(node: string, id: string, status: CheckStatus, output: string): Promise<WriteResult>;
-  /** Marks the node alive while the lease exists. @throws REGISTRY_NODE_NOT_FOUND, STORE_LEASE_NOT_FOUND */
-  setLive(node: string, lease: string): Promise<WriteResult>;
+  /**
+   * Marks the node alive while the lease exists, and the server's pulse if one is given.
+   * @throws REGISTRY_NODE_NOT_FOUND, STORE_LEASE_NOT_FOUND
+   */
+  setLive(node: string, lease: string, pulse?: string): Promise<WriteResult>;
   clearLive(node: string): Promise<WriteResult>;
   /**
    * Accepts at most one of cas, acquire and release. @throws REGISTRY_VALUE_TOO_LARGE, REGISTRY_KEY_INVALID,

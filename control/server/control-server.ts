@@ -30,6 +30,7 @@ import {
   type TrustEvent,
 } from "./listen/secure-listener.ts";
 import { JoinQueue } from "./session/join-queue.ts";
+import type { Pulse } from "./session/liveness.ts";
 import { askNode, type QuestionOrder } from "./session/node-questions.ts";
 import { ReportSender } from "./session/report-sender.ts";
 import { keepReturningNodes } from "./session/returning-nodes.ts";
@@ -62,6 +63,8 @@ export interface ControlServerOptions {
   /** Removes a node at its own request; absent: such requests are refused. */
   readonly leave?: (node: string, epoch: number) => Promise<void>;
   readonly store: Store;
+  /** Holds the liveness of nodes on a shared store. */
+  readonly pulse?: Pulse;
   /** Serves HTTP API requests forwarded by agents. */
   readonly http: HttpHandler;
   readonly clock: Clock;
@@ -280,6 +283,7 @@ export class ControlServer {
       deadlines: this.#deadlines,
       joins: new JoinQueue(this.#limits.joinsMax),
       limits: this.#limits,
+      pulse: options.pulse,
       onReport: options.onReport,
       joined: (stream, session) => {
         this.#admission.passed(stream.caller.address);

@@ -23,12 +23,20 @@ export function withoutChangeTime(stored: CheckRecord): CheckRecord {
   return check;
 }
 
-/** Returns the value of a node's liveness key: the time since which the node is alive. Earlier releases leave it empty. */
-export function encodeLiveSince(sinceMs: number | undefined): Uint8Array {
-  return Buffer.from(sinceMs === undefined ? "" : String(Math.floor(sinceMs)));
+/** The value of a node's liveness key. Earlier releases leave out either part, and read no time beside a pulse. */
+export interface LiveRecord {
+  /** Time since which the node is alive. */
+  readonly sinceMs: number | undefined;
+  /** The pulse of the server that holds the key (servers/server-pulse.ts). */
+  readonly pulse: string | undefined;
 }
 
-export function decodeLiveSince(value: Uint8Array): number | undefined {
-  const text = Buffer.from(value).toString();
-  return /^\d{1,15}$/.test(text) ? Number(text) : undefined;
+export function encodeLive({ sinceMs, pulse }: LiveRecord): Uint8Array {
+  const since = sinceMs === undefined ? "" : String(Math.floor(sinceMs));
+  return Buffer.from(pulse === undefined ? since : `${since} ${pulse}`);
+}
+
+export function decodeLive(value: Uint8Array): LiveRecord {
+  const [since = "", pulse] = Buffer.from(value).toString().split(" ");
+  return { sinceMs: /^\d{1,15}$/.test(since) ? Number(since) : undefined, pulse };
 }

@@ -1,13 +1,15 @@
 /**
- * Keeps the record of this server in the store while it runs. On a shared store the record has a lease, so that it
- * disappears when the server dies or loses the store. An embedded store has one server, which replaces the record of
- * its predecessor and writes nothing more.
+ * Keeps the record of this server in the store while it runs. On a shared store the record has a lease and names
+ * the server's pulse, so that it disappears when the server dies or loses the store. An embedded store has one server,
+ * which replaces the record of its predecessor and writes nothing more.
  */
 import { type Clock, pause, waitAtMost } from "../../base/clock/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import type { Store } from "../../store/index.ts";
 import { serverKey, serversPrefix } from "../keys.ts";
 import type { RegistryReads } from "../reads.ts";
+import { pulseLimits } from "./pulse-limits.ts";
+import type { ServerPulse } from "./server-pulse.ts";
 import { encodeServer, type ServerRecord } from "./server-record.ts";
 
 /** Time for which a dead server stays listed. */
@@ -21,16 +23,25 @@ export interface ServerPresenceOptions {
   /** True if other servers may use the same store. */
   readonly shared: boolean;
   readonly registry: Pick<RegistryReads, "servers">;
+  readonly pulse?: Pick<ServerPulse, "id" | "holdsRecords">;
   readonly clock: Clock;
   /** Called for the first of consecutive failures. The write is retried. */
   readonly onFailure: (error: unknown) => void;
+}
+
+interface PresenceLease {
+  readonly id: string;
+  /** As requested. */
+  readonly ttlMs: number;
+  /** The record that was written under this lease. */
+  written?: ServerRecord;
 }
 
 export class ServerPresence {
   readonly #options: ServerPresenceOptions;
   #ending = new AbortController();
   #running: Promise<void> = Promise.resolve();
-  #lease: string | undefined;
+  #lease: PresenceLease | undefined;
   #isFailing = false;
   #isShared: boolean;
   #server: ServerRecord | undefined;
@@ -40,9 +51,14 @@ export class ServerPresence {
     this.#isShared = options.shared;
   }
 
-  /** Resolves after the first attempt. Never rejects: a server that cannot write can still answer reads. */
+  /**
+   * Writes the record, in place of that of an earlier call. Resolves after the first attempt. Never rejects: a server that
+   * cannot write can still answer reads.
+   */
   async announce(server: ServerRecord): Promise<void> {
     this.#server = server;
+    this.#ending.abort();
+    this.#ending = new AbortController();
     const { signal } = this.#ending;
     const first = this.#running.then(() => this.#attempt(server));
     this.#running = first.then(() => this.#repeat(server, signal));
@@ -52,15 +68,13 @@ export class ServerPresence {
   /** Gives the record a lease, because the store has become shared. Never rejects. */
   async share(): Promise<void> {
     this.#isShared = true;
-    this.#ending.abort();
-    this.#ending = new AbortController();
     if (this.#server) await this.announce(this.#server);
   }
 
   async close(): Promise<void> {
     const { store, clock } = this.#options;
     this.#ending.abort();
-    const leaving = this.#running.then(() => (this.#lease ? store.revokeLease(this.#lease) : undefined));
+    const leaving = this.#running.then(() => (this.#lease ? store.revokeLease(this.#lease.id) : undefined));
     // The lease expires by itself if the store does not respond.
     await waitAtMost(clock, serverLeaveMaxMs, leaving).catch(() => undefined);
   }
@@ -85,28 +99,32 @@ export class ServerPresence {
   }
 
   async #write(server: ServerRecord): Promise<void> {
-    const { store, registry } = this.#options;
-    const put = { op: "put", key: serverKey(server.id), value: encodeServer(server) } as const;
+    const { store, registry, pulse } = this.#options;
+    const put = (record: ServerRecord) =>
+      ({ op: "put", key: serverKey(record.id), value: encodeServer(record) }) as const;
     if (!this.#isShared) {
-      await store.txn({ success: [{ op: "deletePrefix", prefix: serversPrefix }, put] });
+      await store.txn({ success: [{ op: "deletePrefix", prefix: serversPrefix }, put(server)] });
       return;
     }
-    const previous = this.#lease;
-    this.#lease = await this.#renewedLease();
-    if (this.#lease === previous && registry.servers().some(({ id }) => id === server.id)) return;
-    await store.txn({ success: [{ ...put, lease: this.#lease }] });
+    const lease = await this.#renewedLease(pulse?.holdsRecords ? pulseLimits.heldTtlMs : serverTtlMs);
+    if (lease.written === server && registry.servers().some(({ id }) => id === server.id)) return;
+    await store.txn({
+      success: [{ ...put({ ...server, ...(pulse && { pulse: pulse.id }) }), lease: lease.id }],
+    });
+    lease.written = server;
   }
 
-  async #renewedLease(): Promise<string> {
+  async #renewedLease(ttlMs: number): Promise<PresenceLease> {
     const { store } = this.#options;
-    if (this.#lease !== undefined) {
+    if (this.#lease?.ttlMs === ttlMs) {
       try {
-        await store.keepAlive(this.#lease);
+        await store.keepAlive(this.#lease.id);
         return this.#lease;
       } catch (error) {
         if (!isFabricError(error, "STORE_LEASE_NOT_FOUND")) throw error;
       }
     }
-    return (await store.grantLease(serverTtlMs)).id;
+    this.#lease = { id: (await store.grantLease(ttlMs)).id, ttlMs };
+    return this.#lease;
   }
 }

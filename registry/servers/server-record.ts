@@ -24,6 +24,8 @@ export interface ServerRecord {
   /** Absent for release 0.2.0. */
   readonly capabilities?: readonly string[];
   readonly startedAtMs: number;
+  /** Id of the process's pulse; absent on an embedded store and before release 0.7.0. */
+  readonly pulse?: string;
 }
 
 export type ServerEntry = ServerRecord & Indexes;
@@ -34,6 +36,7 @@ const serverSchema = nodeSchema.pick({ id: true, name: true, address: true, data
   version: z.string(),
   capabilities: z.array(z.string()).exactOptional(),
   startedAtMs: z.number(),
+  pulse: z.string().exactOptional(),
 });
 
 export function encodeServer(server: ServerRecord): Uint8Array {

@@ -1,8 +1,10 @@
 /** The fabric of the production guide: its main job, who may do what, and the loss of a server. The tests build on each other. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import type { FabricStatus } from "../../api/index.ts";
+import { sendSignal } from "../../base/process/index.ts";
 import type { Host } from "../lab/host.ts";
 import { askApi } from "../lab/local-api.ts";
 import { openProduction, type ProductionCluster } from "../lab/production-fabric.ts";
@@ -62,4 +64,22 @@ test("after the loss of the first server, the node writes and attaches container
     .poll(() => cluster.http(s1, "GET", "/v1/kv/drill?raw"), { interval: 250 })
     .toMatchObject({ body: "passed" });
   await expect.poll(() => problemsAt(s1), { interval: 500 }).toEqual([]);
+});
+
+test("a pause of all members costs no node its health or its lock, and a machine that died in it goes down", async () => {
+  const get = async (path: string) => JSON.parse((await cluster.http(s2, "GET", `/v1/${path}`)).body);
+  const session = JSON.parse((await cluster.http(n1, "PUT", "/v1/session/create", "{}")).body).ID;
+  expect(await cluster.http(n1, "PUT", `/v1/kv/lock?acquire=${session}`)).toMatchObject({ body: "true" });
+  const health = () => Promise.all(["n1", "s2", "s3"].map((node) => get(`health/node/${node}`)));
+  const before = await health();
+  const members = cluster.fabric.servers.map((host) => cluster.fabric.etcdPid(host) as number);
+  for (const pid of members) sendSignal(pid, "SIGSTOP");
+  await setTimeout(11_000);
+  await cluster.fabric.kill(s1);
+  for (const pid of members) sendSignal(pid, "SIGCONT");
+  await expect
+    .poll(() => get("health/state/critical"), { interval: 250, timeout: 30_000 })
+    .toMatchObject([{ Node: "s1" }]);
+  expect(await health()).toEqual(before);
+  expect(await get("kv/lock")).toMatchObject([{ Session: session }]);
 });

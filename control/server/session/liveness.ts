@@ -1,9 +1,10 @@
 /**
- * A node is alive while the key `live/<node>` exists, which is while its lease is renewed. The agent's heartbeats renew
- * the lease, not a timer of the server, so a server with a dead agent lets it expire.
+ * A node is alive while the key `live/<node>` exists. Each session has its own lease, and moves the key to it. The agent's
+ * heartbeats renew the lease, not a timer of the server. A goodbye deletes the key immediately. After a broken stream the
+ * key stays for some seconds, because the agent usually reconnects within one.
  *
- * A broken stream leaves the key to its TTL, because the agent usually reconnects within a second. A goodbye deletes it
- * immediately. Each session has its own lease, and moves the key to it.
+ * In an embedded store, the end of the lease marks the node as down. A shared store also ends leases when it has stalled.
+ * The lease is long there, the key names the server's pulse, and the servers decide (registry/servers/reaper.ts).
  *
  * A delayed join can write the key under its own lease after its agent has moved to another server, and would delete
  * the key when that lease ends. Each heartbeat therefore checks the key's lease, and moves the key back if necessary.
@@ -14,15 +15,24 @@
  */
 import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
-import type { RegistryReads, RegistryWrites } from "../../../registry/index.ts";
+import {
+  pulseLimits,
+  type RegistryReads,
+  type RegistryWrites,
+  type ServerPulse,
+} from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
+
+export type Pulse = Pick<ServerPulse, "id" | "holdsRecords" | "sinceRenewalMs" | "release">;
 
 export interface LivenessOptions {
   readonly store: Pick<Store, "grantLease" | "keepAlive" | "revokeLease">;
   readonly writer: Pick<RegistryWrites, "setLive">;
   readonly registry: Pick<RegistryReads, "liveness">;
   readonly clock: Clock;
+  /** TTL of the lease while no pulse holds the key. */
   readonly ttlMs: number;
+  readonly pulse?: Pulse | undefined;
   /** Checks that the node lease is still valid; called after each write of the key. @throws IPAM_STALE_EPOCH */
   readonly confirm: () => Promise<void>;
   readonly onFailure: (error: unknown) => void;
@@ -47,7 +57,10 @@ export class Liveness {
   readonly #options: LivenessOptions;
   readonly #node: string;
   #lease: string | undefined;
+  /** The pulse that the key names under this lease. */
+  #holder: Pulse | undefined;
   #renewedAtMs = 0;
+  #heartbeatAtMs = 0;
   /** Cleared when it has settled, so that it does not reach V8's old generation. */
   #renewal: Promise<void> | undefined;
   #ended = false;
@@ -59,11 +72,14 @@ export class Liveness {
 
   /** Marks the node as alive. @throws errors of the store and the registry */
   async start(): Promise<void> {
-    const { store, writer, clock, ttlMs } = this.#options;
-    this.#renewedAtMs = clock.monotonicMs();
-    const lease = await store.grantLease(ttlMs);
-    this.#lease = lease.id;
-    await this.#write(writer, lease.id);
+    this.#heartbeatAtMs = this.#options.clock.monotonicMs();
+    try {
+      await this.#replaceLease();
+    } catch (error) {
+      // The key may have been written.
+      this.#release();
+      throw error;
+    }
   }
 
   /** True after `stop`. The lease may keep the node alive for the rest of its TTL. */
@@ -76,17 +92,17 @@ export class Liveness {
   }
 
   /**
-   * Time since the last lease renewal. If renewals fail, the node will count as dead although its agent sends
-   * heartbeats.
+   * Time since the last renewal of the lease, or of the pulse that holds the key. If renewals fail, the node will count
+   * as dead although its agent sends heartbeats.
    */
   get sinceRenewalMs(): number {
-    return this.#options.clock.monotonicMs() - this.#renewedAtMs;
+    return this.#holder?.sinceRenewalMs ?? this.#options.clock.monotonicMs() - this.#renewedAtMs;
   }
 
   /** Handles a heartbeat of the agent. Never rejects. */
   heartbeat(): void {
-    const { clock, ttlMs } = this.#options;
-    const isDue = clock.monotonicMs() - this.#renewedAtMs >= ttlMs / 3;
+    this.#heartbeatAtMs = this.#options.clock.monotonicMs();
+    const isDue = this.#heartbeatAtMs - this.#renewedAtMs >= this.#renewEveryMs();
     if (this.#renewal || this.#ended || !(isDue || this.#lacksKey())) return;
     this.#renewal = this.#renew()
       .catch(this.#options.onFailure)
@@ -95,15 +111,43 @@ export class Liveness {
       });
   }
 
-  /** With `goodbye` the node is dead on return, otherwise when its lease expires. */
+  /** With `goodbye` the node is dead on return, otherwise some seconds after its last heartbeat. */
   async stop(goodbye: boolean): Promise<void> {
     this.#ended = true;
     await this.#renewal;
+    this.#release();
     if (goodbye && this.#lease !== undefined) await this.#options.store.revokeLease(this.#lease);
   }
 
-  async #write(writer: LivenessOptions["writer"], lease: string): Promise<void> {
-    await writer.setLive(this.#node, lease);
+  #release(): void {
+    if (this.#lease !== undefined) this.#holder?.release(this.#lease, this.#heartbeatAtMs);
+  }
+
+  #wantedHolder(): Pulse | undefined {
+    const { pulse } = this.#options;
+    return pulse?.holdsRecords ? pulse : undefined;
+  }
+
+  /** A long lease is replaced at once when a server of an earlier release has started. */
+  #renewEveryMs(): number {
+    if (!this.#holder) return this.#options.ttlMs / 3;
+    return this.#holder.holdsRecords ? pulseLimits.heldTtlMs / 3 : 0;
+  }
+
+  async #replaceLease(): Promise<void> {
+    const { store, clock, ttlMs } = this.#options;
+    const holder = this.#wantedHolder();
+    const atMs = clock.monotonicMs();
+    const { id } = await store.grantLease(holder ? pulseLimits.heldTtlMs : ttlMs);
+    this.#release();
+    this.#lease = id;
+    this.#holder = holder;
+    this.#renewedAtMs = atMs;
+    await this.#write(id);
+  }
+
+  async #write(lease: string): Promise<void> {
+    await this.#options.writer.setLive(this.#node, lease, this.#holder?.id);
     await this.#options.confirm();
   }
 
@@ -112,16 +156,16 @@ export class Liveness {
   }
 
   async #renew(): Promise<void> {
-    const { store, clock, writer, registry } = this.#options;
+    const { store, clock } = this.#options;
+    if (this.#lease === undefined || this.#holder !== this.#wantedHolder()) return this.#replaceLease();
     const atMs = clock.monotonicMs();
     try {
-      if (this.#lease === undefined) return;
       await store.keepAlive(this.#lease);
       this.#renewedAtMs = atMs;
-      if (registry.liveness(this.#node)?.lease !== this.#lease) await this.#write(writer, this.#lease);
+      if (this.#lacksKey()) await this.#write(this.#lease);
     } catch (error) {
       if (!isFabricError(error, "STORE_LEASE_NOT_FOUND")) throw error;
-      await this.start();
+      await this.#replaceLease();
     }
   }
 }

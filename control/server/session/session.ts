@@ -32,7 +32,7 @@ import type { PoolService } from "../calls/pool-service.ts";
 import { Subscriptions } from "../views/subscriptions.ts";
 import type { ViewHub } from "../views/view-hub.ts";
 import type { JoinQueue } from "./join-queue.ts";
-import { Liveness, renewDuringJoin } from "./liveness.ts";
+import { Liveness, type Pulse, renewDuringJoin } from "./liveness.ts";
 import { NodeLeaseRenewal } from "./node-lease-renewal.ts";
 import { NodeQuestions, nodeUnreachable, type QuestionOrder } from "./node-questions.ts";
 import { nodeRecordOf, readHello } from "./read-hello.ts";
@@ -55,6 +55,7 @@ export interface SessionContext {
   readonly writer: RegistryWrites;
   readonly pools: PoolService;
   readonly store: Store;
+  readonly pulse?: Pulse | undefined;
   readonly hub: ViewHub;
   readonly table: SessionTable<Session>;
   readonly joins: JoinQueue;
@@ -260,7 +261,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
   }
 
   async #join(hello: Hello): Promise<void> {
-    const { table, pools, writer, registry, store, clock, limits, random } = this.#context;
+    const { table, pools, writer, registry, store, pulse, clock, limits, random } = this.#context;
     const agent = readHello(hello);
     table.add(agent, this);
     this.#agent = agent;
@@ -279,7 +280,16 @@ export class Session implements Due, MessageReader<AgentMessage> {
     };
     const confirm = () => pools.confirmNodeLease(agent.name, nodeLease.epoch);
     const ttlMs = limits.liveTtlMs;
-    const live = new Liveness(agent.name, { store, writer, registry, clock, ttlMs, confirm, onFailure });
+    const live = new Liveness(agent.name, {
+      store,
+      writer,
+      registry,
+      clock,
+      pulse,
+      ttlMs,
+      confirm,
+      onFailure,
+    });
     if (this.#isClosed()) return;
     await live.start();
     if (this.#isClosed()) return live.stop(false);

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { lazyApi } from "../../../api/index.ts";
 import { count } from "../../../base/text/index.ts";
 import { ControlServer } from "../../../control/index.ts";
+import { ServerPulse } from "../../../registry/index.ts";
 import { printHostPort } from "../../process/host-port.ts";
 import { serveForwarded } from "../../process/http/forwarding.ts";
 import { controlSocket } from "../../process/options.ts";
@@ -38,6 +39,14 @@ export const controlPart = serverPart({
     const forwarded = lazyApi({ self, clock, server: api, onError });
     const foreign = new ForeignNodes(clock, store.id);
     const [clusters] = parts.earlier("clusters");
+    const pulse = new ServerPulse({
+      store,
+      registry,
+      clock,
+      onFailure: (action, error) => log.warn({ error }, `${action}; retrying`),
+    });
+    teardown.add("pulse", () => pulse.close());
+    storage.onShared(() => pulse.start());
     const control = new ControlServer({
       name: self.node,
       version,
@@ -47,6 +56,7 @@ export const controlPart = serverPart({
       pools: foreign.watching(guardedPools(plan.pools, registry)),
       leave: (node, epoch) => removeLeavingNode({ store, registry, fabric: api.fabric }, node, epoch),
       store,
+      pulse,
       http: serveForwarded(forwarded),
       clock,
       federation,
@@ -60,8 +70,9 @@ export const controlPart = serverPart({
     teardown.add("control", () => control.close());
     const localAddress = `unix:${join(options.runDir, controlSocket)}`;
     return {
-      value: { control, name: self.node, localAddress, foreign },
+      value: { control, name: self.node, localAddress, foreign, pulse },
       async start() {
+        if (storage.shared) await pulse.start();
         await control.listen(localAddress);
         if (grpc) await control.listen(printHostPort(grpc));
       },

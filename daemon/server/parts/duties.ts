@@ -42,15 +42,16 @@ export const singletonsPart = serverPart({
 /** Its value lists this server in the service `consul` until it stops. */
 export const presencePart = serverPart({
   name: "presence",
-  needs: { storage: storePart, catalog: registryPart, watch: serverWatchPart },
+  needs: { storage: storePart, catalog: registryPart, sessions: controlPart, watch: serverWatchPart },
   open(
     { options: { grpc, grpcAdvertise: advertised, datacenter }, clock, log, teardown },
-    { storage, catalog, watch },
+    { storage, catalog, sessions, watch },
   ) {
     const presence = new ServerPresence({
       store: storage.store,
       shared: storage.shared,
       registry: catalog.registry,
+      pulse: sessions.pulse,
       clock,
       onFailure: (error) => log.warn({ error }, "list this server in the service consul; retrying"),
     });

@@ -1,0 +1,108 @@
+/**
+ * Shows the other servers of a shared store that this process runs, by the key `pulses/<id>` with a short lease
+ * (docs/internals/decisions/095-pulses.md). The server's record and the liveness keys of its nodes name this id and have
+ * long leases, so they outlast a stall of the store. The reapers of the other servers remove them if the pulse stays away.
+ *
+ * Always holds: the id belongs to one process, so a restarted server does not keep the nodes of its predecessor alive.
+ *
+ * Cost: one renewal per server every 1.5 s. After a stall, each server writes one key, whatever the number of its nodes.
+ */
+import { randomUUID } from "node:crypto";
+import { type Clock, Runner } from "../../base/clock/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
+import type { Store } from "../../store/index.ts";
+import { pulseKey } from "../keys.ts";
+import type { RegistryReads } from "../reads.ts";
+import { pulseLimits } from "./pulse-limits.ts";
+import { Reaper } from "./reaper.ts";
+
+const retryMs = 250;
+
+export interface ServerPulseOptions {
+  readonly store: Store;
+  readonly registry: Pick<RegistryReads, "servers" | "contact" | "barrier">;
+  readonly clock: Clock;
+  /** Called for the first of consecutive failures. The work is retried. */
+  readonly onFailure: (action: string, error: unknown) => void;
+}
+
+export class ServerPulse {
+  readonly id: string = randomUUID();
+  readonly #options: ServerPulseOptions;
+  readonly #renewals: Runner;
+  #reaper: Reaper | undefined;
+  /** Set while the key is known to exist under it. */
+  #lease: string | undefined;
+  #renewedAtMs: number | undefined;
+
+  constructor(options: ServerPulseOptions) {
+    const action = "show the other servers that this one runs";
+    this.#options = options;
+    this.#renewals = new Runner({
+      action,
+      clock: options.clock,
+      pass: () => this.#renew(),
+      intervalMs: pulseLimits.pulseTtlMs / 4,
+      retryMs,
+      hasOwnStatus: true,
+      onFailure: (error, failures) => failures === 1 && options.onFailure(action, error),
+    });
+  }
+
+  /** Call it once the store is shared. Resolves after the first attempt, and never rejects. */
+  async start(): Promise<void> {
+    // The watch counts, because etcd's former leader can still renew a lease that has ended (etcd#15247).
+    const onMissing = () => {
+      this.#lease = undefined;
+      this.#renewals.request();
+    };
+    this.#reaper ??= new Reaper({ ...this.#options, pulse: this.id, onMissing });
+    this.#renewals.request();
+    await this.#renewals.caughtUp();
+  }
+
+  /**
+   * True if records may rely on this pulse. Servers of earlier releases have no reaper, so records keep their short leases
+   * while such a server runs.
+   */
+  get holdsRecords(): boolean {
+    return this.#renewedAtMs !== undefined && this.#options.registry.servers().every(({ pulse }) => pulse);
+  }
+
+  get sinceRenewalMs(): number {
+    return this.#options.clock.monotonicMs() - (this.#renewedAtMs ?? 0);
+  }
+
+  /** Revokes the lease of an ended session in time. A node that has joined again by then has another lease. */
+  release(lease: string, heartbeatAtMs: number): void {
+    this.#reaper?.revokeAt(lease, heartbeatAtMs + pulseLimits.agentSilenceMs);
+  }
+
+  /** Leaves the key to its TTL, which gives the agents time to reach another server. */
+  close(): void {
+    void this.#renewals.close();
+    this.#reaper?.close();
+  }
+
+  async #renew(): Promise<void> {
+    const { store, clock } = this.#options;
+    const atMs = clock.monotonicMs();
+    if (!(await this.#isRenewed())) {
+      const { id: lease } = await store.grantLease(pulseLimits.pulseTtlMs);
+      await store.txn({ success: [{ op: "put", key: pulseKey(this.id), value: new Uint8Array(0), lease }] });
+      this.#lease = lease;
+    }
+    this.#renewedAtMs = atMs;
+  }
+
+  async #isRenewed(): Promise<boolean> {
+    if (this.#lease === undefined) return false;
+    try {
+      await this.#options.store.keepAlive(this.#lease);
+      return true;
+    } catch (error) {
+      if (isFabricError(error, "STORE_LEASE_NOT_FOUND")) return false;
+      throw error;
+    }
+  }
+}

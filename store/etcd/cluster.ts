@@ -1,5 +1,5 @@
 /**
- * The members as one: a call goes to the member that worked last, then to the others, until its time limit.
+ * The members as one: a call goes to one member after another (member-ring.ts), until its time limit.
  *
  * Always holds:
  * - A call that is not `repeatable` is sent again only after etcd itself refused it. When its outcome is unknown, it
@@ -24,6 +24,7 @@ import { ambiguous, type CallFailure, classify, unavailable } from "./call-failu
 import { type Call, calls } from "./calls.ts";
 import type { EtcdLimits } from "./limits.ts";
 import { Member, type Metadata } from "./member.ts";
+import { MemberRing } from "./member-ring.ts";
 import { advance, isBehind, linearizableHeader, noProgress, type Progress } from "./progress.ts";
 import {
   AuthenticateRequestSchema,
@@ -50,7 +51,10 @@ export interface ClusterOptions {
   readonly storeKey: Uint8Array;
   /** `HOST:PORT`, in order of preference. */
   readonly addresses: readonly string[];
-  /** Calls the listener with the addresses that replace `addresses`. Returns a function that unsubscribes. */
+  /**
+   * Calls the listener with the addresses that replace `addresses`, and returns a function that unsubscribes. With this
+   * option the first address is the member on this machine, to which calls return after a failure.
+   */
   readonly followAddresses?: (listener: (addresses: readonly string[]) => void) => () => void;
   /** Absent: plain text. */
   readonly secureContext?: SecureContext | undefined;
@@ -80,8 +84,7 @@ export class Cluster {
   readonly #options: ClusterOptions;
   readonly #unfollow: (() => void) | undefined;
   readonly #unlisted = new Map<string, Member>();
-  #members: readonly Member[] = [];
-  #first = 0;
+  readonly #ring: MemberRing;
   #clusterId: bigint | undefined;
   #progress: Progress = noProgress;
   #history: HistoryWatch | undefined;
@@ -93,12 +96,19 @@ export class Cluster {
 
   constructor(options: ClusterOptions) {
     this.#options = options;
-    this.#use(options.addresses);
-    this.#unfollow = options.followAddresses?.((addresses) => this.#use(addresses));
+    const { clock, limits, secureContext, followAddresses } = options;
+    this.#ring = new MemberRing({
+      clock,
+      limits,
+      connect: (address) => new Member(address, secureContext, limits),
+      checkFirst: followAddresses && ((member) => this.admit(member, limits.connectTimeoutMs)),
+    });
+    this.#ring.use(options.addresses);
+    this.#unfollow = followAddresses?.((addresses) => this.#ring.use(addresses));
   }
 
   get members(): readonly Member[] {
-    return this.#members;
+    return this.#ring.members;
   }
 
   get clusterId(): string {
@@ -205,7 +215,7 @@ export class Cluster {
         const attemptMs = backoffMs(limits.attemptTimeoutMs, remainingMs, round);
         const result = await use(member, { leftMs: remainingMs, attemptMs });
         if (result !== undefined) {
-          this.#first = Math.max(0, this.members.indexOf(member));
+          this.#ring.worked(member);
           return result;
         }
         this.failed(member);
@@ -214,17 +224,12 @@ export class Cluster {
     }
   }
 
-  /** The member that worked last comes first, those that failed recently come last. */
   inOrder(): readonly Member[] {
-    const nowMs = this.#options.clock.monotonicMs();
-    const ring = [...this.members.slice(this.#first), ...this.members.slice(0, this.#first)];
-    const isPenalised = ({ penaltyUntilMs }: Member) => Number(penaltyUntilMs > nowMs);
-    return ring.toSorted((a, b) => isPenalised(a) - isPenalised(b));
+    return this.#ring.inOrder();
   }
 
   failed(member: Member): void {
-    member.admitted = false;
-    member.penaltyUntilMs = this.#options.clock.monotonicMs() + this.#options.limits.memberPenaltyMs;
+    this.#ring.failed(member);
   }
 
   /**
@@ -282,19 +287,6 @@ export class Cluster {
     this.#unfollow?.();
     for (const member of this.members) member.close();
     this.keepUnlisted([]);
-  }
-
-  /** Keeps the connections to the members that stay. */
-  #use(addresses: readonly string[]): void {
-    const { secureContext, limits } = this.#options;
-    const previous = this.#members;
-    const preferred = previous[this.#first]?.address ?? "";
-    this.#members = addresses.map(
-      (address) =>
-        previous.find((each) => each.address === address) ?? new Member(address, secureContext, limits),
-    );
-    this.#first = Math.max(0, addresses.indexOf(preferred));
-    for (const member of previous) if (!this.#members.includes(member)) member.close();
   }
 
   /** Distinguishes a slow path from a broken one by the small read of an admission. */

@@ -12,6 +12,8 @@ export const etcdLimits = {
   reconnectMs: 4000,
   /** Time for which a member that failed is used last. */
   memberPenaltyMs: 2000,
+  /** Interval at which a server that uses another member checks whether it can return to its own. */
+  returnAfterMs: 5000,
   /** First delay between two rounds over all members; doubles each time. */
   retryMinMs: 50,
   /** Maximum delay. */

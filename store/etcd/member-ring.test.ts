@@ -1,0 +1,44 @@
+import { expect, test } from "vitest";
+import { ManualClock } from "../../test/fakes/manual-clock.ts";
+import { etcdLimits } from "./limits.ts";
+import type { Member } from "./member.ts";
+import { MemberRing } from "./member-ring.ts";
+
+function ringOfThree() {
+  const clock = new ManualClock();
+  const frozen = new Set<Member>();
+  const ring = new MemberRing({
+    clock,
+    limits: etcdLimits,
+    connect: (address) => ({ address, admitted: true, penaltyUntilMs: 0 }) as Member,
+    checkFirst: async (member) => {
+      if (frozen.has(member)) throw new Error("no reply");
+      member.admitted = true;
+    },
+  });
+  ring.use(["own", "b", "c"]);
+  const call = async () => {
+    const [member] = ring.inOrder() as [Member];
+    member.admitted = true;
+    ring.worked(member);
+    await clock.advance(etcdLimits.returnAfterMs);
+    return member.address;
+  };
+  return { ring, own: ring.members[0] as Member, frozen, call };
+}
+
+test("calls stay away from the server's own member while it is frozen, and then return to it", async () => {
+  const { ring, own, frozen, call } = ringOfThree();
+  expect(await call()).toBe("own");
+  frozen.add(own);
+  ring.failed(own);
+  expect([await call(), await call(), await call()]).toEqual(["b", "b", "b"]);
+  frozen.clear();
+  expect([await call(), await call()]).toEqual(["b", "own"]);
+});
+
+test("after a failure, no member gets a call before it has answered a read again", () => {
+  const { ring, own } = ringOfThree();
+  ring.failed(own);
+  expect(ring.members.map(({ admitted }) => admitted)).toEqual([false, false, false]);
+});

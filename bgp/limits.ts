@@ -6,6 +6,8 @@ export const bgpLimits = {
   peerSelectionMax: 1024,
   /** Routes accepted from one peer and address family. Further ones are ignored. */
   learnedRoutesMax: 20_000,
+  /** Time after the start of a session in which its BFD must come up. */
+  bfdStartMs: 8000,
   /** Routes that the status lists as not installed. */
   ignoredListedMax: 100,
   /** Faults of sessions that the status lists with their fixes. */

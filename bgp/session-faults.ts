@@ -22,7 +22,12 @@ export function sessionProblem(session: BgpSession, peering: Peering): Problem |
       summary: `routes beyond ${bgpLimits.learnedRoutesMax} are ignored`,
       fix: "let the peer announce fewer",
     });
-  return undefined;
+  if (!session.lacksBfd) return undefined;
+  const ways = "turn BFD on for this node at the peer, and allow UDP port 3784";
+  return ofSession("bgp-bfd-down", session, {
+    summary: `BFD is not up, so a dead node is noticed only after ${session.holdTimeSeconds} s`,
+    fix: `${ways}; or run \`heddle bgp peer update ${peering.name.split(" ")[0]} --no-bfd\``,
+  });
 }
 
 /** Explains why an established session does not carry the prefix. */

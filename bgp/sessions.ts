@@ -1,5 +1,7 @@
 /** The state of BGP sessions, read from BIRD's answer to `show protocols all`. Pure. */
+
 import type { Family } from "../base/addr/index.ts";
+import { bgpLimits } from "./limits.ts";
 import type { Peering } from "./peering.ts";
 
 export interface BgpSession {
@@ -13,6 +15,8 @@ export interface BgpSession {
   readonly sinceMs: number;
   /** The result of the latest attempt, or the reason why the session ended. Absent while an attempt awaits its answer. */
   readonly lastError?: string;
+  /** True if the peer has `--bfd`, and BFD is not up although the session has been established for a while. */
+  readonly lacksBfd?: true;
   /** The hold time on which both sides agreed. */
   readonly holdTimeSeconds?: number;
   /** This node's address in an established session. */
@@ -65,6 +69,21 @@ export function readSessions(lines: readonly string[], peerings: readonly Peerin
     block.push(line);
   }
   return peerings.map((peering) => sessionOf(peering, blocks.get(peering.id) ?? []));
+}
+
+/** Marks the sessions that run without the BFD of their peering. `lines` are the answer to `show bfd sessions`. */
+export function withBfd(
+  sessions: readonly BgpSession[],
+  peerings: readonly Peering[],
+  lines: readonly string[],
+  nowMs: number,
+): readonly BgpSession[] {
+  const up = new Set(lines.flatMap((line) => /^(\S+) +\S+ +Up /.exec(line)?.[1] ?? []));
+  return sessions.map((session, at) => {
+    const isDue =
+      peerings[at]?.bfd && session.isEstablished && nowMs - session.sinceMs > bgpLimits.bfdStartMs;
+    return isDue && !up.has(session.address) ? { ...session, lacksBfd: true } : session;
+  });
 }
 
 function sessionOf({ name, address, as }: Peering, [head = "", ...details]: readonly string[]): BgpSession {

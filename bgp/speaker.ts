@@ -21,7 +21,7 @@ import { nextHopOverrides, withOverrides } from "./next-hops.ts";
 import type { Peering } from "./peering.ts";
 import { blocksUpgrade } from "./release-change.ts";
 import { changesRestartTime, keepSessionIds } from "./reload.ts";
-import { type BgpSession, readSessions, sessionsWithoutPort } from "./sessions.ts";
+import { type BgpSession, readSessions, sessionsWithoutPort, withBfd } from "./sessions.ts";
 import { Watchdog } from "./watchdog.ts";
 
 /** Reads the desired state. A failure is reported, and the speaker asks again. */
@@ -106,8 +106,10 @@ export class BgpSpeaker {
     const { showIgnored } = await import("./configuration.ts");
     await this.#runner.settled();
     const peerings = this.#peerings;
+    const read = readSessions(await this.#tryAsk("show protocols all"), peerings);
+    const ofBfd = peerings.some(({ bfd }) => bfd) ? await this.#tryAsk("show bfd sessions") : [];
     const sessions = withOverrides(
-      readSessions(await this.#tryAsk("show protocols all"), peerings),
+      withBfd(read, peerings, ofBfd, this.#options.clock.wallMs()),
       this.#overrides,
     );
     const routes = await Promise.all(this.#families.map((family) => this.#tryAsk(showIgnored(family))));

@@ -220,6 +220,15 @@ test("a family that the router has not activated is named, and not counted as an
   await reached(h1, 6);
 });
 
+test("the status names BFD that the router does not use", async () => {
+  heddle("bgp peer update tor --bfd");
+  carryOut(
+    (await rowSays(h1, /^degraded .*BFD is not up, so a dead node is noticed only after 9 s/)).summary,
+  );
+  await rowSays(h1, /^ok/);
+  await reached(h1);
+});
+
 test("the fabric's status names the option for a router that demands a longer hold time", async () => {
   configure("bgp minimum-holdtime 30");
   frr.ask("clear bgp *");

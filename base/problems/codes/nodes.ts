@@ -53,6 +53,8 @@ export const nodeProblems = {
   "bgp-failing": {},
   /** A BGP session is not established. */
   "bgp-session-down": {},
+  /** A peer has `--bfd`, and its session runs without BFD. */
+  "bgp-bfd-down": {},
   /** A BGP session lacks an address family, so that a prefix is not announced. */
   "bgp-family-missing": {},
   /** Routes of a BGP peer are ignored, because they are too many, or their next hop is unreachable. */

@@ -4,6 +4,7 @@
  */
 
 import type { Cidr } from "../../base/addr/index.ts";
+import { systemClock, waitAtMost } from "../../base/clock/index.ts";
 import { messageOf } from "../../base/errors/index.ts";
 import { printable, socketKeeper } from "../../base/files/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
@@ -28,6 +29,9 @@ export interface Running {
   readonly failure?: Promise<unknown>;
   stop(): Promise<void>;
 }
+
+/** Shorter than the 10 s after which the units kill the process. */
+const stopMaxMs = 8000;
 
 export interface ProcessPlan<Flags, Options> {
   readonly role: Role;
@@ -80,7 +84,14 @@ export async function runProcess<Flags extends ProcessFlags, Options>(
     }
     notifyReady();
     const failure = await Promise.race([stopRequested, running.failure ?? stopRequested]);
-    await running.stop();
+    // Without a quorum, each farewell to the store waits for its timeout. A process may end at any step.
+    const hasStopped = await waitAtMost(
+      systemClock,
+      stopMaxMs,
+      running.stop().then(() => true),
+    );
+    if (!hasStopped)
+      log.warn({}, "the stop takes too long, for example without the store; leaving out the remaining steps");
     if (failure) throw failure;
   } finally {
     clearInterval(alive);

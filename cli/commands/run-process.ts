@@ -91,7 +91,10 @@ export async function runProcess<Flags extends ProcessFlags, Options>(
       running.stop().then(() => true),
     );
     if (!hasStopped)
-      log.warn({}, "the stop takes too long, for example without the store; leaving out the remaining steps");
+      plan.log.warn(
+        {},
+        "the stop takes too long, for example without the store; leaving out the remaining steps",
+      );
     if (failure) throw failure;
   } finally {
     clearInterval(alive);

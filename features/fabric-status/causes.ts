@@ -4,13 +4,20 @@ import { type ProblemCode, traitsOf } from "../../base/problems/index.ts";
 import { splitHostPort } from "../../control/index.ts";
 import type { FailingRow } from "../../daemon/process/index.ts";
 import type { ExpectedServer, WatchedStore } from "../../daemon/server/index.ts";
-import type { NodeFacts } from "./nodes.ts";
+
+interface Node {
+  readonly name: string;
+  readonly underlay: readonly string[];
+  readonly isLive: boolean;
+  readonly isInMaintenance: boolean;
+  readonly status: { readonly rows: readonly FailingRow[] } | undefined;
+}
 
 /** The codes that each machine has, whoever has observed them. */
 export class Causes {
   readonly #all = new Set<string>();
 
-  constructor(servers: readonly ExpectedServer[], nodes: readonly NodeFacts[], store: WatchedStore) {
+  constructor(servers: readonly ExpectedServer[], nodes: readonly Node[], store: WatchedStore) {
     const report = (reporter: string, rows: readonly FailingRow[] = []) => {
       for (const { code, subject = reporter } of rows) this.#add(code, subject);
     };

@@ -28,6 +28,7 @@ export {
 } from "./http-exchange.ts";
 export { type ControlServerLimits, controlClientLimits, controlServerLimits } from "./limits.ts";
 export * from "./release/index.ts";
+export { OtherServers } from "./server/calls/other-servers.ts";
 export type { PoolService } from "./server/calls/pool-service.ts";
 export {
   ControlServer,

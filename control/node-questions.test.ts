@@ -1,7 +1,7 @@
 /** Agents answer questions of other nodes, which the servers pass on. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { TestFabric } from "../test/control/fabric.ts";
-import { askOtherNode, type ControlClientOptions } from "./index.ts";
+import { askOtherNode, type ControlClientOptions, OtherServers } from "./index.ts";
 
 let fabric: TestFabric;
 beforeEach(() => {
@@ -26,7 +26,30 @@ test("a node asks another one through their server", async () => {
   await expect(answer).resolves.toBe("question is answered");
 });
 
-test("a node is found at another server of the same store", async () => {
+test("a server passes a question on once, and a dead server does not delay the answer", async () => {
+  const others = new OtherServers("s1", undefined, fabric.clock);
+  const passedOn = vi.fn<() => Promise<string>>();
+  const second = await fabric.server({ askElsewhere: passedOn });
+  const third = await fabric.server();
+  const dead = fabric.socketAddress();
+  await node("h3", [third.address], { onQuestion: async () => "here" });
+  await expect.poll(() => second.registry.isLive("h3")).toBe(true);
+  await expect(others.ask([dead, second.address, third.address], "h3", "")).resolves.toBe("here");
+  await expect(others.ask([dead, second.address], "h3", "")).resolves.toBeUndefined();
+  await expect(others.ask([second.address], "h3", "")).rejects.toEqual(nodeUnreachable("disconnected"));
+  expect(passedOn).not.toHaveBeenCalled();
+});
+
+test("a server asks elsewhere only for a live node", async () => {
+  const first = await fabric.server({ askElsewhere: async () => "elsewhere" });
+  const h1 = await node("h1", [first.address]);
+  await node("h2", [(await fabric.server()).address]);
+  const ask = (target: string) => askOtherNode(h1, { servers: [] }, { target, json: "" });
+  await expect.poll(() => ask("h2")).toBe("elsewhere");
+  await expect(ask("h3")).rejects.toEqual(nodeUnreachable("disconnected"));
+});
+
+test("beside servers that pass nothing on, a node asks each of them", async () => {
   const first = await fabric.server();
   const second = await fabric.server();
   const servers = [first.address, second.address];

@@ -205,7 +205,7 @@ const plan: Plan = {
     [13, "test/e2e/podman.test.ts"],
     [26, "test/e2e/policies.test.ts", "timed"],
     [5, "test/e2e/pools.test.ts"],
-    [31, "test/e2e/production-fabric.test.ts"],
+    [120, "test/e2e/production-fabric.test.ts"],
     [7, "test/e2e/queries.test.ts"],
     [41, "test/e2e/registrar.test.ts"],
     [16, "test/e2e/render.test.ts"],

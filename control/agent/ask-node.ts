@@ -1,6 +1,6 @@
 /**
- * Asks the agent of another node a question. The server that has this agent's session passes it on. With several
- * servers the other agent may be connected to another one, which is then asked over a connection of its own.
+ * Asks the agent of another node a question. The server that has this agent's session passes it on. A server of
+ * release 0.6.0 or earlier looks only among its own agents, so the other servers are then asked over connections of their own.
  */
 import { create } from "@bufbuild/protobuf";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
@@ -47,7 +47,8 @@ export async function askOtherNode(
   }
 }
 
-function isAbsent(error: unknown): boolean {
+/** True if the server that was asked has no session of the node. */
+export function isAbsent(error: unknown): boolean {
   return isFabricError(error, "CONTROL_NODE_UNREACHED") && error.details["reason"] === "absent";
 }
 

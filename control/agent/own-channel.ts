@@ -9,8 +9,11 @@ import { forwardHttp } from "./forward-http.ts";
 type Trust = ControlClientOptions["trust"];
 
 /** There is one attempt, so the TCP connection gets as much time as the handshake. @throws CONTROL_UNAVAILABLE */
-async function openOwnChannel(server: string, trust: Trust): Promise<Channel> {
-  const { handshakeTimeoutMs } = controlClientLimits;
+async function openOwnChannel(
+  server: string,
+  trust: Trust,
+  handshakeTimeoutMs = controlClientLimits.handshakeTimeoutMs,
+): Promise<Channel> {
   const tls = isSocket(server) ? undefined : await trust?.credentials(server);
   const channel = grpcChannels({ ...controlClientLimits, connectTimeoutMs: handshakeTimeoutMs })(server, tls);
   try {
@@ -39,10 +42,18 @@ export async function withOwnChannel<T>(
 /** Lets calls that overlap share one connection per server, so that asking many nodes costs few handshakes. */
 export class SharedChannels {
   readonly #open = new Map<string, { readonly channel: Promise<Channel>; users: number }>();
+  readonly #handshakeTimeoutMs: number | undefined;
+
+  constructor(handshakeTimeoutMs?: number) {
+    this.#handshakeTimeoutMs = handshakeTimeoutMs;
+  }
 
   /** As `withOwnChannel`. */
   async use<T>(server: string, trust: Trust, call: (channel: Channel) => Promise<T>): Promise<T> {
-    const shared = this.#open.get(server) ?? { channel: openOwnChannel(server, trust), users: 0 };
+    const shared = this.#open.get(server) ?? {
+      channel: openOwnChannel(server, trust, this.#handshakeTimeoutMs),
+      users: 0,
+    };
     this.#open.set(server, shared);
     shared.users++;
     let channel: Channel | undefined;

@@ -17,6 +17,7 @@ import { type ControlServerLimits, controlServerLimits } from "../limits.ts";
 import type { CertificateIssuer } from "../trust/index.ts";
 import { peersView } from "../view-items.ts";
 import { CallCount } from "./calls/call-count.ts";
+import { isServerCaller } from "./calls/other-servers.ts";
 import type { PoolService } from "./calls/pool-service.ts";
 import { serveCalls } from "./calls/serve-calls.ts";
 import { AdmissionControl } from "./listen/admission-control.ts";
@@ -31,7 +32,7 @@ import {
 } from "./listen/secure-listener.ts";
 import { JoinQueue } from "./session/join-queue.ts";
 import type { Pulse } from "./session/liveness.ts";
-import { askNode, type QuestionOrder } from "./session/node-questions.ts";
+import { askNode, nodeUnreachable, type QuestionOrder } from "./session/node-questions.ts";
 import { ReportSender } from "./session/report-sender.ts";
 import { keepReturningNodes } from "./session/returning-nodes.ts";
 import { Session, type SessionContext, type SessionStream } from "./session/session.ts";
@@ -65,6 +66,8 @@ export interface ControlServerOptions {
   readonly store: Store;
   /** Holds the liveness of nodes on a shared store. */
   readonly pulse?: Pulse;
+  /** Asks a live node that has no session here; absent: the caller is told to try other servers. */
+  readonly askElsewhere?: (node: string, json: string) => Promise<string>;
   /** Serves HTTP API requests forwarded by agents. */
   readonly http: HttpHandler;
   readonly clock: Clock;
@@ -140,7 +143,8 @@ export class ControlServer {
       pools,
       leave,
       http,
-      ask: (target, json) => this.askNode(target, json),
+      ask: (target, json, caller) =>
+        isServerCaller(caller) ? this.askNode(target, json) : this.askAnyNode(target, json),
       datacenter: registry.datacenter,
       calls: new CallCount(limits),
       log: (method, error) => log({ kind: "callFailed", method, error }),
@@ -198,6 +202,14 @@ export class ControlServer {
   /** Asks an agent of this server. @throws CONTROL_NODE_UNREACHED, CONTROL_LIMIT, CONTROL_TIMEOUT, the agent's error */
   askNode(node: string, json: string, order?: QuestionOrder): Promise<string> {
     return askNode(this.#table, node, json, order);
+  }
+
+  /** Like `askNode`, whichever server has the session. */
+  async askAnyNode(node: string, json: string): Promise<string> {
+    const { askElsewhere, registry } = this.#options;
+    if (!askElsewhere || this.isConnected(node)) return this.askNode(node, json);
+    if (!registry.isLive(node)) throw nodeUnreachable(node, "disconnected");
+    return askElsewhere(node, json);
   }
 
   /** Resolves when all views have the content of this revision or a later one. Rejects with the signal's reason. */

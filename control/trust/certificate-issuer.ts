@@ -17,7 +17,7 @@ import {
   type Store,
   update,
 } from "../../store/index.ts";
-import { requestedKey } from "./authority.ts";
+import { createKeyPair, requestedKey } from "./authority.ts";
 import { type AuthorityState, bridgesOf, trustedAuthorities } from "./authority-state.ts";
 import { AuthorityStore, type StoredAuthority } from "./authority-store.ts";
 import { admitMember, type ClusterNode, type MemberRecord } from "./cluster-members.ts";
@@ -38,6 +38,7 @@ import { type TrustLimits, trustLimits } from "./limits.ts";
 import { linkOfHolder } from "./link-holder.ts";
 import { assertCanonical } from "./node-name.ts";
 import { refused, returnRefused, revoked } from "./refusals.ts";
+import { type ServerTls, serverTls } from "./server-tls.ts";
 import type { ServingNames } from "./serving-names.ts";
 
 export interface IssuedCertificate {
@@ -220,6 +221,18 @@ export class CertificateIssuer {
     const identity = { kind: "server", fabric: state.fabric, name } as const;
     const leaf = await authority.issue(request, identity, lifeMs, nowMs);
     return { ...withTrust(leaf, state, nowMs), state };
+  }
+
+  /**
+   * Returns credentials with which this server calls others under a name that no node can have. They stay in memory, so
+   * the certificate is not recorded.
+   * @throws CONTROL_AUTHORITY_LOST, STORE_UNAVAILABLE
+   */
+  async credentialsOfServer(caller: string): Promise<ServerTls> {
+    const { key, request } = await createKeyPair();
+    const now = await this.authorities.now();
+    const { chain, authority } = await this.#sign(now, caller, 0, request, this.#clock.wallMs());
+    return serverTls(authority, { key, chain });
   }
 
   /** Revokes all certificates of the node, including those that earlier releases issued in another case. */

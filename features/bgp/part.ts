@@ -7,7 +7,7 @@ export const bgpPart = agentPart({
   name: "bgp",
   needs: { connection: connectionPart },
   open({ options: { runDir }, kernel, clock, log, teardown }, { connection }) {
-    const bgp = new NodeBgp({ kernel, clock, runDir, servers: () => connection.servers.all(), log });
+    const bgp = new NodeBgp({ kernel, clock, runDir, servers: connection.fabricServers, log });
     teardown.add("BGP", () => bgp.close());
     return {
       value: bgp,

@@ -9,6 +9,7 @@ import type { Host } from "../lab/host.ts";
 import { askApi } from "../lab/local-api.ts";
 import { openProduction, type ProductionCluster } from "../lab/production-fabric.ts";
 import { reaches } from "./conditions.ts";
+import { everyFeatureOptions, testEveryFeature } from "./every-feature.ts";
 import { testMainJob } from "./main-job.ts";
 
 let cluster: ProductionCluster;
@@ -17,7 +18,7 @@ let s2: Host;
 let n1: Host;
 
 beforeAll(async () => {
-  cluster = await openProduction();
+  cluster = await openProduction(everyFeatureOptions);
   [s1, s2, n1] = [cluster.host("s1"), cluster.host("s2"), cluster.host("n1")];
 });
 beforeEach(({ onTestFailed }) => onTestFailed(() => void process.stderr.write(cluster.fabric.logs())));
@@ -51,13 +52,22 @@ test("the servers answer HTTPS with a certificate of the fabric's CA", () => {
 });
 
 testMainJob(() => cluster, "s2", "n1");
+testEveryFeature(() => cluster, []);
 
-test("after the loss of the first server, the node writes and attaches containers, and the server returns", async () => {
+test("after the loss of the first server, the node writes and attaches containers", async () => {
+  cluster.lab.cable(s1, false);
   await cluster.fabric.kill(s1);
   await expect
     .poll(() => cluster.http(n1, "PUT", "/v1/kv/drill", "passed"), { interval: 250 })
     .toMatchObject({ body: "true" });
   await reaches(await cluster.attach(n1), await cluster.attach(cluster.host("s3")));
+  await cluster.resolves("s1.node.consul", [], [s2, n1]);
+});
+
+testEveryFeature(() => cluster, ["s1"]);
+
+test("the first server returns", async () => {
+  cluster.lab.cable(s1, true);
   await cluster.startAgent(s1);
   await cluster.fabric.whole();
   await expect

@@ -32,7 +32,7 @@ export interface UnaryContext {
   readonly leave?: ((node: string, epoch: number) => Promise<void>) | undefined;
   readonly http: HttpHandler;
   /** Passes a question to the agent of a node. @throws CONTROL_NODE_UNREACHED, CONTROL_LIMIT, CONTROL_TIMEOUT */
-  readonly ask: (target: string, json: string) => Promise<string>;
+  readonly ask: (target: string, json: string, caller: string) => Promise<string>;
   readonly datacenter: string;
   readonly calls: CallCount;
 }
@@ -95,8 +95,8 @@ export function unaryCalls({ pools, leave, http, ask, datacenter, calls }: Unary
       await pools.restate(node, statement, nodeRecordOf(agent, datacenter, Number(hello?.epoch ?? 0)));
       return create(ReleaseReplySchema);
     }),
-    askNode: counted<"askNode">(async ({ target, json }) =>
-      create(AskNodeReplySchema, { json: await ask(target, json) }),
+    askNode: counted<"askNode">(async ({ node, target, json }) =>
+      create(AskNodeReplySchema, { json: await ask(target, json, node) }),
     ),
     http: counted<"http">(async ({ node, method, target, headers, body }, signal) => {
       const request = { node, method, target, headers: fromFields(headers, requestHeaders), body, signal };

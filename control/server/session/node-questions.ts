@@ -104,12 +104,12 @@ export async function askNode(
   return session.ask(json, order);
 }
 
-/** `older`: the agent is of a release that answers no questions. */
-export function nodeUnreachable(node: string, reason: "absent" | "older"): FabricError {
+/** `absent`: another server may have the session. `disconnected`: none has it. `older`: the agent answers no questions. */
+export function nodeUnreachable(node: string, reason: "absent" | "disconnected" | "older"): FabricError {
   const why =
-    reason === "absent"
-      ? "its agent is not connected to this server; start the agent"
-      : "its agent runs an older version; upgrade the agent";
+    reason === "older"
+      ? "its agent runs an older version; upgrade the agent"
+      : "its agent is not connected; start the agent";
   return new FabricError("CONTROL_NODE_UNREACHED", `ask node "${node.slice(0, 80)}": ${why}`, {
     details: { node: node.slice(0, 80), reason },
   });

@@ -76,6 +76,8 @@ export const connectionPart = agentPart({
     const cache = storeViewCache(journal);
     const recordChanges = new Listeners();
     const lease = () => parts.hooks.find((hooks) => hooks.lease)?.lease;
+    /** The other servers of the fabric, if this node has joined through a socket. It has no certificate for them. */
+    let besideOwn: readonly string[] = [];
     const client: ControlClient = new ControlClient({
       servers,
       limits: options.limits?.controlClient ?? {},
@@ -88,10 +90,13 @@ export const connectionPart = agentPart({
       nodeCount: () => lease()?.nodeCount() ?? 0,
       onJoined: async (welcome) => await lease()?.onJoined(welcome),
       onReport: (address, json) => {
-        // A node that has joined through a socket has no certificate for the other servers.
-        if (!learnsServers || isSocket(address)) return;
-        const report = readReport(directoryReportShape, json);
-        if (report) servers.learn(address, report.directory);
+        const directory = readReport(directoryReportShape, json)?.directory;
+        if (!directory) return;
+        if (isSocket(address))
+          besideOwn = directory.servers.flatMap((each) =>
+            each.address === directory.self ? [] : each.address,
+          );
+        else if (learnsServers) servers.learn(address, directory);
       },
       onRenewed: (nodeLease) => lease()?.onRenewed(nodeLease),
       onEmptyBlocksWanted: (request) => lease()?.onEmptyBlocksWanted(request),
@@ -119,6 +124,8 @@ export const connectionPart = agentPart({
       value: {
         client,
         servers,
+        /** Returns all servers that this machine depends on, also those to which its agent never connects. */
+        fabricServers: () => [...new Set([...servers.all(), ...besideOwn])],
         serversFile,
         failover,
         fabric,

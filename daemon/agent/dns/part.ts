@@ -94,7 +94,7 @@ export const dnsPart = agentPart({
         node: node.name,
         answers,
         servers: () =>
-          hostsOfServers(connection.client.state.address, connection.servers.all(), underlay.addresses[0]),
+          hostsOfServers(connection.client.state.address, connection.fabricServers(), underlay.addresses[0]),
         listen,
         pools: () => dataplane.view.pools,
         guard,

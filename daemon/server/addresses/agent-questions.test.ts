@@ -20,6 +20,7 @@ function server(store: MemoryStore | undefined, agents: Readonly<Record<string, 
     store,
     clock,
     askHere,
+    isLive: (node) => node !== "dead",
     onEmptyBlocksWanted: ({ network }) => wanted.push(network),
   });
   void questions.serve();
@@ -73,6 +74,11 @@ test("a request for empty blocks reaches each other server once", async () => {
 test("the only server knows at once that an agent is not connected", async () => {
   const replies = await server(undefined, {}).ask(["n1"], "{}");
   expect(replies.get("n1")).toEqual({ reason: expect.stringContaining("not connected") });
+});
+
+test("one of several servers knows that at once for a node that is down", async () => {
+  const asking = server(new MemoryStore({ clock }), {}).askOne("dead", "{}");
+  await expect(asking).rejects.toThrow('ask node "dead": its agent is not connected; start the agent');
 });
 
 test("ask() refuses more than lookupsMax look-ups at a time", async () => {

@@ -1,6 +1,6 @@
 /**
- * Asks agents a question, whichever server has their session (docs/internals/decisions/051-addresses.md). Servers do
- * not connect to each other, so a question for the agents of other servers passes through the shared store: it is
+ * Asks agents a question, whichever server has their session (docs/internals/decisions/051-addresses.md). A question
+ * for the agents of other servers passes through the shared store, which is the one thing that all servers reach: it is
  * written to `questions/asked/<id>`, and each server writes the answers of its own agents to
  * `questions/answered/<id>/<node>`. All these keys have one lease, which ends with the question.
  *
@@ -33,12 +33,17 @@ const replyShape = z.union([z.object({ json: z.string() }), z.object({ reason: z
 /** The agent's answer, or the reason why there is none. */
 export type Reply = z.infer<typeof replyShape>;
 
+const disconnected = "its agent is not connected; start the agent";
+const silence: Reply = { reason: "it did not answer in time; check its agent" };
+
 export interface AgentQuestionsOptions {
   /** Undefined if no other server uses the store. It is read at each use; call `serve` again when it appears. */
   readonly store: Store | undefined;
   readonly clock: Clock;
   /** Asks an agent of this server. @throws CONTROL_NODE_UNREACHED, CONTROL_LIMIT, CONTROL_TIMEOUT, the agent's error */
   readonly askHere: (node: string, json: string) => Promise<string>;
+  /** A node that is not live has no session with another server either. */
+  readonly isLive: (node: string) => boolean;
   /** Asks the agents of this server to return their empty blocks. */
   readonly onEmptyBlocksWanted: (request: EmptyBlocksRequest) => void;
 }
@@ -109,10 +114,14 @@ export class AgentQuestions {
       this.#pending -= 1;
       done.abort();
     }
-    const silence = {
-      reason: "it did not answer in time; check its agent, and upgrade its server if that is older",
-    };
     return new Map(nodes.map((node) => [node, replies.get(node) ?? silence]));
+  }
+
+  /** Returns the answer of one node. @throws CONTROL_LIMIT, CONTROL_NODE_UNREACHED */
+  async askOne(node: string, json: string): Promise<string> {
+    const reply = (await this.ask([node], json)).get(node) ?? silence;
+    if ("json" in reply) return reply.json;
+    throw new FabricError("CONTROL_NODE_UNREACHED", `ask node "${node}": ${reply.reason}`);
   }
 
   /** Passes the request to the agents of the other servers. @throws STORE_UNAVAILABLE */
@@ -122,12 +131,13 @@ export class AgentQuestions {
   }
 
   async #collect(nodes: readonly string[], json: string, replies: Map<string, Reply>, done: AbortSignal) {
-    const { store } = this.#options;
+    const { store, isLive } = this.#options;
     const elsewhere: string[] = [];
     const here = nodes.map(async (node) => {
       const reply = await this.#askHere(node, json);
       if (reply) replies.set(node, reply);
-      else elsewhere.push(node);
+      else if (isLive(node)) elsewhere.push(node);
+      else replies.set(node, { reason: disconnected });
     });
     // A missing session is known at once, so a slow agent here does not delay the others.
     await setImmediate();
@@ -139,7 +149,7 @@ export class AgentQuestions {
         fail(messageOf(error)),
       );
     await Promise.all(here);
-    if (!done.aborted) fail("its agent is not connected; start the agent");
+    if (!done.aborted) fail(disconnected);
   }
 
   /** Returns undefined if the node has no session with this server. */

@@ -28,7 +28,13 @@ function barrierOf(registry: BarrierOptions["registry"], sessions: NonNullable<S
   const { store, clock } = fabric;
   const barrier = new Barrier({ store, clock, registry, parts: [{ sessions }], ending: ending.signal });
   const askHere = sessions.askNode.bind(sessions);
-  const questions = new AgentQuestions({ store, clock, askHere, onEmptyBlocksWanted: () => undefined });
+  const questions = new AgentQuestions({
+    store,
+    clock,
+    askHere,
+    isLive: () => true,
+    onEmptyBlocksWanted: () => undefined,
+  });
   questions.onAsked((key, item) => barrier.asked(key, item));
   void questions.serve();
   ending.signal.addEventListener("abort", () => questions.close());

@@ -162,8 +162,8 @@ export class Barrier {
   #states({ nodes, includesDown }: Waiting): readonly NodeState[] {
     const { registry } = this.#options;
     // An earlier release ignores the round, so its agents look the same as those without a session.
-    const unreported =
-      registry.servers().length > 1 ? `${notConnected} that is new enough to ask it` : notConnected;
+    const isMixed = new Set(registry.servers().map(({ version }) => version)).size > 1;
+    const unreported = isMixed ? `${notConnected} that is new enough to ask it` : notConnected;
     return registry.nodes().flatMap(({ name: node, fabric }): NodeState[] => {
       if (!fabric) return [];
       const progress = nodes.get(node.toLowerCase());

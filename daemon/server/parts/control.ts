@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { lazyApi } from "../../../api/index.ts";
 import { count } from "../../../base/text/index.ts";
-import { ControlServer } from "../../../control/index.ts";
+import { ControlServer, OtherServers } from "../../../control/index.ts";
 import { ServerPulse } from "../../../registry/index.ts";
 import { printHostPort } from "../../process/host-port.ts";
 import { serveForwarded } from "../../process/http/forwarding.ts";
@@ -18,7 +18,9 @@ import { guardedPools } from "../releases.ts";
 import { selfOf, serverIdentity } from "../server-identity.ts";
 import { serverPart } from "../server-part.ts";
 import { apiPart, federationPart, issuerPart } from "./backends.ts";
+import { questionsPart } from "./questions.ts";
 import { nodeReportsPart, poolsPart, storePart } from "./state.ts";
+import { serverWatchPart } from "./watch.ts";
 
 export const controlPart = serverPart({
   name: "control",
@@ -29,8 +31,13 @@ export const controlPart = serverPart({
     federation: federationPart,
     api: apiPart,
     reports: nodeReportsPart,
+    watch: serverWatchPart,
+    questions: questionsPart,
   },
-  open({ options, clock, log, teardown, parts }, { storage, plan, authority, federation, api, reports }) {
+  open(
+    { options, clock, log, teardown, parts },
+    { storage, plan, authority, federation, api, reports, watch, questions },
+  ) {
     const { store, shared } = storage;
     const { insecure, grpc } = options;
     const { registry, writer } = api;
@@ -47,6 +54,15 @@ export const controlPart = serverPart({
     });
     teardown.add("pulse", () => pulse.close());
     storage.onShared(() => pulse.start());
+    const others = new OtherServers(self.node, insecure ? undefined : authority.issuer, clock);
+    const askElsewhere = async (node: string, json: string) => {
+      const running = watch.roster.list().filter(({ state }) => state !== "missing");
+      const servers = running.flatMap(({ isSelf, address }) => (isSelf ? [] : address));
+      // Servers on the loopback of different hosts have the same address.
+      const isDistinct = new Set(running.map(({ address }) => address)).size === running.length;
+      const answer = isDistinct ? await others.ask(servers, node, json) : undefined;
+      return answer ?? questions.askOne(node, json);
+    };
     const control = new ControlServer({
       name: self.node,
       version,
@@ -57,6 +73,7 @@ export const controlPart = serverPart({
       leave: (node, epoch) => removeLeavingNode({ store, registry, fabric: api.fabric }, node, epoch),
       store,
       pulse,
+      askElsewhere,
       http: serveForwarded(forwarded),
       clock,
       federation,

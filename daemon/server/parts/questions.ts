@@ -20,6 +20,7 @@ export const questionsPart = serverPart({
         Promise.reject(
           new FabricError("CONTROL_CLOSED", `ask node "${node}": the server is starting; try again`),
         ),
+      isLive: (node) => registry.isLive(node),
       onEmptyBlocksWanted: (request) => void sessions()?.askForEmptyBlocks?.(request),
     });
     teardown.add("questions", () => questions.close());

@@ -75,7 +75,7 @@ export const endsQuestion = z.object({
   ends: z.array(askedEnd).max(flowLogLimits.endsPerQuestionMax),
 });
 
-/** A server's question for a node that is connected to another server. */
+/** The question of a server of release 0.6.0 or earlier for a node that is connected to another server. */
 export const relayQuestion = z.object({
   kind: z.literal("flows-relay"),
   target: z.string(),

@@ -1,12 +1,18 @@
 /** The part behind `heddle flows` on a server without an agent. */
 
-import { controlPart, questionsPart, registryPart, serverPart } from "../../../daemon/server/index.ts";
-import { serverFlows } from "./flows.ts";
+import { controlPart, registryPart, serverPart } from "../../../daemon/server/index.ts";
+import { lazyCollector } from "../collector/lazy-collector.ts";
 
 export const flowLogPart = serverPart({
   name: "flow log",
-  needs: { catalog: registryPart, questions: questionsPart, sessions: controlPart },
-  open: ({ clock }, { catalog: { registry }, questions, sessions: { control } }) => ({
-    localApi: { flows: serverFlows(control, registry, questions, clock) },
+  needs: { catalog: registryPart, sessions: controlPart },
+  open: ({ clock }, { catalog: { registry }, sessions: { control } }) => ({
+    localApi: {
+      flows: lazyCollector({
+        clock,
+        nodes: () => registry.nodes().flatMap(({ name, fabric }) => (fabric ? name : [])),
+        ask: (node, json) => control.askAnyNode(node, json),
+      }),
+    },
   }),
 });

@@ -1,0 +1,79 @@
+/**
+ * Passes a question to the other servers, one of which may have the session of the target
+ * (docs/internals/decisions/099-questions-between-servers.md).
+ *
+ * A server calls as the node `server:NAME`, with a certificate that it issues to itself. No real node has such a name,
+ * because a host name contains no colon. The question of such a caller is never passed on again.
+ *
+ * Cost: one call per server and question. Questions that overlap share their connections.
+ */
+import { create } from "@bufbuild/protobuf";
+import type { Clock } from "../../../base/clock/index.ts";
+import { isFabricError } from "../../../base/errors/index.ts";
+import { isAbsent } from "../../agent/ask-node.ts";
+import { SharedChannels } from "../../agent/own-channel.ts";
+import { controlClientLimits } from "../../limits.ts";
+import { AskNodeRequestSchema } from "../../proto/gen/fabric_pb.ts";
+import type { CertificateIssuer, ServerTls } from "../../trust/index.ts";
+import { nodeUnreachable } from "../session/node-questions.ts";
+
+const callerPrefix = "server:";
+/** Time for a connection. It is short, because the caller has another way and a deadline of its own. */
+const reachMs = 1000;
+/** A certificate is replaced this soon, so that it follows a change of the authority. */
+const credentialsReuseMs = 10_000;
+
+export function isServerCaller(node: string): boolean {
+  return node.startsWith(callerPrefix);
+}
+
+export class OtherServers {
+  readonly #caller: string;
+  readonly #clock: Clock;
+  readonly #trust: { credentials(): Promise<ServerTls> } | undefined;
+  readonly #channels = new SharedChannels(reachMs);
+  #credentials: { readonly tls: Promise<ServerTls>; readonly untilMs: number } | undefined;
+
+  /** @param issuer undefined if the servers use plain text */
+  constructor(name: string, issuer: CertificateIssuer | undefined, clock: Clock) {
+    this.#caller = callerPrefix + name;
+    this.#clock = clock;
+    this.#trust = issuer && { credentials: () => this.#currentCredentials(issuer) };
+  }
+
+  /**
+   * Asks all servers at once, so that a dead one delays no answer. Returns undefined if no server that was reached has the
+   * session, but another one may.
+   * @throws CONTROL_NODE_UNREACHED, CONTROL_LIMIT, CONTROL_TIMEOUT, the agent's error
+   */
+  async ask(servers: readonly string[], target: string, json: string): Promise<string | undefined> {
+    const request = create(AskNodeRequestSchema, { node: this.#caller, target, json });
+    const options = { action: `ask node "${target}"`, timeoutMs: controlClientLimits.answerTimeoutMs };
+    const refusals: unknown[] = [];
+    const askAt = (server: string) =>
+      this.#channels.use(server, this.#trust, (channel) =>
+        channel.call("askNode", request, options).catch((error: unknown) => {
+          if (!isFabricError(error, "CONTROL_UNAVAILABLE")) refusals.push(error);
+          throw error;
+        }),
+      );
+    try {
+      return (await Promise.any(servers.map(askAt))).json;
+    } catch {
+      const failure = refusals.find((error) => !isAbsent(error));
+      if (failure) throw failure;
+      if (refusals.length === servers.length) throw nodeUnreachable(target, "disconnected");
+      return undefined;
+    }
+  }
+
+  #currentCredentials(issuer: CertificateIssuer): Promise<ServerTls> {
+    const nowMs = this.#clock.monotonicMs();
+    if (!this.#credentials || nowMs >= this.#credentials.untilMs)
+      this.#credentials = {
+        tls: issuer.credentialsOfServer(this.#caller),
+        untilMs: nowMs + credentialsReuseMs,
+      };
+    return this.#credentials.tls;
+  }
+}

@@ -41,9 +41,11 @@ const notFound: readonly ErrorCode[] = [
   "SET_NOT_FOUND",
 ];
 
-/** Returns 1 for a failure, 2 for wrong usage, 3 if Heddle cannot be reached, 4 for not found. */
+/** Returns 1 for a failure, 2 for wrong usage, 3 if Heddle cannot be reached, 4 for not found, 5 for a copied machine. */
 export function exitStatusOf(error: unknown): number {
   if (!(error instanceof FabricError)) return 1;
+  // The units do not restart after this status.
+  if (error.code === "DAEMON_MACHINE_COPIED") return 5;
   if (usage.includes(error.code)) return 2;
   if (unreachable.includes(error.code)) return 3;
   return notFound.includes(error.code) ? 4 : 1;

@@ -3,7 +3,7 @@ import { accessSync, constants, existsSync } from "node:fs";
 import { systemClock } from "../base/clock/index.ts";
 import { FabricError, isFabricError } from "../base/errors/index.ts";
 import { describeProblem } from "../base/problems/index.ts";
-import { memberDirectory } from "../daemon/index.ts";
+import { copiedMachine, isCopied, memberDirectory } from "../daemon/index.ts";
 import type { InspectedMember } from "../etcd/index.ts";
 import { isLocal } from "./connection.ts";
 import { exitSoon } from "./exit.ts";
@@ -44,6 +44,8 @@ export async function memberAfter(
 
 /** A server that waits for its store has no socket yet. Returns an error with the reason, or else the failure. */
 export async function explained(failure: unknown, flags: MemberFlags): Promise<unknown> {
+  const copy = isFabricError(failure, "API_UNREACHABLE") && isLocal(flags) && (await asCopy(flags.dataDir));
+  if (copy) return new FabricError("API_UNREACHABLE", copy.message, { cause: failure });
   const [problem] = (await memberAfter(failure, flags))?.problems() ?? [];
   if (
     !problem ||
@@ -55,4 +57,11 @@ export async function explained(failure: unknown, flags: MemberFlags): Promise<u
   return new FabricError(code, `reach the server of this host: ${describeProblem(problem)}`, {
     cause: failure,
   });
+}
+
+async function asCopy(dataDir: string): Promise<FabricError | undefined> {
+  if (isCopied(dataDir)) return copiedMachine(dataDir);
+  const directory = memberDirectory(dataDir);
+  if (!existsSync(directory)) return undefined;
+  return (await import("../etcd/index.ts")).copyError(directory, systemClock).catch(() => undefined);
 }

@@ -35,7 +35,7 @@ First steps:
   heddle dns web.service.consul  # look up a name
 
 Commands read their ACL token from HEDDLE_TOKEN.
-Exit status: 0 success, 1 failure, 2 wrong usage, 3 Heddle cannot be reached, 4 not found.`;
+Exit status: 0 success, 1 failure, 2 wrong usage, 3 Heddle cannot be reached, 4 not found, 5 copied machine.`;
 
 /** Returns a program with these commands; nothing runs yet. Subcommands inherit the settings of the program. */
 export function programWith(commands: readonly Definition[]): Command {

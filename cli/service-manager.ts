@@ -63,12 +63,17 @@ export function stopUnit(unit: string): void {
   change("stop", unit);
 }
 
+/** Returns when the unit is ready. @throws DAEMON_STOP_FAILED */
+export function startUnit(unit: string): void {
+  change("start", unit);
+}
+
 /** Keeps the unit from starting at boot. @throws DAEMON_STOP_FAILED */
 export function disableUnit(unit: string): void {
   change("disable", unit);
 }
 
-function change(verb: "stop" | "disable", unit: string): void {
+function change(verb: "start" | "stop" | "disable", unit: string): void {
   const { status, stderr, error } = spawnSync("systemctl", [verb, "--", unit], { encoding: "utf8" });
   if (status === 0) return;
   const reason = error?.message ?? stderr.trim().split("\n")[0];

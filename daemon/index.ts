@@ -3,6 +3,7 @@
  * server/ and process/.
  */
 import type { Ip } from "../base/addr/index.ts";
+import type { AddressOptions } from "./process/address/host-address.ts";
 
 export {
   type Examination,
@@ -15,10 +16,11 @@ export { journalPath } from "./agent/node/agent-journal.ts";
 export { type PurgeOptions, type PurgeRun, purgeParts } from "./agent/node/purge.ts";
 export { assertMayRollBack } from "./agent/node/rollback.ts";
 export { descriptorShortageIn } from "./process/descriptor-watch.ts";
-export { type HostPort, parseHostPort, printHostPort } from "./process/host-port.ts";
+export { type HostPort, isWildcard, parseHostPort, printHostPort } from "./process/host-port.ts";
 export { fabricStatusLimits, type ProcessLimits, reportLimits } from "./process/limits.ts";
 export { LiveSetting } from "./process/live-setting.ts";
 export { type LogFormat, type LogLevel, openLog, type ProcessLog, standardError } from "./process/log.ts";
+export { copiedMachine, isCopied, machinePaths, thisMachine, writeMachine } from "./process/machine.ts";
 export {
   type AgentOptions,
   apiSockets,
@@ -49,6 +51,6 @@ export const loadEnlist = () => import("./server/replication/enlist.ts");
 export const loadMemberPurge = () => import("./server/replication/purge-member.ts");
 
 /** Returns the address at which an agent on this host would be reached. @throws DAEMON_OPTION_INVALID, ADDR_INVALID_IP */
-export async function hostAddress(advertise?: string): Promise<Ip> {
-  return (await import("./agent/node/host-address.ts")).hostAddress(advertise);
+export async function hostAddress(options: AddressOptions = {}): Promise<Ip> {
+  return (await import("./process/address/host-address.ts")).hostAddress(options);
 }

@@ -75,11 +75,11 @@ function proofOf({ key }: EtcdAuthority): string {
 }
 
 /** etcd accepts a peer only from an address in its certificate, and the kernel may choose any address of the host. */
-export function certifiedAddresses(own: Ip): readonly Ip[] {
+export function certifiedAddresses(...own: readonly Ip[]): readonly Ip[] {
   const all = Object.values(networkInterfaces()).flatMap((each = []) =>
     each.map(({ address }) => parseIp(address)),
   );
-  return [...new Set([own, ...all.filter((address) => !isLinkLocal(address))])].slice(0, addressesMax);
+  return [...new Set([...own, ...all.filter((address) => !isLinkLocal(address))])].slice(0, addressesMax);
 }
 
 export interface CertificateNeeds {

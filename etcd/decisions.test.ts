@@ -15,7 +15,7 @@ import {
 } from "./decisions.ts";
 import { memberLimits } from "./limits.ts";
 
-const inTime: Overdue = { learner: false, twoVoters: false, care: true };
+const inTime: Overdue = { learner: false, twoVoters: false, misdirected: false, care: true };
 
 function text(step: Step): string {
   if ("member" in step) return `${step.kind} ${step.member.id}`;
@@ -51,6 +51,25 @@ describe("stewardStep()", () => {
     const moved = { address: parseIp("192.0.2.99") };
     const steps = ["s1", "s2"].map((name) => text(steward(viewOf("s1 (s2)"), name, {}, moved)));
     expect(steps).toEqual(["update s1", "rejoin s2"]);
+  });
+
+  test("moves a member out of the way after a swap, but not one that has the same address", () => {
+    const view = viewOf("s1 s2! s3");
+    const swapped = { address: memberOf("s2").address };
+    expect(steward(view, "s1", {}, swapped)).toMatchObject({
+      member: { id: "s2" },
+      address: "127.255.255.1",
+    });
+    expect(text(steward(viewOf("s1 s2 s3"), "s1", {}, swapped))).toContain(
+      "s2 has the address 192.0.2.2 too",
+    );
+  });
+
+  test("updates a voter whose move the operator has stated, unless it has moved on", () => {
+    const to = parseIp("198.51.100.3");
+    const stepFrom = (from: string) =>
+      text(steward(viewOf("s1 s2 s3!"), "s1", {}, { moves: [{ name: "s3", from: parseIp(from), to }] }));
+    expect([stepFrom("192.0.2.3"), stepFrom("192.0.2.33")]).toEqual(["update s3", "none"]);
   });
 
   test.each([

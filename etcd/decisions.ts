@@ -7,7 +7,7 @@
  * - There is at most one learner, which is all that etcd 3.4 and 3.5 allow.
  * - A second voter exists only during a change: a third member joins, or one of the two is about to be removed.
  */
-import type { Ip } from "../base/addr/index.ts";
+import { type Ip, parseIp } from "../base/addr/index.ts";
 import {
   type ClusterView,
   isUp,
@@ -18,6 +18,7 @@ import {
   votersOf,
 } from "./cluster-view.ts";
 import type { MemberLimits } from "./limits.ts";
+import type { Move } from "./member-directory.ts";
 
 export interface Self {
   readonly name: string;
@@ -26,21 +27,25 @@ export interface Self {
   readonly elders: readonly string[];
   /** The version that a restart would run. */
   readonly installed?: string | undefined;
+  readonly moves?: readonly Move[];
 }
 
 /** Conditions that have lasted for their time limit. */
 export interface Overdue {
   readonly learner: boolean;
   readonly twoVoters: boolean;
+  /** The cluster gives clients another address for this member than its own. */
+  readonly misdirected: boolean;
   /** True if this server may compact, defragment or restart again. */
   readonly care: boolean;
 }
 
 export type Step =
   | {
-      readonly kind: "promote" | "remove" | "rejoin" | "update" | "defragment" | "restart";
+      readonly kind: "promote" | "remove" | "rejoin" | "defragment" | "restart";
       readonly member: MemberView;
     }
+  | { readonly kind: "update"; readonly member: MemberView; readonly address: Ip }
   | { readonly kind: "add" | "reclaim" | "none" }
   /** `wait` may end by itself soon, and `refuse` does not. */
   | { readonly kind: "wait" | "refuse"; readonly why: string };
@@ -65,13 +70,15 @@ export function conditionsOf(view: ClusterView): Record<"learner" | "twoVoters",
   };
 }
 
-/** The step of a server's steward. Only `promote`, `remove` and `reclaim` affect other members than its own. */
+/** The step of a server's steward. It defragments, restarts and rejoins only its own member. */
 export function stewardStep(view: ClusterView, self: Self, overdue: Overdue, limits: MemberLimits): Step {
   const own = view.members.find(({ id }) => id === self.id);
   if (!view.hasQuorum || !own) return none;
   if (view.alarms.includes("NOSPACE") && overdue.care) return { kind: "reclaim" };
-  // An update would make a voter of a learner (etcd#21694).
-  if (own.peerAddress !== self.address) return { kind: own.isLearner ? "rejoin" : "update", member: own };
+  const move = addressStep(view, own, self);
+  if (move) return move;
+  // A copy of this machine has published its address. etcd publishes the right one only at its start.
+  if (overdue.misdirected && overdue.care) return { kind: "restart", member: own };
   const voters = votersOf(view.members);
   const learner = learnerOf(view);
   // The learner beside a single voter is a server at rest. If it is down, it may only be rebooting.
@@ -90,6 +97,34 @@ export function stewardStep(view: ClusterView, self: Self, overdue: Overdue, lim
   const { databaseBytes = 0, usedBytes = 0 } = own;
   const isSparse = databaseBytes - usedBytes >= Math.max(limits.unusedBytesMax, usedBytes);
   return isSparse ? { kind: "defragment", member: own } : none;
+}
+
+/** Returns the step that brings the cluster closer to the addresses at which its members are; undefined if it has them. */
+export function addressStep(view: ClusterView, own: MemberView, self: Self): Step | undefined {
+  // An update would make a voter of a learner (etcd#21694), so a learner joins again instead.
+  const others = votersOf(view.members).flatMap((member) => {
+    const move = self.moves?.find(({ name, from }) => name === member.name && from === member.peerAddress);
+    return move ? { member, address: move.to } : [];
+  });
+  const due = [...others, { member: own, address: self.address }].find(
+    ({ member, address }) => member.peerAddress !== address,
+  );
+  if (!due) return undefined;
+  if (due.member.isLearner) return { kind: "rejoin", member: own };
+  const holder = view.members.find(({ peerAddress }) => peerAddress === due.address);
+  if (!holder) return { kind: "update", ...due };
+  if (isUp(holder) && holder.address === due.address)
+    return refuse(`${labelOf(holder)} has the address ${due.address} too; choose another with --advertise`);
+  if (holder.isLearner)
+    return wait(`the learner ${labelOf(holder)} had ${due.address}; start it, or ${forget(labelOf(holder))}`);
+  // etcd gives an address to one member, so after a swap the other must give way. Its own server then moves it on.
+  return { kind: "update", member: holder, address: parkingAddress(view) };
+}
+
+/** Returns an address that no member has, and that leads to no other host (RFC 1122 section 3.2.1.3). */
+function parkingAddress({ members }: ClusterView): Ip {
+  const candidates = members.map((_, at) => parseIp(`127.255.255.${at + 1}`));
+  return candidates.find((ip) => !members.some(({ peerAddress }) => peerAddress === ip)) as Ip;
 }
 
 /** The step of a server that is not a member yet. It makes room for itself, so joins take turns without a list. */

@@ -10,18 +10,18 @@ import { Listeners } from "../base/listeners/index.ts";
 import { type Problem, type ProblemCode, problemOfError } from "../base/problems/index.ts";
 import { KeyedQueue } from "../base/queue/index.ts";
 import type { EngineAccess } from "../store/index.ts";
-import { assertPortsFree, clientUrl } from "./addresses.ts";
+import { missingAddress, movedAway, runsElsewhere } from "./address-problems.ts";
+import { clientUrl } from "./addresses.ts";
 import { createEtcdAuthority, createKey } from "./certificates.ts";
 import { known, refused } from "./cluster-client.ts";
 import { type ClusterView, type MemberView, oldestVersion, votersDown } from "./cluster-view.ts";
 import { joinStep, removalStep, type Step } from "./decisions.ts";
-import { EtcdProcess } from "./etcd-process.ts";
 import { forceIfRequested } from "./forced-cluster.ts";
 import { type MemberLimits, memberLimits } from "./limits.ts";
 import { LocalMember } from "./local-member.ts";
 import { type Invitation, isInvitation, MemberDirectory, type MemberRecord } from "./member-directory.ts";
+import { checkEtcdHost, purgeEtcd, stopEtcd } from "./member-host.ts";
 import { clusterProblems, differentData, recordProblem, stalledJoin } from "./problems.ts";
-import { type EtcdProgram, findEtcd } from "./program.ts";
 import { Steward } from "./steward.ts";
 
 export interface MemberOptions {
@@ -31,6 +31,12 @@ export interface MemberOptions {
   readonly name: string;
   /** An address of this host that the other servers reach without NAT. It may differ from start to start. */
   readonly address: Ip;
+  /** Returns the address now, which the member then follows; undefined while the host lacks it. */
+  readonly currentAddress?: () => Ip | undefined;
+  /** The setting that fixes the address, for the advice when the host loses it. */
+  readonly fixedBy?: string | undefined;
+  /** Called with the addresses of the other members when they may have changed. */
+  readonly onOthers?: (addresses: readonly Ip[]) => void;
   readonly clock: Clock;
   /** Called after each change that this server has made, with a text for the log. */
   readonly onStep?: (step: string) => void;
@@ -48,19 +54,26 @@ export class EtcdMember {
   readonly #queue = new KeyedQueue();
   readonly #listeners = new Listeners<[spec: string]>();
   readonly #forced = new Listeners<[]>();
+  readonly #fixedBy: string | undefined;
   #spec: string;
   /** Why the last pass has not done its work, and since when passes have not. */
   #blocked: { readonly why: string; readonly sinceMs: number } | undefined;
 
   private constructor(options: MemberOptions, record: MemberRecord) {
-    const { address, clock, programs, onStep = () => {} } = options;
+    const { address, currentAddress, clock, programs, onStep = () => {} } = options;
     const limits = { ...memberLimits, ...options.limits };
     const directory = new MemberDirectory(options.directory);
     const onExit = () => this.#runner.requestIn(0);
-    const onMembers = () => this.#announce();
-    this.#local = new LocalMember({ directory, address, clock, limits, programs, onExit, onMembers }, record);
+    const onMembers = () => {
+      options.onOthers?.(this.#others());
+      this.#announce();
+    };
+    this.#fixedBy = options.fixedBy;
+    const given = { directory, address, currentAddress, clock, limits, programs };
+    this.#local = new LocalMember({ ...given, onExit, onMembers }, record);
     this.#steward = new Steward(this.#local, onStep);
     this.#spec = this.store.spec;
+    onMembers();
     const pass = () => this.#alone(() => this.#pass());
     this.#runner = new Runner({ action: "look after etcd", clock, intervalMs: limits.checkMs, pass });
   }
@@ -123,7 +136,7 @@ export class EtcdMember {
 
   /**
    * Adopts or starts the member of the directory, and continues what a kill has interrupted. It does not wait for a
-   * quorum, and a member that cannot run is reported by `problems`. @throws ETCD_MEMBER_STATE
+   * quorum, and a member that cannot run is reported by `problems`. @throws ETCD_MEMBER_STATE, DAEMON_MACHINE_COPIED
    */
   static async open(options: MemberOptions): Promise<EtcdMember> {
     const directory = new MemberDirectory(options.directory);
@@ -144,9 +157,8 @@ export class EtcdMember {
 
   /** The arguments of `openStore`. It includes learners, which the store passes over until they are promoted. */
   get store(): { readonly spec: string; readonly access: EngineAccess } {
-    const { record, options } = this.#local;
-    const others = record.members.filter(({ id }) => id !== record.id).map(({ address }) => address);
-    const urls = [...new Set([options.address, ...others.toSorted()])].map(clientUrl);
+    const { options, address } = this.#local;
+    const urls = [...new Set([address, ...this.#others()])].map(clientUrl);
     return { spec: `etcd:${urls.join()}`, access: options.directory.tls };
   }
 
@@ -184,6 +196,12 @@ export class EtcdMember {
     ];
     const final = recordProblem(record, isDataLost);
     if (final) return [final];
+    const { address, isAddressMissing } = this.#local;
+    // The others cannot be judged from here.
+    const adrift = isAddressMissing
+      ? missingAddress(address, this.#fixedBy)
+      : lastView && movedAway(lastView, record.id, address);
+    if (adrift && (isAddressMissing || failure === undefined)) return [{ ...adrift, subject: record.name }];
     const { why = "it waits for its turn", sinceMs = Number.POSITIVE_INFINITY } = this.#blocked ?? {};
     const isFailing = options.clock.monotonicMs() - sinceMs > options.limits.changeMs;
     const cluster = lastView ? clusterProblems(lastView, record, this.#steward.installed) : [];
@@ -238,7 +256,7 @@ export class EtcdMember {
   async close(): Promise<void> {
     await this.#runner.close();
     await this.#queue.idle();
-    this.#local.disconnect();
+    this.#local.close();
   }
 
   /** Ends the care and etcd. The member stays in the cluster. */
@@ -249,6 +267,11 @@ export class EtcdMember {
 
   #alone<T>(work: () => Promise<T>): Promise<T> {
     return this.#queue.run("member", work);
+  }
+
+  #others(): readonly Ip[] {
+    const { members, id } = this.#local.record;
+    return members.flatMap((member) => (member.id === id ? [] : member.address)).toSorted();
   }
 
   #announce(): void {
@@ -269,11 +292,14 @@ export class EtcdMember {
     const { phase, members, isForcing } = local.record;
     if (isForcing) return;
     if (phase === "member") {
+      const wasRunning = local.process.pid !== undefined;
       const [hasYielded, view] = await Promise.all([local.yieldToSuccessor(members), local.look()]);
       // gRPC would delay its next attempt to reach the member that starts now.
       local.disconnect();
       if (hasYielded) return;
       if (local.isMissingIn(view)) return local.noteRemoval();
+      const copy = wasRunning ? undefined : runsElsewhere(view, local.record, local.process);
+      if (copy) throw copy;
     }
     await this.#steward.supervise();
   }
@@ -297,7 +323,7 @@ export class EtcdMember {
 
   async #join(): Promise<void> {
     const local = this.#local;
-    const { clock, limits, directory, address } = local.options;
+    const { clock, limits, directory } = local.options;
     const startMs = clock.monotonicMs();
     let quorumAtMs = startMs;
     for (;;) {
@@ -311,7 +337,7 @@ export class EtcdMember {
         const why = "why" in step ? step.why : "the time is over; try again";
         const error = hasFailed ? local.failure : refused("join etcd", why);
         void this.#runner.close();
-        const isOwn = (member: MemberView) => member.isLearner && member.peerAddress === address;
+        const isOwn = (member: MemberView) => member.isLearner && member.peerAddress === local.address;
         // Otherwise the other servers remove the learner when it has stalled.
         if (local.lastView?.hasQuorum) await this.#remove("join etcd", isOwn).catch(() => false);
         local.disconnect();
@@ -349,45 +375,4 @@ export class EtcdMember {
 /** etcd refuses many changes for 5 s after the previous one, so a failed step is repeated. */
 function waitAfter(error: unknown): Step {
   return { kind: "wait", why: messageOf(error) };
-}
-
-/**
- * Checks that this host can run a new member, and changes nothing. `version` is that of an invitation.
- * @throws ETCD_PROGRAM_UNFIT, ETCD_CANNOT_LISTEN
- */
-export async function checkEtcdHost(
-  { address, programs }: Pick<MemberOptions, "address" | "programs">,
-  version?: string,
-): Promise<EtcdProgram> {
-  const program = await findEtcd(version, programs);
-  await assertPortsFree(address);
-  return program;
-}
-
-/** Returns the phase of the directory's member; undefined if it has none. @throws ETCD_MEMBER_STATE */
-export function etcdPhase(directory: string): MemberRecord["phase"] | undefined {
-  return new MemberDirectory(directory).read()?.phase;
-}
-
-/** True if the directory has the cluster's only voter, as far as its readable record says. */
-export function isOnlyVoter(path: string): boolean {
-  try {
-    const directory = new MemberDirectory(path);
-    const record = directory.read();
-    if (record?.phase !== "member" || !directory.hasData) return false;
-    return record.members.every(({ id, isLearner }) => isLearner || id === record.id);
-  } catch {
-    return false;
-  }
-}
-
-/** Ends the etcd of a directory whose server does not run. */
-export function stopEtcd(directory: string, clock: Clock): Promise<void> {
-  return new EtcdProcess(new MemberDirectory(directory), clock, memberLimits).stop();
-}
-
-/** Ends the etcd of a directory whose server does not run, and deletes the directory. The cluster is not told. */
-export async function purgeEtcd(directory: string, clock: Clock): Promise<void> {
-  await stopEtcd(directory, clock);
-  new MemberDirectory(directory).delete();
 }

@@ -24,6 +24,8 @@ export interface Launch {
   readonly others: readonly KnownMember[];
   /** Further flags for this one start. */
   readonly flags: readonly string[];
+  /** The URL of a proxy for the connections to other members. */
+  readonly proxy?: string | undefined;
 }
 
 const pollMs = 20;
@@ -55,6 +57,11 @@ export class EtcdProcess {
     return this.#has(`--listen-peer-urls=${peerUrl(address)}`);
   }
 
+  /** The proxy with which the running etcd was started. */
+  get proxy(): string | undefined {
+    return /HTTPS_PROXY=([^\0]+)/.exec(textOf(`/proc/${this.#pid}/environ`))?.[1];
+  }
+
   /** True if the last run learned of its removal. The exit status, 0, is known only to the parent. */
   get wasRemoved(): boolean {
     return textOf(this.#directory.log).includes("the member has been permanently removed from the cluster");
@@ -69,7 +76,7 @@ export class EtcdProcess {
       const child = spawn(launch.program, this.#arguments(launch), {
         cwd: "/",
         detached: true,
-        env: etcdEnvironment,
+        env: { ...etcdEnvironment, HTTPS_PROXY: launch.proxy },
         stdio: ["ignore", log, log],
       });
       child.once("exit", onExit).unref();

@@ -1,16 +1,12 @@
 /** Runs an etcd member for a server: the program, its certificates, its life, and the care of the cluster. */
+export { missingAddress } from "./address-problems.ts";
 export { etcdPorts } from "./addresses.ts";
 export type { ClusterView, MemberView } from "./cluster-view.ts";
-export {
-  checkEtcdHost,
-  EtcdMember,
-  etcdPhase,
-  isOnlyVoter,
-  type MemberOptions,
-  purgeEtcd,
-  stopEtcd,
-} from "./etcd-member.ts";
+export { copyError } from "./copied-member.ts";
+export { EtcdMember, type MemberOptions } from "./etcd-member.ts";
 export { type ForceOutcome, InspectedMember } from "./inspected-member.ts";
 export { memberLimits } from "./limits.ts";
 export type { Invitation } from "./member-directory.ts";
+export { checkEtcdHost, etcdPhase, isOnlyVoter, purgeEtcd, stopEtcd } from "./member-host.ts";
+export { announceMoves } from "./moved-members.ts";
 export { findEtcd, packagedEtcd } from "./program.ts";

@@ -6,10 +6,14 @@ export const memberLimits = {
   checkMs: 2000,
   /** Time for which the revisions of the members must contradict each other before the status says so. */
   divergedMs: 10_000,
+  /** Time for which the cluster may publish another address for a member, before that member restarts. */
+  misdirectedMs: 5000,
   /** Interval of the attempts of a join or another change. */
   retryMs: 200,
   /** Time after which a member counts as silent. */
   probeMs: 1500,
+  /** Time in which the admitting server must reach a joining one at its address. */
+  callBackMs: 4000,
   /** Time for etcd to answer after its start. */
   startMs: 60_000,
   /** Time for etcd to end before it is killed. */

@@ -15,11 +15,14 @@ import { type ClusterView, isUp, labelOf, oldestVersion } from "./cluster-view.t
 import { EtcdProcess } from "./etcd-process.ts";
 import type { MemberLimits } from "./limits.ts";
 import type { KnownMember, MemberDirectory, MemberRecord } from "./member-directory.ts";
+import { askPeer, type PeerAnswer } from "./peer-port.ts";
+import { PeerProxy } from "./peer-proxy.ts";
 import { type EtcdProgram, findEtcd } from "./program.ts";
 
 export interface LocalOptions {
   readonly directory: MemberDirectory;
   readonly address: Ip;
+  readonly currentAddress: (() => Ip | undefined) | undefined;
   readonly clock: Clock;
   readonly limits: MemberLimits;
   readonly programs: readonly string[] | undefined;
@@ -31,6 +34,8 @@ export class LocalMember {
   readonly options: LocalOptions;
   readonly process: EtcdProcess;
   #record: MemberRecord;
+  #address: Ip;
+  #proxy: PeerProxy | undefined;
   #client: { readonly ca: string; readonly cluster: ClusterClient } | undefined;
   #view: ClusterView | undefined;
   /** Starts since etcd last answered. */
@@ -44,6 +49,27 @@ export class LocalMember {
     this.options = options;
     this.process = new EtcdProcess(options.directory, options.clock, options.limits);
     this.#record = record;
+    this.#address = options.address;
+  }
+
+  /** The address on which etcd should listen, or the last one while the host has none. */
+  get address(): Ip {
+    return this.#address;
+  }
+
+  get isAddressMissing(): boolean {
+    return this.options.currentAddress !== undefined && this.options.currentAddress() === undefined;
+  }
+
+  /** Takes the host's current address, and returns true if it has changed. A step relies on one address throughout. */
+  followAddress(): boolean {
+    const address = this.options.currentAddress?.() ?? this.#address;
+    if (address === this.#address) return false;
+    this.#address = address;
+    this.#starts = 0;
+    this.#nextStartMs = 0;
+    this.options.onMembers();
+    return true;
   }
 
   get record(): MemberRecord {
@@ -79,8 +105,8 @@ export class LocalMember {
 
   /** Renews the certificate if necessary, and returns the client. */
   async certify(): Promise<ClusterClient> {
-    const { directory, address, clock, limits } = this.options;
-    const tls = await directory.certify(this.#record, address, clock.wallMs());
+    const { directory, clock, limits } = this.options;
+    const tls = await directory.certify(this.#record, this.#address, clock.wallMs());
     if (this.#client?.ca !== tls.ca) {
       const { EtcdAdmin } = await loadEtcdAdmin();
       this.disconnect();
@@ -97,9 +123,38 @@ export class LocalMember {
     this.#client?.cluster.keepOnly([]);
   }
 
+  /** Leaves etcd running. */
+  close(): void {
+    this.disconnect();
+    this.#closeProxy();
+  }
+
   /** Returns a new view, and changes nothing. */
   async look(): Promise<ClusterView> {
-    return (await this.cluster()).view(this.#record.members, this.options.address);
+    const { members, id } = this.#record;
+    const cluster = await this.cluster();
+    const view = await cluster.view(members, this.#address);
+    if (view.hasQuorum) return view;
+    // A learner lists the members to no client, but its log tells it where the voter has gone.
+    const isLearner = view.members.some((each) => each.id === id && each.isLearner);
+    const logged = isLearner ? (await this.askPeer(this.#address))?.members : undefined;
+    const moved = members.map((member) => {
+      const isNamed = ({ name }: { readonly name: string }) => name === member.name;
+      const address = this.options.directory.moves.find(isNamed)?.to ?? logged?.find(isNamed)?.peerAddress;
+      return { ...member, address: address ?? member.address };
+    });
+    if (moved.every(({ address }, at) => address === members[at]?.address)) return view;
+    const second = await cluster.view(moved, this.#address);
+    return second.hasQuorum ? second : view;
+  }
+
+  async askPeer(address: Ip): Promise<PeerAnswer | undefined> {
+    const { directory, clock, limits } = this.options;
+    return askPeer(
+      address,
+      await directory.certify(this.#record, this.#address, clock.wallMs()),
+      limits.probeMs,
+    );
   }
 
   /** Returns a new view, and records its members. */
@@ -124,10 +179,16 @@ export class LocalMember {
     return findEtcd(this.#record.version, this.options.programs);
   }
 
-  /** Starts etcd unless it runs on this server's address, or the delay after its last start has not passed. */
+  /** Starts etcd unless it runs as it should, the host lacks the address, or the delay after its last start has not passed. */
   async keepRunning(): Promise<void> {
-    const { address, clock, limits } = this.options;
-    if (this.process.listensOn(address) || clock.monotonicMs() < this.#nextStartMs) return;
+    const { clock, limits, directory } = this.options;
+    if (directory.moves.length === 0) this.#closeProxy();
+    else this.#proxy ??= await PeerProxy.open(() => this.#routes());
+    const isRunning = this.process.listensOn(this.#address);
+    if (isRunning && this.process.proxy === this.#proxy?.url) return;
+    // An etcd that has waited for its peers has not failed.
+    if (isRunning) this.#starts = this.#nextStartMs = 0;
+    if (this.isAddressMissing || clock.monotonicMs() < this.#nextStartMs) return;
     this.#previousEnd = this.process.failure("it has ended");
     this.#startFailure = undefined;
     this.#nextStartMs = clock.monotonicMs() + backoffMs(limits.retryMs, limits.restartMaxMs, this.#starts++);
@@ -143,14 +204,22 @@ export class LocalMember {
     await this.certify();
     const { name, id, members } = this.#record;
     const others = members.filter((member) => member.id !== id);
-    const { address, directory, onExit } = this.options;
-    const tls = directory.tlsOf(this.#record);
-    await this.process.start({ program, name, address, tls, others, flags }, onExit);
+    const { directory, onExit } = this.options;
+    const launch = {
+      program,
+      name,
+      address: this.#address,
+      tls: directory.tlsOf(this.#record),
+      others,
+      flags,
+    };
+    await this.process.start({ ...launch, proxy: this.#proxy?.url }, onExit);
   }
 
   /** Waits until the member takes part in a quorum. @throws ETCD_START */
   async answering(): Promise<ClusterView> {
-    const { address, clock, limits } = this.options;
+    const { address } = this;
+    const { clock, limits } = this.options;
     const endMs = clock.monotonicMs() + limits.startMs;
     while (this.process.pid !== undefined) {
       this.disconnect();
@@ -199,5 +268,23 @@ export class LocalMember {
     const joinsAgain = phase === "joining" || rejoins === true;
     this.save({ phase: joinsAgain ? "joining" : "removed", id: undefined, rejoins: false });
     await this.process.stop();
+  }
+
+  #routes(): ReadonlyMap<Ip, Ip> {
+    const { moves } = this.options.directory;
+    const recorded = this.#view?.hasQuorum ? this.#view.members : [];
+    const pending = moves.filter(
+      ({ name, to }) => !recorded.some((each) => each.name === name && each.peerAddress === to),
+    );
+    const direct = [...this.#record.members.map(({ address }) => address), ...moves.map(({ to }) => to)];
+    return new Map([
+      ...direct.map((ip) => [ip, ip] as const),
+      ...pending.map(({ from, to }) => [from, to] as const),
+    ]);
+  }
+
+  #closeProxy(): void {
+    this.#proxy?.close();
+    this.#proxy = undefined;
   }
 }

@@ -58,6 +58,13 @@ export interface ForceRequest {
   readonly refusal?: string;
 }
 
+/** The operator's statement that a member is at `to`, while the cluster looks for it at `from`. */
+export interface Move {
+  readonly name: string;
+  readonly from: Ip;
+  readonly to: Ip;
+}
+
 export interface TlsFiles {
   readonly caFile: string;
   readonly certFile: string;
@@ -87,6 +94,7 @@ export class MemberDirectory {
   readonly #forcingTls: TlsFiles;
   readonly #record: string;
   readonly #request: string;
+  readonly #moves: string;
 
   constructor(path: string) {
     this.path = resolve(path);
@@ -97,6 +105,7 @@ export class MemberDirectory {
     this.#forcingTls = { ...this.tls, caFile: file("next-ca.pem"), certFile: file("next-member.pem") };
     this.#record = file("member.json");
     this.#request = file("force.json");
+    this.#moves = file("moves.json");
   }
 
   /** A cluster that is being forced uses other files than the store does, so no store can open it too early. */
@@ -112,6 +121,17 @@ export class MemberDirectory {
   set forceRequest(request: ForceRequest | undefined) {
     if (request) writeWhole(this.#request, JSON.stringify(request), 0o644);
     else rmSync(this.#request, { force: true });
+  }
+
+  /** Empty once the cluster has recorded them. */
+  get moves(): readonly Move[] {
+    const moves = parseJson(textOf(this.#moves));
+    return Array.isArray(moves) ? moves.filter((move) => isIp(move?.from) && isIp(move?.to)) : [];
+  }
+
+  set moves(moves: readonly Move[]) {
+    if (moves.length > 0) writeWhole(this.#moves, JSON.stringify(moves), 0o644);
+    else rmSync(this.#moves, { force: true });
   }
 
   /** Without its write-ahead log, a member has forgotten its votes. */
@@ -146,7 +166,9 @@ export class MemberDirectory {
   async certify(record: MemberRecord, address: Ip, nowMs: number) {
     const { name, authority, key } = record;
     const { caFile, certFile, keyFile } = this.tlsOf(record);
-    const needs = { authority, key, addresses: certifiedAddresses(address), nowMs };
+    // A member that comes through its proxy expects the previous address.
+    const recorded = record.members.filter(({ id }) => id === record.id).map((own) => own.address);
+    const needs = { authority, key, addresses: certifiedAddresses(address, ...recorded), nowMs };
     const previous = textOf(certFile);
     const cert = isCurrent(previous, needs) ? previous : await issueCertificate(name, needs);
     const files = { [caFile]: authority.certificate, [keyFile]: key, [certFile]: cert };

@@ -5,7 +5,7 @@
 import { FabricError, isFabricError, messageOf } from "../base/errors/index.ts";
 import { refused } from "./cluster-client.ts";
 import { type ClusterView, isUp, labelOf, seemDiverged } from "./cluster-view.ts";
-import { conditionsOf, joinStep, type Overdue, type Step, stewardStep } from "./decisions.ts";
+import { addressStep, conditionsOf, joinStep, type Overdue, type Step, stewardStep } from "./decisions.ts";
 import type { LocalMember } from "./local-member.ts";
 
 type Decide = (view: ClusterView) => Step;
@@ -37,6 +37,7 @@ export class Steward {
       await local.process.stop();
       return { kind: "none" };
     }
+    local.followAddress();
     await this.#tendFiles();
     await this.supervise();
     const view = await local.observe();
@@ -44,6 +45,8 @@ export class Steward {
       this.#onStep(`stop etcd, because ${local.record.successor} has recovered the quorum without it`);
       return { kind: "none" };
     }
+    // The host may have a new source address, such as a temporary one of IPv6, which the others then refuse.
+    if (!view.members.every(isUp)) await local.certify();
     const { id, phase, rejoins } = local.record;
     if (local.isMissingIn(view)) {
       await local.noteRemoval();
@@ -54,14 +57,18 @@ export class Steward {
     const program = await local.program().catch(messageOf);
     this.installed = typeof program === "string" ? undefined : program.version;
     this.programProblem = typeof program === "string" ? program : undefined;
-    const { address, limits } = local.options;
+    const { address } = local;
+    const { directory, limits } = local.options;
     // A removal that has not happened by now has failed, and a later one is not this member's own.
     if (this.#hasLasted("rejoins", rejoins && view.hasQuorum ? id : undefined, limits.changeMs))
       local.save({ rejoins: false });
     this.isLearnerLate = this.#hasLasted("late", conditionsOf(view).learner, limits.joinWarningMs);
     const diverged = seemDiverged(view.members) ? "diverged" : undefined;
     this.isDiverged = this.#hasLasted("diverged", diverged, limits.divergedMs);
-    const self = { ...local.record, address, installed: this.installed };
+    if (local.isAddressMissing) return { kind: "none" };
+    const self = { ...local.record, address, installed: this.installed, moves: directory.moves };
+    const own = view.members.find((member) => member.id === id);
+    if (self.moves.length > 0 && view.hasQuorum && own && !addressStep(view, own, self)) directory.moves = [];
     return this.take(view, (current) => stewardStep(current, self, this.#overdue(current), limits));
   }
 
@@ -100,7 +107,8 @@ export class Steward {
 
   async #join(view: ClusterView): Promise<Step> {
     const local = this.#local;
-    const { address, directory, limits } = local.options;
+    const { address } = local;
+    const { directory, limits } = local.options;
     const { id, name } = local.record;
     if (id !== undefined && (local.process.pid !== undefined || directory.hasData)) {
       const own = view.members.find((member) => member.id === id);
@@ -118,10 +126,12 @@ export class Steward {
 
   async #apply(step: Step, view: ClusterView): Promise<void> {
     const local = this.#local;
-    const { address, clock, directory, limits } = local.options;
+    const { address } = local;
+    const { clock, directory, limits } = local.options;
     const cluster = await local.cluster();
     if (["reclaim", "defragment", "restart"].includes(step.kind))
       this.#nextCareMs = clock.monotonicMs() + limits.careMs;
+    if (step.kind === "update" || step.kind === "rejoin") await this.#assertAccepted(view);
     switch (step.kind) {
       case "add": {
         await local.process.stop();
@@ -140,7 +150,7 @@ export class Steward {
         return isOwn ? local.noteRemoval() : undefined;
       }
       case "update":
-        return cluster.update(view, step.member, address);
+        return cluster.update(view, step.member, step.address);
       case "reclaim":
         return cluster.reclaim(view);
       case "defragment":
@@ -159,6 +169,20 @@ export class Steward {
     }
   }
 
+  /** The port for clients also works through NAT, so it does not show whether this address is of any use to the others. */
+  async #assertAccepted({ members }: ClusterView): Promise<void> {
+    const local = this.#local;
+    const others = members.filter((member) => member.id !== local.record.id && isUp(member));
+    const answers = await Promise.all(others.map(({ address }) => local.askPeer(address)));
+    // The answers would then be due to the next address.
+    if (local.followAddress()) throw refused("move etcd", "the address has changed again; wait a moment");
+    if (others.length === 0 || answers.some(Boolean)) return;
+    throw refused(
+      `move etcd to ${local.address}`,
+      "the other servers refuse connections from that address; choose one that they reach without NAT with --advertise",
+    );
+  }
+
   async #tendFiles(): Promise<void> {
     const { clock, limits } = this.#local.options;
     if (clock.monotonicMs() < this.#nextFilesMs) return;
@@ -174,7 +198,11 @@ export class Steward {
     const isLeader = view.members.some((member) => member.isLeader && member.id === this.#local.record.id);
     const full = view.alarms.includes("NOSPACE") ? "full" : undefined;
     const hasTurn = this.#hasLasted("full", full, limits.careMs) || isLeader || full === undefined;
+    const { address, record } = this.#local;
+    const own = view.members.find((member) => member.id === record.id && isUp(member));
+    const misdirected = own?.address === address ? undefined : own?.address;
     return {
+      misdirected: this.#hasLasted("misdirected", misdirected, limits.misdirectedMs),
       learner: this.#hasLasted("learner", learner, limits.stalledMs),
       twoVoters: this.#hasLasted("twoVoters", twoVoters, limits.twoVotersMs),
       care: hasTurn && clock.monotonicMs() >= this.#nextCareMs,
@@ -191,6 +219,7 @@ export class Steward {
 }
 
 function describe(step: Step): string {
+  if (step.kind === "update") return `move the etcd member ${labelOf(step.member)} to ${step.address}`;
   if ("member" in step) return `${step.kind} the etcd member ${labelOf(step.member)}`;
   return step.kind === "add" ? "add this server to etcd" : `${step.kind} etcd's space`;
 }

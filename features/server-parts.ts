@@ -4,6 +4,7 @@
  */
 import { configurationPart, filesPart, httpsCertificatePart } from "../daemon/process/index.ts";
 import {
+  addressPart,
   admissionPart,
   apiPart,
   backendsPart,
@@ -14,6 +15,7 @@ import {
   descriptorsPart,
   federationPart,
   issuerPart,
+  machinePart,
   nodeReportsPart,
   overviewPart,
   poolsPart,
@@ -38,6 +40,8 @@ import { announcementsPart, publicAddressesPart } from "./public-addresses/serve
 import { setsPart } from "./sets/part.ts";
 
 export const serverParts: readonly ServerPart[] = [
+  machinePart,
+  addressPart,
   replicationPart,
   storePart,
   descriptorsPart,

@@ -15,8 +15,11 @@ export const loadParts = () => Promise.all([loadAgentParts(), loadServerParts()]
 export async function startUp(options: UpOptions): Promise<RunningUp> {
   const { startUp: start } = await import("../daemon/up.ts");
   const { restartUntilStarted: startAgain } = await import("../daemon/server/restart-until-started.ts");
+  const { withOneAddress } = await import("../daemon/one-address.ts");
   const agentParts = await loadAgentParts();
-  return startAgain((onRolledBack) => start(loadServerParts, agentParts, options, onRolledBack), options.log);
+  return withOneAddress(options, (shared) =>
+    startAgain((onRolledBack) => start(loadServerParts, agentParts, shared, onRolledBack), options.log),
+  );
 }
 
 /** @throws DAEMON_INSECURE, and errors of components that cannot start */

@@ -10,7 +10,6 @@ export type { Examination } from "./doctor/examine.ts";
 export { plannedUndo, undoFixes } from "./doctor/fixes.ts";
 export { type HostView, systemHost } from "./doctor/host-view.ts";
 export { type CheckReport, inspect } from "./doctor/inspect.ts";
-export { uplinkOf } from "./doctor/uplink.ts";
 export { containerDns, type HostUses, type ListenAddress, type ProbeFindings } from "./doctor/uses.ts";
 export { dropOf, type Packet, type PacketFilter } from "./firewalls/filter/packet-filter.ts";
 export { readFilters } from "./firewalls/filter/read-filters.ts";

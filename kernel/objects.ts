@@ -54,6 +54,8 @@ export interface Address {
   readonly prefix: number;
   /** rtnetlink scope: 0 universe, 253 link, 254 host. */
   readonly scope: number;
+  /** A global IPv6 address that changes for privacy (RFC 8981), or that has not passed the detection of duplicates. */
+  readonly isUnstable?: true;
 }
 
 export type RouteType = "unicast" | "local" | "unreachable" | "blackhole" | "prohibit";

@@ -10,13 +10,13 @@ import { dirname, join } from "node:path";
 import type { Ip } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import { hostAddress, printHostPort, restoreFullBackup } from "../../daemon/index.ts";
+import { printHostPort, restoreFullBackup } from "../../daemon/index.ts";
 import { ipamKeys } from "../../ipam/index.ts";
 import { bootstrapKey, type SnapshotRecord } from "../../registry/index.ts";
 import { openStore, syncPath } from "../../store/index.ts";
 import { carryOut, nodeName, type SetupOptions, writePrivate } from "../setup/carry-out.ts";
 import { printJoinWord } from "../setup/join-word.ts";
-import { assertPortsFree, localClient, observeMachine } from "../setup/machine.ts";
+import { addressOf, assertPortsFree, localClient, observeMachine } from "../setup/machine.ts";
 import { assertUnchanged, type Machine } from "../setup/plan.ts";
 import { listenersOf, portsOf } from "../setup/resources.ts";
 import {
@@ -39,7 +39,7 @@ export async function initFromBackup(file: string, options: SetupOptions): Promi
   const machine = await observeMachine("init");
   const { backup, records } = await readBackup(file);
   assertRestorable(machine, backup);
-  const address = await hostAddress(options.advertise ?? machine.settings.value("advertise"));
+  const address = await addressOf(machine, options.advertise);
   const node = nodeName(machine, options.node);
   const desired = withBackup(ownSettings(machine, options, node, address), backup);
   const server = serverOf(desired, address);

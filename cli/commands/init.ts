@@ -11,11 +11,11 @@ import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { readValue } from "../../base/files/index.ts";
 import { count } from "../../base/text/index.ts";
 import { isServerToken, parseServerToken, parseToken } from "../../control/index.ts";
-import { type HostPort, hostAddress, printHostPort } from "../../daemon/index.ts";
+import { type HostPort, isWildcard, printHostPort } from "../../daemon/index.ts";
 import { anonymousTokenId } from "../../registry/index.ts";
 import { carryOut, nodeName, type SetupOptions, writePrivate } from "../setup/carry-out.ts";
-import { isWildcard, printJoinWord } from "../setup/join-word.ts";
-import { assertPortsFree, localClient, observeMachine } from "../setup/machine.ts";
+import { printJoinWord } from "../setup/join-word.ts";
+import { addressOf, assertPortsFree, localClient, observeMachine } from "../setup/machine.ts";
 import { adminTokenPath, assertSuits, assertUnchanged, type Machine, planInit } from "../setup/plan.ts";
 import {
   defaultPools,
@@ -45,7 +45,7 @@ export async function init(options: InitOptions): Promise<void> {
   const machine = await observeMachine("init");
   assertSuits("init", machine);
   assertNoRestorePending(machine);
-  const address = await hostAddress(options.advertise ?? machine.settings.value("advertise"));
+  const address = await addressOf(machine, options.advertise);
   const desired = desiredSettings(machine, options, address);
   const server = serverOf(desired, address);
   if (machine.roles.length === 0) await assertPortsFree("init", listenersOf(desired));
@@ -78,7 +78,10 @@ export async function init(options: InitOptions): Promise<void> {
         ...(noEtcd === undefined ? memberPortsOf() : []),
         ...(machine.hasStore ? poolsIn(machine.status) : rangesOfNewFabric(desired)),
       ],
-      notes: isDrawn ? ["The ranges of containers are drawn at random; `--default-pool` chooses them."] : [],
+      notes: [
+        `Other machines reach this one at ${address}; \`--advertise\` chooses another address.`,
+        ...(isDrawn ? ["The ranges of containers are drawn at random; `--default-pool` chooses them."] : []),
+      ],
       apply: {
         secret: () => writePrivate(adminTokenPath, `${randomUUID()}\n`),
         acl: () => grantNames(client),

@@ -6,11 +6,11 @@ import { join as joinPath } from "node:path";
 import { familyOf, parseIp } from "../../base/addr/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import { authorityOfToken, fabricOfAuthorities, parseServerToken } from "../../control/index.ts";
-import { hostAddress, loadEnlist, parseHostPort, printHostPort, readJoinRecord } from "../../daemon/index.ts";
+import { isWildcard, loadEnlist, printHostPort, readJoinRecord } from "../../daemon/index.ts";
 import { readMarker } from "../../store/index.ts";
 import { carryOut, hostName, nodeName, type SetupOptions } from "../setup/carry-out.ts";
 import type { JoinWord } from "../setup/join-word.ts";
-import { assertPortsFree, observeMachine } from "../setup/machine.ts";
+import { addressOf, assertPortsFree, observeMachine } from "../setup/machine.ts";
 import { assertSuits, assertUnchanged, isConnected, planServerJoin } from "../setup/plan.ts";
 import { listenersOf, memberPortsOf, poolsIn, portsOf } from "../setup/resources.ts";
 import { refused } from "../setup/settings.ts";
@@ -26,7 +26,7 @@ export async function joinServer({ server, token }: JoinWord, options: SetupOpti
   const node = nodeName(machine, options.node);
   assertUnchanged(command, "--node", status?.node ?? certified?.name, node);
   const advertise = options.advertise ?? settings.value("advertise");
-  const address = await hostAddress(advertise);
+  const address = await addressOf(machine, options.advertise, server);
   const ip = advertise === undefined ? parseIp(familyOf(address) === 4 ? "0.0.0.0" : "::") : address;
   const { grpc } = listenersOf(settings);
   const setsListener = !grpc || (options.advertise !== undefined && !settings.isOperators("grpc"));
@@ -41,8 +41,13 @@ export async function joinServer({ server, token }: JoinWord, options: SetupOpti
 
   const { enlist, probeAdmission } = await loadEnlist();
   const join = { servers: [server], token };
-  const http = parseHostPort("http", "127.0.0.1:8500");
-  const place = { dataDir, store: `sqlite:${file}`, node, advertise: address, grpc: listen, http };
+  const place = {
+    dataDir,
+    store: `sqlite:${file}`,
+    node,
+    address: isWildcard(listen) ? address : listen.ip,
+    grpc: listen,
+  };
   const record = readJoinRecord(dataDir);
   // A server that works needs no token, so the command can be repeated with one that has expired.
   const isWorking = machine.hasStore && isConnected(status);

@@ -13,10 +13,10 @@ import {
   isServerToken,
   parseToken,
 } from "../../control/index.ts";
-import { hostAddress, loadMemberPurge } from "../../daemon/index.ts";
+import { loadMemberPurge } from "../../daemon/index.ts";
 import { carryOut, hostName, nodeName, type SetupOptions } from "../setup/carry-out.ts";
 import { type JoinWord, parseJoinWord } from "../setup/join-word.ts";
-import { assertPortsFree, observeMachine } from "../setup/machine.ts";
+import { addressOf, assertPortsFree, observeMachine } from "../setup/machine.ts";
 import {
   assertSuits,
   assertUnchanged,
@@ -45,7 +45,7 @@ export async function join(
   assertSuits("join", machine);
   const node = nodeName(machine, options.node);
   assertUnchanged("join", "--node", certified?.name, node);
-  const address = await hostAddress(options.advertise ?? settings.value("advertise"));
+  const address = await addressOf(machine, options.advertise, server);
   const isListed = settings.value("server")?.split(" ").includes(server) ?? false;
   // An agent without a journal takes the host name, whatever its certificate says.
   const needsName = (!machine.hasJournal || options.node !== undefined) && node !== hostName();
@@ -99,7 +99,7 @@ async function fabricOf({ server, token }: JoinWord): Promise<string | undefined
     if (!isFabricError(cause, "CONTROL_UNAVAILABLE")) throw cause;
     throw new FabricError(
       cause.code,
-      `${cause.message.split(";", 1)[0]}; check the address after the @, and run \`heddle doctor\` on the server to find a firewall that blocks the port`,
+      `${cause.message.split(";", 1)[0]}; check the address after the @, which \`heddle init --advertise\` chooses, and run \`heddle doctor\` on the server to find a firewall that blocks the port`,
       { cause },
     );
   }

@@ -39,6 +39,34 @@ export function defineRecover(program: Command): void {
     .option("--force", "accept the loss of the writes that only the lost servers had")
     .option("--gone <server...>", "the lost servers; you confirm that they are off, and stay off")
     .action(async (options) => (await import("../commands/recover-quorum.ts")).recoverQuorum(options));
+  configurable(
+    running(
+      define(
+        recover,
+        "addresses <address...>",
+        "tell this server the new addresses of the other servers, after all have moved at once; run it as root",
+        "heddle recover addresses 198.51.100.2 198.51.100.3",
+      ),
+    ),
+    "only its directories are used",
+  ).action(async (addresses, options) =>
+    (await import("../commands/recover-machine.ts")).recoverAddresses(addresses, options),
+  );
+  configurable(
+    running(
+      define(
+        recover,
+        "machine",
+        "say what a machine is whose disk was copied from another one; run it there, as root",
+        "heddle recover machine --moved   # the original is gone for good",
+        "heddle recover machine --new     # then join with a token",
+      ),
+    ),
+    "only its directories are used",
+  )
+    .option("--moved", "this machine replaces the original; you confirm that the original stays off")
+    .option("--new", "this is a further machine; stop Heddle, and set the original's identity and data aside")
+    .action(async (options) => (await import("../commands/recover-machine.ts")).recoverMachine(options));
   remote(
     define(
       recover,

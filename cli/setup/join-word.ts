@@ -5,7 +5,7 @@
 import type { ApiClient, ProcessStatus } from "../../api/index.ts";
 import { isIp, isLoopback, parseIp } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import { type HostPort, type HostUses, hostAddress } from "../../daemon/index.ts";
+import { type HostPort, type HostUses, hostAddress, isWildcard } from "../../daemon/index.ts";
 import { serverAddress } from "../options.ts";
 
 export interface JoinWord {
@@ -37,10 +37,6 @@ function isIpv6(host: string): boolean {
   return host.includes(":") && isIp(host);
 }
 
-export function isWildcard({ ip }: HostPort): boolean {
-  return ip === "0.0.0.0" || ip === "::";
-}
-
 /**
  * Returns the address at which other hosts reach the server of this host; undefined if they cannot. Never rejects,
  * because the caller must still print the token that it has created.
@@ -54,10 +50,12 @@ export function reachableServer(client: ApiClient): Promise<HostPort | undefined
 
 async function addressIn({ components }: ProcessStatus): Promise<HostPort | undefined> {
   const detailsOf = (row: string) => components.find(({ name }) => name === row)?.details ?? {};
-  const { address, port } = detailsOf("control");
+  const { address, port, advertised } = detailsOf("control");
   if (typeof address !== "string" || typeof port !== "number") return undefined;
   const listen = { ip: parseIp(address), port };
   const uses = detailsOf("host")["uses"] as HostUses | undefined;
-  const ip = isWildcard(listen) ? (uses?.underlay[0] ?? (await hostAddress())) : listen.ip;
+  // Servers of 0.6.0 do not state their address.
+  const own = typeof advertised === "string" ? parseIp(advertised) : uses?.underlay[0];
+  const ip = isWildcard(listen) ? (own ?? (await hostAddress())) : listen.ip;
   return isLoopback(ip) ? undefined : { ip, port };
 }

@@ -3,12 +3,16 @@ import { existsSync, readdirSync, statSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { ApiClient, type ProcessStatus } from "../../api/index.ts";
+import type { Ip } from "../../base/addr/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { readText } from "../../base/files/index.ts";
 import { certifiedIdentity } from "../../control/index.ts";
 import {
   apiSockets,
+  copiedMachine,
   type HostPort,
+  hostAddress,
+  isCopied,
   journalPath,
   loadMemberPurge,
   memberDirectory,
@@ -19,12 +23,13 @@ import {
 import { configPath } from "../config/configured.ts";
 import { hasSystemd, packagedUnits, show } from "../service-manager.ts";
 import { adminTokenPath, backupTimer, type Machine, type UnitState, unitOfCommand } from "./plan.ts";
+import { listenersOf } from "./resources.ts";
 import { refused, Settings, type SetupCommand } from "./settings.ts";
 
 const environmentPath = "/etc/heddle/environment";
 const backupDir = "/var/lib/heddle-backup";
 
-/** @throws CLI_PERMISSION, CLI_SETUP_REFUSED, CLI_USAGE, FILES_READ_FAILED */
+/** @throws CLI_PERMISSION, CLI_SETUP_REFUSED, CLI_USAGE, DAEMON_MACHINE_COPIED, FILES_READ_FAILED */
 export async function observeMachine(command: SetupCommand): Promise<Machine> {
   assertCanSetUp(command);
   const hasFile = existsSync(configPath);
@@ -32,6 +37,7 @@ export async function observeMachine(command: SetupCommand): Promise<Machine> {
   const dataDir = settings.value("data-dir") ?? "/var/lib/heddle";
   const runDir = settings.value("run-dir") ?? "/run/heddle";
   const status = await statusIn(runDir);
+  if (!status && isCopied(dataDir)) throw copiedMachine(dataDir);
   return {
     settings,
     dataDir,
@@ -49,6 +55,16 @@ export async function observeMachine(command: SetupCommand): Promise<Machine> {
     roles: runningProcesses(runDir).map(({ role }) => role),
     units: Object.fromEntries([...packagedUnits, backupTimer].map((unit) => [unit, unitState(unit)])),
   };
+}
+
+/** Returns the address that this machine would have in the fabric of the server. @throws DAEMON_OPTION_INVALID */
+export function addressOf({ dataDir, settings }: Machine, advertise?: string, server?: string): Promise<Ip> {
+  return hostAddress({
+    dataDir,
+    advertise: advertise ?? settings.value("advertise"),
+    grpc: listenersOf(settings)["grpc"],
+    servers: server === undefined ? [] : [server],
+  });
 }
 
 function assertCanSetUp(command: SetupCommand): void {

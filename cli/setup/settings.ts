@@ -65,6 +65,15 @@ export class Settings {
     return settings;
   }
 
+  /** Returns the text with only the operator's lines. */
+  withoutBlock(): string {
+    const { begin, end } = this.#block();
+    return this.text
+      .split("\n")
+      .filter((_, at) => at < begin || at > end)
+      .join("\n");
+  }
+
   /** Returns the settings of a node that becomes a server, or the reverse. */
   #handOver(owner: SetupCommand, command: SetupCommand): Settings {
     const { begin, end } = this.#block();

@@ -39,3 +39,7 @@ function invalid(option: string, text: string, why: string, cause?: unknown): Fa
     cause,
   });
 }
+
+export function isWildcard({ ip }: HostPort): boolean {
+  return ip === "0.0.0.0" || ip === "::";
+}

@@ -152,3 +152,10 @@ export interface ProcessLimits {
 }
 
 type Some<Name extends string> = { readonly [Each in Name]?: number };
+
+export const underlayLimits = {
+  /** Time that a machine waits for its address before it uses one of another link or family. */
+  underlayGuessMs: 10_000,
+  /** Time that the first start waits for the names in `--server`, in order to choose the link that leads there. */
+  serverNameMs: 1000,
+} as const;

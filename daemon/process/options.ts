@@ -4,6 +4,7 @@ import type { Cidr, IpRange } from "../../base/addr/index.ts";
 import type { ForwardOptions, NameServer, NamingOptions, TlsOptions } from "../../dns/index.ts";
 import type { UdpEndpoint } from "../../kernel/index.ts";
 import type { EngineAccess } from "../../store/index.ts";
+import type { NodeUnderlay } from "./address/underlay.ts";
 import type { HostPort } from "./host-port.ts";
 import type { ProcessLimits } from "./limits.ts";
 import type { LiveSetting } from "./live-setting.ts";
@@ -52,6 +53,8 @@ export interface ProcessOptions {
   readonly insecure: boolean;
   readonly limits?: ProcessLimits;
   readonly log: Log;
+  /** The owner of the host's address, if a server and an agent share it. Otherwise each opens its own. */
+  readonly underlay?: NodeUnderlay;
   /** Returns the differences between the running process and its configuration, for the status. */
   readonly configuration?: () => { readonly problems: readonly string[]; readonly notes: readonly string[] };
 }

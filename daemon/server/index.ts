@@ -9,6 +9,7 @@ export { examineBackups } from "./backups/examine-backups.ts";
 export { backupsPart } from "./backups/part.ts";
 export { barrierPart } from "./barrier/part.ts";
 export { clusterPart } from "./cluster/part.ts";
+export { machinePart } from "./machine-part.ts";
 export { admissionPart } from "./parts/admission.ts";
 export { apiPart, backendsPart, federationPart, issuerPart } from "./parts/backends.ts";
 export { controlPart, recoveryPart } from "./parts/control.ts";
@@ -24,7 +25,8 @@ export { isLost, isPair, type WatchedMember, type WatchedStore } from "./reports
 export type { NodeReports } from "./reports/node-reports.ts";
 export type { ExpectedServer } from "./reports/server-roster.ts";
 export type { ServerWatch } from "./reports/server-watch.ts";
-export { serverIdentity } from "./server-identity.ts";
+export { addressPart } from "./server-address.ts";
+export { serverName } from "./server-identity.ts";
 export { type ServerHooks, type ServerPart, serverPart } from "./server-part.ts";
 export type { ServerStore } from "./server-store.ts";
 export { assertNoServiceRange, chooseServiceRanges } from "./service-ranges.ts";

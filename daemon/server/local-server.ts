@@ -7,16 +7,18 @@ import type { Registry } from "../../registry/index.ts";
 import type { StoreLocation } from "../../store/index.ts";
 import type { HostPort } from "../process/host-port.ts";
 import type { Replication } from "./replication/replication.ts";
+import type { ServerAddress } from "./server-address.ts";
 import type { ServerIdentity } from "./server-identity.ts";
 
 export interface LocalServer {
+  readonly address: Pick<ServerAddress, "ip">;
   readonly api: NonNullable<ApiOptions["server"]>;
   readonly trust: TrustBackend;
   /** Certificates of the fabric's authority, for HTTPS of this process. */
   readonly certificates: Pick<CertificateIssuer, "issueServing" | "authorities">;
   readonly registry: Pick<Registry, "onChange">;
   /** Lists this server in the service `consul` until it stops. */
-  announce(identity: ServerIdentity): Promise<void>;
+  announce(identity: Omit<ServerIdentity, "address">): Promise<void>;
   /** `ServerStore.moveTo`, for callers that are not parts. */
   moveStore(target: StoreLocation): Promise<void>;
   readonly replication: Pick<Replication, "member">;

@@ -16,6 +16,7 @@ import { controlPart } from "./parts/control.ts";
 import { presencePart } from "./parts/duties.ts";
 import { poolsPart, storePart } from "./parts/state.ts";
 import { replicationPart } from "./replication/part.ts";
+import { addressPart } from "./server-address.ts";
 import { selfOf, serverIdentity } from "./server-identity.ts";
 import type { ServerEvents, ServerPart } from "./server-part.ts";
 
@@ -31,6 +32,7 @@ export async function runServer(
   const storage = parts.get(storePart);
   teardown.add("move of the store", () => storage.stopSharing());
   const api = parts.get(apiPart);
+  const address = parts.get(addressPart);
   const { issuer, trust } = parts.get(issuerPart);
   return {
     api,
@@ -42,7 +44,15 @@ export async function runServer(
     containerPools: parts.get(poolsPart).containerPools,
     moveStore: (target) => storage.moveTo(target),
     replication: parts.get(replicationPart),
-    announce: parts.get(presencePart),
+    address,
+    announce(identity) {
+      const announce = () => parts.get(presencePart)({ ...identity, address: address.advertised });
+      teardown.add(
+        "changes of the address",
+        address.onChange(() => void announce()),
+      );
+      return announce();
+    },
     status: () => parts.status(),
     metrics: () => parts.metrics(),
     localApi: Object.assign({}, ...parts.hooks.map(({ localApi }) => localApi)),
@@ -67,7 +77,7 @@ export function startServer(
 ): Promise<RunningServer> {
   return startOrUnwind(async (teardown) => {
     const server = await runServer(list, options, teardown, { onRolledBack });
-    const identity = serverIdentity(options);
+    const identity = serverIdentity(options, server.address.ip);
     await server.announce(identity);
     const self = selfOf(options, identity);
     const startedAtMs = systemClock.wallMs();

@@ -8,6 +8,8 @@ import type { MessageWriter } from "./message-writer.ts";
 const headerLength = 8;
 /** The mark of floating addresses. Without a route of the prefix, the metric has no effect. */
 const floatingMetric = 7272;
+/** IFA_F_TEMPORARY and IFA_F_TENTATIVE. */
+const temporaryOrTentative = 0x01 | 0x40;
 const forever = 2 ** 32 - 1;
 
 export function familyNumber(family: Family): number {
@@ -48,5 +50,13 @@ export function readAddress(body: Buffer): Address {
   const bytes = attributes.get(ifa.local) ?? attributes.get(ifa.address);
   if (!bytes) throw badMessage("an address", "it has no address");
   const ip: Ip = ipFromBytes(bytes);
-  return { linkIndex: body.readUInt32LE(4), ip, prefix: body.readUInt8(1), scope: body.readUInt8(3) };
+  const scope = body.readUInt8(3);
+  const isUnstable = familyOf(ip) === 6 && scope === 0 && (body.readUInt8(2) & temporaryOrTentative) !== 0;
+  return {
+    linkIndex: body.readUInt32LE(4),
+    ip,
+    prefix: body.readUInt8(1),
+    scope,
+    ...(isUnstable && { isUnstable }),
+  };
 }

@@ -9,6 +9,8 @@ import { NetlinkKernel, type NetlinkKernelOptions } from "./netlink-kernel.ts";
 export interface OpenKernelOptions extends NetlinkKernelOptions {
   /** Default: the namespace of the process. */
   readonly netns?: NetnsPath;
+  /** True if the caller only lists and watches, which needs no capability. */
+  readonly isReadOnly?: boolean;
 }
 
 const needed = [
@@ -19,8 +21,8 @@ const needed = [
 /** @throws KERNEL_PERMISSION, KERNEL_NO_NETNS, KERNEL_REFUSED */
 export function openKernel(options: OpenKernelOptions = {}): Kernel {
   checkPlatform();
-  checkCapabilities(readFileSync("/proc/thread-self/status", "utf8"));
-  const { netns, ...rest } = options;
+  const { netns, isReadOnly, ...rest } = options;
+  if (!isReadOnly) checkCapabilities(readFileSync("/proc/thread-self/status", "utf8"));
   return new NetlinkKernel(rest, netns);
 }
 

@@ -124,6 +124,16 @@ describe("heddle up under another name", () => {
   });
 });
 
+describe("a host whose default route does not lead to the fabric", () => {
+  test("joins with the address of the link that does", async () => {
+    const host = cluster.lab.addHost("vagrant", 4);
+    const address = cluster.lab.addUplink(host, "eth1", 1);
+    await ready(startAgent(host, ["--node", "vagrant", "--join-token", newToken()]));
+    await joined(host);
+    expect(partOf(host, "underlay")?.summary).toBe(address);
+  });
+});
+
 describe("a host that has no address yet", () => {
   test("starts, reports it, and joins when the DHCP lease arrives", async () => {
     const late = cluster.lab.addHost("late", 2);
@@ -174,13 +184,29 @@ describe("a machine that was cloned", () => {
       string
     >;
 
-  test("is a new node beside the original, which keeps its containers", async () => {
-    const clone = cluster.lab.addHost("clone", 1);
+  /** Returns a machine with the disk of h2, and the command prefix that gives it a name and another id. */
+  function cloneOfH2(name: string, hostName: string) {
+    const clone = cluster.lab.addHost(name, 1);
     cpSync(h2.dataDir, clone.dataDir, { recursive: true });
     const machineId = join(clone.dataDir, "../machine-id");
     writeFileSync(machineId, "0123456789abcdef0123456789abcdef\n");
-    const booted = `hostname web9 && mount --bind ${machineId} /etc/machine-id && exec "$@"`;
-    const enter = ["unshare", "--mount", "--uts", "sh", "-c", booted, "sh"];
+    const booted = `hostname ${hostName} && mount --bind ${machineId} /etc/machine-id && exec "$@"`;
+    return { clone, enter: ["unshare", "--mount", "--uts", "sh", "-c", booted, "sh"] };
+  }
+
+  test("serves nothing with the original's name until the operator makes it a new machine", async () => {
+    const { clone, enter } = cloneOfH2("twin", "h2");
+    const heddle = (...args: string[]) =>
+      clone.tryRun([...enter, ...clone.heddle(...args)], { env: { HEDDLE_DATA_DIR: clone.dataDir } });
+    expect(await startAgent(clone, [], enter).ended).toBe(5);
+    expect(heddle("status").stderr).toContain("`heddle recover machine --new`");
+    expect(heddle("recover", "machine", "--new").status).toBe(0);
+    await ready(startAgent(clone, ["--node", "twin", "--join-token", newToken()], enter));
+    await joined(clone);
+  });
+
+  test("is a new node with another name and a token, and the original keeps its containers", async () => {
+    const { clone, enter } = cloneOfH2("clone", "web9");
     await ready(startAgent(clone, ["--join-token", newToken()], enter));
     await waitFor("the clone to join", () => partOf(clone, "server")?.state === "ok" || undefined);
     const one = identityOf(h2);

@@ -48,6 +48,7 @@ const featureEntries = [
   "daemon/process/index.ts",
   // These are loaded on demand. Without a bundle, an index that exported them would load them at once.
   "daemon/up.ts",
+  "daemon/one-address.ts",
   "daemon/agent/agent.ts",
   "daemon/agent/containers/address-answers.ts",
   "daemon/server/server.ts",

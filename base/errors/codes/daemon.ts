@@ -38,6 +38,13 @@ export const daemonCodes = [
    */
   "DAEMON_IDENTITY_DAMAGED",
   /**
+   * The data directory was written on another machine, or another machine runs the same member of etcd. Heddle starts
+   * nothing, because a copy would take names and writes from its original.
+   * Fix: If the original is gone for good, run `heddle recover machine --moved`. Otherwise run `heddle recover machine
+   * --new`, and join with a token.
+   */
+  "DAEMON_MACHINE_COPIED",
+  /**
    * A process would listen without encryption on an address that other machines can reach.
    * Fix: Use `--https` to serve other hosts. On a network that you trust, add `--insecure`.
    */

@@ -18,6 +18,8 @@ export const serverProblems = {
   "etcd-no-quorum": { isForDoctor: true },
   /** A member of that etcd does not answer, or does not reach the leader. */
   "etcd-member-down": { explainedBy: ["machine-down", "server-missing"], isForDoctor: true },
+  /** This server has a new address, and does not find the others, which may have moved too. */
+  "servers-moved": { isForDoctor: true },
   /** The etcd at a member's address belongs to another cluster. */
   "etcd-member-foreign": { isForDoctor: true },
   /** This server's member does not run, and the server keeps starting it. */

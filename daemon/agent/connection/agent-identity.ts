@@ -3,9 +3,9 @@
 import type { ControlClientOptions } from "../../../control/index.ts";
 import { systemBootClock } from "../../../ipam/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
+import type { NodeUnderlay } from "../../process/address/underlay.ts";
 import { version } from "../../process/version.ts";
 import { type NodeIdentity, taggedAddresses } from "../node/node-identity.ts";
-import type { NodeUnderlay } from "../node/underlay.ts";
 import type { KeyIdentity } from "./hooks.ts";
 
 export interface AgentIdentityFacts {

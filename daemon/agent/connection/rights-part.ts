@@ -3,7 +3,7 @@ import { forwardDuringRecovery, forwardTo } from "../../process/http/forwarding.
 import { LiveSetting } from "../../process/live-setting.ts";
 import type { LocalServer } from "../../server/local-server.ts";
 import { agentPart } from "../agent-part.ts";
-import { journalPart, nodePart, underlayPart } from "../node/part.ts";
+import { journalPart, nodePart } from "../node/part.ts";
 import { rightsBeside, rightsOfServer } from "./access.ts";
 import { AgentTokens } from "./agent-tokens.ts";
 import { NodeRights } from "./node-rights.ts";
@@ -44,11 +44,11 @@ export const rightsPart = agentPart({
 /** Its value is the server of `heddle up`. After a restart the server starts only here, so that DNS does not wait for it. */
 export const ownServerPart = agentPart({
   name: "own server",
-  needs: { node: nodePart, underlay: underlayPart, rights: rightsPart },
-  async open({ startServer }, { node: { name, id }, underlay, rights }) {
+  needs: { node: nodePart, rights: rightsPart },
+  async open({ startServer }, { node: { name, id }, rights }) {
     const server = await startServer?.();
     if (server) rights.useServer(server);
-    await server?.announce({ name, id, address: underlay.addresses[0] });
+    await server?.announce({ name, id });
     return { value: server };
   },
 });

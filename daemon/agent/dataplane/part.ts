@@ -30,13 +30,14 @@ export const dataplanePart = agentPart({
     const { client, fabric, failover } = connection;
     const blocks = controlBlockSource(client, fabric);
     const [mesh] = parts.earlier("mesh");
+    const { addresses } = underlay;
     const dataplane = await Dataplane.open(
       {
         limits: context.options.limits?.endpoints,
         kernel,
         journal,
         clock,
-        self: { name: node.name, underlay: underlay.addresses, vtepMac: node.vtepMac, vni, vxlanPort, zone },
+        self: { name: node.name, underlay: addresses, vtepMac: node.vtepMac, vni, vxlanPort, zone },
         // A container waits for its claim, and a repeated claim has the same result. A later tick repeats a release.
         source: {
           ...blocks,
@@ -54,10 +55,13 @@ export const dataplanePart = agentPart({
     );
     // The session ends first, so that no welcome reaches a stopped allocator.
     teardown.add("control", () => client.close());
-    underlay.onChange((addresses) => {
-      dataplane.move({ underlay: addresses });
+    const move = () => {
+      dataplane.move({ underlay: underlay.addresses });
       client.rejoin();
-    });
+    };
+    teardown.add("changes of the address", underlay.onChange(move));
+    // The server of the same process may have followed a change while the data plane opened.
+    if (underlay.addresses.join() !== addresses.join()) move();
     underlay.follow(dataplane.reconciler.churn);
     fabric.onChange(() => {
       if (!mustChangeMac(dataplane.view, node)) return;

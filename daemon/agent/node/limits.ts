@@ -1,8 +1,6 @@
 /** Limits and intervals that apply when a node's host changes; docs/reference/limits.md has a row for each. */
 
 export const hostChangeLimits = {
-  /** Time that a node waits for its address or a default route before it uses any other address. */
-  underlayGuessMs: 10_000,
   /** Interval at which a node checks which pool addresses the host itself talks to. */
   rangePollMs: 30_000,
   /** Maximum number of addresses within pools that are stored as the host's own peers or as containers. */

@@ -10,8 +10,8 @@ import { hostInterfaceName } from "../../../overlay/index.ts";
 import { MemoryStore, type Store } from "../../../store/index.ts";
 import { MemoryKernel } from "../../../test/fakes/kernel/memory-kernel.ts";
 import { suiteDirectory } from "../../../test/fixtures/directory.ts";
+import type { Machine } from "../../process/machine.ts";
 import { leasesPrefix, nodeOfLease } from "./agent-journal.ts";
-import type { Machine } from "./machine.ts";
 import { type IdentityOptions, nodeIdentity, renewVtepMac } from "./node-identity.ts";
 
 const root = suiteDirectory();
@@ -133,6 +133,14 @@ describe("the identity of a node", () => {
     ]);
     expect(await nodeOfLease(clone.journal)).toBeUndefined();
     expect(await clone.start()).toEqual(second);
+  });
+
+  test("stays on a machine that gets a new id at every boot", async () => {
+    const host = new Host();
+    host.machine = { ...metal, isTransient: true };
+    const first = await host.start();
+    host.machine = { ...metal, installation: "b", isTransient: true };
+    expect(await host.start()).toEqual(first);
   });
 
   test("stays on a machine whose ids change while containers run", async () => {

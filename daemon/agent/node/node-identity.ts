@@ -5,7 +5,8 @@
  * another node, with a new id and MAC, when
  *
  * - `--node` sets another name and no container is attached (with attached containers the start is refused);
- * - the data directory was copied to another machine, for example with a cloned image;
+ * - the data directory was copied to another machine, which has another name and a token (a copy that could use the
+ *   original's certificate is refused);
  * - `node.json` or `identity/` was removed.
  *
  * Always holds: a new node starts without the previous node's lease. The exception is when containers of that node run
@@ -26,10 +27,18 @@ import { certifiedNode } from "../../../control/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
 import { isHostEnd } from "../../../overlay/index.ts";
 import type { Store } from "../../../store/index.ts";
+import type { Underlay } from "../../process/address/underlay.ts";
 import type { Log } from "../../process/log.ts";
+import {
+  copiedMachine,
+  isSameMachine,
+  type Machine,
+  machinePaths,
+  needsOperator,
+  thisMachine,
+  writeMachine,
+} from "../../process/machine.ts";
 import { forgetNodeLease, nodeOfLease } from "./agent-journal.ts";
-import { isSameMachine, type Machine, thisMachine } from "./machine.ts";
-import type { Underlay } from "./underlay.ts";
 
 export interface NodeIdentity {
   readonly name: string;
@@ -43,6 +52,8 @@ export interface IdentityOptions {
   readonly node?: string;
   /** A join token, which permits another name. */
   readonly joinToken?: string;
+  /** Present if Kubernetes confirms the node's identity. */
+  readonly cluster?: unknown;
   /** True if no certificate is used. */
   readonly insecure?: boolean;
   readonly kernel: Pick<Kernel, "links">;
@@ -55,7 +66,7 @@ export interface IdentityOptions {
 /** Files of earlier releases have no name. */
 type Kept = Omit<NodeIdentity, "name"> & { readonly name?: string };
 
-/** @throws DAEMON_OPTION_INVALID, DAEMON_NODE_RENAMED, DAEMON_IDENTITY_DAMAGED, FILES_DIRECTORY_FAILED, FILES_WRITE_FAILED */
+/** @throws DAEMON_OPTION_INVALID, DAEMON_NODE_RENAMED, DAEMON_MACHINE_COPIED, DAEMON_IDENTITY_DAMAGED, FILES_DIRECTORY_FAILED, FILES_WRITE_FAILED */
 export async function nodeIdentity(options: IdentityOptions): Promise<NodeIdentity> {
   const { dataDir, journal, kernel, log, insecure = false, host = thisHost() } = options;
   const kept = readNode(dataDir);
@@ -71,13 +82,17 @@ export async function nodeIdentity(options: IdentityOptions): Promise<NodeIdenti
   const isRenamed = known !== undefined && name !== known;
   if (isRenamed && attached > 0) throw renamed(name, known, attached);
   const isOfOther = certified !== undefined && certified !== name;
+  const joinsAnew = options.cluster !== undefined || (isOfOther && options.joinToken !== undefined);
+  if (isCopy && certified !== undefined && !joinsAnew && needsOperator(machine, host.machine))
+    throw copiedMachine(dataDir);
   if (isOfOther && !isCopy && options.joinToken === undefined) throw otherCertificate(name, certified);
   const isNew = kept === undefined || isCopy || isRemoved || isRenamed;
   if (isNew && attached === 0) await forgetNodeLease(journal);
   const node = isNew ? { id: randomUUID(), vtepMac: newMac(), name } : { ...kept, name };
   if (isNew || kept.name === undefined) writeNode(dataDir, node);
   if (isOfOther) setCertificateAside(dataDir, certified);
-  if (isNew || machine === undefined) writeMachine(dataDir, host.machine);
+  if (isNew || machine === undefined || machine.isTransient)
+    writeMachine(machinePaths.node(dataDir), host.machine);
   if (isCopy)
     log.warn(
       { node: name, before: known },
@@ -144,17 +159,10 @@ function setCertificateAside(dataDir: string, certified: string): void {
 
 const nodePath = (dataDir: string) => join(dataDir, "node.json");
 const identityPath = (dataDir: string) => join(dataDir, "identity");
-/** Beside the certificate, so that both are removed together. */
-const machinePath = (dataDir: string) => join(identityPath(dataDir), "machine.json");
 
 function writeNode(dataDir: string, node: NodeIdentity): void {
   makeDirectory(dataDir, 0o700);
   writeWhole(nodePath(dataDir), `${JSON.stringify(node)}\n`, 0o600);
-}
-
-function writeMachine(dataDir: string, machine: Machine): void {
-  makeDirectory(identityPath(dataDir), 0o700);
-  writeWhole(machinePath(dataDir), `${JSON.stringify(machine)}\n`, 0o600);
 }
 
 function readNode(dataDir: string): Kept | undefined {
@@ -167,7 +175,7 @@ function readNode(dataDir: string): Kept | undefined {
 }
 
 function readMachine(dataDir: string): Machine | undefined {
-  return readJson(machinePath(dataDir), (value) => value as Machine);
+  return readJson(machinePaths.node(dataDir), (value) => value as Machine);
 }
 
 /** Returns undefined if the file does not exist. @throws DAEMON_IDENTITY_DAMAGED */

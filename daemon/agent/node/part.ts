@@ -3,18 +3,22 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { isSocket } from "../../../control/index.ts";
+import { hostsOf } from "../../process/address/fabric-hosts.ts";
+import { NodeUnderlay } from "../../process/address/underlay.ts";
 import { WriteWatch } from "../../process/write-watch.ts";
 import { agentPart } from "../agent-part.ts";
 import { journalPath, openAgentJournal } from "./agent-journal.ts";
 import { nodeIdentity, parseNodeName, renewVtepMac } from "./node-identity.ts";
-import { NodeUnderlay } from "./underlay.ts";
 
 export const underlayPart = agentPart({
   name: "underlay",
   async open({ options, kernel, clock, teardown }) {
     if (options.node !== undefined) parseNodeName(options.node);
-    const underlay = await NodeUnderlay.open({ ...options, kernel, clock });
-    teardown.add("underlay", () => underlay.close());
+    // A node of Kubernetes may reach its servers through a service address, whose route says nothing about the other nodes.
+    const servers = options.cluster ? [] : hostsOf(options.servers);
+    const underlay = options.underlay ?? (await NodeUnderlay.open({ ...options, servers, kernel, clock }));
+    if (!options.underlay) teardown.add("underlay", () => underlay.close());
+    underlay.follow();
     const isAlone = options.servers.every(isSocket);
     return { value: underlay, status: () => [underlay.component(isAlone)] };
   },

@@ -15,6 +15,7 @@ import { logControl } from "../control-log.ts";
 import { ForeignNodes } from "../foreign-nodes.ts";
 import { watchRecovery } from "../recovery.ts";
 import { guardedPools } from "../releases.ts";
+import { addressPart } from "../server-address.ts";
 import { selfOf, serverIdentity } from "../server-identity.ts";
 import { serverPart } from "../server-part.ts";
 import { apiPart, federationPart, issuerPart } from "./backends.ts";
@@ -25,6 +26,7 @@ import { serverWatchPart } from "./watch.ts";
 export const controlPart = serverPart({
   name: "control",
   needs: {
+    address: addressPart,
     storage: storePart,
     plan: poolsPart,
     authority: issuerPart,
@@ -36,12 +38,12 @@ export const controlPart = serverPart({
   },
   open(
     { options, clock, log, teardown, parts },
-    { storage, plan, authority, federation, api, reports, watch, questions },
+    { address, storage, plan, authority, federation, api, reports, watch, questions },
   ) {
     const { store, shared } = storage;
     const { insecure, grpc } = options;
     const { registry, writer } = api;
-    const self = selfOf(options, serverIdentity(options));
+    const self = selfOf(options, serverIdentity(options, address.ip));
     const onError = requestFailureLog(log, clock, "forwarded request failed");
     const forwarded = lazyApi({ self, clock, server: api, onError });
     const foreign = new ForeignNodes(clock, store.id);
@@ -99,7 +101,12 @@ export const controlPart = serverPart({
       reportToAgents: (json) => control.report(json),
       status: () => {
         const { sessions, views, gate } = control.status();
-        const details = { sessions, views, ...gate, address: grpc?.ip ?? null, port: grpc?.port ?? null };
+        const listens = {
+          address: grpc?.ip ?? null,
+          port: grpc?.port ?? null,
+          advertised: address.advertised,
+        };
+        const details = { sessions, views, ...gate, ...listens };
         return [{ name: "control", state: "ok", summary: `${count(sessions, "agent")} connected`, details }];
       },
     };

@@ -9,6 +9,7 @@ import { EtcdMember, findEtcd } from "../../../etcd/index.ts";
 import { readMarker } from "../../../store/index.ts";
 import type { ServerOptions } from "../../process/options.ts";
 import type { ServerStore } from "../server-store.ts";
+import { readGreetings } from "./call-back.ts";
 import type { Admission } from "./enlist.ts";
 import { storeFile } from "./member-place.ts";
 import { locationOf, type Replication } from "./replication.ts";
@@ -54,14 +55,21 @@ export class ServerAdmission {
     if (name === own.name || address === own.address)
       throw new FabricError(
         "ETCD_CHANGE_REFUSED",
-        `admit ${name}: ${own.name} at ${own.address} is a server already; give the new one another host name and address`,
+        `admit ${name}: ${own.name} at ${own.address} is a server already; give the new one another host name, and choose its address with --advertise`,
       );
     const settings = { datacenter, ...(acl && { acl }) };
-    if (isProbe && !this.#replication.member) return { ...settings, version: (await findEtcd()).version };
+    const callBack = async () => ({ address: own.address, greetings: await readGreetings(address) });
+    if (isProbe && !this.#replication.member)
+      return { ...settings, version: (await findEtcd()).version, ...(await callBack()) };
     const member = this.#replication.member ?? (await this.#grow(file).catch(onThisServer));
     const invitation = await member.admit(name, address);
     const { version } = invitation;
-    return { ...settings, version, move: readMarker(file)?.move, ...(!isProbe && { invitation }) };
+    return {
+      ...settings,
+      version,
+      move: readMarker(file)?.move,
+      ...(isProbe ? await callBack() : { invitation }),
+    };
   }
 
   #grow(file: string): Promise<EtcdMember> {

@@ -4,12 +4,19 @@
  */
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
-import { systemClock as clock } from "../../../base/clock/index.ts";
+import { type Ip, joinHostPort } from "../../../base/addr/index.ts";
+import { systemClock as clock, waitAtMost } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
-import { askToAdmitServer, parseServerToken } from "../../../control/index.ts";
-import { checkEtcdHost, etcdPhase, findEtcd, type Invitation } from "../../../etcd/index.ts";
+import {
+  askToAdmitServer,
+  authorityOfToken,
+  parseServerToken,
+  splitHostPort,
+} from "../../../control/index.ts";
+import { checkEtcdHost, etcdPhase, findEtcd, type Invitation, memberLimits } from "../../../etcd/index.ts";
 import { readMarker } from "../../../store/index.ts";
 import type { ServerJoin, ServerOptions } from "../../process/options.ts";
+import { whileGreeting } from "./call-back.ts";
 import { readJoinRecord, writeJoinRecord } from "./join-record.ts";
 import { type MemberPlace, memberOf, storeFile } from "./member-place.ts";
 
@@ -27,6 +34,9 @@ export interface Admission extends Pick<ServerOptions, "datacenter" | "acl"> {
   readonly version?: string | undefined;
   /** Identifies the store in etcd. A probe lacks it if the store has not moved yet. */
   readonly move?: string | undefined;
+  /** The address of the admitting server, and what it has read at the joining one (call-back.ts). Only a probe has them. */
+  readonly address?: Ip;
+  readonly greetings?: readonly string[];
   /** Absent in the reply to a probe. */
   readonly invitation?: Invitation;
 }
@@ -59,11 +69,31 @@ export async function probeAdmission(
   const hasMember = etcdPhase(own.directory) !== undefined;
   // A member that is to be replaced may still have the ports.
   await (hasMember ? findEtcd() : checkEtcdHost(own));
-  const admission = await ask(options, join, readJoinRecord(options.dataDir).claim, waitMs, true);
+  const probe = () => ask(options, join, readJoinRecord(options.dataDir).claim, waitMs, true);
+  const { reply: admission, unreached } = await whileGreeting(own.address, probe);
+  if (unreached.length > 0)
+    throw refused(
+      `the admitting server cannot reach this one at ${own.address} on TCP port ${unreached.join(" or ")}; choose another address with --advertise, or open the firewall`,
+    );
+  await assertReachable(admission, join);
   if (marker && hasMember && marker.move !== admission.move)
     throw refused(`${own.directory} has the store of another fabric; delete it with \`heddle down --purge\``);
   await findEtcd(admission.version);
   return admission;
+}
+
+/** The join may go to another address than the one on which that server's member listens. @throws DAEMON_CANNOT_GROW */
+async function assertReachable({ address, move }: Admission, { servers, token }: ServerJoin): Promise<void> {
+  const given = servers.map(splitHostPort);
+  // Once the store has moved, another server has joined at that address.
+  if (address === undefined || move !== undefined || given.some(({ host }) => host === address)) return;
+  const attempts = given.map(({ port }) =>
+    authorityOfToken(joinHostPort(address, port), parseServerToken(token)),
+  );
+  if (await waitAtMost(clock, memberLimits.callBackMs, Promise.any(attempts)).catch(() => undefined)) return;
+  throw refused(
+    `the first server has the address ${address}, which does not lead there from this machine; give that server another with --advertise`,
+  );
 }
 
 /** Gets the invitation and stores it. Does nothing if the token has admitted this server before. @throws as `probeAdmission` */
@@ -110,7 +140,7 @@ async function ask(
     if (clock.monotonicMs() >= endMs) {
       const why = last?.message.split(";", 1)[0];
       const fix =
-        "check the address, and run `heddle doctor` on that server to find a firewall that blocks the port";
+        "check the address, which --advertise chooses on that server, and run `heddle doctor` on that server to find a firewall that blocks the port";
       throw new FabricError("CONTROL_UNAVAILABLE", `${why}; ${fix}`, { cause: last });
     }
     await clock.sleep(enlistLimits.retryMs);

@@ -33,10 +33,12 @@ export async function openMember(
   const needsToken = !hasMember || etcdPhase(directory) === "removed";
   // A member may have been forgotten while it was off, which only the other servers know.
   if (join)
-    await enlist(options, join, needsToken ? enlistLimits.reachMs : 0).catch((error: unknown) => {
-      if (needsToken) throw error;
-      log.info({ error }, "this server is a member already, and does not use --join-token");
-    });
+    await enlist({ ...options, address: own.address }, join, needsToken ? enlistLimits.reachMs : 0).catch(
+      (error: unknown) => {
+        if (needsToken) throw error;
+        log.info({ error }, "this server is a member already, and does not use --join-token");
+      },
+    );
   if (file === undefined) return undefined;
 
   const { pending, ...record } = readJoinRecord(dataDir);

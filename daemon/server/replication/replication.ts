@@ -3,6 +3,7 @@
  * `etcd/` before that. The member opens before the store, and its etcd keeps running when the server stops.
  */
 import { existsSync } from "node:fs";
+import type { Ip } from "../../../base/addr/index.ts";
 import { every } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
@@ -10,6 +11,7 @@ import { describeProblem } from "../../../base/problems/index.ts";
 import type { EtcdMember, MemberOptions } from "../../../etcd/index.ts";
 import type { StoreLocation } from "../../../store/index.ts";
 import type { ServerOptions } from "../../process/options.ts";
+import type { ServerAddress } from "../server-address.ts";
 import type { ServerContext } from "../server-part.ts";
 import { joinRecordPath, memberDirectory, readJoinRecord } from "./join-record.ts";
 import { memberOf } from "./member-place.ts";
@@ -21,12 +23,14 @@ const retryMs = 100;
 
 export class Replication {
   readonly #context: ServerContext;
+  readonly #address: ServerAddress;
   readonly #listeners = new Listeners<[member: EtcdMember]>();
   #member: EtcdMember | undefined;
   #isClosed = false;
 
-  constructor(context: ServerContext) {
+  constructor(context: ServerContext, address: ServerAddress) {
     this.#context = context;
+    this.#address = address;
   }
 
   /** Undefined on the only server of a fabric, and with an etcd or Consul of the operator. */
@@ -42,7 +46,11 @@ export class Replication {
   get memberOptions(): MemberOptions {
     const { options, clock, log } = this.#context;
     const onStep = (step: string) => log.info({ step }, "changed the etcd of the servers");
-    return { ...memberOf(options), clock, onStep };
+    const address = this.#address;
+    const currentAddress = () => (address.isPresent ? address.ip : undefined);
+    const onOthers = (others: readonly Ip[]) => void address.leadTo(others);
+    const place = memberOf({ ...options, address: address.ip });
+    return { ...place, currentAddress, fixedBy: address.fixedBy, onOthers, clock, onStep };
   }
 
   /** The default ACL policy of this server: its own, or else the one that it got when it joined. */
@@ -62,6 +70,9 @@ export class Replication {
     const { dataDir, join } = this.#context.options;
     if (!join && ![memberDirectory(dataDir), joinRecordPath(dataDir)].some((path) => existsSync(path)))
       return;
+    const invited = readJoinRecord(dataDir).pending?.invitation.members ?? [];
+    await this.#address.leadTo(invited.map(({ address }) => address));
+    await this.#waitForAddress();
     this.#member = await (await import("./open-member.ts")).openMember(this.#context, this.memberOptions);
   }
 
@@ -112,6 +123,19 @@ export class Replication {
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#member?.close();
+  }
+
+  /** A member on loopback, or on an address that the host lacks, would be of no use to the others. */
+  async #waitForAddress(): Promise<void> {
+    const { clock, onStoreMissing } = this.#context;
+    const address = this.#address;
+    const endMs = clock.monotonicMs() + quorumWaitMs;
+    for (; !address.isPresent; await clock.sleep(retryMs)) {
+      const { missingAddress } = await import("../../../etcd/index.ts");
+      const why = describeProblem(missingAddress(address.ip, address.fixedBy));
+      onStoreMissing?.(() => why);
+      if (clock.monotonicMs() > endMs) throw new FabricError("ETCD_CANNOT_LISTEN", `start etcd: ${why}`);
+    }
   }
 }
 

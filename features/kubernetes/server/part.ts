@@ -5,7 +5,7 @@ import {
   poolsPart,
   registryPart,
   replicationPart,
-  serverIdentity,
+  serverName,
   serverPart,
   storePart,
 } from "../../../daemon/server/index.ts";
@@ -53,7 +53,7 @@ export const kubernetesPart = serverPart({
       // A server that cannot listen must not be elected.
       serve() {
         for (const [name, cluster] of clusters) {
-          const start = () => cluster.start(serverIdentity(options).name, storage.shared);
+          const start = () => cluster.start(serverName(), storage.shared);
           teardown.add(`duties of cluster ${name}`, storage.restartWhenShared(start).close);
         }
       },

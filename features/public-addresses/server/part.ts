@@ -11,12 +11,12 @@ import {
 } from "../../../base/addr/index.ts";
 import { announcedShape, announcedShare } from "../../../daemon/process/index.ts";
 import {
+  addressPart,
   chooseServiceRanges,
   type NodeReports,
   nodeReportsPart,
   poolsPart,
   registryPart,
-  serverIdentity,
   serverPart,
   storePart,
 } from "../../../daemon/server/index.ts";
@@ -37,10 +37,10 @@ const unannouncedGraceMs = 6000;
 
 export const publicAddressesPart = serverPart({
   name: "public addresses",
-  needs: { storage: storePart, catalog: registryPart, plan: poolsPart },
+  needs: { address: addressPart, storage: storePart, catalog: registryPart, plan: poolsPart },
   async open(
     { options, clock, log, teardown },
-    { storage: { store }, catalog: { registry }, plan: { pools } },
+    { address, storage: { store }, catalog: { registry }, plan: { pools } },
   ) {
     const book = new PublicAddressBook({ store, registry, clock });
     const { publicRanges: desired } = options;
@@ -48,7 +48,7 @@ export const publicAddressesPart = serverPart({
     if (desired && JSON.stringify(desired) !== JSON.stringify(registry.publicAddresses.ranges)) {
       const { serviceRanges: current } = registry;
       const serviceRanges = await chooseServiceRanges({ pools, current, desired: options.serviceRanges });
-      const addresses = usedAddresses(book, serverIdentity(options).address);
+      const addresses = usedAddresses(book, address.ip);
       assertPublicRanges(desired, { networks: await pools.networks(), serviceRanges, addresses });
       await book.setRanges(desired);
     }

@@ -64,6 +64,7 @@ const sections: readonly Section[] = [
       "publicRangesMax",
       "hostWatchLimits",
       "hostChangeLimits",
+      "underlayLimits",
       "resourceLimits",
       "reportLimits",
       "learningLimits",

@@ -1,10 +1,13 @@
 /** A node's underlay address over time, on the in-memory kernel. */
+import { mkdtempSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { type Ip, parseCidr, parseIp } from "../../../base/addr/index.ts";
 import { applyAll, type KernelOperation } from "../../../kernel/index.ts";
 import { MemoryKernel } from "../../../test/fakes/kernel/memory-kernel.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
-import { NodeUnderlay } from "./underlay.ts";
+import { suiteDirectory } from "../../../test/fixtures/directory.ts";
+import { NodeUnderlay, type NodeUnderlayOptions } from "./underlay.ts";
 
 const log = { info: vi.fn(), warn: vi.fn() };
 const old = parseIp("192.0.2.10");
@@ -30,7 +33,12 @@ const defaultBy = (via: string, link = "eth0"): KernelOperation => ({
 let following: NodeUnderlay | undefined;
 afterEach(() => following?.close());
 
-async function start(operations: readonly KernelOperation[], advertise?: string) {
+async function start(
+  operations: readonly KernelOperation[],
+  advertise?: string,
+  more: Partial<NodeUnderlayOptions> = {},
+) {
+  await following?.close();
   const clock = new ManualClock();
   const kernel = new MemoryKernel({ clock });
   for (const name of ["eth0", "eth1"]) kernel.addDevice(name);
@@ -39,6 +47,7 @@ async function start(operations: readonly KernelOperation[], advertise?: string)
     kernel,
     clock,
     log,
+    ...more,
     ...(advertise !== undefined && { advertise }),
   });
   following = underlay;
@@ -132,5 +141,58 @@ describe("NodeUnderlay", () => {
     await expect(start([address("address.put", old)], next)).rejects.toMatchObject({
       code: "DAEMON_OPTION_INVALID",
     });
+  });
+});
+
+describe("NodeUnderlay with servers and a data directory", () => {
+  const root = suiteDirectory();
+  const nat = [address("address.put", parseIp("10.0.2.15"), "eth1"), defaultBy("10.0.2.2", "eth1")];
+  const own = address("address.put", old);
+  const node = () => ({ dataDir: mkdtempSync(join(root, "data-")), servers: ["192.0.2.5"] });
+
+  test("takes the link that leads to the servers, and at the next boot waits for it", async () => {
+    const { dataDir, servers } = node();
+    expect((await start([...nat, own], undefined, { dataDir, servers })).underlay.addresses).toEqual([old]);
+    const { underlay, change, notified, state } = await start(nat, undefined, { dataDir });
+    expect([underlay.addresses, underlay.has(old), state()]).toEqual([[old], false, "degraded"]);
+    await change(5000, own);
+    expect([notified, state()]).toEqual([[], "ok"]);
+  });
+
+  test("returns to that link if it comes after the wait", async () => {
+    const options = node();
+    await start([...nat, own], undefined, options);
+    const { change, notified } = await start(nat, undefined, options);
+    await change(15_000);
+    await change(1000, address("address.put", next));
+    expect(notified).toEqual(["10.0.2.15", next]);
+  });
+
+  test("does not take IPv6 at a boot only because it comes first", async () => {
+    const options = node();
+    const ipv6 = [address("address.put", parseIp("2001:db8::10")), defaultBy("2001:db8::1")];
+    await start([own, defaultBy("192.0.2.1")], undefined, options);
+    const { underlay, change } = await start(ipv6, undefined, options);
+    expect(underlay.addresses).toEqual([old]);
+    await change(15_000);
+    expect(underlay.addresses).toEqual(["2001:db8::10"]);
+  });
+
+  test("waits for an address of the operator that the host has had before", async () => {
+    const options = node();
+    await start([...nat, own], old, options);
+    expect((await start(nat, old, options)).state()).toBe("degraded");
+  });
+
+  test("takes the only address on which the server listens", async () => {
+    expect((await start([...nat, own], undefined, { listensOn: old })).underlay.addresses).toEqual([old]);
+  });
+
+  test("leaves a node of an earlier release on the link of its default route, also after a restart", async () => {
+    const options = { ...node(), servers: ["10.9.0.1"] };
+    const links = [...nat, address("address.put", parseIp("10.9.0.3"))];
+    writeFileSync(join(options.dataDir, "node.json"), "{}");
+    for (const _ of [1, 2])
+      expect((await start(links, undefined, options)).underlay.addresses).toEqual(["10.0.2.15"]);
   });
 });

@@ -55,6 +55,20 @@ describe("chooseUnderlay()", () => {
     });
   });
 
+  test("returns the lasting address beside a temporary one that the kernel prefers", () => {
+    const has = ["2001:db8::bad/64", "fe80::1/64", "fd00::10/64", "2001:db8::10/64"];
+    const given = host({ name: "eth0", has, gateway: ["fe80::2"] });
+    const addresses = given.addresses.map((each) =>
+      each.ip === "2001:db8::bad" ? { ...each, isUnstable: true as const } : each,
+    );
+    expect(chooseUnderlay({ ...given, addresses }, []).addresses).toEqual(["2001:db8::10"]);
+  });
+
+  test("returns no address of the default route if the servers are on a link with only IPv6", () => {
+    const given = host(eth0, { name: "eth1", has: ["fd00::10/64"] });
+    expect(chooseUnderlay({ ...given, sources: [parseIp("fd00::10")] }, []).addresses).toEqual(["fd00::10"]);
+  });
+
   const both: Card = { name: "eth0", has: ["192.0.2.10/24", "2001:db8::10/64"], gateway: ["192.0.2.1"] };
   const cases: readonly (readonly [string, HostNetwork, readonly string[], readonly string[]])[] = [
     [

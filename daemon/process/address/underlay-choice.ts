@@ -1,8 +1,8 @@
 /**
  * Selects the host's addresses at which other nodes reach it, at most one per address family. Pure.
  *
- * The node uses the addresses of the link with the default route, and keeps them while the link has them: a new IPv6
- * privacy address or a second address does not change them. Neither does a VPN that takes over all traffic, because the
+ * The node uses the addresses of the link that leads to the servers, which usually has the default route. It keeps them while
+ * the link has them: a second address does not change them. Neither does a VPN that takes over all traffic, because the
  * other nodes are seldom behind it. Without a default route the node keeps its previous address, or else uses any
  * address that does not belong to a container network.
  */
@@ -25,6 +25,8 @@ export interface HostNetwork {
   readonly routes: readonly Route[];
   /** The kernel's route to an arbitrary external address, including policy routing. */
   readonly paths: Readonly<Partial<Record<Family, RoutePath>>>;
+  /** The source addresses of the kernel's routes to the servers. */
+  readonly sources?: readonly Ip[];
 }
 
 const families = [4, 6] as const;
@@ -39,10 +41,32 @@ export interface UnderlayChoice {
 }
 
 export function chooseUnderlay(host: HostNetwork, current: readonly Ip[]): UnderlayChoice {
+  const direct = directAddresses(host, current);
+  if (direct.length > 0) return { addresses: direct, isGuess: false };
   const found = families.flatMap((family) => uplinkAddress(family, host, current) ?? []);
   if (found.length > 0) return { addresses: found, isGuess: false };
   const [other] = usable(host).toSorted((a, b) => rank(host, a) - rank(host, b));
   return { addresses: other ? [other.ip] : [], isGuess: true };
+}
+
+/** Both families come from that link, because other nodes prefer IPv4 and may not reach the default route's address. */
+function directAddresses(host: HostNetwork, current: readonly Ip[]): readonly Ip[] {
+  const { sources = [], paths } = host;
+  const chosen = sources.find((ip) => current.includes(ip)) ?? sources[0];
+  if (chosen === undefined || chosen === paths[familyOf(chosen)]?.source) return [];
+  const source = stableBeside(host, chosen);
+  const on = usable(host).filter(({ linkIndex }) => linkIndex === source?.linkIndex);
+  const candidates = [...on.filter(({ ip }) => current.includes(ip)), ...(source ? [source] : []), ...on];
+  return families.flatMap((family) => candidates.find(({ ip }) => familyOf(ip) === family)?.ip ?? []);
+}
+
+/** Returns the address itself, or for a temporary one the lasting address of the same subnet. */
+function stableBeside(host: HostNetwork, ip: Ip | undefined): Address | undefined {
+  const given = host.addresses.find((each) => each.ip === ip);
+  if (!given) return undefined;
+  const subnet = cidrFromIp(given.ip, given.prefix);
+  const isBeside = (each: Address) => each.linkIndex === given.linkIndex && cidrContains(subnet, each.ip);
+  return usable(host).find((each) => (given.isUnstable ? isBeside(each) : each === given));
 }
 
 function uplinkAddress(family: Family, host: HostNetwork, current: readonly Ip[]): Ip | undefined {
@@ -54,7 +78,7 @@ function uplinkAddress(family: Family, host: HostNetwork, current: readonly Ip[]
   if (linkIndex === undefined) return usable(host).find(isPrevious)?.ip;
   const on = usable(host).filter((each) => each.linkIndex === linkIndex && familyOf(each.ip) === family);
   if (on.some(isPrevious)) return previous;
-  const source = usable(host).find(({ ip }) => ip === path?.source);
+  const source = stableBeside(host, path?.source);
   if (source?.linkIndex === linkIndex) return source.ip;
   // Hosts that run BGP have their address on loopback. Other links without an address only borrow their source address.
   if (on.length === 0) return isLocalLink(host, source) ? source?.ip : undefined;
@@ -82,10 +106,13 @@ function isLocalLink({ links }: HostNetwork, address: Address | undefined): bool
   return link?.name === "lo" || (link?.detail.kind === "other" && link.detail.type === "dummy");
 }
 
-/** Returns the addresses that other hosts may reach, except the fabric's own. */
+/** Returns the lasting addresses that other hosts may reach, except the fabric's own. */
 function usable({ links, addresses }: HostNetwork): readonly Address[] {
   const own = new Set(links.filter(({ alias }) => alias?.startsWith(aliasMark)).map(({ index }) => index));
-  return addresses.filter(({ ip, linkIndex }) => !isLoopback(ip) && !isLinkLocal(ip) && !own.has(linkIndex));
+  return addresses.filter(
+    ({ ip, linkIndex, isUnstable }) =>
+      !isUnstable && !isLoopback(ip) && !isLinkLocal(ip) && !own.has(linkIndex),
+  );
 }
 
 /** Ranks bridges last, because most belong to container systems. */

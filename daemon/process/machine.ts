@@ -1,0 +1,97 @@
+/**
+ * Tells a machine from its copies (docs/internals/decisions/098-copied-machines.md) by two ids: the one that systemd gives an
+ * installation (machine-id(5)), and the one that firmware or hypervisor give the hardware (SMBIOS, device tree). Either may be
+ * missing, and is then ignored.
+ */
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { FabricError } from "../../base/errors/index.ts";
+import { makeDirectory, writeWhole } from "../../base/files/index.ts";
+import { parseJson } from "../../base/text/index.ts";
+
+export interface Machine {
+  readonly installation?: string;
+  readonly hardware?: string;
+  /** True if the id of the installation may not outlast this boot, as on a read-only root. */
+  readonly isTransient?: boolean;
+}
+
+const files = {
+  installation: ["/etc/machine-id", "/var/lib/dbus/machine-id"],
+  hardware: ["/sys/class/dmi/id/product_uuid", "/sys/firmware/devicetree/base/serial-number"],
+} as const;
+
+/** The node's record is beside its certificate, so that both are removed together. */
+export const machinePaths = {
+  node: (dataDir: string) => join(dataDir, "identity", "machine.json"),
+  server: (dataDir: string) => join(dataDir, "server-machine.json"),
+};
+
+export function thisMachine(): Machine {
+  const first = (paths: readonly string[]) => paths.map(readText).find((text) => text !== "");
+  const installation = first(files.installation);
+  const hardware = first(files.hardware);
+  const [lasting, transient] = ["/etc", "/run"].map((at) =>
+    statSync(`${at}/machine-id`, { throwIfNoEntry: false }),
+  );
+  const isTransient =
+    transient !== undefined && transient.dev === lasting?.dev && transient.ino === lasting.ino;
+  return {
+    ...(installation && { installation }),
+    ...(hardware && { hardware }),
+    ...(isTransient && { isTransient }),
+  };
+}
+
+/** Compares only the ids that both have. */
+export function isSameMachine(recorded: Machine, current: Machine): boolean {
+  const keys = recorded.isTransient ? (["hardware"] as const) : (["installation", "hardware"] as const);
+  return keys.every((key) => !recorded[key] || !current[key] || recorded[key] === current[key]);
+}
+
+/** A container has no id of an installation, and its volume moves between machines without a person. */
+export function needsOperator(recorded: Machine, current: Machine): boolean {
+  return current.installation !== undefined && !isSameMachine(recorded, current);
+}
+
+export function copiedMachine(dataDir: string): FabricError {
+  return new FabricError(
+    "DAEMON_MACHINE_COPIED",
+    `${dataDir} was copied from another machine, so Heddle serves nothing; if the original is gone for good, run \`heddle recover machine --moved\`; otherwise run \`heddle recover machine --new\`, and join with a token`,
+  );
+}
+
+/** Servers of 0.6.0 have only the record of their agent. A damaged record counts as none. */
+export function isCopied(dataDir: string, current = thisMachine()): boolean {
+  const recorded = readMachine(machinePaths.server(dataDir)) ?? readMachine(machinePaths.node(dataDir));
+  return recorded !== undefined && needsOperator(recorded, current);
+}
+
+/**
+ * Precedes everything else in a server whose store, or its copy of the store, is in the data directory.
+ * @throws DAEMON_MACHINE_COPIED
+ */
+export function assertOriginalServer(dataDir: string, current = thisMachine()): void {
+  if (existsSync(join(dataDir, "store.sqlite")) && isCopied(dataDir, current)) throw copiedMachine(dataDir);
+}
+
+/** Does nothing if the record is current. @throws FILES_DIRECTORY_FAILED, FILES_WRITE_FAILED */
+export function writeMachine(path: string, machine: Machine): void {
+  const text = JSON.stringify(machine);
+  if (readText(path) === text) return;
+  makeDirectory(dirname(path), 0o700);
+  writeWhole(path, `${text}\n`, 0o600);
+}
+
+function readMachine(path: string): Machine | undefined {
+  const value = parseJson(readText(path));
+  return typeof value === "object" && value !== null ? value : undefined;
+}
+
+function readText(path: string): string {
+  try {
+    return readFileSync(path, "utf8").replaceAll("\0", "").trim();
+  } catch {
+    return "";
+  }
+}

@@ -169,6 +169,7 @@ export class EtcdProcess {
       "--auto-compaction-mode=periodic",
       `--auto-compaction-retention=${this.#limits.historyMinutes}m`,
       `--quota-backend-bytes=${this.#limits.databaseBytesMax}`,
+      `--max-request-bytes=${this.#limits.requestBytesMax}`,
       "--logger=zap",
       "--log-outputs=stderr",
       "--log-level=warn",

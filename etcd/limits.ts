@@ -36,8 +36,10 @@ export const memberLimits = {
   forceMs: 120_000,
   /** History that etcd keeps at least, for watches that resume and for reads of several pages. */
   historyMinutes: 5,
-  /** Size of the database at which etcd refuses writes. */
-  databaseBytesMax: 2 * 1024 ** 3,
+  /** Size of the database at which etcd refuses writes. A restore keeps the old data, a staged copy and the new data. */
+  databaseBytesMax: 4 * 1024 ** 3,
+  /** Size of a request to etcd. It holds the largest transaction that the embedded store accepts. */
+  requestBytesMax: 5 * 1024 ** 2,
   /** Unused space from which a database is defragmented, if it is also half of the file. */
   unusedBytesMax: 64 * 1024 ** 2,
   /** Time for one compaction, defragmentation or restart, and the minimum interval between them. */

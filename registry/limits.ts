@@ -22,7 +22,7 @@ import {
 } from "./history/history-model.ts";
 import { historyTickMs } from "./history/history-pruner.ts";
 import { prefixIndexesMax } from "./kv/kv-index.ts";
-import { kvKeyBytesMax, kvTtlMaxMs, kvTtlMinMs, kvValueBytesMax } from "./kv/kv-writer.ts";
+import { kvKeyBytesMax, kvTotalBytesMax, kvTtlMaxMs, kvTtlMinMs, kvValueBytesMax } from "./kv/kv-writer.ts";
 import { lockDelayMaxMs, lockDelaysMax } from "./kv/lock-delays.ts";
 import { tombstonesMax } from "./kv/tombstones.ts";
 import { ownWriteWaitMaxMs } from "./own-write.ts";
@@ -51,6 +51,7 @@ import { writesQueuedMax } from "./write-queue.ts";
 export const registryLimits = {
   kvKeyBytesMax,
   kvValueBytesMax,
+  kvTotalBytesMax,
   kvTtlMinMs,
   kvTtlMaxMs,
   resourcePathsMax,

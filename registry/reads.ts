@@ -59,6 +59,8 @@ export interface RegistryStatus extends StoreContact {
 
 export interface RegistryReads {
   readonly datacenter: string;
+  /** Approximate size of all keys in the store. */
+  readonly kvUse: { readonly bytes: number };
   /** Last applied store revision; at least 1. */
   readonly index: number;
   /** Resolves when the revision is applied, so that clients read their own writes. Rejects with the signal's reason. */

@@ -5,7 +5,6 @@
  * Always holds: `index` and the index of each topic never decrease and are at least 1. The index of a topic is at
  * least the revision of the last change to any answer built from it.
  */
-
 import type { Cidr, Ip } from "../base/addr/index.ts";
 import type { Clock } from "../base/clock/index.ts";
 import { FabricError } from "../base/errors/index.ts";
@@ -58,6 +57,7 @@ export class Registry implements RegistryReads {
   readonly storeId: string;
   readonly #state = new RegistryState();
   readonly publicAddresses: RegistryReads["publicAddresses"] = this.#state.publicAddresses;
+  readonly kvUse: RegistryReads["kvUse"] = this.#state.kv;
   readonly #topicIndexes = new TopicIndexes();
   readonly #waiters: Waiters;
   readonly #freshness: Freshness;

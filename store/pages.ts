@@ -1,5 +1,6 @@
 /**
- * Reads ranges of any size in pages, so that no single response is too large.
+ * Reads ranges of any size in pages, so that a caller can stop early, and no revision is needed for long. An engine
+ * divides a page further if it has too many bytes for one reply.
  *
  * Pages may have different revisions. A key that exists during the whole read is returned exactly once, in key order.
  * A watch that continues after the revision of the first page misses no change, because later pages can only be newer.

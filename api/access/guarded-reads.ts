@@ -48,6 +48,7 @@ export interface ContentReads
     | "hasInstance"
     | "serviceOfNode"
     | "checkOfNode"
+    | "kvUse"
     | "keyTtl"
     | "keyLeases"
     | "kvLockedBy"

@@ -28,7 +28,7 @@ export interface SettableLimit {
 const kib = 1024;
 const mib = 1024 * kib;
 
-/** Maximum of `kv-value-size` by engine. An etcd request has 1.5 MiB, and holds two versions of a key with a history. */
+/** Maximum of `kv-value-size` by the engine in `--store`. A request to such an etcd has 1.5 MiB, and holds two versions of a key with a history. */
 export const kvValueBytesByEngine: Readonly<Record<string, number>> = { etcd: 700 * kib, consul: 512 * kib };
 
 export const settableLimits: readonly SettableLimit[] = [
@@ -40,7 +40,8 @@ export const settableLimits: readonly SettableLimit[] = [
     max: 1000 * kib,
     roles: ["server"],
     targets: ["registry.kvValueBytesMax", "api.kvValueBytesMax"],
-    meaning: "Value of a key; larger ones return 413. At most 700KiB with etcd, and the default with Consul.",
+    meaning:
+      "Value of a key; larger ones return 413. At most 700KiB with an etcd of your own, and the default with Consul.",
   },
   {
     key: "txn-size",

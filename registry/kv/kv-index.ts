@@ -15,6 +15,11 @@ import { Tombstones } from "./tombstones.ts";
 /** Key prefixes whose index is remembered. */
 export const prefixIndexesMax = 1024;
 
+/** Includes an allowance for the prefix of the key, and for the flags and the lock. */
+export function storedBytes({ key, value }: Pick<KvEntry, "key" | "value">): number {
+  return key.length + value.length + 32;
+}
+
 export class KvIndex {
   readonly #entries = new Map<string, KvEntry>();
   /** Session → keys that it has locked. */
@@ -25,6 +30,7 @@ export class KvIndex {
   readonly #prefixIndexes = new PrefixTable<number>();
 
   readonly times: KvTtls;
+  #bytes = 0;
 
   /** `onReleased` is called for each lease that no longer belongs to its key or whose TTL is over. */
   constructor(onReleased: (lease: string) => void = () => undefined) {
@@ -33,6 +39,11 @@ export class KvIndex {
 
   get size(): number {
     return this.#entries.size;
+  }
+
+  /** Approximate size of all keys in the store. */
+  get bytes(): number {
+    return this.#bytes;
   }
 
   get tombstoneCount(): number {
@@ -62,6 +73,7 @@ export class KvIndex {
     this.#hold(entry.key, before?.session, entry.session);
     this.times.wrote(entry.key, before?.lease, entry.lease);
     this.#entries.set(entry.key, entry);
+    this.#bytes += storedBytes(entry) - (before ? storedBytes(before) : 0);
     if (this.#tombstones.delete(entry.key)) this.#deletedKeys.delete(entry.key);
     this.#changed(entry.key, entry.modifyIndex);
   }
@@ -73,6 +85,7 @@ export class KvIndex {
     this.#hold(key, entry.session, undefined);
     this.times.wrote(key, entry.lease, undefined);
     this.#entries.delete(key);
+    this.#bytes -= storedBytes(entry);
     this.#keys.delete(key);
     this.#deletedKeys.add(key);
     this.#tombstones.add(key, revision);

@@ -14,6 +14,7 @@ import { attemptsMax, contention, transaction } from "../transaction.ts";
 import { writeQueue } from "../write-queue.ts";
 import type { KvPutOptions, KvWriteResult } from "../writes.ts";
 import { decodeKv, encodeKv } from "./kv-codec.ts";
+import { storedBytes } from "./kv-index.ts";
 import { type KeyLease, KvLease } from "./kv-lease.ts";
 import { KvLocks } from "./kv-locks.ts";
 import { decideWrite } from "./kv-rules.ts";
@@ -22,6 +23,8 @@ import { decideWrite } from "./kv-rules.ts";
 export const kvKeyBytesMax = 2000;
 /** Value; larger ones return 413. */
 export const kvValueBytesMax = 512 * 1024;
+/** All keys with their values. With any store, the backup of a full fabric therefore fits into the embedded store. */
+export const kvTotalBytesMax = 960 * 1024 * 1024;
 /** Minimum TTL of a key. */
 export const kvTtlMinMs = 1000;
 /** Maximum TTL of a key. After a restart of the server it starts again. */
@@ -50,6 +53,7 @@ export class KvWriter {
   async put(key: string, value: Uint8Array, options: KvPutOptions): Promise<KvWriteResult> {
     assertKey(key);
     assertValue(key, value, this.#valueBytesMax);
+    assertRoom(this.#registry, [{ key, value }]);
     const { acquire, release, flags = 0n, onlyIf } = options;
     if (acquire !== undefined)
       return this.#locks.write(key, { kind: "lock", session: acquire, value, flags }, onlyIf);
@@ -191,6 +195,24 @@ export function assertValue(key: string, value: Uint8Array, max: number): void {
     "REGISTRY_VALUE_TOO_LARGE",
     `put ${JSON.stringify(key)}: the value has ${value.length} bytes, the maximum is ${max}; split it, or raise limits.kv-value-size`,
     { details: { limit: "kvValueBytesMax", max } },
+  );
+}
+
+/** Allows writes that do not make the keys larger. Concurrent writes can pass the limit slightly. @throws REGISTRY_LIMIT */
+export function assertRoom(
+  registry: Pick<RegistryReads, "kv" | "kvUse">,
+  writes: readonly { readonly key: string; readonly value: Uint8Array }[],
+): void {
+  let growth = 0;
+  for (const write of writes) {
+    const current = registry.kv(write.key);
+    growth += storedBytes(write) - (current ? storedBytes(current) : 0);
+  }
+  if (growth <= 0 || registry.kvUse.bytes + growth <= kvTotalBytesMax) return;
+  throw new FabricError(
+    "REGISTRY_LIMIT",
+    `put ${JSON.stringify(writes[0]?.key)}: all keys together would exceed ${kvTotalBytesMax / 1024 ** 2} MiB; delete keys`,
+    { details: { limit: "kvTotalBytesMax", max: kvTotalBytesMax } },
   );
 }
 

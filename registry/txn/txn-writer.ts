@@ -6,7 +6,7 @@
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { again, type OperationResult, retry, type Store } from "../../store/index.ts";
-import { assertKey, assertValue } from "../kv/kv-writer.ts";
+import { assertKey, assertRoom, assertValue } from "../kv/kv-writer.ts";
 import type { RegistryReads } from "../reads.ts";
 import { contention } from "../transaction.ts";
 import { stepCheck, stepNode, stepService } from "./txn-catalog.ts";
@@ -31,6 +31,7 @@ export class TxnWriter {
   /** @throws REGISTRY_TXN_TOO_LARGE, REGISTRY_KEY_INVALID, REGISTRY_VALUE_TOO_LARGE, REGISTRY_CONTENDED, STORE_LIMIT */
   async run(operations: readonly TxnOperation[], authorize?: () => void): Promise<TxnAnswer> {
     assertAcceptable(operations, this.#valueBytesMax);
+    assertRoom(this.#registry, operations.flatMap(valueWritten));
     let isSure = false;
     return retry<TxnAnswer>(contention(`run a transaction of ${operations.length} operations`), async () => {
       authorize?.();
@@ -59,6 +60,12 @@ export class TxnWriter {
     const results = txn.success.map((read) => readFromMemory(registry, read));
     return { revision: registry.index, outcomes: outcomesOf(results, registry.index), errors };
   }
+}
+
+function valueWritten(operation: TxnOperation) {
+  return operation.kind === "kv" && ["set", "cas", "lock", "unlock"].includes(operation.verb)
+    ? [operation]
+    : [];
 }
 
 function plan(registry: RegistryReads, operations: readonly TxnOperation[], nowMs: number) {

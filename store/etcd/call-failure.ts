@@ -20,6 +20,19 @@ export class CallFailure extends Error {
   }
 }
 
+/** The member works, and a write has had its effect. */
+export class OversizedReply extends CallFailure {
+  constructor(bytesMax: number) {
+    super(statusCode.resourceExhausted, `the reply has more than ${bytesMax} bytes`);
+  }
+
+  /** The error of a read. */
+  refusal(action: string): FabricError {
+    const details = { limit: "replyBytesMax" };
+    return new FabricError("STORE_LIMIT", `${action}: ${this.details}; read fewer keys at once`, { details });
+  }
+}
+
 export type FailureClass =
   /** No effect, and every other member would refuse it too. */
   | { readonly kind: "refused"; readonly error: FabricError }
@@ -28,6 +41,8 @@ export type FailureClass =
   /** No effect; the call may succeed with a new token. */
   | { readonly kind: "token" }
   | { readonly kind: "unknown" };
+
+const largeAdvice = "write less per transaction, or raise --max-request-bytes if you run etcd yourself";
 
 export function classify(error: CallFailure, action: string): FailureClass {
   const text = error.details;
@@ -60,7 +75,10 @@ export function classify(error: CallFailure, action: string): FailureClass {
     case statusCode.invalidArgument:
       if (text.includes("auth store is old")) return { kind: "token" };
       if (text.includes("too large") || text.includes("too many operations"))
-        return refused("STORE_LIMIT", "write less per transaction, or raise etcd's own limit");
+        return refused(
+          "STORE_LIMIT",
+          text.includes("too large") ? largeAdvice : "write fewer keys per transaction",
+        );
       if (text.includes("user name") || text.includes("authentication"))
         return refused("STORE_DENIED", "check --store-user and --store-secret");
       return refused("STORE_UNAVAILABLE", "see etcd's log");

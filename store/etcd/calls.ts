@@ -25,6 +25,8 @@ export interface Call<Input, Output> {
   readonly path: string;
   readonly encode: (message: Input) => Uint8Array;
   readonly decode: (bytes: Uint8Array) => Output;
+  /** Default: `answerBytesMax`. */
+  readonly replyBytesMax?: number;
 }
 
 export const calls = {

@@ -20,7 +20,7 @@ import { FabricError } from "../../base/errors/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
 import { rolledBack } from "../core/rollback.ts";
 import { storeClosed } from "../core/state-store.ts";
-import { ambiguous, type CallFailure, classify, unavailable } from "./call-failure.ts";
+import { ambiguous, type CallFailure, classify, OversizedReply, unavailable } from "./call-failure.ts";
 import { type Call, calls } from "./calls.ts";
 import type { EtcdLimits } from "./limits.ts";
 import { Member, type Metadata } from "./member.ts";
@@ -318,6 +318,7 @@ export class Cluster {
         return answer;
       } catch (error) {
         if (error instanceof FabricError) throw error;
+        if (error instanceof OversizedReply && repeatable) throw error.refusal(action);
         const failure = error as CallFailure;
         const verdict = classify(failure, action);
         switch (verdict.kind) {

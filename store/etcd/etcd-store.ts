@@ -30,7 +30,6 @@ import type {
   RangeResult,
   Replacement,
   Store,
-  StoreItem,
   StoreMember,
   Txn,
   TxnResult,
@@ -55,9 +54,9 @@ import {
   type KeyValue,
   LeaseGrantRequestSchema,
   LeaseRevokeRequestSchema,
-  RangeRequestSchema,
   type ResponseHeader,
 } from "./proto/gen/etcd_pb.ts";
+import { readRange } from "./read-range.ts";
 import { Restorer } from "./restore/restorer.ts";
 import { guardedTxn, leaseNumber, planTxn, wrote } from "./txn-plan.ts";
 import { WatchFeed } from "./watch-feed.ts";
@@ -160,7 +159,7 @@ export class EtcdStore implements Store {
     const action = `range "${prefix}"`;
     this.#assertOpen(action);
     for (;;) {
-      const { revision, items, more } = await this.#read(prefix, options, action);
+      const { revision, items, more } = await readRange(this.#parts, prefix, options, action);
       if (options.probe) return { revision: await this.#revisions.probed(revision, action), items, more };
       const { reached } = this.#hub;
       const mayLag = options.stale === true && revision <= reached;
@@ -238,7 +237,7 @@ export class EtcdStore implements Store {
     const { restorer, limits } = this.#parts;
     checkItems(replacement, limits);
     const revision = await restorer.replace(async () =>
-      replacementWrites((await this.#read("", {}, action)).items, replacement),
+      replacementWrites((await readRange(this.#parts, "", {}, action)).items, replacement),
     );
     if (revision === undefined) return (await this.range("", { limit: 0 })).revision;
     return this.#revisions.own(revision, action);
@@ -285,39 +284,9 @@ export class EtcdStore implements Store {
     await this.#parts.cluster.close();
   }
 
-  /** Reads pages at one revision; `revision` is etcd's. */
-  async #read(prefix: string, options: RangeOptions, action: string): Promise<RangeResult> {
-    const { cluster, space, etcdLimits: times } = this.#parts;
-    const { limit = Number.POSITIVE_INFINITY, from, keysOnly = false, stale = false } = options;
-    const items: StoreItem[] = [];
-    let span = space.range(prefix, from);
-    let pinned = 0;
-    for (;;) {
-      // For etcd, zero means no limit.
-      const count = Math.min(Math.max(1, limit - items.length), times.pageItemsMax);
-      const { kvs, more, header } = await cluster.call(
-        calls.range,
-        create(RangeRequestSchema, {
-          ...span,
-          limit: BigInt(count),
-          revision: BigInt(pinned),
-          keysOnly,
-          serializable: stale,
-        }),
-        { action, repeatable: true, isLong: count > 1 },
-      );
-      pinned ||= Number(header?.revision);
-      const last = kvs.at(-1);
-      if (limit === 0) return { revision: pinned, items, more: kvs.length > 0 };
-      for (const kv of kvs) items.push(space.item(kv));
-      if (!more || !last || items.length >= limit) return { revision: pinned, items, more };
-      span = { ...span, key: Buffer.concat([last.key, Buffer.of(0)]) };
-    }
-  }
-
   /** Rejects during a replacement, since the read would return neither the old nor the new state. */
   async #quietRevision(): Promise<number> {
-    const { revision } = await this.#read("", { limit: 0 }, "find the revision");
+    const { revision } = await readRange(this.#parts, "", { limit: 0 }, "find the revision");
     const marker = await this.#parts.restorer.readMarker(revision);
     if (!marker) return revision;
     this.#parts.restorer.saw(marker.modRevision);

@@ -26,10 +26,16 @@ export const etcdLimits = {
   fenceAfterMs: 20,
   /** Time that a read waits for the watch before it opens another one. */
   suspectAfterMs: 1000,
-  /** Maximum size of a reply. */
-  answerBytesMax: 256 * 1024 * 1024,
-  /** Maximum number of keys per read. */
+  /** Keys in the first page of a read, whose size is not known yet. */
+  firstPageItems: 48,
+  /** Intended size of each further page. */
+  pageBytes: 4 * 1024 * 1024,
+  /** Maximum size of a page; a larger one is read again with fewer keys. */
+  pageBytesMax: 64 * 1024 * 1024,
+  /** Maximum number of keys per page. */
   pageItemsMax: 1000,
+  /** Maximum size of any other reply. */
+  answerBytesMax: 256 * 1024 * 1024,
 } as const;
 
 export type EtcdLimits = { readonly [Name in keyof typeof etcdLimits]: number };

@@ -38,7 +38,7 @@ test("a call ends with its reply, the server's status, its time limit or the lim
   const refusal = { code: 9, details: "etcdserver: 100 % full" };
   await expect(member.unary(echo, "refuse", {}, longMs)).rejects.toMatchObject(refusal);
   await expect(member.unary(echo, "hang", {}, 5)).rejects.toMatchObject({ code: 4 });
-  await expect(member.unary(echo, "x".repeat(101), {}, longMs)).rejects.toThrow("101 bytes");
+  await expect(member.unary(echo, "x".repeat(101), {}, longMs)).rejects.toThrow("more than 100 bytes");
   expect(await member.unary(echo, "b", {}, longMs)).toBe("b");
 });
 

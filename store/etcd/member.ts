@@ -6,9 +6,9 @@
  */
 import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from "node:http2";
 import type { SecureContext } from "node:tls";
-import { messageOf } from "../../base/errors/index.ts";
+import { isFabricError, messageOf } from "../../base/errors/index.ts";
 import { encodeFrame, FrameReader, fromHeaders, statusCode } from "../../base/grpc/index.ts";
-import { CallFailure } from "./call-failure.ts";
+import { CallFailure, OversizedReply } from "./call-failure.ts";
 import type { Call } from "./calls.ts";
 import { Channel } from "./channel.ts";
 import type { EtcdLimits } from "./limits.ts";
@@ -122,10 +122,10 @@ export class Member {
   /** Returns the function that cancels the call. */
   #read<Output>(
     http2: ClientHttp2Stream,
-    { decode }: Call<never, Output>,
+    { decode, replyBytesMax = this.#replyBytesMax }: Call<never, Output>,
     reader: ReplyReader<Output>,
   ): () => void {
-    const frames = new FrameReader(this.#replyBytesMax);
+    const frames = new FrameReader(replyBytesMax);
     let headers: IncomingHttpHeaders = {};
     let isOver = false;
     const cancel = () => {
@@ -151,7 +151,8 @@ export class Member {
       try {
         replies = frames.read(chunk).map(decode);
       } catch (error) {
-        fail(error);
+        if (isFabricError(error, "CONTROL_LIMIT")) end(new OversizedReply(replyBytesMax));
+        else fail(error);
       }
       for (const reply of replies) if (!isOver) reader.reply(reply);
     });

@@ -201,9 +201,12 @@ export class WatchFeed {
     this.#dataAtMs = this.#options.clock.monotonicMs();
     if (watchId < 0n) this.#reports.reached(Number(header?.revision));
     this.#partial.push(...events);
-    if (fragment) return;
-    const complete = this.#partial;
-    this.#partial = [];
+    // One response has up to 1,000 revisions of any size. Only the last one of a fragment can continue in the next.
+    const openRevision = fragment ? this.#partial.at(-1)?.kv?.modRevision : undefined;
+    const complete = this.#partial.splice(
+      0,
+      this.#partial.findLastIndex(({ kv }) => kv?.modRevision !== openRevision) + 1,
+    );
     for (let start = 0; start < complete.length; ) {
       const revision = complete[start]?.kv?.modRevision;
       let end = start;
@@ -212,7 +215,8 @@ export class WatchFeed {
       start = end;
     }
     // The progress of this watch; replies to progress requests have the id -1.
-    if (complete.length === 0 && watchId >= 0n && header) this.#publish(Number(header.revision), []);
+    if (!fragment && complete.length === 0 && watchId >= 0n && header)
+      this.#publish(Number(header.revision), []);
   }
 
   #publish(revision: number, wire: readonly Event[]): void {

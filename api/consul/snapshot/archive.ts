@@ -15,8 +15,8 @@ import type { ByteStream } from "../../http/request.ts";
 import { readLines, writeLines } from "./line-archive.ts";
 import { type AboutSnapshot, atMost, damaged, type Snapshot } from "./snapshot.ts";
 
-/** Maximum unpacked size. */
-export const snapshotBytesMax = 1024 * 1024 * 1024;
+/** Maximum unpacked size. It holds a full store, whose values take a third more as text. */
+export const snapshotBytesMax = 2 * 1024 ** 3;
 /** A tar file begins with the name of its first entry, which is meta.json. */
 const tarStart = "m".charCodeAt(0);
 

@@ -59,16 +59,18 @@ class LineReader {
   readonly #hash = createHash("sha256");
   readonly #records: SnapshotRecord[] = [];
   #head: SnapshotHead | undefined;
-  #rest = Buffer.alloc(0);
+  /** The parts of an unfinished line. They are joined once, because a line can have a megabyte. */
+  #rest: Uint8Array[] = [];
   #pending: Buffer | undefined;
 
   add(bytes: Uint8Array): void {
-    let text = Buffer.concat([this.#rest, bytes]);
-    for (let end = text.indexOf(10); end >= 0; end = text.indexOf(10)) {
-      this.#line(text.subarray(0, end + 1));
-      text = text.subarray(end + 1);
+    let start = 0;
+    for (let end = bytes.indexOf(10); end >= 0; end = bytes.indexOf(10, start)) {
+      this.#line(Buffer.concat([...this.#rest, bytes.subarray(start, end + 1)]));
+      this.#rest = [];
+      start = end + 1;
     }
-    this.#rest = Buffer.from(text);
+    if (start < bytes.length) this.#rest.push(bytes.subarray(start));
   }
 
   finish(): Snapshot {
@@ -81,7 +83,7 @@ class LineReader {
 
   #line(line: Buffer): void {
     const before = this.#pending;
-    this.#pending = Buffer.from(line);
+    this.#pending = line;
     if (!before) return;
     this.#hash.update(before);
     if (!this.#head) {

@@ -3,8 +3,13 @@
 import { printableJson, printableLines } from "../base/files/index.ts";
 import type { InstallAction } from "../plugins/index.ts";
 
-export function print(options: { readonly json?: boolean }, value: unknown, text: () => string): void {
-  process.stdout.write(`${options.json ? printableJson(value) : printableLines(text())}\n`);
+export function print(
+  options: { readonly json?: boolean },
+  value: unknown,
+  text: () => string,
+  stream: NodeJS.WritableStream = process.stdout,
+): void {
+  stream.write(`${options.json ? printableJson(value) : printableLines(text())}\n`);
 }
 
 /** Prints a secret alone on standard output, so that `> FILE` saves a usable file. The advice goes to standard error. */

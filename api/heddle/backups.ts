@@ -41,6 +41,10 @@ function shapes() {
     file: z.string().max(4096),
     everyMs: z.number().positive().exactOptional().describe("Interval of the job that made the backup."),
     error: z.string().max(1000).exactOptional().describe("Why the backup failed; absent for a good one."),
+    isSaved: z
+      .boolean()
+      .exactOptional()
+      .describe("The file is good, and `error` comes from `backup-command`."),
   });
   return { result, outcome };
 }
@@ -118,7 +122,7 @@ export function backupOperations(
       body: outcome,
       answers: { 204: { description: "Done." } },
       async handle(_, { body }) {
-        known(trust);
+        known(trust, "record a backup");
         await backend.record(server, body);
         return empty(204);
       },

@@ -113,7 +113,7 @@ export function trustOperations(
       summary:
         "Shows the fabric's certificate authority and the progress of its rotation. Only on a server's local socket.",
       answers: { 200: { description: "Current state of the authority.", schema: authority } },
-      handle: async (call) => json(call, await known(backend).authorityStatus()),
+      handle: async (call) => json(call, await known(backend, "read the state of the CA").authorityStatus()),
     }),
     operation({
       id: "rotateAuthority",
@@ -124,7 +124,7 @@ export function trustOperations(
         "Starts to replace the certificate authority step by step. All nodes stay connected. Only on a server's local socket.",
       answers: { 204: done },
       handle: async () => {
-        await known(backend).rotateAuthority();
+        await known(backend, "rotate the CA").rotateAuthority();
         return empty(204);
       },
     }),
@@ -136,7 +136,7 @@ export function trustOperations(
       summary:
         "Replaces the certificate authority immediately. All previous certificates become invalid. Returns a token with which known nodes can join again with their keys. Only on a server's local socket.",
       answers: { 201: { description: "The token.", schema: newToken } },
-      handle: async (call) => json(call, await known(backend).resetAuthority(), {}, 201),
+      handle: async (call) => json(call, await known(backend, "reset the CA").resetAuthority(), {}, 201),
     }),
     operation({
       id: "revokeNode",
@@ -160,7 +160,7 @@ export function trustOperations(
         "Returns a complete backup of the fabric, including its secrets. Only on a server's local socket.",
       answers: { 200: { description: "The archive.", mediaType: "application/x-gzip" } },
       handle: async () => {
-        const { revision, records } = await known(backend).backup();
+        const { revision, records } = await known(backend, "save a complete backup").backup();
         const about = {
           datacenter,
           revision,
@@ -175,10 +175,10 @@ export function trustOperations(
 }
 
 /** @throws API_SOCKET_ONLY */
-export function known(backend: TrustBackend | undefined): TrustBackend {
+export function known(backend: TrustBackend | undefined, action = "manage node access"): TrustBackend {
   if (backend) return backend;
   throw new FabricError(
     "API_SOCKET_ONLY",
-    "manage node access: only a server's local socket allows this; run the command as root on a server's host",
+    `${action}: only a server's local socket allows this; run the command as root on a server's host`,
   );
 }

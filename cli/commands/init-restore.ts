@@ -14,6 +14,7 @@ import { printHostPort, restoreFullBackup } from "../../daemon/index.ts";
 import { ipamKeys } from "../../ipam/index.ts";
 import { bootstrapKey, type SnapshotRecord } from "../../registry/index.ts";
 import { openStore, syncPath } from "../../store/index.ts";
+import { inputName, readBackup } from "../backup-input.ts";
 import { carryOut, nodeName, type SetupOptions, writePrivate } from "../setup/carry-out.ts";
 import { printJoinWord } from "../setup/join-word.ts";
 import { addressOf, assertPortsFree, localClient, observeMachine } from "../setup/machine.ts";
@@ -29,7 +30,6 @@ import {
 } from "../setup/restoration.ts";
 import type { Settings } from "../setup/settings.ts";
 import { joinTokenSpec, keptToken, listenerOf, serverOf } from "./init.ts";
-import { unpack } from "./snapshot.ts";
 
 const afterwards = `Root on this machine has all rights without a token, and the ACL tokens of the backup are valid again.
 The backup has no join tokens, and this server is the only one. After the recovery, further servers join with new tokens.
@@ -37,7 +37,7 @@ Repeat the settings of the old server, such as \`upstream\` or \`acl: allow\`, i
 
 export async function initFromBackup(file: string, options: SetupOptions): Promise<void> {
   const machine = await observeMachine("init");
-  const { backup, records } = await readBackup(file);
+  const { backup, records } = await checkedBackup(file);
   assertRestorable(machine, backup);
   const address = await addressOf(machine, options.advertise);
   const node = nodeName(machine, options.node);
@@ -81,8 +81,9 @@ export async function initFromBackup(file: string, options: SetupOptions): Promi
 }
 
 /** Restores into memory once, so that every fault of the file shows before the first change. */
-async function readBackup(file: string) {
-  const { head, records } = await unpack(file);
+async function checkedBackup(path: string) {
+  const { head, records } = await readBackup(path);
+  const file = inputName(path);
   if (head.version !== 2)
     throw new FabricError(
       "CLI_USAGE",

@@ -5,14 +5,17 @@ import { pipeline } from "node:stream/promises";
 import type { Command } from "commander";
 import { packSnapshot, unpackSnapshot } from "../../api/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
-import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { printable, systemReason } from "../../base/files/index.ts";
 import { count, formatNumber, someOf } from "../../base/text/index.ts";
 import { fullBackup, restoreFullBackup } from "../../daemon/index.ts";
 import { declaredSetsPrefix, Registry, selectableNames } from "../../registry/index.ts";
 import { type EngineAccess, openStore, type Store } from "../../store/index.ts";
-import { reportingBackup } from "../backup-report.ts";
+import { type BackupInput, inputName, keptInMemory, readBackup } from "../backup-input.ts";
+import { type BackupJob, runBackupJob } from "../backup-job.ts";
+import { configFileOf } from "../config/configured.ts";
 import { configuredStore } from "../config/configured-store.ts";
+import { backupCommandKey } from "../config/roles.ts";
 import { connect, connectServer } from "../connection.ts";
 import { storedSetNames } from "../declaration/stored-sets.ts";
 import { assertNotEmptied } from "../emptied-backup.ts";
@@ -28,55 +31,88 @@ type SaveOptions = RestoreOptions & {
   readonly all?: boolean;
   readonly allowEmpty?: boolean;
   readonly every?: string;
+  readonly config?: string;
   readonly datacenter: string;
 };
 
-/** Writes a temporary file, checks it, then renames it, so that an incomplete snapshot never appears. */
+/** Checks the archive before it appears under its name or on standard output, so that no reader gets an incomplete one. */
 export async function save(file: string, command: Command): Promise<void> {
   const options = command.opts<SaveOptions>();
   const { store, all = false, datacenter } = options;
-  if (store !== undefined && !all) {
-    throw new FabricError(
-      "CLI_USAGE",
-      "save a snapshot of --store: only complete stores can be saved directly; add --all, or omit --store to use a running server",
-    );
-  }
-  const isReported = all && store === undefined;
-  if (options.every !== undefined && !isReported)
-    throw new FabricError(
-      "CLI_USAGE",
-      `save ${file}: --every is for complete backups through a running server; add --all, and omit --store`,
-    );
-  const everyMs = options.every === undefined ? undefined : duration("--every", options.every);
+  const job = await jobOf(file, options);
   const progress = new Progress("saving");
-  const writeFile = () =>
+  const download = async (take: (archive: AsyncIterable<Uint8Array>) => Promise<void>) => {
+    const write = (archive: AsyncIterable<Uint8Array>) => take(progress.counted(archive));
+    if (store !== undefined) {
+      assertExists(store);
+      const { access } = await configuredStore(command);
+      await withStore(store, access, (open) => saveStore(open, datacenter, write));
+    } else if (all) await connectServer(options).download("/v1/heddle/backup", write);
+    else await connect(options).download("/v1/snapshot?format=consul", write);
+  };
+  const toFile = () =>
     writeBeside(file, async (partial) => {
-      const write = (archive: AsyncIterable<Uint8Array>) =>
-        pipeline(progress.counted(archive), createWriteStream(partial, { mode: 0o600, flags: "wx" }));
-      if (store !== undefined) {
-        assertExists(store);
-        const { access } = await configuredStore(command);
-        await withStore(store, access, (open) => saveStore(open, datacenter, write));
-      } else if (all) await connectServer(options).download("/v1/heddle/backup", write);
-      else await connect(options).download("/v1/snapshot?format=consul", write);
+      await download((archive) =>
+        pipeline(archive, createWriteStream(partial, { mode: 0o600, flags: "wx" })),
+      );
       progress.step("checking the file");
       const saved = await unpackSnapshot(createReadStream(partial));
       if (all && !options.allowEmpty) await assertNotEmptied(file, saved.records);
       return saved;
     });
+  const toOutput = async () => {
+    const checked = Promise.withResolvers<BackupInput>();
+    await download(async (archive) => checked.resolve(await keptInMemory(archive)));
+    const saved = await checked.promise;
+    await writeToOutput(saved.bytes());
+    return saved;
+  };
+  const write = file === "-" ? toOutput : toFile;
   try {
-    const { head, records } = await (isReported
-      ? reportingBackup(options, { file, everyMs }, writeFile)
-      : writeFile());
+    const { head, records } = await (job ? runBackupJob(options, job, write) : write());
     progress.done();
     print(
       options,
       { file, ...head, records: records.length },
-      () => `saved ${file}: ${count(records.length, "record")} of revision ${head.revision}`,
+      () =>
+        `saved ${file === "-" ? "to standard output" : file}: ${count(records.length, "record")} of revision ${head.revision}`,
+      file === "-" ? process.stderr : process.stdout,
     );
   } finally {
     progress.done();
     exitSoon();
+  }
+}
+
+/** Returns undefined for a backup that no server records. @throws CLI_USAGE */
+async function jobOf(file: string, options: SaveOptions): Promise<BackupJob | undefined> {
+  const { store, all = false, every } = options;
+  const usage = (message: string) => new FabricError("CLI_USAGE", message);
+  if (file === "-" && process.stdout.isTTY)
+    throw usage("save a snapshot: standard output is a terminal; name a file, or use a pipe");
+  if (store !== undefined && !all)
+    throw usage(
+      "save a snapshot of --store: only complete stores can be saved directly; add --all, or omit --store to use a running server",
+    );
+  const isRecorded = all && store === undefined;
+  if (every === undefined) return isRecorded ? { file, everyMs: undefined, command: undefined } : undefined;
+  if (!isRecorded)
+    throw usage(
+      `save ${file}: --every is for complete backups through a running server; add --all, and omit --store`,
+    );
+  const command = file === "-" ? undefined : (await configFileOf(options))?.text(backupCommandKey);
+  return { file, everyMs: duration("--every", every), command };
+}
+
+/** Unlike other output, a backup that its reader did not take completely is a failure. @throws FILES_WRITE_FAILED */
+async function writeToOutput(parts: AsyncIterable<Uint8Array>): Promise<void> {
+  // The handler for all commands would turn a full disk into a crash.
+  process.stdout.removeAllListeners("error").on("error", () => undefined);
+  for await (const part of parts) {
+    const cause = await new Promise((resolve) => process.stdout.write(part, resolve));
+    if (!cause) continue;
+    const why = `write to standard output: ${systemReason(cause)}; discard the incomplete backup`;
+    throw new FabricError("FILES_WRITE_FAILED", why, { cause });
   }
 }
 
@@ -93,11 +129,12 @@ export async function restore(file: string, command: Command): Promise<void> {
   }
 }
 
-async function restoreFile(file: string, command: Command, progress: Progress) {
+async function restoreFile(path: string, command: Command, progress: Progress) {
+  const file = inputName(path);
   const options = command.opts<RestoreOptions & SelectionFlags>();
   const selection = selectionOf(file, options);
   // Detects a damaged file before anything is sent.
-  const { head, records } = await unpack(file);
+  const { head, records, bytes } = await readBackup(path);
   if (selection) {
     progress.step(options.dryRun ? "comparing" : "restoring");
     return restoreChosen(file, { head, records }, selection, options);
@@ -118,8 +155,7 @@ async function restoreFile(file: string, command: Command, progress: Progress) {
     (name) => !records.some(({ key }) => key === declaredSetsPrefix + name),
   );
   progress.step("restoring");
-  if (spec === undefined)
-    await connect(options).upload("PUT", "/v1/snapshot", progress.counted(createReadStream(file)));
+  if (spec === undefined) await connect(options).upload("PUT", "/v1/snapshot", progress.counted(bytes()));
   else {
     const { wasEmpty } = await withStore(spec, access, (store) =>
       restoreFullBackup(store, systemClock, records),
@@ -139,22 +175,11 @@ async function restoreFile(file: string, command: Command, progress: Progress) {
   };
 }
 
-/** @throws FILES_READ_FAILED, API_SNAPSHOT_DAMAGED, API_SNAPSHOT_NEWER */
-export async function unpack(file: string): ReturnType<typeof unpackSnapshot> {
-  try {
-    return await unpackSnapshot(createReadStream(file));
-  } catch (cause) {
-    if (isFabricError(cause)) throw cause;
-    const why = `read snapshot ${file}: ${systemReason(cause)}; name a file written by \`heddle snapshot save\``;
-    throw new FabricError("FILES_READ_FAILED", why, { cause, details: { path: file } });
-  }
-}
-
 export async function inspect(
   file: string,
   options: { readonly json?: boolean; readonly list?: boolean },
 ): Promise<void> {
-  const { head, records } = await unpack(file);
+  const { head, records } = await readBackup(file);
   if (options.list) {
     const entries = selectableNames(records);
     const lines = entries.map(({ kind, name }) => printable(`${kind.padEnd(7)} ${name}`));

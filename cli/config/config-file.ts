@@ -9,7 +9,7 @@ import { readText } from "../../base/files/index.ts";
 import { readLimits } from "./limit-settings.ts";
 import { nearest } from "./nearest.ts";
 import { type Config, type ConfigEntry, configError, parseConfig } from "./parse-config.ts";
-import { isRole } from "./roles.ts";
+import { backupCommandKey, isRole } from "./roles.ts";
 import { settableLimits } from "./settable-limits.ts";
 
 const ownOptions: readonly string[] = ["config"];
@@ -28,6 +28,13 @@ export class ConfigFile {
     this.path = path;
     this.#entries = entries;
     this.#limits = limits;
+    const command = entries.find(({ key }) => key === backupCommandKey);
+    if (command && typeof command.value !== "string")
+      throw configError(
+        path,
+        command.line,
+        `${backupCommandKey}: expected one line for the shell, not a list`,
+      );
   }
 
   /** Returns the text of a key that every role has. */
@@ -43,7 +50,7 @@ export class ConfigFile {
         .filter(isRole)
         .flatMap(({ options }) => options.map((option) => option.name()))
         .filter((name) => !ownOptions.includes(name)),
-    );
+    ).add(backupCommandKey);
     const flags: Record<string, unknown> = {};
     for (const entry of this.#entries) {
       if (!known.has(entry.key)) throw this.#unknown(entry, [...known]);

@@ -2,11 +2,10 @@
  * The store of a command that opens it directly. Settings that no flag gives come from the configuration file, so that the
  * command reaches the same store as the servers of this host. The file's credentials never go to another engine.
  */
-import { existsSync } from "node:fs";
 import type { Command } from "commander";
 import type { EngineAccess } from "../../store/index.ts";
 import { type StoreFlags, storeAccess } from "../options.ts";
-import { configPath } from "./configured.ts";
+import { configFileOf } from "./configured.ts";
 
 export interface ConfiguredStore {
   /** Undefined if neither `--store` nor the file names a store. */
@@ -17,10 +16,9 @@ export interface ConfiguredStore {
 /** @throws FILES_READ_FAILED, CLI_USAGE */
 export async function configuredStore(command: Command): Promise<ConfiguredStore> {
   const given = command.opts<StoreFlags & { readonly config?: string }>();
-  const path = given.config ?? (existsSync(configPath) ? configPath : undefined);
+  const file = given.store?.startsWith("sqlite:") ? undefined : await configFileOf(given);
   const flags = { ...given };
-  if (path !== undefined && !given.store?.startsWith("sqlite:")) {
-    const file = (await import("./config-file.ts")).ConfigFile.read(path);
+  if (file) {
     const isSameEngine = given.store === undefined || engineOf(given.store) === engineOf(file.text("store"));
     for (const option of isSameEngine ? command.options : []) {
       const name = option.attributeName();

@@ -6,3 +6,6 @@ export const roles: readonly string[] = ["up", "server", "agent"];
 export function isRole(command: Command): boolean {
   return roles.includes(command.name());
 }
+
+/** The only key of the file that no role reads. `heddle snapshot save --every` runs its command. */
+export const backupCommandKey = "backup-command";

@@ -19,7 +19,7 @@ export function defineSetup(program: Command): void {
       .addOption(
         new Option(
           "--restore <file>",
-          "bring back the fabric of this complete backup, instead of creating one",
+          "bring back the fabric of this complete backup, instead of creating one; - is standard input",
         ).conflicts("defaultPool"),
       )
       .option(

@@ -10,7 +10,7 @@ export function defineSnapshot(program: Command): void {
     "heddle snapshot save backup.snap",
     "heddle snapshot restore backup.snap --key shop/color",
   );
-  const withStore = (command: Command) => configurable(stored(command));
+  const withStore = (command: Command, use?: string) => configurable(stored(command), use);
   withStore(
     remote(
       define(
@@ -19,17 +19,19 @@ export function defineSnapshot(program: Command): void {
         "save the user data to a file: keys, rules for key history, network policies, sets, prepared queries and external nodes",
         "heddle snapshot save backup.snap",
         "heddle snapshot save --all complete.snap",
+        "heddle snapshot save --all - | age -R recipients.txt > complete.snap.age",
       ),
     ),
+    "only its directories, its store settings and `backup-command` are used",
   )
-    .argument("<file>", "snapshot file")
+    .argument("<file>", "snapshot file, or - for standard output")
     .option(
       "--all",
       "save the complete store, including networks, ACL tokens and the CA's key; needed to replace a lost store",
     )
     .option(
       "--every <duration>",
-      "with --all: interval of the job that runs this command, for example 1h; `heddle status --fabric` then reports a failed or missing backup",
+      "with --all: interval of the job that runs this command, for example 1h; `heddle status --fabric` then reports a failed or missing backup, and the `backup-command` of the configuration file gets the file",
     )
     .option("--datacenter <name>", "with --store: name of the datacenter that the store belongs to", "dc1")
     .option(
@@ -46,11 +48,12 @@ export function defineSnapshot(program: Command): void {
         "heddle snapshot restore complete.snap --prefix shop/ --dry-run",
         "heddle snapshot restore complete.snap --key shop/color --policy shop/db-access",
         "heddle snapshot restore backup.snap",
+        "age -d -i key.txt complete.snap.age | heddle snapshot restore - --user-data",
         "heddle snapshot restore complete.snap --store sqlite:/var/lib/heddle/store.sqlite",
       ),
     ),
   )
-    .argument("<file>", "snapshot file")
+    .argument("<file>", "snapshot file, or - for standard input")
     .option("--key <key...>", "restore these keys")
     .option("--prefix <prefix...>", "restore the keys that begin with these prefixes")
     .option(
@@ -79,7 +82,7 @@ Without these options, a complete backup, saved with --all, is written directly 
     )
     .action(async (file, _, command) => (await import("../commands/snapshot.ts")).restore(file, command));
   define(snapshot, "inspect", "check a file and summarize its content", "heddle snapshot inspect backup.snap")
-    .argument("<file>", "snapshot file")
+    .argument("<file>", "snapshot file, or - for standard input")
     .option("--list", "list the keys and network policies in the file")
     .option("--json", "print JSON")
     .action(async (file, options) => (await import("../commands/snapshot.ts")).inspect(file, options));

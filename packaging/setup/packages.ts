@@ -98,6 +98,8 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
     need("frr", "vtysh", "is a second BGP router"),
     conntrack,
     need("zbar-tools", "zbarimg", "reads the QR codes of peers"),
+    need("age", "age", "encrypts backups"),
+    need("rclone", "rclone", "copies backups to another place"),
     need("zsh", "zsh", "completes commands"),
     need("fish", "fish", "completes commands"),
   ],

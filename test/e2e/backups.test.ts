@@ -39,6 +39,11 @@ describe("with a server and an agent", () => {
     node.tryRun(node.heddle(...args), { env: { HEDDLE_TOKEN: token } });
   const save = (name: string, every: string) =>
     server.tryRun(server.heddle("snapshot", "save", "--all", "--every", every, join(disk, name)));
+  /** `$heddle` is `heddle snapshot` on the server. */
+  const shell = (line: string) =>
+    server.tryRun(["bash", "-o", "pipefail", "-c", line], {
+      env: { heddle: heddleCommand("snapshot").join(" "), HEDDLE_RUN_DIR: server.runDir },
+    });
   const request = (method: string, path: string, body = "") =>
     node.run(["curl", "-sS", "-X", method, "-d", body, `127.0.0.1:8500/v1/${path}?token=${rootToken}`]);
   const status = () => askApi<FabricStatus>(server, "status/fabric");
@@ -125,6 +130,55 @@ describe("with a server and an agent", () => {
     writeFileSync(damaged, readFileSync(backup).subarray(0, -20));
     const { stderr } = onNode(rootToken, "snapshot", "restore", damaged, "--user-data", "--prune");
     expect(stderr).toContain("API_SNAPSHOT_DAMAGED");
+  });
+
+  test("a backup goes through pipes, also encrypted or compressed, but never to a terminal", () => {
+    const sh = (line: string) => shell(`cd ${server.dataDir}; ${line}`);
+    sh("age-keygen -o key; age-keygen -y key > recipient");
+    expect(sh("$heddle save --all - | age -R recipient > all.age")).toMatchObject({
+      status: 0,
+      stderr: expect.stringMatching(/^saved to standard output: /),
+    });
+    expect(sh("$heddle save - | gzip > user.gz").status).toBe(0);
+    expect(sh("$heddle restore all.age --user-data").stderr).toContain("pipe it through `age -d`");
+    for (const restore of [
+      "age -d -i key all.age | $heddle restore - --user-data",
+      "$heddle restore - < user.gz",
+    ]) {
+      request("DELETE", "kv/shop/color");
+      expect(sh(restore).stdout).toMatch(/^restored (from )?standard input/m);
+      expect(request("GET", "kv/shop/color")).toContain(btoa("blue"));
+    }
+    expect(sh("$heddle save --all - > /dev/full").stderr).toContain("FILES_WRITE_FAILED");
+    for (const line of ["save --all -", "restore -"])
+      expect(sh(`script -qec "$heddle ${line}" /dev/null < /dev/null`).stdout).toMatch(
+        /heddle: .* is a terminal/,
+      );
+    expect(onNode(rootToken, "snapshot", "save", "--all", "-").stderr).toContain(
+      "save a complete backup: only",
+    );
+  });
+
+  test("the backup-command gets each regular backup, and its failure is a problem until it is corrected", async () => {
+    const { dataDir } = server;
+    const job = (command: string, every = "1h") => {
+      writeFileSync(join(dataDir, "job.yaml"), `backup-command: ${command}\n`);
+      return shell(`cd ${dataDir}; $heddle save --all --every ${every} --config job.yaml hourly.snapshot`);
+    };
+    const upload = (recipient: string) =>
+      `age -R ${recipient} | rclone rcat "remote/$HEDDLE_BACKUP_NAME.age"`;
+    expect(job("sleep 60 | sleep 60", "1s").stderr).toContain("did not end within 500 ms");
+    expect(job(upload("missing")).status).toBe(1);
+    await until(problems).toMatchObject([
+      { code: "backup-command-failed", output: expect.stringMatching(/status 1 .*recipient file/) },
+    ]);
+    expect(status().backups).toMatchObject([{ state: "failed", file: join(dataDir, "hourly.snapshot") }]);
+    expect(job(upload("recipient")).status).toBe(0);
+    await until(problems).toEqual([]);
+    const fetch = "rclone cat remote/hourly.snapshot.age | age -d -i key";
+    expect(shell(`cd ${dataDir}; ${fetch} | $heddle inspect -`).stdout).toContain("complete store");
+    expect(job("cat").stdout).toMatch(/^saved hourly.snapshot: .*\n$/);
+    save("1.snapshot", "1h");
   });
 
   test("a backup onto a full disk is a problem, also after a restart, until the next one succeeds", async () => {

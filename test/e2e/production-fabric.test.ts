@@ -84,6 +84,9 @@ test("a pause of all members costs no node its health or its lock, and a machine
   const before = await health();
   const members = cluster.fabric.servers.map((host) => cluster.fabric.etcdPid(host) as number);
   for (const pid of members) sendSignal(pid, "SIGSTOP");
+  const backup = s2.start(
+    s2.heddle("snapshot", "save", "--all", "--every", "1h", join(s2.dataDir, "backup")),
+  );
   await setTimeout(11_000);
   await cluster.fabric.kill(s1);
   for (const pid of members) sendSignal(pid, "SIGCONT");
@@ -92,4 +95,6 @@ test("a pause of all members costs no node its health or its lock, and a machine
     .toMatchObject([{ Node: "s1" }]);
   expect(await health()).toEqual(before);
   expect(await get("kv/lock")).toMatchObject([{ Session: session }]);
+  // The regular backup has waited for the store.
+  await expect.poll(() => backup.stdout, { timeout: 30_000 }).toContain("saved");
 });

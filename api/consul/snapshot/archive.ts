@@ -1,6 +1,7 @@
 /**
  * Snapshots as files: gzip of Consul's container (consul-archive.ts) or of JSON lines (line-archive.ts). Records are
- * encoded and compressed only as fast as the archive is read.
+ * encoded and compressed only as fast as the archive is read. A reader also accepts an archive that an operator has
+ * compressed once more with gzip, or has unpacked.
  *
  * Always holds: a truncated, modified or foreign archive is rejected before any of it is used. A reader accepts at
  * most `snapshotBytesMax` of unpacked text, because a small archive can unpack to a large one.
@@ -18,7 +19,19 @@ import { type AboutSnapshot, atMost, damaged, type Snapshot } from "./snapshot.t
 /** Maximum unpacked size. It holds a full store, whose values take a third more as text. */
 export const snapshotBytesMax = 2 * 1024 ** 3;
 /** A tar file begins with the name of its first entry, which is meta.json. */
-const tarStart = "m".charCodeAt(0);
+const tarStart = "meta.json";
+const gzipStart = "\x1f\x8b";
+const gzipLayersMax = 2;
+/** The first bytes of formats that operators wrap around a backup, and the programs that unwrap them. */
+const wrappers = [
+  ["age-encryption.org/", "age -d"],
+  ["-----BEGIN AGE", "age -d"],
+  ["-----BEGIN PGP", "gpg -d"],
+  ["\x28\xb5\x2f\xfd", "zstd -dc"],
+  ["\xfd7zXZ", "xz -dc"],
+  ["BZh", "bzip2 -dc"],
+] as const;
+const startBytes = 32;
 
 /** Packs JSON lines. */
 export function packSnapshot(about: AboutSnapshot, records: Iterable<SnapshotRecord>): ByteStream {
@@ -52,12 +65,9 @@ export async function unpackSnapshot(archive: ByteStream, bytesMax = snapshotByt
     });
   // Has no `return`, so that the archive stays open when a reader gives up.
   const source = { [Symbol.asyncIterator]: () => ({ next }) };
-  const gunzip = createGunzip();
-  pipeline(source, gunzip).catch(() => undefined);
   try {
-    return await readEither(atMost(bytesMax, gunzip));
+    return await readAny(source, bytesMax, gzipLayersMax);
   } catch (error) {
-    gunzip.destroy();
     if (cause !== undefined) throw cause;
     // A client that is still sending would see a broken connection instead of the reason.
     await pipeline(atMost(bytesMax, source), discard).catch(() => undefined);
@@ -68,16 +78,37 @@ export async function unpackSnapshot(archive: ByteStream, bytesMax = snapshotByt
   }
 }
 
-async function readEither(content: AsyncGenerator<Uint8Array>): Promise<Snapshot> {
-  const first = await content.next();
-  if (first.done) throw damaged("the file is empty");
-  async function* prepended(start: Uint8Array) {
-    yield start;
-    yield* content;
+async function readAny(stream: ByteStream, bytesMax: number, layersMax: number): Promise<Snapshot> {
+  const { start, content } = await peek(atMost(bytesMax, stream));
+  if (start === "") throw damaged("the file is empty");
+  if (start.startsWith(gzipStart) && layersMax > 0) {
+    const gunzip = createGunzip();
+    pipeline(content, gunzip).catch(() => undefined);
+    return readAny(gunzip, bytesMax, layersMax - 1).finally(() => gunzip.destroy());
   }
-  const read =
-    first.value[0] === tarStart ? (await import("./consul-archive.ts")).readConsulArchive : readLines;
-  return read(prepended(first.value));
+  if (start.startsWith(tarStart)) return (await import("./consul-archive.ts")).readConsulArchive(content);
+  if (start.startsWith("{")) return readLines(content);
+  const [, program] = wrappers.find(([magic]) => start.startsWith(magic)) ?? [];
+  if (!program) throw damaged("the file is not a snapshot of Heddle");
+  throw new FabricError(
+    "API_SNAPSHOT_DAMAGED",
+    `read snapshot: the file is encrypted or compressed by another program; pipe it through \`${program}\`, and name - as the file`,
+  );
+}
+
+/** Returns the first bytes as Latin-1, and the whole content. */
+async function peek(parts: AsyncGenerator<Uint8Array>) {
+  let first = Buffer.alloc(0);
+  while (first.length < startBytes) {
+    const { done, value } = await parts.next();
+    if (done) break;
+    first = Buffer.concat([first, value]);
+  }
+  async function* content() {
+    yield first;
+    yield* parts;
+  }
+  return { start: first.toString("latin1", 0, startBytes), content: content() };
 }
 
 async function discard(parts: ByteStream): Promise<void> {

@@ -186,10 +186,18 @@ describe.each([packSnapshot, packForConsul])("an archive of %o", (pack) => {
     );
   });
 
+  test("is also read after gzip or gunzip", async () => {
+    const packed = await bytesOf(pack(head, [{ key: "kv/a", value: Buffer.from("value") }]));
+    for (const changed of [gzipSync(packed), gunzipSync(packed)])
+      expect(await unpackSnapshot(parts(changed, 1))).toMatchObject({ records: [{ key: "kv/a" }] });
+  });
+
   test("that unpacks to more than the limit is rejected early", async () => {
-    const bomb = gzipSync(Buffer.alloc(5_000_000, "x"));
-    await expect(unpackSnapshot(parts(bomb), 1_000_000)).rejects.toMatchObject({
-      code: "API_SNAPSHOT_DAMAGED",
-    });
+    const bomb = gzipSync(Buffer.alloc(5_000_000, "{"));
+    for (const archive of [bomb, gzipSync(bomb)])
+      await expect(unpackSnapshot(parts(archive), 1_000_000)).rejects.toMatchObject({
+        code: "API_SNAPSHOT_DAMAGED",
+        details: { limit: "snapshotBytesMax" },
+      });
   });
 });

@@ -6,6 +6,12 @@ export const cliCodes = [
    */
   "CLI_FORGET_REFUSED",
   /**
+   * The `backup-command` of the configuration file has failed, or took longer than half of the interval between backups.
+   * The backup on this machine is good.
+   * Fix: Correct the command or its destination, and run `systemctl start heddle-backup`.
+   */
+  "CLI_BACKUP_COMMAND",
+  /**
    * Another client changed the value after the command had read it, and nothing was written. For `heddle lock`:
    * the lock was not free in time, was lost, or is in use with another number of holders. For `heddle snapshot save`:
    * the store looks emptied beside the previous backup.

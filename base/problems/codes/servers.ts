@@ -58,6 +58,8 @@ export const serverProblems = {
   "nodes-of-other-store": {},
   /** A regular backup has failed. */
   "backup-failed": {},
+  /** The `backup-command` has failed, so the last backup may exist only on its server. */
+  "backup-command-failed": {},
   /** No regular backup was reported for two intervals. */
   "backup-overdue": {},
   /** The certificate of the fabric's authority, of a link or of a node ends soon. */

@@ -25,7 +25,9 @@ const recordShape = z.looseObject({
       /** Time of the last run, whether it succeeded or not. */
       ranAtMs: z.number(),
       /** Present if the last run failed. */
-      failure: z.looseObject({ sinceMs: z.number(), message: z.string() }).optional(),
+      failure: z
+        .looseObject({ sinceMs: z.number(), message: z.string(), isSaved: z.boolean().optional() })
+        .optional(),
     })
     .optional(),
 });
@@ -110,14 +112,14 @@ export class BackupLog {
 }
 
 function withOutcome(records: Records, server: string, outcome: BackupOutcome, atMs: number): Records {
-  const { file, everyMs, error } = outcome;
+  const { file, everyMs, error, isSaved } = outcome;
   const before = records.find((record) => record.server === server);
   const sinceMs = before?.schedule?.failure?.sinceMs ?? atMs;
-  const failure = error === undefined ? undefined : { sinceMs, message: error };
+  const failure = error === undefined ? undefined : { sinceMs, message: error, ...(isSaved && { isSaved }) };
   const record: BackupRecord = {
     ...before,
     server,
-    ...(!failure && { good: { atMs, file } }),
+    ...((!failure || isSaved) && { good: { atMs, file } }),
     ...(everyMs !== undefined && { schedule: { everyMs, ranAtMs: atMs, failure } }),
   };
   return [record, ...records.filter((other) => other !== before)].slice(0, backupLimits.backupServersMax);

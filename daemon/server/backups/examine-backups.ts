@@ -42,6 +42,15 @@ function problemOf(record: BackupRecord, isExpected: boolean, nowMs: number): Fa
   const host = isExpected ? server : "a server's host";
   const ended = `if you have ended these backups, run \`heddle snapshot unwatch ${server}\``;
   const about = { kind: "backup", subject: server } as const;
+  if (failure?.isSaved && state === "failed")
+    return {
+      code: "backup-command-failed",
+      ...about,
+      summary: `the backup-command of ${server} has failed, so its last backup may exist only there`,
+      output: failure.message,
+      fix: `correct the command in /etc/heddle/heddle.yaml or its destination, then run \`systemctl start heddle-backup\` or your own backup job on ${host}`,
+      sinceMs: failure.sinceMs,
+    };
   if (failure && state === "failed")
     return {
       code: "backup-failed",

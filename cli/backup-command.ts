@@ -1,0 +1,57 @@
+/**
+ * The operator's command that takes a backup off the machine, such as `age … | rclone rcat …`
+ * (docs/internals/decisions/096-backups-that-leave.md). It gets the checked file on standard input.
+ *
+ * Always holds: its standard output is discarded, because a mistaken command would print the fabric's secrets into the
+ * journal. A failure of any program of a pipeline counts.
+ */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { closeSync, existsSync, openSync } from "node:fs";
+import { basename, resolve } from "node:path";
+import { FabricError } from "../base/errors/index.ts";
+import { sendSignal } from "../base/process/index.ts";
+import { formatDuration } from "../base/text/index.ts";
+
+/** The end of the command's standard error that the failure quotes. */
+const quotedCharsMax = 300;
+const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+
+/** @throws CLI_BACKUP_COMMAND */
+export async function runBackupCommand(command: string, file: string, timeoutMs: number): Promise<void> {
+  // Debian's /bin/sh lacks pipefail, and that of Alpine has it.
+  const shell = existsSync("/bin/bash") ? "/bin/bash" : "/bin/sh";
+  const input = openSync(file, "r");
+  const child = spawn(shell, ["-e", "-o", "pipefail", "-c", command], {
+    stdio: [input, "ignore", "pipe"],
+    env: { ...process.env, HEDDLE_BACKUP_NAME: basename(file), HEDDLE_BACKUP_FILE: resolve(file) },
+    // Its own process group, so that all programs of a pipeline can be ended.
+    detached: true,
+  });
+  closeSync(input);
+  let output = "";
+  child.stderr?.setEncoding("utf8").on("data", (text: string) => {
+    output = (output + text).slice(-quotedCharsMax);
+  });
+  let stopped: string | undefined;
+  const stop = (why: string) => {
+    stopped = why;
+    if (child.pid !== undefined) sendSignal(-child.pid, "SIGKILL");
+    child.stderr?.destroy();
+  };
+  const interrupt = () => stop("was interrupted");
+  const timer = setTimeout(stop, timeoutMs, `did not end within ${formatDuration(timeoutMs)}`);
+  for (const signal of signals) process.on(signal, interrupt);
+  try {
+    const [status, signal] = await once(child, "close");
+    if (status === 0) return;
+    const quoted = output.trim().replace(/\s*\n\s*/g, " / ");
+    throw new FabricError(
+      "CLI_BACKUP_COMMAND",
+      `run backup-command: it ${stopped ?? `ended with ${signal ?? `status ${status}`}`}${quoted && ` (${quoted})`}; the backup ${file} itself is good`,
+    );
+  } finally {
+    clearTimeout(timer);
+    for (const signal of signals) process.off(signal, interrupt);
+  }
+}

@@ -28,6 +28,7 @@ export class ClusterClient {
   readonly #admin: EtcdAdmin;
   readonly #clock: Clock;
   readonly #limits: MemberLimits;
+  #movedLeaderFor: string | undefined;
 
   constructor(admin: EtcdAdmin, clock: Clock, limits: MemberLimits) {
     this.#admin = admin;
@@ -126,7 +127,10 @@ export class ClusterClient {
     const rest = votersOf(view.members).flatMap(({ id }) => (id === member.id ? [] : id));
     const isLastStep = !member.isLearner && rest.length === 1;
     const leader = view.members.find(({ isLeader }) => isLeader);
-    await this.handOver(view, member.state === "silent" && leader ? leader : member);
+    // etcd refuses a removal for some seconds after another change, and one new leader is enough.
+    const needsNewLeader = member.state === "silent" && this.#movedLeaderFor !== member.id;
+    await this.handOver(view, needsNewLeader && leader ? leader : member);
+    this.#movedLeaderFor = member.id;
     if (isLastStep && !(await this.#admin.recordVoters(at, rest)))
       throw refused("record the voters", "another server wrote at the same time; try again");
     await this.#admin.remove(at, member.id);
@@ -143,10 +147,16 @@ export class ClusterClient {
       throw refused("mark the store as recovered", "another server wrote at the same time; try again");
   }
 
-  /** Moves the leader's role away from the member, which spares the cluster an election. */
-  async handOver({ members }: ClusterView, member: MemberView): Promise<void> {
-    const next = votersOf(members).find((each) => each.id !== member.id && isUp(each));
-    if (member.isLeader && next) await this.#admin.moveLeader(clientAddress(member.address), next.id);
+  /**
+   * Moves the leader's role away from the member, which spares the cluster an election. The role goes round the voters, so
+   * that two slow ones do not keep it between them. Returns true if it has moved.
+   */
+  async handOver({ members }: ClusterView, member: MemberView): Promise<boolean> {
+    const others = votersOf(members).filter((each) => each.id !== member.id && isUp(each));
+    const next = others.find(({ name }) => compareText(name, member.name) > 0) ?? others[0];
+    if (!member.isLeader || !next) return false;
+    await this.#admin.moveLeader(clientAddress(member.address), next.id);
+    return true;
   }
 
   defragment({ address }: MemberView): Promise<void> {

@@ -38,6 +38,14 @@ export function spareVoters(members: readonly MemberView[]): number {
   return voters.filter(isUp).length - (Math.floor(voters.length / 2) + 1);
 }
 
+/** True if this member responds, and so few other voters do that they could elect no leader. */
+export function hasLostMajority({ hasQuorum, members }: ClusterView, ownId: string | undefined): boolean {
+  const responds = ({ state }: MemberView) => state === "answering" || state === "leaderless";
+  const voters = votersOf(members);
+  const isHeard = members.some((member) => member.id === ownId && responds(member));
+  return !hasQuorum && isHeard && voters.filter(responds).length <= voters.length / 2;
+}
+
 /**
  * True if two members seem to have different data, because an entry of the log raises the revision by one at most. etcd
  * does not read both numbers at the same moment, so a single view proves nothing.

@@ -249,6 +249,70 @@ describe("members of etcd that join, leave and fail", () => {
       expect((await s2())?.id).not.toBe(id);
     });
 
+    test("a slow disk is named and loses the leader's role, and nobody calls the quorum lost", async () => {
+      await using lab = new EtcdMembers(23);
+      await lab.three();
+      const leader = async () =>
+        (await lab.server(2).members()).members.find(({ isLeader }) => isLeader)?.name;
+      // As at a reboot of the leader's machine.
+      const first = Number((await leader())?.slice(1));
+      await lab.server(first).handOver();
+      const slow = (first % 3) + 1;
+      await until(async () => expect(await leader()).toBe(`s${slow}`));
+
+      const store = await lab.store(first);
+      const delay = ["-e", "trace=fdatasync", "-e", "inject=fdatasync:delay_enter=600ms"];
+      const tracer = spawn("strace", ["-qq", "-f", "-o", "/dev/null", "-p", String(lab.pid(slow)), ...delay]);
+      const seen = new Set<string>();
+      const writing = (check: () => unknown) =>
+        until(async () => {
+          await put(store, "a");
+          for (const n of [1, 2, 3]) for (const cause of lab.causes(n)) seen.add(cause);
+          await check();
+        });
+      try {
+        await writing(() => expect(lab.causes(slow)).toContain(`disk-slow s${slow}`));
+        await writing(async () => expect(await leader()).toBe(`s${(slow % 3) + 1}`));
+      } finally {
+        tracer.kill();
+      }
+      await writing(() => expect(lab.causes(slow)).toEqual([]));
+      expect(seen).not.toContain("no-quorum");
+    });
+
+    test("a member whose database is damaged names the cure, which works", async () => {
+      await using lab = new EtcdMembers(21);
+      await lab.three();
+      await put(await lab.store(1), "a");
+      await lab.lose(3);
+      // The first two pages describe the file, and stay valid.
+      const database = join(lab.options(3).directory, "data/member/snap/db");
+      writeFileSync(database, readFileSync(database).fill(0xab, 8192));
+      await lab.open(3);
+      const fix = expect.stringContaining("`heddle server forget s3` on another server");
+      await until(() => expect(lab.server(3).problems()).toMatchObject([{ code: "etcd-data-damaged", fix }]));
+      await lab.server(1).forget("s3");
+      await until(() => expect(lab.causes(3)).toEqual(["removed s3"]));
+      await lab.join(3, 1);
+      await lab.settled(3, "s1 s2 s3");
+      expect(await keysOf(await lab.store(3))).toEqual(["a"]);
+    });
+
+    test("a server that was stopped during a join learns its vote and the new member without a quorum", async () => {
+      await using lab = new EtcdMembers(22, { limits: { outageMs: 1000 } });
+      await lab.found(1);
+      await lab.join(2, 1);
+      await lab.server(2).close();
+      await lab.join(3, 1);
+      await lab.settled(1, "s1 s2 s3");
+      await lab.lose(1);
+      await lab.lose(3);
+      await lab.open(2);
+      const fix = expect.stringContaining("--force --gone s1 s3` on s2");
+      await until(() => expect(lab.server(2).problems()).toMatchObject([{ code: "etcd-no-quorum", fix }]));
+      expect(await lab.force(2, ["s1", "s3"])).toBe("forced");
+    });
+
     test("a full database is compacted and defragmented, and takes writes again", async () => {
       await using lab = new EtcdMembers(9, { limits: { databaseBytesMax: 2 * 1024 ** 2 } });
       await lab.found(1);

@@ -21,7 +21,14 @@ import { type MemberLimits, memberLimits } from "./limits.ts";
 import { LocalMember } from "./local-member.ts";
 import { type Invitation, isInvitation, MemberDirectory, type MemberRecord } from "./member-directory.ts";
 import { checkEtcdHost, purgeEtcd, stopEtcd } from "./member-host.ts";
-import { clusterProblems, differentData, recordProblem, stalledJoin } from "./problems.ts";
+import {
+  clusterProblems,
+  differentData,
+  diskProblems,
+  recordProblem,
+  stalledJoin,
+  startProblem,
+} from "./problems.ts";
 import { Steward } from "./steward.ts";
 
 export interface MemberOptions {
@@ -190,7 +197,8 @@ export class EtcdMember {
 
   /** Returns the problems, by default those of the last pass. The most urgent one comes first. */
   problems(lastView = this.lastView): readonly Problem[] {
-    const { record, options, failure, isDataLost } = this.#local;
+    const { record, options, failure, failedStarts, isDataLost } = this.#local;
+    const { path } = options.directory;
     const own = (code: ProblemCode, text: string) => [
       { ...problemOfError(code, text), subject: record.name },
     ];
@@ -204,15 +212,18 @@ export class EtcdMember {
     if (adrift && (isAddressMissing || failure === undefined)) return [{ ...adrift, subject: record.name }];
     const { why = "it waits for its turn", sinceMs = Number.POSITIVE_INFINITY } = this.#blocked ?? {};
     const isFailing = options.clock.monotonicMs() - sinceMs > options.limits.changeMs;
-    const cluster = lastView ? clusterProblems(lastView, record, this.#steward.installed) : [];
+    const evidence = this.#steward.evidence.current;
+    const cluster = lastView ? clusterProblems(lastView, record, evidence, this.#steward.installed) : [];
     if (lastView && this.#steward.isLearnerLate) cluster.push(...stalledJoin(lastView));
     if (lastView && this.#steward.isDiverged && !cluster.includes(differentData)) cluster.push(differentData);
     const others = cluster.filter(({ subject }) => subject !== record.name);
-    if (failure !== undefined) return [...own("etcd-not-running", messageOf(failure)), ...others];
+    if (failure !== undefined)
+      return [startProblem(record, failure, failedStarts >= failedStartsMax, path), ...others];
     if (record.phase === "joining")
       return [...own("etcd-joining", `this server is joining etcd: ${why}`), ...others];
     const { programProblem } = this.#steward;
     return [
+      ...diskProblems(record, evidence, path),
       ...(isFailing ? own("etcd-step-failing", why) : []),
       ...cluster,
       ...(programProblem
@@ -250,6 +261,13 @@ export class EtcdMember {
       local.save({ phase: "removed", id: undefined, rejoins: false });
     });
     await this.stop();
+  }
+
+  /** Spares the cluster an election when this machine is about to go down. Never rejects. */
+  async handOver(): Promise<void> {
+    const view = await this.members();
+    const own = view.members.find(({ id }) => id === this.#local.record.id);
+    if (own) await (await this.#local.cluster()).handOver(view, own).catch(() => undefined);
   }
 
   /** Ends the care, and leaves etcd running for the next `open`. */

@@ -2,9 +2,19 @@
  * The process of etcd. It leaves the server's process group and writes to a file, so it survives the server. The next
  * server finds it by its data directory; a file with its id would be missing after a kill at the wrong moment.
  */
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, copyFileSync, openSync, statSync, truncateSync } from "node:fs";
+import {
+  closeSync,
+  copyFileSync,
+  existsSync,
+  openSync,
+  rmSync,
+  statfsSync,
+  statSync,
+  truncateSync,
+} from "node:fs";
 import type { Ip } from "../base/addr/index.ts";
 import type { Clock } from "../base/clock/index.ts";
 import { FabricError } from "../base/errors/index.ts";
@@ -29,6 +39,8 @@ export interface Launch {
 }
 
 const pollMs = 20;
+/** etcd reserves this much for each file of its write-ahead log. */
+const logSegmentBytes = 64_000_000;
 const portAttemptsMax = 25;
 
 export class EtcdProcess {
@@ -73,6 +85,8 @@ export class EtcdProcess {
     const log = openSync(this.#directory.log, "a", 0o600);
     try {
       this.rotateLog(0);
+      // After a reboot, the other servers get their time to start.
+      rmSync(this.#directory.outage, { force: true });
       const child = spawn(launch.program, this.#arguments(launch), {
         cwd: "/",
         detached: true,
@@ -114,14 +128,25 @@ export class EtcdProcess {
     truncateSync(log);
   }
 
-  /** Returns an error with the last reason in the log. */
+  /** Returns an error with the last reason in the log. Its detail `fault` is the cause, if that is known. */
   failure(what: string): FabricError {
     const { log } = this.#directory;
     const lines = textOf(log).trim().split("\n");
-    const line = lines.findLast((each) => /^panic|"level":"(fatal|panic)"/.test(each)) ?? lines.at(-1) ?? "";
+    const last = lines.findLast((each) => /^(panic|unexpected fault)|"level":"(fatal|panic)"/.test(each));
+    const line = last ?? lines.at(-1) ?? "";
     const { msg = line, error } = Object(parseJson(line)) as { msg?: string; error?: string };
     const reason = (error ?? msg).slice(0, 200);
-    return new FabricError("ETCD_START", `run etcd: ${what}${reason && ` (${reason})`}; see ${log}`);
+    const details = { reason, fault: this.#isDiskFull() ? "full" : faultIn(last ?? "") };
+    return new FabricError("ETCD_START", `run etcd: ${what}${reason && ` (${reason})`}; see ${log}`, {
+      details,
+    });
+  }
+
+  /** On a full disk, etcd cannot even log its reason. */
+  #isDiskFull(): boolean {
+    const { path } = this.#directory;
+    const { bavail = Number.POSITIVE_INFINITY, bsize = 1 } = existsSync(path) ? statfsSync(path) : {};
+    return bavail * bsize < logSegmentBytes;
   }
 
   #has(argument: string): boolean {
@@ -176,4 +201,13 @@ export class EtcdProcess {
       ...flags,
     ];
   }
+}
+
+/** Classifies the line with which etcd has ended. It panics if its database is damaged. */
+function faultIn(line: string): "full" | "refusing" | "damaged" | undefined {
+  if (/no space left|quota exceeded/.test(line)) return "full";
+  if (/read-only file system|input\/output error|permission denied/.test(line)) return "refusing";
+  const damage =
+    /^(panic|unexpected fault)|"level":"panic"|\bwal(pb)?:|snap:|crc mismatch|invalid database|checksum/i;
+  return damage.test(line) ? "damaged" : undefined;
 }

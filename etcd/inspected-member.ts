@@ -65,7 +65,15 @@ export class InspectedMember {
   problems(): readonly Problem[] {
     const record = this.#record;
     const final = recordProblem(record, record.phase === "member" && !this.#directory.hasData);
-    return final ? [final] : clusterProblems(this.view, record);
+    if (final) return [final];
+    // A command has one view. Only the server can have left evidence of a lasting loss.
+    return clusterProblems(this.view, record, {
+      down: new Set(this.view.members.map(({ id }) => id)),
+      isQuorumLost: true,
+      isQuorumOverdue: true,
+      isMajorityGone: this.#directory.outageAgeMs(this.#clock.wallMs()) >= memberLimits.outageMs,
+      disk: "ok",
+    });
   }
 
   /** Returns the names that `force` needs; none if an interrupted attempt has them. @throws ETCD_CHANGE_REFUSED */

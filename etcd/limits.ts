@@ -14,6 +14,14 @@ export const memberLimits = {
   probeMs: 1500,
   /** Time in which the admitting server must reach a joining one at its address. */
   callBackMs: 4000,
+  /** Time for which a member must be silent, or the quorum missing, before the status says so. */
+  downMs: 3000,
+  /** Time for which the majority must be silent before the status advises a forced recovery. */
+  outageMs: 20_000,
+  /** Mean time of a flush from which a member's disk counts as slow. */
+  slowFlushMs: 300,
+  /** Interval at which a server reads these times while the cluster writes. */
+  flushSampleMs: 5000,
   /** Time for etcd to answer after its start. */
   startMs: 60_000,
   /** Time for etcd to end before it is killed. */

@@ -105,8 +105,8 @@ export class LocalMember {
 
   /** Renews the certificate if necessary, and returns the client. */
   async certify(): Promise<ClusterClient> {
-    const { directory, clock, limits } = this.options;
-    const tls = await directory.certify(this.#record, this.#address, clock.wallMs());
+    const { clock, limits } = this.options;
+    const tls = await this.credentials();
     if (this.#client?.ca !== tls.ca) {
       const { EtcdAdmin } = await loadEtcdAdmin();
       this.disconnect();
@@ -148,13 +148,33 @@ export class LocalMember {
     return second.hasQuorum ? second : view;
   }
 
+  /**
+   * Adds what this member's log knows to the record, which stays behind while the server is stopped and etcd runs. Without
+   * a quorum, nothing else shows that this member has a vote by now, or that a further one has joined.
+   */
+  async readLog(): Promise<void> {
+    const { id, members } = this.#record;
+    const logged = (await this.askPeer(this.#address))?.members ?? [];
+    const own = logged.find((member) => member.id === id);
+    if (!own) return;
+    const added = logged
+      .filter(
+        ({ id: other, name }) =>
+          name !== "" && !members.some((each) => each.id === other || each.name === name),
+      )
+      .map((member) => known({ ...member, address: member.peerAddress }));
+    const current = members.map((each) => (each.id === id ? { ...each, isLearner: own.isLearner } : each));
+    this.save({ members: [...current, ...added] });
+  }
+
   async askPeer(address: Ip): Promise<PeerAnswer | undefined> {
-    const { directory, clock, limits } = this.options;
-    return askPeer(
-      address,
-      await directory.certify(this.#record, this.#address, clock.wallMs()),
-      limits.probeMs,
-    );
+    return askPeer(address, await this.credentials(), this.options.limits.probeMs);
+  }
+
+  /** Returns the PEM texts with which this server calls members, and renews the certificate if necessary. */
+  credentials(): ReturnType<MemberDirectory["certify"]> {
+    const { directory, clock } = this.options;
+    return directory.certify(this.#record, this.#address, clock.wallMs());
   }
 
   /** Returns a new view, and records its members. */

@@ -2,6 +2,7 @@
  * The files of one member. `member.json` records each step of its life before the step's effect can be seen elsewhere, so
  * that a killed server can continue. The PEM files are derived from it, and `data` is etcd's own.
  */
+
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import {
   chmodSync,
@@ -12,6 +13,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
 } from "node:fs";
 import { join, resolve } from "node:path";
 import { type Ip, isIp } from "../base/addr/index.ts";
@@ -90,6 +92,8 @@ export class MemberDirectory {
   readonly path: string;
   readonly data: string;
   readonly log: string;
+  /** An empty file that exists while the running etcd finds no majority. */
+  readonly outage: string;
   readonly tls: TlsFiles;
   readonly #forcingTls: TlsFiles;
   readonly #record: string;
@@ -101,6 +105,7 @@ export class MemberDirectory {
     const file = (name: string) => join(this.path, name);
     this.data = file("data");
     this.log = file("etcd.log");
+    this.outage = file("outage");
     this.tls = { caFile: file("ca.pem"), certFile: file("member.pem"), keyFile: file("member.key") };
     this.#forcingTls = { ...this.tls, caFile: file("next-ca.pem"), certFile: file("next-member.pem") };
     this.#record = file("member.json");
@@ -132,6 +137,12 @@ export class MemberDirectory {
   set moves(moves: readonly Move[]) {
     if (moves.length > 0) writeWhole(this.#moves, JSON.stringify(moves), 0o644);
     else rmSync(this.#moves, { force: true });
+  }
+
+  /** Negative while there is no outage. */
+  outageAgeMs(nowMs: number): number {
+    const sinceMs = statSync(this.outage, { throwIfNoEntry: false })?.mtimeMs;
+    return sinceMs === undefined ? -1 : Math.max(0, nowMs - sinceMs);
   }
 
   /** Without its write-ahead log, a member has forgotten its votes. */

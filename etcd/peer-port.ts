@@ -3,17 +3,19 @@
  * until the member has been part of a quorum. etcd accepts a peer only from an address in the peer's certificate, so an
  * answer also proves that no NAT is in between.
  */
+
 import { get } from "node:https";
-import { json } from "node:stream/consumers";
+import { text } from "node:stream/consumers";
 import type { TLSSocket } from "node:tls";
 import type { Ip } from "../base/addr/index.ts";
 import { addressIn, peerUrl } from "./addresses.ts";
+import type { KnownMember } from "./member-directory.ts";
 
 export interface PeerAnswer {
   /** The name in the member's certificate. */
   readonly name: string;
   /** The members as this one knows them, which may be outdated. */
-  readonly members: readonly { readonly name: string; readonly peerAddress: Ip }[];
+  readonly members: readonly (Omit<KnownMember, "address"> & { readonly peerAddress: Ip })[];
 }
 
 /** Returns undefined unless a member of the same cluster answers. The texts of `tls` are PEM. */
@@ -26,18 +28,32 @@ export function askPeer(
     const options = { ...tls, agent: false, signal: AbortSignal.timeout(timeoutMs) };
     get(`${peerUrl(address)}/members`, options, (response) => {
       const name = String((response.socket as TLSSocket).getPeerCertificate().subject.CN);
-      json(response)
-        .then((list) => resolve({ name, members: (list as readonly Listed[]).map(memberOf) }))
+      text(response)
+        .then((list) =>
+          resolve({ name, members: (JSON.parse(list, withExactIds) as readonly Listed[]).map(memberOf) }),
+        )
         .catch(reject);
     }).on("error", reject);
   }).catch(() => undefined);
 }
 
 interface Listed {
+  readonly id: string;
+  readonly isLearner?: boolean;
   readonly name?: string;
   readonly peerURLs: readonly [string];
 }
 
-function memberOf({ name = "", peerURLs: [url] }: Listed): PeerAnswer["members"][number] {
-  return { name, peerAddress: addressIn(url) };
+/** An id has 64 bits, which no number holds. */
+function withExactIds(key: string, value: unknown, context?: { readonly source: string }): unknown {
+  return key === "id" && context ? BigInt(context.source).toString(16) : value;
+}
+
+function memberOf({
+  id,
+  isLearner = false,
+  name = "",
+  peerURLs: [url],
+}: Listed): PeerAnswer["members"][number] {
+  return { id, name, isLearner, peerAddress: addressIn(url) };
 }

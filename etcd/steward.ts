@@ -2,10 +2,13 @@
  * One pass of a server's care: it keeps the member running, continues a join, and takes one step of `decisions.ts`.
  * Every server runs it, so the cluster needs no particular one. The caller runs one method at a time.
  */
+
 import { FabricError, isFabricError, messageOf } from "../base/errors/index.ts";
 import { refused } from "./cluster-client.ts";
 import { type ClusterView, isUp, labelOf, seemDiverged } from "./cluster-view.ts";
+import { Conditions } from "./conditions.ts";
 import { addressStep, conditionsOf, joinStep, type Overdue, type Step, stewardStep } from "./decisions.ts";
+import { EvidenceLog } from "./evidence.ts";
 import type { LocalMember } from "./local-member.ts";
 
 type Decide = (view: ClusterView) => Step;
@@ -19,14 +22,18 @@ export class Steward {
   isDiverged = false;
   /** Why a restart would find no program. */
   programProblem: string | undefined;
+  readonly evidence: EvidenceLog;
   readonly #local: LocalMember;
   readonly #onStep: (step: string) => void;
-  readonly #since = new Map<string, { readonly key: string; readonly atMs: number }>();
+  readonly #conditions: Conditions;
   #nextCareMs = 0;
   #nextFilesMs = 0;
+  #nextHandOverMs = 0;
 
   constructor(local: LocalMember, onStep: (step: string) => void) {
     this.#local = local;
+    this.#conditions = new Conditions(local.options.clock);
+    this.evidence = new EvidenceLog(local);
     this.#onStep = onStep;
   }
 
@@ -47,6 +54,9 @@ export class Steward {
     }
     // The host may have a new source address, such as a temporary one of IPv6, which the others then refuse.
     if (!view.members.every(isUp)) await local.certify();
+    if (!view.hasQuorum && local.record.phase === "member") await local.readLog();
+    await this.evidence.note(view);
+    await this.#spareSlowDisk(view);
     const { id, phase, rejoins } = local.record;
     if (local.isMissingIn(view)) {
       await local.noteRemoval();
@@ -60,11 +70,11 @@ export class Steward {
     const { address } = local;
     const { directory, limits } = local.options;
     // A removal that has not happened by now has failed, and a later one is not this member's own.
-    if (this.#hasLasted("rejoins", rejoins && view.hasQuorum ? id : undefined, limits.changeMs))
+    if (this.#conditions.hasLasted("rejoins", rejoins && view.hasQuorum ? id : undefined, limits.changeMs))
       local.save({ rejoins: false });
-    this.isLearnerLate = this.#hasLasted("late", conditionsOf(view).learner, limits.joinWarningMs);
+    this.isLearnerLate = this.#conditions.hasLasted("late", conditionsOf(view).learner, limits.joinWarningMs);
     const diverged = seemDiverged(view.members) ? "diverged" : undefined;
-    this.isDiverged = this.#hasLasted("diverged", diverged, limits.divergedMs);
+    this.isDiverged = this.#conditions.hasLasted("diverged", diverged, limits.divergedMs);
     if (local.isAddressMissing) return { kind: "none" };
     const self = { ...local.record, address, installed: this.installed, moves: directory.moves };
     const own = view.members.find((member) => member.id === id);
@@ -183,6 +193,18 @@ export class Steward {
     );
   }
 
+  /** Every write waits for the leader's disk, but only for the faster ones of the others. This needs no lock. */
+  async #spareSlowDisk(view: ClusterView): Promise<void> {
+    const { record, options } = this.#local;
+    const own = view.members.find(({ id, isLeader }) => id === record.id && isLeader);
+    const nowMs = options.clock.monotonicMs();
+    if (!own || this.evidence.current.disk !== "slow" || nowMs < this.#nextHandOverMs) return;
+    // If all disks are slow, the role would keep moving.
+    this.#nextHandOverMs = nowMs + options.limits.careMs;
+    if (await (await this.#local.cluster()).handOver(view, own))
+      this.#onStep("hand the leader's role over, because the disk is slow");
+  }
+
   async #tendFiles(): Promise<void> {
     const { clock, limits } = this.#local.options;
     if (clock.monotonicMs() < this.#nextFilesMs) return;
@@ -197,24 +219,16 @@ export class Steward {
     // No lock exists while the database is full, so the leader's server gets the first turn.
     const isLeader = view.members.some((member) => member.isLeader && member.id === this.#local.record.id);
     const full = view.alarms.includes("NOSPACE") ? "full" : undefined;
-    const hasTurn = this.#hasLasted("full", full, limits.careMs) || isLeader || full === undefined;
+    const hasTurn = this.#conditions.hasLasted("full", full, limits.careMs) || isLeader || full === undefined;
     const { address, record } = this.#local;
     const own = view.members.find((member) => member.id === record.id && isUp(member));
     const misdirected = own?.address === address ? undefined : own?.address;
     return {
-      misdirected: this.#hasLasted("misdirected", misdirected, limits.misdirectedMs),
-      learner: this.#hasLasted("learner", learner, limits.stalledMs),
-      twoVoters: this.#hasLasted("twoVoters", twoVoters, limits.twoVotersMs),
+      misdirected: this.#conditions.hasLasted("misdirected", misdirected, limits.misdirectedMs),
+      learner: this.#conditions.hasLasted("learner", learner, limits.stalledMs),
+      twoVoters: this.#conditions.hasLasted("twoVoters", twoVoters, limits.twoVotersMs),
       care: hasTurn && clock.monotonicMs() >= this.#nextCareMs,
     };
-  }
-
-  /** Returns true if every call for the condition has had this key for the time. */
-  #hasLasted(condition: string, key: string | undefined, timeMs: number): boolean {
-    const nowMs = this.#local.options.clock.monotonicMs();
-    if (key === undefined) this.#since.delete(condition);
-    else if (this.#since.get(condition)?.key !== key) this.#since.set(condition, { key, atMs: nowMs });
-    return nowMs - (this.#since.get(condition)?.atMs ?? Number.POSITIVE_INFINITY) >= timeMs;
   }
 }
 

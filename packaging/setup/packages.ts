@@ -79,6 +79,7 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
     need("knot-dnsutils", "kdig", "sends DNS queries over TLS"),
     need("docker-compose", "docker-compose", "starts docker-compose.yml"),
     need("haproxy", "haproxy", "balances load over the services in DNS"),
+    need("strace", "strace", "delays the flushes of etcd, as a stalled disk does"),
     need("openssl", "openssl", "creates certificates"),
     need("qemu-user-static", "qemu-aarch64-static", "runs the CNI plugin of the other architecture"),
     need("nginx-light", "nginx", "is a web server to compare with"),

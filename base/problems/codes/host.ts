@@ -5,7 +5,7 @@ export const hostProblems = {
   /** The kernel lacks a module. */
   "host-kernel": {},
   /** The disk of the data directory is nearly full. */
-  "host-disk": {},
+  "host-disk": { explainedBy: ["etcd-disk-unusable"] },
   /** A process of Heddle uses nearly all of its file descriptors. */
   "host-open-files": {},
   /** The host's clock was wrong when the node got its certificate. */

@@ -1,9 +1,19 @@
+/** The reasons that a server gives for the silence of its own member. */
+const ownReasons = [
+  "etcd-disk-slow",
+  "etcd-disk-stalled",
+  "etcd-disk-unusable",
+  "etcd-not-running",
+  "etcd-data-damaged",
+  "etcd-data-lost",
+] as const;
+
 /** The store, the servers, and the state that the servers keep. */
 export const serverProblems = {
   /** A server cannot reach its store. */
   "store-lost": {},
   /** The store, or the journal of an agent, refuses writes, for example on a full disk. */
-  "writes-refused": {},
+  "writes-refused": { explainedBy: ["etcd-disk-unusable"] },
   /** Records of the store cannot be read. */
   "store-damaged": {},
   /** The operator's own etcd or Consul has lost its quorum. */
@@ -17,13 +27,23 @@ export const serverProblems = {
   /** The etcd that the servers run has no quorum. */
   "etcd-no-quorum": { isForDoctor: true },
   /** A member of that etcd does not answer, or does not reach the leader. */
-  "etcd-member-down": { explainedBy: ["machine-down", "server-missing"], isForDoctor: true },
+  "etcd-member-down": { explainedBy: [...ownReasons, "machine-down", "server-missing"], isForDoctor: true },
   /** This server has a new address, and does not find the others, which may have moved too. */
   "servers-moved": { isForDoctor: true },
   /** The etcd at a member's address belongs to another cluster. */
   "etcd-member-foreign": { isForDoctor: true },
   /** This server's member does not run, and the server keeps starting it. */
   "etcd-not-running": { isForDoctor: true },
+  /** The members of a majority respond, but too late. */
+  "etcd-slow": { explainedBy: ["etcd-disk-slow"], isForDoctor: true },
+  /** The flushes of this server's member take long. The leader's role moves to another server. */
+  "etcd-disk-slow": { isForDoctor: true },
+  /** The disk of this server's member does not finish a flush. */
+  "etcd-disk-stalled": { isForDoctor: true },
+  /** This server's member cannot start, because its disk is full or refuses writes. */
+  "etcd-disk-unusable": { isForDoctor: true },
+  /** This server's member can never start, because its data is damaged. */
+  "etcd-data-damaged": { isForDoctor: true },
   /** This server has lost the data of its member. */
   "etcd-data-lost": { isForDoctor: true },
   /** This server is no longer a member. */
@@ -50,6 +70,8 @@ export const serverProblems = {
   "machine-down": {},
   /** An expected server has stopped, or cannot reach the store. */
   "server-missing": { explainedBy: ["machine-down"] },
+  /** A member of etcd has joined, and its server has never started. */
+  "server-unstarted": {},
   /** A server runs, but nodes cannot connect to it. */
   "server-unreachable": {},
   /** The servers collect the address plan from the nodes, and admit none meanwhile. */

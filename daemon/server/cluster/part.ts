@@ -1,4 +1,5 @@
 /** The part behind `heddle server ls`, `leave`, `forget` and `expect`, with the rows and the metrics of the replicated store. */
+import { execFile } from "node:child_process";
 import { type ComponentStatus, gauge, type Metric, problemRows } from "../../../api/index.ts";
 import { Runner } from "../../../base/clock/index.ts";
 import { count } from "../../../base/text/index.ts";
@@ -23,7 +24,7 @@ export const clusterPart = serverPart({
     };
     const intended = await IntendedServers.open(storage.store, clock);
     teardown.add("intended servers", () => intended.close());
-    const cluster = new ServerCluster({ replication, storage, watch, intended, delist, onForgotten });
+    const cluster = new ServerCluster({ replication, storage, watch, intended, clock, delist, onForgotten });
     let runner: Runner | undefined;
     const tend = (member: EtcdMember) => {
       // The open store has the previous authority, and cannot reach the new cluster.
@@ -44,6 +45,11 @@ export const clusterPart = serverPart({
       serve() {
         teardown.add("wait for a member", replication.withMember(tend));
         teardown.add("cluster", () => runner?.close());
+        // etcd outlives the unit, and gets its own signal only when the network may have gone.
+        teardown.add("leader's role", async () => {
+          const { member } = replication;
+          if (member && (await isShuttingDown())) await member.handOver();
+        });
       },
       status: () => [
         ...(replication.member ? rowsOf(replication.member) : []),
@@ -54,10 +60,25 @@ export const clusterPart = serverPart({
   },
 });
 
+/** systemd sets INVOCATION_ID for the processes of its units. */
+function isShuttingDown(): Promise<boolean> {
+  if (process.env["INVOCATION_ID"] === undefined) return Promise.resolve(false);
+  return new Promise((resolve) => {
+    execFile("systemctl", ["is-system-running"], { timeout: 1000 }, (_, stdout) =>
+      resolve(stdout.trim() === "stopping"),
+    );
+  });
+}
+
 function rowsOf(member: EtcdMember): ComponentStatus[] {
   const problems = member.problems();
   const view = member.lastView;
   if (problems.length > 0 || !view) return problemRows("etcd", problems);
+  const silent = view.members
+    .filter(({ name, state }) => name !== "" && state !== "answering")
+    .map(({ name }) => name);
+  if (!view.hasQuorum || silent.length > 0)
+    return [{ name: "etcd", state: "starting", summary: `waiting for ${silent.join(", ") || "an answer"}` }];
   const learners = view.members.filter(({ isLearner }) => isLearner).length;
   const details = { voters: view.members.length - learners, learners, lossesSurvived: view.lossesSurvived };
   const roles = [count(details.voters, "voter"), ...(learners > 0 ? [count(learners, "learner")] : [])];

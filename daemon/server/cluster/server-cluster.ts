@@ -5,11 +5,13 @@
  */
 
 import type { ClusterBackend, ServerList } from "../../../api/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { describeProblem, type Problem } from "../../../base/problems/index.ts";
 import { count } from "../../../base/text/index.ts";
 import type { ClusterView, EtcdMember } from "../../../etcd/index.ts";
 import type { Replication } from "../replication/replication.ts";
+import { Onsets } from "../reports/onsets.ts";
 import type { ServerWatch } from "../reports/server-watch.ts";
 import type { ServerStore } from "../server-store.ts";
 import type { IntendedServers } from "./intended-servers.ts";
@@ -20,18 +22,24 @@ export interface ClusterParts {
   readonly storage: Pick<ServerStore, "shared">;
   readonly watch: Pick<ServerWatch, "roster" | "store">;
   readonly intended: IntendedServers;
+  readonly clock: Clock;
   /** Removes this server from the service `consul`. */
   readonly delist: () => Promise<unknown>;
   readonly onForgotten: () => void;
 }
 
+/** Time for a new server to load the store. */
+const serverStartMs = 30_000;
+
 export class ServerCluster implements ClusterBackend {
   readonly #parts: ClusterParts;
   #delisting: Promise<unknown> | undefined;
   #leaving = 0;
+  readonly #withoutServer = new Onsets();
 
   constructor(parts: ClusterParts) {
     this.#parts = parts;
+    this.#withoutServer.update([], 0);
   }
 
   /** True while a client waits for `leave`. */
@@ -59,7 +67,26 @@ export class ServerCluster implements ClusterBackend {
   /** Returns the problems with the number of servers. */
   problems(view = this.#parts.replication.member?.lastView): readonly Problem[] {
     const servers = this.#count(view);
-    return servers === undefined ? [] : this.#parts.intended.problems(servers);
+    return servers === undefined ? [] : [...this.#unstarted(view), ...this.#parts.intended.problems(servers)];
+  }
+
+  /** A server that has never started is in no roster, although its etcd runs. */
+  #unstarted(view: ClusterView | undefined): Problem[] {
+    const { watch, clock } = this.#parts;
+    const servers = watch.roster.list();
+    const names = (view?.members ?? [])
+      .filter((member) => member.state === "answering" && !serverOfMember(member, servers))
+      .map(({ name }) => name);
+    const nowMs = clock.monotonicMs();
+    this.#withoutServer.update(names, nowMs);
+    return names
+      .filter((name) => nowMs - (this.#withoutServer.of(name).sinceMs ?? nowMs) >= serverStartMs)
+      .map((subject) => ({
+        code: "server-unstarted",
+        subject,
+        summary: `the etcd of ${subject} runs, but its server has never started`,
+        fix: `read its log, and start it again; to give up that join, run \`heddle down --purge\` there and \`heddle forget ${subject}\` here`,
+      }));
   }
 
   async expect(servers: number): Promise<void> {

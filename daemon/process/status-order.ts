@@ -52,7 +52,8 @@ const hostRows = [
   "releases",
   "host",
 ];
-const agentRows = [...fabricRows, ...workloadRows, ...catalogRows, ...hostRows];
+/** The agent that stands in for a server has a row `store`, which explains the others. */
+const agentRows = ["store", ...fabricRows, ...workloadRows, ...catalogRows, ...hostRows];
 
 export function inStatusOrder(
   rows: readonly ComponentStatus[],

@@ -78,15 +78,20 @@ async function finishRecovery(client: ApiClient, gone: readonly string[], force:
   return ["finished the recovery: the other nodes keep their addresses"];
 }
 
-/** The servers forget one whose member is gone by themselves, as after `heddle recover quorum`. */
 async function forgetServer(client: ApiClient, name: string): Promise<void> {
-  await client
-    .send("DELETE", `/v1/heddle/servers/${encodeURIComponent(name)}`)
-    .catch(async (error: unknown) => {
+  for (const endMs = performance.now() + deathWaitMs; ; await sleep(pollMs)) {
+    try {
+      await client.send("DELETE", `/v1/heddle/servers/${encodeURIComponent(name)}`);
+      return;
+    } catch (error) {
       const { servers } = await client.json<ServerList>("GET", "/v1/heddle/servers");
-      const isListed = servers.some((server) => server.name.toLowerCase() === name);
-      if (isListed || !isFabricError(error, "DAEMON_SERVER_NOT_FOUND")) throw error;
-    });
+      const server = servers.find((each) => each.name.toLowerCase() === name);
+      // The servers forget one whose member is gone by themselves, as after `heddle recover quorum`.
+      if (!server) return;
+      const mayBeDead = isFabricError(error, "DAEMON_SERVER_RUNNING") && server.etcd?.state !== "answering";
+      if (!mayBeDead || performance.now() > endMs) throw error;
+    }
+  }
 }
 
 async function hasStopped(client: ApiClient, node: string): Promise<boolean> {

@@ -141,15 +141,16 @@ export function aclOption({
   acl,
   aclInitialTokenFile: file,
 }: Pick<ServerFlags, "acl" | "aclInitialTokenFile">): {
-  readonly acl?: "allow" | "deny";
+  readonly acl?: "allow" | "deny" | "off";
   readonly aclInitialToken?: string | FabricError;
 } {
   const option = "--acl-initial-token-file";
   if (acl === undefined && file === undefined) return {};
   if (acl === undefined) throw new FabricError("CLI_USAGE", `read ${option}: ACLs are off; add --acl deny`);
+  if (acl === "off") return { acl };
   if (acl === "allow" || acl === "deny")
     return { acl, ...(file !== undefined && { aclInitialToken: readSpendable(option, file) }) };
-  throw new FabricError("CLI_USAGE", `read --acl ${JSON.stringify(acl)}: expected allow or deny`);
+  throw new FabricError("CLI_USAGE", `read --acl ${JSON.stringify(acl)}: expected allow, deny or off`);
 }
 
 /** @throws FILES_READ_FAILED */

@@ -42,9 +42,11 @@ export {
   runningProcesses,
 } from "./process/pid-file.ts";
 export { version } from "./process/version.ts";
+export { type AclMode, aclModeOfBackup } from "./server/acl.ts";
 export { replicatedList } from "./server/cluster/server-list.ts";
 export { fullBackup, restoreFullBackup } from "./server/full-backup.ts";
 export { memberDirectory, readJoinRecord, runsEtcd } from "./server/replication/join-record.ts";
+export { listValue } from "./server/settings/agreement.ts";
 
 /** Loads the functions with which a further server asks for its admission, and with them `etcd/`. */
 export const loadEnlist = () => import("./server/replication/enlist.ts");

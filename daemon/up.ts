@@ -27,6 +27,7 @@ export type UpOptions = Omit<AgentOptions, "servers"> &
     | "grpc"
     | "mesosDomain"
     | "acl"
+    | "sharedSettings"
     | "aclInitialToken"
     | "defaultPool"
     | "podNetwork"

@@ -27,6 +27,7 @@ import {
   replicationPart,
   type ServerPart,
   serverWatchPart,
+  settingsPart,
   singletonsPart,
   storePart,
 } from "../daemon/server/index.ts";
@@ -54,6 +55,7 @@ export const serverParts: readonly ServerPart[] = [
   poolsPart,
   podNetworkPart,
   publicAddressesPart,
+  settingsPart,
   announcementsPart,
   issuerPart,
   federationPart,

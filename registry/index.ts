@@ -171,6 +171,7 @@ export {
   drawServiceRanges,
   healthyInstance,
   lacksAddress,
+  serviceRangesWrite,
   withVirtualTag,
 } from "./service-addresses/index.ts";
 export { expireSessions } from "./session/expire-sessions.ts";

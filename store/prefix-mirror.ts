@@ -36,6 +36,12 @@ export class PrefixMirror {
     return this.#records;
   }
 
+  /** Reads the records from the store, which may be ahead of the copy. @throws STORE_UNAVAILABLE */
+  async readLatest(): Promise<ReadonlyMap<string, string>> {
+    const { items } = await readAll(this.#store, [this.#prefix]);
+    return new Map(items.map((item) => this.#entryOf(item)));
+  }
+
   /** Writes the records in one transaction; undefined deletes one. @throws errors of `Store.txn` */
   async write(changes: ReadonlyMap<string, string | undefined>): Promise<void> {
     const success = [...changes].map(([name, text]): Write => {

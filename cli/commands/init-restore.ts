@@ -10,9 +10,9 @@ import { dirname, join } from "node:path";
 import type { Ip } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import { printHostPort, restoreFullBackup } from "../../daemon/index.ts";
+import { aclModeOfBackup, printHostPort, restoreFullBackup } from "../../daemon/index.ts";
 import { ipamKeys } from "../../ipam/index.ts";
-import { bootstrapKey, type SnapshotRecord } from "../../registry/index.ts";
+import type { SnapshotRecord } from "../../registry/index.ts";
 import { openStore, syncPath } from "../../store/index.ts";
 import { inputName, readBackup } from "../backup-input.ts";
 import { carryOut, nodeName, type SetupOptions, writePrivate } from "../setup/carry-out.ts";
@@ -97,7 +97,7 @@ async function checkedBackup(path: string) {
     revision: head.revision,
     datacenter: head.datacenter,
     nodes: keys.flatMap((key) => (key.startsWith(ipamKeys.nodes) ? key.slice(ipamKeys.nodes.length) : [])),
-    hasAcls: keys.includes(bootstrapKey),
+    acl: aclModeOfBackup(records),
   };
   return { backup, records };
 }

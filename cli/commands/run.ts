@@ -44,6 +44,7 @@ import {
   wholeNumber,
 } from "../options.ts";
 import { type JoinFlags, serverJoinOption, withoutJoin } from "../server-join.ts";
+import { sharedSettingsOption } from "../shared-settings.ts";
 import { wireguardOptions } from "../wireguard-options.ts";
 import { runProcess } from "./run-process.ts";
 
@@ -87,6 +88,7 @@ export async function up(
       ...podNetworkOption(now),
       ...serviceRangeOption(now),
       ...publicRangeOption(now),
+      ...sharedSettingsOption(now),
       store,
       ...joining,
       ...(now.grpc !== undefined && { grpc: parseHostPort("--grpc", now.grpc) }),
@@ -160,6 +162,7 @@ export async function server(
       ...podNetworkOption(now),
       ...serviceRangeOption(now),
       ...publicRangeOption(now),
+      ...sharedSettingsOption(now),
       store: storeOf(now),
       ...joining,
       storeAccess: storeAccess(now),

@@ -7,7 +7,7 @@ import { agentOptions, configurable, define, listening, runDirOption, running, s
 
 const aclPolicy = [
   "--acl <policy>",
-  "turn on access control for the API; the value, allow or deny, decides requests that no rule matches (default: no ACLs)",
+  "access control for the API: allow or deny decides requests that no rule matches, and off turns it off (default: as the fabric has it; off in a new one)",
 ] as const;
 const aclInitialToken = [
   "--acl-initial-token-file <file>",
@@ -15,11 +15,11 @@ const aclInitialToken = [
 ] as const;
 const serviceRange = [
   "--service-range <cidr...>",
-  "ranges for the virtual addresses of services, at most one each for IPv4 and IPv6; must be the same on every server (default: unused ranges)",
+  "ranges for the virtual addresses of services, at most one each for IPv4 and IPv6; a change needs the same value on every server (default: unused ranges)",
 ] as const;
 const publicRange = [
   "--public-range <range...>",
-  "addresses at which outside clients reach services: CIDR, FIRST-LAST or none; must be the same on every server (default: keep the current ranges)",
+  "addresses at which outside clients reach services: CIDR, FIRST-LAST or none; a change needs the same value on every server (default: keep the current ranges)",
 ] as const;
 const defaultPool = [
   "--default-pool <cidr...>",

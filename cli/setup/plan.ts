@@ -146,7 +146,8 @@ export function planInit(machine: Machine, desired: Settings, store: StoreFacts)
       summary: "write the ACL token that has all rights",
     });
   changes.push(...startWith("init", machine, desired));
-  const usesAnonymous = desired.value("acl") !== undefined && desired.value("acl-token-file") === undefined;
+  const usesAnonymous =
+    (desired.value("acl") ?? "off") !== "off" && desired.value("acl-token-file") === undefined;
   if (usesAnonymous && !store.hasDnsRights)
     changes.push({
       kind: "acl",

@@ -15,7 +15,7 @@ const backup: Backup = {
   revision: 7,
   datacenter: "dc1",
   nodes: ["a"],
-  hasAcls: true,
+  acl: "deny",
 };
 const later = { ...backup, revision: 8 };
 const settingsOf = (text: string) => new Settings("heddle.yaml", text);
@@ -67,6 +67,7 @@ test("withBackup() takes the datacenter and ACLs from the backup, and keeps the 
     return [settings.value("datacenter"), settings.value("acl")];
   };
   expect(values("", {})).toEqual([undefined, "deny"]);
-  expect(values("", { datacenter: "east", hasAcls: false })).toEqual(["east", undefined]);
+  expect(values("", { datacenter: "east", acl: "off" })).toEqual(["east", undefined]);
+  expect(values("", { acl: "allow" })).toEqual([undefined, "allow"]);
   expect(values("datacenter: west\nacl: allow\n", { datacenter: "east" })).toEqual(["west", "allow"]);
 });

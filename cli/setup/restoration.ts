@@ -7,6 +7,7 @@
 import type { RecoveryReport } from "../../api/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { count, someOf } from "../../base/text/index.ts";
+import type { AclMode } from "../../daemon/index.ts";
 import { assertSuits, type Change, type Machine, planInit } from "./plan.ts";
 import { refused, Settings } from "./settings.ts";
 
@@ -17,7 +18,7 @@ export interface Backup {
   readonly revision: number;
   readonly datacenter: string;
   readonly nodes: readonly string[];
-  readonly hasAcls: boolean;
+  readonly acl: AclMode;
 }
 
 const commentStart = "# `heddle init --restore` took the store from ";
@@ -51,12 +52,11 @@ export function assertNoRestorePending({ settings, hasStore }: Machine): void {
 /** Adds what a server needs to fit the backup. The operator's own values stay. */
 export function withBackup(settings: Settings, backup: Backup): Settings {
   if (settings.text.includes(commentOf(backup))) return settings;
-  const { datacenter, hasAcls } = backup;
+  const { datacenter, acl } = backup;
   const isNamed = settings.value("datacenter") !== undefined || datacenter === defaultDatacenter;
   const { path, text } = settings.with("init", {
     datacenter: isNamed ? undefined : datacenter,
-    // ACLs would lock out the clients of a fabric that had none.
-    acl: hasAcls && settings.value("acl") === undefined ? "deny" : undefined,
+    acl: acl !== "off" && settings.value("acl") === undefined ? acl : undefined,
   });
   const others = text.split("\n").filter((line) => !line.startsWith(commentStart));
   return new Settings(path, `${others.join("\n").trimEnd()}\n${commentOf(backup)}\n`);
@@ -79,14 +79,16 @@ export function planRestore(
   return changes.toSpliced(changes.findIndex(({ kind }) => kind === "settings") + 1, 0, store);
 }
 
-export function notesOf({ at, nodes, hasAcls }: Backup, node: string): readonly string[] {
+export function notesOf({ at, nodes, acl }: Backup, node: string): readonly string[] {
   return [
     `The backup is of ${at}, and knows ${count(nodes.length, "node")}${nodes.length > 0 ? `: ${someOf(nodes, namedMax)}` : ""}.`,
     "All earlier servers of this fabric must stay off, or two servers would give out the same addresses.",
     ...(nodes.includes(node)
       ? [`This machine replaces node ${node}. If that node still runs, choose another name with \`--node\`.`]
       : []),
-    ...(hasAcls ? [] : ["The backup has no ACL tokens, so this command does not turn ACLs on."]),
+    ...(acl === "off"
+      ? ["The fabric of the backup had no ACLs, so this command does not turn them on."]
+      : []),
   ];
 }
 

@@ -60,8 +60,10 @@ export interface ProcessOptions {
 }
 
 export interface ServerOptions extends ProcessOptions, Pick<AgentOptions, "node" | "advertise"> {
-  /** Default ACL policy where no rule applies. If absent, ACLs are disabled. */
-  readonly acl?: "allow" | "deny";
+  /** Default ACL policy where no rule applies. If absent, the server uses that of the fabric. */
+  readonly acl?: "allow" | "deny" | "off";
+  /** Further settings that must be the same on all servers, by their keys in the configuration file; without defaults. */
+  readonly sharedSettings?: Readonly<Record<string, string>>;
   /** Secret of the first token, for a store that is not bootstrapped yet; or the error for its missing file. */
   readonly aclInitialToken?: string | Error;
   /** Domain of the Mesos-DNS names. Its HTTP interface is served only if this is set. */

@@ -6,6 +6,7 @@ import type { ComponentStatus } from "../../api/index.ts";
 
 const serverRows = [
   "configuration",
+  "settings",
   "recovery",
   "store",
   "etcd",

@@ -28,6 +28,7 @@ import {
   withNames,
 } from "../../registry/index.ts";
 import { pages, type Store } from "../../store/index.ts";
+import { aclModeKey, aclModeOfBackup } from "./acl.ts";
 
 const prefixes = [
   declaredSetsPrefix,
@@ -87,7 +88,13 @@ export async function restoreFullBackup(
       "restore a complete store: the target is not empty, it has nodes or user data; to undo a change in a running fabric, use --key, --prefix, --policy or --user-data instead of --store; to replace the store, use a new file or another --store-prefix. Nothing was changed",
     );
   }
-  const items = [...withNames(records), gatheringMark(clock.wallMs())];
+  const mode = aclModeOfBackup(records);
+  const lacksMode = mode !== "off" && !records.some(({ key }) => key === aclModeKey);
+  const items = [
+    ...withNames(records),
+    ...(lacksMode ? [{ key: aclModeKey, value: Buffer.from(mode) }] : []),
+    gatheringMark(clock.wallMs()),
+  ];
   await store.replace({ items, replaces: () => true });
   return { wasEmpty };
 }

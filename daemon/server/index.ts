@@ -30,3 +30,5 @@ export { serverName } from "./server-identity.ts";
 export { type ServerHooks, type ServerPart, serverPart } from "./server-part.ts";
 export type { ServerStore } from "./server-store.ts";
 export { assertNoServiceRange, chooseServiceRanges } from "./service-ranges.ts";
+export { listValue } from "./settings/agreement.ts";
+export { settingsPart } from "./settings/part.ts";

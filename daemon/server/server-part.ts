@@ -5,6 +5,7 @@ import type { ControlServer, ControlServerOptions } from "../../control/index.ts
 import type { EmptyBlocksRequest } from "../../ipam/index.ts";
 import type { ServerOptions } from "../process/options.ts";
 import type { Needs, Part, PartDefinition, ProcessContext } from "../process/part.ts";
+import type { StoredSetting } from "./settings/agreement.ts";
 
 export interface ServerEvents {
   /** Called when the store was restored to an earlier state, or for another reason. This server then stops working. */
@@ -36,6 +37,8 @@ export interface ServerHooks {
   serverForgotten?(): void;
   /** Sends the server's report to its agents. */
   reportToAgents?(json: string): void;
+  /** A setting of the fabric that the part keeps in the store. Parts with this hook precede the part `settings`. */
+  readonly setting?: StoredSetting;
   /** Adds backends to the API. Parts with this hook precede the part `API`. */
   readonly backends?: Partial<ServerBackends>;
   /** Adds backends to the routes about this process, on a server without an agent. */

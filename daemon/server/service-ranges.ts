@@ -21,7 +21,9 @@ import {
   type UsedRange,
   usesOf,
 } from "../../ipam/index.ts";
-import { drawServiceRanges } from "../../registry/index.ts";
+import { drawServiceRanges, type Registry, serviceRangesWrite } from "../../registry/index.ts";
+import type { Store } from "../../store/index.ts";
+import { listValue, type StoredSetting } from "./settings/agreement.ts";
 
 export interface ServiceRangesOptions {
   readonly pools: Pick<PoolAuthority, "networks">;
@@ -45,6 +47,23 @@ export async function chooseServiceRanges(options: ServiceRangesOptions): Promis
   throw new FabricError("DAEMON_OPTION_INVALID", `read --service-range ${desired.join(" ")}: ${problem}`, {
     details: { wanted: desired },
   });
+}
+
+/** `desired` must have passed `chooseServiceRanges`. */
+export function serviceRangeSetting(
+  store: Store,
+  registry: Pick<Registry, "serviceRanges" | "applied">,
+  desired: readonly Cidr[] | undefined,
+): StoredSetting {
+  return {
+    name: "service-range",
+    own: desired && listValue(desired),
+    current: () => (registry.serviceRanges.length > 0 ? listValue(registry.serviceRanges) : undefined),
+    async adopt() {
+      const { revision } = await store.txn({ success: desired ? [serviceRangesWrite(desired)] : [] });
+      await registry.applied(revision);
+    },
+  };
 }
 
 /** @throws IPAM_NETWORK_INVALID */

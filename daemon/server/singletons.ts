@@ -32,7 +32,7 @@ export interface SingletonsOptions {
   readonly registry: Registry;
   readonly pools: PoolAuthority;
   readonly name: string;
-  /** Set by the operator. */
+  /** Set by the operator, and used only for a new fabric. */
   readonly serviceRanges?: readonly Cidr[];
   readonly clock: Clock;
   readonly log: Log;
@@ -98,7 +98,8 @@ function startWork(options: SingletonsOptions, store: Store): Work {
       store,
       registry,
       clock,
-      rangesAfter: (current) => chooseServiceRanges({ pools, current, desired: serviceRanges }),
+      rangesAfter: async (current) =>
+        current.length > 0 ? current : chooseServiceRanges({ pools, current, desired: serviceRanges }),
       onFailure: failed("give a service its address"),
     }),
   ];

@@ -6,7 +6,7 @@ import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { planNode } from "../catalog/plan-node.ts";
 import { Registry } from "../registry.ts";
 import { RegistryWriter } from "../registry-writer.ts";
-import { AddressAssigner, serviceAddressHoldMs } from "./address-assigner.ts";
+import { AddressAssigner, serviceAddressHoldMs, serviceRangesWrite } from "./address-assigner.ts";
 
 /** More than the interval at which removed services are looked at. */
 const sweepMs = 1_000_000;
@@ -102,4 +102,13 @@ test("the address of a removed service is free after a day", async () => {
   expect(await records()).toBe(1);
   await clock.advance(serviceAddressHoldMs + sweepMs);
   await vi.waitFor(async () => expect(await records()).toBe(0));
+});
+
+test("the assigner follows ranges that another server has stored", async () => {
+  const { store, start, register, addressOf } = await fabric();
+  start();
+  await register("web");
+  await addressOf("web");
+  await store.txn({ success: [serviceRangesWrite([parseCidr("100.98.0.0/28")])] });
+  await expect.poll(() => addressOf("web")).toEqual([expect.stringMatching(/^100\.98\.0\.(\d|1[0-4])$/)]);
 });

@@ -46,6 +46,11 @@ export function lacksAddress(registry: RegistryReads, name: string): boolean {
   return ranges.length === 0 || registry.addressedServices().length < max;
 }
 
+/** Any server may change the ranges. The assigner then moves the addresses that no longer fit. */
+export function serviceRangesWrite(ranges: readonly Cidr[]): Write {
+  return { op: "put", key: serviceRangesKey, value: encodeServiceRanges(ranges) };
+}
+
 export class AddressAssigner {
   readonly #options: AddressAssignerOptions;
   readonly #runner: Runner;
@@ -75,7 +80,7 @@ export class AddressAssigner {
     this.#unsubscribe = options.registry.onChange(({ topics }) => {
       for (const topic of topics)
         if (topic.startsWith(servicePrefix)) this.#dirty.add(topic.slice(servicePrefix.length));
-      if (!this.#isLoaded || this.#dirty.size > 0) this.#runner.request();
+      if (this.#needsLoad || this.#dirty.size > 0) this.#runner.request();
     });
     this.#runner.request();
   }
@@ -86,13 +91,17 @@ export class AddressAssigner {
     return this.#runner.close();
   }
 
+  get #needsLoad(): boolean {
+    return !this.#isLoaded || this.#ranges.join() !== this.#options.registry.serviceRanges.join();
+  }
+
   async #settle(isSweep: boolean): Promise<void> {
     if (isSweep) {
       for (const { name, goneAtMs } of this.#assigned.values())
         if (goneAtMs !== undefined) this.#dirty.add(name);
       for (const name of this.#waiting) this.#dirty.add(name);
     }
-    if (!this.#isLoaded) await this.#load();
+    if (this.#needsLoad) await this.#load();
     while (this.#dirty.size > 0 && !this.#runner.isClosed) {
       const names = [...this.#dirty].slice(0, writesPerTxnMax);
       for (const name of names) this.#dirty.delete(name);
@@ -118,9 +127,7 @@ export class AddressAssigner {
     }
     this.#ranges = await rangesAfter(stored);
     if (stored.join() !== this.#ranges.join())
-      await store.txn({
-        success: [{ op: "put", key: serviceRangesKey, value: encodeServiceRanges(this.#ranges) }],
-      });
+      await store.txn({ success: [serviceRangesWrite(this.#ranges)] });
     for (const name of [...registry.serviceNames().keys(), ...this.#assigned.keys()])
       this.#dirty.add(name.toLowerCase());
     this.#isLoaded = true;

@@ -1,5 +1,10 @@
 /** Addresses of services: which service has one, and where it leads. */
-export { AddressAssigner, lacksAddress, serviceAddressHoldMs } from "./address-assigner.ts";
+export {
+  AddressAssigner,
+  lacksAddress,
+  serviceAddressHoldMs,
+  serviceRangesWrite,
+} from "./address-assigner.ts";
 export { drawServiceRanges, serviceAddressesMax } from "./address-plan.ts";
 export {
   asksForPublicAddress,

@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { parse } from "yaml";
 import type { FabricStatus } from "../../api/index.ts";
 import { sendSignal } from "../../base/process/index.ts";
 import type { Host } from "../lab/host.ts";
@@ -74,6 +75,46 @@ test("the first server returns", async () => {
     .poll(() => cluster.http(s1, "GET", "/v1/kv/drill?raw"), { interval: 250 })
     .toMatchObject({ body: "passed" });
   await expect.poll(() => problemsAt(s1), { interval: 500 }).toEqual([]);
+});
+
+async function restartWith(host: Host, settings: Readonly<Record<string, unknown>>): Promise<void> {
+  cluster.fabric.configure(host, settings);
+  await cluster.fabric.agent(host).killHard();
+  await cluster.startAgent(host);
+  await cluster.connected();
+}
+
+test("one server's settings open nothing and move no address, and the status names them", async () => {
+  const s3 = cluster.host("s3");
+  await cluster.registered(n1, { Name: "shop", Port: 80, Meta: { "heddle-virtual": "true" } });
+  const address = await cluster.serviceAddress(n1, "shop");
+  const limits = { sessions: 1000 };
+  await restartWith(s3, { acl: undefined, "service-range": "100.98.0.0/16", limits });
+  expect(s3.run(["curl", "-s", "-XPUT", "127.0.0.1:8500/v1/kv/a"])).toContain("denied");
+  const named = (text: RegExp) => ({ code: "settings-differ", summary: expect.stringMatching(text) });
+  await expect
+    .poll(() => problemsAt(n1), { interval: 500 })
+    .toMatchObject([
+      named(/s1, s2, s3: .*`limits.sessions`: s1, s2 have the default, and s3 has 1000/),
+      named(/s1, s2, s3: .*`service-range: .240.72.0.0.*`, but s3 has 100.98.0.0/),
+    ]);
+  for (const host of [s1, s2]) {
+    expect(await cluster.serviceAddress(n1, "shop")).toBe(address);
+    await restartWith(host, { "service-range": "100.98.0.0/16", limits });
+  }
+  expect(await cluster.serviceAddress(n1, "shop")).toMatch(/^100\.98\./);
+  await expect.poll(() => problemsAt(n1), { interval: 500 }).toEqual([]);
+});
+
+test("a server with an outdated file is cured by the value that the status names", async () => {
+  const address = await cluster.serviceAddress(n1, "shop");
+  await restartWith(s2, { acl: "off", "service-range": "100.97.0.0/16" });
+  await expect.poll(() => problemsAt(n1), { interval: 500 }).toHaveLength(2);
+  const lines = problemsAt(n1).map(({ fix }) => /^set `(.*)` on s2,/.exec(fix)?.[1]);
+  await restartWith(s2, parse(lines.join("\n")));
+  expect(s2.run(["curl", "-s", "-XPUT", "127.0.0.1:8500/v1/kv/a"])).toContain("denied");
+  await expect.poll(() => problemsAt(n1), { interval: 500 }).toEqual([]);
+  expect(await cluster.serviceAddress(n1, "shop")).toBe(address);
 });
 
 test("a pause of all members costs no node its health or its lock, and a machine that died in it goes down", async () => {

@@ -10,9 +10,9 @@
  * host name, machine id and /etc/heddle. test/long/production.test.ts compares the settings with those of the real commands.
  */
 import { randomBytes, randomUUID } from "node:crypto";
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { stringify } from "yaml";
+import { parse, stringify } from "yaml";
 import type { ServerList } from "../../api/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { sendSignal } from "../../base/process/index.ts";
@@ -126,6 +126,12 @@ export class ProductionFabric extends LabFabric {
     await this.agent(host).killHard();
     const pid = etcdPidOf(host);
     if (pid !== undefined) sendSignal(pid, "SIGKILL");
+  }
+
+  /** Rewrites a server's /etc/heddle/heddle.yaml, where undefined removes a key. It applies from the next start on. */
+  configure(host: Host, changes: Readonly<Record<string, unknown>>): void {
+    const file = join(host.dataDir, "../etc/heddle/heddle.yaml");
+    writeFileSync(file, stringify({ ...parse(readFileSync(file, "utf8")), ...changes }));
   }
 
   /** Waits until each server reports that the fabric survives the loss of a machine. */

@@ -74,6 +74,8 @@ export const serverProblems = {
   "server-unstarted": {},
   /** A server runs, but nodes cannot connect to it. */
   "server-unreachable": {},
+  /** A setting that must be the same on all servers differs between them, or from the value that the fabric uses. */
+  "settings-differ": {},
   /** The servers collect the address plan from the nodes, and admit none meanwhile. */
   "recovery-running": {},
   /** Nodes are refused, because their containers have addresses from another store. */

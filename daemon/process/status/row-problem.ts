@@ -9,6 +9,7 @@ const kindOfRow: ReadonlyMap<string, ProblemKind> = new Map([
   ["recovery", "store"],
   ["server", "server"],
   ["servers", "server"],
+  ["settings", "server"],
   ["https", "certificate"],
   ["bgp", "bgp"],
   ["paths", "path"],

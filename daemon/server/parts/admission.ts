@@ -3,17 +3,19 @@ import { FabricError } from "../../../base/errors/index.ts";
 import type { ServerAdmission } from "../replication/admission.ts";
 import { replicationPart } from "../replication/part.ts";
 import { serverPart } from "../server-part.ts";
+import { settingsPart } from "../settings/part.ts";
 import { storePart } from "./state.ts";
 
 export const admissionPart = serverPart({
   name: "admission of servers",
-  needs: { replication: replicationPart, storage: storePart },
-  open({ options }, { replication, storage }) {
+  needs: { replication: replicationPart, storage: storePart, settings: settingsPart },
+  open({ options }, { replication, storage, settings }) {
     let isServing = false;
     let loading: Promise<ServerAdmission> | undefined;
     const load = () =>
       (loading ??= import("../replication/admission.ts").then(
-        ({ ServerAdmission }) => new ServerAdmission(options, replication, storage),
+        ({ ServerAdmission }) =>
+          new ServerAdmission({ ...options, acl: settings.acl ?? "off" }, replication, storage),
       ));
     return {
       serve() {

@@ -16,8 +16,8 @@ import { fullBackup } from "../full-backup.ts";
 import { mesosBackend } from "../mesos-backend.ts";
 import { recoveryBackend } from "../recovery.ts";
 import { guardedBgp } from "../releases.ts";
-import { replicationPart } from "../replication/part.ts";
 import { serverPart } from "../server-part.ts";
+import { settingsPart } from "../settings/part.ts";
 import { authorityBackend, trustBackend } from "../trust-backend.ts";
 import { questionsPart } from "./questions.ts";
 import { nodeReportsPart, poolsPart, registryPart, storePart } from "./state.ts";
@@ -69,15 +69,15 @@ export const backendsPart = serverPart({
     federation: federationPart,
     reports: nodeReportsPart,
     questions: questionsPart,
-    replication: replicationPart,
+    settings: settingsPart,
   },
   async open(
     { options, clock, log },
-    { storage: { store }, catalog, plan: { pools }, authority, federation, reports, questions, replication },
+    { storage: { store }, catalog, plan: { pools }, authority, federation, reports, questions, settings },
   ) {
     const { registry, writer } = catalog;
     const mesos = mesosOf(options, registry);
-    const acl = serverAcl(store, registry, clock, replication.acl);
+    const acl = serverAcl(store, registry, clock, settings.acl);
     if (acl && options.aclInitialToken !== undefined)
       await createInitialToken(acl, options.aclInitialToken, log);
     const fabric = fabricBackend(pools, registry, writer, authority.issuer, reports);

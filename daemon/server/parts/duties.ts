@@ -4,10 +4,10 @@ import { consulServerPort, ServerPresence } from "../../../registry/index.ts";
 import { version } from "../../process/version.ts";
 import type { ServerIdentity } from "../server-identity.ts";
 import { serverPart } from "../server-part.ts";
+import { settingsPart } from "../settings/part.ts";
 import { runSingletons, type Singletons } from "../singletons.ts";
 import { controlPart } from "./control.ts";
 import { poolsPart, registryPart, storePart } from "./state.ts";
-import { serverWatchPart } from "./watch.ts";
 
 export const singletonsPart = serverPart({
   name: "singletons",
@@ -42,10 +42,10 @@ export const singletonsPart = serverPart({
 /** Its value lists this server in the service `consul` until it stops. */
 export const presencePart = serverPart({
   name: "presence",
-  needs: { storage: storePart, catalog: registryPart, sessions: controlPart, watch: serverWatchPart },
+  needs: { storage: storePart, catalog: registryPart, sessions: controlPart, settings: settingsPart },
   open(
     { options: { grpc, grpcAdvertise: advertised, datacenter }, clock, log, teardown },
-    { storage, catalog, sessions, watch },
+    { storage, catalog, sessions, settings },
   ) {
     const presence = new ServerPresence({
       store: storage.store,
@@ -69,7 +69,7 @@ export const presencePart = serverPart({
         startedAtMs: clock.wallMs(),
       };
       await presence.announce(self);
-      await watch.join(self);
+      await settings.join(self);
     };
     return { value: announce, delist: () => presence.close() };
   },

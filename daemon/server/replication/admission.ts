@@ -44,8 +44,7 @@ export class ServerAdmission {
   /** @throws DAEMON_CANNOT_GROW, ETCD_CHANGE_REFUSED, and errors of `EtcdMember.found` and `ServerStore.moveTo` */
   async admit({ name, address: text, isProbe }: JoiningServer): Promise<Admission> {
     const file = await this.assertPossible();
-    const { datacenter } = this.#options;
-    const { acl } = this.#replication;
+    const { datacenter, acl = "off" } = this.#options;
     const own = this.#replication.memberOptions;
     const address = parseIp(text);
     if (isLoopback(address) !== isLoopback(own.address))
@@ -57,7 +56,7 @@ export class ServerAdmission {
         "ETCD_CHANGE_REFUSED",
         `admit ${name}: ${own.name} at ${own.address} is a server already; give the new one another host name, and choose its address with --advertise`,
       );
-    const settings = { datacenter, ...(acl && { acl }) };
+    const settings = { datacenter, ...(acl !== "off" && { acl }) };
     const callBack = async () => ({ address: own.address, greetings: await readGreetings(address) });
     if (isProbe && !this.#replication.member)
       return { ...settings, version: (await findEtcd()).version, ...(await callBack()) };

@@ -105,7 +105,7 @@ export async function enlist(options: EnlistOptions, join: ServerJoin, waitMs = 
   const { datacenter, acl } = await probeAdmission(options, join, waitMs);
   if (datacenter !== options.datacenter)
     throw refused(`the fabric is datacenter ${datacenter}; add --datacenter ${datacenter}`);
-  if (options.acl !== undefined && options.acl !== acl)
+  if (options.acl !== undefined && options.acl !== (acl ?? "off"))
     throw refused(`the fabric has ${acl ? `--acl ${acl}` : "no ACLs"}; remove --acl from this server`);
   const { claim = randomBytes(32).toString("base64url") } = record;
   writeJoinRecord(dataDir, { ...record, claim });

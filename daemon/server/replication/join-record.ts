@@ -16,7 +16,7 @@ export interface JoinRecord {
   /** The token that has admitted this server. */
   readonly tokenId?: string | undefined;
   /** The fabric's default ACL policy, if the server had no `--acl` of its own. */
-  readonly acl?: "allow" | "deny" | undefined;
+  readonly acl?: ServerOptions["acl"];
   /** Present from the admission until the server has its member. */
   readonly pending?: PendingJoin | undefined;
 }

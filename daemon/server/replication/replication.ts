@@ -53,10 +53,9 @@ export class Replication {
     return { ...place, currentAddress, fixedBy: address.fixedBy, onOthers, clock, onStep };
   }
 
-  /** The default ACL policy of this server: its own, or else the one that it got when it joined. */
-  get acl(): ServerOptions["acl"] {
-    const { acl, dataDir } = this.#context.options;
-    return acl ?? (this.#member && readJoinRecord(dataDir).acl);
+  /** The default ACL policy that this server got when it joined. */
+  get aclOfJoin(): ServerOptions["acl"] {
+    return this.#member && readJoinRecord(this.#context.options.dataDir).acl;
   }
 
   /** Calls the listener with this server's member, now or when it gets one. Returns a function that unsubscribes. */

@@ -16,6 +16,7 @@ import { PrefixMirror, type Store } from "../../../store/index.ts";
 import { printHostPort } from "../../process/host-port.ts";
 import { type FailingRow, failingRowShape } from "../../process/status/row-watch.ts";
 import { readReport } from "../../process/status/shares.ts";
+import type { ServerSettings, SettingValues } from "../settings/agreement.ts";
 import { Onsets } from "./onsets.ts";
 import type { AdvertisedServer } from "./server-directory.ts";
 
@@ -32,6 +33,8 @@ const recordShape = z.object({
   /** Absent if another server wrote the record. */
   rows: z.array(failingRowShape).exactOptional(),
   isCrowded: z.boolean().exactOptional(),
+  /** Absent for release 0.6.0 and earlier. */
+  settings: z.record(z.string(), z.string()).exactOptional(),
 });
 
 export type ExpectedServer = FabricStatus["servers"][number] & {
@@ -54,6 +57,7 @@ export class ServerRoster {
   #stored: PrefixMirror | undefined;
   readonly #missing = new Onsets();
   #self: ServerRecord | undefined;
+  #settings: SettingValues | undefined;
   #rows: FailingRow[] = [];
   #isCrowded = false;
   #hasLeft = false;
@@ -76,8 +80,9 @@ export class ServerRoster {
   }
 
   /** Adds this server. Never rejects. */
-  join(self: ServerRecord): Promise<void> {
+  join(self: ServerRecord, settings?: SettingValues): Promise<void> {
     this.#self = self;
+    this.#settings = settings;
     return this.update(this.#rows);
   }
 
@@ -100,7 +105,7 @@ export class ServerRoster {
     const changes = new Map<string, string>();
     const running = this.#running();
     this.#isCrowded = running.length > 1 && this.#options.isCrowded?.(running.length) === true;
-    const own = { rows, ...(this.#isCrowded && { isCrowded: true }) };
+    const own = { rows, settings: this.#settings, ...(this.#isCrowded && { isCrowded: true }) };
     for (const server of running) {
       const isSelf = server.id === this.#self?.id;
       const text = JSON.stringify({ ...recordOf(server), ...(isSelf && own) });
@@ -142,6 +147,24 @@ export class ServerRoster {
       const isCrowded = isSelf ? this.#isCrowded : stored?.isCrowded === true;
       return { name, address: advertised, state, isSelf, isCrowded };
     });
+  }
+
+  /** Returns the settings with which a server last started. */
+  storedSettings(id: string): SettingValues | undefined {
+    return readReport(recordShape, this.#stored?.records.get(id))?.settings;
+  }
+
+  /** Returns the settings of the servers of `list`, also of missing ones, which will come back with them. */
+  settings(records = this.#stored?.records): readonly ServerSettings[] {
+    return this.list().map(({ id, name, isSelf }) => ({
+      name,
+      settings: isSelf ? this.#settings : readReport(recordShape, records?.get(id))?.settings,
+    }));
+  }
+
+  /** Like `settings`, with every write that has ended before the call. @throws STORE_UNAVAILABLE */
+  async latestSettings(): Promise<readonly ServerSettings[]> {
+    return this.settings(await this.#stored?.readLatest());
   }
 
   /** @throws DAEMON_SERVER_NOT_FOUND, DAEMON_SERVER_RUNNING, errors of the store */

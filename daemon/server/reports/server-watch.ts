@@ -15,6 +15,7 @@ import { reportLimits } from "../../process/limits.ts";
 import { type ClockReading, clockReader } from "../../process/status/clocks.ts";
 import { RowWatch } from "../../process/status/row-watch.ts";
 import { publicAddressesRow, statusShare } from "../../process/status/shares.ts";
+import type { SettingValues } from "../settings/agreement.ts";
 import { isLost, isPair, type MemberWatch, type WatchedStore } from "./member-watch.ts";
 import { NodeAbsences, type NodePresence } from "./node-absences.ts";
 import { endedShape, endedShare, type NodeReports } from "./node-reports.ts";
@@ -61,8 +62,8 @@ export class ServerWatch {
   }
 
   /** Adds this server to the expected ones. Never rejects. */
-  async join(self: ServerRecord): Promise<void> {
-    await this.roster.join(self);
+  async join(self: ServerRecord, settings?: SettingValues): Promise<void> {
+    await this.roster.join(self, settings);
     this.#reportToAgents();
   }
 

@@ -4,9 +4,9 @@ import {
   issuerPart,
   poolsPart,
   registryPart,
-  replicationPart,
   serverName,
   serverPart,
+  settingsPart,
   storePart,
 } from "../../../daemon/server/index.ts";
 import { publicAddressesPart } from "../../public-addresses/server/part.ts";
@@ -21,11 +21,11 @@ export const kubernetesPart = serverPart({
     plan: poolsPart,
     authority: issuerPart,
     publicAddresses: publicAddressesPart,
-    replication: replicationPart,
+    settings: settingsPart,
   },
   async open(
     context,
-    { storage, catalog: { registry }, plan: { pools }, authority: { issuer }, publicAddresses, replication },
+    { storage, catalog: { registry }, plan: { pools }, authority: { issuer }, publicAddresses, settings },
   ) {
     const { options, clock, log, teardown } = context;
     const shared = {
@@ -34,7 +34,7 @@ export const kubernetesPart = serverPart({
       pools,
       issuer,
       publicAddresses,
-      hasAcl: replication.acl !== undefined,
+      hasAcl: settings.acl !== undefined,
       clock,
       log,
     };

@@ -7,12 +7,15 @@ import {
   cidrLast,
   familyOf,
   type Ip,
+  type IpRange,
   parseIpWithPrefix,
+  printIpRange,
 } from "../../../base/addr/index.ts";
 import { announcedShape, announcedShare } from "../../../daemon/process/index.ts";
 import {
   addressPart,
   chooseServiceRanges,
+  listValue,
   type NodeReports,
   nodeReportsPart,
   poolsPart,
@@ -50,11 +53,17 @@ export const publicAddressesPart = serverPart({
       const serviceRanges = await chooseServiceRanges({ pools, current, desired: options.serviceRanges });
       const addresses = usedAddresses(book, address.ip);
       assertPublicRanges(desired, { networks: await pools.networks(), serviceRanges, addresses });
-      await book.setRanges(desired);
     }
     let claims: ServiceClaims | undefined;
     return {
       value: book,
+      setting: {
+        name: "public-range",
+        own: desired && printRanges(desired),
+        current: () => printRanges(registry.publicAddresses.ranges),
+        needsNoAgreement: () => registry.publicAddresses.ranges.length === 0,
+        adopt: () => book.setRanges(desired ?? []),
+      },
       pending: () => (claims?.isBusy ? "the public address of a service" : undefined),
       serve() {
         const onFailure = (error: unknown) =>
@@ -132,6 +141,10 @@ export const announcementsPart = serverPart({
     };
   },
 });
+
+function printRanges(ranges: readonly IpRange[]): string {
+  return ranges.length > 0 ? listValue(ranges.map(printIpRange)) : "none";
+}
 
 function usedAddresses(book: PublicAddressBook, own: Ip): ReadonlyMap<Ip, string> {
   const required = addressesInUse().filter(({ kind }) => kind === "address");

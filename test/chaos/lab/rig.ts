@@ -120,7 +120,7 @@ export class Rig {
   async restartServers({ hasAcls }: { readonly hasAcls: boolean }): Promise<void> {
     const file = join(this.lab.directory, "acl-token");
     writeFileSync(file, this.aclToken, { mode: 0o600 });
-    this.#aclOptions = hasAcls ? ["--acl", "deny", "--acl-initial-token-file", file] : [];
+    this.#aclOptions = hasAcls ? ["--acl", "deny", "--acl-initial-token-file", file] : ["--acl", "off"];
     for (const { name } of this.servers) {
       await this.kill(name);
       this.start(name);

@@ -1,6 +1,7 @@
 /**
- * The part of an EndpointSlice that one node needs: its own ready endpoints, and whether any node has one. A terminating
- * endpoint is not ready, unless its Service has `publishNotReadyAddresses`.
+ * The part of an EndpointSlice that one node needs: its own endpoints, and whether any node has one. A terminating
+ * endpoint is not ready, unless its Service has `publishNotReadyAddresses`. It *drains* while it still serves, and kube-proxy
+ * uses such endpoints if there is no ready one.
  *
  * Source: Kubernetes API reference, discovery.k8s.io/v1 EndpointSlice.
  */
@@ -17,7 +18,10 @@ export interface EndpointSlice {
   /** The endpoints' own port numbers, with the names of the Service's ports. */
   readonly ports: readonly { readonly name: string; readonly port: number }[];
   readonly hasReady: boolean;
+  readonly hasDraining: boolean;
+  /** The ready endpoints of this node. */
   readonly local: readonly LocalEndpoint[];
+  readonly localDraining: readonly LocalEndpoint[];
 }
 
 export interface LocalEndpoint {
@@ -26,6 +30,7 @@ export interface LocalEndpoint {
   readonly pod?: string;
 }
 
+const condition = z.boolean().nullish();
 const schema = z.object({
   metadata: z.object({ namespace: z.string(), labels: z.record(z.string(), z.string()).default({}) }),
   ports: z.array(z.object({ name: z.string().nullish(), port: z.int().nullish() })).nullish(),
@@ -33,7 +38,7 @@ const schema = z.object({
     .array(
       z.object({
         addresses: z.array(z.string()),
-        conditions: z.object({ ready: z.boolean().nullish() }).optional(),
+        conditions: z.object({ ready: condition, serving: condition, terminating: condition }).optional(),
         nodeName: z.string().optional(),
         targetRef: z.object({ kind: z.string().optional(), name: z.string().optional() }).optional(),
       }),
@@ -44,17 +49,32 @@ const schema = z.object({
 /** @throws KUBERNETES_REQUEST_FAILED */
 export function readSlice(object: unknown, node: string): EndpointSlice {
   const { metadata, ports, endpoints } = readShape(schema, object);
-  // The API defines an absent condition as ready, and only the first address as meaningful.
-  const ready = (endpoints ?? []).filter(({ conditions }) => conditions?.ready !== false);
-  const local = ready.flatMap(({ addresses: [address = ""], nodeName, targetRef }): LocalEndpoint[] => {
-    if (nodeName !== node || !isIp(address)) return [];
-    const pod = targetRef?.kind === "Pod" ? targetRef.name : undefined;
-    return [{ address: parseIp(address), ...(pod && { pod }) }];
-  });
+  // Only the first address has a meaning, and kube-proxy ignores slices of host names.
+  const all = (endpoints ?? []).filter(({ addresses: [address = ""] }) => isIp(address));
+  // An absent condition means ready, serving, and not terminating.
+  const ready = all.filter(({ conditions }) => conditions?.ready !== false);
+  const draining = all.filter(({ conditions }) => conditions?.terminating && conditions.serving !== false);
+  const localOf = (some: typeof all) =>
+    some.flatMap(({ addresses: [address = ""], nodeName, targetRef }): LocalEndpoint[] => {
+      const pod = targetRef?.kind === "Pod" ? targetRef.name : undefined;
+      return nodeName === node ? [{ address: parseIp(address), ...(pod && { pod }) }] : [];
+    });
   return {
     service: `${metadata.namespace}/${metadata.labels[serviceNameLabel] ?? ""}`,
     ports: (ports ?? []).flatMap(({ name, port }) => (port ? [{ name: name ?? "", port }] : [])),
     hasReady: ready.length > 0,
-    local,
+    hasDraining: draining.length > 0,
+    local: localOf(ready),
+    localDraining: localOf(draining),
   };
+}
+
+/**
+ * Returns true if this node should take the outside clients of a Service. With `externalTrafficPolicy: Local`, a node whose
+ * endpoints drain leaves them to a node with a ready one.
+ */
+export function canServe(slices: readonly EndpointSlice[], isLocal: boolean): boolean {
+  const hasReady = slices.some((slice) => slice.hasReady);
+  if (!isLocal) return hasReady || slices.some(({ hasDraining }) => hasDraining);
+  return slices.some(({ local, localDraining }) => (hasReady ? local : localDraining).length > 0);
 }

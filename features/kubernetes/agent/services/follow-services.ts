@@ -9,6 +9,7 @@ import type { PublicAddresses } from "../../../public-addresses/agent/public-add
 import { DutyRunner } from "../../duty-runner.ts";
 import type { NodeCluster } from "../part.ts";
 import { CatalogSync, type CatalogSyncOptions } from "./catalog-sync.ts";
+import { canServe } from "./endpoint-slice.ts";
 import { ServiceEndpoints } from "./service-endpoints.ts";
 
 export interface FollowOptions extends Omit<CatalogSyncOptions, "endpoints" | "goneAddresses"> {
@@ -82,8 +83,9 @@ function offersOf(
   const offers = [...endpoints.services.items.values()].flatMap(({ key, loadBalancer }) => {
     if (!loadBalancer) return [];
     const { isLocal, ports } = loadBalancer;
-    const canServe = slices.get(key)?.some(({ local, hasReady }) => (isLocal ? local.length > 0 : hasReady));
-    return canServe ? [[addressOwner(cluster, key), { ports, ...(obstacle && { obstacle }) }] as const] : [];
+    return canServe(slices.get(key) ?? [], isLocal)
+      ? [[addressOwner(cluster, key), { ports, ...(obstacle && { obstacle }) }] as const]
+      : [];
   });
   return new Map(offers);
 }

@@ -36,9 +36,14 @@ export class ServiceEndpoints {
 
   /** Returns the slices by Service, without the local endpoints whose container is gone. */
   slices(isGone: (address: Ip) => boolean): ReadonlyMap<string, readonly EndpointSlice[]> {
+    const running = (some: EndpointSlice["local"]) => some.filter(({ address }) => !isGone(address));
     const slices = [...(this.#slices?.items.values() ?? [])]
       .filter(({ service }) => this.services.items.has(service))
-      .map((slice) => ({ ...slice, local: slice.local.filter(({ address }) => !isGone(address)) }));
+      .map((slice) => ({
+        ...slice,
+        local: running(slice.local),
+        localDraining: running(slice.localDraining),
+      }));
     return Map.groupBy(slices, ({ service }) => service);
   }
 

@@ -26,7 +26,13 @@ import {
 import { clientSubnetOf, replySubnet } from "./client-subnet.ts";
 import type { ClientView, CookieJar } from "./cookie.ts";
 import { clientView, keepalive, padded, viewCookie } from "./edns-options.ts";
-import { type AnswerListener, ignoreAnswer, type LookupGuard, readAnswer } from "./lookup-guard.ts";
+import {
+  type AnswerListener,
+  ignoreAnswer,
+  type LookupGuard,
+  readAnswer,
+  withoutAdditionalAddresses,
+} from "./lookup-guard.ts";
 import { encodeShuffled } from "./order.ts";
 import type { RateAdmission } from "./rate-admission.ts";
 import { replyKind } from "./rate-limit.ts";
@@ -289,7 +295,8 @@ export class Exchange {
     return this.#bare(request, rcodes.NXDOMAIN, [{ code: extendedErrors.NoReachableAuthority, text }]);
   }
 
-  #passOn({ query, options }: ParsedQuery, { message: answer, errors }: Forwarded): Reply {
+  #passOn({ query, options, client }: ParsedQuery, { message: whole, errors }: Forwarded): Reply {
+    const answer = this.#options.guard?.admitsByName?.(client.ip) ? withoutAdditionalAddresses(whole) : whole;
     const reply = replyTo(query, this.#options.facts, answer.rcode, options);
     const { answers, authorities, additionals } = answer;
     const wantsAd = query.authenticData || query.edns?.dnssecOk === true;

@@ -16,7 +16,10 @@ const loopback = parseIp("127.0.0.1");
 
 /** Allows the names below `allowed.example`. */
 async function start(more: Partial<DnsServerOptions> = {}) {
-  const outside = await upstream(answers("192.0.2.1"));
+  const outside = await upstream((query) => ({
+    ...answers("192.0.2.1")(query),
+    additionals: [aRecord("target.example", "192.0.2.2")],
+  }));
   const learned: string[] = [];
   const gate = { opened: Promise.resolve() };
   const judge: LookupGuard["judge"] = async (_client, name) => {
@@ -42,7 +45,7 @@ async function start(more: Partial<DnsServerOptions> = {}) {
     queryDns({ server: loopback, port: endpoint?.port ?? 0, name, type: "A", tcp });
   const forwarded = () =>
     outside.seen.map(({ questions }) => questions[0]?.name).filter((name) => name?.endsWith(".example"));
-  return { server, catalog, learned, gate, ask, forwarded };
+  return { server, guard, catalog, learned, gate, ask, forwarded };
 }
 
 test.each([false, true])(
@@ -140,4 +143,26 @@ test("readAnswer() follows only the CNAME chain of the asked name", () => {
   const chain = Array.from({ length: 100 }, (_, i) => alias(`n${i}.example`, `n${i + 1}.example`));
   const long = { ...message, answers: [...chain, aRecord("n100.example", "192.0.2.5")] };
   expect(readAnswer(long, "n0.example").addresses).toMatchObject([{ ip: "192.0.2.5" }]);
+});
+
+test("a client with rules by name gets no address that the guard has not learned", async () => {
+  const { guard, ask } = await start();
+  expect(JSON.stringify(await ask("api.allowed.example"))).toContain("192.0.2.2");
+  guard.admitsByName = () => true;
+  expect(JSON.stringify(await ask("api.allowed.example"))).toMatch(/^(?!.*192\.0\.2\.2).*192\.0\.2\.1/);
+});
+
+test("readAnswer() takes the hints of an HTTPS record, and nothing from a damaged one", () => {
+  const hintsOf = (hex: string) => {
+    const data = { kind: "UNKNOWN", type: 65, bytes: Buffer.from(hex.replaceAll(" ", ""), "hex") } as const;
+    const message = { ...emptyMessage, answers: [{ name: "www.example", class: 1, ttlSeconds: 5, data }] };
+    return readAnswer(message, "www.example").addresses.map(({ ip }) => ip);
+  };
+  const ipv6 = `0006 0010 20010db8 ${"00".repeat(11)}01`;
+  expect(hintsOf(`0001 016100 0001 0003 026832 0004 0008 c0000201 c0000202 ${ipv6}`)).toEqual([
+    "192.0.2.1",
+    "192.0.2.2",
+    "2001:db8::1",
+  ]);
+  for (const damaged of ["", "0001 3f61", "0001 00 0004 ffff c000"]) expect(hintsOf(damaged)).toEqual([]);
 });

@@ -3,8 +3,8 @@
  * and its cache, and every forwarded answer before it is encoded, so transport and truncation make no difference. Cached
  * responses of the fast path never contain forwarded records.
  */
-import type { Ip } from "../../base/addr/index.ts";
-import { classIn, lowerName, type Message, rcodes } from "../wire/index.ts";
+import { type Ip, ipFromBytes } from "../../base/addr/index.ts";
+import { classIn, lowerName, type Message, type Rdata, rcodes, typeNumbers } from "../wire/index.ts";
 
 export interface AnsweredAddress {
   readonly ip: Ip;
@@ -16,7 +16,7 @@ interface Answer {
   readonly outcome: "exists" | "missing" | "failed";
   /** The targets of the CNAME chain, in its order. Each has the smallest TTL on the way to it. */
   readonly aliases: readonly { readonly name: string; readonly ttlSeconds: number }[];
-  /** The addresses at the end of the chain. */
+  /** The addresses at the end of the chain, also the hints of its SVCB and HTTPS records. */
   readonly addresses: readonly AnsweredAddress[];
 }
 
@@ -27,6 +27,8 @@ export type AnswerListener = (answer: Answer) => Promise<void>;
 export interface LookupGuard {
   /** Resolves to undefined if the client must not ask for the name. */
   begin(client: Ip, name: string): Promise<AnswerListener | undefined>;
+  /** Returns true if the client reaches some addresses only after it has asked for their names. */
+  admitsByName?(client: Ip): boolean;
   /** Returns the same decision, without counting or recording anything. `audited`: only audit policies lack the name. */
   judge(client: Ip, name: string): Promise<"allowed" | "audited" | "refused">;
 }
@@ -51,7 +53,7 @@ export function readAnswer({ rcode, answers }: Pick<Message, "rcode" | "answers"
     const alias = owned.find(({ data }) => data.kind === "CNAME");
     if (alias?.data.kind !== "CNAME") {
       const addresses = owned.flatMap(({ data, ttlSeconds }) =>
-        data.kind === "A" || data.kind === "AAAA" ? [{ ip: data.address, ttlSeconds }] : [],
+        addressesIn(data).map((ip) => ({ ip, ttlSeconds })),
       );
       return { outcome: "exists", aliases, addresses };
     }
@@ -61,4 +63,39 @@ export function readAnswer({ rcode, answers }: Pick<Message, "rcode" | "answers"
       ttlSeconds: Math.min(alias.ttlSeconds, aliases.at(-1)?.ttlSeconds ?? Infinity),
     });
   }
+}
+
+/**
+ * Leaves out the addresses of other names that came with an answer, such as those of the targets of SRV and MX records.
+ * `readAnswer` must ignore them, so a client that used them would be refused. Without them, it asks for those names.
+ */
+export function withoutAdditionalAddresses(message: Message): Message {
+  return {
+    ...message,
+    additionals: message.additionals.filter(({ data }) => addressesIn(data).length === 0),
+  };
+}
+
+function addressesIn(data: Rdata): readonly Ip[] {
+  if (data.kind === "A" || data.kind === "AAAA") return [data.address];
+  const isBinding =
+    data.kind === "UNKNOWN" && (data.type === typeNumbers.SVCB || data.type === typeNumbers.HTTPS);
+  return isBinding ? hintsIn(Buffer.from(data.bytes)) : [];
+}
+
+/** The size of an address, by the keys `ipv4hint` and `ipv6hint`. */
+const hintBytes: Readonly<Record<number, number>> = { 4: 4, 6: 16 };
+
+/** The record has a priority, an uncompressed name, and parameters with key and length (RFC 9460, sections 2.2 and 7.3). */
+function hintsIn(bytes: Buffer): readonly Ip[] {
+  const hints: Ip[] = [];
+  let at = 2;
+  while (bytes[at]) at += bytes.readUInt8(at) + 1;
+  for (at += 1; at + 4 <= bytes.length; at += 4 + bytes.readUInt16BE(at + 2)) {
+    const size = hintBytes[bytes.readUInt16BE(at)];
+    const value = bytes.subarray(at + 4, at + 4 + bytes.readUInt16BE(at + 2));
+    for (let start = 0; size && start + size <= value.length; start += size)
+      hints.push(ipFromBytes(value.subarray(start, start + size)));
+  }
+  return hints;
 }

@@ -124,6 +124,11 @@ export class EgressNames implements LookupGuard {
     };
   }
 
+  admitsByName(ip: Ip): boolean {
+    const endpoints = this.#clients.policies.length > 0 ? this.#clients.at(ip)?.endpoints : undefined;
+    return endpoints?.some(({ policies, undecided }) => policies.length + undecided.length > 0) ?? false;
+  }
+
   /** Returns the names that the container with this lease has asked for, without those that a policy has closed since. */
   askedBy(ip: Ip, leasedAtMs: number): AskedList {
     const list = this.#asked.of(ip, leasedAtMs);

@@ -123,6 +123,7 @@ export const egressNamesPart = agentPart({
           });
         return loaded ? loaded.begin(ip, name) : ignoreAnswer;
       },
+      admitsByName: (ip) => loaded?.admitsByName(ip) ?? false,
       judge: async (ip, name) => (isLoopback(ip) ? "allowed" : (await load()).judge(ip, name)),
     };
     return {

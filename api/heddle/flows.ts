@@ -71,6 +71,10 @@ export const flowShape = z
       .exactOptional()
       .describe("The flow was allowed, and these policies in audit mode would refuse it."),
     query: name.describe("The name in a DNS query that a policy refused, or would refuse."),
+    isPickedUp: z
+      .literal(true)
+      .exactOptional()
+      .describe("The node saw no handshake, as after a flush of conntrack, so the direction may be wrong."),
     count: z.int().describe("Connections that differ only in the client's port. Floods are sampled."),
     open: z.int().exactOptional().describe("How many of them are open; absent for none, and with a cursor."),
   })

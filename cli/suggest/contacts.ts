@@ -65,6 +65,13 @@ export function contactsOf(
   return { workloads, admitted, refused, portless, unknown };
 }
 
+/** Returns the flows whose direction no handshake has shown. */
+export function undirectedFlows(contacts: readonly Contact[]): readonly Flow[] {
+  const flows = contacts.filter(({ isOwnNode }) => !isOwnNode).map(({ flow }) => flow);
+  const seen = new Set(flows.filter(({ isPickedUp }) => !isPickedUp).map((flow) => endsOf(flow)));
+  return flows.filter((flow) => !seen.has(endsOf(flow)));
+}
+
 /** Docker names a container after its first packets, and may rename it. So an address with one holder is enough. */
 function workloadFinder(workloads: readonly Workload[]): (end: FlowEnd) => Workload | undefined {
   const holders = Map.groupBy(

@@ -95,8 +95,8 @@ export class Observation {
       ...(network && { network }),
     });
     for (const flow of found.flows) {
-      const { verdict, protocol, from, to, port, via, reason, query: name } = flow;
-      const key = JSON.stringify([verdict, protocol, from, to, port, via, reason, name]);
+      const { verdict, protocol, from, to, port, via, reason, query: name, isPickedUp } = flow;
+      const key = JSON.stringify([verdict, protocol, from, to, port, via, reason, name, isPickedUp]);
       const known = this.#flows.get(key) ?? { ...flow, count: 0 };
       // Only a cursor returns connections that no other response had.
       const count = "cursor" in query ? known.count + flow.count : Math.max(known.count, flow.count);

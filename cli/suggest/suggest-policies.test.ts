@@ -374,3 +374,14 @@ test("the policies select the chosen containers and their twins, and the order o
     }),
   );
 });
+
+test("a connection without a handshake is a gap, until its client has connected again", () => {
+  const subscriber = container(1, "sub", { app: "sub" });
+  const broker = container(2, "broker", { app: "broker" });
+  const gapsOf = (...flows: Flow[]) => suggestPolicies([subscriber, broker], flows, shop).gaps;
+  const pickedUp = flow(subscriber, broker, 1883, { isPickedUp: true });
+  expect(gapsOf(pickedUp)).toEqual([
+    expect.stringContaining("direction of tcp port 1883 from sub to broker;"),
+  ]);
+  expect(gapsOf(pickedUp, flow(subscriber, broker, 1883))).toEqual([]);
+});

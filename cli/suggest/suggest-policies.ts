@@ -9,7 +9,7 @@
 import type { Flow, LabelledContainer } from "../../api/index.ts";
 import { count } from "../../base/text/index.ts";
 import { type KubernetesPolicy, type Labels, policyBytesMax } from "../../policy/index.ts";
-import { type Contact, type Contacts, contactsOf, flowText } from "./contacts.ts";
+import { type Contact, type Contacts, contactsOf, flowText, undirectedFlows } from "./contacts.ts";
 import { type QueryLimit, queryLimitOf } from "./lookups.ts";
 import { type Peer, peersOf } from "./peers.ts";
 import { refusedInReplay } from "./replay.ts";
@@ -95,10 +95,13 @@ export function suggestPolicies(
     policies.map(({ policy }) => policy),
     contacts,
   );
+  const undirected = undirectedFlows(drafts.flatMap((draft) => draft.contacts)).map(flowText);
   const gaps = [
     pods.length > 0 && `pods get no policy here, because Kubernetes owns theirs: ${listed(pods)}`,
     unknown.length > 0 && `the labels of these containers are unknown: ${listed(unknown)}`,
     portless && `not admitted: ${portless}`,
+    undirected.length > 0 &&
+      `no handshake has shown the direction of ${listed(undirected)}; restart the client, and watch again`,
     refused.length > 0 && `the policies would refuse ${listed(refused)}; add a rule for each`,
     ...weakSpots(drafts),
   ];

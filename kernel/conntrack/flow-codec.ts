@@ -114,7 +114,7 @@ export function readFlow(listed: Buffer): Flow | undefined {
 }
 
 /** Linux turns off the check of the window for such a connection, because only a handshake shows its scale. */
-function isPickedUp(protocolInfo: Buffer | undefined): boolean {
+export function isPickedUp(protocolInfo: Buffer | undefined): boolean {
   const tcp = protocolInfo && new Attributes(protocolInfo, 0).get(tcpInfo.tcp);
   const flags = (tcp && new Attributes(tcp, 0).get(tcpInfo.originalFlags)?.at(0)) ?? 0;
   return (flags & (tcpInfo.liberal | tcpInfo.windowScale)) === tcpInfo.liberal;

@@ -1,4 +1,4 @@
 /** The flows that conntrack tracks. */
 export type * from "./flow.ts";
-export { readTuple, writeFlowLookup } from "./flow-codec.ts";
+export { isPickedUp, readTuple, writeFlowLookup } from "./flow-codec.ts";
 export { deleteFlows, filteredFlowsMin, flowFiltersMax, netfilterProtocol } from "./flows.ts";

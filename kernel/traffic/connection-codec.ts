@@ -4,7 +4,7 @@
  * conntrack stores no times unless a sysctl makes every connection pay for them. But each packet restarts the entry's
  * timeout, so the remaining time tells when the last one passed.
  */
-import { readTuple } from "../conntrack/index.ts";
+import { isPickedUp, readTuple } from "../conntrack/index.ts";
 import { Attributes, readAttributes, readNetworkU32, readU8 } from "../netlink/message-reader.ts";
 import { nftHeaderLength } from "../netlink/nft-queries.ts";
 import { protocolName, type TrackedConnection } from "./traffic.ts";
@@ -45,6 +45,7 @@ export function readConnection(body: Buffer, timeouts: Timeouts): TrackedConnect
     destination: reply.source,
     destinationPort: reply.sourcePort,
     ...((address !== reply.source || port !== reply.sourcePort) && { dialled: { address, port } }),
+    ...(isPickedUp(attributes.get(cta.protocolInfo)) && { isPickedUp: true }),
     id: readNetworkU32(attributes, cta.id) ?? 0,
     isReplied: (bits & status.seenReply) !== 0,
     isOpen: state === undefined ? idleMs < openIdleMs : state === "established",

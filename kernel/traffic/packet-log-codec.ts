@@ -25,6 +25,7 @@ const flushCentiseconds = 5;
 /** Hop-by-hop options, routing, fragment and destination options. */
 const extensionHeaders = [0, 43, 44, 60];
 const fragmentHeader = 44;
+const tcpFlags = { offset: 13, syn: 0x02 } as const;
 
 export function writeLogBinding(writer: MessageWriter, group: number): void {
   writeGroup(writer, group)
@@ -88,12 +89,14 @@ export function readPacket(bytes: Buffer): Connection | undefined {
   if (!header) return undefined;
   const protocol = protocolName(header.protocol);
   const showsPorts = hasPorts(protocol) && header.transport.length >= 4;
+  const flags = protocol === "tcp" ? header.transport[tcpFlags.offset] : undefined;
   return {
     protocol,
     source: ipFromBytes(header.source),
     sourcePort: showsPorts ? header.transport.readUInt16BE(0) : 0,
     destination: ipFromBytes(header.destination),
     destinationPort: showsPorts ? header.transport.readUInt16BE(2) : 0,
+    ...(flags !== undefined && (flags & tcpFlags.syn) === 0 && { isPickedUp: true }),
   };
 }
 

@@ -8,6 +8,8 @@ export interface Connection extends FlowTuple {
   readonly protocol: string;
   /** The destination that the client chose, if NAT has changed it. */
   readonly dialled?: { readonly address: Ip; readonly port: number };
+  /** The first packet was from the middle of a TCP connection, so its source may be the server. */
+  readonly isPickedUp?: true;
 }
 
 export interface TrackedConnection extends Connection {

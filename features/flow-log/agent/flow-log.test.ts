@@ -31,6 +31,19 @@ test("connections that both nodes track are one flow, with the names of both end
   ]);
 });
 
+test("a connection that was picked up in the middle has its likely direction, and is never lost between two nodes", async () => {
+  const { h1, h2, flows } = fabric();
+  h2.tracked.push(tcp(web, db, 1883, 56_068), tcp(web, db, 50_051, 56_069));
+  h1.tracked.push(
+    { ...tcp(db, web, 56_068, 1883), isPickedUp: true },
+    { ...tcp(db, web, 56_069, 50_051), isPickedUp: true },
+  );
+  expect((await flows()).toSorted((a, b) => (a.port ?? 0) - (b.port ?? 0))).toMatchObject([
+    { from: { address: web }, port: 1883, isPickedUp: true },
+    { from: { address: db }, port: 56_069, isPickedUp: true },
+  ]);
+});
+
 test("the path probes of another node are not shown as flows of its container", async () => {
   const { h1, flows } = fabric();
   h1.tracked.push({ ...tcp(web, "10.1.1.0", 7272, 7273), protocol: "udp" }, tcp(web, "10.1.1.0", 22));

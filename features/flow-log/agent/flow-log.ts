@@ -25,6 +25,7 @@ import { FlowNamer, type NodeKnowledge } from "./flow-namer.ts";
 import { type FlowRecord, FlowTable, type Refusal, type Sieve } from "./flow-table.ts";
 import { FlowBatch, type Follower, Followers, isNewTo } from "./followers.ts";
 import { labelledContainers, type NodeContainers } from "./labelled-containers.ts";
+import { hasUnknownDirection, inLikelyDirection } from "./picked-up.ts";
 import { type Counts, RefusalCounts } from "./refusal-counts.ts";
 
 export interface FlowLogOptions {
@@ -212,7 +213,8 @@ export class FlowLog {
   }
 
   /** Returns the record of a connection of a container, unless the destination's node has the last word on it. */
-  #allowed(connection: TrackedConnection, nowMs = this.#options.clock.wallMs()): FlowRecord | undefined {
+  #allowed(tracked: TrackedConnection, nowMs = this.#options.clock.wallMs()): FlowRecord | undefined {
+    const connection = inLikelyDirection(tracked);
     const { node, holderOf } = this.#options;
     const { source, destination, idleMs, isOpen, isReplied } = connection;
     const isElsewhere = (ip: Ip) => {
@@ -220,10 +222,11 @@ export class FlowLog {
       return end.kind === "container" && end.node !== node;
     };
     const receiver = holderOf(destination);
+    // If the direction is wrong, the other node leaves the connection to this one.
     const isReported =
       receiver === "container" ||
       (holderOf(source) === "container"
-        ? !isElsewhere(destination)
+        ? !isElsewhere(destination) || hasUnknownDirection(connection)
         : receiver === "node" && isElsewhere(source));
     if (!isReported || (receiver === "node" && isPathProbe(connection))) return undefined;
     const atMs = nowMs - idleMs;

@@ -103,6 +103,7 @@ export class FlowNamer {
       ...(record.refusal?.isAudit && { audit: auditOf(record.refusal) }),
       ...(query !== undefined && { query }),
       ...(isOutdated && { reason: outdatedReason }),
+      ...(connection.isPickedUp && !refusal && { isPickedUp: true }),
       count: Math.max(count, 1),
       ...(open > 0 && { open }),
       share,

@@ -101,8 +101,8 @@ function endsOf({ protocol, source, destination, destinationPort }: Connection):
 }
 
 function keyOf({ connection, refusal, query }: FlowRecord): string {
-  const { dialled } = connection;
-  return `${endsOf(connection)} ${dialled?.address} ${dialled?.port} ${refusal?.rule} ${refusal?.policies} ${refusal?.isAudit} ${query}`;
+  const { dialled, isPickedUp } = connection;
+  return `${endsOf(connection)} ${dialled?.address} ${dialled?.port} ${refusal?.rule} ${refusal?.policies} ${refusal?.isAudit} ${query} ${!refusal && isPickedUp}`;
 }
 
 function merged(a: FlowRecord, b: FlowRecord): FlowRecord {

@@ -24,7 +24,7 @@ import type { PublicAddressBackend } from "./heddle/public-addresses.ts";
 import type { ClusterBackend } from "./heddle/servers.ts";
 import type { SetBackend, SetRecords } from "./heddle/sets.ts";
 import type { BarrierBackend } from "./heddle/wait.ts";
-import type { ApiHandler, ApiRequest } from "./http/request.ts";
+import type { ApiHandler, ApiRequest, ApiResponse } from "./http/request.ts";
 import type { Meter } from "./metrics/metric.ts";
 
 export interface ApiOptions {
@@ -48,7 +48,7 @@ export interface ApiOptions {
   /** Returns the token that `forward` adds to requests without one. */
   readonly ownToken?: () => string;
   /** Set beside `forward`: handles `/v1/heddle/status/fabric`, also while no server is connected. */
-  readonly fabricStatus?: ApiHandler;
+  readonly fabricStatus?: (request: ApiRequest, rightsOf: RightsSource) => Promise<ApiResponse>;
   /** Measure the parts of the process, for `/v1/agent/metrics`. */
   readonly meters?: readonly Meter[];
   /** Source of `/v1/agent/monitor`. */

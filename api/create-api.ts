@@ -163,11 +163,18 @@ export function routesOf(options: ApiOptions): readonly Route[] {
 
 /** Returns the routes for all other requests. A more specific path has priority, so those of `routesOf` come first. */
 function passedRoutesOf(options: ApiOptions): readonly PassedRoute[] {
-  const { self, server, agent, clock, ownToken, indexFloor = () => 0 } = options;
+  const { self, server, agent, clock, ownToken, fabricStatus, indexFloor = () => 0 } = options;
   const forward = options.forward && withIndexFloor(options.forward, self.datacenter, indexFloor);
   return [
     { path: "/v1/agent/*", handle: agent ? notFound : refuseWithoutAgent },
-    ...(options.fabricStatus ? [{ path: fabricStatusPath, handle: options.fabricStatus }] : []),
+    ...(fabricStatus
+      ? [
+          {
+            path: fabricStatusPath,
+            handle: (request: ApiRequest) => fabricStatus(request, rightsSourceOf(options)),
+          },
+        ]
+      : []),
     ...(server
       ? []
       : forwardedRoutes(forward ? forwardingReads(forward, clock, ownToken) : refuseWithoutServer)),

@@ -3,6 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Background, waitFor } from "../lab/command.ts";
+import { commandPoll } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
 import { joined } from "./conditions.ts";
@@ -62,10 +63,31 @@ test("a key with control characters is listed as one printable line", () => {
   expect(h1.run(h1.heddle("kv", "ls")).trim()).toBe("a\\nb\\x1b[2J");
 });
 
+const fabricStatusAt = (host: Host, token = "") =>
+  host.tryRun(host.heddle("status", "--fabric"), { env: token ? { HEDDLE_TOKEN: token } : {} });
+
+test("root on a node gets that node's status without a token, and learns how to get the fabric's", () => {
+  const { status, stdout } = fabricStatusAt(h2);
+  expect(status).toBe(1);
+  expect(stdout).toMatch(/not observed: everything except node h2: .*root on a server, or set HEDDLE_TOKEN/);
+  for (const whole of [fabricStatusAt(h1), fabricStatusAt(h2, root)])
+    expect(whole.stdout).toContain("ASPECT");
+  expect(h2.run(["curl", "-s", "127.0.0.1:8500/v1/heddle/status/fabric"])).toContain("denied");
+});
+
 test("an agent without a server writes no token to its response or its log", async () => {
   await up.killHard();
   const answer = http(h2, "/v1/kv/lost");
   expect(answer).toContain("No cluster leader");
   await agent.stop();
   expect(answer + agent.stderr).not.toContain(root);
+});
+
+test("after a start without a server, the node describes its problem to root, and to nobody else", async () => {
+  h2.start(h2.heddle("agent", "--server", `${h1.address}:8502`, "--node", "h2", "--data-dir", h2.dataDir));
+  for (const token of ["", root])
+    await expect
+      .poll(() => fabricStatusAt(h2, token).stdout, commandPoll)
+      .toContain("node h2 reaches no server");
+  expect(h2.run(["curl", "-s", "127.0.0.1:8500/v1/heddle/status/fabric"])).not.toContain("problems");
 });

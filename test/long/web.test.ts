@@ -239,6 +239,7 @@ test("behind a proxy with a prefix, tokens tell hidden from empty, and a lost pr
 
   const page = await open(`${proxy}/`);
   await see(page, "No permission to read the status of the fabric.");
+  await see(page, "/etc/heddle/admin.token");
   await page.getByRole("link", { name: "Keys" }).click();
   await see(page, "No key is visible here.");
   await press(page, "Enter token");

@@ -11,6 +11,15 @@ export function askForToken(): void {
   isOpen.value = true;
 }
 
+export function FirstTokenHint() {
+  return (
+    <span>
+      <code>heddle init</code> writes a token with all rights to <code>/etc/heddle/admin.token</code> on the
+      first server.
+    </span>
+  );
+}
+
 export function TokenDialog() {
   return isOpen.value ? <OpenDialog /> : null;
 }
@@ -41,6 +50,7 @@ function OpenDialog() {
         }}
       >
         <h2>ACL token</h2>
+        <FirstTokenHint />
         <label class="field">
           Secret ID
           <input name="secret" type="password" autocomplete="off" required />

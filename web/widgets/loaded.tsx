@@ -1,7 +1,7 @@
 /** Shows the data of a feed, or why there is none: loading, denied and failed never look like an empty list. */
 import type { ComponentChildren } from "preact";
 import type { SourceFailure } from "../../api/index.ts";
-import { askForToken } from "../frame/token-dialog.tsx";
+import { askForToken, FirstTokenHint } from "../frame/token-dialog.tsx";
 import type { Feed } from "../live/feed.ts";
 import { mayHide, type Resource } from "../live/rights.ts";
 import { sources } from "../live/sources.ts";
@@ -41,7 +41,8 @@ export function Failure({ failure, action }: { failure: SourceFailure; action: s
   if (status === 403 && !message.includes("--http-host")) {
     return (
       <Notice tone="warn">
-        <strong>No permission to {action}.</strong> <Message text={message} /> <TokenButton />
+        <strong>No permission to {action}.</strong> <Message text={message} /> <TokenButton />{" "}
+        {token.value === "" && <FirstTokenHint />}
       </Notice>
     );
   }

@@ -6,6 +6,7 @@
 import {
   type ApiRequest,
   type ApiResponse,
+  everybody,
   type FabricProblem,
   type FabricStatus,
   type RightsSource,
@@ -29,24 +30,30 @@ import { rowProblem } from "../../process/status/row-problem.ts";
 import { failingRows } from "../../process/status/row-watch.ts";
 import { withProblems } from "../../process/status/verdict.ts";
 
+const tokenNeeded =
+  "that needs a token; run this as root on a server, or set HEDDLE_TOKEN, for example from /etc/heddle/admin.token of the first server";
+
 export interface AskingNode {
   readonly client: Pick<ControlClient, "node" | "state" | "http">;
   readonly servers: readonly string[];
   readonly trust: AgentTrust | undefined;
   readonly datacenter: string;
   readonly ownToken: string;
+  /** `everybody` on the agent's socket. */
   readonly rightsOf: RightsSource;
   readonly clock: Clock;
   readonly parts: Pick<PartsView<unknown>, "status">;
 }
 
 /**
- * A server that responds also checks the token, which the agent may not know.
+ * A server that responds also checks the token, which the agent may not know. Root needs none for the node's own view.
  * @throws REGISTRY_PERMISSION_DENIED, API_NO_SERVER for a token that the agent cannot check alone
  */
 export async function askForFabricStatus(node: AskingNode, request: ApiRequest): Promise<ApiResponse> {
   const response = await firstResponse(node, request);
-  if (response && response.status !== 404) {
+  const lacksToken =
+    response?.status === 403 && node.rightsOf === everybody && secretOfRequest(request) === "";
+  if (response && response.status !== 404 && !lacksToken) {
     if (response.status !== 200 || !lacksSession(node)) return response;
     const status = JSON.parse(Buffer.from(response.body).toString()) as FabricStatus;
     // Without the store no node can join, and the server names that cause.
@@ -56,7 +63,11 @@ export async function askForFabricStatus(node: AskingNode, request: ApiRequest):
   const rights = await node.rightsOf(secretOfRequest(request));
   rights.assert("operator", "", "read");
   const status = response
-    ? await ownView(node, [], "the server runs release 0.3.0 or earlier; upgrade it")
+    ? await ownView(
+        node,
+        [],
+        lacksToken ? tokenNeeded : "the server runs release 0.3.0 or earlier; upgrade it",
+      )
     : await ownView(node, [noServer(node)], "no server responds");
   const headers = { "Content-Type": "application/json" };
   return withReadableSentences({ status: 200, headers, body: JSON.stringify(status) }, rights);

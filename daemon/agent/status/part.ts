@@ -4,7 +4,7 @@
  */
 
 import { statSync } from "node:fs";
-import { type ApiHandler, problemRows } from "../../../api/index.ts";
+import { type ApiOptions, problemRows } from "../../../api/index.ts";
 import { every } from "../../../base/clock/index.ts";
 import { reportLimits } from "../../process/limits.ts";
 import { clockRow } from "../../process/status/clocks.ts";
@@ -50,7 +50,7 @@ export const statusPart = agentPart({
       share = nodeStatus(rows, failing, trust?.untilMs);
       connection.reportChanged();
     };
-    const fabricStatus: ApiHandler = async (request) => {
+    const fabricStatus: NonNullable<ApiOptions["fabricStatus"]> = async (request, rightsOf) => {
       const { askForFabricStatus } = await import("./ask-servers.ts");
       const ownToken = rights.aclToken.current;
       return askForFabricStatus(
@@ -62,7 +62,7 @@ export const statusPart = agentPart({
           clock,
           parts,
           ownToken,
-          rightsOf: rights.ofRequest,
+          rightsOf,
         },
         request,
       );

@@ -3,14 +3,16 @@
  * command itself exchanges the token for an invitation, and the unit's first start joins etcd with it.
  */
 import { join as joinPath } from "node:path";
+import type { ServerList } from "../../api/index.ts";
 import { familyOf, parseIp } from "../../base/addr/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
+import { count } from "../../base/text/index.ts";
 import { authorityOfToken, fabricOfAuthorities, parseServerToken } from "../../control/index.ts";
 import { isWildcard, loadEnlist, printHostPort, readJoinRecord } from "../../daemon/index.ts";
 import { readMarker } from "../../store/index.ts";
 import { carryOut, hostName, nodeName, type SetupOptions } from "../setup/carry-out.ts";
 import type { JoinWord } from "../setup/join-word.ts";
-import { addressOf, assertPortsFree, observeMachine } from "../setup/machine.ts";
+import { addressOf, assertPortsFree, localClient, observeMachine } from "../setup/machine.ts";
 import { assertSuits, assertUnchanged, isConnected, planServerJoin } from "../setup/plan.ts";
 import { listenersOf, memberPortsOf, poolsIn, portsOf } from "../setup/resources.ts";
 import { refused } from "../setup/settings.ts";
@@ -77,11 +79,24 @@ export async function joinServer({ server, token }: JoinWord, options: SetupOpti
       apply: {
         admission: () => enlist({ ...place, datacenter: datacenter ?? "dc1", ...(acl && { acl }) }, join),
       },
-      conclude: async (ready) => ({
-        fields: { server },
-        text: `Node ${ready.node} runs a server of the fabric. The fabric survives the loss of a machine once it has three servers; \`heddle server ls\` lists them.`,
-      }),
+      async conclude(ready) {
+        const list = await localClient(machine.runDir, "server")
+          .json<ServerList>("GET", "/v1/heddle/servers")
+          .catch(() => undefined);
+        return {
+          fields: { server },
+          text: `Node ${ready.node} runs a server of the fabric. ${redundancyOf(list)}`,
+        };
+      },
     },
     options,
   );
+}
+
+function redundancyOf(list: ServerList | undefined): string {
+  if (list && list.servers.length < 3)
+    return "The fabric survives the loss of a machine once it has three servers; `heddle server ls` lists them.";
+  if (!list?.lossesSurvived)
+    return "`heddle server ls` shows when the fabric survives the loss of a machine.";
+  return `The fabric has ${list.servers.length} servers, and survives the loss of ${count(list.lossesSurvived, "machine")}.`;
 }

@@ -148,6 +148,10 @@ describe.each(["init", "join", "server"] as const)("%s", (command) => {
   });
 });
 
+test("init tells a server of an earlier release how it grows", () => {
+  expect(() => plan("init", { ...fresh, hasStore: true })).toThrow(/`heddle token create`.*`--role server`/);
+});
+
 test("init refuses a machine on which join was killed", () => {
   expect(() => plan("init", { ...fresh, certified })).toThrow("has the data of a node");
 });

@@ -74,6 +74,8 @@ const foreignKeys = {
 
 const startOver =
   "keep it, or start over: `apt purge heddle` deletes Heddle's data on this machine, then install the package again";
+const growWithoutInit =
+  "it needs no `heddle init`, and `heddle token create` admits a further node, or a server with `--role server`";
 const leaveFirst = "on one of several servers, `heddle server leave` makes it a node; otherwise ";
 
 /** @throws CLI_SETUP_REFUSED unless the machine is new, or was set up by the same command */
@@ -89,6 +91,11 @@ export function assertSuits(command: SetupCommand, machine: Machine): void {
     throw refused(
       command,
       `this machine was set up by ${labelOf(settings.owner)}; ${hasStore ? leaveFirst : ""}${startOver}`,
+    );
+  if (isNew && hasStore && command === "init")
+    throw refused(
+      command,
+      `${dataDir} has the data of a server that was set up in another way; ${growWithoutInit}; ${startOver}`,
     );
   // `heddle join` gets the certificate before it writes the settings.
   if (isNew && (hasStore || hasJournal || (certified && command !== "join")))
@@ -249,10 +256,10 @@ function startWith(command: SetupCommand, machine: Machine, desired: Settings): 
   const isEdited = desired.text !== settings.text;
   const changes: Change[] = [];
   if (isEdited) {
-    const lines = new Set(settings.text.split("\n"));
-    const added = desired.text.split("\n").filter((line) => /^[a-z]/.test(line) && !lines.has(line));
-    const keys = added.map((line) => line.split(":", 1)[0]);
-    const summary = keys.length > 0 ? `set ${keys.join(", ")}` : "remove the settings that no longer apply";
+    const keys = desired.keys.filter((key) => desired.value(key) !== settings.value(key));
+    const edit = keys.length > 0 ? `set ${keys.join(", ")}` : "remove the settings that no longer apply";
+    const isPlain = settings.inPlainLines().text === settings.text;
+    const summary = isPlain ? edit : `rewrite it as plain lines of YAML, and ${edit}`;
     changes.push({ kind: "settings", target: desired.path, summary });
   }
   if (units[target]?.isActive && (isEdited || hasNewerSettings || machine.status === undefined))

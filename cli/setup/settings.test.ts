@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { parseConfig } from "../config/parse-config.ts";
 import { Settings } from "./settings.ts";
 
 const of = (text: string) => new Settings("heddle.yaml", text);
@@ -47,4 +48,25 @@ test("a block whose last line was deleted reaches to the end of the file", () =>
     .with("init", { acl: "deny" })
     .text.replace(/# End.*\n/, "");
   expect(of(text).with("init", { acl: "allow", node: "n" }).text).toMatch(/\nacl: "allow"\nnode: "n"\n$/);
+});
+
+test.each([
+  ["JSON", '{\n  "zone": "b",\n  "upstream": ["192.0.2.1", "192.0.2.2"],\n  "limits": { "agents": 5 }\n}\n'],
+  ["one line in braces", "# mine\n--- {zone: b, upstream: [192.0.2.1, 192.0.2.2], limits: {agents: 5}}"],
+  [
+    "indented",
+    "# mine\n---\n  zone: b\n  upstream:\n  - 192.0.2.1\n  - 192.0.2.2\n  limits:\n    agents: 5\n",
+  ],
+  [
+    "ended by dots",
+    "zone: b\r\nupstream: 192.0.2.1 192.0.2.2\r\nlimits:\r\n  agents: 5\r\n...\r\n# mine\r\n",
+  ],
+])("with() keeps the meaning and the comments of a file that is %s", (_, text) => {
+  const settings = of(text).with("init", { acl: "deny" });
+  expect(settings.keys.map((key) => settings.value(key))).toEqual(["b", "192.0.2.1 192.0.2.2", "deny"]);
+  expect(parseConfig("", settings.text).limits).toMatchObject([{ key: "agents", value: "5" }]);
+  expect(settings.text.includes("# mine")).toBe(text.includes("# mine"));
+  expect(settings.with("init", { acl: "deny" }).text).toBe(settings.text);
+  const line = text.split("\n").findIndex((each) => each.includes("zone")) + 1;
+  expect(() => of(text).with("init", { zone: "c" })).toThrow(`line ${line} sets zone`);
 });

@@ -1,9 +1,9 @@
 /**
  * The configuration file as `heddle init` and `heddle join` edit it. They own one block of lines at its end, whose first
- * line names the command that set up the machine. All other lines belong to the operator and never change. Pure.
+ * line names the command that set up the machine. All other lines belong to the operator and keep their meaning. Pure.
  */
 import { FabricError } from "../../base/errors/index.ts";
-import { type ConfigEntry, parseConfig } from "../config/parse-config.ts";
+import { type Config, type ConfigEntry, parseConfig } from "../config/parse-config.ts";
 
 /** `server` is `heddle join` with the token of a server. */
 export type SetupCommand = "init" | "join" | "server";
@@ -20,14 +20,18 @@ export class Settings {
   readonly text: string;
   /** The command that wrote the block. */
   readonly owner: SetupCommand | undefined;
-  readonly #entries: readonly ConfigEntry[];
+  readonly #config: Config;
 
   /** @throws CLI_USAGE */
   constructor(path: string, text: string) {
     this.path = path;
     this.text = text;
-    this.#entries = parseConfig(path, text).entries;
+    this.#config = parseConfig(path, text);
     this.owner = (["init", "join", "server"] as const).find((command) => text.includes(beginLine(command)));
+  }
+
+  get keys(): readonly string[] {
+    return this.#config.entries.map(({ key }) => key);
   }
 
   /** Returns a list with spaces between its values, as the file may also have it. */
@@ -54,15 +58,36 @@ export class Settings {
    * @throws CLI_SETUP_REFUSED if the operator has set another value outside of the block, CLI_USAGE
    */
   with(command: SetupCommand, values: SettingValues): Settings {
-    let settings: Settings = this;
+    const changed = Object.entries(values).filter(
+      ([key, value]) => value !== undefined && value !== this.value(key),
+    );
+    const [key, value] = changed.find(([key]) => this.isOperators(key)) ?? [];
+    if (key !== undefined)
+      throw refused(
+        command,
+        `${this.place(key)} sets ${key} to another value than ${value}; remove that line`,
+      );
+    let settings: Settings = changed.length > 0 || this.owner === undefined ? this.inPlainLines() : this;
     if (this.owner === undefined) {
-      const before = this.text === "" ? "" : `${this.text.replace(/\n?$/, "\n")}\n`;
+      const before = settings.text === "" ? "" : `${settings.text.replace(/\n?$/, "\n")}\n`;
       settings = new Settings(this.path, `${before}${beginLine(command)}\n${endLine(command)}\n`);
     } else if ((this.owner === "join") !== (command === "join"))
-      settings = this.#handOver(this.owner, command);
+      settings = settings.#handOver(this.owner, command);
     for (const [key, value] of Object.entries(values))
-      if (value !== undefined && value !== settings.value(key)) settings = settings.#set(command, key, value);
+      if (value !== undefined && value !== settings.value(key)) settings = settings.#set(key, value);
     return settings;
+  }
+
+  /** Returns the same settings in a form to which lines can be added: not as JSON, not indented, and without the end marker `...`. */
+  inPlainLines(): Settings {
+    const lines = this.text.split("\n").filter((line) => !/^\.\.\.(?:\s|$)/.test(line));
+    const first = lines.find((line) => !/^(?:%|(?:---)?\s*(?:#|$))/.test(line)) ?? "";
+    const isJson = /^(?:---)?\s*\{/.test(first);
+    const indent = new RegExp(`^[ \\t\\u00a0]{0,${first.length - first.trimStart().length}}`);
+    const plain = isJson
+      ? [...lines.filter((line) => /^\s*#/.test(line)), ...linesOf(this.#config), ""]
+      : lines.map((line) => line.replace(indent, ""));
+    return new Settings(this.path, plain.join("\n"));
   }
 
   /** Returns the text with only the operator's lines. */
@@ -84,12 +109,7 @@ export class Settings {
     return new Settings(this.path, text.replace(endLine(owner), endLine(command)));
   }
 
-  #set(command: SetupCommand, key: string, value: string): Settings {
-    if (this.isOperators(key))
-      throw refused(
-        command,
-        `${this.place(key)} sets ${key} to another value than ${value}; remove that line`,
-      );
+  #set(key: string, value: string): Settings {
     const lines = this.text.split("\n");
     const line = this.#entry(key)?.line;
     const at = line === undefined ? this.#block().end : line - 1;
@@ -112,8 +132,17 @@ export class Settings {
   }
 
   #entry(key: string): ConfigEntry | undefined {
-    return this.#entries.find((entry) => entry.key === key);
+    return this.#config.entries.find((entry) => entry.key === key);
   }
+}
+
+function linesOf({ entries, limits }: Config): readonly string[] {
+  const lineOf = ({ key, value }: ConfigEntry) => `${key}: ${JSON.stringify(value)}`;
+  return [
+    ...entries.map(lineOf),
+    ...(limits.length > 0 ? ["limits:"] : []),
+    ...limits.map((each) => `  ${lineOf(each)}`),
+  ];
 }
 
 /** Returns the error of a command that has changed nothing. */

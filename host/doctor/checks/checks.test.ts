@@ -212,7 +212,8 @@ describe("the checks", () => {
       { dst: "10.72.0.0/16", type: "unreachable", protocol: "72" },
       { dst: "10.72.1.0/26", dev: "heddle0", protocol: "72" },
     ];
-    const listens = 'tcp LISTEN 0 9 127.0.0.1:8500 0.0.0.0:* users:(("node",pid=7,fd=4))';
+    const listens =
+      'tcp LISTEN 0 9 127.0.0.1:8500 0.0.0.0:* users:(("(sd-executor",pid=9,fd=30),("node",pid=7,fd=4),("systemd",pid=1,fd=30))';
     const outputs = { "ip -N -j -4": JSON.stringify(own), "ss ": listens };
     // A container connected to the host.
     const files = { "/proc/net/tcp": "sl\n 0: 080200C0:0016 0401480A:D431 01 0:0\n" };

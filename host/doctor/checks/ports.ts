@@ -12,6 +12,8 @@ export interface Listener {
   /** Undefined for ports of the kernel, and for programs hidden from this user. */
   readonly program?: string;
   readonly pid?: number;
+  /** Further processes with the same socket. systemd keeps those of Heddle, and its new children have them for a moment. */
+  readonly sharers?: readonly number[];
 }
 
 export const ports: Check<readonly Listener[]> = {
@@ -31,7 +33,9 @@ export const ports: Check<readonly Listener[]> = {
     return `the program ss is missing or failed; run \`${install}\``;
   },
   judge: (listeners, uses) => {
-    const others = listeners.filter(({ pid }) => pid === undefined || !uses.pids.includes(pid));
+    const others = listeners.filter(
+      ({ pid, sharers = [] }) => !uses.pids.some((own) => own === pid || sharers.includes(own)),
+    );
     return requiredPorts(uses).flatMap((each): Finding[] => {
       const other = others.find((listener) => conflicts(listener, each));
       return other ? [portProblem(each, other)] : [];
@@ -93,12 +97,14 @@ function listenerOf(line: string): Listener[] {
     .replace(/^\[(.*)\]$/, "$1");
   const isAny = text === "*" || text === "::" || text === anyAddress;
   const [, program, pid] = /users:\(\("([^"]*)",pid=(\d+)/.exec(line) ?? [];
+  const [, ...sharers] = [...line.matchAll(/",pid=(\d+)/g)].map(([, each]) => Number(each));
   return [
     {
       protocol,
       address: isAny ? "*" : isIp(text) ? parseIp(text) : text,
       port: Number(local.slice(colon + 1)),
       ...(program !== undefined && { program, pid: Number(pid) }),
+      ...(sharers.length > 0 && { sharers }),
     },
   ];
 }

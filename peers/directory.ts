@@ -166,7 +166,8 @@ export class PeerDirectory {
 
   /** Returns a sentence for each of these gateways that cannot apply a change now. */
   async silentGateways(nodes: readonly string[]): Promise<readonly string[]> {
-    const states = await this.#askSafely([...new Set(nodes)], { kind: "peer-state" }, stateAnswer);
+    const present = [...new Set(nodes)].filter((node) => this.#options.registry.node(node));
+    const states = await this.#askSafely(present, { kind: "peer-state" }, stateAnswer);
     return [...states].flatMap(([node, state]) => {
       const why = typeof state === "string" ? state : state.problem;
       return why === undefined
@@ -229,6 +230,8 @@ export class PeerDirectory {
   }
 
   async #whyUnconfirmed(via: string, change: object): Promise<string | undefined> {
+    // A node that has left carries no traffic, and has no agent that could confirm.
+    if (!this.#options.registry.node(via)) return undefined;
     const answer = (await this.#askSafely([via], { kind: "peer-change", ...change }, changeAnswer)).get(via);
     return typeof answer === "string" ? answer : answer?.problem;
   }

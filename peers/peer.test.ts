@@ -33,6 +33,16 @@ test.each([
   expect(() => definePeerSpec({ ...spec, ...change })).toThrow(words);
 });
 
+test.each(["name", "network", "via", "endpoint", "labels"])(
+  "a huge %s is an invalid peer, with a short message",
+  (field) => {
+    const huge = "x".repeat(100_000);
+    expect(() => definePeerSpec({ ...spec, [field]: field === "labels" ? { k: huge } : huge })).toThrow(
+      expect.objectContaining({ code: "PEER_INVALID", message: expect.stringMatching(/^.{1,200}$/) }),
+    );
+  },
+);
+
 test("an accepted endpoint is one word of a file", () => {
   expect(splitEndpoint("2001:db8::7")).toEqual({ host: "[2001:db8::7]" });
   expect(splitEndpoint("vpn.example.com:443")).toEqual({ host: "vpn.example.com", port: 443 });

@@ -50,6 +50,8 @@ export interface GatewaySecret extends GatewayRecord {
   readonly peerCount: number;
 }
 
+/** More than any valid field has. Errors quote the fields. */
+const textCharsMax = 320;
 const dnsLabel = "[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?";
 const nameGrammar = new RegExp(`^${dnsLabel}$`);
 /** The last label starts with a letter, so that a mistyped address is no name. */
@@ -60,6 +62,15 @@ const timeGrammar = /^(\d{4}-\d\d-\d\d)(?:T\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-
 export function definePeerSpec(spec: PeerSpec): PeerSpec {
   const { name, network, via, publicKey, labels = {}, expires, endpoint } = spec;
   const fail = (why: string) => invalidPeer(name, why);
+  const texts = { network, via, publicKey, expires, endpoint };
+  for (const [field, text = ""] of [
+    ...Object.entries(texts),
+    ...Object.entries(labels)
+      .flat()
+      .map((text) => ["a label", text] as const),
+  ])
+    if (text.length > textCharsMax)
+      throw fail(`${field} has more than ${textCharsMax} characters; shorten it`);
   if (!nameGrammar.test(name))
     throw fail("the name is used in DNS; give up to 63 lower-case letters, digits and inner hyphens");
   if (!isUsableKey(publicKey))

@@ -145,7 +145,9 @@ function parse<T extends z.ZodType>(call: Call, schema: T, value: unknown): z.ou
   const { data, issues } = checkBounded(schema, value);
   if (!issues) return data as z.output<T>;
   // One mistake can list thousands of unknown fields.
-  const mistakes = z.prettifyError({ issues });
+  const mistakes = issues
+    .map(({ path, message }) => (path.length > 0 ? `${z.core.toDotPath(path)}: ${message}` : message))
+    .join("; ");
   throw refused(
     call,
     mistakes.length > mistakesCharsMax ? `${mistakes.slice(0, mistakesCharsMax)}…` : mistakes,

@@ -8,7 +8,7 @@ import { models } from "./shapes.ts";
 /** Loads the directory at the first request. */
 export type PeerBackend = () => Promise<PeerDirectory>;
 
-const text = z.string().max(320);
+const text = z.string();
 const expires = text.describe("The time at which its traffic ends, as 2030-01-31 or 2030-01-31T18:00:00Z.");
 const endpoint = text.describe(
   "`HOST` or `HOST:PORT` at which it reaches its gateway; default: that node's address.",

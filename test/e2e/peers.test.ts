@@ -2,6 +2,7 @@
 import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import type { FabricStatus } from "../../api/index.ts";
 import { newKeyPair } from "../../overlay/index.ts";
 import { allApplied } from "../lab/barrier.ts";
 import { run, waitFor } from "../lab/command.ts";
@@ -339,4 +340,21 @@ test("a gateway without peers has no namespace, and a purge of one with peers le
   expect(existsSync(namespace)).toBe(false);
   expect(difference(fabric.cluster.before.get(gateway) ?? [], gateway.snapshot())).toEqual([]);
   await waitFor("the port to be free", () => !gateway.run(["ss", "-Hlun"]).includes(":51874"));
+});
+
+test("the status says that a gateway has left, until its peers are removed", async () => {
+  await waitFor("the node to be forgotten", () =>
+    other.run(other.heddle("node", "forget", "--force", gateway.name)),
+  );
+  const problems = () =>
+    askApi<FabricStatus>(other, "status/fabric").problems.filter(({ code }) => code === "gateway-down");
+  await expect
+    .poll(problems, { interval: 500 })
+    .toMatchObject([{ summary: expect.stringContaining("has left the fabric") }]);
+  expect(fabric.peer("update", "laptop", "--label", `k=${"x".repeat(100_000)}`)).toMatchObject({
+    status: 2,
+    stderr: expect.stringContaining("PEER_INVALID"),
+  });
+  expect(fabric.peer("rm", "laptop").status).toBe(0);
+  await expect.poll(problems, { interval: 500 }).toEqual([]);
 });

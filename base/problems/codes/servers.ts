@@ -102,7 +102,7 @@ export const serverProblems = {
   "pod-network-refused": {},
   /** A public address is not announced or is in conflict, or a service gets none. */
   "public-address-failing": {},
-  /** The agent of a gateway for peers is down. */
+  /** A gateway for peers is down, or has left the fabric. */
   "gateway-down": { isForDoctor: true },
   /** A health check is critical, or has a warning. */
   "check-failing": {},

@@ -47,8 +47,15 @@ export const peersPart = serverPart({
           (subject): Problem => ({
             code: "gateway-down",
             subject,
-            summary: `the agent of gateway ${subject} is down, so its peers may have no connection`,
-            fix: "start its host or agent; if it is gone, remove its peers with `heddle peer rm` and add them again",
+            ...(registry.node(subject)
+              ? {
+                  summary: `the agent of gateway ${subject} is down, so its peers may have no connection`,
+                  fix: "start its host or agent; if it is gone, remove its peers with `heddle peer rm` and add them again",
+                }
+              : {
+                  summary: `gateway ${subject} has left the fabric, so its peers have no connection`,
+                  fix: "remove them with `heddle peer rm`, and add them again with another gateway",
+                }),
           }),
         );
         return problemRows("peer gateways", problems);

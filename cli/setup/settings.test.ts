@@ -61,6 +61,7 @@ test.each([
     "ended by dots",
     "zone: b\r\nupstream: 192.0.2.1 192.0.2.2\r\nlimits:\r\n  agents: 5\r\n...\r\n# mine\r\n",
   ],
+  ["divided by carriage returns", "zone: b\rupstream: 192.0.2.1 192.0.2.2\rlimits:\r  agents: 5\r"],
 ])("with() keeps the meaning and the comments of a file that is %s", (_, text) => {
   const settings = of(text).with("init", { acl: "deny" });
   expect(settings.keys.map((key) => settings.value(key))).toEqual(["b", "192.0.2.1 192.0.2.2", "deny"]);

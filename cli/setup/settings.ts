@@ -80,7 +80,7 @@ export class Settings {
 
   /** Returns the same settings in a form to which lines can be added: not as JSON, not indented, and without the end marker `...`. */
   inPlainLines(): Settings {
-    const lines = this.text.split("\n").filter((line) => !/^\.\.\.(?:\s|$)/.test(line));
+    const lines = this.text.split(/\n|\r(?!\n)/).filter((line) => !/^\.\.\.(?:\s|$)/.test(line));
     const first = lines.find((line) => !/^(?:%|(?:---)?\s*(?:#|$))/.test(line)) ?? "";
     const isJson = /^(?:---)?\s*\{/.test(first);
     const indent = new RegExp(`^[ \\t\\u00a0]{0,${first.length - first.trimStart().length}}`);

@@ -39,44 +39,28 @@ import { defineWait } from "./definitions/wait.ts";
 import { defineWatch } from "./definitions/watch.ts";
 import { type Definition, processCommands, processDefinitions, programWith } from "./root-command.ts";
 
-/** In the order of the help text. */
-const definitions: readonly Definition[] = [
-  defineSetup,
-  ...processDefinitions,
-  defineStatus,
-  defineDoctor,
-  defineDeclaration,
-  defineWait,
-  defineNetwork,
-  definePolicy,
-  definePeer,
-  defineBgp,
-  defineLink,
-  defineExport,
-  defineIpam,
-  defineNode,
-  defineForget,
-  defineToken,
-  defineAcl,
-  defineCa,
-  defineRecover,
-  defineSnapshot,
-  defineKv,
-  defineService,
-  defineCheck,
-  defineRender,
-  defineEvent,
-  defineWatch,
-  defineLock,
-  defineDns,
-  defineTrace,
-  defineFlows,
-  defineCni,
-  defineNetavark,
-  defineDocker,
-  defineKubernetes,
-  defineVersion,
-];
+/** In the order of the help text, by heading. */
+const groups: Readonly<Record<string, readonly Definition[]>> = {
+  "Set up and run:": [defineSetup, ...processDefinitions],
+  "Find problems:": [defineStatus, defineDoctor, defineTrace, defineFlows, defineDns],
+  "Networks and policies:": [defineNetwork, definePolicy, defineIpam, definePeer, defineBgp],
+  "Services and keys:": [
+    defineService,
+    defineCheck,
+    defineKv,
+    defineRender,
+    defineWatch,
+    defineLock,
+    defineEvent,
+  ],
+  "Declarations:": [defineDeclaration, defineWait],
+  "Machines and access:": [defineNode, defineForget, defineToken, defineAcl, defineCa],
+  "Backup and recovery:": [defineSnapshot, defineRecover],
+  "Other datacenters:": [defineLink, defineExport],
+  "Container runtimes:": [defineDocker, defineCni, defineNetavark, defineKubernetes],
+  "Other commands:": [defineVersion, (program) => program.helpCommand(true)],
+};
+const definitions = Object.values(groups).flat();
 
 /** Commands whose definition is not named after them. */
 const sharedDefinitions: readonly (readonly [readonly string[], typeof definitions])[] = [
@@ -88,7 +72,12 @@ const sharedDefinitions: readonly (readonly [readonly string[], typeof definitio
 
 /** Returns every command with its options; nothing runs yet. */
 export function createProgram(): Command {
-  return programWith(definitions);
+  return programWith(
+    Object.entries(groups).flatMap(([heading, group]): Definition[] => [
+      (program) => program.commandsGroup(heading),
+      ...group,
+    ]),
+  );
 }
 
 /**

@@ -338,12 +338,16 @@ function firstSteps({ http, dns }: AgentFlags): string {
   return `
 Next steps, in another terminal:
 
+  open the web page
+    http://${http}/ui/
   write a key and read it back
     curl -X PUT -d hello http://${http}/v1/kv/greeting && ${heddle} kv get greeting
   register a service and find it by name
     curl -X PUT -d '{"Name":"web","Address":"127.0.0.1","Port":8080}' http://${http}/v1/agent/service/register
     dig +short @${dnsHost} -p ${dnsPort} web.service.consul
-  connect container runtimes (CNI)
+  connect Docker containers
+    docker network create -d heddle --ipam-driver heddle --subnet 10.50.0.0/16 -o heddle.network=shop shop
+  connect other container runtimes (CNI)
     ${heddle} cni install && ${heddle} ipam show
 `;
 }

@@ -41,6 +41,12 @@ test("a command's own options precede those of the connection", () => {
   );
 });
 
+test("the list of commands has groups, and begins with init", () => {
+  const help = createProgram().helpInformation();
+  expect(help).toMatch(/\nSet up and run:\n +init /);
+  expect(help).not.toContain("\nCommands:");
+});
+
 test.each([
   ["ls", "list"],
   ["show", "read"],

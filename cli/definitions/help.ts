@@ -7,6 +7,9 @@ export const helpLayout: HelpConfiguration = {
   visibleOptions(this: Help, command) {
     return Help.prototype.visibleOptions.call(this, command).toSorted((a, b) => rank(a) - rank(b));
   },
+  // The arguments of forty commands would leave little room for their descriptions.
+  subcommandTerm: (command) =>
+    command.parent?.parent ? Help.prototype.subcommandTerm(command) : command.name(),
   // Commander would order the groups as they were defined.
   groupItems: (_defined, visible, headingOf) => Map.groupBy(visible, headingOf),
 };

@@ -67,7 +67,7 @@ export function defineProcesses(program: Command): void {
     define(
       program,
       "up",
-      "run a server and an agent in one process, with a built-in SQLite store; start here on the first host",
+      "run a server and an agent in one process, with a built-in SQLite store",
       "heddle up",
       "heddle up --grpc 0.0.0.0:8502 --default-pool 10.72.0.0/16",
       "heddle up --grpc 0.0.0.0:8502 --server 192.0.2.10:8502 --join-token @server.token",

@@ -123,7 +123,7 @@ export function controlLog(log: Log, onRefused?: (error: unknown) => void): (eve
 function logControl(log: Log, event: ControlEvent, refused: "debug" | "warn"): void {
   switch (event.kind) {
     case "connected":
-      log.info(
+      log[isSocket(event.address) ? "debug" : "info"](
         { address: event.address, server: event.welcome.server, epoch: event.welcome.epoch },
         "connected",
       );

@@ -84,7 +84,11 @@ export const controlPart = serverPart({
       isOnlyServer: !shared,
       ...(insecure ? { insecure } : { trust: authority.issuer }),
       onReport: (report) => reports.receive(report),
-      log: (event) => logControl(log, event),
+      // The agent of this machine comes and goes with the server.
+      log: (event) =>
+        event.kind === "joined" && event.node === self.node
+          ? log.debug(event, "control: joined")
+          : logControl(log, event),
     });
     teardown.add("control", () => control.close());
     const localAddress = `unix:${join(options.runDir, controlSocket)}`;

@@ -50,7 +50,9 @@ export async function explained(failure: unknown, flags: MemberFlags): Promise<u
   if (
     !problem ||
     !isFabricError(failure) ||
-    !["etcd-no-quorum", "etcd-replaced", "etcd-removed", "etcd-data-lost"].includes(problem.code)
+    !["etcd-no-quorum", "servers-moved", "etcd-replaced", "etcd-removed", "etcd-data-lost"].includes(
+      problem.code,
+    )
   )
     return failure;
   const code = failure.code === "REGISTRY_PERMISSION_DENIED" ? "API_NO_SERVER" : failure.code;

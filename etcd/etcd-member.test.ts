@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
 import { parseIp } from "../base/addr/index.ts";
 import { systemClock } from "../base/clock/index.ts";
+import { argumentsOf } from "../base/process/index.ts";
 import { hasReplaced, type Store } from "../store/index.ts";
 import { EtcdMembers } from "../test/lab/etcd-members.ts";
 import { EtcdMember, etcdPhase, etcdPorts, findEtcd, type Invitation, purgeEtcd } from "./index.ts";
@@ -311,6 +312,19 @@ describe("members of etcd that join, leave and fail", () => {
       const fix = expect.stringContaining("--force --gone s1 s3` on s2");
       await until(() => expect(lab.server(2).problems()).toMatchObject([{ code: "etcd-no-quorum", fix }]));
       expect(await lab.force(2, ["s1", "s3"])).toBe("forced");
+    });
+
+    test("a member corrects the client address that a copy has published", async () => {
+      await using lab = new EtcdMembers(21, { limits: { misdirectedMs: 1000 } });
+      await lab.three();
+      const [program = "", ...flags] = argumentsOf(lab.pid(2) ?? 0);
+      await lab.lose(2);
+      const published = async () => (await lab.server(1).members()).members[1]?.address;
+      spawn(program, [...flags, "--advertise-client-urls=https://127.0.21.22:8504"], { stdio: "ignore" });
+      await until(async () => expect(await published()).toBe("127.0.21.22"));
+      await lab.open(2);
+      await until(async () => expect(await published()).toBe("127.0.21.2"));
+      await lab.settled(1, "s1 s2 s3");
     });
 
     test("a full database is compacted and defragmented, and takes writes again", async () => {

@@ -20,7 +20,7 @@ import type { Clock } from "../base/clock/index.ts";
 import { FabricError } from "../base/errors/index.ts";
 import { argumentsOf, findProcess, sendSignal } from "../base/process/index.ts";
 import { parseJson } from "../base/text/index.ts";
-import { assertPortsFree, clientUrl, peerUrl } from "./addresses.ts";
+import { addressIn, assertPortsFree, clientUrl, peerUrl } from "./addresses.ts";
 import type { MemberLimits } from "./limits.ts";
 import { type KnownMember, type MemberDirectory, type TlsFiles, textOf } from "./member-directory.ts";
 import { etcdEnvironment } from "./program.ts";
@@ -65,8 +65,11 @@ export class EtcdProcess {
     return this.#has(this.#marker) ? this.#pid : undefined;
   }
 
-  listensOn(address: Ip): boolean {
-    return this.#has(`--listen-peer-urls=${peerUrl(address)}`);
+  /** The address on which the running etcd listens. */
+  get address(): Ip | undefined {
+    const flag = "--listen-peer-urls=";
+    const found = argumentsOf(this.pid ?? 0).find((each) => each.startsWith(flag));
+    return found === undefined ? undefined : addressIn(found.slice(flag.length));
   }
 
   /** The proxy with which the running etcd was started. */

@@ -7,8 +7,10 @@ import type { Clock } from "../base/clock/index.ts";
 import { FabricError } from "../base/errors/index.ts";
 import type { Problem } from "../base/problems/index.ts";
 import { loadEtcdAdmin } from "../store/index.ts";
+import { movedAway } from "./address-problems.ts";
 import { ClusterClient, refused } from "./cluster-client.ts";
 import { type ClusterView, labelOf } from "./cluster-view.ts";
+import { EtcdProcess } from "./etcd-process.ts";
 import { assertConfirmed, membersToConfirm } from "./forced-cluster.ts";
 import { memberLimits } from "./limits.ts";
 import { MemberDirectory, type MemberRecord, textOf } from "./member-directory.ts";
@@ -66,6 +68,9 @@ export class InspectedMember {
     const record = this.#record;
     const final = recordProblem(record, record.phase === "member" && !this.#directory.hasData);
     if (final) return [final];
+    const { address } = new EtcdProcess(this.#directory, this.#clock, memberLimits);
+    const moved = address && movedAway(this.view, record.id, address);
+    if (moved) return [moved];
     // A command has one view. Only the server can have left evidence of a lasting loss.
     return clusterProblems(this.view, record, {
       down: new Set(this.view.members.map(({ id }) => id)),

@@ -42,6 +42,8 @@ export const memberLimits = {
   joinMs: 300_000,
   /** Time for which `heddle recover quorum` waits for the server. */
   forceMs: 120_000,
+  /** Time for which `heddle recover addresses` waits for a member at an address. */
+  findMs: 8000,
   /** History that etcd keeps at least, for watches that resume and for reads of several pages. */
   historyMinutes: 5,
   /** Size of the database at which etcd refuses writes. A restore keeps the old data, a staged copy and the new data. */

@@ -7,6 +7,7 @@
 import { randomUUID } from "node:crypto";
 import type { Ip } from "../base/addr/index.ts";
 import { backoffMs, type Clock } from "../base/clock/index.ts";
+import { sendSignal } from "../base/process/index.ts";
 import { loadEtcdAdmin } from "../store/index.ts";
 import { etcdPorts } from "./addresses.ts";
 import { hasReplaced } from "./certificates.ts";
@@ -204,7 +205,7 @@ export class LocalMember {
     const { clock, limits, directory } = this.options;
     if (directory.moves.length === 0) this.#closeProxy();
     else this.#proxy ??= await PeerProxy.open(() => this.#routes());
-    const isRunning = this.process.listensOn(this.#address);
+    const isRunning = this.process.address === this.#address;
     if (isRunning && this.process.proxy === this.#proxy?.url) return;
     // An etcd that has waited for its peers has not failed.
     if (isRunning) this.#starts = this.#nextStartMs = 0;
@@ -220,6 +221,9 @@ export class LocalMember {
   /** A running etcd ends only when the next one has a program. @throws ETCD_PROGRAM_UNFIT, ETCD_CANNOT_LISTEN */
   async restart(flags: readonly string[] = []): Promise<void> {
     const { path: program } = await this.program();
+    // On an address that is gone, etcd would wait for its connections until it is killed anyway.
+    const { pid } = this.process;
+    if (pid !== undefined && this.process.address !== this.#address) sendSignal(pid, "SIGKILL");
     await this.process.stop();
     await this.certify();
     const { name, id, members } = this.#record;

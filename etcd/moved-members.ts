@@ -22,11 +22,15 @@ export async function announceMoves(
   const record = directory.read();
   if (record?.phase !== "member")
     throw directory.unfit(action, "there is no member", "run this on a server, or give its --data-dir");
-  const tls = { ca: record.authority.certificate, cert: textOf(directory.tls.certFile), key: record.key };
+  const findEndMs = clock.monotonicMs() + memberLimits.findMs;
   const find = async (to: Ip): Promise<Move> => {
-    const answer = await askPeer(to, tls, memberLimits.probeMs);
-    const member = answer?.members.find(({ name }) => name === answer.name);
-    if (member) return { name: member.name, from: member.peerAddress, to };
+    // Either server may be just about to follow its address, and renews its certificate then.
+    for (; clock.monotonicMs() < findEndMs; await clock.sleep(memberLimits.retryMs)) {
+      const tls = { ca: record.authority.certificate, cert: textOf(directory.tls.certFile), key: record.key };
+      const answer = await askPeer(to, tls, memberLimits.probeMs);
+      const member = answer?.members.find(({ name }) => name === answer.name);
+      if (member) return { name: member.name, from: member.peerAddress, to };
+    }
     throw refused(
       action,
       `no server of this fabric answers on TCP port ${etcdPorts.peer} of ${to}; check the address, the firewall, and that Heddle runs on both machines`,

@@ -43,15 +43,17 @@ export function defineRecover(program: Command): void {
     running(
       define(
         recover,
-        "addresses <address...>",
+        "addresses",
         "tell this server the new addresses of the other servers, after all have moved at once; run it as root",
         "heddle recover addresses 198.51.100.2 198.51.100.3",
       ),
     ),
     "only its directories are used",
-  ).action(async (addresses, options) =>
-    (await import("../commands/recover-machine.ts")).recoverAddresses(addresses, options),
-  );
+  )
+    .argument("<address...>", "the new IP address of each other server")
+    .action(async (addresses, options) =>
+      (await import("../commands/recover-machine.ts")).recoverAddresses(addresses, options),
+    );
   configurable(
     running(
       define(

@@ -71,6 +71,6 @@ export const addressPart = serverPart({
     const own = await openHostAddress({ dataDir, role: "server", grpc, servers }, log);
     teardown.add("address", own.close);
     own.underlay.follow();
-    return { value: new ServerAddress(options, own.underlay) };
+    return { value: new ServerAddress(options, own.underlay), start: () => own.underlay.remember() };
   },
 });

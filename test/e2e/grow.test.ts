@@ -198,9 +198,9 @@ test("a first server that is killed during its move continues, and the waiting s
   await ready(joining);
   expect(String(await fabric.api(joiner).kvGet("before"))).toBe("1");
 
-  // The only voter has the store, which a purge keeps.
+  // A purge keeps the data of every member.
   const purge = (host: Host) => host.runAsync(host.heddle("down", "--purge", "--data-dir", host.dataDir));
   await Promise.all([purge(joiner), purge(spare)]);
   expect([joiner, spare].map((host) => fabric.etcdPid(host))).toEqual([undefined, undefined]);
-  expect([joiner, spare].map(({ dataDir }) => existsSync(join(dataDir, "etcd")))).toEqual([false, true]);
+  expect([joiner, spare].map(({ dataDir }) => existsSync(join(dataDir, "etcd")))).toEqual([true, true]);
 }, 60_000);

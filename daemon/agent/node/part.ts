@@ -18,7 +18,7 @@ export const underlayPart = agentPart({
     const servers = options.cluster ? [] : hostsOf(options.servers);
     const underlay = options.underlay ?? (await NodeUnderlay.open({ ...options, servers, kernel, clock }));
     if (!options.underlay) teardown.add("underlay", () => underlay.close());
-    underlay.follow();
+    underlay.remember();
     const isAlone = options.servers.every(isSocket);
     return { value: underlay, status: () => [underlay.component(isAlone)] };
   },

@@ -53,6 +53,7 @@ async function start(
   following = underlay;
   const notified: string[] = [];
   underlay.onChange((addresses) => notified.push(addresses.join()));
+  underlay.remember();
   underlay.follow();
   await clock.advance(1000);
   return {

@@ -56,6 +56,7 @@ export class NodeUnderlay {
   #servers: FabricHosts;
   #record: AddressRecord;
   #written: string;
+  #isRemembering = false;
   #addresses: Underlay = [loopback];
   /** All addresses of the host. */
   #present: readonly Ip[] = [];
@@ -97,7 +98,8 @@ export class NodeUnderlay {
     });
     this.#options = options;
     const record = dataDir === undefined ? noRecord : readAddressRecord(dataDir, role);
-    this.#written = JSON.stringify(record);
+    // A record that is missing must be written even without an address, or the node would count as one of an earlier release.
+    this.#written = record.addresses.length === 0 ? "" : JSON.stringify(record);
     this.#record = servers.length > 0 ? { ...record, servers } : record;
     this.#servers = new FabricHosts(this.#record.servers);
     const [first, ...others] = this.#record.addresses;
@@ -129,6 +131,21 @@ export class NodeUnderlay {
       for await (const _ of events) this.#runner.requestIn(Math.max(settleMs, this.#churn?.delayMs ?? 0));
     })();
     this.#runner.requestIn(0);
+  }
+
+  /** Records the addresses, now and after each change. A start that may still be refused does not call it. Never throws. */
+  remember(): void {
+    const { dataDir, role = "node", log } = this.#options;
+    const text = JSON.stringify(this.#record);
+    this.#isRemembering = true;
+    if (dataDir === undefined || text === this.#written) return;
+    // One attempt per change, because a full disk would fail at every event.
+    this.#written = text;
+    try {
+      writeAddressRecord(dataDir, role, this.#record);
+    } catch (error) {
+      log.warn({ error }, "record the address of this host; the next start may choose another");
+    }
   }
 
   /** Replaces the servers, and resolves when the addresses lead to them. The last server of a fabric keeps its link. */
@@ -163,7 +180,7 @@ export class NodeUnderlay {
   }
 
   async #poll(): Promise<void> {
-    const { dataDir, role = "node", log } = this.#options;
+    const { log } = this.#options;
     void this.#servers.resolve().then((isNew) => isNew && this.#runner.requestIn(0));
     const from = this.#addresses;
     await this.#look();
@@ -171,11 +188,7 @@ export class NodeUnderlay {
       log.info({ from, to: this.#addresses }, "the address of this host changed; notifying the other nodes");
       this.#listeners.notify(this.#addresses);
     }
-    const text = JSON.stringify(this.#record);
-    if (dataDir === undefined || text === this.#written) return;
-    // One attempt per change, because a full disk would fail at every event.
-    this.#written = text;
-    writeAddressRecord(dataDir, role, this.#record);
+    if (this.#isRemembering) this.remember();
   }
 
   async #look(): Promise<void> {

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { systemClock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { etcdPhase, InspectedMember, isOnlyVoter, purgeEtcd, stopEtcd } from "../../../etcd/index.ts";
+import { copiedMachine, isCopied } from "../../process/machine.ts";
 import { joinRecordPath, memberDirectory, writeJoinRecord } from "./join-record.ts";
 
 export interface PurgeRequest {
@@ -13,11 +14,13 @@ export interface PurgeRequest {
   readonly isDryRun: boolean;
 }
 
-/** Asks the members. @throws ETCD_CHANGE_REFUSED if this server votes and other servers answer */
+/** Asks the members. @throws ETCD_CHANGE_REFUSED or DAEMON_MACHINE_COPIED if this server votes and other servers answer */
 export async function assertMayDeleteMember(dataDir: string): Promise<void> {
   const member = await inspect(dataDir);
   const others = member?.role === "voter" ? member.answeringOthers : [];
   if (others.length === 0) return;
+  // The member that votes is the original's.
+  if (isCopied(dataDir)) throw copiedMachine(dataDir);
   const fix = member?.view.hasQuorum
     ? "run `heddle server leave` first"
     : "first repair the quorum, as `heddle server ls` advises, and run `heddle server leave`";

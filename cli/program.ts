@@ -63,7 +63,7 @@ const groups: Readonly<Record<string, readonly Definition[]>> = {
 const definitions = Object.values(groups).flat();
 
 /** Commands whose definition is not named after them. */
-const sharedDefinitions: readonly (readonly [readonly string[], typeof definitions])[] = [
+const sharedDefinitions: readonly (readonly [readonly string[], readonly Definition[]])[] = [
   [processCommands, processDefinitions],
   [["init", "join"], [defineSetup]],
   [["plan", "apply", "set"], [defineDeclaration]],

@@ -26,6 +26,8 @@ export interface ClusterView {
   readonly lossesSurvived: number;
   /** etcd's names, such as `NOSPACE`. */
   readonly alarms: readonly string[];
+  /** Names the members whose version should be replaced. Only the last view of a running server has it. */
+  readonly advice?: string | undefined;
 }
 
 export const isUp = ({ state }: MemberView) => state === "answering";

@@ -9,4 +9,4 @@ export { memberLimits } from "./limits.ts";
 export type { Invitation } from "./member-directory.ts";
 export { checkEtcdHost, etcdPhase, isOnlyVoter, purgeEtcd, stopEtcd } from "./member-host.ts";
 export { announceMoves } from "./moved-members.ts";
-export { findEtcd, packagedEtcd } from "./program.ts";
+export { findEtcd, packagedEtcd, packagedPrograms } from "./program.ts";

@@ -54,6 +54,8 @@ export const memberLimits = {
   unusedBytesMax: 64 * 1024 ** 2,
   /** Time for one compaction, defragmentation or restart, and the minimum interval between them. */
   careMs: 60_000,
+  /** Time for which the oldest version of the members must last before an upgrade, so that etcd has adopted it as the cluster's. */
+  versionSettleMs: 10_000,
   /** Size at which etcd's log is rotated. */
   logBytesMax: 4 * 1024 ** 2,
 } as const;

@@ -19,6 +19,7 @@ import type { KnownMember, MemberDirectory, MemberRecord } from "./member-direct
 import { askPeer, type PeerAnswer } from "./peer-port.ts";
 import { PeerProxy } from "./peer-proxy.ts";
 import { type EtcdProgram, findEtcd } from "./program.ts";
+import { versionAdvice } from "./version-advice.ts";
 
 export interface LocalOptions {
   readonly directory: MemberDirectory;
@@ -181,7 +182,7 @@ export class LocalMember {
   /** Returns a new view, and records its members. */
   async observe(): Promise<ClusterView> {
     const view = await this.look();
-    this.#view = view;
+    this.#view = { ...view, advice: versionAdvice(view) };
     if (view.members.some((member) => member.id === this.#record.id && member.version !== undefined)) {
       this.#starts = 0;
       this.#nextStartMs = 0;

@@ -1,6 +1,7 @@
 /**
  * Chooses the etcd program: that of the package `heddle-etcd`, or else the one in PATH. etcd upgrades its data by one
- * minor version at a time and never downgrades it, so a program that does not fit the cluster is passed over.
+ * minor version at a time and never downgrades it, so a program that does not fit the cluster is passed over. The package
+ * therefore also has etcd 3.5, which a cluster of 3.4 runs until all its members do.
  */
 
 import { execFile } from "node:child_process";
@@ -11,6 +12,8 @@ import { FabricError } from "../base/errors/index.ts";
 import { compareVersions } from "../base/text/index.ts";
 
 export const packagedEtcd = "/usr/lib/heddle/etcd";
+/** The newest first. */
+export const packagedPrograms: readonly string[] = [packagedEtcd, `${packagedEtcd}-3.5`];
 
 export interface EtcdProgram {
   readonly path: string;
@@ -62,7 +65,8 @@ export async function findEtcd(
 
 /**
  * Returns how to install etcd on the system that this text of os-release(5) describes. heddle-etcd is in no repository, so the
- * command names its file. Debian 11 and Ubuntu 22.04 have only etcd 3.3, and Red Hat Enterprise Linux has none.
+ * command names its file. The etcd of Debian 12 and Ubuntu 24.04 has a known fault (version-advice.ts), and Red Hat
+ * Enterprise Linux has none.
  */
 export function installAdvice(osRelease: string): string {
   const field = (name: string) => new RegExp(`^${name}=["']?([^"'\\n]*)`, "m").exec(osRelease)?.[1];
@@ -73,7 +77,7 @@ export function installAdvice(osRelease: string): string {
   const run = (own: string, other: string | false) =>
     `run \`${own}\` with the package from Heddle's release${other ? `, or \`${other}\`` : ""}`;
   if (/debian|ubuntu/.test(family)) {
-    const hasEtcd = (id === "debian" && release >= 12) || (id === "ubuntu" && release >= 24);
+    const hasEtcd = (id === "debian" && release >= 13) || (id === "ubuntu" && release >= 25);
     return run("apt install ./heddle-etcd_*.deb", hasEtcd && "apt install etcd-server");
   }
   if (/fedora|rhel|centos/.test(family))
@@ -91,7 +95,7 @@ function osRelease(): string {
 
 function usualPaths(): readonly string[] {
   const folders = (process.env["PATH"] ?? "").split(":").filter((folder) => folder.startsWith("/"));
-  return [packagedEtcd, ...folders.map((folder) => join(folder, "etcd"))];
+  return [...packagedPrograms, ...folders.map((folder) => join(folder, "etcd"))];
 }
 
 function minorOf(version: string): number {

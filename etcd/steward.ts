@@ -76,7 +76,9 @@ export class Steward {
     const diverged = seemDiverged(view.members) ? "diverged" : undefined;
     this.isDiverged = this.#conditions.hasLasted("diverged", diverged, limits.divergedMs);
     if (local.isAddressMissing) return { kind: "none" };
-    const self = { ...local.record, address, installed: this.installed, moves: directory.moves };
+    const isSettled = this.#conditions.hasLasted("version", local.record.version, limits.versionSettleMs);
+    const installed = isSettled ? this.installed : undefined;
+    const self = { ...local.record, address, installed, moves: directory.moves };
     const own = view.members.find((member) => member.id === id);
     if (self.moves.length > 0 && view.hasQuorum && own && !addressStep(view, own, self)) directory.moves = [];
     return this.take(view, (current) => stewardStep(current, self, this.#overdue(current), limits));

@@ -1,5 +1,5 @@
 /**
- * Builds the package heddle-etcd, which has the program that servers run for a replicated store, and its licences. It has
+ * Builds the package heddle-etcd, which has the programs that servers run for a replicated store, and their licences. It has
  * no unit, script or file in PATH, so it changes nothing by itself and can be installed beside the distribution's etcd.
  */
 import {
@@ -12,9 +12,9 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { makeDirectory } from "../base/files/index.ts";
-import { packagedEtcd } from "../etcd/index.ts";
+import { packagedPrograms } from "../etcd/index.ts";
 import manifest from "../package.json" with { type: "json" };
 import type { Architecture } from "./architecture.ts";
 import { type PackageOptions, packDebian, sizeKiB, versionOf } from "./debian.ts";
@@ -24,7 +24,8 @@ import { runTool } from "./run-tool.ts";
 const module = join(import.meta.dirname, "etcd");
 const summary = "etcd for the replicated store of Heddle";
 const description = `Heddle's servers start, secure and repair an etcd when a fabric has several of
-them. This package contains that program. It brings no service of its own.`;
+them. This package contains that program, and etcd 3.5 for the upgrade from 3.4.
+It brings no service of its own.`;
 /** Heddle's version is the revision, so that a build with a later Go or dependency is an upgrade too. */
 const revision = versionOf(manifest.version);
 
@@ -35,9 +36,14 @@ export function pinnedEtcd(): string {
   return version;
 }
 
-/** Writes `etcd` and `copyright` into the directory. Takes minutes, unless Go has cached an earlier run. */
+/** Returns the arguments of `sh` that `compileEtcd` runs. */
+export function etcdBuildCommand(directory: string, goArchitecture: string): readonly string[] {
+  return [join(module, "build"), directory, goArchitecture, "3.5"];
+}
+
+/** Writes the programs and `copyright` into the directory. Takes minutes, unless Go has cached an earlier run. */
 export function compileEtcd(directory: string, architecture: Architecture): void {
-  runTool("sh", [join(module, "build"), directory, architecture.debian], "dash");
+  runTool("sh", etcdBuildCommand(directory, architecture.debian), "dash");
 }
 
 /** Returns the file. `compiled` is a directory of `compileEtcd`. */
@@ -97,7 +103,7 @@ function withPayload(compiled: string, pack: (payload: string) => string): strin
     chmodSync(file, mode);
   };
   try {
-    install("etcd", packagedEtcd, 0o755);
+    for (const path of packagedPrograms) install(basename(path), path, 0o755);
     install("copyright", "usr/share/doc/heddle-etcd/copyright", 0o644);
     // Undoes the umask.
     runTool("chmod", ["-R", "go+rX", payload], "coreutils");

@@ -285,6 +285,7 @@ const plan: Plan = {
     [160, "test/packages/debian.test.ts"],
   ],
   share3: [
+    [60, "test/long/etcd-upgrade.test.ts"],
     [135, "test/e2e/clouds.test.ts"],
     [7, "test/e2e/fast-path-older-kernel.test.ts"],
     [154, "test/e2e/recovery.test.ts", "timed"],

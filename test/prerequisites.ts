@@ -3,6 +3,7 @@
  * these entries (`test/own-namespace.ts`), so a need that is missed here fails on every machine.
  */
 import type { CacheEntry } from "./lab/cache.ts";
+import { compiledEtcd } from "./lab/compiled-etcd.ts";
 import { containerDebian, manualDebian, minimalDebian } from "./lab/debian-root.ts";
 import { condaPrograms } from "./lab/programs.ts";
 import { builtRelease, earlierReleases, previous } from "./lab/releases.ts";
@@ -10,12 +11,13 @@ import { hostPackages } from "./lab/root/build.ts";
 import type { TestFile } from "./test-files.ts";
 
 /** These modules name entries without using them. */
-const defining = /^test\/(?:lab\/(?:debian-root|programs|releases)|prerequisites)\.ts$/;
+const defining = /^test\/(?:lab\/(?:compiled-etcd|debian-root|programs|releases)|prerequisites)\.ts$/;
 
 const uses: readonly (readonly [use: RegExp, entries: () => CacheEntry | CacheEntry[]])[] = [
   [/\bmanualDebian\b/, () => manualDebian],
   [/\bcontainerDebian\b/, () => containerDebian],
   [/\bminimalDebian\b/, () => minimalDebian],
+  [/\bcompiledEtcd\b/, () => compiledEtcd],
   [/\bprograms\(/, condaPrograms],
   [/\baddHost\(.*\broot: true\b/, hostPackages],
   [/\bprevious\b[^;]* from "[./a-z]*\/releases\.ts"/, () => builtRelease(previous)],

@@ -61,6 +61,7 @@ const store = z.strictObject({
       }),
     )
     .describe("As the responding server sees them; empty for an embedded store."),
+  advice: z.string().exactOptional().describe("Names the members whose version of etcd should be replaced."),
 });
 
 const node = z.strictObject({

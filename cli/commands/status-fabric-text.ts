@@ -123,13 +123,14 @@ function backupsText(backups: NonNullable<FabricStatus["backups"]>, nowMs: numbe
   return `last good one ${ago(nowMs - last.goodAtMs)}, on ${last.server}: ${last.file}`;
 }
 
-function storeText({ engine, members }: FabricStatus["store"]): string {
+function storeText({ engine, members, advice }: FabricStatus["store"]): string {
   if (members.length === 0) return engine;
   const answering = members.filter(({ state }) => state === "answering");
   const others = members
     .filter(({ state }) => state !== "answering")
     .map(({ address, state }) => `${address} ${state}`);
-  return `${engine}, ${answering.length} of ${count(members.length, "member")}${others.length > 0 ? `; ${someOf(others)}` : ""}`;
+  const counted = `${engine}, ${answering.length} of ${count(members.length, "member")}`;
+  return [counted, others.length > 0 && someOf(others), advice].filter(Boolean).join("; ");
 }
 
 function serversText(servers: FabricStatus["servers"]): string {

@@ -36,6 +36,11 @@ test("three servers vote, all four machines are nodes under their host names, an
   for (const host of cluster.hosts) await expect.poll(() => problemsAt(host), { interval: 500 }).toEqual([]);
 });
 
+test("both kinds of status name the known fault of Debian's etcd", () => {
+  for (const flags of [[], ["--fabric"]])
+    expect(s2.run(s2.heddle("status", ...flags))).toMatch(/etcd 3\.4\.\d+ on s1, s2, s3 can end TTLs early/);
+});
+
 test("without a token, only root on a server may change the fabric", () => {
   for (const host of cluster.hosts) {
     expect(host.run(["curl", "-s", "-XPUT", "127.0.0.1:8500/v1/kv/a"]), host.name).toContain("denied");

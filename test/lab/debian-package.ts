@@ -5,6 +5,7 @@
 import { copyFileSync, mkdtempSync, readdirSync, renameSync } from "node:fs";
 import { basename, join } from "node:path";
 import { inject } from "vitest";
+import { packagedPrograms } from "../../etcd/index.ts";
 import { type Architecture, architectures } from "../../packaging/architecture.ts";
 import { buildDebian } from "../../packaging/debian.ts";
 import type { buildEtcdDebian } from "../../packaging/etcd-package.ts";
@@ -32,7 +33,8 @@ export async function findOrBuildPackage(folder: string): Promise<string> {
 /** Builds heddle-etcd around the etcd of this machine, because compiling the pinned release takes minutes. Returns the file. */
 export function etcdPackage(build: typeof buildEtcdDebian, output: string): string {
   const compiled = mkdtempSync(join(output, "compiled-"));
-  copyFileSync(run(["sh", "-c", "command -v etcd"]).trim(), join(compiled, "etcd"));
+  const etcd = run(["sh", "-c", "command -v etcd"]).trim();
+  for (const path of packagedPrograms) copyFileSync(etcd, join(compiled, basename(path)));
   copyFileSync(join(projectRoot, "LICENSE"), join(compiled, "copyright"));
   return build(compiled, ownArchitecture(), { output, fast: true });
 }

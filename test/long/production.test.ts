@@ -17,6 +17,7 @@ const likeTheLaboratory: Interlude = async (machine) => {
   const drawn = { "default-pool": expect.anything() };
   expect(settingsOf(machine("s1"))).toEqual({ ...productionSettings.firstServer, ...drawn });
   expect(settingsOf(machine("s2"))).toEqual(productionSettings.furtherServer);
+  expect(machine("s1").sh("command -v etcd || true")).toBe("");
 };
 
 /** Leaves three servers, as it has found them. */
@@ -63,11 +64,12 @@ const packageAndUnits: Interlude = async (machine) => {
 
 /** No other etcd is at hand, so a copy with the next patch number stands in for the program of a newer package. */
 const installNewerEtcd = String.raw`
-old=$(etcd --version | sed -n 's/^etcd Version: //p')
+etcd=/usr/lib/heddle/etcd
+old=$($etcd --version | sed -n 's/^etcd Version: //p')
 new=$(echo $old | awk -F. -v OFS=. '{ $3++; print }')
-perl -0777 -pe "s/\Q$old\E/$new/g" /usr/bin/etcd >/usr/bin/etcd.new
-chmod +x /usr/bin/etcd.new
-mv /usr/bin/etcd.new /usr/bin/etcd
+perl -0777 -pe "s/\Q$old\E/$new/g" $etcd >$etcd.new
+chmod +x $etcd.new
+mv $etcd.new $etcd
 echo $new`;
 
 /** The lookups of 10 s, for the step at which the page announces a gap. */

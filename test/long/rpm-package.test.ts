@@ -36,11 +36,12 @@ test("its scripts are shell, and start no service", () => {
   expect(scripts).not.toMatch(/^ *systemctl .*\b(start|enable)\b/m);
 });
 
-test("heddle-etcd has only the program and its licences, and no script", () => {
+test("heddle-etcd has only the programs and their licences, and no script", () => {
   const etcd = etcdPackage(buildEtcdRpm, directory);
   expect(run(["rpm", "-qp", "--queryformat", "[%{FILEMODES:perms} %{FILENAMES}\n]", etcd])).toBe(
     `drwxr-xr-x /usr/lib/heddle
 -rwxr-xr-x /usr/lib/heddle/etcd
+-rwxr-xr-x /usr/lib/heddle/etcd-3.5
 drwxr-xr-x /usr/share/doc/heddle-etcd
 -rw-r--r-- /usr/share/doc/heddle-etcd/copyright
 `,

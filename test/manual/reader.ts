@@ -1,12 +1,14 @@
 /**
  * Follows a page of the manual word for word, as root on new Debian machines with systemd. A machine has what the pages
- * ask of their reader: Heddle's package in the home folder, SSH access to the other machines, and Docker if required.
+ * ask of their reader: Heddle's packages in the home folder, SSH access to the other machines, and Docker if required.
  * The lab's router stands in for the Internet of a page that names `api.example.org`.
  */
-import { copyFileSync, readFileSync } from "node:fs";
+import { copyFileSync, mkdtempSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
+import { inject } from "vitest";
+import { buildEtcdDebian } from "../../packaging/etcd-package.ts";
 import { waitFor } from "../lab/command.ts";
-import { debianPackage } from "../lab/debian-package.ts";
+import { debianPackage, etcdPackage } from "../lab/debian-package.ts";
 import { manualDebian } from "../lab/debian-root.ts";
 import { Lab } from "../lab/lab.ts";
 import { OutsideNames } from "../lab/outside-names.ts";
@@ -49,6 +51,7 @@ const onTerminal = 'ln -sf pts/ptmx /dev/ptmx; script --quiet --return --command
 const commandMaxMs = 200_000;
 
 export class Reader {
+  #etcdPackage: string | undefined;
   /**
    * Gives the hosts the addresses 10.77.1.10, 10.77.1.11 and so on. Each further page continues on the same machines.
    * @throws at the first step that differs from its page
@@ -105,7 +108,9 @@ export class Reader {
     machine.write("etc/docker/daemon.json", JSON.stringify({ "storage-driver": "vfs" }));
     machine.write("etc/resolv.conf", `nameserver ${machine.host.address.replace(/\d+$/, "1")}\n`);
     const [, file] = await Promise.all([machine.boot(), debianPackage()]);
-    copyFileSync(file, join(machine.root, "root", basename(file)));
+    this.#etcdPackage ??= etcdPackage(buildEtcdDebian, mkdtempSync(join(inject("runFolder"), "etcd-")));
+    for (const each of [file, this.#etcdPackage])
+      copyFileSync(each, join(machine.root, "root", basename(each)));
   }
 }
 

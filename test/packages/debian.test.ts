@@ -143,12 +143,16 @@ test("a purge right after the last container's removal leaves no file, route, ru
   debian.run(["sh", "-c", `kill ${holder}`]);
 });
 
-test("heddle-etcd brings only the program and its licences", () => {
+test("heddle-etcd brings only the programs and their licences", () => {
   etcdPackage(buildEtcdDebian, inMachine("srv"));
   const before = new Set(filesOf(debian.root));
   debian.run(["sh", "-c", "cd /srv && apt install ./heddle-etcd_*.deb"]);
   const added = filesOf(debian.root).filter((path) => !before.has(path) && !/heddle(-etcd)?$/.test(path));
-  expect(added).toEqual(["/usr/lib/heddle/etcd", "/usr/share/doc/heddle-etcd/copyright"]);
+  expect(added).toEqual([
+    "/usr/lib/heddle/etcd",
+    "/usr/lib/heddle/etcd-3.5",
+    "/usr/share/doc/heddle-etcd/copyright",
+  ]);
   expect(debian.run(["/usr/lib/heddle/etcd", "--version"])).toContain("etcd Version");
   apt("purge", "heddle-etcd");
   expect(filesOf(debian.root)).toEqual([...before]);
@@ -184,7 +188,7 @@ test("init continues after it was killed, and then has nothing more to change", 
   for (const path of ["kv/a", "acl/bootstrap"])
     expect(host.run(["curl", "-si", "-XPUT", `http://127.0.0.1:8500/v1/${path}`])).toMatch(/^HTTP\S+ 403/);
   expect(refusal("token", "create", "--role", "server")).toMatch(
-    /not installed; .*`apt install etcd-server`/,
+    /not installed; .*`apt install \.\/heddle-etcd_\*\.deb`/,
   );
   expect(refusal("join", first.join)).toMatch(/set up by `heddle init`; .*`apt purge heddle`/);
 });

@@ -86,7 +86,8 @@ function rowsOf(member: EtcdMember): ComponentStatus[] {
     view.lossesSurvived > 0
       ? `survives the loss of ${count(view.lossesSurvived, "server")}`
       : "three servers would survive the loss of one";
-  return [{ name: "etcd", state: "ok", summary: `${roles.join(" and ")}; ${survives}`, details }];
+  const summary = [roles.join(" and "), survives, view.advice].filter(Boolean).join("; ");
+  return [{ name: "etcd", state: "ok", summary, details }];
 }
 
 function metricsOf(member: EtcdMember, cluster: ServerCluster): Metric[] {

@@ -44,6 +44,7 @@ export const serverWatchPart = serverPart({
       get isReplicated() {
         return replication.member !== undefined;
       },
+      storeAdvice: () => replication.member?.lastView?.advice,
       registry,
       roster,
       reports,

@@ -29,6 +29,8 @@ export interface ServerWatchOptions {
   readonly engine: string;
   /** True if the servers run the etcd themselves. */
   readonly isReplicated?: boolean;
+  /** Returns a recommended change of the store that is no problem. */
+  readonly storeAdvice?: () => string | undefined;
   readonly registry: Pick<RegistryReads, "nodes" | "liveness" | "servers" | "contact">;
   readonly roster: ServerRoster;
   readonly reports: Pick<NodeReports, "share">;
@@ -81,7 +83,8 @@ export class ServerWatch {
     const isDegraded = members.some(isLost) || (!isReplicated && isPair(members));
     const whileFollowing = isDegraded ? "degraded" : "ok";
     const state = registry.contact().following ? whileFollowing : "lost";
-    return { engine, state, members, ...(isReplicated && { isReplicated }) };
+    const advice = this.#options.storeAdvice?.();
+    return { engine, state, members, ...(isReplicated && { isReplicated }), ...(advice && { advice }) };
   }
 
   /** The row `redundancy`; undefined with an embedded store, which has none to lose. */

@@ -50,6 +50,8 @@ export interface ControlState {
   /** Reason for the missing connection. */
   readonly error: FabricError | undefined;
   readonly views: number;
+  /** The maximum of calls, while the agent refuses further watchers. */
+  readonly reachedCallsMax?: number | undefined;
 }
 
 export interface ControlClientOptions {

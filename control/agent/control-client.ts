@@ -148,6 +148,7 @@ export class ControlClient {
       serverReport: this.#serverReport,
       error: this.#error,
       views: this.#views.size,
+      reachedCallsMax: this.#calls.reachedLimit,
     };
   }
 

@@ -24,10 +24,19 @@ export class OpenCalls {
     return this.#writes + this.#streams() === 0;
   }
 
+  /** The limit of watchers, while it is reached. */
+  get reachedLimit(): number | undefined {
+    return this.#open < this.#limits.callsMax ? undefined : this.#limits.callsMax;
+  }
+
+  get #open(): number {
+    return this.#reads + this.#writes + this.#streams();
+  }
+
   /** Watchers leave a reserve, so that sessions are renewed and containers get addresses. @throws CONTROL_LIMIT */
   assertRoom(action: string, request: object): void {
     const { callsMax, callsReserved } = this.#limits;
-    const open = this.#reads + this.#writes + this.#streams();
+    const open = this.#open;
     if (open < callsMax) return;
     const waits = "target" in request && waitingTarget.test(String(request.target));
     const max = waits ? callsMax : callsMax + callsReserved;

@@ -6,6 +6,12 @@ export const resourceLimits = {
   resourceCheckMs: 1000,
   /** Trial write that ends the report of a full store or journal. */
   trialWriteBytes: 128 * 1024,
+  /** Time within which writes with an unknown outcome count as one incident. */
+  uncertainIncidentMs: 5000,
+  /** Such incidents in a row from which the status reports them. */
+  uncertainIncidentsMin: 4,
+  /** Time without such an incident that ends the row, and the report. */
+  uncertainCalmMs: 30_000,
   /** Free file descriptors that a CNI call or a run of `nft` needs. */
   descriptorsFreeMin: 8,
   /** Time that the status still shows a lack of descriptors after its end. */

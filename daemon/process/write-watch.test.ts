@@ -15,13 +15,32 @@ async function afterFailures(...codes: ("STORE_AMBIGUOUS" | "STORE_UNAVAILABLE" 
   const watch = new WriteWatch(store, { name: "store", clock, log });
   await expect(watch.store.txn({ success: [] })).rejects.toMatchObject({ code: codes[0] });
   await clock.advance(0);
-  return { clock, log, summaries: () => watch.components().map(({ summary }) => summary) };
+  const loseWrite = async () => {
+    txn.mockRejectedValueOnce(new FabricError("STORE_AMBIGUOUS", "lost"));
+    await watch.store.txn({ success: [] }).catch(() => undefined);
+    await clock.advance(0);
+  };
+  return { clock, log, loseWrite, summaries: () => watch.components().map(({ summary }) => summary) };
 }
 
 test("one write with an unknown outcome is no outage if the trial succeeds", async () => {
   const { log, summaries } = await afterFailures("STORE_AMBIGUOUS");
   expect(summaries()).toEqual([]);
   expect([log.error.mock.calls, log.info.mock.calls]).toEqual([[], []]);
+});
+
+test("unknown outcomes are reported while they keep happening, but not those of one incident", async () => {
+  const { clock, loseWrite, summaries } = await afterFailures("STORE_AMBIGUOUS");
+  for (let count = 0; count < 10; count++) await loseWrite();
+  for (let count = 1; count < resourceLimits.uncertainIncidentsMin; count++) {
+    expect(summaries()).toEqual([]);
+    await clock.advance(10_000);
+    await loseWrite();
+  }
+  expect(summaries()).toEqual([expect.stringContaining("keep ending with an unknown outcome")]);
+  await clock.advance(resourceLimits.uncertainCalmMs);
+  await loseWrite();
+  expect(summaries()).toEqual([]);
 });
 
 test.each([

@@ -4,17 +4,24 @@
  * Only a trial write ends the report. Small writes may still fit into a file that cannot grow, and an idle process
  * writes nothing. A healthy store gets no trial writes.
  *
- * etcd loses the writes in flight whenever it loses its leader. So an unknown outcome counts only if a trial fails too.
+ * etcd loses the writes in flight whenever it loses its leader. So an unknown outcome counts only if a trial fails too, or
+ * if it keeps happening, as when the leader changes again and again.
  */
 import { type ComponentStatus, problemRows } from "../../api/index.ts";
 import { type Clock, Runner } from "../../base/clock/index.ts";
 import { type FabricError, isFabricError } from "../../base/errors/index.ts";
-import { problemOfError } from "../../base/problems/index.ts";
+import { type Problem, problemOfError } from "../../base/problems/index.ts";
 import type { Store } from "../../store/index.ts";
 import { resourceLimits } from "./limits.ts";
 import type { Log } from "./log.ts";
 
 const trialKey = "write-trial";
+
+const uncertain: Problem = {
+  code: "writes-uncertain",
+  summary: "writes keep ending with an unknown outcome, although the store takes others",
+  fix: "check the disks of the store's members and the network between them; `heddle server ls` shows the members",
+};
 
 export interface WriteWatchOptions {
   /** Name of the component. */
@@ -31,6 +38,9 @@ export class WriteWatch {
   #failure: FabricError | undefined;
   /** An unknown outcome that waits for its trial. */
   #doubt: FabricError | undefined;
+  /** Incidents with unknown outcomes since the last calm. */
+  #incidents = 0;
+  #incidentAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(store: Store, options: WriteWatchOptions) {
     this.#options = options;
@@ -45,6 +55,7 @@ export class WriteWatch {
     const failed = (error: unknown): never => {
       if (!this.#failure && isFabricError(error, "STORE_AMBIGUOUS")) {
         this.#doubt = error;
+        this.#countIncident();
         this.#trials.request();
       } else if (isOutage(error)) this.#note(error);
       throw error;
@@ -68,8 +79,24 @@ export class WriteWatch {
 
   /** Nothing while the store accepts writes. */
   components(): readonly ComponentStatus[] {
-    if (!this.#failure) return [];
-    return problemRows(this.#options.name, [problemOfError("writes-refused", this.#failure.message)]);
+    const { name } = this.#options;
+    if (this.#failure) return problemRows(name, [problemOfError("writes-refused", this.#failure.message)]);
+    const isRecent = this.#sinceIncidentMs() < resourceLimits.uncertainCalmMs;
+    return problemRows(
+      name,
+      isRecent && this.#incidents >= resourceLimits.uncertainIncidentsMin ? [uncertain] : [],
+    );
+  }
+
+  #sinceIncidentMs(): number {
+    return this.#options.clock.monotonicMs() - this.#incidentAtMs;
+  }
+
+  #countIncident(): void {
+    const sinceMs = this.#sinceIncidentMs();
+    if (sinceMs < resourceLimits.uncertainIncidentMs) return;
+    this.#incidents = sinceMs < resourceLimits.uncertainCalmMs ? this.#incidents + 1 : 1;
+    this.#incidentAtMs = this.#options.clock.monotonicMs();
   }
 
   #note(error: FabricError): void {

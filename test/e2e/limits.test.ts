@@ -51,6 +51,8 @@ function put(path: string, body: string | object = ""): string {
   return curl("-X", "PUT", "--data-binary", `@${file}`, `${url}/${path}`);
 }
 
+const serverStatus = () =>
+  curl("--unix-socket", join(host.runDir, "server.sock"), "http://localhost/v1/heddle/status");
 const kib = (count: number) => "x".repeat(count * 1024);
 const register = (name: string) => put("agent/service/register", { Name: name, Check: { TTL: "1h" } });
 
@@ -87,6 +89,7 @@ test("blocking-queries refuses a second waiting reader", async () => {
   );
   const refused = await waitFor("a refusal", () => readers.find(({ stdout }) => stdout !== "")?.stdout);
   expect(refused).toContain("raise limits.blocking-queries");
+  expect(serverStatus()).toContain("watchers-refused");
 });
 
 test("listeners announce http-idle-timeout and dns-udp-size", () => {
@@ -106,6 +109,7 @@ test("lower limits need a restart, and keep what is stored", async () => {
   }
   for (const each of processes.toReversed()) await each.stop();
   await start(lower);
+  expect(serverStatus()).not.toContain("watchers-refused");
   expect(curl(`${url}/kv/large?raw`)).toBe(kib(1000));
   expect([put("agent/check/pass/service:a"), put("agent/check/pass/service:b")]).toEqual(["", ""]);
   expect(curl(`${url}/agent/checks`).match(/passing/g)).toHaveLength(2);

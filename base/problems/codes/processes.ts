@@ -6,6 +6,8 @@ export const processProblems = {
   "release-lacks-feature": {},
   /** The process recently ran out of file descriptors. */
   "descriptors-exhausted": {},
+  /** An agent or a server has its maximum of watchers, and refuses further blocking queries. */
+  "watchers-refused": {},
   /** The certificate of `--https-cert` ends soon. */
   "https-expiring": {},
   /** A removed file or socket cannot be made again. */

@@ -14,6 +14,8 @@ export const serverProblems = {
   "store-lost": {},
   /** The store, or the journal of an agent, refuses writes, for example on a full disk. */
   "writes-refused": { explainedBy: ["etcd-disk-unusable"] },
+  /** Writes keep ending with an unknown outcome, for example because the leader of the store keeps changing. */
+  "writes-uncertain": { explainedBy: ["etcd-disk-slow"] },
   /** Records of the store cannot be read. */
   "store-damaged": {},
   /** The operator's own etcd or Consul has lost its quorum. */

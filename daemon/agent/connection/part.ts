@@ -30,6 +30,7 @@ import {
   logTrust,
   registrationSource,
   serverComponent,
+  watchersRows,
 } from "./server-connection.ts";
 import { ServersFile } from "./servers-file.ts";
 
@@ -147,7 +148,10 @@ export const connectionPart = agentPart({
         return connectedOnce(client, fabric, clock, lease()?.worksAlone() ? knownNodeWaitMs : newNodeWaitMs);
       },
       serve: () => reporter.start(),
-      status: () => [serverComponent(client, joinProof?.refusalOf(client.state.address))],
+      status: () => [
+        serverComponent(client, joinProof?.refusalOf(client.state.address)),
+        ...watchersRows(client),
+      ],
       metrics: () => connectionMetrics({ client, trust, clock }),
     };
   },

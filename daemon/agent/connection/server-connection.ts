@@ -1,9 +1,9 @@
 /** The agent's connection to its servers, for use by the rest of the agent. */
 
-import { type AgentBackend, type ComponentStatus, statusRow } from "../../../api/index.ts";
+import { type AgentBackend, type ComponentStatus, problemRows, statusRow } from "../../../api/index.ts";
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import { type Problem, problemOfError } from "../../../base/problems/index.ts";
-import { ago } from "../../../base/text/index.ts";
+import { ago, formatNumber } from "../../../base/text/index.ts";
 import {
   type AgentTrust,
   type AgentTrustEvent,
@@ -104,6 +104,14 @@ export function serverComponent({ state }: ControlClient, refusal?: string): Com
       errorCode: connected ? undefined : error?.code,
     },
   });
+}
+
+/** Not part of the row `server`, which the status of the fabric leaves out. */
+export function watchersRows({ state: { reachedCallsMax } }: ControlClient): ComponentStatus[] {
+  if (reachedCallsMax === undefined) return [];
+  const summary = `the agent forwards its maximum of ${formatNumber(reachedCallsMax)} requests, and refuses further blocking queries and event streams`;
+  const fix = "stop some watchers on this node, or let them watch one prefix instead of many keys";
+  return problemRows("watchers", [{ code: "watchers-refused", summary, fix }]);
 }
 
 /** Logs control events. A refusal is a warning the first time, and a debug message when it repeats every few seconds. */

@@ -2,9 +2,9 @@
 
 import { statusRow } from "../../../api/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
-import { count } from "../../../base/text/index.ts";
+import { count, formatNumber } from "../../../base/text/index.ts";
 import { PoolAuthority } from "../../../ipam/index.ts";
-import { liveKey, Registry, RegistryWriter } from "../../../registry/index.ts";
+import { liveKey, Registry, RegistryWriter, registryLimits } from "../../../registry/index.ts";
 import { CheckLog } from "../../process/check-log.ts";
 import { openDescriptorWatch } from "../../process/descriptor-watch.ts";
 import { createDefaultNetwork } from "../default-network.ts";
@@ -26,6 +26,18 @@ export const storePart = serverPart({
 
 export const descriptorsPart = serverPart({ name: "descriptors", open: openDescriptorWatch });
 
+const unreadable = (records: number): Problem => ({
+  code: "store-damaged",
+  summary: `${count(records, "record")} of the store cannot be read`,
+  fix: "install the same release on all servers, or restore a backup",
+});
+
+const full = (waitersMax: number): Problem => ({
+  code: "watchers-refused",
+  summary: `the server holds its maximum of ${formatNumber(waitersMax)} blocking queries, and refuses further ones`,
+  fix: "raise limits.blocking-queries in the configuration file, and restart the server",
+});
+
 export const registryPart = serverPart({
   name: "registry",
   needs: { storage: storePart },
@@ -42,6 +54,7 @@ export const registryPart = serverPart({
       ...limits?.registry,
     });
     teardown.add("registry", () => ending.abort());
+    const { waitersMax } = { ...registryLimits, ...limits?.registry };
     const checkLog = new CheckLog(log, clock);
     teardown.add("log of checks", () => checkLog.close());
     const onCheckWritten = checkLog.note.bind(checkLog);
@@ -52,17 +65,16 @@ export const registryPart = serverPart({
       },
       status: (reason) => {
         const { nodes, checks, keys, damaged, waiters } = registry.status();
-        if (reason === "report" && damaged === 0) return [];
+        const problems = [
+          ...(damaged > 0 ? [unreadable(damaged)] : []),
+          ...(waiters >= waitersMax ? [full(waitersMax)] : []),
+        ];
+        if (reason === "report" && problems.length === 0) return [];
         // As `service ls` and `check ls` show them: without internal records, with the liveness of nodes.
         const services = registry.serviceNames().size;
         const livenessChecks = registry.nodes().filter(({ fabric }) => fabric).length;
-        const unreadable: Problem = {
-          code: "store-damaged",
-          summary: `${count(damaged, "record")} of the store cannot be read`,
-          fix: "install the same release on all servers, or restore a backup",
-        };
         return [
-          statusRow("registry", damaged > 0 ? [unreadable] : [], {
+          statusRow("registry", problems, {
             ok: `${count(nodes, "node")}, ${count(services, "service")}, ${count(checks + livenessChecks, "check")}, ${count(keys, "key")}`,
             details: { revision: registry.index, waiters, damaged },
           }),

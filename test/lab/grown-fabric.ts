@@ -104,8 +104,11 @@ export class GrownFabric {
  */
 export function hasRecordedVoters(rows: readonly ComponentStatus[], voters: number): boolean {
   return rows.some(
-    ({ name, details }) =>
-      name === "etcd" && details?.["voters"] === voters && details["lossesSurvived"] !== 0,
+    ({ name, summary, details }) =>
+      name === "etcd" &&
+      // Release 0.6.0 has only the words.
+      (summary.startsWith(`${voters} voters; survives`) ||
+        (details?.["voters"] === voters && details["lossesSurvived"] !== 0)),
   );
 }
 

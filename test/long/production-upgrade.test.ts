@@ -1,10 +1,11 @@
 /** The production fabric goes from the previous release to this one and back, one machine after the other, under traffic. */
 import { expect, onTestFailed, onTestFinished, test } from "vitest";
+import type { Flows } from "../../api/index.ts";
 import { version } from "../../daemon/index.ts";
 import { reaches } from "../e2e/conditions.ts";
 import { heddleCommand } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
-import { askApi } from "../lab/local-api.ts";
+import { askApi, componentsOf } from "../lab/local-api.ts";
 import { PingStream } from "../lab/ping-stream.ts";
 import { openProduction } from "../lab/production-fabric.ts";
 import { previous, programOf } from "../lab/releases.ts";
@@ -36,6 +37,10 @@ test("an upgrade and its rollback lose no packet and no write, and leave etcd ru
     await cluster.connected();
     await fabric.whole();
     expect(askApi(host, "status")).toMatchObject({ version: release });
+    if (release === version) {
+      await expect.poll(() => askApi<Flows>(host, "flows").unobserved, poll).toEqual([]);
+      expect(componentsOf(host).map(({ name }) => name)).not.toContain("settings");
+    }
     const key = `steps/${written.length}`;
     await expect
       .poll(() => cluster.http(n1, "PUT", `/v1/kv/${key}`, "1"), poll)

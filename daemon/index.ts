@@ -46,7 +46,7 @@ export { type AclMode, aclModeOfBackup } from "./server/acl.ts";
 export { replicatedList } from "./server/cluster/server-list.ts";
 export { fullBackup, restoreFullBackup } from "./server/full-backup.ts";
 export { memberDirectory, readJoinRecord, runsEtcd } from "./server/replication/join-record.ts";
-export { listValue } from "./server/settings/agreement.ts";
+export { listValue } from "./server/shared-settings.ts";
 
 /** Loads the functions with which a further server asks for its admission, and with them `etcd/`. */
 export const loadEnlist = () => import("./server/replication/enlist.ts");

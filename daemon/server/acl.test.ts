@@ -4,7 +4,7 @@ import { MemoryStore } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { type AclMode, aclModeKey, aclSetting } from "./acl.ts";
 import { restoreFullBackup } from "./full-backup.ts";
-import { isAdopted } from "./settings/agreement.ts";
+import { isAdopted } from "./shared-settings.ts";
 
 const clock = new ManualClock();
 

@@ -10,7 +10,7 @@ import {
 } from "../../registry/index.ts";
 import { PrefixMirror, type Store } from "../../store/index.ts";
 import type { Log } from "../process/log.ts";
-import type { StoredSetting } from "./settings/agreement.ts";
+import type { StoredSetting } from "./shared-settings.ts";
 
 /** From the loosest to the strictest. */
 const aclModes = ["off", "allow", "deny"] as const;

@@ -5,7 +5,7 @@ import type { ControlServer, ControlServerOptions } from "../../control/index.ts
 import type { EmptyBlocksRequest } from "../../ipam/index.ts";
 import type { ServerOptions } from "../process/options.ts";
 import type { Needs, Part, PartDefinition, ProcessContext } from "../process/part.ts";
-import type { StoredSetting } from "./settings/agreement.ts";
+import type { StoredSetting } from "./shared-settings.ts";
 
 export interface ServerEvents {
   /** Called when the store was restored to an earlier state, or for another reason. This server then stops working. */

@@ -23,7 +23,7 @@ import {
 } from "../../ipam/index.ts";
 import { drawServiceRanges, type Registry, serviceRangesWrite } from "../../registry/index.ts";
 import type { Store } from "../../store/index.ts";
-import { listValue, type StoredSetting } from "./settings/agreement.ts";
+import { listValue, type StoredSetting } from "./shared-settings.ts";
 
 export interface ServiceRangesOptions {
   readonly pools: Pick<PoolAuthority, "networks">;

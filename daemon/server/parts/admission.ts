@@ -3,7 +3,7 @@ import { FabricError } from "../../../base/errors/index.ts";
 import type { ServerAdmission } from "../replication/admission.ts";
 import { replicationPart } from "../replication/part.ts";
 import { serverPart } from "../server-part.ts";
-import { settingsPart } from "../settings/part.ts";
+import { settingsPart } from "./settings.ts";
 import { storePart } from "./state.ts";
 
 export const admissionPart = serverPart({

@@ -17,9 +17,9 @@ import { mesosBackend } from "../mesos-backend.ts";
 import { recoveryBackend } from "../recovery.ts";
 import { guardedBgp } from "../releases.ts";
 import { serverPart } from "../server-part.ts";
-import { settingsPart } from "../settings/part.ts";
 import { authorityBackend, trustBackend } from "../trust-backend.ts";
 import { questionsPart } from "./questions.ts";
+import { settingsPart } from "./settings.ts";
 import { nodeReportsPart, poolsPart, registryPart, storePart } from "./state.ts";
 
 export const issuerPart = serverPart({

@@ -4,9 +4,9 @@ import { consulServerPort, ServerPresence } from "../../../registry/index.ts";
 import { version } from "../../process/version.ts";
 import type { ServerIdentity } from "../server-identity.ts";
 import { serverPart } from "../server-part.ts";
-import { settingsPart } from "../settings/part.ts";
 import { runSingletons, type Singletons } from "../singletons.ts";
 import { controlPart } from "./control.ts";
+import { settingsPart } from "./settings.ts";
 import { poolsPart, registryPart, storePart } from "./state.ts";
 
 export const singletonsPart = serverPart({

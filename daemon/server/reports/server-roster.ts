@@ -16,7 +16,7 @@ import { PrefixMirror, type Store } from "../../../store/index.ts";
 import { printHostPort } from "../../process/host-port.ts";
 import { type FailingRow, failingRowShape } from "../../process/status/row-watch.ts";
 import { readReport } from "../../process/status/shares.ts";
-import type { ServerSettings, SettingValues } from "../settings/agreement.ts";
+import type { ServerSettings, SettingValues } from "../shared-settings.ts";
 import { Onsets } from "./onsets.ts";
 import type { AdvertisedServer } from "./server-directory.ts";
 

@@ -15,7 +15,7 @@ import { reportLimits } from "../../process/limits.ts";
 import { type ClockReading, clockReader } from "../../process/status/clocks.ts";
 import { RowWatch } from "../../process/status/row-watch.ts";
 import { publicAddressesRow, statusShare } from "../../process/status/shares.ts";
-import type { SettingValues } from "../settings/agreement.ts";
+import type { SettingValues } from "../shared-settings.ts";
 import { isLost, isPair, type MemberWatch, type WatchedStore } from "./member-watch.ts";
 import { NodeAbsences, type NodePresence } from "./node-absences.ts";
 import { endedShape, endedShare, type NodeReports } from "./node-reports.ts";

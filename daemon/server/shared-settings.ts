@@ -5,8 +5,8 @@
  * Always holds: a stored value changes only at the start of a server whose option was edited, and only if every expected
  * server then has the new value. The exception is a value that takes nothing away, such as the first ACL policy.
  */
-import type { Problem } from "../../../base/problems/index.ts";
-import { someOf } from "../../../base/text/index.ts";
+import type { Problem } from "../../base/problems/index.ts";
+import { someOf } from "../../base/text/index.ts";
 
 /** Values as the operator writes them, by the name of their key in the configuration file. */
 export type SettingValues = Readonly<Record<string, string>>;

@@ -2,12 +2,12 @@
 import { problemRows } from "../../../api/index.ts";
 import type { ServerRecord } from "../../../registry/index.ts";
 import { aclSetting } from "../acl.ts";
-import { registryPart, storePart } from "../parts/state.ts";
-import { serverWatchPart } from "../parts/watch.ts";
 import { replicationPart } from "../replication/part.ts";
 import { serverPart } from "../server-part.ts";
 import { serviceRangeSetting } from "../service-ranges.ts";
-import { disagreements, isAdopted } from "./agreement.ts";
+import { disagreements, isAdopted } from "../shared-settings.ts";
+import { registryPart, storePart } from "./state.ts";
+import { serverWatchPart } from "./watch.ts";
 
 export const settingsPart = serverPart({
   name: "settings",

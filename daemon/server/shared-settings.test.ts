@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { disagreements, isAdopted, type StoredSetting } from "./agreement.ts";
+import { disagreements, isAdopted, type StoredSetting } from "./shared-settings.ts";
 
 const range = (own: string | undefined, more: Partial<StoredSetting> = {}): StoredSetting => ({
   name: "range",

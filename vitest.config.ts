@@ -2,19 +2,16 @@
 import { join, relative } from "node:path";
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
-import { missingPrograms } from "./test/lab/programs.ts";
 import { plannedFiles } from "./test/plan.ts";
 import type { PlannedFile } from "./test/planned-files.ts";
-import { programsOf } from "./test/prerequisites.ts";
+import { filesLeftOut } from "./test/prerequisites.ts";
 import { RecordedSeconds } from "./test/recorded-seconds.ts";
 import { RunSummary } from "./test/run-summary.ts";
 import { selectedTiers } from "./test/tiers.ts";
 
 const planned = plannedFiles();
 const selected = selectedTiers();
-const runnable = planned.filter(
-  (file) => selected.includes(file.tier) && missingPrograms(programsOf(file)).length === 0,
-);
+const runnable = planned.filter((file) => selected.includes(file.tier) && filesLeftOut([file]).size === 0);
 
 /** `vi.mock` needs Vite's module runner. */
 const withVite = { experimental: { viteModuleRunner: true } };

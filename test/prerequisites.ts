@@ -2,10 +2,11 @@
  * Finds the entries of the cache (`test/lab/cache.ts`) that a test file needs, by the names in its code. A file sees only
  * these entries (`test/own-namespace.ts`), so a need that is missed here fails on every machine.
  */
+import { existsSync } from "node:fs";
 import type { CacheEntry } from "./lab/cache.ts";
-import { compiledEtcd } from "./lab/compiled-etcd.ts";
+import { buildableEtcd, compiledEtcd } from "./lab/compiled-etcd.ts";
 import { containerDebian, manualDebian, minimalDebian } from "./lab/debian-root.ts";
-import { condaPrograms } from "./lab/programs.ts";
+import { condaPrograms, filesWithoutPrograms } from "./lab/programs.ts";
 import { builtRelease, earlierReleases, previous } from "./lab/releases.ts";
 import { hostPackages } from "./lab/root/build.ts";
 import type { TestFile } from "./test-files.ts";
@@ -13,11 +14,13 @@ import type { TestFile } from "./test-files.ts";
 /** These modules name entries without using them. */
 const defining = /^test\/(?:lab\/(?:compiled-etcd|debian-root|programs|releases)|prerequisites)\.ts$/;
 
+const etcdUse = /\bcompiledEtcd\b/;
+
 const uses: readonly (readonly [use: RegExp, entries: () => CacheEntry | CacheEntry[]])[] = [
   [/\bmanualDebian\b/, () => manualDebian],
   [/\bcontainerDebian\b/, () => containerDebian],
   [/\bminimalDebian\b/, () => minimalDebian],
-  [/\bcompiledEtcd\b/, () => compiledEtcd],
+  [etcdUse, buildableEtcd],
   [/\bprograms\(/, condaPrograms],
   [/\baddHost\(.*\broot: true\b/, hostPackages],
   [/\bprevious\b[^;]* from "[./a-z]*\/releases\.ts"/, () => builtRelease(previous)],
@@ -36,6 +39,14 @@ export function prerequisitesOf(file: TestFile): CacheEntry[] {
 export function programsOf(file: TestFile): string[] {
   const calls = textsOf(file).flatMap((text) => text.match(/\bprograms\([^)]*\)/g) ?? []);
   return [...new Set(calls.join("").match(/(?<=")[a-z][a-z-]*(?=")/g))].toSorted();
+}
+
+/** Returns the files that cannot run with the cache as it is, each with the programs that it lacks. */
+export function filesLeftOut(files: readonly TestFile[]): Map<string, string[]> {
+  const leftOut = filesWithoutPrograms(new Map(files.map((file) => [file.path, programsOf(file)])));
+  for (const file of existsSync(compiledEtcd.path) ? [] : files)
+    if (textsOf(file).some((text) => etcdUse.test(text))) leftOut.set(file.path, ["go (in PATH)"]);
+  return leftOut;
 }
 
 function textsOf({ code }: TestFile): string[] {

@@ -4,10 +4,10 @@ import { messageOf } from "../base/errors/index.ts";
 import { installFor } from "../packaging/setup/packages.ts";
 import { purposeOf } from "./declared-programs.ts";
 import { fillCache } from "./lab/cache.ts";
-import { describeMissing, filesWithoutPrograms } from "./lab/programs.ts";
+import { describeMissing } from "./lab/programs.ts";
 import { plannedFiles } from "./plan.ts";
 import type { PlannedFile } from "./planned-files.ts";
-import { prerequisitesOf, programsOf } from "./prerequisites.ts";
+import { filesLeftOut, prerequisitesOf } from "./prerequisites.ts";
 import { recordVariable } from "./recorded-seconds.ts";
 import { projectRoot } from "./rules/source-files.ts";
 import { tiersNamed, tiersVariable } from "./tiers.ts";
@@ -44,7 +44,7 @@ async function main(words: readonly string[]): Promise<number> {
   const selected = [...new Set(files.map(({ tier }) => tier))];
   installFor(purposeOf(selected));
   await fillCache(files.flatMap(prerequisitesOf));
-  const leftOut = filesWithoutPrograms(new Map(files.map((file) => [file.path, programsOf(file)])));
+  const leftOut = filesLeftOut(files);
   if (leftOut.size > 0 && process.env["HEDDLE_TEST_PROGRAMS_REQUIRED"] === "1")
     throw new Error(describeMissing(leftOut));
 

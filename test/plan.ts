@@ -348,7 +348,7 @@ const plan: Plan = {
     [49, "test/long/public-addresses.test.ts"],
     [7, "test/long/removed-files.test.ts"],
     [11, "test/long/rpm-package.test.ts"],
-    [153, "test/long/server-days.test.ts", "timed"],
+    [330, "test/long/server-days.test.ts", "timed"],
     [70, "test/long/web.test.ts"],
   ],
 };

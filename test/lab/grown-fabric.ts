@@ -1,4 +1,6 @@
 /** A fabric whose servers share the etcd that Heddle runs. Each server is a real process on a host of its own. */
+import { randomBytes } from "node:crypto";
+import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ApiClient, type ComponentStatus } from "../../api/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
@@ -9,10 +11,12 @@ import type { Host } from "./host.ts";
 
 export class GrownFabric {
   readonly #role: "up" | "server";
+  readonly #listen: string | undefined;
   readonly #processes = new Map<Host, Background>();
 
-  /** With `up`, every server is also a node. With `server`, HTTP is on port 8510, so that an agent can run beside it. */
-  constructor(role: "up" | "server" = "up") {
+  /** With `up`, every server is also a node. With `server`, HTTP is on port 8510, so that an agent can run beside it. By default a server listens only on its host's address. */
+  constructor(role: "up" | "server" = "up", listen?: "0.0.0.0" | "[::]") {
+    this.#listen = listen;
     this.#role = role;
   }
 
@@ -39,27 +43,37 @@ export class GrownFabric {
     return process;
   }
 
-  /** Does not wait. The process has the host's name as its host name. */
+  /** Returns the command prefix that gives a program the host's name, and its machine id if it has one of its own. */
+  machine(host: Host): readonly string[] {
+    const named = ["sh", "-c", 'echo "$0" >/proc/sys/kernel/hostname; exec "$@"', host.name];
+    const path = this.machineIdPath(host);
+    if (!existsSync(path)) return ["unshare", "--uts", ...named];
+    const identified = ["sh", "-c", 'mount --bind "$0" /etc/machine-id; exec "$@"', path];
+    return ["unshare", "--uts", "--mount", "--propagation", "slave", ...identified, ...named];
+  }
+
+  /** From then on, commands on this host need the prefix `machine`, or they take it for a copy. */
+  newMachineId(host: Host): void {
+    writeFileSync(this.machineIdPath(host), `${randomBytes(16).toString("hex")}\n`);
+  }
+
+  machineIdPath({ dataDir }: Host): string {
+    return join(dataDir, "../machine-id");
+  }
+
+  /** Does not wait. */
   launch(host: Host, ...options: readonly string[]): Background {
-    const named = [
-      "unshare",
-      "--uts",
-      "sh",
-      "-c",
-      'echo "$0" >/proc/sys/kernel/hostname; exec "$@"',
-      host.name,
-    ];
     const own = this.#role === "up" ? ["--no-docker"] : ["--http", "127.0.0.1:8510"];
     const flags = [
       "--grpc",
-      `${host.address}:8502`,
+      `${this.#listen ?? host.address}:8502`,
       "--data-dir",
       host.dataDir,
       "--json",
       ...own,
       ...options,
     ];
-    const process = host.start([...named, ...host.heddle(this.#role, ...flags)]);
+    const process = host.start([...this.machine(host), ...host.heddle(this.#role, ...flags)]);
     this.#processes.set(host, process);
     return process;
   }
@@ -78,6 +92,17 @@ export class GrownFabric {
 
   etcdPid(host: Host): number | undefined {
     return etcdPidOf(host);
+  }
+
+  /** Resolves after the time, during which no flush of the host's etcd returns. */
+  async stallDisk(host: Host, seconds: number): Promise<void> {
+    const flushes = "fsync,fdatasync";
+    const delay = ["-e", `trace=${flushes}`, "-e", `inject=${flushes}:delay_enter=${seconds}s`];
+    const trace = ["strace", "-qqf", "-o", "/dev/null", "-p", `${this.etcdPid(host)}`, ...delay];
+    const { status, stderr } = await host.runAsync(["timeout", `${seconds}`, ...trace], {
+      timeoutMs: 2000 * seconds,
+    });
+    if (status !== 124) throw new Error(`stall the disk of ${host.name}: ${stderr}`);
   }
 
   /** Kills the server and its etcd. */

@@ -21,7 +21,8 @@ export interface HostSpec {
 export class Host {
   readonly name: string;
   readonly netns: string;
-  readonly address: string;
+  /** Only `Lab.renumber` changes it. */
+  address: string;
   readonly dataDir: string;
   readonly runDir: string;
   readonly binDir: string;

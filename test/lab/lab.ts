@@ -78,6 +78,17 @@ export class Lab {
     host.run(["ip", "link", "set", "eth0", "address", uplink.address]);
   }
 
+  /** Replaces the addresses of a host's uplink by one of a /24 whose router has the first address. Without one, the host has none. */
+  renumber(host: Host, address?: string): void {
+    host.run(["ip", "address", "flush", "dev", "eth0", "scope", "global"]);
+    if (address === undefined) return;
+    host.address = address;
+    host.run(["ip", "address", "add", `${address}/24`, "dev", "eth0"]);
+    host.run(["ip", "route", "replace", "default", "via", address.replace(/\d+$/, "1")]);
+    // A DHCP client announces its address, so that no neighbour keeps the previous owner.
+    for (const each of [this.router, ...this.#hosts]) each.run(["ip", "neighbour", "flush", "to", address]);
+  }
+
   #connect(name: string, segment: number, number: number, mtu: number): void {
     this.#netns(name);
     const port = `p-${name}`;

@@ -1,12 +1,17 @@
 /**
  * A fabric of replicated servers under load, and the checks of its promises. Two nodes write keys and attach containers
  * all the time. Their network has tiny blocks, so that nearly every second container needs a claim in the store. One
- * container pings another across the two nodes, and one node looks up a service of the other.
+ * container pings another across the two nodes, and one node looks up a service of the other, which holds a lock. Clients
+ * on both nodes contend for keys and locks, and their histories are judged at the end.
  */
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { expect } from "vitest";
 import { ApiClient, type FabricStatus, type ServerList } from "../../api/index.ts";
+import { Keys, Tally } from "../chaos/lab/keys.ts";
+import { Locks } from "../chaos/lab/locks.ts";
+import { keyVerdicts, lockVerdict } from "../chaos/lab/verdicts.ts";
+import { seeded } from "../fuzz/mutate.ts";
 import { CniRuntime } from "./cni-runtime.ts";
 import { type Background, type Finished, ready, waitFor } from "./command.ts";
 import { GrownFabric, hasRecordedVoters } from "./grown-fabric.ts";
@@ -19,12 +24,13 @@ const containersMax = 200;
 const settleMs = 90_000;
 /** The promise is 5 s. The machine that runs the test may be busy. */
 const pauseMaxMs = 20_000;
+const paceMs = 200;
 const web = { Name: "web", Address: "192.0.2.7" };
 const lookupStream = join(import.meta.dirname, "lookup-stream.ts");
 
 export class ServerDays implements AsyncDisposable {
   readonly lab = new Lab();
-  readonly fabric = new GrownFabric("up");
+  readonly fabric = new GrownFabric("up", "0.0.0.0");
   readonly nodes = ["n1", "n2"].map((name) => this.lab.addHost(name, 1));
   /** The hosts that should be members now. */
   servers: Host[] = [];
@@ -34,6 +40,9 @@ export class ServerDays implements AsyncDisposable {
   /** The time without writes after each loss of one server. */
   readonly pausesMs: number[] = [];
   readonly #agentLogs: (() => string)[] = [];
+  readonly #agents = new Map<Host, Background>();
+  #histories: Histories | undefined;
+  #session = "";
   #hosts = 0;
   #isOver = false;
   #isHurried = false;
@@ -42,7 +51,9 @@ export class ServerDays implements AsyncDisposable {
   #load: Promise<unknown> | undefined;
 
   newHost(): Host {
-    return this.lab.addHost(`s${++this.#hosts}`, 1);
+    const host = this.lab.addHost(`s${++this.#hosts}`, 1);
+    this.fabric.newMachineId(host);
+    return host;
   }
 
   /** Starts one server, the nodes and the load. */
@@ -54,14 +65,45 @@ export class ServerDays implements AsyncDisposable {
     const { token } = await this.fabric.api(first).createToken({ uses: 2 });
     const runtimes = await Promise.all(this.nodes.map((node) => this.#startNode(node, first, token)));
     await this.#startTraffic(runtimes);
+    await this.hold();
     this.#load = Promise.all([...this.nodes.map((node) => this.#write(node)), this.#attach(runtimes)]);
     return first;
+  }
+
+  /** Takes the lock that `whole` expects, and begins new histories of keys and locks. */
+  async hold(): Promise<void> {
+    const agent = agentOf(this.nodes[1] as Host);
+    ({ ID: this.#session } = await agent.json<{ ID: string }>("PUT", "/v1/session/create", {}));
+    // Earlier histories have used the same keys.
+    for (const prefix of ["held", "register", "lock"]) await agent.send("DELETE", `/v1/kv/${prefix}?recurse`);
+    expect(await agent.json("PUT", `/v1/kv/held?acquire=${this.#session}`)).toBe(true);
+    this.#histories = new Histories(this.nodes);
+  }
+
+  /** Ends the histories, which must be linearizable. A forced recovery may lose writes, so no history spans one. */
+  async judge(): Promise<void> {
+    expect(await this.#histories?.violations()).toEqual([]);
+    this.#histories = undefined;
+  }
+
+  /** Restarts the nodes with the address of this server. Their lookups pause meanwhile. */
+  async redirectNodes(server: Host): Promise<void> {
+    await this.#expectAnswers();
+    await this.#lookups?.killHard();
+    for (const node of this.nodes) {
+      await this.#agents.get(node)?.stop();
+      await this.#startAgent(node, server);
+    }
+    await this.#startLookups();
   }
 
   /** Runs a command line as the operator would paste it. */
   attempt(host: Host, line: string): Promise<Finished> {
     const env = { HEDDLE_RUN_DIR: host.runDir, HEDDLE_DATA_DIR: host.dataDir };
-    return host.runAsync(heddleCommand(...line.split(" ").slice(1)), { env, timeoutMs: settleMs });
+    return host.runAsync([...this.fabric.machine(host), ...heddleCommand(...line.split(" ").slice(1))], {
+      env,
+      timeoutMs: settleMs,
+    });
   }
 
   async run(host: Host, line: string): Promise<string> {
@@ -84,12 +126,20 @@ export class ServerDays implements AsyncDisposable {
   async whole(): Promise<void> {
     const names = this.servers.map(({ name }) => name).toSorted();
     const lossesSurvived = Math.floor((names.length - 1) / 2);
-    const servers = names.map((name) => ({ name, role: "voter", state: "present" }));
+    const servers = names.map((name) => {
+      const address = this.servers.find((host) => host.name === name)?.address;
+      return { name, role: "voter", state: "present", address: `${address}:8502`, etcd: { address } };
+    });
     const Servers = names.map((Name) => ({ Name, Voter: true, Healthy: true }));
     const check = async () => {
       for (const host of this.servers) {
         const list = await this.list(host);
-        expect(list).toMatchObject({ hasQuorum: true, lossesSurvived, servers, problems: [] });
+        expect(list, JSON.stringify(list)).toMatchObject({
+          hasQuorum: true,
+          lossesSurvived,
+          servers,
+          problems: [],
+        });
         const { components } = await this.fabric.api(host).status();
         expect(hasRecordedVoters(components, names.length), `the record of ${host.name}`).toBe(true);
         const get = (path: string) => this.fabric.api(host).json("GET", `/v1/${path}`);
@@ -108,6 +158,8 @@ export class ServerDays implements AsyncDisposable {
     const stored = new Set(await this.fabric.api(this.servers[0] as Host).kvKeys("load/"));
     expect(acknowledged.filter((key) => !stored.has(key))).toEqual([]);
     expect(this.addresses.filter((each, at) => this.addresses.indexOf(each) !== at)).toEqual([]);
+    const held = await this.fabric.api(this.servers[0] as Host).json("GET", "/v1/kv/held");
+    expect(held).toMatchObject([{ Session: this.#session }]);
     await this.#pings?.flows();
     expect(this.#pings?.lost).toBe(0);
     await this.#expectAnswers();
@@ -140,6 +192,7 @@ export class ServerDays implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isOver = true;
+    this.#histories?.end();
     await this.fabric.dispose();
     await this.#load;
     await this.lab.dispose();
@@ -159,13 +212,16 @@ export class ServerDays implements AsyncDisposable {
     return problems.map(({ summary, fix }) => `${summary}; ${fix}`);
   }
 
-  async #startNode(node: Host, server: Host, token: string): Promise<CniRuntime> {
-    const options = ["--node", node.name, "--no-docker", "--data-dir", node.dataDir, "--json"];
-    const agent = node.start(
-      node.heddle("agent", "--server", `${server.address}:8502`, "--join-token", token, ...options),
-    );
+  async #startAgent(node: Host, server: Host, ...more: readonly string[]): Promise<void> {
+    const options = ["--node", node.name, "--no-docker", "--data-dir", node.dataDir, "--json", ...more];
+    const agent = node.start(node.heddle("agent", "--server", `${server.address}:8502`, ...options));
+    this.#agents.set(node, agent);
     this.#agentLogs.push(() => `── ${node.name}\n${agent.stderr}`);
     await ready(agent);
+  }
+
+  async #startNode(node: Host, server: Host, token: string): Promise<CniRuntime> {
+    await this.#startAgent(node, server, "--join-token", token);
     await this.run(
       node,
       `heddle cni install --network tiny --bin-dir ${node.binDir} --conf-dir ${node.confDir}`,
@@ -181,11 +237,16 @@ export class ServerDays implements AsyncDisposable {
     );
     this.addresses.push(...results.flatMap((result) => result?.ips ?? []).map(({ address }) => address));
     await agentOf(to).send("PUT", "/v1/agent/service/register", JSON.stringify(web));
+    await this.#startLookups();
+    this.#pings = new PingStream("the client", client, this.addresses.at(-1)?.split("/")[0] ?? "");
+    await this.#pings.flows();
+  }
+
+  async #startLookups(): Promise<void> {
+    const from = this.nodes[0] as Host;
     const lookUp = () => from.run(["dig", "+short", "@127.0.0.1", "-p", "8600", "web.service.consul"]);
     await waitFor("the service", () => lookUp().includes(web.Address));
     this.#lookups = from.start([process.execPath, lookupStream, "web.service.consul", web.Address]);
-    this.#pings = new PingStream("the client", client, this.addresses.at(-1)?.split("/")[0] ?? "");
-    await this.#pings.flows();
   }
 
   async #write(node: Host): Promise<void> {
@@ -206,6 +267,48 @@ export class ServerDays implements AsyncDisposable {
       await setTimeout(this.#isHurried ? 100 : 1500);
     }
   }
+}
+
+/** One client of keys and one of locks per node. */
+class Histories {
+  readonly #keys = new Keys(new Tally(), 2);
+  readonly #locks = new Locks(new Tally(), 1);
+  readonly #nodes: readonly Host[];
+  readonly #clients: Promise<unknown>;
+
+  constructor(nodes: readonly Host[]) {
+    this.#nodes = nodes;
+    const agents = nodes.map(pacedAgentOf);
+    const clients = agents.flatMap((agent, at) => [
+      this.#keys.client(agent, seeded(at + 1)),
+      this.#locks.client(agent, seeded(at + 11)),
+    ]);
+    this.#clients = Promise.all(clients);
+  }
+
+  end(): void {
+    this.#keys.end();
+    this.#locks.end();
+  }
+
+  async violations(): Promise<readonly string[]> {
+    this.end();
+    await this.#clients;
+    const verdicts = [
+      ...(await keyVerdicts(this.#keys, agentOf(this.#nodes[0] as Host))),
+      lockVerdict(this.#locks),
+    ];
+    expect(this.#locks.holds.length).toBeGreaterThan(0);
+    return verdicts.flatMap(({ against }) => against);
+  }
+}
+
+/** The clients of the histories would otherwise take most of two cores. */
+function pacedAgentOf(node: Host): ApiClient {
+  const agent = agentOf(node);
+  const exchange = agent.exchange.bind(agent);
+  agent.exchange = (...request) => setTimeout(paceMs).then(() => exchange(...request));
+  return agent;
 }
 
 function agentOf(node: Host): ApiClient {

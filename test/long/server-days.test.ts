@@ -2,10 +2,15 @@
  * The bad days of replicated servers, in the order of a seed and under load. Each day follows the advice of the status
  * word for word, and ends with three servers. `PROPERTY_SEED` chooses another order and other victims.
  */
+import { cpSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, onTestFailed, test } from "vitest";
+import type { ServerList } from "../../api/index.ts";
 import { type Random, seeded } from "../fuzz/mutate.ts";
 import { waitFor } from "../lab/command.ts";
+import { GrownFabric } from "../lab/grown-fabric.ts";
 import type { Host } from "../lab/host.ts";
+import { Lab } from "../lab/lab.ts";
 import { commandIn, ServerDays } from "../lab/server-days.ts";
 
 /** The servers come in random order. */
@@ -75,13 +80,17 @@ const left: Day = async (days, a, b, c) => {
   await days.run(a, "heddle server leave");
   const roles = async () => (await days.list(b)).servers.map(({ name }) => name);
   await expect.poll(roles, polling).toEqual([b.name, c.name].toSorted());
-  const advice = commandIn(await statusWith(days, a, "no longer a member"), "heddle token create");
+  const advice = commandIn(
+    await statusWith(days, a, "no longer a member"),
+    "heddle token create --role server",
+  );
   await days.fabric.process(a).stop();
   await joinByAdvice(days, a, b, advice);
 };
 
 const lostQuorum: Day = async (days, survivor, b, c, random) => {
   const { fabric, lab } = days;
+  await days.judge();
   // The survivor misses writes and claims. Writes from the last moment before may not have reached it either.
   const safe = days.written.length;
   await days.progress();
@@ -127,7 +136,132 @@ const lostQuorum: Day = async (days, survivor, b, c, random) => {
     expect(stderr).toContain(reason);
     await joinByAdvice(days, host, survivor, commandIn(stderr, "heddle token create"));
   }
+  await days.hold();
 };
+
+/** The default route of a NAT adapter is there before the address that leads to the fabric. */
+const lateAddress: Day = async (days, a, b) => {
+  await days.lose(async () => {
+    await days.fabric.kill(a);
+    days.lab.renumber(a);
+  });
+  await days.fabric.start(a);
+  await statusWith(days, a, `this host lacks its address ${a.address}`);
+  expect(days.fabric.etcdPid(a)).toBeUndefined();
+  const removeAdapter = addNatAdapter(a);
+  await expectOneDown(days, a, b);
+  removeAdapter();
+  days.lab.renumber(a, a.address);
+};
+
+const renumbered: Day = async (days, a) => {
+  await days.lose(() =>
+    days.lab.renumber(
+      a,
+      a.address.replace(/\d+$/, (last) => `${Number(last) + 100}`),
+    ),
+  );
+  const learned = (node: Host) => readFileSync(join(node.dataDir, "servers.json"), "utf8");
+  const entry = JSON.stringify({ address: `${a.address}:8502`, isVerified: true });
+  for (const node of days.nodes) await expect.poll(() => learned(node), polling).toContain(entry);
+};
+
+const swapped: Day = async (days, a, b) => {
+  const { address } = a;
+  days.lab.renumber(a, b.address);
+  days.lab.renumber(b, address);
+};
+
+/** The leader's disk stands still, or all three do, as during a snapshot of their storage. */
+const stalled: Day = async (days, a, b, c, random) => {
+  const leader = (await days.list(a)).servers.find(({ isLeader }) => isLeader)?.name;
+  const victims = random(2) === 0 ? [a, b, c] : [a, b, c].filter(({ name }) => name === leader);
+  await Promise.all(victims.map((host) => days.fabric.stallDisk(host, 15)));
+};
+
+/** Returns a further machine with the server's disk. With `hasSameId`, only its address tells it from the original. */
+function copyOf(days: ServerDays, original: Host, hasSameId = false): Host {
+  const copy = days.newHost();
+  cpSync(original.dataDir, copy.dataDir, { recursive: true });
+  if (hasSameId) cpSync(days.fabric.machineIdPath(original), days.fabric.machineIdPath(copy));
+  return copy;
+}
+
+/** Starts a copy, which must refuse that, and returns the advice of its status. */
+async function refusedCopy(days: ServerDays, copy: Host): Promise<string> {
+  expect([await days.fabric.launch(copy).ended, days.fabric.etcdPid(copy)]).toEqual([5, undefined]);
+  return statusWith(days, copy, "heddle recover machine");
+}
+
+const copied: Day = async (days, a, b, c) => {
+  await refusedCopy(days, copyOf(days, a, true));
+  const further = copyOf(days, a);
+  const advice = await refusedCopy(days, further);
+  const moved = commandIn(advice, "heddle recover machine --moved");
+  expect((await days.attempt(further, moved)).stderr).toContain(`which runs at ${a.address}`);
+  expect((await days.attempt(a, "heddle recover machine --new")).stderr).toContain(
+    "nothing shows that it is a copy",
+  );
+  await days.run(further, commandIn(advice, "heddle recover machine --new"));
+  await joinByAdvice(days, further, b, "heddle token create --role server");
+  await days.run(further, "heddle server leave");
+  await days.fabric.process(further).stop();
+  await waitFor(
+    "the machine to be forgotten",
+    () => days.run(b, `heddle forget ${further.name} --force`),
+    polling.timeout,
+  );
+
+  // The disk of a server moves to new hardware.
+  await days.lose(() => days.fabric.kill(a));
+  days.fabric.newMachineId(a);
+  await days.run(a, commandIn(await refusedCopy(days, a), "heddle recover machine --moved"));
+  await days.fabric.start(a);
+  await expect.poll(() => days.list(c), polling).toMatchObject({ lossesSurvived: 1 });
+};
+
+/** No node can learn the new addresses, so this day comes last. */
+async function newSubnet(days: ServerDays, at: Host): Promise<void> {
+  days.lab.router.run(["ip", "address", "add", "10.78.1.1/24", "dev", "s1"]);
+  for (const host of days.servers) days.lab.renumber(host, host.address.replace("10.77.", "10.78."));
+  const advice = commandIn(
+    await statusWith(days, at, "heddle recover addresses"),
+    "heddle recover addresses",
+  );
+  const wrong = await days.attempt(at, `heddle recover addresses ${days.nodes[0]?.address}`);
+  expect(wrong.stderr).toContain("no server of this fabric answers");
+  const addressOf = (_: string, name: string) =>
+    days.servers.find((host) => host.name === name)?.address ?? "";
+  await days.run(at, advice.replaceAll(/ADDRESS_OF_(\w+)/g, addressOf));
+  await days.redirectNodes(at);
+}
+
+/** Gives the host a default route that leads nowhere, as under Vagrant. Returns a function that removes it. */
+function addNatAdapter(host: Host): () => void {
+  host.run(["ip", "link", "add", "nat0", "up", "type", "veth", "peer", "name", "nat1"]);
+  host.run(["ip", "link", "set", "nat1", "up"]);
+  host.run(["ip", "address", "add", "10.0.2.15/24", "dev", "nat0"]);
+  host.run(["ip", "route", "replace", "default", "via", "10.0.2.2"]);
+  return () => host.run(["ip", "link", "delete", "nat0"]);
+}
+
+/** The third server has its default route on another link, and first tries that link's address. */
+async function grow(days: ServerDays, first: Host): Promise<void> {
+  const second = days.newHost();
+  const third = days.newHost();
+  await days.fabric.join(second, first);
+  const removeAdapter = addNatAdapter(third);
+  const options = await days.fabric.joinOptions(first);
+  const refused = days.fabric.launch(third, ...options, "--advertise", "10.0.2.15");
+  await refused.ended;
+  expect(refused.stderr).toMatch(/cannot reach this one at 10\.0\.2\.15 .*--advertise/);
+  expect((await days.list(first)).servers.map(({ role }) => role)).toEqual(["voter", "learner"]);
+  await days.fabric.start(third, ...options);
+  days.servers.push(second, third);
+  await days.whole();
+  removeAdapter();
+  days.lab.renumber(third, third.address);
+}
 
 test(`servers grow, fail, leave and recover without a lost write or a duplicate address (seed ${seed})`, async () => {
   await using days = new ServerDays();
@@ -137,15 +271,78 @@ test(`servers grow, fail, leave and recover without a lost write or a duplicate 
   const first = await days.start();
   expect(await days.list(first)).toMatchObject({ store: "embedded", lossesSurvived: 0 });
   expect((await days.attempt(first, "heddle server leave")).stderr).toContain("this is the only server");
-  days.servers.push(days.newHost(), days.newHost());
-  await Promise.all(days.servers.slice(1).map((host) => days.fabric.join(host, first)));
-  await days.whole();
+  await grow(days, first);
 
-  for (const [name, day] of shuffled(Object.entries({ outage, replaced, left, lostQuorum }), random)) {
+  const all = { outage, replaced, left, lostQuorum, lateAddress, renumbered, swapped, stalled, copied };
+  for (const [name, day] of shuffled(Object.entries(all), random)) {
     const order = shuffled(days.servers, random) as [Host, Host, Host];
     diary.push(`${new Date().toISOString()} ${name}: ${order.map((host) => host.name).join(" ")}`);
     await day(days, ...order, random);
     await days.whole();
   }
+  diary.push(`${new Date().toISOString()} newSubnet`);
+  await newSubnet(days, days.servers[random(3)] as Host);
+  await days.whole();
+  await days.judge();
   process.stdout.write(`Writes worked again ${days.pausesMs.join(" and ")} ms after the loss of a server.\n`);
-}, 600_000);
+}, 900_000);
+
+test("two servers without agents, on hosts with only IPv6, follow their addresses one by one and together", async () => {
+  const lab = new Lab();
+  const fabric = new GrownFabric("server", "[::]");
+  await using ending = new AsyncDisposableStack();
+  ending.defer(() => lab.dispose());
+  ending.defer(() => fabric.dispose());
+  onTestFailed(() => void process.stderr.write(fabric.logs()));
+  const voter = lab.addHost("s1", 1);
+  const learner = lab.addHost("s2", 1);
+  const addresses = new Map<Host, string>();
+  const move = (host: Host, last: string) => {
+    const address = `fd77:0:0:1::${last}`;
+    addresses.set(host, address);
+    lab.renumber(host);
+    // Linux adds a temporary address, and prefers it as the source.
+    host.run(["sysctl", "-qw", "net.ipv6.conf.eth0.use_tempaddr=2"]);
+    host.run(["ip", "address", "add", `${address}/64`, "dev", "eth0", "nodad", "mngtmpaddr"]);
+  };
+  const expectFound = async () => {
+    const servers = [...addresses.values()].map((address) => ({
+      address: `[${address}]:8502`,
+      state: "present",
+      etcd: { address, state: "answering" },
+    }));
+    for (const host of addresses.keys()) {
+      const list = () => fabric.api(host).json<ServerList>("GET", "/v1/heddle/servers");
+      await expect.poll(list, polling).toMatchObject({ hasQuorum: true, servers, problems: [] });
+      await waitFor("a write", () => fabric.api(host).kvPut("a", "1"));
+    }
+  };
+  move(voter, "a1");
+  move(learner, "b1");
+  await fabric.start(voter);
+  const { token } = await fabric.api(voter).createToken({ role: "server" });
+  await fabric.start(learner, "--server", `[${addresses.get(voter)}]:8502`, "--join-token", token);
+  await expectFound();
+  move(voter, "a2");
+  await expectFound();
+  move(learner, "b2");
+  await expectFound();
+
+  move(voter, "a3");
+  await fabric.kill(learner);
+  move(learner, "b3");
+  // Without a quorum, the server has no socket yet.
+  const waiting = fabric.launch(learner);
+  const heddle = (...args: string[]) =>
+    learner.runAsync([...fabric.machine(learner), ...learner.heddle(...args)], {
+      env: { HEDDLE_DATA_DIR: learner.dataDir },
+      timeoutMs: polling.timeout,
+    });
+  await expect
+    .poll(async () => (await heddle("status")).stderr, polling)
+    .toContain("recover addresses ADDRESS_OF_s1");
+  await waiting.killHard();
+  fabric.launch(learner);
+  expect(await heddle("recover", "addresses", `${addresses.get(voter)}`)).toMatchObject({ status: 0 });
+  await expectFound();
+}, 300_000);

@@ -129,7 +129,7 @@ export async function playChaos({
     const slackAtMs = (atMs: number) => slackMs * pace.slownessAt(atMs);
     log(`work took ${slowness.toFixed(1)} times as long as on an idle machine`);
     const judged = new Judged(log);
-    await judged.by("keys", () => keyVerdicts(keys, rig));
+    await judged.by("keys", () => keyVerdicts(keys, rig.api(rig.firstHost)));
     await judged.by("locks", () => [lockVerdict(locking)]);
     await judged.by("quorum", () =>
       quorumVerdicts(inflicted.injected, tally.attempts, askers.observed, slackAtMs),

@@ -1,4 +1,5 @@
 /** Checks made after recovery. Each verdict is an invariant and a list of its violations. */
+import type { ApiClient } from "../../../api/index.ts";
 import { type Cidr, cidrContains, parseCidr, parseIp } from "../../../base/addr/index.ts";
 import type { AddressLease, BlockClaim } from "../../../ipam/index.ts";
 import { run, tryRun, waitFor } from "../../lab/command.ts";
@@ -20,10 +21,8 @@ export interface Verdict {
 const goneMs = 60_000;
 const settledMs = 20_000;
 
-export async function keyVerdicts(keys: Keys, rig: Rig): Promise<readonly Verdict[]> {
-  const [host] = rig.hosts;
-  if (!host) throw new Error("the rig has no hosts");
-  const missing = await keys.readAll(rig.api(host));
+export async function keyVerdicts(keys: Keys, api: ApiClient): Promise<readonly Verdict[]> {
+  const missing = await keys.readAll(api);
   const disorder = keys.registers.flatMap(({ key, history }) => {
     const judgement = judge(history);
     return judgement.kind === "linearizable" ? [] : [`${key}: ${JSON.stringify(judgement)}`];

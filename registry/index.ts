@@ -48,6 +48,7 @@ export { derivedNodeId, planNode } from "./catalog/plan-node.ts";
 export type { RegisteredCheck } from "./catalog/plan-registration.ts";
 export { assertMeta, planCheck, planService } from "./catalog/plan-registration.ts";
 export { type RouterConflict, routerConflicts } from "./catalog/router-conflicts.ts";
+export { syncCheckId } from "./catalog/sync-check.ts";
 export { cleanAddress, cleanName, dnsNameWarning } from "./catalog/typed-names.ts";
 export { type Change, type ChangeBatch, type ChangeSubject, changePath } from "./change/change.ts";
 export type { ChangeCursor, ChangePosition } from "./change/change-log.ts";

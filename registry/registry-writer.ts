@@ -10,6 +10,7 @@ import { Quota } from "../base/queue/index.ts";
 import { readAll, type Store, type Write } from "../store/index.ts";
 import { CatalogWriter } from "./catalog/catalog-writer.ts";
 import { encodeLive, withChangeTime } from "./catalog/change-time.ts";
+import { syncCheck, syncCheckId } from "./catalog/sync-check.ts";
 import { decodeCheck, encodeCheck, encodeService } from "./codec.ts";
 import { writeCoordinate } from "./coordinate/coordinate-writer.ts";
 import { EventWriter, eventsMax } from "./event/event-writer.ts";
@@ -121,8 +122,10 @@ export class RegistryWriter implements RegistryWrites {
       for (const [key, value] of desired)
         if (!same(stored.get(key), value)) writes.push({ op: "put", key, value });
       const removed = sync.full ? [...stored.keys()] : removedKeys(node, sync);
-      // Checks sort before services, so that no check refers to a deleted service.
-      for (const key of removed.sort())
+      // Checks sort before services, so that no check refers to a deleted service. The sync check hides the outdated
+      // records, so it is deleted last.
+      const last = checkKey(node, syncCheckId);
+      for (const key of removed.sort().sort((a, b) => Number(a === last) - Number(b === last)))
         if (!desired.has(key) && stored.has(key)) writes.push({ op: "delete", key });
       return this.#seen(await this.#catalog.writeBelow(node, epoch, writes));
     });
@@ -155,11 +158,19 @@ export class RegistryWriter implements RegistryWrites {
     return this.#put(node, { full: false, services: [], checks: [{ ...stored, status, output }] });
   }
 
-  async setLive(node: string, lease: string, pulse?: string): Promise<WriteResult> {
-    const sinceMs = this.#registry.isLive(node)
+  async setLive(node: string, lease: string, pulse?: string, awaitsSync = false): Promise<WriteResult> {
+    const isLive = this.#registry.isLive(node);
+    const sinceMs = isLive
       ? this.#registry.checkOfNode(node, livenessCheckId)?.changedAtMs
       : this.#clock.wallMs();
     const put: Write = { op: "put", key: liveKey(node), value: encodeLive({ sinceMs, pulse }), lease };
+    if (awaitsSync && !isLive && this.#registry.servicesOfNode(node).length > 0) {
+      const value = encodeCheck(withChangeTime(syncCheck(node), undefined, this.#clock.wallMs()));
+      const hide: Write = { op: "put", key: checkKey(node, syncCheckId), value };
+      // In the node's queue, so that a sync that arrives meanwhile finds the check.
+      const result = await this.#perNode.run(node, () => this.#catalog.writeIfDown(node, [hide, put]));
+      if (result.changed) return this.#seen(result);
+    }
     return this.#seen(await this.#catalog.writeBelow(node, undefined, [put]));
   }
 

@@ -83,10 +83,11 @@ export interface RegistryWrites {
   /** @throws REGISTRY_CHECK_NOT_FOUND */
   updateCheck(node: string, id: string, status: CheckStatus, output: string): Promise<WriteResult>;
   /**
-   * Marks the node alive while the lease exists, and the server's pulse if one is given.
+   * Marks the node alive while the lease exists, and the server's pulse if one is given. With `awaitsSync`, the
+   * instances of a node that was down stay critical until its next full sync.
    * @throws REGISTRY_NODE_NOT_FOUND, STORE_LEASE_NOT_FOUND
    */
-  setLive(node: string, lease: string, pulse?: string): Promise<WriteResult>;
+  setLive(node: string, lease: string, pulse?: string, awaitsSync?: boolean): Promise<WriteResult>;
   clearLive(node: string): Promise<WriteResult>;
   /**
    * Accepts at most one of cas, acquire and release. @throws REGISTRY_VALUE_TOO_LARGE, REGISTRY_KEY_INVALID,

@@ -2,7 +2,13 @@
 import { type Ip, isIp, parseIp } from "../../base/addr/index.ts";
 import type { NodeViewItem, ServiceViewItem } from "../../control/index.ts";
 import { placeOf as instancePlace, type NodeAnswer, type ServiceInstance } from "../../dns/index.ts";
-import { isMaintenanceCheck, livenessCheckId, unknownAddress, worstStatus } from "../../registry/index.ts";
+import {
+  isMaintenanceCheck,
+  livenessCheckId,
+  syncCheckId,
+  unknownAddress,
+  worstStatus,
+} from "../../registry/index.ts";
 
 export type ViewItems = ReadonlyMap<string, unknown>;
 
@@ -35,7 +41,7 @@ export function instanceOf({ node, service, checks, coordinate }: ServiceViewIte
   return {
     node: node.name,
     id: service.id,
-    nodeUp: isUp({ checks }),
+    nodeUp: isUpAndSynced({ checks }),
     nodeAddresses: addressesOf(node),
     ...(service.address !== "" && { address: service.address }),
     lanAddresses: lanAddressesOf(service),
@@ -55,7 +61,12 @@ function placeOf({ node: { fabric }, coordinate }: Pick<NodeViewItem, "node" | "
   return { ...(fabric && { zone: fabric.zone }), ...(coordinate && { coordinate }) };
 }
 
-export function isUp({ checks }: Pick<NodeViewItem, "checks">): boolean {
+/** Returns false while the node is down, and until it has replaced its records from before that time. */
+export function isUpAndSynced({ checks }: Pick<NodeViewItem, "checks">): boolean {
+  return isUp({ checks }) && checks.every(({ id }) => id !== syncCheckId);
+}
+
+function isUp({ checks }: Pick<NodeViewItem, "checks">): boolean {
   return checks.every(({ id, status }) => id !== livenessCheckId || status !== "critical");
 }
 

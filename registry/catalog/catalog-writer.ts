@@ -138,6 +138,16 @@ export class CatalogWriter {
     throw contended(node);
   }
 
+  /** Writes only if the node exists and is down in the store. Another server may have just marked it alive. */
+  async writeIfDown(node: string, writes: readonly Write[]): Promise<WriteResult> {
+    const isDown = [
+      { key: nodeKey(node), exists: true },
+      { key: liveKey(node), exists: false },
+    ];
+    const { revision, succeeded } = await this.#store.txn(transaction(isDown, writes));
+    return succeeded ? { revision, changed: true } : this.unchanged();
+  }
+
   unchanged(): WriteResult {
     return { revision: this.#registry.index, changed: false };
   }

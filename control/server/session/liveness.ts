@@ -35,6 +35,8 @@ export interface LivenessOptions {
   readonly pulse?: Pulse | undefined;
   /** Checks that the node lease is still valid; called after each write of the key. @throws IPAM_STALE_EPOCH */
   readonly confirm: () => Promise<void>;
+  /** Returns true if the stored registrations may be outdated, and the agent is certain to sync all of them. */
+  readonly awaitsSync?: () => boolean;
   readonly onFailure: (error: unknown) => void;
 }
 
@@ -147,7 +149,7 @@ export class Liveness {
   }
 
   async #write(lease: string): Promise<void> {
-    await this.#options.writer.setLive(this.#node, lease, this.#holder?.id);
+    await this.#options.writer.setLive(this.#node, lease, this.#holder?.id, this.#options.awaitsSync?.());
     await this.#options.confirm();
   }
 

@@ -3,7 +3,7 @@
  *
  * A join writes in this order: the node lease, its catalog record (which contains the epoch), its liveness, and then
  * sends the welcome. A failed step ends the stream with the error. Earlier steps are not undone, because the agent
- * retries.
+ * retries. The instances of a node that was down stay critical until its first sync (registry/catalog/sync-check.ts).
  */
 import { create } from "@bufbuild/protobuf";
 import type { Clock, Deadline, Deadlines, Due, Timer } from "../../../base/clock/index.ts";
@@ -96,6 +96,8 @@ export class Session implements Due, MessageReader<AgentMessage> {
   #agent: AgentIdentity | undefined;
   #registrations: Promise<void> = Promise.resolve();
   #registrationsPending = 0;
+  /** True after an answer to which the agent responds with all its registrations. */
+  #expectsFullSync = false;
   /** Created for the first question, because most agents are never asked. */
   #questions: NodeQuestions | undefined;
   #answersQuestions = false;
@@ -288,6 +290,8 @@ export class Session implements Due, MessageReader<AgentMessage> {
       pulse,
       ttlMs,
       confirm,
+      awaitsSync: () =>
+        this.#phase.kind !== "open" || (this.#expectsFullSync && this.#registrationsPending === 0),
       onFailure,
     });
     if (this.#isClosed()) return;
@@ -365,6 +369,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
     this.#registrations = this.#registrations.then(async () => {
       const answer = await handleRegistrations({ registry, writer, node, epoch }, message);
       this.#registrationsPending -= 1;
+      this.#expectsFullSync = !answer.inSync;
       const { sequence } = message;
       const value = create(RegistrationsAckSchema, {
         ...answer,

@@ -3,6 +3,7 @@ import { FabricError } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import type { ViewHandle } from "../../../control/index.ts";
 import type { CatalogChange, ContactState } from "../../../dns/index.ts";
+import { containerNameKind, containerServiceName, syncCheckId } from "../../../registry/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { ViewCatalog } from "./view-catalog.ts";
 
@@ -237,4 +238,12 @@ test("content from an earlier run keeps its real age", async () => {
   views.contents.set("service/web", new Map());
   await catalog.service("web");
   expect(catalog.staleSinceMs()).toBe(clock.wallMs() - 3_600_000);
+});
+
+test("the name of a container is left out until its returning node has synced", async () => {
+  const item = (address: string, checks: readonly object[]) =>
+    [address, { service: { kind: containerNameKind, address, meta: {} }, checks }] as const;
+  const items = [item("10.1.0.2", []), item("10.1.1.2", [{ id: syncCheckId, status: "critical" }])];
+  views.contents.set(`service/${containerServiceName("db", "web")}`, new Map(items));
+  expect(await catalog.container("db", "web", "dc1")).toEqual(["10.1.0.2"]);
 });

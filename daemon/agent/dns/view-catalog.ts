@@ -44,7 +44,7 @@ import {
   peerGroupOf,
   projectMeta,
 } from "../../../registry/index.ts";
-import { instancesOf, isUp, nodeOf } from "../../process/view-answers.ts";
+import { instancesOf, isUpAndSynced, nodeOf } from "../../process/view-answers.ts";
 import { FederatedViews } from "./federated-views.ts";
 import type { UnreachableAddresses } from "./hooks.ts";
 import type { LostNames } from "./lost-names.ts";
@@ -190,7 +190,7 @@ export class ViewCatalog implements CatalogReader {
       const all = [...items.values()] as ServiceViewItem[];
       const own = project ? all.filter(({ service }) => service.meta[projectMeta] === project) : [];
       return (own.length > 0 ? own : all).flatMap(({ service, checks }) => {
-        const named = service.kind === containerNameKind && isUp({ checks });
+        const named = service.kind === containerNameKind && isUpAndSynced({ checks });
         return named && isIp(service.address) ? [parseIp(service.address)] : [];
       });
     });

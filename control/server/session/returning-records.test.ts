@@ -1,0 +1,105 @@
+/** The records of a node that was down stay critical until its agent has synced them. */
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { FabricError } from "../../../base/errors/index.ts";
+import { worstStatus } from "../../../registry/index.ts";
+import { check, service, TestFabric, type TestServer } from "../../../test/control/fabric.ts";
+import type { RegistrationRecords } from "../../registration-digest.ts";
+
+let fabric: TestFabric;
+let server: TestServer;
+/** The ids of the instances of `db` that were healthy at any time since the last `clear`. */
+const served = new Set<string>();
+const healthy = () =>
+  server.registry
+    .service("db")
+    .flatMap(({ service, checks }) => (worstStatus(checks) === "critical" ? [] : service.id));
+
+beforeEach(async () => {
+  fabric = new TestFabric();
+  server = await fabric.server({ limits: { heartbeatIntervalMs: 50 } });
+  server.registry.onChange(() => {
+    for (const id of healthy()) served.add(id);
+  });
+});
+afterEach(() => fabric.close());
+
+const db = (id: string) => service("n1", id, { name: "db" });
+const only = (...ids: string[]): RegistrationRecords => ({ services: ids.map(db), checks: [] });
+
+/** Connects the agent of n1, which sends its registrations only after `sync`. */
+async function join(registrations: () => RegistrationRecords) {
+  const complete = Promise.withResolvers<void>();
+  const { client } = fabric.agent([server.address], {
+    node: fabric.identity("n1", "00000000-0000-4000-8000-000000000001"),
+    registrations: { registrations, onChange: () => () => undefined, whenComplete: () => complete.promise },
+    limits: { registrationRetryMinMs: 60_000, registrationRetryMaxMs: 60_000 },
+  });
+  await vi.waitFor(() => expect(client.state.connected).toBe(true));
+  const sync = () => {
+    complete.resolve();
+    return client.flushRegistrations();
+  };
+  return { client, sync };
+}
+
+async function goDownWith(records: RegistrationRecords) {
+  const { client, sync } = await join(() => records);
+  await sync();
+  await client.close({ goodbye: true });
+  await vi.waitFor(() => expect(server.registry.isLive("n1")).toBe(false));
+  served.clear();
+}
+
+const failed = check("n1", "c", { serviceId: "old", serviceName: "db", status: "critical" });
+const many = Array.from({ length: 150 }, (_, index) => `old-${index}`);
+
+test.each([
+  ["was replaced", only("old"), only("new"), ["new"]],
+  ["has failed its check", only("old"), { ...only("old"), checks: [failed] }, []],
+  ["is one of more than a transaction can delete", only(...many), only("new"), ["new"]],
+  ["is unchanged", only("old"), only("old"), ["old"]],
+])("a returning node serves only current records if an instance %s", async (_, before, after, current) => {
+  await goDownWith(before);
+  const { sync } = await join(() => after);
+  expect([server.registry.isLive("n1"), healthy()]).toEqual([true, []]);
+  await sync();
+  expect([healthy(), [...served]]).toEqual([current, current]);
+});
+
+test("the records stay critical if the node connects again before it has synced", async () => {
+  await goDownWith(only("old"));
+  await (await join(() => only("new"))).client.close();
+  await (await join(() => only("new"))).sync();
+  expect([...served]).toEqual(["new"]);
+});
+
+test.each([true, false])(
+  "a node that was never down keeps its instances (registry is current: %s)",
+  async (isCurrent) => {
+    const first = await join(() => only("old"));
+    await first.sync();
+    await first.client.close();
+    if (!isCurrent) vi.spyOn(server.registry, "isLive").mockReturnValue(false);
+    await join(() => only("old"));
+    expect(healthy()).toEqual(["old"]);
+  },
+);
+
+test("a node that was down during its session waits for a sync only if one has failed", async () => {
+  let records = only("old");
+  const { client, sync } = await join(() => records);
+  await sync();
+  const lapse = async () => {
+    await server.writer.clearLive("n1");
+    await vi.waitFor(() => expect(server.registry.isLive("n1")).toBe(true));
+  };
+  await lapse();
+  expect(healthy()).toEqual(["old"]);
+  records = only("new");
+  vi.spyOn(server.writer, "syncNode").mockRejectedValueOnce(new FabricError("STORE_UNAVAILABLE", "stalled"));
+  await expect(client.flushRegistrations()).rejects.toThrow("stalled");
+  await lapse();
+  expect(healthy()).toEqual([]);
+  await client.flushRegistrations();
+  expect(healthy()).toEqual(["new"]);
+});

@@ -56,12 +56,10 @@ export type {
   Relays,
   TrustBackend,
 } from "./heddle/fabric-backend.ts";
-export {
-  type FabricProblem,
-  type FabricStatus,
-  type ProblemKind,
-  problemCode,
-  problemKinds,
+export type {
+  FabricProblem,
+  FabricStatus,
+  ProblemKind,
 } from "./heddle/fabric-status.ts";
 export type { FabricStatusBackend } from "./heddle/fabric-status-routes.ts";
 export {
@@ -144,6 +142,7 @@ export const loadDeclarations = () => import("./declaration/index.ts");
 export {
   type ComponentStatus,
   failedRow,
+  problemKinds,
   problemRows,
   problemsOfRow,
   statusRow,

@@ -190,8 +190,8 @@ export class Steward {
     if (local.followAddress()) throw refused("move etcd", "the address has changed again; wait a moment");
     if (others.length === 0 || answers.some(Boolean)) return;
     throw refused(
-      `move etcd to ${local.address}`,
-      "the other servers refuse connections from that address; choose one that they reach without NAT with --advertise",
+      `announce etcd at ${local.address}`,
+      "no other server accepts a connection from that address; check the firewalls and the MTU between the servers, or choose an address without NAT with --advertise",
     );
   }
 

@@ -46,6 +46,7 @@ export {
   encodeInventory,
   gatheringMark,
   isGathering,
+  loadRecovery,
   type NodeInventory,
   otherStoreFix,
   peersAfter,

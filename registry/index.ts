@@ -201,8 +201,12 @@ export {
 export { canonicalUuid, isUuid } from "./uuid.ts";
 export { type Topic, topicKey } from "./wait/topic.ts";
 export type { Waiter } from "./wait/waiters.ts";
+export { waitersMax } from "./wait/waiters.ts";
 export { refusedWireguardKey } from "./wireguard/key-claims.ts";
 export { peerKeys } from "./wireguard/peer-keys.ts";
 export { readRelayList, relayListKey } from "./wireguard/relay-list.ts";
 export { isPublic, isWireguardKey, type WireguardIdentity } from "./wireguard-identity.ts";
 export type { KvPutOptions, NodeSync, RegistryWrites } from "./writes.ts";
+
+export const loadClusterPolicyWriter = async () =>
+  (await import("./policy/cluster-policy-writer.ts")).ClusterPolicyWriter;

@@ -19,27 +19,27 @@ import { withHistory } from "./history/history-store.ts";
 import { HistoryWriter } from "./history/history-writer.ts";
 import { checkKey, liveKey, nodeChecksPrefix, nodeServicesPrefix, serviceKey } from "./keys.ts";
 import { KvWriter, kvValueBytesMax } from "./kv/kv-writer.ts";
-import type {
-  CheckRecord,
-  CheckStatus,
-  CoordinateRecord,
-  EventEntry,
-  EventRecord,
-  NodeRecord,
-  QueryRecord,
-  ServiceRecord,
-  SessionEntry,
+import {
+  type CheckRecord,
+  type CheckStatus,
+  type CoordinateRecord,
+  type EventEntry,
+  type EventRecord,
+  livenessCheckId,
+  type NodeRecord,
+  type QueryRecord,
+  type ServiceRecord,
+  type SessionEntry,
 } from "./model.ts";
-import { livenessCheckId } from "./model.ts";
 import { applied } from "./own-write.ts";
 import { QueryWriter, queriesMax } from "./query/query-writer.ts";
 import type { RegistryReads } from "./reads.ts";
 import type { SessionSpec } from "./session/plan-session.ts";
 import { SessionWriter, sessionsMax } from "./session/session-writer.ts";
 import type { SnapshotRecord } from "./snapshot/snapshot-records.ts";
-import { SnapshotWriter } from "./snapshot/snapshot-writer.ts";
+import type { SnapshotWriter } from "./snapshot/snapshot-writer.ts";
 import type { TxnAnswer, TxnOperation } from "./txn/txn-model.ts";
-import { TxnWriter } from "./txn/txn-writer.ts";
+import type { TxnWriter } from "./txn/txn-writer.ts";
 import { offersRelay, type RelayList, writeRelayList } from "./wireguard/relay-list.ts";
 import { writeQueue } from "./write-queue.ts";
 import type { KvPutOptions, KvWriteResult, NodeSync, RegistryWrites, WriteResult } from "./writes.ts";
@@ -65,9 +65,10 @@ export class RegistryWriter implements RegistryWrites {
   readonly #sessions: SessionWriter;
   readonly #events: EventWriter;
   readonly #queries: QueryWriter;
-  readonly #txns: TxnWriter;
+  /** Most fabrics never need these two, so their code loads at the first use. */
+  readonly #txns: () => Promise<TxnWriter>;
+  readonly #snapshots: () => Promise<SnapshotWriter>;
   readonly #history: HistoryWriter;
-  readonly #snapshots: SnapshotWriter;
   readonly #onCheckWritten: RegistryWriterOptions["onCheckWritten"];
   readonly #perNode = writeQueue();
   readonly #ruleWrites = writeQueue();
@@ -84,9 +85,14 @@ export class RegistryWriter implements RegistryWrites {
     const keeping = withHistory(options.store, options.registry, options.clock);
     const valueBytesMax = options.kvValueBytesMax ?? kvValueBytesMax;
     this.#kv = new KvWriter(keeping, options.registry, valueBytesMax);
-    this.#txns = new TxnWriter(keeping, options.registry, options.clock, valueBytesMax);
+    let txns: Promise<TxnWriter> | undefined;
+    this.#txns = () =>
+      (txns ??= import("./txn/txn-writer.ts").then(
+        ({ TxnWriter }) => new TxnWriter(keeping, options.registry, options.clock, valueBytesMax),
+      ));
     this.#history = new HistoryWriter(options.store, options.registry);
-    this.#snapshots = new SnapshotWriter(options.store, options.registry);
+    this.#snapshots = async () =>
+      new (await import("./snapshot/snapshot-writer.ts")).SnapshotWriter(options.store, options.registry);
     const newId = options.newId ?? randomUUID;
     const sessions = options.sessionsMax ?? sessionsMax;
     this.#sessions = new SessionWriter(keeping, options.registry, newId, sessions);
@@ -187,7 +193,7 @@ export class RegistryWriter implements RegistryWrites {
   }
 
   async restoreSnapshot(records: readonly SnapshotRecord[]): Promise<WriteResult> {
-    return this.#seen({ revision: await this.#snapshots.restore(records), changed: true });
+    return this.#seen({ revision: await (await this.#snapshots()).restore(records), changed: true });
   }
 
   async putHistoryRule(rule: HistoryRule): Promise<WriteResult> {
@@ -213,7 +219,7 @@ export class RegistryWriter implements RegistryWrites {
     const checks = operations.flatMap(
       (each) => (each.kind === "check" && each.verb !== "get" && stored(each.record)) || [],
     );
-    const answer = await this.#seen(await this.#txns.run(operations, authorize));
+    const answer = await this.#seen(await (await this.#txns()).run(operations, authorize));
     for (const before of new Set(checks)) {
       const after = stored(before);
       if (after && after !== before) this.#onCheckWritten?.(before, after);
@@ -222,7 +228,7 @@ export class RegistryWriter implements RegistryWrites {
   }
 
   async staleTxn(operations: readonly TxnOperation[], authorize?: () => void): Promise<TxnAnswer> {
-    return this.#txns.read(operations, authorize);
+    return (await this.#txns()).read(operations, authorize);
   }
 
   async createSession(spec: SessionSpec): Promise<string> {

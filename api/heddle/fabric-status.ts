@@ -3,23 +3,7 @@
 import * as z from "zod";
 import type { ProblemCode } from "../../base/problems/index.ts";
 import { models } from "./shapes.ts";
-
-/** Causes stand before their consequences. */
-export const problemKinds = [
-  "store",
-  "server",
-  "certificate",
-  "node",
-  "bgp",
-  "path",
-  "mtu",
-  "link",
-  "pool",
-  "names",
-  "backup",
-  "component",
-  "check",
-] as const;
+import { problemKinds } from "./status-row.ts";
 
 const sinceMs = z.number().exactOptional().describe("Start of this state; absent if it was not observed.");
 

@@ -146,7 +146,7 @@ function parse<T extends z.ZodType>(call: Call, schema: T, value: unknown): z.ou
   if (!issues) return data as z.output<T>;
   // One mistake can list thousands of unknown fields.
   const mistakes = issues
-    .map(({ path, message }) => (path.length > 0 ? `${z.core.toDotPath(path)}: ${message}` : message))
+    .map(({ path, message }) => (path.length > 0 ? `${pathText(path)}: ${message}` : message))
     .join("; ");
   throw refused(
     call,
@@ -164,4 +164,11 @@ function readJson(call: Call): unknown {
 
 function refused({ request }: Call, why: string): FabricError {
   return new FabricError("API_BAD_REQUEST", `${request.method} ${request.target.slice(0, 200)}: ${why}`);
+}
+
+/** Returns for example `pools[0].cidr`. zod's own function is in a namespace that would bundle all its locales. */
+function pathText(path: readonly PropertyKey[]): string {
+  return path
+    .map((key, at) => (typeof key === "number" ? `[${key}]` : `${at > 0 ? "." : ""}${String(key)}`))
+    .join("");
 }

@@ -59,3 +59,20 @@ export function problemsOfRow(
 }
 
 export const unknownFix = "run `heddle status` and `heddle doctor` there";
+
+/** The kinds of the problems of the fabric. Causes stand before their consequences. */
+export const problemKinds = [
+  "store",
+  "server",
+  "certificate",
+  "node",
+  "bgp",
+  "path",
+  "mtu",
+  "link",
+  "pool",
+  "names",
+  "backup",
+  "component",
+  "check",
+] as const;

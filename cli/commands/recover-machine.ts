@@ -2,7 +2,16 @@
  * `heddle recover machine` and `heddle recover addresses`: the operator's word on a machine that was copied, and on servers
  * that have moved. Access to the data directory is the right to give it, because no server can check a token then.
  */
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from "node:fs";
+import {
+  accessSync,
+  constants,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from "node:fs";
 import { basename, join } from "node:path";
 import { parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
@@ -57,6 +66,15 @@ export async function recoverMachine(
       "CLI_USAGE",
       "recover this machine: give --moved if it replaces its original, or --new if it is a further machine",
     );
+  try {
+    if (existsSync(flags.dataDir)) accessSync(flags.dataDir, constants.W_OK);
+  } catch (cause) {
+    throw new FabricError(
+      "CLI_PERMISSION",
+      `change ${flags.dataDir}: permission denied; run the command as root`,
+      { cause },
+    );
+  }
   try {
     await (flags.moved ? confirmMove(flags) : makeNew(flags));
   } finally {

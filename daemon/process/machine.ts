@@ -57,7 +57,7 @@ export function needsOperator(recorded: Machine, current: Machine): boolean {
 export function copiedMachine(dataDir: string): FabricError {
   return new FabricError(
     "DAEMON_MACHINE_COPIED",
-    `${dataDir} was copied from another machine, so Heddle serves nothing; if the original is gone for good, run \`heddle recover machine --moved\`; otherwise run \`heddle recover machine --new\`, and join with a token`,
+    `${dataDir} comes from a machine with another machine id or hardware, so Heddle serves nothing; if this is that machine, or replaces it for good, run \`heddle recover machine --moved\`; if it is a further one, run \`heddle recover machine --new\`, and join with a token`,
   );
 }
 

@@ -10,7 +10,7 @@ const serverRows = [
   "recovery",
   "store",
   "etcd",
-  "servers",
+  "server count",
   "redundancy",
   "registry",
   "sets",

@@ -31,7 +31,7 @@ test("recoveryBackend() gives the nodes 30 s from the start of the server or of 
   await recovery.begin();
   await clock.advance(600_000);
   const backend = recoveryBackend(
-    recovery,
+    async () => recovery,
     { upsertNode: vi.fn(), setLive: vi.fn() },
     new MemoryStore({ clock }),
     clock,

@@ -56,7 +56,7 @@ const running: Problem = {
 };
 
 export function recoveryBackend(
-  recovery: Recovery,
+  open: () => Promise<Recovery>,
   writer: Pick<RegistryWrites, "upsertNode" | "setLive">,
   store: Pick<Store, "grantLease">,
   clock: Clock,
@@ -87,11 +87,11 @@ export function recoveryBackend(
   });
   return {
     async status() {
-      const status = await recovery.status();
+      const status = await (await open()).status();
       return { ...shown(status), ...(status.sinceMs !== undefined && waitAfter(status.sinceMs)) };
     },
-    finish: async (gone) => shown(await recovery.finish(gone, enroll)),
-    cancel: (gone) => recovery.cancel(gone),
+    finish: async (gone) => shown(await (await open()).finish(gone, enroll)),
+    cancel: async (gone) => (await open()).cancel(gone),
   };
 }
 

@@ -20,7 +20,7 @@ import {
   readStored,
   type StaticClaim,
 } from "../plan/index.ts";
-import { isGathering, Recovery } from "../recovery/index.ts";
+import { isGathering, loadRecovery } from "../recovery/index.ts";
 import { BlockClaims, type ClaimBlockRequest } from "./block-claims.ts";
 import { NetworkCreations } from "./network-creations.ts";
 import { deleteNetwork, listNetworks, updateNetwork } from "./network-plan.ts";
@@ -199,8 +199,8 @@ export class PoolAuthority {
    * Records a node's own report of its addresses during a recovery. @throws IPAM_RECOVERY_STATE,
    * IPAM_REQUEST_INVALID, IPAM_LIMIT
    */
-  restate(node: string, inventory: string, record: unknown): Promise<void> {
-    return new Recovery(this.#store, this.#clock).restate(node, inventory, record);
+  async restate(node: string, inventory: string, record: unknown): Promise<void> {
+    return new (await loadRecovery())(this.#store, this.#clock).restate(node, inventory, record);
   }
 
   /** Called by a node that has rejoined with a new lease, to confirm that no address of the old one is in use. */

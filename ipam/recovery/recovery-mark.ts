@@ -1,11 +1,6 @@
-/**
- * The mark in the store of an incomplete plan. While it is `gathering`, no server starts or renews a node
- * lease, or accepts or reclaims a claim: every such transaction compares the mark. Afterwards it keeps the
- * offset that puts epochs and serials of this store above those from the previous store.
- */
 import { FabricError } from "../../base/errors/index.ts";
 import type { Store } from "../../store/index.ts";
-import { ipamKeys, readTogether, type Snapshot } from "../plan/index.ts";
+import { encodeRecord, ipamKeys, readTogether, type Snapshot } from "../plan/index.ts";
 
 export type RecoveryMark =
   | { readonly phase: "gathering"; readonly sinceMs: number; readonly offset: number }
@@ -48,4 +43,10 @@ export function otherStoreFix(nodes: readonly string[]): string {
 export async function isGathering(store: Store): Promise<boolean> {
   const snapshot = await readTogether(store, [ipamKeys.recovery]);
   return snapshot.get<RecoveryMark>(ipamKeys.recovery)?.phase === "gathering";
+}
+
+/** The record that `begin` writes, for a store that is filled by other means. */
+export function gatheringMark(sinceMs: number): { readonly key: string; readonly value: Uint8Array } {
+  const mark: RecoveryMark = { phase: "gathering", sinceMs, offset: 0 };
+  return { key: ipamKeys.recovery, value: encodeRecord(mark) };
 }

@@ -13,8 +13,17 @@ import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { count } from "../../base/text/index.ts";
 import { readAll, type Store, type StoreItem, type Write } from "../../store/index.ts";
-import type { BlockClaim, NetworkRecord, NodeLease, StaticClaim } from "../plan/index.ts";
-import { encodeRecord, ipamKeys, readRecords, readTogether, transaction } from "../plan/index.ts";
+import {
+  type BlockClaim,
+  encodeRecord,
+  ipamKeys,
+  type NetworkRecord,
+  type NodeLease,
+  readRecords,
+  readTogether,
+  type StaticClaim,
+  transaction,
+} from "../plan/index.ts";
 import { type NodeInventory, readInventory } from "./inventory.ts";
 import { type Plan, type Rebuilt, rebuild } from "./rebuild.ts";
 import type { GivenUp, RecoveryMark } from "./recovery-mark.ts";
@@ -38,12 +47,6 @@ export interface RecoveryStatus {
   readonly sinceMs?: number;
   readonly reported: readonly ReportedInventory[];
   readonly rebuilt: Rebuilt | undefined;
-}
-
-/** The record that `begin` writes, for a store that is filled by other means. */
-export function gatheringMark(sinceMs: number): { readonly key: string; readonly value: Uint8Array } {
-  const mark: RecoveryMark = { phase: "gathering", sinceMs, offset: 0 };
-  return { key: ipamKeys.recovery, value: encodeRecord(mark) };
 }
 
 export class Recovery {

@@ -129,6 +129,7 @@ const rows = `
 /v1/heddle/history-rules/* | PUT DELETE | key:write | - | no yes no
 /v1/heddle/history/* | GET | key:read | - | no yes no
 /v1/heddle/flows | GET | operator:read | node:read service:read | no no yes
+/v1/heddle/intended-servers | PUT | operator:write | - | no no yes
 /v1/heddle/ipam | GET | operator:read | - | no no yes
 /v1/heddle/kv/* | GET | key:read | - | no yes no
 /v1/heddle/kv/* | PUT DELETE | key:write | - | no yes no

@@ -40,7 +40,7 @@ export const daemonCodes = [
   /**
    * The data directory was written on another machine, or another machine runs the same member of etcd. Heddle starts
    * nothing, because a copy would take names and writes from its original.
-   * Fix: If the original is gone for good, run `heddle recover machine --moved`. Otherwise run `heddle recover machine
+   * Fix: If this is the original with a new id, or replaces it for good, run `heddle recover machine --moved`. Otherwise run `heddle recover machine
    * --new`, and join with a token.
    */
   "DAEMON_MACHINE_COPIED",

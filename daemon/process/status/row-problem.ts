@@ -8,7 +8,7 @@ const kindOfRow: ReadonlyMap<string, ProblemKind> = new Map([
   ["etcd", "store"],
   ["recovery", "store"],
   ["server", "server"],
-  ["servers", "server"],
+  ["server count", "server"],
   ["settings", "server"],
   ["https", "certificate"],
   ["bgp", "bgp"],

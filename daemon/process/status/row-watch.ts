@@ -4,12 +4,13 @@
  */
 
 import * as z from "zod";
-import { type ComponentStatus, problemCode, unknownFix } from "../../../api/index.ts";
-import { type Problem, problemOfError } from "../../../base/problems/index.ts";
+import { type ComponentStatus, unknownFix } from "../../../api/index.ts";
+import { type Problem, type ProblemCode, problemOfError } from "../../../base/problems/index.ts";
 import { reportLimits } from "../limits.ts";
 
 export const problemShape = z.object({
-  code: problemCode,
+  // A process may run a later release, so any code is passed on.
+  code: z.string() as z.ZodType as z.ZodType<ProblemCode>,
   subject: z.string().exactOptional(),
   summary: z.string(),
   fix: z.string(),

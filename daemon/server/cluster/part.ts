@@ -53,7 +53,7 @@ export const clusterPart = serverPart({
       },
       status: () => [
         ...(replication.member ? rowsOf(replication.member) : []),
-        ...problemRows("servers", cluster.problems()),
+        ...problemRows("server count", cluster.problems()),
       ],
       metrics: () => (replication.member ? metricsOf(replication.member, cluster) : []),
     };

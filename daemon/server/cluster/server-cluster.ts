@@ -156,7 +156,11 @@ export class ServerCluster implements ClusterBackend {
       const remaining = member.isRemoved ? intended.count : Math.max(1, intended.count - 1);
       await member.leave();
       // The other members still serve this process. If they do not, the status names the command that lowers the number.
-      await intended.set(remaining).catch(() => undefined);
+      const lower = () => intended.set(remaining);
+      // The first write may still go to the member that has just ended.
+      await lower()
+        .catch(lower)
+        .catch(() => undefined);
       await this.follow(member);
     } finally {
       this.#leaving -= 1;

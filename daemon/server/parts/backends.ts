@@ -4,7 +4,7 @@ import { parseFqdn } from "../../../base/addr/index.ts";
 import { PeerStore } from "../../../bgp/index.ts";
 import { CertificateIssuer, Federation } from "../../../control/index.ts";
 import { hostNetworks } from "../../../host/index.ts";
-import { isGathering, Recovery } from "../../../ipam/index.ts";
+import { isGathering, loadRecovery } from "../../../ipam/index.ts";
 import { AutopilotSettings, fabricNodeName, type Registry } from "../../../registry/index.ts";
 import { linksComponents } from "../../process/federation-component.ts";
 import type { ServerOptions } from "../../process/options.ts";
@@ -12,8 +12,6 @@ import { createInitialToken, serverAcl } from "../acl.ts";
 import { addressBackend } from "../addresses/address-backend.ts";
 import { logControl } from "../control-log.ts";
 import { fabricBackend } from "../fabric-backend.ts";
-import { fullBackup } from "../full-backup.ts";
-import { mesosBackend } from "../mesos-backend.ts";
 import { recoveryBackend } from "../recovery.ts";
 import { guardedBgp } from "../releases.ts";
 import { serverPart } from "../server-part.ts";
@@ -34,7 +32,7 @@ export const issuerPart = serverPart({
       nowMs: () => clock.wallMs(),
       isGathering: () => isGathering(store),
       assertMayGrow: () => Promise.all(parts.hooks.map(async (hooks) => hooks.assertMayGrow?.())),
-      backup: () => fullBackup(store, registry),
+      backup: async () => (await import("../full-backup.ts")).fullBackup(store, registry),
     });
     return { value: { issuer, trust } };
   },
@@ -76,7 +74,7 @@ export const backendsPart = serverPart({
     { storage: { store }, catalog, plan: { pools }, authority, federation, reports, questions, settings },
   ) {
     const { registry, writer } = catalog;
-    const mesos = mesosOf(options, registry);
+    const mesos = await mesosOf(options, registry);
     const acl = serverAcl(store, registry, clock, settings.acl);
     if (acl && options.aclInitialToken !== undefined)
       await createInitialToken(acl, options.aclInitialToken, log);
@@ -93,7 +91,7 @@ export const backendsPart = serverPart({
         autopilot: new AutopilotSettings(store),
         datacenters: federation,
         links: federation.linkStore,
-        recovery: recoveryBackend(new Recovery(store, clock), writer, store, clock),
+        recovery: recoveryBackend(async () => new (await loadRecovery())(store, clock), writer, store, clock),
         authorities,
         ...options.limits?.api,
         ...(mesos && { mesos }),
@@ -114,8 +112,12 @@ export const apiPart = serverPart({
 });
 
 /** Lists only this server as a master. */
-function mesosOf({ mesosDomain, http, grpc }: ServerOptions, registry: Registry): MesosBackend | undefined {
+async function mesosOf(
+  { mesosDomain, http, grpc }: ServerOptions,
+  registry: Registry,
+): Promise<MesosBackend | undefined> {
   if (mesosDomain === undefined) return undefined;
   const { ip, port } = grpc ?? http;
+  const { mesosBackend } = await import("../mesos-backend.ts");
   return mesosBackend(registry, { domain: parseFqdn(mesosDomain), servers: () => [{ host: ip, port }] });
 }

@@ -4,7 +4,7 @@ import { statusRow } from "../../../api/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
 import { count, formatNumber } from "../../../base/text/index.ts";
 import { PoolAuthority } from "../../../ipam/index.ts";
-import { liveKey, Registry, RegistryWriter, registryLimits } from "../../../registry/index.ts";
+import { liveKey, Registry, RegistryWriter, waitersMax } from "../../../registry/index.ts";
 import { CheckLog } from "../../process/check-log.ts";
 import { openDescriptorWatch } from "../../process/descriptor-watch.ts";
 import { createDefaultNetwork } from "../default-network.ts";
@@ -32,9 +32,9 @@ const unreadable = (records: number): Problem => ({
   fix: "install the same release on all servers, or restore a backup",
 });
 
-const full = (waitersMax: number): Problem => ({
+const full = (limit: number): Problem => ({
   code: "watchers-refused",
-  summary: `the server holds its maximum of ${formatNumber(waitersMax)} blocking queries, and refuses further ones`,
+  summary: `the server holds its maximum of ${formatNumber(limit)} blocking queries, and refuses further ones`,
   fix: "raise limits.blocking-queries in the configuration file, and restart the server",
 });
 
@@ -54,7 +54,7 @@ export const registryPart = serverPart({
       ...limits?.registry,
     });
     teardown.add("registry", () => ending.abort());
-    const { waitersMax } = { ...registryLimits, ...limits?.registry };
+    const waitersLimit = limits?.registry?.waitersMax ?? waitersMax;
     const checkLog = new CheckLog(log, clock);
     teardown.add("log of checks", () => checkLog.close());
     const onCheckWritten = checkLog.note.bind(checkLog);
@@ -67,7 +67,7 @@ export const registryPart = serverPart({
         const { nodes, checks, keys, damaged, waiters } = registry.status();
         const problems = [
           ...(damaged > 0 ? [unreadable(damaged)] : []),
-          ...(waiters >= waitersMax ? [full(waitersMax)] : []),
+          ...(waiters >= waitersLimit ? [full(waitersLimit)] : []),
         ];
         if (reason === "report" && problems.length === 0) return [];
         // As `service ls` and `check ls` show them: without internal records, with the liveness of nodes.

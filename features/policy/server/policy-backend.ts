@@ -6,7 +6,7 @@ import { whenGroupsReported } from "../../../control/index.ts";
 import { assertFabricOffers } from "../../../daemon/server/index.ts";
 import { ipamKeys, type PoolAuthority } from "../../../ipam/index.ts";
 import { assertNetworksExist, policyOf } from "../../../policy/index.ts";
-import { ClusterPolicyWriter, NetworkPolicyWriter, type RegistryReads } from "../../../registry/index.ts";
+import { loadClusterPolicyWriter, NetworkPolicyWriter, type RegistryReads } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 
 export interface PolicyBackendOptions {
@@ -49,7 +49,7 @@ export function policyBackend({
           `${action}: servers still copy them; use kubectl, or remove --kubernetes ${cluster} from the servers first`,
           { details: { cluster } },
         );
-      if (!(await new ClusterPolicyWriter({ store, cluster }).remove()))
+      if (!(await new (await loadClusterPolicyWriter())({ store, cluster }).remove()))
         throw new FabricError(
           "POLICY_NOT_FOUND",
           `${action}: there are none; \`heddle policy ls\` lists all policies`,

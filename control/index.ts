@@ -28,7 +28,7 @@ export {
 } from "./http-exchange.ts";
 export { type ControlServerLimits, controlClientLimits, controlServerLimits } from "./limits.ts";
 export * from "./release/index.ts";
-export { OtherServers } from "./server/calls/other-servers.ts";
+export type { OtherServers } from "./server/calls/other-servers.ts";
 export type { PoolService } from "./server/calls/pool-service.ts";
 export {
   ControlServer,
@@ -90,3 +90,5 @@ export {
   serviceRangesItem,
   trustView,
 } from "./view-items.ts";
+
+export const loadOtherServers = async () => (await import("./server/calls/other-servers.ts")).OtherServers;

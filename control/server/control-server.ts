@@ -17,7 +17,6 @@ import { type ControlServerLimits, controlServerLimits } from "../limits.ts";
 import type { CertificateIssuer } from "../trust/index.ts";
 import { peersView } from "../view-items.ts";
 import { CallCount } from "./calls/call-count.ts";
-import { isServerCaller } from "./calls/other-servers.ts";
 import type { PoolService } from "./calls/pool-service.ts";
 import { serveCalls } from "./calls/serve-calls.ts";
 import { AdmissionControl } from "./listen/admission-control.ts";
@@ -32,7 +31,12 @@ import {
 } from "./listen/secure-listener.ts";
 import { JoinQueue } from "./session/join-queue.ts";
 import type { Pulse } from "./session/liveness.ts";
-import { askNode, nodeUnreachable, type QuestionOrder } from "./session/node-questions.ts";
+import {
+  askNode,
+  nodeUnreachable,
+  type QuestionOrder,
+  serverCallerPrefix,
+} from "./session/node-questions.ts";
 import { ReportSender } from "./session/report-sender.ts";
 import { keepReturningNodes } from "./session/returning-nodes.ts";
 import { Session, type SessionContext, type SessionStream } from "./session/session.ts";
@@ -144,7 +148,7 @@ export class ControlServer {
       leave,
       http,
       ask: (target, json, caller) =>
-        isServerCaller(caller) ? this.askNode(target, json) : this.askAnyNode(target, json),
+        caller.startsWith(serverCallerPrefix) ? this.askNode(target, json) : this.askAnyNode(target, json),
       datacenter: registry.datacenter,
       calls: new CallCount(limits),
       log: (method, error) => log({ kind: "callFailed", method, error }),

@@ -15,17 +15,12 @@ import { SharedChannels } from "../../agent/own-channel.ts";
 import { controlClientLimits } from "../../limits.ts";
 import { AskNodeRequestSchema } from "../../proto/gen/fabric_pb.ts";
 import type { CertificateIssuer, ServerTls } from "../../trust/index.ts";
-import { nodeUnreachable } from "../session/node-questions.ts";
+import { nodeUnreachable, serverCallerPrefix } from "../session/node-questions.ts";
 
-const callerPrefix = "server:";
 /** Time for a connection. It is short, because the caller has another way and a deadline of its own. */
 const reachMs = 1000;
 /** A certificate is replaced this soon, so that it follows a change of the authority. */
 const credentialsReuseMs = 10_000;
-
-export function isServerCaller(node: string): boolean {
-  return node.startsWith(callerPrefix);
-}
 
 export class OtherServers {
   readonly #caller: string;
@@ -36,7 +31,7 @@ export class OtherServers {
 
   /** @param issuer undefined if the servers use plain text */
   constructor(name: string, issuer: CertificateIssuer | undefined, clock: Clock) {
-    this.#caller = callerPrefix + name;
+    this.#caller = serverCallerPrefix + name;
     this.#clock = clock;
     this.#trust = issuer && { credentials: () => this.#currentCredentials(issuer) };
   }

@@ -114,3 +114,6 @@ export function nodeUnreachable(node: string, reason: "absent" | "disconnected" 
     details: { node: node.slice(0, 80), reason },
   });
 }
+
+/** Begins the name under which a server passes a question on (calls/other-servers.ts). */
+export const serverCallerPrefix = "server:";

@@ -1,5 +1,5 @@
 /** The parts behind the server's API: the certificate authority, the federation, and the backends of all routes. */
-import type { MesosBackend, ServerBackends } from "../../../api/index.ts";
+import type { AddressBackend, MesosBackend, ServerBackends } from "../../../api/index.ts";
 import { parseFqdn } from "../../../base/addr/index.ts";
 import { PeerStore } from "../../../bgp/index.ts";
 import { CertificateIssuer, Federation } from "../../../control/index.ts";
@@ -9,7 +9,6 @@ import { AutopilotSettings, fabricNodeName, type Registry } from "../../../regis
 import { linksComponents } from "../../process/federation-component.ts";
 import type { ServerOptions } from "../../process/options.ts";
 import { createInitialToken, serverAcl } from "../acl.ts";
-import { addressBackend } from "../addresses/address-backend.ts";
 import { logControl } from "../control-log.ts";
 import { fabricBackend } from "../fabric-backend.ts";
 import { recoveryBackend } from "../recovery.ts";
@@ -81,11 +80,23 @@ export const backendsPart = serverPart({
     const fabric = fabricBackend(pools, registry, writer, authority.issuer, reports);
     const bgp = guardedBgp(new PeerStore(store, (node) => fabricNodeName(registry, node)), registry);
     const authorities = authorityBackend(authority.issuer);
+    const loadAddresses = async () =>
+      (await import("../addresses/address-backend.ts")).addressBackend({
+        pools,
+        registry,
+        issuer: authority.issuer,
+        questions,
+      });
+    const addresses: AddressBackend = {
+      holderOf: async (...given) => (await loadAddresses()).holderOf(...given),
+      containers: async (...given) => (await loadAddresses()).containers(...given),
+      node: async (...given) => (await loadAddresses()).node(...given),
+    };
     return {
       value: {
         registry,
         writer,
-        addresses: addressBackend({ pools, registry, issuer: authority.issuer, questions }),
+        addresses,
         fabric,
         bgp,
         autopilot: new AutopilotSettings(store),

@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { lazyApi } from "../../../api/index.ts";
 import { count } from "../../../base/text/index.ts";
-import { ControlServer, OtherServers } from "../../../control/index.ts";
+import { ControlServer, loadOtherServers, type OtherServers } from "../../../control/index.ts";
 import { ServerPulse } from "../../../registry/index.ts";
 import { printHostPort } from "../../process/host-port.ts";
 import { serveForwarded } from "../../process/http/forwarding.ts";
@@ -56,13 +56,16 @@ export const controlPart = serverPart({
     });
     teardown.add("pulse", () => pulse.close());
     storage.onShared(() => pulse.start());
-    const others = new OtherServers(self.node, insecure ? undefined : authority.issuer, clock);
+    let others: Promise<OtherServers> | undefined;
     const askElsewhere = async (node: string, json: string) => {
+      others ??= loadOtherServers().then(
+        (Loaded) => new Loaded(self.node, insecure ? undefined : authority.issuer, clock),
+      );
       const running = watch.roster.list().filter(({ state }) => state !== "missing");
       const servers = running.flatMap(({ isSelf, address }) => (isSelf ? [] : address));
       // Servers on the loopback of different hosts have the same address.
       const isDistinct = new Set(running.map(({ address }) => address)).size === running.length;
-      const answer = isDistinct ? await others.ask(servers, node, json) : undefined;
+      const answer = isDistinct ? await (await others).ask(servers, node, json) : undefined;
       return answer ?? questions.askOne(node, json);
     };
     const control = new ControlServer({

@@ -1,3 +1,8 @@
+/**
+ * The mark in the store of an incomplete plan. While it is `gathering`, no server starts or renews a node
+ * lease, or accepts or reclaims a claim: every such transaction compares the mark. Afterwards it keeps the
+ * offset that puts epochs and serials of this store above those from the previous store.
+ */
 import { FabricError } from "../../base/errors/index.ts";
 import type { Store } from "../../store/index.ts";
 import { encodeRecord, ipamKeys, readTogether, type Snapshot } from "../plan/index.ts";

@@ -24,7 +24,7 @@ beforeEach(async () => {
 afterEach(() => fabric.close());
 
 const db = (id: string) => service("n1", id, { name: "db" });
-const only = (...ids: string[]): RegistrationRecords => ({ services: ids.map(db), checks: [] });
+const withInstances = (...ids: string[]): RegistrationRecords => ({ services: ids.map(db), checks: [] });
 
 /** Connects the agent of n1, which sends its registrations only after `sync`. */
 async function join(registrations: () => RegistrationRecords) {
@@ -54,10 +54,10 @@ const failed = check("n1", "c", { serviceId: "old", serviceName: "db", status: "
 const many = Array.from({ length: 150 }, (_, index) => `old-${index}`);
 
 test.each([
-  ["was replaced", only("old"), only("new"), ["new"]],
-  ["has failed its check", only("old"), { ...only("old"), checks: [failed] }, []],
-  ["is one of more than a transaction can delete", only(...many), only("new"), ["new"]],
-  ["is unchanged", only("old"), only("old"), ["old"]],
+  ["was replaced", withInstances("old"), withInstances("new"), ["new"]],
+  ["has failed its check", withInstances("old"), { ...withInstances("old"), checks: [failed] }, []],
+  ["is one of more than a transaction can delete", withInstances(...many), withInstances("new"), ["new"]],
+  ["is unchanged", withInstances("old"), withInstances("old"), ["old"]],
 ])("a returning node serves only current records if an instance %s", async (_, before, after, current) => {
   await goDownWith(before);
   const { sync } = await join(() => after);
@@ -67,26 +67,26 @@ test.each([
 });
 
 test("the records stay critical if the node connects again before it has synced", async () => {
-  await goDownWith(only("old"));
-  await (await join(() => only("new"))).client.close();
-  await (await join(() => only("new"))).sync();
+  await goDownWith(withInstances("old"));
+  await (await join(() => withInstances("new"))).client.close();
+  await (await join(() => withInstances("new"))).sync();
   expect([...served]).toEqual(["new"]);
 });
 
 test.each([true, false])(
   "a node that was never down keeps its instances (registry is current: %s)",
   async (isCurrent) => {
-    const first = await join(() => only("old"));
+    const first = await join(() => withInstances("old"));
     await first.sync();
     await first.client.close();
     if (!isCurrent) vi.spyOn(server.registry, "isLive").mockReturnValue(false);
-    await join(() => only("old"));
+    await join(() => withInstances("old"));
     expect(healthy()).toEqual(["old"]);
   },
 );
 
 test("a node that was down during its session waits for a sync only if one has failed", async () => {
-  let records = only("old");
+  let records = withInstances("old");
   const { client, sync } = await join(() => records);
   await sync();
   const lapse = async () => {
@@ -95,7 +95,7 @@ test("a node that was down during its session waits for a sync only if one has f
   };
   await lapse();
   expect(healthy()).toEqual(["old"]);
-  records = only("new");
+  records = withInstances("new");
   vi.spyOn(server.writer, "syncNode").mockRejectedValueOnce(new FabricError("STORE_UNAVAILABLE", "stalled"));
   await expect(client.flushRegistrations()).rejects.toThrow("stalled");
   await lapse();

@@ -1,7 +1,9 @@
 /** Agents answer questions of other nodes, which the servers pass on. */
+
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { TestFabric } from "../test/control/fabric.ts";
-import { askOtherNode, type ControlClientOptions, OtherServers } from "./index.ts";
+import { askOtherNode, type ControlClientOptions } from "./index.ts";
+import { OtherServers } from "./server/calls/other-servers.ts";
 
 let fabric: TestFabric;
 beforeEach(() => {

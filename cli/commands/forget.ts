@@ -1,6 +1,6 @@
 /**
  * `heddle forget NAME…`: does what `heddle recover finish --gone`, `heddle server forget` and `heddle node forget` do, as far
- * as each machine needs it. After a failure, the same command continues with what is left.
+ * as each machine needs it. After a failure, repeat it with the machines that are still listed.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ApiClient, ServerList } from "../../api/index.ts";

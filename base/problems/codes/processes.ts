@@ -16,6 +16,8 @@ export const processProblems = {
   "work-failing": { isForDoctor: true },
   /** The process runs, but does not answer `heddle doctor`. */
   "process-silent": {},
+  /** A row of the process has been `starting` for 8 s. */
+  "part-starting": {},
   /** A part of the process cannot tell its status or its metrics. */
   "part-unreadable": {},
   /** The reporting process runs a release without codes. */

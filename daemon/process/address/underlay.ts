@@ -34,7 +34,7 @@ export interface NodeUnderlayOptions {
   readonly servers?: readonly string[];
   /** The only address on which the server of this process listens. */
   readonly listensOn?: Ip | undefined;
-  /** Without it, the addresses are chosen anew at every start. */
+  /** If absent, every start chooses the addresses again. */
   readonly dataDir?: string;
   readonly role?: "node" | "server";
   readonly log: Pick<Log, "info" | "warn">;

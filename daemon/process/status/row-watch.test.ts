@@ -36,3 +36,11 @@ test.each([
   const read = failingRowShape.parse({ name: "a", ...row });
   expect(read).toEqual({ name: "a", code, summary: "it is full", fix: "raise the limit" });
 });
+
+test("a row that keeps starting becomes a problem", () => {
+  const watch = new RowWatch();
+  const read = (nowMs: number) =>
+    watch.update([{ name: "kubernetes", state: "starting", summary: "listing pods" }], nowMs);
+  expect([read(0), read(2000)]).toEqual([[], []]);
+  expect(read(8000)).toMatchObject([{ code: "part-starting", summary: "listing pods", sinceMs: 0 }]);
+});

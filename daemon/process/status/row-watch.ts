@@ -30,6 +30,9 @@ export const failingRowShape = problemShape
     }),
   );
 
+/** A row that starts has no problems, so it becomes one after this time. */
+const startingMaxMs = 8000;
+
 export class RowWatch {
   #sinceMs = new Map<string, number>();
 
@@ -37,9 +40,13 @@ export class RowWatch {
     const before = this.#sinceMs;
     const failing = rows.filter(({ state }) => state !== "ok");
     this.#sinceMs = new Map(failing.map(({ name }) => [name, before.get(name) ?? nowMs]));
-    return failing.flatMap((row) => {
+    return failing.flatMap((row): FailingRow | FailingRow[] => {
       const sinceMs = before.get(row.name);
-      return sinceMs === undefined ? [] : failingRows(row).map((each) => ({ ...each, sinceMs }));
+      if (sinceMs === undefined) return [];
+      const { name, state, summary } = row;
+      if (state === "starting" && nowMs - sinceMs >= startingMaxMs)
+        return { name, code: "part-starting", summary, fix: "see the log", sinceMs };
+      return failingRows(row).map((each) => ({ ...each, sinceMs }));
     });
   }
 }

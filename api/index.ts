@@ -16,12 +16,8 @@ export {
   parseApiAddress,
 } from "./client/client.ts";
 export type { ClientTls } from "./client/client-tls.ts";
-export {
-  type DefinitionFile,
-  type FileDefinition,
-  locatedError,
-  readDefinitions,
-} from "./consul/body/definition-file.ts";
+export { locatedError } from "./consul/body/definition-error.ts";
+export type { DefinitionFile, FileDefinition } from "./consul/body/definition-file.ts";
 export { filterDepthMax } from "./consul/filter/expression.ts";
 export type { MesosBackend } from "./consul/mesos-backend.ts";
 export type { AgentTokenBackend } from "./consul/routes/acl/agent-token.ts";
@@ -137,6 +133,8 @@ export { pageLimits } from "./ui/limits.ts";
 export type { SourceFailure, SourceValue } from "./ui/page-sources.ts";
 export { withPage } from "./ui/with-page.ts";
 
+/** Loads the reader of definition files, which an agent without such files does not need. */
+export const loadDefinitionReader = () => import("./consul/body/definition-file.ts");
 /** Loads the schema and the planner of sets, which a fabric without sets does not need. */
 export const loadDeclarations = () => import("./declaration/index.ts");
 export {

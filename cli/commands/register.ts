@@ -1,6 +1,6 @@
 /** `heddle service register | deregister`: changes the registrations of this node's agent by definition files or flags. */
 import { existsSync } from "node:fs";
-import { type FileDefinition, readDefinitions } from "../../api/index.ts";
+import { type FileDefinition, loadDefinitionReader } from "../../api/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { printable, readText } from "../../base/files/index.ts";
 import { connect } from "../connection.ts";
@@ -44,7 +44,7 @@ export async function register(files: readonly string[], options: RegisterOption
       ...(port !== undefined && { port: wholeNumber("--port", port, 0, 65_535) }),
     },
   });
-  const given = files.length > 0 ? files.flatMap(read) : [ofFlags()];
+  const given = files.length > 0 ? (await Promise.all(files.map(read))).flat() : [ofFlags()];
   // A check may belong to a service that is defined after it.
   const registrations = given.toSorted((a, b) => Number(a.kind === "check") - Number(b.kind === "check"));
   if (registrations.length === 0) throw definesNothing(files);
@@ -59,11 +59,12 @@ export async function register(files: readonly string[], options: RegisterOption
 }
 
 export async function deregister(services: readonly string[], options: RemoteOptions): Promise<void> {
-  const removed = services.flatMap((service) =>
+  const each = services.map(async (service) =>
     /\.(?:json|hcl)$/i.test(service) && existsSync(service)
-      ? read(service).map(({ kind, id }) => ({ kind, id }))
+      ? (await read(service)).map(({ kind, id }) => ({ kind, id }))
       : [{ kind: "service" as const, id: service }],
   );
+  const removed = (await Promise.all(each)).flat();
   if (removed.length === 0) throw definesNothing(services);
   const client = connect(options);
   for (const { kind, id } of removed) {
@@ -83,7 +84,8 @@ function named(registrations: readonly Pick<Registration, "kind" | "id">[]): str
 }
 
 /** @throws FILES_READ_FAILED */
-function read(path: string): readonly Registration[] {
+async function read(path: string): Promise<readonly Registration[]> {
+  const { readDefinitions } = await loadDefinitionReader();
   const { definitions, errors, settings } = readDefinitions(path, readText("", path));
   const [error] = errors;
   if (error) throw error;

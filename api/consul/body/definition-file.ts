@@ -4,6 +4,7 @@
  *
  * `token` of a definition is accepted and not needed: the agent registers with its own certificate.
  */
+
 import { FabricError } from "../../../base/errors/index.ts";
 import { type HclBody, type HclValue, isHclBody, parseHcl } from "../../../base/files/index.ts";
 import {
@@ -13,6 +14,7 @@ import {
   type ServiceDefinition,
 } from "../../../registry/index.ts";
 import { BodyFields } from "../../http/body-fields.ts";
+import { definitionError, locatedError } from "./definition-error.ts";
 import { isAgentSetting } from "./definition-file-settings.ts";
 import { readCheck, readService, serviceWarnings } from "./service-body.ts";
 
@@ -130,23 +132,6 @@ function attempt<T>(action: () => T): T | FabricError {
     if (error instanceof FabricError) return error;
     throw error;
   }
-}
-
-/** Adds file and line to an error about a definition. */
-export function locatedError(
-  error: unknown,
-  { path, line }: Pick<DefinitionPlace, "path" | "line">,
-): unknown {
-  if (!(error instanceof FabricError) || error.details["path"] === path) return error;
-  const why = error.message.replace(/^Request decode failed: (?:json: )?/, "");
-  return definitionError(path, line, why, error);
-}
-
-function definitionError(path: string, line: number, why: string, cause?: unknown): FabricError {
-  return new FabricError("FILES_READ_FAILED", `read ${path}, line ${line}: ${why}`, {
-    cause,
-    details: { path, line },
-  });
 }
 
 type Fail = (line: number, why: string) => FabricError;

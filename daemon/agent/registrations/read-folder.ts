@@ -4,7 +4,7 @@
  */
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { type DefinitionFile, readDefinitions } from "../../../api/index.ts";
+import { type DefinitionFile, loadDefinitionReader } from "../../../api/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { readText, systemReason } from "../../../base/files/index.ts";
 import { defaultAgentLimits } from "../../../registry/index.ts";
@@ -45,6 +45,7 @@ async function readFile(path: string, room: DefinitionFile["room"]): Promise<Def
   try {
     // Opening a pipe would wait for its writer.
     if (!(await stat(path)).isFile()) throw unreadable(path, "it is not a file; remove it from the folder");
+    const { readDefinitions } = await loadDefinitionReader();
     return readDefinitions(path, readText("", path), room);
   } catch (cause) {
     const error = isFabricError(cause) ? cause : unreadable(path, `${systemReason(cause)}`, cause);

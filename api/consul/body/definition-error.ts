@@ -1,0 +1,19 @@
+/** Errors that name the file and the line of a definition. */
+import { FabricError } from "../../../base/errors/index.ts";
+
+/** Adds file and line to an error about a definition. */
+export function locatedError(
+  error: unknown,
+  { path, line }: { readonly path: string; readonly line: number },
+): unknown {
+  if (!(error instanceof FabricError) || error.details["path"] === path) return error;
+  const why = error.message.replace(/^Request decode failed: (?:json: )?/, "");
+  return definitionError(path, line, why, error);
+}
+
+export function definitionError(path: string, line: number, why: string, cause?: unknown): FabricError {
+  return new FabricError("FILES_READ_FAILED", `read ${path}, line ${line}: ${why}`, {
+    cause,
+    details: { path, line },
+  });
+}

@@ -20,7 +20,14 @@ export { type HostPort, isWildcard, parseHostPort, printHostPort } from "./proce
 export { fabricStatusLimits, type ProcessLimits, reportLimits } from "./process/limits.ts";
 export { LiveSetting } from "./process/live-setting.ts";
 export { type LogFormat, type LogLevel, openLog, type ProcessLog, standardError } from "./process/log.ts";
-export { copiedMachine, isCopied, machinePaths, thisMachine, writeMachine } from "./process/machine.ts";
+export {
+  copiedMachine,
+  isCopied,
+  keptNodeName,
+  machinePaths,
+  thisMachine,
+  writeMachine,
+} from "./process/machine.ts";
 export {
   type AgentOptions,
   apiSockets,

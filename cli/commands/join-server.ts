@@ -35,7 +35,7 @@ export async function joinServer({ server, token }: JoinWord, options: SetupOpti
   const listen = setsListener ? { ip, port: grpc?.port ?? 8502 } : grpc;
   const own = settings.with(command, {
     grpc: setsListener ? printHostPort(listen) : undefined,
-    node: node === hostName() ? undefined : node,
+    node: node === hostName() && node === nodeName(machine, undefined) ? undefined : node,
     advertise: options.advertise && address,
   });
   if (machine.roles.length === 0) await assertPortsFree(command, listenersOf(own));

@@ -134,7 +134,7 @@ async function makeNew(flags: Flags): Promise<void> {
     { state: "new", aside },
     () => `This machine is in no fabric now. The original's data and secrets are in ${aside}; delete that folder.
 Remove the containers that were copied with the machine, because they would share the names of the original's.
-Then join with a token from \`heddle token create\`.`,
+Give the machine a host name of its own, and then join with a token from \`heddle token create\`.`,
   );
 }
 

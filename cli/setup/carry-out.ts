@@ -1,4 +1,5 @@
 /** The common course of `heddle init` and `heddle join`: name the changes, make them, wait for the node, and examine the host. */
+
 import { spawnSync } from "node:child_process";
 import { existsSync, realpathSync } from "node:fs";
 import { hostname } from "node:os";
@@ -9,6 +10,7 @@ import { isHostLabel } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { makeDirectory, writeWhole } from "../../base/files/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
+import { keptNodeName } from "../../daemon/index.ts";
 import { engineResolver, findEngine } from "../../plugins/index.ts";
 import { examine, findingsText } from "../commands/doctor.ts";
 import { notReady } from "../commands/status.ts";
@@ -157,12 +159,16 @@ async function whenReady({ runDir, certified }: Machine): Promise<ProcessStatus>
 }
 
 /** Returns the name that the agent will give this node. @throws CLI_USAGE */
-export function nodeName({ settings, status, certified }: Machine, chosen: string | undefined): string {
+export function nodeName(
+  { settings, status, certified, dataDir }: Machine,
+  chosen: string | undefined,
+): string {
   const name = (
     chosen ??
     settings.value("node") ??
     status?.node ??
     certified?.name ??
+    keptNodeName(dataDir) ??
     hostName()
   ).toLowerCase();
   if (isHostLabel(name)) return name;

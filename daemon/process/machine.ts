@@ -75,6 +75,12 @@ export function assertOriginalServer(dataDir: string, current = thisMachine()): 
   if (existsSync(join(dataDir, "store.sqlite")) && isCopied(dataDir, current)) throw copiedMachine(dataDir);
 }
 
+/** Returns the name that the node keeps when its host is renamed. It ends with the folder `identity`. */
+export function keptNodeName(dataDir: string): string | undefined {
+  const { name } = Object(parseJson(readText(join(dataDir, "node.json"))));
+  return typeof name === "string" && existsSync(join(dataDir, "identity")) ? name : undefined;
+}
+
 /** Does nothing if the record is current. @throws FILES_DIRECTORY_FAILED, FILES_WRITE_FAILED */
 export function writeMachine(path: string, machine: Machine): void {
   const text = JSON.stringify(machine);

@@ -69,6 +69,7 @@ test.each<[string, Trouble, ProblemCode[]]>([
   ["a stopped agent beside a running server", { isDown: true }, ["node-down"]],
   ["a closed port of etcd", { seen }, ["etcd-member-down"]],
   ["a closed port of VXLAN", { losesPackets: true }, ["path-silent"]],
+  ["a full disk", { own: ["writes-refused", "cni-unavailable", "host-disk"] }, ["host-disk"]],
   ["a machine that is lost with the store", { isStoreLost: true, losesPackets: true }, ["store-lost"]],
 ])("%s is one problem", (_, trouble, codes) => {
   expect(problemsOf(trouble)).toEqual(codes);

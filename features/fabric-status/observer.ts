@@ -200,7 +200,7 @@ export class FabricObserver {
     const problems = [
       ...clockProblems(clocks),
       ...aspects.flatMap((aspect) => aspect.problems),
-      ...ofBackups.problems,
+      ...ofBackups.problems.filter(({ code, subject }) => !causes.explain(code, subject)),
       ...this.#stored.releases.flatMap(failingRows).map((row) => rowProblem(row, "the fabric")),
     ];
     const lostNames = this.#shares(nodes, lostNamesShare, lostNamesShape).flatMap(({ node, value }) =>

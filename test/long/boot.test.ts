@@ -238,6 +238,22 @@ describe("one host with heddle.service", () => {
     await expectPage();
   });
 
+  test("on other hardware it serves nothing until the operator confirms the move", async () => {
+    showLogsOnFailure(host);
+    await host.cutPower();
+    host.write("etc/machine-id", `${"1".repeat(32)}\n`);
+    await hosts.powerOn(host);
+    host.tryRun(["systemctl", "enable", "--now", "heddle"]);
+    expect(["ActiveState", "NRestarts"].map((name) => host.property("heddle", name))).toEqual([
+      "failed",
+      "0",
+    ]);
+    expect(running(host)).toBe("");
+    expect(host.tryRun(["heddle", "status"]).stderr).toContain("`heddle recover machine --moved`");
+    host.sh("heddle recover machine --moved");
+    await expectPage();
+  });
+
   test("an upgrade restarts nothing where policy-rc.d forbids it", () => {
     const before = host.property("heddle", "MainPID");
     host.write("usr/sbin/policy-rc.d", "#!/bin/sh\nexit 101\n");
@@ -251,6 +267,23 @@ describe("one host with heddle.service", () => {
     expect(existsSync(driver)).toBe(true);
     host.sh("dpkg --remove heddle");
     expect(existsSync(driver)).toBe(false);
+  });
+
+  test("the copy of a machine of heddle init becomes a new machine with another fabric", async () => {
+    showLogsOnFailure(host);
+    // `heddle init` ends with the findings of `heddle doctor`, which depend on the laboratory.
+    const init =
+      "heddle init >/dev/null || true; heddle status --ready >/dev/null; cat /etc/heddle/admin.token";
+    const before = host.sh(
+      `apt-get purge -y heddle >/dev/null; dpkg --install /srv/heddle.deb >/dev/null; ${init}`,
+    );
+    await host.cutPower();
+    host.write("etc/machine-id", `${"2".repeat(32)}\n`);
+    await hosts.powerOn(host);
+    expect(host.tryRun(["heddle", "init"]).stderr).toContain("`heddle recover machine --new`");
+    host.sh("heddle recover machine --new");
+    expect(host.sh(init)).not.toBe(before);
+    expect(host.sh("cat /var/lib/heddle/original.*/admin.token")).toBe(before);
   });
 
   async function expectPage(): Promise<void> {

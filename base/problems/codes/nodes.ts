@@ -26,7 +26,7 @@ export const nodeProblems = {
   /** Running containers have lost their interfaces. */
   "containers-cut-off": {},
   /** The journal cannot take a new container. */
-  "cni-unavailable": {},
+  "cni-unavailable": { explainedBy: ["host-disk"] },
   /** All packets, or a share of them, are lost between two nodes. */
   "path-silent": { explainedBy: [...losesPackets, "machine-down"] },
   /** Large packets are lost between two nodes. */

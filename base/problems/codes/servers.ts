@@ -13,7 +13,7 @@ export const serverProblems = {
   /** A server cannot reach its store. */
   "store-lost": {},
   /** The store, or the journal of an agent, refuses writes, for example on a full disk. */
-  "writes-refused": { explainedBy: ["etcd-disk-unusable"] },
+  "writes-refused": { explainedBy: ["etcd-disk-unusable", "host-disk"] },
   /** Writes keep ending with an unknown outcome, for example because the leader of the store keeps changing. */
   "writes-uncertain": { explainedBy: ["etcd-disk-slow"] },
   /** Records of the store cannot be read. */
@@ -83,7 +83,7 @@ export const serverProblems = {
   /** Nodes are refused, because their containers have addresses from another store. */
   "nodes-of-other-store": {},
   /** A regular backup has failed. */
-  "backup-failed": {},
+  "backup-failed": { explainedBy: ["host-disk"] },
   /** The `backup-command` has failed, so the last backup may exist only on its server. */
   "backup-command-failed": {},
   /** No regular backup was reported for two intervals. */

@@ -1,6 +1,8 @@
 /** Derives the directory, the name and the address of a server's member of etcd from the server's options. */
+
 import type { Ip } from "../../../base/addr/index.ts";
 import type { MemberOptions } from "../../../etcd/index.ts";
+import { keptNodeName } from "../../process/machine.ts";
 import type { ServerOptions } from "../../process/options.ts";
 import { serverName } from "../server-identity.ts";
 import { memberDirectory } from "./join-record.ts";
@@ -13,6 +15,6 @@ export function storeFile(spec: string): string | undefined {
 export type MemberPlace = Pick<ServerOptions, "dataDir" | "node" | "grpc"> & { readonly address: Ip };
 
 export function memberOf(place: MemberPlace): Pick<MemberOptions, "directory" | "name" | "address"> {
-  const { dataDir, node = serverName(), address } = place;
+  const { dataDir, node = keptNodeName(dataDir) ?? serverName(), address } = place;
   return { directory: memberDirectory(dataDir), name: node.toLowerCase(), address };
 }

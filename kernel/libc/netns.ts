@@ -19,19 +19,20 @@ export interface NetnsHandle {
   readonly id: string;
 }
 
+const ownPath = "/proc/thread-self/ns/net";
 let home: number | undefined;
 
 /** The namespace in which this thread started. */
 function homeNamespace(): number {
-  home ??= openSync("/proc/thread-self/ns/net", constants.O_RDONLY);
+  home ??= openSync(ownPath, constants.O_RDONLY);
   return home;
 }
 
-/** @throws KERNEL_NO_NETNS */
-export function openNetns(path = "/proc/thread-self/ns/net"): NetnsHandle {
+/** The own namespace needs no privilege. @throws KERNEL_NO_NETNS */
+export function openNetns(path = ownPath): NetnsHandle {
   const fd = openPath(path);
   try {
-    withinNetns(fd, () => undefined);
+    if (path !== ownPath) withinNetns(fd, () => undefined);
     const { dev, ino } = fstatSync(fd);
     return { fd, id: `${dev}:${ino}` };
   } catch (cause) {

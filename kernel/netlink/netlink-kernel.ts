@@ -65,6 +65,8 @@ const flowCount = ["netfilter", "nf_conntrack_count"];
 
 export class NetlinkKernel implements Kernel {
   readonly #netns: NetnsHandle;
+  /** Entering even the own namespace needs CAP_SYS_ADMIN, which a server lacks. */
+  readonly #isOwn: boolean;
   readonly #socket: NetlinkSocket;
   /** Opened when it is first used. */
   #netfilter: NetlinkSocket | undefined;
@@ -84,6 +86,7 @@ export class NetlinkKernel implements Kernel {
   constructor(options: NetlinkKernelOptions = {}, netns?: NetnsPath) {
     this.#options = options;
     this.#netns = openNetns(netns);
+    this.#isOwn = netns === undefined;
     try {
       this.#socket = this.#within(() => new NetlinkSocket(openChannel()));
     } catch (error) {
@@ -96,7 +99,8 @@ export class NetlinkKernel implements Kernel {
     return this.#netns.id;
   }
 
-  readonly #within = <T>(action: () => T): T => withinNetns(this.#netns.fd, action);
+  readonly #within = <T>(action: () => T): T =>
+    this.#isOwn ? action() : withinNetns(this.#netns.fd, action);
 
   readonly traffic = new NetlinkTraffic({
     within: this.#within,

@@ -1,10 +1,10 @@
 /** Settings from files, and changed while the process runs, as an operator meets them. */
-import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chownSync, copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { testAuthority } from "../fixtures/certificates.ts";
-import { type Background, type Finished, waitFor } from "../lab/command.ts";
+import { type Background, type Finished, ready, waitFor } from "../lab/command.ts";
 import { heddleCommand } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
@@ -157,4 +157,15 @@ test("down ends what the file started, without a warning in its log", async () =
   expect(await up.ended).toBe(0);
   expect(up.stderr.slice(before)).not.toMatch(/"level":[45]0/);
   expect(readFileSync(config, "utf8")).toContain("data-dir");
+});
+
+test("a server that listens on all addresses needs no privileges", async () => {
+  const folder = mkdtempSync("/tmp/nobody-");
+  chownSync(folder, 65534, 65534);
+  const options = ["--grpc", "0.0.0.0:8502", "--data-dir", folder, "--run-dir", folder, "--json"];
+  const asNobody = ["setpriv", "--reuid", "65534", "--clear-groups"];
+  const server = host.start([...asNobody, ...host.heddle("server"), ...options]);
+  await ready(server);
+  expect(host.run(["curl", "-s", "127.0.0.1:8500/v1/catalog/service/consul"])).toContain(host.address);
+  await server.stop();
 });

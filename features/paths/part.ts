@@ -95,8 +95,10 @@ export const pathsPart = agentPart({
         probes?.applied(state, isRulesetReplaced);
       },
       status: () =>
-        watch?.components(probes?.disturbsPaths) ??
-        (problem && dataplane.view.prefixes.size > 1 ? [problem] : []),
+        watch?.components({
+          isHostAtFault: probes?.disturbsPaths,
+          lacksServer: !connection.client.state.connected,
+        }) ?? (problem && dataplane.view.prefixes.size > 1 ? [problem] : []),
       metrics: () => watch?.metrics() ?? pathsMetrics([], 0),
     };
   },

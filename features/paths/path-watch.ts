@@ -19,7 +19,7 @@ import {
   type PathMonitor,
   type PathObservation,
 } from "../../overlay/index.ts";
-import { pathsComponent, pathsMetrics } from "./paths-component.ts";
+import { type Circumstances, pathsComponent, pathsMetrics } from "./paths-component.ts";
 
 export interface PathWatchOptions {
   readonly node: string;
@@ -65,11 +65,11 @@ export class PathWatch {
   }
 
   /** Empty for a node without a path. */
-  components(isHostAtFault = false): readonly ComponentStatus[] {
+  components(circumstances: Circumstances): readonly ComponentStatus[] {
     const observations = this.#observations();
     return observations.length === 0
       ? []
-      : [pathsComponent(observations, this.#options.mesh(), isHostAtFault)];
+      : [pathsComponent(observations, this.#options.mesh(), circumstances)];
   }
 
   /** Returns the paths that answer. */

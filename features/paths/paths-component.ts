@@ -27,10 +27,17 @@ export interface ProbedNode extends Pick<FailingPath, "node" | "backend"> {
   readonly reason: string;
 }
 
+export interface Circumstances {
+  /** The row `host` explains why paths are silent. */
+  readonly isHostAtFault?: boolean | undefined;
+  /** No server can tell whether a silent node is down. */
+  readonly lacksServer?: boolean;
+}
+
 export function pathsComponent(
   observations: readonly PathObservation[],
   mesh: readonly MeshPath[],
-  isHostAtFault = false,
+  { isHostAtFault, lacksServer }: Circumstances,
 ): ComponentStatus {
   const { working, failing, unprobed } = byState(observations);
   const listed = failing
@@ -57,7 +64,9 @@ export function pathsComponent(
       ok: [...workingText(working, mesh), ...unprobedText(unprobed)].join("; "),
       details,
     });
-  const { node: subject, cause, summary, fix } = first;
+  const { node: subject, cause, summary } = first;
+  const mayBeDown = lacksServer && cause === "silent";
+  const fix = mayBeDown ? `start ${subject} if it is down; if it runs, ${first.fix}` : first.fix;
   const code = cause === "silent" ? "path-silent" : "path-mtu";
   const row = statusRow("paths", [{ code, subject, summary, fix }], { details });
   const others = nodesOf(failing).filter((node) => node !== subject);

@@ -99,13 +99,14 @@ const lostQuorum: Day = async (days, survivor, b, c, random) => {
   for (const host of [b, c]) await fabric.kill(host);
   lab.cable(survivor, true);
   const recover = await days.advice(survivor, "heddle recover quorum");
+  const list = () => days.attempt(survivor, "heddle server ls");
+  expect(await list()).toMatchObject({ status: 1, stdout: expect.stringContaining(`\`${recover}\``) });
   const state = (["running", "waiting", "ended"] as const)[random(3)];
   if (state !== "running") await fabric.kill(survivor);
   if (state === "waiting") fabric.launch(survivor);
-  expect(await days.attempt(survivor, "heddle server ls")).toMatchObject({
-    status: 1,
-    stdout: expect.stringContaining(`\`${recover}\``),
-  });
+  // A member that has not run since has no evidence that the others are still gone.
+  if (state === "ended")
+    expect((await list()).stdout).toMatch(/start .* or repair the network; this server's own/);
   expect((await days.attempt(survivor, "heddle recover quorum --force")).stderr).toContain(`\`${recover}\``);
   days.written.length = safe;
   const outcome = await days.run(survivor, recover);

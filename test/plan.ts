@@ -316,6 +316,7 @@ const plan: Plan = {
     [33, "test/long/policies-runtimes.test.ts"],
     [51, "test/long/policy-modes.test.ts"],
     [48, "test/long/restarts.test.ts"],
+    [240, "test/long/production-tutorials.test.ts"],
     [54, "test/long/slow-store.test.ts"],
     [25, "test/long/store-moved.test.ts"],
     [13, "test/long/wait.test.ts"],

@@ -42,7 +42,9 @@ export type Interlude = (machine: (name: string) => PackagedHost) => Promise<voi
 /** A page with interludes, each of which runs before the section of its title. */
 export interface InterruptedPage {
   readonly path: string;
-  readonly before: Readonly<Record<string, Interlude>>;
+  readonly before?: Readonly<Record<string, Interlude>>;
+  /** Returns the text to follow, if the page is tried in other circumstances than its own. */
+  readonly adapt?: (text: string) => string;
 }
 
 /** `heddle token create` puts the secret into its advice only on a terminal. */
@@ -121,11 +123,12 @@ function printJournal(name: string, machine: PackagedHost): void {
 
 function courseOf(page: string | InterruptedPage | Interlude): readonly (Step | Interlude)[] {
   if (typeof page === "function") return [page];
-  if (typeof page === "string") return courseOf({ path: page, before: {} });
-  const text = readFileSync(join(projectRoot, "docs", page.path), "utf8");
+  if (typeof page === "string") return courseOf({ path: page });
+  const written = readFileSync(join(projectRoot, "docs", page.path), "utf8");
+  const text = page.adapt?.(written) ?? written;
   const course: (Step | Interlude)[] = [...stepsOf(text)];
   if (course.length === 0) throw new Error(`${page.path} has no commands`);
-  const places = Object.entries(page.before).map(([title, interlude]) => {
+  const places = Object.entries(page.before ?? {}).map(([title, interlude]) => {
     const start = text.indexOf(`# ${title}\n`);
     if (start === -1) throw new Error(`${page.path} has no section ${title}`);
     return { index: stepsOf(text.slice(0, start)).length, interlude };

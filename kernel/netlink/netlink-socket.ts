@@ -33,7 +33,8 @@ const readBytes = 64 * 1024;
 const rawSocket = 3;
 const solSocket = 1;
 const solNetlink = 270;
-const socketOption = { receiveTimeout: 20, sendBufferForce: 32, receiveBufferForce: 33 };
+const socketOption = { receiveTimeout: 20 };
+const bufferOption = { send: { plain: 7, forced: 32 }, receive: { plain: 8, forced: 33 } };
 const netlinkOption = { cappedAck: 10, extendedAck: 11, strictDumps: 12 };
 const errnoInterrupted = 4;
 
@@ -45,12 +46,22 @@ export interface DescriptorOptions {
   readonly typeFlags?: number;
 }
 
+/** A process without CAP_NET_ADMIN, such as a server, gets at most the size that the host allows everyone. */
+function setBuffer(fd: number, direction: keyof typeof bufferOption, bytes: number): void {
+  const { plain, forced } = bufferOption[direction];
+  try {
+    setSocketOption(fd, solSocket, forced, int32(bytes));
+  } catch {
+    setSocketOption(fd, solSocket, plain, int32(bytes));
+  }
+}
+
 /** Opens a bound descriptor in the current namespace. */
 export function openNetlinkDescriptor(bufferBytes: number, options: DescriptorOptions = {}): number {
   const { protocol = 0, groups = 0, typeFlags = 0 } = options;
   const fd = openSocket(addressFamily.netlink, rawSocket | typeFlags, protocol);
   try {
-    setSocketOption(fd, solSocket, socketOption.receiveBufferForce, int32(bufferBytes));
+    setBuffer(fd, "receive", bufferBytes);
     const address = Buffer.alloc(12);
     address.writeUInt16LE(addressFamily.netlink, 0);
     address.writeUInt32LE(groups, 8);
@@ -79,7 +90,7 @@ export function openChannel(protocol = 0): NetlinkChannel {
   const timeout = Buffer.alloc(16);
   timeout.writeBigInt64LE(BigInt(Math.floor(answerTimeoutMs / 1000)), 0);
   setSocketOption(fd, solSocket, socketOption.receiveTimeout, timeout);
-  setSocketOption(fd, solSocket, socketOption.sendBufferForce, int32(sendBufferBytes));
+  setBuffer(fd, "send", sendBufferBytes);
   for (const option of Object.values(netlinkOption)) setSocketOption(fd, solNetlink, option, int32(1));
   return channelOf(fd);
 }

@@ -226,6 +226,19 @@ describe("protection against bad input", () => {
     await wire.until("GET / ");
     expect(await wire.toEnd()).toBe("");
   });
+
+  test("a request on an idle connection is answered although the process stalls beyond that limit", async () => {
+    const { http } = await startHttp(echo, { keepAliveMs: 200 });
+    const wire = await RawConnection.open(http.port);
+    wire.send(`GET / HTTP/1.1\r\n${host}\r\n`);
+    await wire.until("GET / ");
+    await new Promise((resolve) => setImmediate(resolve));
+    wire.send(`PUT /late HTTP/1.1\r\n${host}\r\n`);
+    // Node.js adds a second to the limit.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1300);
+    await wire.until("PUT /late");
+    expect(await wire.toEnd()).toBe("");
+  });
 });
 
 describe("an upload", () => {

@@ -51,6 +51,12 @@ export interface HttpServerOptions {
 /** Longest time between two checks of the time limits for requests. */
 const checkMsMax = 1000;
 
+/** After a stall of the process, timers run before sockets are read. A request that arrived in time must be served. */
+function closeIfStillIdle(socket: Socket): void {
+  const { bytesRead } = socket;
+  setImmediate(() => socket.bytesRead === bytesRead && socket.destroy());
+}
+
 export class HttpServer implements Departures {
   readonly waiting = new Set<AbortController>();
   closing: FabricError | undefined;
@@ -129,6 +135,7 @@ export class HttpServer implements Departures {
       this.#silent.add(socket);
       socket.on("close", forget);
     });
+    this.#server.on("timeout", closeIfStillIdle);
     this.#server.on("request", (message, response) => this.#accept(message, response));
     this.#server.on("checkContinue", (message, response) => this.#accept(message, response));
   }

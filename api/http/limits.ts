@@ -14,7 +14,7 @@ export interface HttpLimits {
   readonly headersTimeoutMs: number;
   /** Timeout until the end of the request body. Responses may take longer. */
   readonly requestTimeoutMs: number;
-  /** Idle time after which a connection closes. */
+  /** Idle time after which a connection closes. Clients should close first: many keep an idle connection for 5 minutes. */
   readonly keepAliveMs: number;
   /** The connection closes when the client reads nothing of an answer for this long. */
   readonly streamStallMs: number;
@@ -30,7 +30,7 @@ export const defaultHttpLimits: HttpLimits = {
   handshakeMs: 10_000,
   headersTimeoutMs: 10_000,
   requestTimeoutMs: 60_000,
-  keepAliveMs: 120_000,
+  keepAliveMs: 420_000,
   streamStallMs: 60_000,
   closeGraceMs: 3000,
 };

@@ -76,7 +76,7 @@ export const settableLimits: readonly SettableLimit[] = [
   {
     key: "http-idle-timeout",
     unit: "duration",
-    default: 120_000,
+    default: 420_000,
     min: 1000,
     max: 3_600_000,
     roles: ["server", "agent"],

@@ -81,7 +81,7 @@ test("asks a caller beyond the connection limit to try again", async () => {
 });
 
 test("disconnects a caller that does not complete its request", async () => {
-  await listen(echo, { transferTimeoutMs: 50 });
+  await listen(echo, { requestTimeoutMs: 50 });
   expect(await call("half", false)).toHaveLength(0);
 });
 

@@ -16,13 +16,16 @@ export interface CniServerLimits {
   readonly connectionsMax: number;
   /** Maximum size of one call's environment and configuration. */
   readonly requestBytesMax: number;
-  /** Time limit for receiving a request and for sending its reply. */
+  /** Time limit for receiving a request. It also runs while the agent stalls, so it is long. */
+  readonly requestTimeoutMs: number;
+  /** Time limit for sending a reply, and for running calls when the agent stops. */
   readonly transferTimeoutMs: number;
 }
 
 export const cniServerLimits: CniServerLimits = {
   connectionsMax: 512,
   requestBytesMax,
+  requestTimeoutMs: 60_000,
   transferTimeoutMs: 5000,
 };
 
@@ -64,9 +67,9 @@ export class CniServer {
   }
 
   #serve(socket: Socket): void {
-    const { connectionsMax, requestBytesMax, transferTimeoutMs } = this.#limits;
+    const { connectionsMax, requestBytesMax, requestTimeoutMs } = this.#limits;
     const overloaded = this.#sockets.size >= connectionsMax;
-    const timer = this.#options.clock.setTimer(transferTimeoutMs, () => socket.destroy());
+    const timer = this.#options.clock.setTimer(requestTimeoutMs, () => socket.destroy());
     this.#sockets.add(socket);
     socket.on("error", () => socket.destroy());
     socket.on("close", () => {

@@ -112,9 +112,9 @@ export const dockerCodes = [
    */
   "DOCKER_SOCKET_IN_USE",
   /**
-   * A call from the engine is not JSON or lacks a required field. The engine is older than 20.10, or another
-   * program uses the socket.
-   * Fix: Upgrade the engine, or stop that program.
+   * A call from the engine is not JSON or lacks a required field. The agent was killed during the call, and the engine
+   * repeated it without its body. Otherwise the engine is older than 20.10, or another program uses the socket.
+   * Fix: Repeat the command. If it fails again, upgrade the engine or stop that program.
    */
   "DOCKER_UNDECODABLE",
 ] as const;

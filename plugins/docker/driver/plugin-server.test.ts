@@ -1,11 +1,13 @@
+import { once } from "node:events";
 import { statSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
-import { createServer } from "node:net";
+import { connect, createServer } from "node:net";
 import { join } from "node:path";
+import { text as readText } from "node:stream/consumers";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { testDirectory } from "../../../test/fixtures/directory.ts";
 import { installDocker, uninstallDocker } from "./install.ts";
-import { PluginServer } from "./plugin-server.ts";
+import { PluginServer, type PluginServerLimits } from "./plugin-server.ts";
 
 let directory: string;
 let server: PluginServer | undefined;
@@ -20,7 +22,7 @@ afterEach(async () => {
   server = undefined;
 });
 
-async function listen(limits: { bodyBytesMax?: number } = {}): Promise<void> {
+async function listen(limits: Partial<PluginServerLimits> = {}): Promise<void> {
   const answer = async (method: string, body: Uint8Array) => ({
     status: method === "Known.Method" ? 200 : 404,
     body: { method, text: Buffer.from(body).toString() },
@@ -56,6 +58,30 @@ test("a call needs no content type", async () => {
   const { status, text } = await post("/Known.Method", '{"a":1}');
   expect({ status, ...JSON.parse(text) }).toEqual({ status: 200, method: "Known.Method", text: '{"a":1}' });
   expect((await post("/Unknown", "")).status).toBe(404);
+});
+
+const call = "POST /Known.Method HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\n{}";
+
+test("an answer closes its connection, so that the engine keeps no idle one", async () => {
+  await listen();
+  const socket = connect(socketPath());
+  socket.write(call);
+  expect(await readText(socket)).toMatch(/^HTTP\/1.1 200.*connection: close/is);
+});
+
+test("a stop answers a call whose connection it has accepted, and does not wait for a silent one", async () => {
+  await listen({ closeGraceMs: 500 });
+  const late = connect(socketPath());
+  const silent = connect(socketPath());
+  await Promise.all([once(late, "connect"), once(silent, "connect")]);
+  await post("/Known.Method", "");
+  const closed = server?.close();
+  late.write(call);
+  expect(await Promise.all([readText(late), readText(silent)])).toEqual([
+    expect.stringMatching(/^HTTP\/1.1 200/),
+    "",
+  ]);
+  await closed;
 });
 
 test("too large a body, and a call other than POST, are refused with an object", async () => {

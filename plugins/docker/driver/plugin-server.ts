@@ -2,25 +2,32 @@
  * The plugin protocol of Docker: `POST /<Method>` with JSON over a unix socket that only root may use (mode
  * 0600). Engines send no content type. Connections, request size and request time are limited.
  *
+ * A connection carries one call. An engine repeats an interrupted call without its body
+ * (https://github.com/moby/moby/issues/35459), so it must never send one on an idle connection that is about to close.
+ *
  * Source: https://docs.docker.com/engine/extend/plugin_api/
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import type { Socket } from "node:net";
 import { listenPrivately, removeSocket } from "../../unix-socket.ts";
 import type { PluginAnswer } from "./docker-plugin.ts";
 
 export interface PluginServerLimits {
-  /** Maximum number of connections; further ones are closed. Engines keep a few each. */
+  /** Maximum number of concurrent calls; further connections are closed. */
   readonly connectionsMax: number;
   /** Body of a call; larger ones return 413. */
   readonly bodyBytesMax: number;
-  /** Time limit for receiving a request. */
+  /** Time limit for receiving a request. It also runs while the agent stalls, so it is long. */
   readonly requestTimeoutMs: number;
+  /** Time after which a stop closes the connections that have sent no complete call. */
+  readonly closeGraceMs: number;
 }
 
 export const pluginServerLimits: PluginServerLimits = {
   connectionsMax: 256,
   bodyBytesMax: 1024 * 1024,
-  requestTimeoutMs: 5000,
+  requestTimeoutMs: 60_000,
+  closeGraceMs: 3000,
 };
 
 export interface PluginServerOptions {
@@ -35,6 +42,8 @@ export class PluginServer {
   readonly #options: PluginServerOptions;
   readonly #limits: PluginServerLimits;
   readonly #server: Server;
+  /** Connections whose call has not arrived completely. */
+  readonly #receiving = new Set<Socket>();
 
   private constructor(options: PluginServerOptions) {
     this.#options = options;
@@ -49,6 +58,10 @@ export class PluginServer {
       (request, response) => void this.#serve(request, response),
     );
     this.#server.maxConnections = connectionsMax;
+    this.#server.on("connection", (socket: Socket) => {
+      this.#receiving.add(socket);
+      socket.once("close", () => this.#receiving.delete(socket));
+    });
   }
 
   /**
@@ -63,14 +76,18 @@ export class PluginServer {
   /** Accepts no further call, completes running ones, and removes the socket. */
   async close(): Promise<void> {
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
-    this.#server.closeIdleConnections();
+    const late = setTimeout(() => {
+      for (const socket of this.#receiving) socket.destroy();
+    }, this.#limits.closeGraceMs);
     await closed;
+    clearTimeout(late);
     removeSocket(this.#options.socketPath);
   }
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const body = await this.#read(request).catch(() => undefined);
     if (body === undefined) return void request.destroy();
+    this.#receiving.delete(request.socket);
     if (body === "too large") {
       const text = `a call may have ${this.#limits.bodyBytesMax} bytes`;
       return send(response, { status: 413, body: { Err: text, Error: text } });
@@ -97,6 +114,10 @@ export class PluginServer {
 
 function send(response: ServerResponse, { status, body }: PluginAnswer): void {
   const text = JSON.stringify(body);
-  response.writeHead(status, { "content-type": contentType, "content-length": Buffer.byteLength(text) });
+  response.writeHead(status, {
+    "content-type": contentType,
+    "content-length": Buffer.byteLength(text),
+    connection: "close",
+  });
   response.end(text);
 }

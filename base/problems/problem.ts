@@ -22,7 +22,7 @@ export function describeProblem({ summary, fix }: Advice): string {
 
 /** Errors read `<cause>; <what to do>`, and the second part begins with a verb. */
 const advice =
-  /^(?:add|allow|check|choose|close|correct|delete|forget|free|give|grant|install|let|make|raise|recreate|register|remove|repair|repeat|replace|restart|restore|run|see|set|start|stop|upgrade|use) /;
+  /^(?:add|allow|check|choose|close|connect|correct|delete|forget|free|give|grant|install|let|make|raise|recreate|register|remove|repair|repeat|replace|restart|restore|run|see|set|start|stop|upgrade|use) /;
 const furtherAdvice = /^(?:`|(?:if|for|or|otherwise|then|to) )/;
 /** A semicolon within backticks or parentheses belongs to a command or to a quoted error. */
 const clause = /(?:`[^`]*`|\([^()]*\)|[^;]|;(?! ))+/g;

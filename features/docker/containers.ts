@@ -8,10 +8,11 @@ import { type AgentBackend, type ComponentStatus, statusRow } from "../../api/in
 import type { Ip } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import { problemOfError } from "../../base/problems/index.ts";
-import { count } from "../../base/text/index.ts";
+import { count, someOf } from "../../base/text/index.ts";
 import type { ContainerNames } from "../../daemon/agent/index.ts";
 import type { Log, Teardown } from "../../daemon/process/index.ts";
 import type { NodeIpam } from "../../ipam/index.ts";
+import type { Kernel } from "../../kernel/index.ts";
 import {
   type DockerLabels,
   type EndpointService,
@@ -23,6 +24,7 @@ import type { EngineDns } from "./engine-dns.ts";
 
 export interface ContainersOptions {
   readonly engine: EngineClient;
+  readonly kernel: Kernel;
   readonly node: string;
   readonly nodeAddress: () => Ip;
   readonly registry: AgentBackend;
@@ -56,6 +58,8 @@ export async function followContainers(
     },
     networkOf: (ip) => ipam.leaseAt(ip)?.network,
     isCutOff: (id) => cutOff.has(endpointRef(id)),
+    bridgeAddresses: async (signal) =>
+      (await import("./bridge-addresses.ts")).bridgeAddresses(options.kernel, engine, nodeAddress(), signal),
     node,
     get nodeAddress() {
       return nodeAddress();
@@ -106,5 +110,9 @@ function containersComponent(registrar: Registrar): ComponentStatus {
       fix: "move containers to other hosts",
     });
   const hint = status.unrouted > 0 ? "; Traefik's labels are published only with --docker-tags traefik" : "";
-  return statusRow("docker", flaws, { lead: `${socketPath}: ${counted}${hint}`, details });
+  const variables =
+    status.withPublicVariables.length > 0
+      ? `; every node can read the SERVICE_ variables of ${someOf(status.withPublicVariables)} as metadata, which the label heddle.service=NAME prevents`
+      : "";
+  return statusRow("docker", flaws, { lead: `${socketPath}: ${counted}${hint}${variables}`, details });
 }

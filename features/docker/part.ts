@@ -41,13 +41,14 @@ export const registrarPart = agentPart({
     dataplane: dataplanePart,
     names: containerNamesPart,
   },
-  async open({ options, clock, log, teardown }, needed) {
+  async open({ options, kernel, clock, log, teardown }, needed) {
     const { node, underlay, facts, engine, registrations, dataplane, names } = needed;
     const { labels, dns } = facts;
     if (!engine || !dns) return {};
     const status = await followContainers(
       {
         engine,
+        kernel,
         node: node.name,
         nodeAddress: () => underlay.addresses[0],
         registry: registrations.backend,

@@ -1,24 +1,25 @@
 /**
  * Containers of a real Docker Engine as services: an agent follows it while containers, engine and agent come and
- * go. Each test begins without containers.
+ * go. Each test begins without containers. The first test starts the agent.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { waitFor } from "../lab/command.ts";
+import { ready, waitFor } from "../lab/command.ts";
 import { Engine, image } from "../lab/engine.ts";
 import { Fabric } from "../lab/fabric.ts";
 import { Lab } from "../lab/lab.ts";
+import { askApi } from "../lab/local-api.ts";
+import { earlierRelease, programOf } from "../lab/releases.ts";
 
 const lab = new Lab();
 const host = lab.addHost("h1", 1);
 const engine = new Engine(host);
 const fabric = new Fabric(host);
-const agentOptions = ["--docker", engine.socketPath];
+const agentOptions = ["--docker", engine.socketPath, "--docker-tags", "traefik"];
 
 beforeAll(async () => {
   await engine.start();
   engine.loadImage();
   await fabric.startServer();
-  await fabric.startAgent(host, ...agentOptions);
 });
 
 afterEach(async () => {
@@ -77,8 +78,69 @@ function isRunning(name: string): boolean {
 }
 
 const web = ["-l", "heddle.service=web"];
+const routed = ["-l", "traefik.enable=true"];
+
+test("an upgrade from 0.6.0 withdraws variables, the output of a HEALTHCHECK and addresses that every host has", async () => {
+  const { token } = askApi<{ token: string }>(host, "tokens", { prefer: "server", body: {} });
+  const joining = ["--node", host.name, "--server", `${host.address}:8502`, "--join-token", token, "--json"];
+  const places = ["--data-dir", host.dataDir, "--run-dir", host.runDir];
+  const earlier = host.start([
+    programOf(earlierRelease("0.6.0")),
+    "agent",
+    ...joining,
+    ...places,
+    ...agentOptions,
+  ]);
+  await ready(earlier);
+  const health = ["--health-cmd", "/bin/echo private-output", "--health-interval", "500ms"];
+  container("routed", "-p", "8081:80", ...routed, "-e", "SERVICE_ROLE=private-role", ...health);
+  container("labelled", "-p", "8082:80", ...web, "-e", "SERVICE_USER=private-user");
+  const variables = ["SERVICE_NAME=named", "SERVICE_REGION=public-region", "SERVICE_KEY=private-key"];
+  container("named", "-p", "8083:80", ...variables.flatMap((each) => ["-e", each]));
+  container("local", "-p", "127.0.0.1:8084:80", ...routed);
+  const published = () => {
+    const all = ["routed", "web", "named", "local"].map((name) => get(`/v1/health/service/${name}`));
+    return [...new Set(JSON.stringify(all).match(/(private|public)-\w+|127\.0\.0\.1/g))].toSorted();
+  };
+  const leaks = ["127.0.0.1", "private-key", "private-output", "private-role", "private-user"];
+  await expect.poll(published).toEqual([...leaks, "public-region"]);
+
+  await earlier.stop();
+  await fabric.startAgent(host, ...agentOptions);
+  await expect.poll(published).toEqual(["public-region"]);
+  await Promise.all([until("routed", [":8081"]), until("web", [":8082"]), until("named", [":8083"])]);
+  expect(status().summary).toContain(
+    "the SERVICE_ variables of named as metadata, which the label heddle.service",
+  );
+
+  engine.docker("rm", "-f", "named");
+  container(
+    "named",
+    "-p",
+    "8083:80",
+    "-l",
+    "heddle.service=named",
+    ...variables.flatMap((each) => ["-e", each]),
+  );
+  await until("named", [":8083"]);
+  await expect.poll(published).toEqual([]);
+  expect(status().summary).not.toContain("SERVICE_");
+});
 
 describe("a container", () => {
+  test("on loopback or on the address of a bridge is reported, until its port is on the node's address", async () => {
+    engine.docker("network", "create", "--subnet", "172.30.0.0/24", "empty");
+    for (const address of ["127.0.0.1", "172.30.0.1"]) {
+      container("web1", "-p", `${address}:8081:80`, ...web);
+      await expect.poll(() => status().summary).toContain(`port 80/tcp is published only on ${address}`);
+      expect(services()).toEqual({});
+      engine.docker("rm", "-f", "web1");
+    }
+    container("web1", "-p", "127.0.0.1:8081:80", "-p", `${host.address}:8082:80`, ...web);
+    await until("web", [`${host.address}:8082`]);
+    expect(status().state).toBe("ok");
+  });
+
   test("with a label is a service while it runs, and again when it is started again", async () => {
     container("web1", "-p", "8081:80", ...web, "-l", "heddle.tags=a,b");
     await until("web", [":8081"]);

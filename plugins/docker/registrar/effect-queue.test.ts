@@ -3,12 +3,13 @@ import { EffectQueue } from "./effect-queue.ts";
 import type { Registration } from "./plan.ts";
 import type { ServiceRegistry } from "./ports.ts";
 
-function start(fails: (id: string) => boolean = () => false) {
+function start(fails: (id: string) => boolean = () => false, services: readonly object[] = []) {
   const done: string[] = [];
   const refused: string[] = [];
   const logged: string[] = [];
   const registry = {
-    services: () => [],
+    services: () => services,
+    deregisterService: async (id: string) => void done.push(`deregister ${id}`),
     registerService: async ({ name }: { readonly name: string }) => {
       await Promise.resolve();
       if (fails(name)) throw new Error("full");
@@ -50,6 +51,14 @@ test("a refused registration is reported, and the next effect is performed", asy
   register("db");
   await queue.idle();
   expect([refused, done]).toEqual([["web: full"], ["register db"]]);
+});
+
+test("a refused change withdraws the previous registration", async () => {
+  const meta = { "heddle-source": "docker:e", "heddle-container": "c0ffee" };
+  const { queue, done, refused, register } = start(() => true, [{ id: "web", meta }]);
+  register("web");
+  await queue.idle();
+  expect([refused, done]).toEqual([["web: full"], ["deregister web"]]);
 });
 
 test("a name that DNS cannot express is registered with a warning", async () => {

@@ -69,7 +69,11 @@ export class EffectQueue {
           this.#onRefused(effect.registration, why);
           return;
         }
-        await this.#registry.registerService(definition, { replaceChecks: true });
+        await this.#registry.registerService(definition, { replaceChecks: true }).catch(async (error) => {
+          // The previous definition may publish what the current one no longer does.
+          if (registered) await this.#registry.deregisterService(serviceId);
+          throw error;
+        });
         const warnings = effect.registration.kind === "service" ? registrationWarnings(definition) : [];
         for (const warning of warnings) this.#log("warn", warning, { serviceId });
         return;

@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Ip, parseIp } from "../../../base/addr/index.ts";
-import { portOf, readFacts } from "./facts.ts";
+import { markHostOnly, portOf, readFacts } from "./facts.ts";
 import { signalNumber } from "./stop-signal.ts";
 
 const limits = { namesMax: 4, outputBytesMax: 10 };
@@ -91,6 +91,27 @@ describe("an inspection", () => {
       exposed: [],
       stopSignal: 15,
     });
+  });
+
+  test("marks the bindings on addresses that every host has", async () => {
+    const hostOnly = [
+      "127.0.0.1",
+      "127.0.1.1",
+      "::1",
+      "169.254.1.1",
+      "fe80::1",
+      "fe80::1%eth0",
+      "172.17.0.1",
+    ];
+    const bindings = [...hostOnly, "0.0.0.0", "192.0.2.1"].map((HostIp) => ({ HostIp, HostPort: "8080" }));
+    const facts = readFacts(
+      { ...inspection, NetworkSettings: { Ports: { "80/tcp": bindings } } },
+      inShop,
+      limits,
+    );
+    const marked = facts && (await markHostOnly(facts, async () => [parseIp("172.17.0.1")]));
+    const shared = marked?.published.filter(({ isHostOnly }) => !isHostOnly);
+    expect(shared?.map(({ hostAddress }) => hostAddress)).toEqual(["", "192.0.2.1"]);
   });
 
   test("never causes an error, for any input", () => {

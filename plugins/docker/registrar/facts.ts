@@ -3,7 +3,7 @@
  * are omitted, because one invalid container must not hide the others.
  */
 import * as z from "zod";
-import { type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
+import { type Ip, isIp, isLinkLocal, isLoopback, parseIp } from "../../../base/addr/index.ts";
 import { composeName } from "../../../registry/index.ts";
 import { signalNumber } from "./stop-signal.ts";
 
@@ -18,6 +18,8 @@ export interface PublishedPort extends Port {
   /** Empty when it is published on every address of the node. */
   readonly hostAddress: string;
   readonly hostPort: number;
+  /** On another host, `hostAddress` leads to that host itself. */
+  readonly isHostOnly?: true;
 }
 
 export type Health = "starting" | "healthy" | "unhealthy";
@@ -168,13 +170,32 @@ export function readFacts(
     environment: environmentOf(Config.Env ?? []),
     exposed: Object.keys(Config.ExposedPorts ?? {}).flatMap(portOf),
     published: Object.entries(NetworkSettings.Ports ?? {}).flatMap(([spec, bindings]) =>
-      portOf(spec).flatMap((port) => (bindings ?? []).slice(0, 1).flatMap((at) => publishedPort(port, at))),
+      portOf(spec).flatMap((port) => (bindings ?? []).flatMap((at) => publishedPort(port, at))),
     ),
     onHostNetwork: HostConfig.NetworkMode === "host",
     ...(HostConfig.Dns?.length && { dns: HostConfig.Dns }),
     attachments,
     endpointIds: Object.values(NetworkSettings.Networks ?? {}).flatMap(({ EndpointID }) => EndpointID || []),
   };
+}
+
+/**
+ * Marks the published ports that other hosts cannot reach.
+ * @param bridgeAddresses is called only if a port is published on a single address
+ */
+export async function markHostOnly(
+  facts: ContainerFacts,
+  bridgeAddresses: () => Promise<readonly Ip[]>,
+): Promise<ContainerFacts> {
+  if (facts.published.every(({ hostAddress }) => hostAddress === "")) return facts;
+  const bridges = await bridgeAddresses();
+  const isShared = (ip: Ip) => !isLoopback(ip) && !isLinkLocal(ip) && !bridges.includes(ip);
+  const published = facts.published.map((each) =>
+    each.hostAddress === "" || (isIp(each.hostAddress) && isShared(parseIp(each.hostAddress)))
+      ? each
+      : { ...each, isHostOnly: true as const },
+  );
+  return { ...facts, published };
 }
 
 /** Parses `80`, `80/tcp` or `53/udp`; services do not support other protocols. */

@@ -72,7 +72,8 @@ describe("Registrator's names", () => {
     ["a port's attribute", { SERVICE_80_REGION: "us" }, [{}, { "80/tcp": { "meta.region": "us" } }]],
   ];
   test.each(cases)("%s", (_name, variables, expected) => {
-    expect(show({}, variables)).toEqual(expected);
+    const named = { SERVICE_9_NAME: "other", ...variables };
+    expect(show({}, named)).toEqual(show(named));
     expect(show(variables)).toEqual(expected);
   });
 
@@ -82,7 +83,38 @@ describe("Registrator's names", () => {
   });
 
   test("an unsupported check is reported, not guessed", () => {
-    expect(readFields({}, { SERVICE_CHECK_CMD: "x" }).unknown).toEqual(["SERVICE_CHECK_CMD"]);
+    expect(readFields({}, { SERVICE_NAME: "web", SERVICE_CHECK_CMD: "x" }).unknown).toEqual([
+      "SERVICE_CHECK_CMD",
+    ]);
+  });
+});
+
+describe("an application's variables", () => {
+  const variables = { SERVICE_ID: "1", SERVICE_REGION: "us", SERVICE_80_ZONE: "a" };
+
+  test.each([{}, { SERVICE_NAME: "" }])("mean nothing without the name of a service (%j)", (name) => {
+    const all = { ...variables, ...name, SERVICE_CHECK_UPDATES: "1", SERVICE_99999_URL: "x" };
+    expect([show({}, all), readFields({}, all).unknown]).toEqual([[{}, {}], []]);
+  });
+
+  test("are no metadata if a label of Heddle names the service", () => {
+    const all = { ...variables, SERVICE_NAME: "theirs" };
+    expect(show({ "heddle.service": "web" }, all)).toEqual([{ name: "web", id: "1" }, {}]);
+    expect(show({ "heddle.service.80": "web" }, variables)).toEqual([
+      { id: "1" },
+      { "80/tcp": { name: "web" } },
+    ]);
+  });
+
+  test.each([
+    ["SERVICE_KEY", "k"],
+    ["SERVICE_PASSWORD_DB", "p"],
+    ["SERVICE_80_API_TOKEN", "t"],
+    ["SERVICE_DATABASE", "postgres://me:secret@db/shop"],
+    ["SERVICE_BANNER", "x".repeat(513)],
+  ])("exclude %s beside SERVICE_NAME, which only a label can set", (name, value) => {
+    expect(show({}, { SERVICE_NAME: "web", [name]: value })).toEqual([{ name: "web" }, {}]);
+    expect(JSON.stringify(show({ [name]: value }, { SERVICE_NAME: "web" }))).toContain(value);
   });
 });
 

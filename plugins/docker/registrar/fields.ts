@@ -11,8 +11,14 @@
  * Names with `heddle.` are valid in labels only. Registrator's names are valid in labels and in the
  * environment, and labels take precedence. If both schemes set a field, Heddle's applies. Other modules
  * interpret the values.
+ *
+ * Applications have variables named `SERVICE_…` too, and keep secrets in them, whereas every node can read the catalog.
+ * So a variable counts only as far as the container has chosen Registrator's convention (decision 104).
  */
+import { defaultAgentLimits } from "../../../registry/index.ts";
 import { portOf } from "./facts.ts";
+
+type Settings = Readonly<Record<string, string>>;
 
 export type Fields = ReadonlyMap<string, string>;
 
@@ -20,8 +26,12 @@ export interface ServiceFields {
   readonly common: Fields;
   /** Fields by port, for example `80/tcp`. */
   readonly byPort: ReadonlyMap<string, Fields>;
+  /** A label of Heddle or a setting of Registrator names a service. */
+  readonly isNamed: boolean;
   /** The service's name uses Registrator's scheme, whose rules for several ports then apply. */
   readonly asRegistrator: boolean;
+  /** True if variables have become metadata. */
+  readonly hasMetaVariables: boolean;
   /** Unknown names with one of the supported prefixes. */
   readonly unknown: readonly string[];
 }
@@ -56,6 +66,11 @@ const registratorChecks: Readonly<Record<string, string>> = {
   grpc_use_tls: "",
 };
 
+/** Registrator's names with a meaning of their own; all others are metadata. */
+const settingName = /^SERVICE_(\d+_)?(NAME|ID|TAGS|IGNORE|CHECK_.*)$/i;
+const secretName = /KEY|PASS|PWD|SECRET|TOKEN|CREDENTIAL|PRIVATE|AUTH|ACCOUNT|JWT|SALT|BASE64|HEX|DSN/i;
+const urlWithPassword = /:\/\/[^/]*@/;
+
 class FieldTable {
   readonly common = new Map<string, string>();
   readonly byPort = new Map<string, Map<string, string>>();
@@ -69,27 +84,46 @@ class FieldTable {
   }
 }
 
-export function readFields(
-  labels: Readonly<Record<string, string>>,
-  environment: Readonly<Record<string, string>>,
-): ServiceFields {
+export function readFields(labels: Settings, environment: Settings): ServiceFields {
+  const names = (settings: Settings, pattern: RegExp) =>
+    Object.entries(settings).some(([key, value]) => value !== "" && pattern.test(key));
+  const hasRegistratorName = names({ ...environment, ...labels }, /^SERVICE_(\d+_)?(NAME|name)$/);
+  const isNamed = hasRegistratorName || names(labels, /^heddle\.service(\.[^.]+(\.name)?)?$/);
+  const asRegistrator = hasRegistratorName && labels["heddle.service"] === undefined;
+  const variables = Object.entries(environment).filter(([name, value]) => {
+    if (!name.startsWith("SERVICE_")) return false;
+    if (settingName.test(name)) return isNamed || /_IGNORE$/i.test(name);
+    return asRegistrator && isFitForMetadata(name, value);
+  });
   const table = new FieldTable();
   const unknown: string[] = [];
-  for (const source of [environment, labels]) {
-    for (const [name, value] of Object.entries(source))
-      if (name.startsWith("SERVICE_") && !readRegistrator(table, name.slice("SERVICE_".length), value))
-        unknown.push(name);
-  }
-  const named = (fields: Fields) => fields.has("name");
-  const asRegistrator = named(table.common) || [...table.byPort.values()].some(named);
-  let overridden = false;
-  for (const [name, value] of Object.entries(labels)) {
-    if (!name.startsWith("heddle.")) continue;
-    if (readHeddle(table, name.slice("heddle.".length), value)) overridden ||= name === "heddle.service";
-    else unknown.push(name);
-  }
-  const { common, byPort } = table;
-  return { common, byPort, asRegistrator: asRegistrator && !overridden, unknown };
+  for (const [name, value] of [...variables, ...Object.entries(labels)])
+    if (name.startsWith("SERVICE_") && !readRegistrator(table, name.slice("SERVICE_".length), value))
+      unknown.push(name);
+  for (const [name, value] of Object.entries(labels))
+    if (name.startsWith("heddle.") && !readHeddle(table, name.slice("heddle.".length), value))
+      unknown.push(name);
+  const hasMetaVariables = variables.some(([name]) => !settingName.test(name));
+  return { common: table.common, byPort: table.byPort, isNamed, asRegistrator, hasMetaVariables, unknown };
+}
+
+export function isIgnored(fields: Fields): boolean {
+  const value = fields.get("ignore") ?? "";
+  return value !== "" && !/^(false|0|no|off)$/i.test(value);
+}
+
+export function publishesVariables(labels: Settings, environment: Settings): boolean {
+  const { common, hasMetaVariables } = readFields(labels, environment);
+  return hasMetaVariables && !isIgnored(common);
+}
+
+/** An application may have SERVICE_NAME for its own purposes, so likely secrets are left out. A label can set any field. */
+function isFitForMetadata(name: string, value: string): boolean {
+  return (
+    Buffer.byteLength(value) <= defaultAgentLimits.metaValueBytesMax &&
+    !secretName.test(name) &&
+    !urlWithPassword.test(value)
+  );
 }
 
 function readHeddle(table: FieldTable, name: string, value: string): boolean {

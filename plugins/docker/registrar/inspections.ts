@@ -3,22 +3,22 @@
  * time. If a container is requested again during its inspection, that result may be outdated: it is dropped,
  * and the next one counts.
  */
-export interface InspectionsOptions {
+export interface InspectionsOptions<Result> {
   readonly concurrency: number;
   readonly pendingMax: number;
-  readonly inspect: (id: string) => Promise<unknown>;
-  readonly onResult: (id: string, inspection: unknown) => void;
+  readonly inspect: (id: string) => Promise<Result>;
+  readonly onResult: (id: string, inspection: Result) => void;
   /** Called after the queue was cleared, because everything must be read again. */
   readonly onFailure: (error: unknown) => void;
 }
 
-export class Inspections {
-  readonly #options: InspectionsOptions;
+export class Inspections<Result> {
+  readonly #options: InspectionsOptions<Result>;
   readonly #pending = new Set<string>();
   readonly #running = new Set<string>();
   #idle: (() => void)[] = [];
 
-  constructor(options: InspectionsOptions) {
+  constructor(options: InspectionsOptions<Result>) {
     this.#options = options;
   }
 

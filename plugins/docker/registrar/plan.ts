@@ -3,7 +3,8 @@
  * names in the fabric's networks. Pure. An invalid service is omitted and reported; the others stay.
  *
  * A service's address is the container's own one in the fabric, else the one on which Docker published the port
- * on the node. A port without either is unreachable, which is reported.
+ * on the node. A port without either is unreachable, which is reported. So is a port on an address that every
+ * host has, such as loopback, because other nodes would reach a program of their own there.
  */
 import { createHash } from "node:crypto";
 import { familyOf, type Ip } from "../../../base/addr/index.ts";
@@ -22,7 +23,7 @@ import { containerNameCharsMax } from "../../endpoint/index.ts";
 import { checksOf, dockerCheckId, invalid, truth } from "./checks.ts";
 import type { Attachment, ContainerFacts, Port } from "./facts.ts";
 import { portOf } from "./facts.ts";
-import { type Fields, readFields, type ServiceFields } from "./fields.ts";
+import { type Fields, isIgnored, readFields, type ServiceFields } from "./fields.ts";
 import { assertRoutable, isRouted, runningCheck, traefikTags, withTraefikFields } from "./traefik.ts";
 
 export interface PlanOptions {
@@ -46,6 +47,8 @@ export interface Registration {
   readonly definition: ServiceDefinition;
   /** Id of the check that follows the container's HEALTHCHECK. */
   readonly healthCheck?: string;
+  /** The container has not asked for a service, so the output of its HEALTHCHECK stays on the node. */
+  readonly hidesOutput?: true;
 }
 
 export interface Plan {
@@ -72,11 +75,11 @@ export function planContainer(facts: ContainerFacts, options: PlanOptions): Plan
     }
   };
   attempt(() => {
-    if (ignored(fields.common)) return;
+    if (isIgnored(fields.common)) return;
     for (const { port, own } of requestedServices(fields, facts))
       attempt(() => {
         const merged = new Map([...fields.common, ...own]);
-        if (ignored(merged)) return;
+        if (isIgnored(merged)) return;
         if (services.length >= options.servicesMax)
           throw new FabricError(
             "REGISTRAR_LIMIT",
@@ -89,15 +92,10 @@ export function planContainer(facts: ContainerFacts, options: PlanOptions): Plan
             `register service "${one.serviceId}": another port of the container has this ID; set one ID per port`,
           );
         taken.add(one.serviceId);
-        services.push(one);
+        services.push(given.isNamed ? one : { ...one, hidesOutput: true });
       });
   });
   return { registrations: [...services, ...planNames(facts, options)], problems };
-}
-
-function ignored(fields: Fields): boolean {
-  const value = fields.get("ignore") ?? "";
-  return value !== "" && !/^(false|0|no|off)$/i.test(value);
 }
 
 interface ServiceRequest {
@@ -167,13 +165,16 @@ function placeOf(facts: ContainerFacts, fields: Fields, port: Port | undefined):
   if (requested !== undefined)
     throw invalid("network", requested, "the container has no address in this network of the fabric");
   if (port && facts.onHostNetwork) return { address: "", port: port.number };
-  const published =
-    port && facts.published.find((each) => each.number === port.number && each.protocol === port.protocol);
-  if (published) return { address: published.hostAddress, port: published.hostPort };
-  const what = port ? `port ${showPort(port)} is not published` : "it publishes no port";
+  const bindings = facts.published.filter((each) => port && showPort(each) === showPort(port));
+  const shared = bindings.find(({ isHostOnly }) => !isHostOnly);
+  if (shared) return { address: shared.hostAddress, port: shared.hostPort };
+  const how = bindings[0]
+    ? `published only on ${bindings[0].hostAddress}, which other hosts cannot reach`
+    : "not published";
+  const what = port ? `port ${showPort(port)} is ${how}` : "it publishes no port";
   throw new FabricError(
     "REGISTRAR_LABEL_INVALID",
-    `register container ${facts.name}: it has no address in the fabric and ${what}; connect it to a Heddle network, or publish the port`,
+    `register container ${facts.name}: it has no address in the fabric and ${what}; connect it to a Heddle network, or publish the port on the node's address`,
   );
 }
 

@@ -15,7 +15,8 @@ import { Backoff, type Clock, pause, type Timer, waitAtMost } from "../../../bas
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import type { EngineClient } from "../engine/index.ts";
 import { EffectQueue } from "./effect-queue.ts";
-import { type ContainerFacts, readFacts } from "./facts.ts";
+import { type ContainerFacts, markHostOnly, readFacts } from "./facts.ts";
+import { publishesVariables } from "./fields.ts";
 import { Inspections } from "./inspections.ts";
 import { type RegistrarLimits, registrarLimits } from "./limits.ts";
 import { ownedServices } from "./owned.ts";
@@ -31,6 +32,8 @@ export interface RegistrarOptions {
   readonly networkOf: (ip: Ip) => string | undefined;
   /** Returns true if the agent has removed this endpoint's interface without the engine. */
   readonly isCutOff: (endpointId: string) => boolean;
+  /** Returns this host's addresses on the bridges of container engines, which other hosts may have too. */
+  readonly bridgeAddresses: (signal: AbortSignal) => Promise<readonly Ip[]>;
   readonly node: string;
   readonly nodeAddress: Ip;
   readonly clock: Clock;
@@ -58,6 +61,8 @@ export interface RegistrarStatus {
   readonly problemCount: number;
   /** Containers of fabric networks whose labels for Traefik are not published. */
   readonly unrouted: number;
+  /** Containers with a service whose metadata comes from their variables. */
+  readonly withPublicVariables: readonly string[];
 }
 
 export class Registrar {
@@ -65,7 +70,7 @@ export class Registrar {
   readonly #limits: RegistrarLimits;
   readonly #stopped = new AbortController();
   readonly #effects: EffectQueue;
-  readonly #inspections: Inspections;
+  readonly #inspections: Inspections<ContainerFacts | undefined>;
   readonly #processes = new Map<string, ProcessMark>();
   readonly #stopTimers = new Map<string, Timer>();
   readonly #reported = new Set<string>();
@@ -88,8 +93,8 @@ export class Registrar {
     this.#inspections = new Inspections({
       concurrency: this.#limits.inspectionsMax,
       pendingMax: this.#limits.pendingMax,
-      inspect: (id) => options.engine.inspect(id, this.#stopped.signal),
-      onResult: (id, inspection) => this.#inspected(id, inspection),
+      inspect: (id) => this.#read(id),
+      onResult: (id, facts) => this.#inspected(id, facts),
       onFailure: (error) => this.#session.abort(error),
     });
   }
@@ -146,6 +151,9 @@ export class Registrar {
       unrouted: this.#options.copiesTraefikLabels
         ? 0
         : this.containers().filter((each) => each.attachments.length > 0 && isRouted(each)).length,
+      withPublicVariables: this.containers()
+        .filter(({ labels, environment }) => publishesVariables(labels, environment))
+        .map(({ name }) => name),
     };
   }
 
@@ -221,10 +229,15 @@ export class Registrar {
     if (session.signal.reason instanceof FabricError) throw session.signal.reason;
   }
 
-  #inspected(id: string, inspection: unknown): void {
-    const { networkOf, isCutOff } = this.#options;
-    const read = readFacts(inspection, networkOf, this.#limits);
-    const facts = read?.endpointIds?.some(isCutOff) ? cutOff(read) : read;
+  async #read(id: string): Promise<ContainerFacts | undefined> {
+    const { engine, networkOf, bridgeAddresses } = this.#options;
+    const { signal } = this.#stopped;
+    const facts = readFacts(await engine.inspect(id, signal), networkOf, this.#limits);
+    return facts && markHostOnly(facts, () => bridgeAddresses(signal));
+  }
+
+  #inspected(id: string, read: ContainerFacts | undefined): void {
+    const facts = read?.endpointIds?.some(this.#options.isCutOff) ? cutOff(read) : read;
     if (facts) this.#options.onFacts?.(facts);
     const mark = facts && markProcess(facts.pid, id);
     if (mark) this.#processes.set(id, mark);

@@ -260,14 +260,14 @@ class Draft {
         this.#reportHealthOf(registration, tracked.facts);
   }
 
-  #reportHealthOf({ healthCheck }: Registration, facts: ContainerFacts | undefined): void {
+  #reportHealthOf({ healthCheck, hidesOutput }: Registration, facts: ContainerFacts | undefined): void {
     if (healthCheck === undefined || !facts?.health) return;
     const { status, output } = facts.health;
     this.#effects.push({
       kind: "status",
       checkId: healthCheck,
       status: status === "healthy" ? "passing" : "critical",
-      output: output === "" ? `Docker says: ${status}` : output,
+      output: output === "" || hidesOutput ? `Docker says: ${status}` : output,
     });
   }
 

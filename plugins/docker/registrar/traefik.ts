@@ -74,8 +74,9 @@ export function traefikTags(facts: ContainerFacts, attachment: Attachment | unde
     if (referenceLabel.test(key)) return value.replace(/@docker(?=\s*(,|$))/g, "@consulcatalog");
     if (urlLabel.test(key))
       return value.replace(/(?<=^https?:\/\/)[\w-]+(?=[:/]|$)/, (host) => fullName(host, attachment));
-    if (!portLabel.test(key) || attachment) return value;
-    return `${facts.published.find(({ number }) => `${number}` === value)?.hostPort ?? value}`;
+    if (!portLabel.test(key) || attachment || facts.onHostNetwork) return value;
+    // Any other port of the host belongs to another program.
+    return `${facts.published.find(({ number, isHostOnly }) => `${number}` === value && !isHostOnly)?.hostPort ?? 0}`;
   };
   return sortedLabels(facts.labels)
     .filter(([key]) => /^traefik\./i.test(key))

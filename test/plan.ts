@@ -257,6 +257,7 @@ const plan: Plan = {
     [9, "test/long/survive.test.ts", "timed"],
   ],
   share2: [
+    [60, "test/compose/names.test.ts"],
     [40, "test/e2e/datacenters.test.ts"],
     [35, "test/hosts/managers.test.ts"],
     [49, "test/long/advice-nat.test.ts", "timed"],
@@ -322,6 +323,7 @@ const plan: Plan = {
     [13, "test/long/wait.test.ts"],
   ],
   share4: [
+    [40, "test/compose/traefik.test.ts"],
     [45, "overlay/policy/filter-under-load.test.ts", "timed"],
     [20, "store/movable-store.test.ts"],
     [58, "test/chaos/etcd-faults.test.ts"],

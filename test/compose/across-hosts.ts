@@ -1,0 +1,62 @@
+/** Changes a project as docs/guides/compose.md tells its readers to, and in no other way. Pure. */
+import { type ComposeCase, mapValues } from "./compose-case.ts";
+import type { Network, Project } from "./project.ts";
+import { isProxy, traefikAcrossHosts } from "./traefik.ts";
+
+/** The body of a request that creates a network in Heddle. */
+export interface FabricNetwork {
+  readonly name: string;
+  readonly pools: readonly { readonly cidr: string; readonly gateway?: string }[];
+  readonly policy: "internal" | "isolated";
+  readonly masquerade: boolean;
+}
+
+/** Returns Heddle's network for each key of the file's `networks`. `nextNumber` numbers the pools that the file leaves open. */
+export function fabricNetworks(
+  { project, bridges }: ComposeCase,
+  nextNumber: () => number,
+): Record<string, FabricNetwork> {
+  const changed = Object.entries(project.networks).filter(([key]) => !bridges.includes(key));
+  return mapValues(Object.fromEntries(changed), ({ ipam, internal, enable_ipv6 }, key) => {
+    const number = nextNumber();
+    const given = (ipam?.config ?? []).map(({ subnet, gateway }) => ({
+      cidr: subnet,
+      ...(gateway && { gateway }),
+    }));
+    const has = (sign: string) => given.some(({ cidr }) => cidr.includes(sign));
+    return {
+      name: key === "default" ? project.name : `${project.name}-${key}`.toLowerCase().replace(/\W|_/g, "-"),
+      pools: [
+        ...(has(".") ? [] : [{ cidr: `10.${100 + number}.0.0/16` }]),
+        ...given,
+        ...(enable_ipv6 && !has(":") ? [{ cidr: `fd50:${number}::/64` }] : []),
+      ],
+      policy: internal ? "internal" : "isolated",
+      masquerade: !internal,
+    };
+  });
+}
+
+export function acrossHosts(project: Project, inFabric: Readonly<Record<string, FabricNetwork>>): Project {
+  const withDriver = (network: Network, { name }: FabricNetwork) => ({
+    ...network,
+    driver: "heddle",
+    ipam: { ...network.ipam, driver: "heddle", options: { "heddle.network": name } },
+  });
+  return {
+    ...project,
+    services: mapValues(project.services, (each) => (isProxy(each) ? traefikAcrossHosts(each) : each)),
+    networks: mapValues(project.networks, (network, key) =>
+      inFabric[key] && !network.external ? withDriver(network, inFabric[key]) : network,
+    ),
+  };
+}
+
+/** Returns the indexes of the hosts that run a service. Services that share a network stack run together. */
+export function hostsOf(given: ComposeCase, service: string): readonly number[] {
+  const { services } = given.project;
+  const [, owner] = /^service:(.*)/.exec(services[service]?.network_mode ?? "") ?? [];
+  if (owner !== undefined) return hostsOf(given, owner);
+  const host = given.hosts[service] ?? (Object.keys(services).indexOf(service) % 2) + 1;
+  return host === "both" ? [0, 1] : [host - 1];
+}

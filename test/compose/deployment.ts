@@ -1,0 +1,128 @@
+/** A project on its engines: one plain engine, or Heddle's two. Runs Compose's commands, and lists the containers. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Engine } from "../lab/engine.ts";
+import { compose } from "./compose-case.ts";
+import type { Project } from "./project.ts";
+
+export interface RunningContainer {
+  /** The same in both deployments, such as `web-1`. */
+  readonly label: string;
+  readonly service: string;
+  readonly engine: Engine;
+  readonly pid: number;
+  readonly name: string;
+  readonly shortId: string;
+  /** By a label such as `web-1@back`, or `web-1@back/6` for IPv6. */
+  readonly addresses: ReadonlyMap<string, string>;
+  readonly macs: Readonly<Record<string, string>>;
+  /** The host's port for each port such as `80/tcp`, as `docker port` shows it. */
+  readonly shownPorts: Readonly<Record<string, string | undefined>>;
+}
+
+interface Inspection {
+  readonly Id: string;
+  readonly Name: string;
+  readonly State: { readonly Pid: number };
+  readonly Config: { readonly Labels: Readonly<Record<string, string>> };
+  readonly NetworkSettings: {
+    readonly Ports: Readonly<Record<string, readonly { readonly HostPort: string }[] | null>> | null;
+    readonly Networks: Readonly<
+      Record<string, Readonly<Record<"IPAddress" | "GlobalIPv6Address" | "MacAddress", string>>>
+    >;
+  };
+}
+
+export class Deployment {
+  readonly project: Project;
+  readonly engines: readonly Engine[];
+  readonly #hostsOf: (service: string) => readonly number[];
+
+  constructor(project: Project, engines: readonly Engine[], hostsOf: (service: string) => readonly number[]) {
+    this.project = project;
+    this.engines = engines;
+    this.#hostsOf = hostsOf;
+    for (const engine of engines) writeFileSync(this.#file(engine), JSON.stringify(project));
+  }
+
+  /** Runs a command such as `stop web` on the hosts of the services that it names, or else on all. */
+  async compose(command: string): Promise<void> {
+    const [verb = "", ...words] = command.trim().split(/\s+/);
+    const { services } = this.project;
+    const named = words.filter((word) => word in services);
+    const options = words.filter((word) => !(word in services));
+    const starts = verb === "up" || verb === "run";
+    const byDefault = Object.keys(services).filter((name) => !starts || !services[name]?.profiles);
+    const flags = starts ? ["--detach", ...(this.engines.length > 1 ? ["--no-deps"] : [])] : [];
+    const commands = this.engines.map(async (engine, index) => {
+      const here = (named.length > 0 ? named : byDefault).filter((name) =>
+        this.#hostsOf(name).includes(index),
+      );
+      if (here.length === 0) return;
+      await this.#run(engine, [verb, ...flags, ...options, ...here]);
+    });
+    const failure = (await Promise.allSettled(commands)).find((each) => each.status === "rejected");
+    if (failure) throw failure.reason;
+  }
+
+  /** Numbers the containers of a service through all hosts. */
+  containers(): RunningContainer[] {
+    const counts = new Map<string, number>();
+    return this.engines.flatMap((engine) =>
+      inspectAll(engine).map(({ Id, Name, State, Config, NetworkSettings: { Networks, Ports } }) => {
+        const service = Config.Labels["com.docker.compose.service"] ?? "";
+        const kind = Config.Labels["com.docker.compose.oneoff"] === "True" ? `${service}-run` : service;
+        counts.set(kind, (counts.get(kind) ?? 0) + 1);
+        const label = `${kind}-${counts.get(kind)}`;
+        const networks = Object.entries(Networks);
+        const addresses = networks.flatMap(([network, { IPAddress, GlobalIPv6Address }]) => [
+          [`${label}@${network}`, IPAddress] as const,
+          [`${label}@${network}/6`, GlobalIPv6Address] as const,
+        ]);
+        return {
+          label,
+          service,
+          engine,
+          pid: State.Pid,
+          name: Name.slice(1),
+          shortId: Id.slice(0, 12),
+          addresses: new Map(addresses.filter(([, ip]) => ip)),
+          macs: Object.fromEntries(networks.map(([network, { MacAddress }]) => [network, MacAddress])),
+          shownPorts: Object.fromEntries(
+            Object.entries(Ports ?? {}).map(([port, at]) => [port, at?.[0]?.HostPort]),
+          ),
+        };
+      }),
+    );
+  }
+
+  /** Removes all containers and networks of the engines. */
+  async remove(): Promise<void> {
+    const removals = this.engines.map(async (engine) => {
+      await engine.dockerAsync("rm", "--force", ...engine.docker("ps", "--all", "--quiet").split("\n"));
+      await engine.dockerAsync("network", "prune", "--force");
+    });
+    await Promise.all(removals);
+  }
+
+  /** On an overloaded machine, the driver gives up after 2 s and tells the user to try again. */
+  async #run(engine: Engine, words: readonly string[], triesLeft = 3): Promise<void> {
+    const { status, stderr } = await engine.host.runAsync([compose, "-f", this.#file(engine), ...words], {
+      env: { DOCKER_HOST: `unix://${engine.socketPath}` },
+      timeoutMs: 180_000,
+    });
+    if (status === 0) return;
+    if (stderr.includes("ENDPOINT_DEADLINE") && triesLeft > 1) return this.#run(engine, words, triesLeft - 1);
+    throw new Error(`compose ${words.join(" ")} on ${engine.host.name}: ${stderr.slice(-1000)}`);
+  }
+
+  #file({ host }: Engine): string {
+    return join(host.dataDir, "..", "compose.json");
+  }
+}
+
+function inspectAll(engine: Engine): Inspection[] {
+  const ids = engine.docker("ps", "--quiet").split("\n").filter(Boolean);
+  const all = ids.length > 0 ? (JSON.parse(engine.docker("inspect", ...ids)) as Inspection[]) : [];
+  return all.toSorted((a, b) => a.Name.localeCompare(b.Name));
+}

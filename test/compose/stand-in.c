@@ -1,0 +1,128 @@
+/*
+ * The program of the stand-in image. It is built twice, with glibc and with musl.
+ *
+ *   serve SERVICE PORT...   answers HTTP on each TCP port, and any datagram on each UDP port, with
+ *                           "SERVICE at ADDRESS port PORT PATH", where the address is the one that was called
+ *   ask QUESTION...         prints "QUESTION<tab>ANSWER" for each, in any order. A question is name/NAME,
+ *                           address/IP, tcp/IP/PORT or udp/IP/PORT
+ */
+#include <arpa/inet.h>
+#include <netdb.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+/* Docker 20.10 forwards at most 100 queries of a container at once, and a lookup makes two. */
+enum { workers = 48, text_max = 2048 };
+
+static const struct timeval timeout = {.tv_sec = 1};
+static const char *service;
+static char **questions;
+static int next_question, question_count;
+
+static void *serve_tcp(void *listener) {
+  for (;;) {
+    int client = accept((long)listener, NULL, NULL);
+    struct sockaddr_in6 own;
+    socklen_t size = sizeof own;
+    char request[text_max] = "", path[256] = "", ip[INET6_ADDRSTRLEN];
+    setsockopt(client, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
+    if (read(client, request, sizeof request - 1) > 0) sscanf(request, "%*s %255s", path);
+    getsockname(client, (struct sockaddr *)&own, &size);
+    inet_ntop(AF_INET6, &own.sin6_addr, ip, sizeof ip);
+    const char *plain = IN6_IS_ADDR_V4MAPPED(&own.sin6_addr) ? ip + strlen("::ffff:") : ip;
+    dprintf(client, "HTTP/1.0 200 OK\r\n\r\n%s at %s port %d %s", service, plain, ntohs(own.sin6_port), path);
+    close(client);
+  }
+}
+
+static void *serve_udp(void *socket) {
+  for (;;) {
+    struct sockaddr_in6 peer;
+    socklen_t size = sizeof peer;
+    char byte;
+    if (recvfrom((long)socket, &byte, 1, 0, (struct sockaddr *)&peer, &size) >= 0)
+      sendto((long)socket, service, strlen(service), 0, (struct sockaddr *)&peer, size);
+  }
+}
+
+static void listen_on(int port, int type, void *(*serve)(void *)) {
+  struct sockaddr_in6 any = {.sin6_family = AF_INET6, .sin6_port = htons(port)};
+  long fd = socket(AF_INET6, type, 0);
+  pthread_t thread;
+  if (bind(fd, (struct sockaddr *)&any, sizeof any) != 0) return;
+  listen(fd, 128);
+  pthread_create(&thread, NULL, serve, (void *)fd);
+}
+
+static struct addrinfo *numeric(const char *ip, const char *port, int type) {
+  struct addrinfo hints = {.ai_flags = AI_NUMERICHOST, .ai_socktype = type}, *found;
+  if (getaddrinfo(ip, port, &hints, &found) != 0) exit(2);
+  return found;
+}
+
+static void look_up(const char *name, char *answer) {
+  struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *found;
+  int error = getaddrinfo(name, NULL, &hints, &found);
+  if (error) strcpy(answer, error == EAI_AGAIN ? "failure" : "nothing");
+  for (; !error && found && strlen(answer) < text_max - 64; found = found->ai_next) {
+    char *end = answer + strlen(answer);
+    getnameinfo(found->ai_addr, found->ai_addrlen, end, 63, NULL, 0, NI_NUMERICHOST);
+    if (found->ai_next) strcat(end, " ");
+  }
+}
+
+static void look_up_address(const char *ip, char *answer) {
+  struct addrinfo *at = numeric(ip, NULL, SOCK_STREAM);
+  if (getnameinfo(at->ai_addr, at->ai_addrlen, answer, text_max, NULL, 0, NI_NAMEREQD)) strcpy(answer, "nothing");
+}
+
+/* A refusal counts as no answer, because packet filters differ in whether they send one. */
+static void call(const char *ip, const char *port, int type, char *answer) {
+  static const char request[] = "GET / HTTP/1.0\r\n\r\n";
+  struct addrinfo *to = numeric(ip, port, type);
+  char reply[text_max] = "";
+  int fd = socket(to->ai_family, type, 0);
+  setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
+  setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
+  int is_answered = connect(fd, to->ai_addr, to->ai_addrlen) == 0 && write(fd, request, strlen(request)) > 0 &&
+                    recv(fd, reply, sizeof reply - 1, type == SOCK_STREAM ? MSG_WAITALL : 0) > 0;
+  char *body = strstr(reply, "\r\n\r\n");
+  strcpy(answer, !is_answered ? "nothing" : body ? body + 4 : reply);
+  answer[strcspn(answer, "\n")] = 0;
+  close(fd);
+}
+
+static void *answer_questions(void *unused) {
+  for (int i; (i = __sync_fetch_and_add(&next_question, 1)) < question_count;) {
+    char kind[8] = "", subject[512] = "", port[8] = "", answer[text_max] = "";
+    sscanf(questions[i], "%7[^/]/%511[^/]/%7s", kind, subject, port);
+    if (!strcmp(kind, "name")) look_up(subject, answer);
+    else if (!strcmp(kind, "address")) look_up_address(subject, answer);
+    else call(subject, port, strcmp(kind, "udp") ? SOCK_STREAM : SOCK_DGRAM, answer);
+    printf("%s\t%s\n", questions[i], answer);
+  }
+  return unused;
+}
+
+int main(int count, char **arguments) {
+  signal(SIGPIPE, SIG_IGN);
+  if (count > 2 && !strcmp(arguments[1], "serve")) {
+    service = arguments[2];
+    signal(SIGTERM, _exit);
+    for (int i = 3; i < count; i++) {
+      listen_on(atoi(arguments[i]), SOCK_STREAM, serve_tcp);
+      listen_on(atoi(arguments[i]), SOCK_DGRAM, serve_udp);
+    }
+    for (;;) pause();
+  }
+  pthread_t threads[workers];
+  questions = arguments + 2;
+  question_count = count - 2;
+  for (int i = 0; i < workers; i++) pthread_create(&threads[i], NULL, answer_questions, NULL);
+  for (int i = 0; i < workers; i++) pthread_join(threads[i], NULL);
+}

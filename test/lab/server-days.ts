@@ -261,6 +261,9 @@ export class ServerDays implements AsyncDisposable {
   /** The containers stay, so no address may come twice. */
   async #attach(runtimes: readonly CniRuntime[]): Promise<void> {
     for (let round = 0; !this.#isOver && this.addresses.length < containersMax; round++) {
+      // The rest is kept for `progress`, however long the days take.
+      while (!this.#isHurried && !this.#isOver && this.addresses.length > containersMax / 2)
+        await setTimeout(100);
       const { attachment } = (this.nodes[round % 2] as Host).addContainer(`c${round}`);
       const result = await runtimes[round % 2]?.add(attachment).catch(() => undefined);
       this.addresses.push(...(result?.ips ?? []).map(({ address }) => address));

@@ -72,7 +72,7 @@ test(
         page(
           "tutorials/compose.md",
           ...withoutSetUp,
-          ["# on host1, host2, host3\n", "$&cd\n"],
+          ["# on host2, host3\ncd shop", "# on host2, host3\ncd ~/shop"],
           ["systemctl restart docker\n", "systemctl restart heddle docker\n"],
           [/host(\d)/g, "s$1"],
         ),

@@ -54,6 +54,8 @@ export interface FabricNetwork {
   /** Traffic that leaves the fabric uses the node's address as its source. */
   readonly masquerade: boolean;
   readonly policy: Isolation;
+  /** Its containers and those on the hosts' own bridges do not reach each other. */
+  readonly separate?: true;
 }
 
 export interface RemotePrefix {

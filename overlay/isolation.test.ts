@@ -1,6 +1,7 @@
 /**
  * Checks on the real kernel which containers reach which: two hosts and an outside host on a switch, a
- * container of each network on each host, and a ping from each to all.
+ * container of each network on each host, and a ping from each to all. Each host also has a guest on a bridge like
+ * Docker's, and the uplink of the second host is a bridge too.
  */
 import { spawn, spawnSync } from "node:child_process";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
@@ -14,9 +15,17 @@ import { Reconciler } from "./reconcile/reconciler.ts";
 requireSandbox();
 
 const policies: readonly Isolation[] = ["isolated", "isolated", "open", "open", "internal"];
+const separate = [0, 2];
 const networks = policies.map((policy, i): FabricNetwork => {
   const pools = [parseCidr(`10.${i}.0.0/16`.replace("10.0.", "10.9.")), parseCidr(`fd00:${i}::/32`)];
-  return { name: `n${i}`, pools, backend: "auto", masquerade: true, policy };
+  return {
+    name: `n${i}`,
+    pools,
+    backend: "auto",
+    masquerade: true,
+    policy,
+    ...(separate.includes(i) && { separate: true }),
+  };
 });
 const hostNumbers = [1, 2];
 
@@ -55,9 +64,36 @@ function pings(netns: string, target: string): Promise<boolean> {
   return new Promise((resolve) => child.on("close", (status) => resolve(status === 0)));
 }
 
+function addBridge(netns: string, name: string, port: string): void {
+  run(`ip -n ${netns} link add ${name} up type bridge`);
+  run(`ip -n ${netns} link set ${port} up master ${name}`);
+}
+
+/** Adds the namespace `guestN` behind a bridge of the host, which gives its packets the host's address. */
+function addGuest(host: number): void {
+  const guest = `guest${host}`;
+  run(`ip netns add ${guest}`);
+  run(`ip -n p${host} link add veth0 type veth peer name eth0 netns ${guest}`);
+  addBridge(`p${host}`, "podman0", "veth0");
+  run(`ip -n ${guest} link set eth0 up`);
+  for (const [start, length] of [
+    ["172.17.0.", "24"],
+    ["fd17::", "64 nodad"],
+  ]) {
+    run(`ip -n p${host} address add dev podman0 ${start}1/${length}`);
+    run(`ip -n ${guest} address add dev eth0 ${start}2/${length}`);
+    run(`ip -n ${guest} route add default via ${start}1`);
+  }
+  const rules = `iifname podman0 snat ip to 192.0.2.${host}; iifname podman0 snat ip6 to fd99::${host};`;
+  const chain = `chain out { type nat hook postrouting priority 100; ${rules} }`;
+  run(`ip netns exec p${host} nft table inet guests { ${chain}; }`);
+}
+
 function addEther(netns: string, number: number): void {
   run(`ip netns add ${netns}`);
-  run(`ip link add ${netns} type veth peer name eth0 netns ${netns}`);
+  const isBridged = netns === "p2";
+  run(`ip link add ${netns} type veth peer name ${isBridged ? "port0" : "eth0"} netns ${netns}`);
+  if (isBridged) addBridge(netns, "eth0", "port0");
   run(`ip link set ${netns} up master switch`);
   for (const link of ["lo", "eth0"]) run(`ip -n ${netns} link set ${link} up`);
   run(`ip -n ${netns} address add 192.0.2.${number}/24 dev eth0`);
@@ -119,12 +155,15 @@ beforeAll(async () => {
   addEther("stranger", 9);
   for (const host of hostNumbers) addEther(`p${host}`, host);
   for (const host of hostNumbers) await openHost(host);
+  for (const host of hostNumbers) addGuest(host);
   for (const { addresses, host } of containers)
     for (const ip of addresses)
       run(
         `ip -n stranger route add ${ip} via ${ip.includes(":") ? `fd99::${host}` : `192.0.2.${host}`} dev eth0`,
       );
   await vi.waitFor(async () => expect(await pings("p1c0", "fd00:0::2")).toBe(true));
+  for (const host of hostNumbers)
+    await vi.waitFor(async () => expect(await pings(`guest${host}`, "fd99::9")).toBe(true), 10_000);
 });
 
 afterAll(async () => {
@@ -203,4 +242,39 @@ test("the outside reaches all but internal containers; their own host reaches th
   const open = all.filter((ip) => !internal.includes(ip));
   expect(await matrix(["stranger"], all)).toEqual(open.map((ip) => `stranger → ${ip}`));
   expect(await matrix(["p1"], all)).toHaveLength(all.length);
+});
+
+test.each(hostNumbers)(
+  "a guest on a bridge of host %d and the separate networks do not reach each other",
+  async (host) => {
+    const guest = `guest${host}`;
+    const shared = containers.filter(
+      ({ network }) => !separate.includes(network) && policies[network] !== "internal",
+    );
+    const others = ["192.0.2.1", "fd99::2", "192.0.2.9", "169.254.1.1"];
+    const all = containers.flatMap(({ addresses }) => addresses);
+    const own = containers.filter((each) => each.host === host).map(({ name }) => name);
+    const [fromGuest, toGuest] = await Promise.all([
+      matrix([guest], [...all, ...others]),
+      matrix(own, ["172.17.0.2", "fd17::2"]),
+    ]);
+    expect(fromGuest).toEqual(
+      [...shared.flatMap(({ addresses }) => addresses), ...others].map((ip) => `${guest} → ${ip}`),
+    );
+    expect(toGuest).toEqual(
+      [1, 3].flatMap((network) => ["172.17.0.2", "fd17::2"].map((ip) => `p${host}c${network} → ${ip}`)),
+    );
+  },
+);
+
+test.each([
+  ["its own host", "192.0.2.1", "input"],
+  ["another host", "192.0.2.2", "from_host_bridge"],
+])("a guest on a bridge cannot send into the tunnel of %s", async (_, address, chain) => {
+  const inside = (netns: string, ...command: readonly string[]) =>
+    spawnSync("ip", ["netns", "exec", netns, ...command], { encoding: "utf8" }).stdout;
+  const listed = () => inside("p1", "nft", "list", "chain", "inet", "heddle", chain);
+  expect(listed()).toMatch(/_ports .*counter packets 0 /);
+  inside("guest1", "bash", "-c", `echo > /dev/udp/${address}/4789`);
+  await vi.waitFor(() => expect(listed()).toMatch(/_ports .*counter packets 1 /));
 });

@@ -20,7 +20,7 @@ export function networkKind(host: DeclarationHost): Kind<Entry<"networks">, Netw
     ...(Object.keys(labels).length > 0 && { labels }),
   });
   const recordOf = (spec: Network): NetworkRecord => ({ ...spec, createdAtMs: 0 });
-  const fixedPart = ({ labels: _, pools: __, ...rest }: Network) => rest;
+  const fixedPart = ({ labels: _, pools: __, separate: ___, ...rest }: Network) => rest;
   return {
     title: "network",
     define: (entry) => ({ name: entry.name, spec: specOf(defineNetwork(entry, 0)) }),
@@ -57,7 +57,8 @@ export function networkKind(host: DeclarationHost): Kind<Entry<"networks">, Netw
     put(spec, before) {
       if (!before) return fabric.createNetwork(spec);
       const removed = Object.fromEntries(Object.keys(before.labels ?? {}).map((label) => [label, null]));
-      return fabric.updateNetwork(spec.name, { labels: { ...removed, ...spec.labels }, pools: spec.pools });
+      const { name, labels, pools, separate = false } = spec;
+      return fabric.updateNetwork(name, { labels: { ...removed, ...labels }, pools, separate });
     },
     remove: ({ name }) => fabric.deleteNetwork(name, { force: false }),
     declare: (spec) => (spec.deleting ? undefined : spec),

@@ -34,6 +34,12 @@ export const networkSpec = z
       .describe(
         "Allowed traffic of its containers. `isolated`: with each other and with the outside. `open`: also with all other open networks. `internal`: only with each other.",
       ),
+    separate: z
+      .boolean()
+      .exactOptional()
+      .describe(
+        "Its containers and those on the hosts' own bridges, such as Docker's, do not reach each other.",
+      ),
     advertise: z.boolean().exactOptional().describe("Announce its blocks to BGP peers."),
     labels: z
       .record(labelText, labelText)
@@ -133,14 +139,15 @@ export function fabricOperations(fabric: FabricBackend): readonly Operation[] {
       method: "PUT",
       path: "/v1/heddle/networks/{name}",
       summary:
-        "Adds pools to a network, and sets its labels. `null` removes a label, and labels that are not named stay.",
+        "Adds pools to a network, and sets `separate` and its labels. `null` removes a label, and labels that are not named stay.",
       argument: { description: "Name of the network." },
       body: z
         .strictObject({
           labels: z.record(labelText, labelText.nullable()).exactOptional(),
           pools: networkSpec.shape.pools.exactOptional().describe("Pools to add. Existing ones stay."),
+          separate: networkSpec.shape.separate,
         })
-        .refine(({ labels, pools }) => labels ?? pools, "Give labels or pools"),
+        .refine((changes) => Object.keys(changes).length > 0, "Give labels, pools or separate"),
       answers: { 200: { description: "The network.", schema: network } },
       handle: async (call, { body }) => json(call, await fabric.updateNetwork(call.rest, body)),
     }),

@@ -42,6 +42,7 @@ export async function show(name: string, options: RemoteOptions): Promise<void> 
         ["backend", network.backend],
         ["MTU", network.mtu ?? "automatic"],
         ["isolation", `${network.policy}: ${reach[network.policy]}`],
+        ["separate", network.separate ? "yes" : "no"],
         ["masquerade", network.masquerade ? "yes" : "no"],
         ["advertised", isAdvertised(network) ? "yes" : "no"],
         ["labels", showLabels(network.labels) ?? "none"],

@@ -23,6 +23,7 @@ interface CreateOptions extends RemoteOptions, PoolOptions {
   readonly mtu?: string;
   readonly masquerade: boolean;
   readonly policy: "isolated" | "open" | "internal";
+  readonly separate?: boolean;
   readonly advertise?: boolean;
   readonly encrypt?: boolean;
   readonly label?: readonly string[];
@@ -37,18 +38,19 @@ export async function create(name: string, options: CreateOptions): Promise<void
 
 interface UpdateOptions extends RemoteOptions, PoolOptions {
   readonly label?: readonly string[];
+  readonly separate?: boolean;
   readonly removeLabel?: readonly string[];
   readonly force?: boolean;
 }
 
 export async function update(name: string, options: UpdateOptions): Promise<void> {
-  const { label = [], removeLabel = [] } = options;
+  const { label = [], removeLabel = [], separate } = options;
   const fail = (why: string) =>
     new FabricError("CLI_USAGE", `update network ${JSON.stringify(name)}: ${why}`);
   const pools = poolSpecs(`update network ${JSON.stringify(name)}`, options);
   const hasLabels = label.length + removeLabel.length > 0;
-  if (!hasLabels && pools.length === 0)
-    throw fail("nothing to change; give --pool, --label or --remove-label");
+  if (!hasLabels && pools.length === 0 && separate === undefined)
+    throw fail("nothing to change; give --pool, --separate, --label or --remove-label");
   const added = keyValues("--label", label);
   for (const key of removeLabel) {
     if (!isLabelKey(key))
@@ -65,6 +67,7 @@ export async function update(name: string, options: UpdateOptions): Promise<void
   const network = await client.updateNetwork(name, {
     ...(hasLabels && { labels: { ...added, ...removed } }),
     ...(pools.length > 0 && { pools }),
+    ...(separate !== undefined && { separate }),
   });
   for (const warning of warnings) process.stderr.write(`heddle: ${warning}\n`);
   if (fresh.length > 0)
@@ -73,6 +76,7 @@ export async function update(name: string, options: UpdateOptions): Promise<void
     );
   const changed = [
     ...(pools.length > 0 ? [showPools(network)] : []),
+    ...(separate === undefined ? [] : [`${separate ? "" : "not "}separate from the hosts' bridges`]),
     ...(hasLabels ? [showLabels(network.labels) ?? "no labels"] : []),
   ];
   print(options, network, () => `updated network ${name}: ${changed.join("; ")}`);
@@ -106,7 +110,7 @@ export async function list(options: RemoteOptions): Promise<void> {
         network.backend,
         network.mtu,
         network.masquerade ? "yes" : "no",
-        network.policy,
+        network.separate ? `${network.policy},separate` : network.policy,
         isAdvertised(network) ? "yes" : "no",
         showLabels(network.labels),
       ]),
@@ -125,7 +129,7 @@ export async function remove(name: string, options: RemoveOptions): Promise<void
 
 function specOf(
   name: string,
-  { backend, mtu, masquerade, policy, advertise, encrypt, label, ...rest }: CreateOptions,
+  { backend, mtu, masquerade, policy, separate, advertise, encrypt, label, ...rest }: CreateOptions,
 ): NetworkSpec {
   if (encrypt && backend !== undefined && backend !== "auto" && backend !== "wireguard") {
     throw new FabricError(
@@ -140,6 +144,7 @@ function specOf(
     ...(encrypt && { backend: "wireguard" }),
     masquerade,
     policy,
+    ...(separate && { separate }),
     ...(advertise && { advertise }),
     ...(label && { labels: keyValues("--label", label) }),
     ...(mtu !== undefined && { mtu: wholeNumber("--mtu", mtu, 1, 65_535) }),

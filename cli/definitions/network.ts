@@ -5,6 +5,9 @@ import { define, remote } from "./options.ts";
 
 const backends = backendNames.map((name) => `${name}: ${knownBackends[name].summary}`);
 
+const separateHelp =
+  "keep the network apart from containers on the hosts' own bridges, such as Docker's; published ports stay open";
+
 export function defineNetwork(program: Command): void {
   const network = define(
     program,
@@ -51,6 +54,7 @@ export function defineNetwork(program: Command): void {
         .choices(["isolated", "open", "internal"])
         .default("isolated"),
     )
+    .option("--separate", separateHelp)
     .option("--advertise", "announce the network's addresses to routers by BGP; see `heddle bgp peer`")
     .option(
       "--label <key=value...>",
@@ -61,8 +65,9 @@ export function defineNetwork(program: Command): void {
     define(
       network,
       "update",
-      "add pools to a network, or change its labels",
+      "add pools to a network, separate it from the hosts' bridges, or change its labels",
       "heddle network update shop --pool 10.30.0.0/16",
+      "heddle network update shop --separate",
       "heddle network update shop --label stage=prod --remove-label team",
     ),
   )
@@ -72,6 +77,8 @@ export function defineNetwork(program: Command): void {
       "--block-prefix <length...>",
       "prefix length of the address blocks that nodes take from a pool, one value per added pool",
     )
+    .option("--separate", separateHelp)
+    .option("--no-separate", "let containers on those bridges count as their node again")
     .option("--label <key=value...>", "labels to add or replace")
     .option("--remove-label <key...>", "labels to remove")
     .option("--force", "add a pool although it overlaps an address or route of this host")

@@ -17,7 +17,7 @@ import { isPublic, type NodeRecord } from "../../registry/index.ts";
 
 /** The contents of a fabric, or the additions of a request. */
 export interface FabricUse {
-  readonly networks?: readonly Pick<NetworkSpec, "backend" | "advertise" | "labels">[];
+  readonly networks?: readonly Pick<NetworkSpec, "backend" | "advertise" | "labels" | "separate">[];
   readonly policies?: readonly NetworkPolicy[];
   readonly nodes?: readonly NodeRecord[];
   readonly bgpPeers?: readonly BgpPeerChange[];
@@ -96,6 +96,11 @@ const features = {
   "group-reports": { title: "reports on the members of new selectors", since: "0.6.0" },
   "http-batches": { title: "batches of forwarded requests", since: "0.6.0", isServerOnly: true },
   peers: { title: "WireGuard peers", since: "0.6.0", isUsed: (use) => use.hasPeers },
+  "separate-networks": {
+    title: "separate networks",
+    since: "0.7.0",
+    isUsed: (use) => use.networks?.some(({ separate }) => separate),
+  },
   flows: { title: "flows", since: "0.4.0" },
 } as const satisfies Readonly<Record<string, Feature>>;
 

@@ -35,6 +35,8 @@ export function fabricBackend(
         ),
       );
       assertFabricOffers(registry, `label network "${name}"`, { networks: [{ labels }] });
+      if (changes.separate)
+        assertFabricOffers(registry, `separate network "${name}"`, { networks: [{ separate: true }] });
       const network = changes.pools && (await pools.networks()).find((each) => each.name === name);
       if (network)
         assertNoServiceRange(

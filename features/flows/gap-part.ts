@@ -1,6 +1,6 @@
 /**
  * The part that ends the flows which got in while another program had removed or changed the rules, as a reload of the
- * host's firewall does. It loads its code at the first repair that may have let a flow in.
+ * host's firewall does, and those that a network refuses since it became `separate`. It loads its code at the first repair that may have let a flow in.
  */
 import { problemRows } from "../../api/index.ts";
 import type { Ip } from "../../base/addr/index.ts";
@@ -30,9 +30,13 @@ export const gapPart = agentPart({
       closer = new GapCloser({
         kernel,
         clock,
-        rules(hostAddresses, withPolicies) {
+        async rules(hostAddresses, withPolicies) {
           const { networks = [], serviceRanges = [] } = applied ?? {};
-          const facts = { networks, serviceRanges, hostAddresses, isLeased };
+          const compared = networks.some(({ separate }) => separate)
+            ? await dataplane.reconciler.compare()
+            : undefined;
+          const bridgeSubnets = compared?.hostBridges.map(({ subnet }) => subnet) ?? [];
+          const facts = { networks, serviceRanges, hostAddresses, bridgeSubnets, isLeased };
           const byPolicy = withPolicies
             ? policyRefuses(policies.facts(), dataplane.view, hostAddresses)
             : () => false;
@@ -42,7 +46,7 @@ export const gapPart = agentPart({
           };
         },
         onEnded: (flows) =>
-          log.warn({ flows }, "the rules were missing for a time; ended open flows that they refuse"),
+          log.warn({ flows }, "the rules were missing or have changed; ended open flows that they refuse"),
       });
       return closer;
     };
@@ -76,10 +80,16 @@ export const gapPart = agentPart({
         const before = applied;
         applied = state;
         reportPolicyRepair();
-        if (!isRulesetReplaced || state.endpoints.length === 0) return;
-        // A network keeps its isolation for life, so a search without a gap ends nothing. It only costs time.
-        const isForPorts = before && JSON.stringify(before.published) !== JSON.stringify(state.published);
-        if (!isForPorts && state.networks.some(({ policy }) => policy !== "open"))
+        if (!isRulesetReplaced) return;
+        // While the networks stay the same, a search without a gap ends nothing. It only costs time.
+        const isSame = (key: keyof NodeDesired) =>
+          JSON.stringify(before?.[key]) === JSON.stringify(state[key]);
+        const isForPorts = isSame("networks") && !isSame("published");
+        const hasEndpoints = state.endpoints.length > 0;
+        if (
+          !isForPorts &&
+          state.networks.some(({ policy, separate }) => separate || (hasEndpoints && policy !== "open"))
+        )
           use((opened) => opened.repaired("isolation"));
       },
       async pending() {

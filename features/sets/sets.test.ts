@@ -91,6 +91,17 @@ describe("apply()", () => {
     expect((await fabric.fabric.networks()).map(({ name }) => name)).toEqual(["default", "store"]);
   });
 
+  test("makes a network separate and takes that back, without replacing it", async () => {
+    const fabric = await declaredFabric();
+    await fabric.apply({ set: "a", networks: [network] });
+    for (const separate of [true, false]) {
+      const declared = { set: "a", networks: [{ ...network, separate }] };
+      expect(stepsOf(await fabric.apply(declared))).toEqual(["change network shop"]);
+      expect((await fabric.fabric.networks()).at(-1)?.separate).toBe(separate || undefined);
+      expect((await fabric.plan(declared)).steps).toEqual([]);
+    }
+  });
+
   test("takes what belongs to a person or another set only with adopt", async () => {
     const fabric = await declaredFabric();
     await fabric.writer.kvPut("a", bytes("1"), { flags: 7n });

@@ -98,10 +98,7 @@ async function inDocker(
   engine: Pick<EngineClient, "inspect">,
 ): Promise<FoundContainer | undefined> {
   const found = (await engine.inspect(text).catch(() => undefined)) as Inspection | undefined;
-  const addresses = Object.values(found?.NetworkSettings?.Networks ?? {}).flatMap((network) => [
-    network?.IPAddress ?? "",
-    network?.GlobalIPv6Address ?? "",
-  ]);
+  const addresses = addressesOf(found);
   const own = all.filter((each) => each.addresses.some((ip) => addresses.includes(ip)));
   if (own.length === 0) return undefined;
   const pid = found?.State?.Pid ?? 0;
@@ -110,6 +107,18 @@ async function inDocker(
     name: found?.Name?.replace(/^\//, "") ?? text,
     interfaces: own.map((each) => ({ ...each, ...netns })),
   };
+}
+
+/** Returns the addresses of a container of Docker in all of its networks. */
+export async function addressesInDocker(text: string, engine: Pick<EngineClient, "inspect">): Promise<Ip[]> {
+  return addressesOf((await engine.inspect(text).catch(() => undefined)) as Inspection | undefined);
+}
+
+function addressesOf(container: Inspection | undefined): Ip[] {
+  return Object.values(container?.NetworkSettings?.Networks ?? {})
+    .flatMap((network) => [network?.IPAddress ?? "", network?.GlobalIPv6Address ?? ""])
+    .filter(isIp)
+    .map(parseIp);
 }
 
 /** The interface and address for a peer: in its network if there is one, and of its address family. */

@@ -3,6 +3,7 @@ import { echo, tryConnect } from "../../kernel/index.ts";
 import type { NodeCluster } from "../kubernetes/agent/part.ts";
 import { byLabels, type LabelPolicies, withinSegments } from "./by-labels.ts";
 import { readClusterService } from "./cluster-address.ts";
+import { toHostBridge } from "./host-bridge.ts";
 import { byNetworks } from "./policy.ts";
 import { Tracer, type TracerOptions } from "./tracer.ts";
 
@@ -14,7 +15,11 @@ export interface NodeSources extends Omit<TracerOptions, "judges" | "probes" | "
 export function openTracer({ policyFacts, cluster, ...sources }: NodeSources): Tracer {
   return new Tracer({
     ...sources,
-    judges: [byNetworks, withinSegments(byLabels(policyFacts), sources.kernel)],
+    judges: [
+      byNetworks,
+      toHostBridge(sources.reconciler),
+      withinSegments(byLabels(policyFacts), sources.kernel),
+    ],
     probes: { echo, tryConnect },
     clusterService: cluster && ((address, port) => readClusterService(cluster, address, port)),
   });

@@ -9,7 +9,7 @@ export interface PolicyParty {
   readonly kind: "container" | "node" | "outside";
   readonly ip: Ip;
   readonly node?: string;
-  readonly network?: Pick<FabricNetwork, "name" | "policy"> & {
+  readonly network?: Pick<FabricNetwork, "name" | "policy" | "separate"> & {
     readonly backend?: string;
     readonly labels?: Labels;
   };

@@ -18,6 +18,7 @@ import { agentHop, conclude, judgeHops, unchecked } from "./hop.ts";
 import { beyondPeer } from "./hops/ends.ts";
 import { hopKinds, probeKinds } from "./hops/index.ts";
 import { judgeSourceDrops, sourcesHop } from "./hops/sources.ts";
+import { fromHostBridge } from "./host-bridge.ts";
 import { hasAnswer } from "./live.ts";
 import { readName, targetsOf } from "./name.ts";
 import {
@@ -59,6 +60,9 @@ export class Tracer {
     await this.#admit(request);
     for (const end of [request.from, request.to])
       caller.assertReadable?.(await sourcesOfEnd(this.#options, end));
+    const isAttached = (await findContainer(request.from, this.#options)) !== undefined;
+    const refused = !isAttached && (await fromHostBridge(this.#options, request));
+    if (refused) return refused;
     const sender = await this.#locate(request.from);
     const sent = await this.#send(sender, request, caller);
     if ("state" in sent) return { from: sender, ...conclude([sent], false) };

@@ -52,6 +52,8 @@ export interface NetworkRecord {
   readonly mtu?: number;
   readonly masquerade: boolean;
   readonly policy: Isolation;
+  /** Its containers and those on the hosts' own bridges do not reach each other. */
+  readonly separate?: true;
   /** BGP peers learn its blocks, as they do with backend `bgp`. */
   readonly advertise?: true;
   readonly labels?: Labels;
@@ -79,6 +81,7 @@ export interface NetworkSpec {
   readonly masquerade?: boolean;
   /** Default `isolated`. */
   readonly policy?: Isolation;
+  readonly separate?: boolean;
   readonly advertise?: boolean;
   readonly labels?: Labels;
 }
@@ -110,6 +113,7 @@ export const reservedRanges: readonly (readonly [Cidr, string])[] = (
 /** A change of a network. */
 export interface NetworkChanges {
   readonly labels?: LabelChanges;
+  readonly separate?: boolean;
   /** Pools to add. */
   readonly pools?: NetworkSpec["pools"];
 }
@@ -137,6 +141,7 @@ export function defineNetwork(spec: NetworkSpec, createdAtMs: number): NetworkRe
     ...(spec.mtu === undefined ? {} : { mtu: spec.mtu }),
     masquerade: spec.masquerade ?? true,
     policy: spec.policy ?? "isolated",
+    ...(spec.separate && { separate: spec.separate }),
     ...(spec.advertise && { advertise: spec.advertise }),
     ...(spec.labels && { labels: changeLabels({}, spec.labels, fail) }),
     createdAtMs,
@@ -163,7 +168,14 @@ export function changeNetwork(network: NetworkRecord, changes: NetworkChanges): 
   if (pools.length > poolsMax) throw fail(`a network has at most ${poolsMax} pools; create another network`);
   assertDisjoint(pools, fail);
   const labels = changeLabels(network.labels ?? {}, changes.labels ?? {}, fail);
-  return { ...network, pools, ...(!isDeepStrictEqual(labels, network.labels ?? {}) && { labels }) };
+  const { separate: wasSeparate, ...kept } = network;
+  const separate = changes.separate ?? wasSeparate;
+  return {
+    ...kept,
+    pools,
+    ...(separate && { separate }),
+    ...(!isDeepStrictEqual(labels, network.labels ?? {}) && { labels }),
+  };
 }
 
 function assertDisjoint(pools: readonly PoolRecord[], fail: Fail): void {

@@ -41,7 +41,7 @@ export interface GapCloserOptions {
   readonly kernel: Pick<Kernel, "deleteFlows" | "nftApply" | "addresses">;
   readonly clock: Clock;
   /** `withPolicies` is false while only the isolation of networks was missing. */
-  readonly rules: (hostAddresses: ReadonlySet<Ip>, withPolicies: boolean) => GapRules;
+  readonly rules: (hostAddresses: ReadonlySet<Ip>, withPolicies: boolean) => Promise<GapRules>;
   readonly onEnded: (flows: number) => void;
 }
 
@@ -119,8 +119,8 @@ export class GapCloser {
   async #search(searches: { readonly any: number; readonly policies: number }): Promise<void> {
     const { kernel, rules, onEnded } = this.#options;
     const hostAddresses = new Set((await kernel.addresses()).map(({ ip }) => ip));
-    const { networks, refuses } = rules(hostAddresses, searches.policies < gapLimits.gapSearchesMax);
-    const isolation = rules(hostAddresses, false);
+    const { networks, refuses } = await rules(hostAddresses, searches.policies < gapLimits.gapSearchesMax);
+    const isolation = await rules(hostAddresses, false);
     const verdictOf = (flow: Flow) => {
       if (flow.isPickedUp || searches.policies < thoroughSearches) return judgeFlow(flow, networks, refuses);
       return searches.any < thoroughSearches ? judgeFlow(flow, networks, isolation.refuses) : "keep";

@@ -13,7 +13,7 @@ const network = (policy: FabricNetwork["policy"], pool: string): FabricNetwork =
 });
 const networks = [
   network("open", "10.1.0.0/16"),
-  network("isolated", "10.2.0.0/16"),
+  { ...network("isolated", "10.2.0.0/16"), separate: true as const },
   network("internal", "10.3.0.0/16"),
 ];
 const addresses: Readonly<Record<string, string>> = { db: "10.1.0.1", guest: "10.1.0.2", web: "10.1.0.3" };
@@ -90,6 +90,13 @@ test.each([
   ["10.3.0.1", "169.254.1.1", undefined, false],
   ["192.0.2.9", "10.3.0.1", undefined, true],
   ["198.51.100.1", "10.3.0.1", undefined, false],
+  // A bridge of the host, and the separate network.
+  ["172.17.0.2", "10.2.9.1", undefined, true],
+  ["172.17.0.2", "10.2.9.1", "240.72.0.1", true],
+  ["172.17.0.2", "10.2.0.1", "198.51.100.1", false],
+  ["172.17.0.2", "10.1.0.1", undefined, false],
+  ["10.2.0.1", "172.17.0.2", undefined, true],
+  ["10.2.0.1", "172.17.0.2", "198.51.100.1", false],
   // This may be the address of another node, and that node judges its own containers.
   ["10.1.9.1", "10.3.0.1", undefined, false],
 ])("isolationRefuses() from %s to %s, dialled as %s: %s", (source, destination, dialled, isRefused) => {
@@ -105,6 +112,7 @@ test.each([
     networks,
     serviceRanges: [parseCidr("240.72.0.0/16")],
     hostAddresses: new Set([parseIp("198.51.100.1")]),
+    bridgeSubnets: [parseCidr("172.17.0.0/16")],
     isLeased: (ip: string) => /^10\.\d\.0\./.test(ip),
   };
   expect(isolationRefuses(opening, facts)).toBe(isRefused);

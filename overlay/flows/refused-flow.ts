@@ -28,6 +28,8 @@ export interface IsolationFacts {
   readonly networks: readonly FabricNetwork[];
   readonly serviceRanges: readonly Cidr[];
   readonly hostAddresses: ReadonlySet<Ip>;
+  /** The subnets of the host's own bridges. */
+  readonly bridgeSubnets: readonly Cidr[];
   /** True for an address of the fabric that this node has leased. */
   readonly isLeased: (ip: Ip) => boolean;
 }
@@ -81,21 +83,23 @@ export function judgeFlow(
   return isReverseRefused || (protocol === "udp" && !looksReversed) ? "end" : "forget";
 }
 
-/** The rules of nft/isolation.ts, and the row `internal` of nft/source-table.ts. The other rows judge every packet. */
+/** The rules of nft/isolation.ts and nft/separation.ts, and the row `internal` of nft/source-table.ts. The other rows judge every packet. */
 export function isolationRefuses(opening: Opening, facts: IsolationFacts): boolean {
   const { protocol, source, destination, port, dialled } = opening;
-  const { networks, serviceRanges, hostAddresses, isLeased } = facts;
+  const { networks, serviceRanges, hostAddresses, bridgeSubnets, isLeased } = facts;
   if (hostAddresses.has(source) || isGateway(source)) return false;
   const from = networkOf(networks, source);
   if (isGateway(destination))
     return from?.policy === "internal" && protocol !== "other" && !dnsPorts.includes(port);
   if (hostAddresses.has(destination)) return from?.policy === "internal" && isLeased(source);
   const to = networkOf(networks, destination);
+  const isPublished = dialled !== undefined && !isWithin(serviceRanges, dialled);
+  if (!from && to?.separate && !isPublished && isWithin(bridgeSubnets, source)) return true;
+  if (!to && from?.separate && dialled === undefined && isWithin(bridgeSubnets, destination)) return true;
   if (!from) return to?.policy === "internal" && isLeased(destination);
   // The node of the client decides.
   if (from === to || !isLeased(source)) return false;
   if (from.policy === "internal") return true;
-  const isPublished = dialled !== undefined && !isWithin(serviceRanges, dialled);
   return !isPublished && to !== undefined && (from.policy !== "open" || to.policy !== "open");
 }
 

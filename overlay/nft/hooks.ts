@@ -11,6 +11,7 @@ import { containerProbeRules, type ProbeInput, untrackedQueryRules } from "./con
 import { invalidForwardRules, invalidOutputRules, isInvalid } from "./invalid-packets.ts";
 import { isolationInputRules, isolationRules } from "./isolation.ts";
 import { redirectRules } from "./segment.ts";
+import { separationInputRules, separationRules } from "./separation.ts";
 import { sourceRules } from "./source-rules.ts";
 import type { SourceInput } from "./source-scope.ts";
 import { branch, chain, link, type NftObject, opensConnection, plainChain, rule } from "./syntax.ts";
@@ -52,6 +53,7 @@ function forwardChain(input: HookInput): NftObject[] {
     ...branch(opening, [], "sources_opening", openingSources.dispatch),
     ...branch(opening, [], "sources_forward", sources.dispatch),
     ...branch(opening, [isInvalid], "invalid_forward", invalidForwardRules),
+    ...separationRules(opening, input),
     ...branch(opening, [], "isolation", (target) => isolationRules(target, networks, serviceRanges)),
     chain(name, "filter", name, priorities.forward),
     ...unassignedRules(name, poolGuards),
@@ -75,6 +77,7 @@ function inputChain(input: HookInput): NftObject[] {
     ...untrackedQueryRules("sources_input_containers", input),
     chain(name, "filter", name, priorities.input),
     ...branch(name, opensFromContainer, "isolation_input", isolation),
+    ...separationInputRules(name, input),
     ...sources.dispatch(name),
   ];
 }

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
-import { applyAll, type KernelOperation } from "../../kernel/index.ts";
+import { applyAll, type KernelOperation, type Link } from "../../kernel/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
 import type { NodeDesired, RemoteNode } from "../desired.ts";
 import { observe, PathCache } from "../observed/index.ts";
-import { hostFacts } from "./host-facts.ts";
+import { hostBridges, hostFacts } from "./host-facts.ts";
 import { canonicalTable, nodeTable } from "./index.ts";
 
 const pool = parseCidr("10.1.0.0/16");
@@ -62,4 +62,48 @@ test("further nodes do not change the table", async () => {
   const few = await inputOf(["192.0.2.2"]);
   const more = await inputOf(["192.0.2.2", "192.0.2.4", "198.51.100.3"]);
   expect(canonicalTable(nodeTable(more))).toBe(canonicalTable(nodeTable(few)));
+});
+
+test("a bridge belongs to the host unless it leads to other machines", () => {
+  const names = ["docker0", "virbr0", "lan", "underlay", "default", "to-node"];
+  const indexOf = (name: string) => names.indexOf(name) + 1;
+  const link = { mtu: 1500, up: true };
+  const bridges = names.map(
+    (name): Link => ({ ...link, name, index: indexOf(name), detail: { kind: "bridge" } }),
+  );
+  const ports = Object.entries({ docker0: "netkit", virbr0: "tun", lan: "vlan" }).map(
+    ([bridge, type], at): Link => ({
+      ...link,
+      name: type,
+      index: 20 + at,
+      masterIndex: indexOf(bridge),
+      detail: { kind: "other", type },
+    }),
+  );
+  const toOutside = {
+    to: parseCidr("::/0"),
+    type: "unicast",
+    protocol: 3,
+    table: 254,
+    linkIndex: indexOf("default"),
+  } as const;
+  const found = hostBridges(
+    { ...node(`172.16.${indexOf("underlay")}.1`), vni: parseVni(7272) },
+    {
+      links: [...bridges, ...ports],
+      addresses: bridges.map(({ index }) => ({
+        linkIndex: index,
+        ip: parseIp(`172.16.${index}.1`),
+        prefix: 24,
+        scope: 0,
+      })),
+      paths: new Map([[parseIp("192.0.2.2"), { linkIndex: indexOf("to-node") }]]),
+      hostRouting: { routes: [toOutside], familiesWithRules: [] },
+      foreign: new Map(),
+    },
+  );
+  expect(found).toEqual([
+    { link: "docker0", subnet: "172.16.1.0/24" },
+    { link: "virbr0", subnet: "172.16.2.0/24" },
+  ]);
 });

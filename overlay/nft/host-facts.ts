@@ -1,5 +1,12 @@
-/** The facts about the host's own links and routes that the rules of source-table.ts need. Pure. */
-import { type Cidr, cidrContains, cidrContainsCidr, cidrFromIp, hostCidr } from "../../base/addr/index.ts";
+/** The facts about the host's own links and routes that the rules of source-table.ts and separation.ts need. Pure. */
+import {
+  type Cidr,
+  cidrContains,
+  cidrContainsCidr,
+  cidrFromIp,
+  cidrPrefix,
+  hostCidr,
+} from "../../base/addr/index.ts";
 import type { NodeDesired } from "../desired.ts";
 import { hostMetricMax, isOurs } from "../entry/index.ts";
 import type { TablesObserved } from "../observed/index.ts";
@@ -9,9 +16,20 @@ export interface HostFacts {
   readonly sharedLinks: readonly string[];
   /** Pools into which the host has routes of its own, such as those of another plugin that uses Heddle's addresses. */
   readonly routedPools: readonly Cidr[];
+  /** Names of the links that lead to other machines. Empty without a `separate` network. */
+  readonly uplinks: readonly string[];
 }
 
-type Observed = Pick<TablesObserved, "links" | "addresses" | "paths" | "foreign">;
+/** A subnet on a bridge of another program that has only guests of this host, such as docker0 or virbr0. */
+export interface HostBridge {
+  readonly link: string;
+  readonly subnet: Cidr;
+}
+
+type Observed = Pick<TablesObserved, "links" | "addresses" | "paths" | "foreign" | "hostRouting">;
+
+/** The kinds of links by which containers and virtual machines join a bridge, and one that keeps an empty bridge up. */
+const guestPorts = ["veth", "netkit", "tun", "dummy"];
 
 /** There may be 10,000 paths, and they rarely change. */
 const neighbourLinks = new WeakMap<Observed["paths"], ReadonlySet<number>>();
@@ -34,7 +52,33 @@ export function hostFacts(
     routedPools: pools.filter(
       (pool) => delegatedPools.includes(pool) || routes.some((to) => cidrContainsCidr(pool, to)),
     ),
+    uplinks: networks.some(({ separate }) => separate) ? uplinks(self, observed) : [],
   };
+}
+
+export function hostBridges(self: NodeDesired["self"], observed: Observed): HostBridge[] {
+  const exempt = uplinks(self, observed);
+  return observed.links
+    .filter((link) => link.detail.kind === "bridge" && !isOurs(link) && !exempt.includes(link.name))
+    .flatMap(({ name, index }) =>
+      observed.addresses
+        .filter(({ linkIndex }) => linkIndex === index)
+        .map(({ ip, prefix }) => ({ link: name, subnet: cidrFromIp(ip, prefix) })),
+    );
+}
+
+/** An uplink has the node's address, a default route or the path to another node, or is a bridge with a port to a LAN. */
+function uplinks({ underlay }: NodeDesired["self"], observed: Observed): string[] {
+  const { links, addresses, paths, hostRouting } = observed;
+  const indexes = new Set([
+    ...addresses.flatMap(({ ip, linkIndex }) => (underlay.includes(ip) ? [linkIndex] : [])),
+    ...hostRouting.routes.flatMap(({ to, linkIndex }) => (cidrPrefix(to) === 0 ? [linkIndex] : [])),
+    ...paths.values().map(({ linkIndex }) => linkIndex),
+    ...links.flatMap(({ masterIndex, detail }) =>
+      guestPorts.includes(detail.kind === "other" ? detail.type : detail.kind) ? [] : [masterIndex],
+    ),
+  ]);
+  return links.filter((link) => !isOurs(link) && indexes.has(link.index)).map(({ name }) => name);
 }
 
 /** Linux answers ARP for an address on each link in its subnet, so packets of a neighbour may arrive on any of those. */

@@ -1,6 +1,6 @@
 /** The nftables tables of a node. */
 export { canonicalTable } from "./canonical.ts";
-export { hostFacts } from "./host-facts.ts";
+export { type HostBridge, hostBridges, hostFacts } from "./host-facts.ts";
 export * from "./refusals.ts";
 export { deleteTable, nodeTable, replaceTable } from "./ruleset.ts";
 export { frameFamily, frameTable } from "./segment.ts";

@@ -86,7 +86,7 @@ export function isolationRules(
       ],
     ),
     rule(name, match("!=", { meta: { key: "iifname" } }, `${hostPrefix}*`), accept),
-    ...publishedPorts(name, serviceRanges),
+    ...publishedPorts(name, serviceRanges, accept),
     ...each(
       (protocol, family) => [
         match("==", field(protocol, "daddr"), `@closed${family}`),
@@ -102,9 +102,13 @@ export function isolationRules(
 }
 
 /** A service address is no published port: it opens no path to an instance that the client could not reach itself. */
-function publishedPorts(name: string, serviceRanges: readonly Cidr[]): NftObject[] {
+export function publishedPorts(
+  name: string,
+  serviceRanges: readonly Cidr[],
+  verdict: NftObject,
+): NftObject[] {
   const translated = match("in", { ct: { key: "status" } }, "dnat");
-  if (serviceRanges.length === 0) return [rule(name, translated, accept)];
+  if (serviceRanges.length === 0) return [rule(name, translated, verdict)];
   return protocols.map(([family, protocol]) => {
     const range = serviceRanges.find((each) => cidrFamily(each) === family);
     const destination = { ct: { key: `${protocol} daddr`, dir: "original" } };
@@ -112,7 +116,7 @@ function publishedPorts(name: string, serviceRanges: readonly Cidr[]): NftObject
       range === undefined
         ? match("==", { meta: { key: "nfproto" } }, family === 4 ? "ipv4" : "ipv6")
         : match("!=", destination, cidrElement(range));
-    return rule(name, translated, isOther, accept);
+    return rule(name, translated, isOther, verdict);
   });
 }
 

@@ -127,7 +127,14 @@ describe("nodeTable", () => {
     const networks = backendNames.map((backend, i): FabricNetwork => {
       const pools = [parseCidr(`10.${i}.0.0/16`), parseCidr(`fd00:${i}::/32`)];
       const policy = (["open", "internal", "isolated"] as const)[i % 3] ?? "open";
-      return { name: backend, pools, backend, masquerade: i % 2 === 1, policy };
+      return {
+        name: backend,
+        pools,
+        backend,
+        masquerade: i % 2 === 1,
+        policy,
+        ...(i < 3 && { separate: true }),
+      };
     });
     const ips = [parseIp("10.1.0.1"), parseIp("fd00:1::1")];
     const packets = nodeTable({
@@ -137,6 +144,7 @@ describe("nodeTable", () => {
       serviceRanges: [parseCidr("240.72.0.0/16"), parseCidr("fd72::/112")],
       tunnelPorts: { own: [443], reserved: [8472], endpoints: ips.map((ip) => ({ ip, port: 443 })) },
       sharedLinks: ["eth0", "eth1"],
+      uplinks: ["eth0", "br0"],
       routedPools: [parseCidr("10.2.0.0/16")],
       poolGuards: [
         { kind: "filter", family: 4, pools: [parseCidr("10.1.0.0/16")], gateways: [parseIp("192.0.2.254")] },

@@ -7,6 +7,7 @@
  * - `forward`, `input` and `output` call the chains that follow routing: see hooks.ts.
  * - `source_nat` gives traffic that leaves the fabric the node's address, for networks that ask for it.
  * - `isolation` separates networks: see isolation.ts.
+ * - `from_host_bridge` and `to_host_bridge` separate networks from the host's own bridges: see separation.ts.
  * - `invalid_…` drop segments that would end a translated connection: see invalid-packets.ts.
  * - `refuse` and `record` count and sample refused packets: see refusals.ts.
  * - Encrypted networks fail closed: see wireguard.ts.

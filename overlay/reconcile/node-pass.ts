@@ -29,7 +29,16 @@ import {
   planPurge,
   remember,
 } from "../host/index.ts";
-import { deleteTable, frameFamily, frameTable, hostFacts, type NftObject, nodeTable } from "../nft/index.ts";
+import {
+  deleteTable,
+  frameFamily,
+  frameTable,
+  type HostBridge,
+  hostBridges,
+  hostFacts,
+  type NftObject,
+  nodeTable,
+} from "../nft/index.ts";
 import {
   kernelHasIpv6,
   type NodeObserved,
@@ -92,6 +101,7 @@ export interface Comparison extends Pick<TablesObserved, "links" | "addresses"> 
   readonly published: readonly PublishedPort[];
   readonly desired: EntryTable;
   readonly kernel: EntryTable;
+  readonly hostBridges: readonly HostBridge[];
   readonly problems: readonly KernelFailure[];
 }
 
@@ -184,7 +194,8 @@ export class NodePass {
     const { desiredEntries, problems } = this.#plan(desired, observed);
     const { links, addresses, entries } = observed;
     const { self, published = [] } = desired;
-    return { self, published, desired: desiredEntries, kernel: entries, problems, links, addresses };
+    const host = { links, addresses, hostBridges: hostBridges(self, observed) };
+    return { self, published, desired: desiredEntries, kernel: entries, problems, ...host };
   }
 
   /** A thorough pass always lists the nftables. */

@@ -6,6 +6,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { FabricStatus } from "../../api/index.ts";
+import { waitFor } from "../lab/command.ts";
 import { createNetwork } from "../lab/docker-fabric.ts";
 import { Engine, image } from "../lab/engine.ts";
 import { Fabric } from "../lab/fabric.ts";
@@ -130,6 +131,53 @@ test("a container in two networks finds the names of both, also beside one of Do
   expect(lookUp(first, "client", "remote")).toHaveLength(1);
   first.docker("network", "connect", "back", "on-plain");
   await expect.poll(() => lookUp(first, "on-plain", "cache"), polling).toEqual([cache]);
+});
+
+test("a separate network and Docker's bridges reach only each other's published ports, and open connections end", async () => {
+  const inside = (container: string, script: string) =>
+    first.tryDocker("exec", container, "/bin/sh", "-c", script);
+  const serve = (engine: Engine, network: string, name: string, ...options: readonly string[]) => {
+    const address = run(engine, network, name, ...options);
+    engine.docker("exec", name, "/bin/sh", "-c", "echo ok > /index.html; httpd -p 80 -h /");
+    return address;
+  };
+  const near = serve(first, "front", "near", "-p", "8001:80");
+  const far = serve(second, "front", "far", "-p", "8002:80");
+  const legacy = serve(first, "bridge", "legacy", "-p", "8003:80");
+  const service = { Name: "far", Address: far, Port: 80, Meta: { "heddle-virtual": "true" } };
+  h2.run(["curl", "-fsX", "PUT", "-d", JSON.stringify(service), "127.0.0.1:8500/v1/agent/service/register"]);
+  const balanced = await waitFor("a service address", () => lookUp(first, "near", "far.virtual.consul")[0]);
+  const direct = [near, far, balanced].map((to) => ["legacy", to]).concat([["near", legacy]]);
+  const published = [
+    ["legacy", `${h1.address}:8001`],
+    ["legacy", `${h2.address}:8002`],
+    ["near", `${h1.address}:8003`],
+  ];
+  const reached = () =>
+    [...direct, ...published].filter(([from = "", to]) =>
+      inside(from, `busybox timeout 1 wget -qO- ${to}`).stdout.includes("ok"),
+    );
+  await expect.poll(reached, polling).toEqual([...direct, ...published]);
+  second.docker("exec", "-d", "far", "/bin/sh", "-c", "busybox nc -l -p 81 -e /bin/cat");
+  const talk = `while echo; do sleep 0.2; done | busybox nc ${far} 81 > /heard; touch /ended`;
+  first.docker("exec", "-d", "legacy", "/bin/sh", "-c", talk);
+  await waitFor("an open connection", () => inside("legacy", "test -s /heard -a ! -e /ended").status === 0);
+
+  fabric.ask(h1, "network", "update", "front", "--separate");
+  h1.run(h1.heddle("wait"));
+  expect(reached()).toEqual(published);
+  await waitFor("the end of the connection", () => inside("legacy", "test -e /ended").status === 0);
+  for (const to of [near, far, balanced]) expect(h1.run(["curl", "-fsm", "5", to])).toContain("ok");
+  expect(lookUp(first, "legacy", "api.example.org")).toEqual([outsideServer(1)[0]]);
+  const trace = (from: string, to: string) => h1.tryRun(h1.heddle("trace", from, to)).stdout;
+  expect(trace("legacy", far)).toContain("network front is separate: containers on docker0 do not reach it");
+  expect(trace("near", legacy)).toContain("network front is separate: its containers do not reach docker0");
+  first.docker("network", "connect", "front", "legacy");
+  expect(inside("legacy", `busybox timeout 5 wget -qO- ${far}`).stdout).toContain("ok");
+  first.docker("network", "disconnect", "front", "legacy");
+
+  fabric.ask(h1, "network", "update", "front", "--no-separate");
+  await expect.poll(reached, polling).toEqual([...direct, ...published]);
 });
 
 test("two projects in one network each find their own db, and the other one by its full name", async () => {

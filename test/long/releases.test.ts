@@ -262,6 +262,8 @@ describe("a feature that a host lacks", () => {
     const label = ["network", "update", "auto", "--label", "stage=dev"];
     expect(create("--label", "stage=dev")).toContain("node h2 (0.2.0) lacks network labels");
     expect(refusal(...label)).toContain("node h2 (0.2.0) lacks network labels");
+    for (const said of [create("--separate"), refusal("network", "update", "auto", "--separate")])
+      expect(said).toContain("node h2 (0.2.0) lacks separate networks");
 
     await fabric.install("h2", current);
     expect(refusal(...label)).toBe("accepted");

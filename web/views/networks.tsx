@@ -147,7 +147,7 @@ export function NetworkView({ name }: { name: string }) {
 }
 
 function Network(network: NetworkRecord) {
-  const { name, backend, policy, mtu, masquerade, advertise, labels } = network;
+  const { name, backend, policy, separate, mtu, masquerade, advertise, labels } = network;
   const ofPods = podPoliciesIn(name);
   const claimsOf = (pools: readonly PoolUse[]) =>
     pools.flatMap(({ pool, byNode }) => byNode.map((claim) => ({ ...claim, pool })));
@@ -157,6 +157,7 @@ function Network(network: NetworkRecord) {
         facts={{
           Backend: backend,
           Isolation: policy,
+          "Separate from bridges": separate && "yes",
           MTU: mtu ?? "automatic",
           Masquerade: masquerade ? "yes" : "no",
           "Announced by BGP": advertise && "yes",

@@ -112,13 +112,16 @@ export function desiredOf(
   self: FabricSelf,
   endpoints: NodeDesired["endpoints"],
 ): NodeDesired {
-  const networks = [...view.networks.values()].map(({ name, pools, backend, masquerade, policy }) => ({
-    name,
-    pools: pools.map(({ cidr }) => cidr),
-    backend,
-    masquerade,
-    policy,
-  }));
+  const networks = [...view.networks.values()].map(
+    ({ name, pools, backend, masquerade, policy, separate }) => ({
+      name,
+      pools: pools.map(({ cidr }) => cidr),
+      backend,
+      masquerade,
+      policy,
+      ...(separate && { separate }),
+    }),
+  );
   const remotes: RemoteNode[] = [];
   for (const [name, prefixes] of view.prefixes) {
     const fabric = view.nodes.get(name)?.fabric;

@@ -65,11 +65,12 @@ function recreation(name: string, pools: readonly Cidr[], record: NetworkRecord 
 
 /** Returns the options of `heddle network create` that differ from its defaults. `pools` replace the network's, in order. */
 function optionsOf(network: NetworkRecord, pools: readonly Cidr[]): string[] {
-  const { backend, policy, masquerade, advertise, mtu, labels = {} } = network;
+  const { backend, policy, separate, masquerade, advertise, mtu, labels = {} } = network;
   const options: string[] = [];
   if (backend === "wireguard") options.push("--encrypt");
   else if (backend !== (policy === "internal" ? "vxlan" : "auto")) options.push("--backend", backend);
   if (policy !== "isolated") options.push("--policy", policy);
+  if (separate) options.push("--separate");
   if (!masquerade) options.push("--no-masquerade");
   if (advertise) options.push("--advertise");
   if (mtu !== undefined) options.push("--mtu", `${mtu}`);

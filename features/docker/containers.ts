@@ -22,6 +22,8 @@ import {
 } from "../../plugins/index.ts";
 import type { EngineDns } from "./engine-dns.ts";
 
+const problemsInRowMax = 3;
+
 export interface ContainersOptions {
   readonly engine: EngineClient;
   readonly kernel: Kernel;
@@ -95,24 +97,24 @@ function containersComponent(registrar: Registrar): ComponentStatus {
   }
   const code = "registration-unusable";
   const flaws = problems
-    .slice(0, 1)
-    .map((first) =>
-      problemOfError(
-        code,
-        `${count(problemCount, "problem")}, first: ${first.container}: ${first.problem}`,
-        "correct that container",
-      ),
-    );
+    .slice(0, problemsInRowMax)
+    .map((each) => problemOfError(code, `${each.container}: ${each.problem}`, "correct that container"));
+  if (problemCount > flaws.length)
+    flaws.push({
+      code,
+      summary: `containers have ${count(problemCount - flaws.length, "further problem")}`,
+      fix: "see the log",
+    });
+  if (status.unrouted) flaws.push({ code: "traefik-labels-unused", ...status.unrouted });
   if (leftOut > 0)
     flaws.push({
       code,
       summary: `${count(leftOut, "container is", "containers are")} beyond the limit, and not registered`,
       fix: "move containers to other hosts",
     });
-  const hint = status.unrouted > 0 ? "; Traefik's labels are published only with --docker-tags traefik" : "";
   const variables =
     status.withPublicVariables.length > 0
       ? `; every node can read the SERVICE_ variables of ${someOf(status.withPublicVariables)} as metadata, which the label heddle.service=NAME prevents`
       : "";
-  return statusRow("docker", flaws, { lead: `${socketPath}: ${counted}${hint}${variables}`, details });
+  return statusRow("docker", flaws, { lead: `${socketPath}: ${counted}${variables}`, details });
 }

@@ -35,3 +35,18 @@ test("equal settings, other routers and instances that Traefik leaves out are no
     ),
   ).toEqual([]);
 });
+
+test("a router's service counts also where Traefik derives it", () => {
+  const rule = "http.routers.a.rule=x";
+  const port = (service: string) => `http.services.${service}.loadbalancer.server.port=80`;
+  expect(conflictsOf([rule, port("one")], [rule, port("two")])).toEqual(["router a: service"]);
+  expect(conflictsOf([rule], [rule, "http.routers.a.service=web", port("web"), port("other")])).toEqual([]);
+});
+
+test("the instances of a service may differ only in their servers", () => {
+  const of = (setting: string) => `http.services.s.loadbalancer.${setting}`;
+  expect(conflictsOf([of("server.port=80")], [of("server.port=81"), of("server.weight=2")])).toEqual([]);
+  expect(conflictsOf([of("server.port=80")], [of("sticky.cookie=true")])).toEqual([
+    "service s: loadbalancer.sticky.cookie",
+  ]);
+});

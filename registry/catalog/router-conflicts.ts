@@ -1,5 +1,5 @@
 /**
- * Finds the routers and middlewares of Traefik that instances define differently in their tags. Traefik then drops the whole
+ * Finds the routers, services and middlewares of Traefik that instances define differently in their tags. Traefik then drops the whole
  * object, and its requests get a 404 on all hosts (traefik#8256).
  *
  * Cost: one pass over the instances of the services that have Traefik's tags.
@@ -19,7 +19,7 @@ export interface RouterConflict {
 type Settings = ReadonlyMap<string, string>;
 
 const enabling = "traefik.enable=true";
-const definingTag = /^traefik\.(http|tcp|udp)\.(router|middleware)s\.([^.=]+)\.([^=]+)=(.*)$/is;
+const definingTag = /^traefik\.(http|tcp|udp)\.(router|service|middleware)s\.([^.=]+)\.([^=]+)=(.*)$/is;
 
 export function routerConflicts(
   registry: Pick<RegistryReads, "serviceNames" | "service">,
@@ -50,7 +50,20 @@ function objectsOf({ service }: ServiceInstance): ReadonlyMap<string, Settings> 
     const [, protocol = "", kind = "", name, setting = "", value = ""] = definingTag.exec(tag) ?? [];
     if (name === undefined) continue;
     const subject = `${/http/i.test(protocol) ? "" : `${protocol.toUpperCase()} `}${kind.toLowerCase()} ${name}`;
-    objects.set(subject, (objects.get(subject) ?? new Map()).set(setting.toLowerCase(), value));
+    const settings = objects.get(subject) ?? new Map<string, string>();
+    objects.set(subject, settings);
+    // Each instance adds its own server to a service.
+    if (!/^loadbalancer\.server\./i.test(setting)) settings.set(setting.toLowerCase(), value);
+  }
+  // A router without a service gets the only one of its instance, or else one with the instance's name.
+  for (const [subject, settings] of objects) {
+    const [, protocol] = /^(TCP |UDP |)router /.exec(subject) ?? [];
+    if (protocol === undefined || settings.has("service")) continue;
+    const defined = [...objects.keys()].find((each) => each.startsWith(`${protocol}service `));
+    settings.set(
+      "service",
+      defined?.split(" ").at(-1) ?? service.name.match(/[\p{L}\p{N}]+/gu)?.join("-") ?? "",
+    );
   }
   return objects;
 }

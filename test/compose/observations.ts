@@ -87,13 +87,9 @@ export async function observe(
   });
   await Promise.all(probes);
   const proxy = all.find((each) => isProxy(serviceOf(each)));
+  if (!proxy && Object.values(project.services).some(isProxy)) seen.set("Traefik", "does not run");
   if (proxy)
-    for (const [sentence, answer] of await observeTraefik(
-      proxy.engine.host,
-      outsider,
-      given.requests,
-      withLabels,
-    ))
+    for (const [sentence, answer] of await observeTraefik(proxy.engine.host, outsider, given, withLabels))
       seen.set(sentence, answer);
   return seen;
 }

@@ -1,9 +1,16 @@
 /** Traefik in the comparison: its service with each provider, and the observation of its routes. */
+import { existsSync } from "node:fs";
 import type { Host } from "../lab/host.ts";
 import { programs } from "../lab/programs.ts";
-import type { Service } from "./project.ts";
+import type { ComposeCase } from "./compose-case.ts";
+import type { Project, Service } from "./project.ts";
 
 const { traefik } = programs("traefik");
+/** The program is linked dynamically. */
+const programVolumes = [
+  `${traefik}:/traefik:ro`,
+  ...["/lib", "/lib64"].filter(existsSync).map((each) => `${each}:${each}:ro`),
+];
 const apiPort = 18080;
 /** `Comparison` links this path to the socket of the plain engine. */
 export const plainSocket = "/run/plain-docker.sock";
@@ -21,9 +28,13 @@ interface Router {
   readonly name: string;
   readonly provider: string;
   readonly rule?: string;
+  readonly service?: string;
   readonly using?: readonly string[];
   readonly tls?: object;
 }
+
+/** By kind and by name. */
+type Objects = Readonly<Record<string, Readonly<Record<string, Router>>>>;
 
 /** Recognises the service of a file. */
 export function isTraefik({ image = "" }: Service): boolean {
@@ -49,14 +60,19 @@ export function traefikOnOneHost(standIn: Service, { command }: Service): Servic
     command: ["--providers.docker=true", ...flags],
     environment: {},
     ports: standIn.network_mode ? [] : ports.map((port) => ({ target: Number(port), published: port })),
-    volumes: [`${traefik}:/traefik:ro`, `${plainSocket}:/var/run/docker.sock`],
+    volumes: [...programVolumes, `${plainSocket}:/var/run/docker.sock`],
   };
 }
 
 /** The changes of the guide's section "Traefik". */
 export function traefikAcrossHosts({ networks: _, ports: __, command, ...service }: Service): Service {
   const flags = (command ?? []).flatMap((flag) => {
-    if (sharedFlag.test(flag)) return flag.replace(/docker/i, "consulcatalog");
+    if (sharedFlag.test(flag))
+      return flag
+        .replace(/docker/i, "consulcatalog")
+        .replaceAll("com.docker.compose.", "traefik.com.docker.compose.")
+        .replaceAll(".ContainerName", 'index .Labels "traefik.container"')
+        .replace(/Label\(`([^`]*)`, *`([^`]*)`\)/g, "Tag(`$1=$2`)");
     return /^--providers\.docker/i.test(flag) ? [] : flag;
   });
   return {
@@ -67,25 +83,27 @@ export function traefikAcrossHosts({ networks: _, ports: __, command, ...service
       "--providers.consulcatalog.exposedbydefault=false",
       "--providers.consulcatalog.watch=true",
     ],
-    volumes: [`${traefik}:/traefik:ro`],
+    volumes: programVolumes,
   };
 }
 
-/** Returns Traefik's routers, services and middlewares, and its answers to `urls` and to one request per HTTP router. */
+/** Returns Traefik's routers, services and middlewares, and its answers to the case's requests and to one request per HTTP router. */
 export async function observeTraefik(
   host: Host,
   client: Host,
-  urls: readonly string[],
+  { project, requests }: ComposeCase,
   withLabels: (text: string) => string,
 ): Promise<Map<string, string>> {
   const curl = async (...words: readonly string[]) =>
     (await client.runAsync(["curl", "-sk", "--noproxy", "*", "--max-time", "3", ...words])).stdout;
   const api = async (path: string) =>
     JSON.parse((await curl(`${host.address}:${apiPort}/api/${path}`)) || "null");
-  const objects: Record<string, Record<string, Router>> | null = await api("rawdata");
-  if (!objects) return new Map([["Traefik", "does not answer"]]);
+  const raw: Objects | null = await api("rawdata");
+  if (!raw) return new Map([["Traefik", "does not answer"]]);
   const seen = new Map<string, string>();
-  const neutral = (text: string) => withLabels(text).replace(/@(docker|consulcatalog)\b/g, "");
+  const objects = withoutReleasedNames(raw, project);
+  const neutral = (text: string) =>
+    sameServers(withLabels(text), project).replace(/@(docker|consulcatalog)\b/g, "");
   for (const [kind, byName] of Object.entries(objects))
     for (const [name, value] of Object.entries(byName))
       if (!name.endsWith("@internal"))
@@ -97,7 +115,7 @@ export async function observeTraefik(
     )?.address;
     return address && !name.endsWith("@internal") ? urlOf(router, address.replace(/.*:/, "")) : [];
   });
-  for (const url of new Set([...urls, ...derived])) {
+  for (const url of new Set([...requests, ...derived])) {
     const answer = await curl(
       "--connect-to",
       `::${host.address}:`,
@@ -114,6 +132,41 @@ export async function observeTraefik(
   return seen;
 }
 
+/**
+ * Beside the Docker provider's default names, Heddle keeps those of 0.6.0, `PROJECT-SERVICE`, and routers use these. A router
+ * without a rule has the Docker provider's rule as `NAME-docker`. An object is left out only if its counterpart exists.
+ */
+function withoutReleasedNames(objects: Objects, { name: project, services }: Project): Objects {
+  const normal = (name: string) => name.replace(/[\W_]+/g, "-");
+  const renamed = new Map(
+    Object.keys(services).map((each) => [normal(`${project}-${each}`), normal(`${each}-${project}`)]),
+  );
+  const kinds = Object.entries(objects).map(([kind, byName]) => {
+    const has = (name?: string) => `${name}@consulcatalog` in byName;
+    const kept = Object.entries(byName).flatMap(([key, value]) => {
+      const [name = "", provider] = key.split("@");
+      if (provider !== "consulcatalog") return [[key, value]];
+      if (has(renamed.get(name)) || has(`${name}-docker`)) return [];
+      const service = renamed.get(value.service ?? "");
+      return [[key.replace("-docker@", "@"), { ...value, ...(service && { service }) }]];
+    });
+    return [kind, Object.fromEntries(kept)];
+  });
+  return Object.fromEntries(kinds);
+}
+
+/** On Heddle, Traefik reaches a container by its full name, one on a bridge by its published port, and itself on its host. */
+function sameServers(text: string, { services, networks }: Project): string {
+  let same = text.replace(/\.[\w-]+\.docker\.heddle\b/g, "");
+  for (const [name, service] of Object.entries(services)) {
+    if (isProxy(service)) same = same.replace(new RegExp(`\\b${name}-1@[\\w-]+`, "g"), "host");
+    const network = networks[Object.keys(service.networks ?? {})[0] ?? ""]?.name;
+    for (const { published, target } of isProxy(service) ? [] : (service.ports ?? []))
+      same = same.replaceAll(`//host:${published}"`, `//${name}-1@${network}:${target}"`);
+  }
+  return same;
+}
+
 function urlOf({ rule = "", tls }: Router, port: string): string {
   const host = /\bHost\(`([^`]+)`/.exec(rule)?.[1] ?? "any.test";
   const path = /\bPath(?:Prefix)?\(`([^`]+)`/.exec(rule)?.[1] ?? "/";
@@ -126,7 +179,7 @@ function canonical(value: unknown, neutral: (text: string) => string): string {
     JSON.stringify(value, (key, each) => {
       if (key === "servers")
         return each.map((server: object) => neutral(JSON.stringify(Object.values(server)))).toSorted();
-      return key === "serverStatus" ? undefined : each;
+      return key === "serverStatus" || key === "usedBy" ? undefined : each;
     }),
   );
 }

@@ -4,6 +4,7 @@
  */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { ready, waitFor } from "../lab/command.ts";
+import { createNetwork } from "../lab/docker-fabric.ts";
 import { Engine, image } from "../lab/engine.ts";
 import { Fabric } from "../lab/fabric.ts";
 import { Lab } from "../lab/lab.ts";
@@ -14,7 +15,8 @@ const lab = new Lab();
 const host = lab.addHost("h1", 1);
 const engine = new Engine(host);
 const fabric = new Fabric(host);
-const agentOptions = ["--docker", engine.socketPath, "--docker-tags", "traefik"];
+const engineOptions = ["--docker", engine.socketPath, "--docker-plugin-dir", engine.pluginDir];
+const agentOptions = [...engineOptions, "--docker-tags", "traefik"];
 
 beforeAll(async () => {
   await engine.start();
@@ -125,6 +127,43 @@ test("an upgrade from 0.6.0 withdraws variables, the output of a HEALTHCHECK and
   await until("named", [":8083"]);
   await expect.poll(published).toEqual([]);
   expect(status().summary).not.toContain("SERVICE_");
+});
+
+test("Traefik's labels in a network of Heddle are a problem until a provider can use them", async () => {
+  const codes = () =>
+    fabric.component(host, "docker")?.problems?.map(({ code, fix }) => `${code}: ${fix}`) ?? [];
+  const start = (...labels: readonly string[]) => {
+    engine.tryDocker("rm", "-f", "site");
+    container(
+      "site",
+      "--network",
+      "shop",
+      "--expose",
+      "80",
+      ...routed,
+      ...labels.flatMap((each) => ["-l", each]),
+    );
+  };
+  await fabric.agent(host).stop();
+  await fabric.startAgent(host, ...engineOptions);
+  engine.docker(...createNetwork, "--subnet", "10.8.0.0/16", "shop");
+  start();
+  await expect
+    .poll(codes)
+    .toEqual([expect.stringMatching(/^traefik-labels-unused: add `docker-tags: traefik`/)]);
+
+  engine.docker("tag", image, "traefik:v3");
+  engine.docker("run", "-d", "--name", "proxy", "--network", "shop", "traefik:v3", "/bin/sleep", "3600");
+  await expect.poll(codes).toEqual([expect.stringContaining("loadbalancer.server.port")]);
+  start("traefik.http.services.site.loadbalancer.server.port=80");
+  await expect.poll(() => status().summary).toMatch(/2 containers, \d+ services and names$/);
+
+  engine.docker("rm", "-f", "proxy");
+  await expect.poll(codes).toEqual([expect.stringContaining("docker-tags")]);
+  await fabric.agent(host).stop();
+  await fabric.startAgent(host, ...agentOptions);
+  await expect.poll(() => passing("site")).toHaveLength(1);
+  expect(codes()).toEqual([]);
 });
 
 describe("a container", () => {

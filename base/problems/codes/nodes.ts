@@ -89,6 +89,8 @@ export const nodeProblems = {
   "catalog-not-synced": {},
   /** A service or a check of the journal, of a file or of a container cannot be registered. */
   "registration-unusable": {},
+  /** Containers in Heddle's networks have labels that no Traefik can use. */
+  "traefik-labels-unused": {},
   /** The Docker Engine does not respond. */
   "docker-lost": {},
   /** Docker cannot find the plugin. */

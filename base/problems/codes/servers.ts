@@ -110,7 +110,7 @@ export const serverProblems = {
   "check-failing": {},
   /** Clients ask for a service or a container that is gone. */
   "name-lost": {},
-  /** Instances define a router or a middleware of Traefik differently. */
+  /** Instances define a router, a service or a middleware of Traefik differently. */
   "router-conflict": {},
   /** The token may not read the services or nodes that have a problem. */
   hidden: {},

@@ -41,6 +41,7 @@ export interface ContainerFacts {
   readonly id: string;
   readonly name: string;
   readonly image: string;
+  readonly command?: readonly string[];
   readonly paused: boolean;
   /** On the engine's wall clock, like the times of its events. */
   readonly startedMs: number;
@@ -54,6 +55,10 @@ export interface ContainerFacts {
   readonly exposed: readonly Port[];
   readonly published: readonly PublishedPort[];
   readonly onHostNetwork: boolean;
+  /** The ID or name of the container whose network it shares, as with `--network container:NAME`. */
+  readonly sharesNetworkOf?: string;
+  /** That container, while it runs. */
+  readonly networkOwner?: ContainerFacts;
   /** Its own name servers; absent if it has those of the engine. */
   readonly dns?: readonly string[];
   readonly attachments: readonly Attachment[];
@@ -95,6 +100,7 @@ const inspectionSchema = z.object({
   }),
   Config: z.object({
     Image: text,
+    Cmd: texts,
     Labels: record,
     Env: texts,
     ExposedPorts: z.record(z.string(), z.unknown()).nullish().catch(null),
@@ -133,6 +139,7 @@ export function readFacts(
   const { Id: id, Name, State, Config, HostConfig, NetworkSettings } = parsed.data;
   const name = Name.replace(/^\//, "");
   const ofCompose = composeName(Config.Labels ?? {}) ?? "";
+  const [, sharesNetworkOf] = /^container:(.+)/.exec(HostConfig.NetworkMode) ?? [];
   const status = State.Health?.Status;
   const output = State.Health?.Log?.at(-1)?.Output ?? "";
   const attachments = Object.entries(NetworkSettings.Networks ?? {}).flatMap(
@@ -161,6 +168,7 @@ export function readFacts(
     id,
     name,
     image: Config.Image,
+    ...(Config.Cmd && { command: Config.Cmd }),
     paused: State.Paused,
     startedMs: Date.parse(State.StartedAt) || 0,
     pid: State.Pid,
@@ -173,6 +181,7 @@ export function readFacts(
       portOf(spec).flatMap((port) => (bindings ?? []).flatMap((at) => publishedPort(port, at))),
     ),
     onHostNetwork: HostConfig.NetworkMode === "host",
+    ...(sharesNetworkOf && { sharesNetworkOf }),
     ...(HostConfig.Dns?.length && { dns: HostConfig.Dns }),
     attachments,
     endpointIds: Object.values(NetworkSettings.Networks ?? {}).flatMap(({ EndpointID }) => EndpointID || []),

@@ -22,6 +22,8 @@ export interface RegistrarLimits extends FactLimits {
   readonly watchMs: number;
   /** Time after which a container that survived its stop signal is registered again. */
   readonly stopPatienceMs: number;
+  /** Maximum length of a chain of containers that each share the network of the next. */
+  readonly sharedNetworkHopsMax: number;
   /** Problems listed by `heddle status`; all are counted. */
   readonly problemsShownMax: number;
 }
@@ -39,5 +41,6 @@ export const registrarLimits: RegistrarLimits = {
   backoffMaxMs: 5000,
   watchMs: 1000,
   stopPatienceMs: 300_000,
+  sharedNetworkHopsMax: 4,
   problemsShownMax: 20,
 };

@@ -1,10 +1,6 @@
 /**
  * The desired registrations of a container in the catalog: its services, from its labels and variables, and its
  * names in the fabric's networks. Pure. An invalid service is omitted and reported; the others stay.
- *
- * A service's address is the container's own one in the fabric, else the one on which Docker published the port
- * on the node. A port without either is unreachable, which is reported. So is a port on an address that every
- * host has, such as loopback, because other nodes would reach a program of their own there.
  */
 import { createHash } from "node:crypto";
 import { familyOf, type Ip } from "../../../base/addr/index.ts";
@@ -24,7 +20,9 @@ import { checksOf, dockerCheckId, invalid, truth } from "./checks.ts";
 import type { Attachment, ContainerFacts, Port } from "./facts.ts";
 import { portOf } from "./facts.ts";
 import { type Fields, isIgnored, readFields, type ServiceFields } from "./fields.ts";
-import { assertRoutable, isRouted, runningCheck, traefikTags, withTraefikFields } from "./traefik.ts";
+import { assertHasNetwork, inSharedNetwork, outerPort, type Place, placeOf, showPort } from "./place.ts";
+import { assertRoutable, planRoute, runningCheck, unenabledProblems, withTraefikFields } from "./traefik.ts";
+import { allServicesHave, isRouted, urlSetting } from "./traefik-labels.ts";
 
 export interface PlanOptions {
   /** Name of this node, as in service ids. */
@@ -56,16 +54,15 @@ export interface Plan {
   readonly problems: readonly string[];
 }
 
-export function planContainer(facts: ContainerFacts, options: PlanOptions): Plan {
-  const problems: string[] = [];
-  const services: Registration[] = [];
-  const taken = new Set<string>();
+export function planContainer(container: ContainerFacts, options: PlanOptions): Plan {
+  const facts = inSharedNetwork(container);
   const given = readFields(facts.labels, facts.environment);
+  const problems = given.unknown.map((name) => `${name} is unknown and ignored`);
+  const services: Registration[] = [];
   const isForTraefik = options.copiesTraefikLabels === true && isRouted(facts);
   const fields = isForTraefik
     ? withTraefikFields(given, facts, (network) => options.isInternal?.(network) ?? false)
     : given;
-  for (const name of fields.unknown) problems.push(`${name} is unknown and ignored`);
   const attempt = (act: () => void) => {
     try {
       act();
@@ -76,26 +73,35 @@ export function planContainer(facts: ContainerFacts, options: PlanOptions): Plan
   };
   attempt(() => {
     if (isIgnored(fields.common)) return;
+    if (options.copiesTraefikLabels) problems.push(...unenabledProblems(facts));
     for (const { port, own } of requestedServices(fields, facts))
       attempt(() => {
         const merged = new Map([...fields.common, ...own]);
         if (isIgnored(merged)) return;
+        assertHasNetwork(facts);
         if (services.length >= options.servicesMax)
           throw new FabricError(
             "REGISTRAR_LIMIT",
             `register the services of ${facts.name}: the maximum is ${options.servicesMax}; split the container`,
           );
-        const one = planService(facts, options, merged, port, isForTraefik && services.length === 0);
-        if (taken.has(one.serviceId))
-          throw new FabricError(
-            "REGISTRAR_ID_TAKEN",
-            `register service "${one.serviceId}": another port of the container has this ID; set one ID per port`,
-          );
-        taken.add(one.serviceId);
-        services.push(given.isNamed ? one : { ...one, hidesOutput: true });
+        const planned =
+          isForTraefik && services.length === 0
+            ? planRouted(facts, options, merged, port, given)
+            : {
+                registrations: [planService(facts, options, merged, port, placeOf(facts, merged, port))],
+                problems: [],
+              };
+        for (const { serviceId } of planned.registrations)
+          if (services.some((each) => each.serviceId === serviceId))
+            throw new FabricError(
+              "REGISTRAR_ID_TAKEN",
+              `register service "${serviceId}": another port of the container has this ID; set one ID per port`,
+            );
+        services.push(...planned.registrations);
+        problems.push(...planned.problems);
       });
   });
-  return { registrations: [...services, ...planNames(facts, options)], problems };
+  return { registrations: [...services, ...planNames(container, options)], problems };
 }
 
 interface ServiceRequest {
@@ -138,44 +144,45 @@ function requestedServices(
  * the image do not count, as in Registrator. If none is published, they stay, so that they are reported.
  */
 function knownPorts(facts: ContainerFacts): readonly Port[] {
-  const onlyPublished = facts.attachments.length === 0 && !facts.onHostNetwork && facts.published.length > 0;
+  // The published ports of a shared network may belong to any of its containers.
+  const published = facts.networkOwner ? [] : facts.published;
+  const onlyPublished = facts.attachments.length === 0 && !facts.onHostNetwork && published.length > 0;
   const all = new Map<string, Port>();
-  for (const { number, protocol } of [...(onlyPublished ? [] : facts.exposed), ...facts.published])
+  for (const { number, protocol } of [...(onlyPublished ? [] : facts.exposed), ...published])
     all.set(`${number}/${protocol}`, { number, protocol });
   return [...all.values()].toSorted((a, b) => a.number - b.number);
 }
 
-function showPort({ number, protocol }: Port): string {
-  return `${number}/${protocol}`;
-}
-
-interface Place {
-  readonly address: string;
-  readonly port: number;
-  readonly attachment?: Attachment;
-}
-
-function placeOf(facts: ContainerFacts, fields: Fields, port: Port | undefined): Place {
-  const requested = fields.get("network");
-  const attachment = facts.attachments.find(
-    ({ network }) => requested === undefined || network === requested,
-  );
-  const [address] = attachment?.addresses ?? [];
-  if (attachment && address) return { address, port: port?.number ?? 0, attachment };
-  if (requested !== undefined)
-    throw invalid("network", requested, "the container has no address in this network of the fabric");
-  if (port && facts.onHostNetwork) return { address: "", port: port.number };
-  const bindings = facts.published.filter((each) => port && showPort(each) === showPort(port));
-  const shared = bindings.find(({ isHostOnly }) => !isHostOnly);
-  if (shared) return { address: shared.hostAddress, port: shared.hostPort };
-  const how = bindings[0]
-    ? `published only on ${bindings[0].hostAddress}, which other hosts cannot reach`
-    : "not published";
-  const what = port ? `port ${showPort(port)} is ${how}` : "it publishes no port";
-  throw new FabricError(
-    "REGISTRAR_LABEL_INVALID",
-    `register container ${facts.name}: it has no address in the fabric and ${what}; connect it to a Heddle network, or publish the port on the node's address`,
-  );
+/** Returns the instances that have Traefik's tags. `given` has the fields without the defaults from Traefik's labels. */
+function planRouted(
+  facts: ContainerFacts,
+  options: PlanOptions,
+  fields: Fields,
+  port: Port | undefined,
+  given: ServiceFields,
+): Plan {
+  const needsPlace = !allServicesHave(facts, urlSetting);
+  const network = fields.get("network") ?? facts.attachments[0]?.network ?? "";
+  if (needsPlace) assertRoutable(facts, port !== undefined, options.isInternal?.(network) ?? false);
+  const place =
+    needsPlace || given.isNamed || facts.attachments.length > 0
+      ? placeOf(facts, fields, port)
+      : { address: "", port: 0 };
+  const { tags, twin, problems } = planRoute(facts, {
+    name: fields.get("name") ?? "",
+    attachment: place.attachment,
+    port: port?.number,
+    isPortChosen: given.common.has("port") || [...given.byPort.values()].some((own) => own.has("name")),
+    hasRoutingTags: /traefik\.\w+\.(routers|services)\./i.test(fields.get("tags") ?? ""),
+    outerPort: (number, protocol) => outerPort(facts, place, { number, protocol }, options.nodeAddress),
+  });
+  const first = planService(facts, options, fields, port, place, tags);
+  const twinFields = twin && new Map([...fields, ["name", twin.name], ["id", `${first.serviceId}:traefik`]]);
+  const all = twinFields ? [first, planService(facts, options, twinFields, port, place, twin.tags)] : [first];
+  return {
+    registrations: given.isNamed ? all : all.map((each) => ({ ...each, hidesOutput: true })),
+    problems,
+  };
 }
 
 function planService(
@@ -183,16 +190,10 @@ function planService(
   options: PlanOptions,
   fields: Fields,
   port: Port | undefined,
-  isForTraefik: boolean,
+  { address, port: number, attachment }: Place,
+  traefikTags?: readonly string[],
 ): Registration {
   const { node, nodeAddress } = options;
-  if (isForTraefik)
-    assertRoutable(
-      facts,
-      port !== undefined,
-      options.isInternal?.(fields.get("network") ?? facts.attachments[0]?.network ?? "") ?? false,
-    );
-  const { address, port: number, attachment } = placeOf(facts, fields, port);
   const name = fields.get("name") ?? "";
   const protocol = port?.protocol === "udp" ? ":udp" : "";
   const made = port ? `${node}:${facts.name}:${port.number}${protocol}` : `${node}:${facts.name}`;
@@ -208,7 +209,7 @@ function planService(
     facts.health !== undefined,
   );
   const healthCheck = dockerCheckId(serviceId);
-  const checks = isForTraefik
+  const checks = traefikTags
     ? [...requested, runningCheck(serviceId, `${address || node}:${number}`)]
     : requested;
   const meta = [...fields].flatMap(([field, value]) =>
@@ -217,7 +218,7 @@ function planService(
   return seal(facts, options, "service", {
     id: serviceId,
     name,
-    tags: [...splitTags(fields.get("tags") ?? ""), ...(isForTraefik ? traefikTags(facts, attachment) : [])],
+    tags: [...splitTags(fields.get("tags") ?? ""), ...(traefikTags ?? [])],
     address,
     port: number,
     meta: Object.fromEntries(meta),

@@ -13,7 +13,9 @@
 import { type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 import { Backoff, type Clock, pause, type Timer, waitAtMost } from "../../../base/clock/index.ts";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
+import type { Advice } from "../../../base/problems/index.ts";
 import type { EngineClient } from "../engine/index.ts";
+import { unroutedContainers } from "./docker-provider.ts";
 import { EffectQueue } from "./effect-queue.ts";
 import { type ContainerFacts, markHostOnly, readFacts } from "./facts.ts";
 import { publishesVariables } from "./fields.ts";
@@ -23,7 +25,6 @@ import { ownedServices } from "./owned.ts";
 import type { RegistrarLog, ServiceRegistry } from "./ports.ts";
 import { findProcesses, isAlive, markProcess, type ProcessMark } from "./process-watch.ts";
 import { initialState, type RegistrarEvent, type RegistrarState, step } from "./step.ts";
-import { isRouted } from "./traefik.ts";
 
 export interface RegistrarOptions {
   readonly engine: EngineClient;
@@ -59,8 +60,8 @@ export interface RegistrarStatus {
   /** The first problems with registrations of containers. */
   readonly problems: readonly { readonly container: string; readonly problem: string }[];
   readonly problemCount: number;
-  /** Containers of fabric networks whose labels for Traefik are not published. */
-  readonly unrouted: number;
+  /** Containers of fabric networks whose labels no Traefik can use. */
+  readonly unrouted: Advice | undefined;
   /** Containers with a service whose metadata comes from their variables. */
   readonly withPublicVariables: readonly string[];
 }
@@ -126,7 +127,7 @@ export class Registrar {
     // Without the engine's word, it may be any container.
     if (!this.#hasListed) this.#keep(new Map());
     for (const [id, { facts }] of this.#state.containers)
-      if (facts?.endpointIds?.includes(endpointId))
+      if (facts && endpointsOf(facts).includes(endpointId))
         this.#dispatch({ kind: "inspected", id, facts: cutOff(facts) });
   }
 
@@ -148,9 +149,7 @@ export class Registrar {
       registrations: this.#state.registered.size,
       problems: all.slice(0, this.#limits.problemsShownMax),
       problemCount: all.length,
-      unrouted: this.#options.copiesTraefikLabels
-        ? 0
-        : this.containers().filter((each) => each.attachments.length > 0 && isRouted(each)).length,
+      unrouted: unroutedContainers(this.containers(), this.#options.copiesTraefikLabels ?? false),
       withPublicVariables: this.containers()
         .filter(({ labels, environment }) => publishesVariables(labels, environment))
         .map(({ name }) => name),
@@ -229,15 +228,18 @@ export class Registrar {
     if (session.signal.reason instanceof FabricError) throw session.signal.reason;
   }
 
-  async #read(id: string): Promise<ContainerFacts | undefined> {
+  async #read(id: string, hops = this.#limits.sharedNetworkHopsMax): Promise<ContainerFacts | undefined> {
     const { engine, networkOf, bridgeAddresses } = this.#options;
     const { signal } = this.#stopped;
     const facts = readFacts(await engine.inspect(id, signal), networkOf, this.#limits);
-    return facts && markHostOnly(facts, () => bridgeAddresses(signal));
+    if (!facts?.sharesNetworkOf || hops === 0)
+      return facts && markHostOnly(facts, () => bridgeAddresses(signal));
+    const next = await this.#read(facts.sharesNetworkOf, hops - 1);
+    return next ? { ...facts, networkOwner: next.networkOwner ?? next } : facts;
   }
 
   #inspected(id: string, read: ContainerFacts | undefined): void {
-    const facts = read?.endpointIds?.some(this.#options.isCutOff) ? cutOff(read) : read;
+    const facts = read && endpointsOf(read).some(this.#options.isCutOff) ? cutOff(read) : read;
     if (facts) this.#options.onFacts?.(facts);
     const mark = facts && markProcess(facts.pid, id);
     if (mark) this.#processes.set(id, mark);
@@ -335,6 +337,10 @@ export class Registrar {
       }
     for (const key of this.#reported) if (!now.has(key)) this.#reported.delete(key);
   }
+}
+
+function endpointsOf(facts: ContainerFacts): readonly string[] {
+  return (facts.networkOwner ?? facts).endpointIds ?? [];
 }
 
 /** Another container may hold its addresses by now. */

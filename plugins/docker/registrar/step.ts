@@ -178,6 +178,8 @@ class Draft {
   note({ containerId: id, action, signal, atMs }: EngineEvent): void {
     // Always inspects again: an event contains little, and a running inspection may be older.
     this.#effects.push({ kind: "inspect", id });
+    for (const [other, { facts }] of this.#containers)
+      if (facts?.sharesNetworkOf && (facts.networkOwner?.id ?? id) === id) this.inspect([other]);
     if (!this.#containers.has(id) && this.#containers.size >= this.#options.containersMax) return;
     const known = this.#containers.get(id) ?? unknown;
     const { facts } = known;

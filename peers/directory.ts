@@ -7,6 +7,7 @@
 import { randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type * as z from "zod";
+import { cidrFamily, familyOf } from "../base/addr/index.ts";
 import type { Clock } from "../base/clock/index.ts";
 import { FabricError, messageOf } from "../base/errors/index.ts";
 import { KeyedQueue } from "../base/queue/index.ts";
@@ -23,16 +24,18 @@ import {
   expiryMs,
   invalidPeer,
   type PeerRecord,
+  type PeerRoutes,
   type PeerSpec,
 } from "./peer.ts";
-import { currentRoute, type FabricRanges } from "./peer-file.ts";
+import { currentRoute, defaultRoutes, type FabricRanges, fabricRanges } from "./peer-file.ts";
 import { batchPeersMax, firstOf, PeerRecords, peerNotFound, type StoredPeer } from "./peer-records.ts";
 import { fileOf, type ShownPeer, showPeer } from "./shown-peer.ts";
 
 export interface DirectoryOptions {
   readonly store: Store;
   readonly clock: Clock;
-  readonly registry: Pick<RegistryReads, "node" | "nodes" | "serviceRanges" | "hasInstance">;
+  readonly registry: Pick<RegistryReads, "node" | "nodes" | "hasInstance"> &
+    Parameters<typeof fabricRanges>[1];
   readonly networks: () => Promise<readonly NetworkRecord[]>;
   /** Returns the answer of each agent, or the reason why there is none. */
   readonly ask: (
@@ -52,6 +55,8 @@ export interface PeerChange {
   readonly endpoint?: string | null;
   /** Records that the peer gets a file with the current settings. */
   readonly issuesFile?: boolean;
+  /** For that file and later ones. */
+  readonly routes?: PeerRoutes;
 }
 
 /** `unconfirmed` says why the gateway does not have the change yet. It gets it as soon as it can. */
@@ -84,7 +89,9 @@ export class PeerDirectory {
   }
 
   /** Without `via`, it chooses the gateway. @throws as `declare` */
-  async add(given: Omit<PeerSpec, "via"> & { readonly via?: string }): Promise<Confirmed<ShownPeer>> {
+  async add(
+    given: Omit<PeerSpec, "via"> & { readonly via?: string; readonly routes?: PeerRoutes },
+  ): Promise<Confirmed<ShownPeer>> {
     const spec = this.define({ ...given, via: given.via ?? (await this.#defaultGateway(given.name)) });
     if (expiryMs(spec) <= this.#options.clock.wallMs())
       throw invalidPeer(spec.name, `it would have expired at ${spec.expires}; give a later time`);
@@ -92,7 +99,11 @@ export class PeerDirectory {
       containerServiceName(spec.name, spec.network),
       () => true,
     );
-    const peer = await this.#inTurn(spec, async () => this.#confirmed(firstOf(await this.#create([spec]))));
+    const peer = await this.#inTurn(spec, async () => {
+      const { routes } = given;
+      const routesOf = routes ? () => routes : defaultRoutes(await this.#records.list());
+      return this.#confirmed(firstOf(await this.#create([spec], routesOf)));
+    });
     return { ...peer, ...(sharesName && { sharesName }) };
   }
 
@@ -102,7 +113,7 @@ export class PeerDirectory {
   }
 
   /** Checks what the fabric must have for a new peer. @throws PEER_INVALID, CONTROL_CAPABILITY_MISSING */
-  check<Network extends Pick<NetworkRecord, "name" | "backend" | "deleting">>(
+  check<Network extends Pick<NetworkRecord, "name" | "pools" | "backend" | "deleting">>(
     spec: PeerSpec,
     networks: readonly Network[],
   ): { readonly network: Network; readonly node: NodeRecord } {
@@ -114,6 +125,8 @@ export class PeerDirectory {
       throw fail(
         `WireGuard cannot carry the frames of layer-2 network ${network.name}; choose a routed network`,
       );
+    if (spec.ipv6 === false && !network.pools.some(({ cidr }) => cidrFamily(cidr) === 4))
+      throw fail(`network ${network.name} has only IPv6; add an IPv4 pool with \`heddle network update\``);
     const node = this.#options.registry.node(spec.via);
     if (!node?.fabric)
       throw fail(`no node ${JSON.stringify(spec.via)} runs an agent; see \`heddle node ls\``);
@@ -126,11 +139,12 @@ export class PeerDirectory {
    * @throws PEER_EXISTS, PEER_LIMIT, PEER_GATEWAY_FAILED, and as `check`
    */
   async declare(specs: readonly PeerSpec[], beforeBatch: () => void = () => undefined): Promise<void> {
+    const routesOf = defaultRoutes(await this.#records.list());
     for (const batch of Map.groupBy(specs, ({ via }) => via)
       .values()
       .flatMap(batchesOf)) {
       beforeBatch();
-      await this.#inTurn(firstOf(batch), () => this.#create(batch));
+      await this.#inTurn(firstOf(batch), () => this.#create(batch, routesOf));
     }
   }
 
@@ -153,7 +167,13 @@ export class PeerDirectory {
       return {
         ...peer,
         spec,
-        issued: currentRoute(spec, addressesOf(peer), { node, port: state.port }, ranges),
+        issued: currentRoute(
+          spec,
+          addressesOf(peer),
+          { node, port: state.port },
+          ranges,
+          change.routes ?? peer.issued.routes,
+        ),
       };
     });
     return this.#confirmed(updated);
@@ -196,7 +216,10 @@ export class PeerDirectory {
     );
   }
 
-  async #create(specs: readonly PeerSpec[]): Promise<readonly StoredPeer[]> {
+  async #create(
+    specs: readonly PeerSpec[],
+    routesOf: ReturnType<typeof defaultRoutes>,
+  ): Promise<readonly StoredPeer[]> {
     const networks = await this.#options.networks();
     const checked = specs.map((spec) => ({
       ...this.check(spec, networks),
@@ -204,19 +227,26 @@ export class PeerDirectory {
       id: `peer-${randomBytes(6).toString("hex")}`,
     }));
     await this.#records.assertFree(specs);
-    const peers = checked.map(({ id, spec: { name, network, labels = {} } }) => ({
+    const peers = checked.map(({ id, spec: { name, network, labels = {}, ipv6 } }) => ({
       id,
       name,
       network,
       labels,
+      ipv6,
     }));
     const shape = reserveAnswer.refine(({ addresses }) => addresses.length === peers.length);
     const { addresses: all, port } = await this.#ask(firstOf(specs), { kind: "peer-reserve", peers }, shape);
-    const ranges = { networks, serviceRanges: this.#options.registry.serviceRanges };
+    const ranges = fabricRanges(networks, this.#options.registry);
     const records = checked.map(({ spec, id, network, node }, index) => {
-      const addresses = all[index] ?? [];
+      // A gateway of release 0.6.0 reserves both families.
+      const addresses = (all[index] ?? []).filter((ip) => spec.ipv6 !== false || familyOf(ip) === 4);
       const pins = addresses.map((ip) => pinOf(network, ip));
-      return { spec, id, pins, issued: currentRoute(spec, addresses, { node, port }, ranges) };
+      return {
+        spec,
+        id,
+        pins,
+        issued: currentRoute(spec, addresses, { node, port }, ranges, routesOf(network)),
+      };
     });
     const gatewayKey = await this.#records.create(records);
     return records.map((record) => ({ ...record, gatewayKey }));
@@ -265,7 +295,7 @@ export class PeerDirectory {
   }
 
   async #ranges(): Promise<FabricRanges> {
-    return { networks: await this.#options.networks(), serviceRanges: this.#options.registry.serviceRanges };
+    return fabricRanges(await this.#options.networks(), this.#options.registry);
   }
 
   #inTurn<T>({ name, via }: PeerSpec, task: () => Promise<T>): Promise<T> {

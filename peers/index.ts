@@ -11,7 +11,7 @@ export { describeGateway, describePeer } from "./gateway-words.ts";
 export { HostAddresses, hostAddressRecords } from "./host-addresses.ts";
 export { peerLimits } from "./limits.ts";
 export { changeQuestion, reserveQuestion } from "./messages.ts";
-export type { PeerSpec } from "./peer.ts";
+export type { PeerRoutes, PeerSpec } from "./peer.ts";
 export { type PeerDns, printPeerFile } from "./peer-file.ts";
 export { assertFitsGateway } from "./peer-records.ts";
 export { PeerRouter } from "./router.ts";

@@ -4,6 +4,8 @@ export const peerLimits = {
   gatewayPeersMax: 2000,
   /** Labels of one peer. */
   peerLabelsMax: 32,
+  /** Service addresses that a file lists one by one; beyond this number, it lists their whole range. */
+  peerServiceRoutesMax: 64,
   /** New peers that wait for their gateway at one server; then PEER_LIMIT. */
   peerAdditionsMax: 256,
   /** Interval at which a gateway compares its namespace and its WireGuard device with its peers. */

@@ -10,7 +10,15 @@ const labels = z.record(z.string(), z.string());
 
 /** Asks for the addresses of new peers. The answer has them in the same order. */
 export const reserveQuestion = z.object({
-  peers: z.array(z.object({ id, name: z.string().max(63), network: z.string().max(253), labels })),
+  peers: z.array(
+    z.object({
+      id,
+      name: z.string().max(63),
+      network: z.string().max(253),
+      labels,
+      ipv6: z.boolean().exactOptional(),
+    }),
+  ),
 });
 export const reserveAnswer = z.object({
   port,

@@ -4,8 +4,9 @@ import { parseCidr, parseIp } from "../base/addr/index.ts";
 import { newKeyPair, publicKeyOf } from "../overlay/index.ts";
 import { nodeRecord } from "../test/fixtures/api.ts";
 import { HostAddresses, hostAddressRecords } from "./host-addresses.ts";
+import { peerLimits } from "./limits.ts";
 import { definePeerSpec, splitEndpoint } from "./peer.ts";
-import { currentRoute, type FabricRanges, printPeerFile, whyOutdated } from "./peer-file.ts";
+import { currentRoute, defaultRoutes, type FabricRanges, printPeerFile, whyOutdated } from "./peer-file.ts";
 
 const { publicKey, privateKey } = newKeyPair();
 const spec = { name: "laptop", network: "shop", via: "h1", publicKey };
@@ -64,6 +65,7 @@ const ranges: FabricRanges = {
     network("db", "isolated", "10.3.0.0/16"),
   ],
   serviceRanges: [parseCidr("240.72.0.0/16"), parseCidr("fd72::/112")],
+  serviceAddresses: new Map([["db", [parseIp("240.72.0.9"), parseIp("fd72::9")]]]),
 };
 const gateway = { node: nodeRecord("h1"), port: 51_874 };
 const addresses = [parseIp("10.1.0.5")];
@@ -78,6 +80,32 @@ test("a file lists the ranges that the peer can reach in its families, and only 
   const smaller = { ...open, allowed: open.allowed.slice(1) };
   expect(whyOutdated(open, smaller)).toBeUndefined();
   expect(whyOutdated(smaller, open)).toBe("AllowedIPs lacks 10.1.0.0/16");
+});
+
+test("a file with its own routes shares none with another file", () => {
+  const own = (name: string, all = ranges) =>
+    currentRoute({ ...spec, network: name }, addresses, gateway, all, "own").allowed;
+  expect(own("db")).toEqual(["10.3.0.0/16", "240.72.0.9/32"]);
+  expect(own("web")).toEqual(["10.2.0.0/17", "10.2.128.0/17"]);
+  const many = Array.from({ length: peerLimits.peerServiceRoutesMax + 1 }, (_, n) =>
+    parseIp(`240.72.0.${n}`),
+  );
+  expect(own("db", { ...ranges, serviceAddresses: new Map([["db", many]]) })).toEqual([
+    "10.3.0.0/16",
+    "240.72.0.0/16",
+  ]);
+});
+
+test("the first network with peers gets all routes, and so does an open one", () => {
+  const networks = [
+    network("a", "isolated"),
+    network("b", "isolated"),
+    network("c", "open"),
+    network("a", "isolated"),
+  ];
+  expect(networks.map(defaultRoutes([]))).toEqual(["all", "own", "all", "all"]);
+  const earlier = { spec: { ...spec, network: "b" }, issued: { endpoint: "vpn:1", allowed: [] } };
+  expect(networks.map(defaultRoutes([earlier]))).toEqual(["own", "all", "all", "own"]);
 });
 
 test("by default a file has only keys that the apps accept, and leaves the resolver alone", () => {

@@ -21,12 +21,19 @@ export interface PeerSpec {
   readonly expires?: string;
   /** `HOST` or `HOST:PORT` at which the peer reaches its gateway. Default: the gateway's own address and port. */
   readonly endpoint?: string;
+  /** False: it has no IPv6 address. Default true. */
+  readonly ipv6?: boolean;
 }
+
+/** `all`: the file lists every range that the peer can reach. `own`: only its network, so that it runs beside another file. */
+export type PeerRoutes = "all" | "own";
 
 /** The settings in a peer's file that follow from the fabric, and can therefore become outdated. */
 export interface PeerRoute {
   readonly endpoint: string;
   readonly allowed: readonly Cidr[];
+  /** Absent for `all`. */
+  readonly routes?: "own";
 }
 
 export interface PeerRecord {
@@ -60,7 +67,7 @@ const timeGrammar = /^(\d{4}-\d\d-\d\d)(?:T\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-
 
 /** Returns the normal form, which has no empty field. @throws PEER_INVALID */
 export function definePeerSpec(spec: PeerSpec): PeerSpec {
-  const { name, network, via, publicKey, labels = {}, expires, endpoint } = spec;
+  const { name, network, via, publicKey, labels = {}, expires, endpoint, ipv6 } = spec;
   const fail = (why: string) => invalidPeer(name, why);
   const texts = { network, via, publicKey, expires, endpoint };
   for (const [field, text = ""] of [
@@ -95,6 +102,7 @@ export function definePeerSpec(spec: PeerSpec): PeerSpec {
     ...(sorted.length > 0 && { labels: Object.fromEntries(sorted) }),
     ...(expires !== undefined && { expires: new Date(expires).toISOString() }),
     ...(endpoint !== undefined && { endpoint }),
+    ...(ipv6 === false && { ipv6 }),
   };
 }
 

@@ -41,7 +41,8 @@ export function showPeer(peer: StoredPeer, facts: PeerFacts): ShownPeer {
   const { ranges, node, state } = facts;
   const { spec, issued } = peer;
   const port = typeof state === "string" ? (splitEndpoint(issued.endpoint)?.port ?? 0) : state.port;
-  const outdated = node && whyOutdated(issued, currentRoute(spec, addressesOf(peer), { node, port }, ranges));
+  const outdated =
+    node && whyOutdated(issued, currentRoute(spec, addressesOf(peer), { node, port }, ranges, issued.routes));
   return { ...spec, file: fileOf(peer, ranges), ...stateOf(peer, facts), ...(outdated && { outdated }) };
 }
 

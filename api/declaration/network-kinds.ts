@@ -107,7 +107,10 @@ export function peerKind({ peers }: DeclarationHost): Kind<Entry<"peers">, PeerS
       assertFitsGateway(spec, byGateway.get(spec.via) ?? []);
     },
     replaces: (before, after) =>
-      before.network !== after.network || before.via !== after.via || before.publicKey !== after.publicKey,
+      before.network !== after.network ||
+      before.via !== after.via ||
+      before.publicKey !== after.publicKey ||
+      before.ipv6 !== after.ipv6,
     put: (spec, before) => (before ? peers.redeclare(spec) : peers.declare([spec])),
     createAll: (specs, beforeWrite) => peers.declare(specs, beforeWrite),
     remove: ({ name }) => peers.undeclare(name),

@@ -23,7 +23,15 @@ export const wireguardPeerSpec = z.strictObject({
   labels: z.record(text, text).exactOptional(),
   expires: expires.exactOptional(),
   endpoint: endpoint.exactOptional(),
+  ipv6: z.boolean().exactOptional().describe("`false` for a machine without IPv6."),
 });
+
+const routes = z
+  .enum(["all", "own"])
+  .exactOptional()
+  .describe(
+    "The file lists all ranges that the peer reaches, or only its own network, which lets it run beside another file.",
+  );
 
 const unconfirmed = z.string().exactOptional().describe("Why the gateway does not have the change yet.");
 
@@ -35,6 +43,7 @@ const peer = wireguardPeerSpec
         gatewayKey: z.string(),
         endpoint: z.string(),
         allowed: z.array(z.string()),
+        routes,
         dns: z.string().exactOptional(),
       })
       .describe("The settings of the file that was last issued."),
@@ -74,7 +83,7 @@ export function peerOperations(directory: PeerBackend): readonly Operation[] {
       path,
       summary:
         "Adds a WireGuard peer. Without `via`, the server chooses the gateway if there is an obvious one.",
-      body: wireguardPeerSpec.extend({ via: wireguardPeerSpec.shape.via.exactOptional() }),
+      body: wireguardPeerSpec.extend({ via: wireguardPeerSpec.shape.via.exactOptional(), routes }),
       answers: { 201: { description: "The peer.", schema: peer } },
       handle: async (call, { body }) => json(call, await (await directory()).add(body), {}, 201),
     }),
@@ -93,6 +102,7 @@ export function peerOperations(directory: PeerBackend): readonly Operation[] {
           .boolean()
           .exactOptional()
           .describe("Brings `file` up to date, for a new copy of the peer's file."),
+        routes,
       }),
       answers: { 200: { description: "The peer.", schema: peer } },
       handle: async (call, { body }) => json(call, await (await directory()).update(call.rest, body)),

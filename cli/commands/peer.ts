@@ -8,6 +8,7 @@ import {
   type Confirmed,
   type PeerChange,
   type PeerDns,
+  type PeerRoutes,
   printPeerFile,
   type ShownPeer,
 } from "../../peers/index.ts";
@@ -20,6 +21,7 @@ import { table } from "../table.ts";
 
 interface FileOptions extends RemoteOptions {
   readonly dns: PeerDns;
+  readonly routes?: PeerRoutes;
   readonly qr?: boolean;
   readonly privateKeyFile?: string;
 }
@@ -34,6 +36,7 @@ interface SettingOptions extends RemoteOptions {
 interface AddOptions extends FileOptions, SettingOptions {
   readonly network: string;
   readonly via?: string;
+  readonly ipv6: boolean;
   readonly publicKey?: string;
 }
 
@@ -41,7 +44,7 @@ const peers = "/v1/heddle/peers";
 const expiryMaxMs = 100 * 365 * 24 * 3_600_000;
 
 export async function add(name: string, options: AddOptions): Promise<void> {
-  const { network, via, publicKey: own } = options;
+  const { network, via, routes, ipv6, publicKey: own } = options;
   checkFileOptions(options, own === undefined, "omit --public-key");
   const { publicKey, privateKey } =
     own === undefined ? newKeyPair() : { publicKey: valueOrFile("--public-key", own), privateKey: undefined };
@@ -53,6 +56,8 @@ export async function add(name: string, options: AddOptions): Promise<void> {
     ...settings,
     ...(expires && { expires }),
     ...(via !== undefined && { via }),
+    ...(routes && { routes }),
+    ...(!ipv6 && { ipv6 }),
   };
   const peer = await connect(options).json<Confirmed<ShownPeer>>("POST", peers, spec);
   const { addresses, endpoint } = peer.file;
@@ -82,7 +87,8 @@ export async function file(name: string, options: FileOptions): Promise<void> {
         `read ${options.privateKeyFile}: this is not the private key of peer ${name}; name another file`,
       );
   }
-  const change: PeerChange = { issuesFile: true };
+  const { routes } = options;
+  const change: PeerChange = { issuesFile: true, ...(routes && { routes }) };
   await printFile(await api.json<ShownPeer>("PUT", pathOf(name), change), options, privateKey, []);
 }
 
@@ -175,6 +181,11 @@ async function printFile(
     ...advice,
     ...(privateKey === undefined
       ? ["Replace YOUR_PRIVATE_KEY in the file with the peer's private key."]
+      : []),
+    ...(peer.file.routes === "own" && !options.routes
+      ? [
+          `The file lists only network ${peer.network} and its present service addresses, so that it runs beside the file of another network; \`heddle peer file ${peer.name} --routes all\` also covers later ones.`,
+        ]
       : []),
     ...(options.dns !== "none" && !peer.file.dns
       ? ["The file names no DNS server, because that needs an IPv4 pool."]

@@ -33,6 +33,7 @@ export function definePeer(program: Command): void {
       "node that is the peer's gateway (default: the only node with a public address, the only gateway, or the only node)",
     )
     .option("--endpoint <host[:port]>", endpointHelp)
+    .option("--no-ipv6", "give the peer no IPv6 address, for a machine on which IPv6 is switched off")
     .option("--public-key <key>", "the peer's own public key, or @FILE (default: create a key pair here)")
     .option(
       "--expires <time>",
@@ -97,6 +98,12 @@ function withFile(command: Command): Command {
       )
         .choices(["none", "resolved", "all"])
         .default("none"),
+    )
+    .addOption(
+      new Option(
+        "--routes <which>",
+        "all ranges that the peer reaches, or only its own network, so that the file runs beside another one (default for a new peer: own if another network had peers first, and this one is not open)",
+      ).choices(["all", "own"]),
     )
     .option("--qr", "print the file as a QR code for the apps of phones");
 }

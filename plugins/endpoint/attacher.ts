@@ -108,12 +108,12 @@ export class Attacher {
     // The file of a peer names its addresses, so it could not use a further one.
     const isFixed = request.origin.plugin === "peer" && addresses.length > 0;
     const kept = earlier?.map(({ ip }) => ip) ?? (isFixed ? addresses : undefined);
-    const families = kept && { families: kept.map(familyOf) };
+    const families = kept?.map(familyOf) ?? request.families;
     const leases = await this.#options.addresses.allocate({
       network,
       owner: ownerOf(request),
       addresses,
-      ...families,
+      ...(families && { families }),
     });
     return leases.map(({ ip, pool }) => ({ ip, pool }));
   }

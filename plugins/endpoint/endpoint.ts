@@ -8,7 +8,7 @@
  * `detaching` is not stored. After a crash such an entry is `attached` again if it still has its leases;
  * otherwise their absence identifies it.
  */
-import type { Cidr, Ip, Mac } from "../../base/addr/index.ts";
+import type { Cidr, Family, Ip, Mac } from "../../base/addr/index.ts";
 import type { AttachedEndpoint, DefaultRoute, PublishedPort } from "../../overlay/index.ts";
 
 /** Identifies an interface; unique on a node. */
@@ -67,6 +67,8 @@ export interface AttachRequest extends EndpointRef {
   readonly form: EndpointForm;
   /** Requested addresses, at most one per family; the others are chosen. */
   readonly addresses: readonly Ip[];
+  /** Default: all families of the network. */
+  readonly families?: readonly Family[];
   /** For network policies; Docker's are known only after the container has started. */
   readonly labels?: Readonly<Record<string, string>>;
   /** Further DNS names of the container in this network. */

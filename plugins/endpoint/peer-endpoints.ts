@@ -20,7 +20,7 @@ export function peerEndpoints(
   };
   return {
     list: () => new Map(service.list().filter(isPeer).map(entryOf)),
-    async attach({ id: containerId, name, network, labels, addresses = [] }) {
+    async attach({ id: containerId, name, network, labels, ipv6 = true, addresses = [] }) {
       const existing = service.get({ containerId, ifname });
       const attached = await service.attach({
         containerId,
@@ -30,6 +30,7 @@ export function peerEndpoints(
         form: { kind: "addresses" },
         // A repeated request must be the same, and the first one named no address.
         addresses: existing?.phase === "attached" ? existing.request.addresses : addresses,
+        ...(!ipv6 && { families: [4] }),
         labels,
         aliases: [name],
       });

@@ -1,7 +1,7 @@
 /** Machines behind NAT join a network with wg-quick and wireguard-go (test/lab/peer-fabric.ts). The tests build on each other. */
 import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
 import type { FabricStatus } from "../../api/index.ts";
 import { newKeyPair } from "../../overlay/index.ts";
 import { allApplied } from "../lab/barrier.ts";
@@ -16,6 +16,7 @@ import {
   reached,
   reaches,
   serve,
+  startTunnel,
   webPort,
 } from "../lab/peer-fabric.ts";
 import { PingStream } from "../lab/ping-stream.ts";
@@ -110,6 +111,45 @@ test("a peer has a name, resolves those of the fabric, and reaches service addre
   await reaches(laptop.place, [address], 80);
   const lookUp = (type: string) => far.place.run(["dig", "+short", "@169.254.1.1", "laptop", type]).trim();
   expect([lookUp("A"), lookUp("AAAA")]).toEqual(laptop.addresses);
+});
+
+test("one machine runs the files of two networks, and reaches the service addresses of both", async () => {
+  heddle(other, "network", "create", "blog", "--pool", "10.92.0.0/16", "fd92::/64");
+  const blog = await fabric.attach(other, "blog");
+  fabric.add("second", "blog");
+  const meta = { "heddle-virtual": "true", "heddle-virtual-ports": "80" };
+  await fabric.cluster.registered(other, { Name: "blog", Address: blog.ipv4, Port: webPort, Meta: meta });
+  const services = await Promise.all(
+    ["blog", "db"].map((name) => fabric.cluster.serviceAddress(other, name)),
+  );
+  expect(shown("second")?.outdated).toContain(`AllowedIPs lacks ${services[0]}/32`);
+  expect(fabric.peer("file", "second", "--routes", "all").stdout).toContain("240.72.0.0/16");
+  expect(fabric.peer("file", "second", "--routes", "own").stdout).toContain(`${services[0]}/32`);
+  fabric.peer("rm", "second");
+
+  const { link } = startTunnel(laptop.host, fabric.peer("add", "both", "--network", "blog").stdout);
+  onTestFinished(() => void laptop.host.run(["ip", "link", "delete", link]));
+  await reaches(laptop.place, [...blog.addresses, ...far.addresses]);
+  await reaches(laptop.place, services, 80);
+  fabric.peer("rm", "both");
+});
+
+test("a peer without IPv6 runs on a machine that has it switched off, and has no IPv6 record", async () => {
+  const { host, link } = fabric.add("plain", "demo");
+  host.run(["ip", "link", "delete", link]);
+  host.run(["sysctl", "-qw", "net.ipv6.conf.all.disable_ipv6=1", "net.ipv6.conf.default.disable_ipv6=1"]);
+  expect(() => startTunnel(host, fabric.peer("add", "dual", "--network", "demo").stdout)).toThrow(
+    /IPv6 is disabled|Permission denied/,
+  );
+  for (const name of ["plain", "dual"]) fabric.peer("rm", name);
+  const plain = fabric.connect(fabric.peer("add", "v4", "--network", "demo", "--no-ipv6").stdout, host);
+  await reaches(plain.place, [far.ipv4]);
+  const lookUp = (type: string) => far.place.run(["dig", "+short", "@169.254.1.1", "v4", type]).trim();
+  await expect.poll(() => [lookUp("A"), lookUp("AAAA")]).toEqual([plain.ipv4, ""]);
+  fabric.peer("update", "v4", "--label", "team=dev");
+  await allApplied(other);
+  expect([shown("v4")?.state, lookUp("A"), lookUp("AAAA")]).toEqual(["connected", plain.ipv4, ""]);
+  fabric.peer("rm", "v4");
 });
 
 test("whatever its AllowedIPs, a peer reaches no host, no other network and nothing outside", async () => {

@@ -70,6 +70,16 @@ export async function followContainers(
     copiesTraefikLabels: options.copiesTraefikLabels,
     isInternal: options.isInternal,
     onNetwork: dns.noteNetwork,
+    async onSeveralNetworks({ name, pid, attachments }) {
+      const ips = attachments.flatMap(({ network, addresses }) =>
+        options.isInternal(network) ? [] : addresses,
+      );
+      try {
+        await (await import("./reply-routes.ts")).addReplyRoutes(options.kernel, pid, ips);
+      } catch (error) {
+        log.warn({ error, container: name }, "docker: add the routes for replies to a container");
+      }
+    },
     onFacts: (facts) => {
       names.learn(facts);
       labels.learn(facts);

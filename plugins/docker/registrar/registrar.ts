@@ -41,6 +41,8 @@ export interface RegistrarOptions {
   readonly log: RegistrarLog;
   /** Called after each inspection of a running container. */
   readonly onFacts?: (facts: ContainerFacts) => void;
+  /** Awaited before a container with several networks is registered. Its pid is valid on this host. Must not throw. */
+  readonly onSeveralNetworks?: (facts: ContainerFacts) => Promise<void>;
   /** Called when a container joins a network, and without an ID when the engine is reached. */
   readonly onNetwork?: (id?: string) => void;
   readonly copiesTraefikLabels?: boolean;
@@ -232,6 +234,8 @@ export class Registrar {
     const { engine, networkOf, bridgeAddresses } = this.#options;
     const { signal } = this.#stopped;
     const facts = readFacts(await engine.inspect(id, signal), networkOf, this.#limits);
+    if (facts?.attachments[0] && endpointsOf(facts).length > 1 && markProcess(facts.pid, facts.id))
+      await this.#options.onSeveralNetworks?.(facts);
     if (!facts?.sharesNetworkOf || hops === 0)
       return facts && markHostOnly(facts, () => bridgeAddresses(signal));
     const next = await this.#read(facts.sharesNetworkOf, hops - 1);

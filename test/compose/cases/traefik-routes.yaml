@@ -14,10 +14,10 @@ services:
       traefik.http.routers.ping.service: noop@internal
       traefik.http.routers.ping.entrypoints: web
       traefik.http.services.dummy.loadbalancer.server.port: 9999
-  # Two services, and a choice between two networks.
+  # Two services, in a network that does not have the default route.
   shop:
     image: stand-in
-    networks: [default, rear]
+    networks: [back, default]
     hostname: localhost # Docker writes the addresses of a host name to /etc/hosts in any order.
     environment: { SERVICE_ID: 1, SERVICE_KEY: secret, SERVICE_CHECK_HTTP: ":1/" }
     labels:
@@ -69,7 +69,7 @@ services:
       traefik.http.routers.outside.entrypoints: web
       traefik.http.services.outside.loadbalancer.server.url: http://api.example.org/base
       traefik.http.services.outside.loadbalancer.server.preservepath: true
-networks: { rear: {} }
+networks: { back: {} }
 x-comparison:
   hosts: { proxy: 1, shop: 2, login: 2, git: 2, outside: 1 }
   requests: [http://shop.test/shop/cart, "http://git.test:2222/"]

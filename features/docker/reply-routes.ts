@@ -1,0 +1,42 @@
+/**
+ * Lets a container with several networks answer nodes and proxies at each of its addresses. Docker gives it one default
+ * route, and a node drops a source address that arrives on another veth. So each further interface gets a table and a rule,
+ * as with CNI (overlay/endpoint/routing.ts). A driver cannot ask Docker for rules, so they are added after the start.
+ *
+ * Applying it twice changes nothing. The routes end with their interface, and a rule without them has no effect.
+ */
+import { cidrPrefix, familyOf, hostCidr, type Ip, parseCidr } from "../../base/addr/index.ts";
+import { applyAll, type Kernel, type KernelOperation } from "../../kernel/index.ts";
+
+const mainTable = 254;
+const firstTable = 7200;
+/** rtm_protocol "boot": routes inside the container belong to the container. */
+const protocol = 3;
+
+export async function addReplyRoutes(kernel: Kernel, pid: number, ips: readonly Ip[]): Promise<void> {
+  const container = await kernel.inside(`/proc/${pid}/ns/net`);
+  try {
+    for (const ip of ips) await applyAll(container, await replyOperations(container, ip));
+  } finally {
+    container.close();
+  }
+}
+
+async function replyOperations(container: Kernel, ip: Ip): Promise<readonly KernelOperation[]> {
+  const family = familyOf(ip);
+  const link = (await container.addresses()).find((each) => each.ip === ip)?.linkIndex;
+  const [routes, rules] = [await container.routes({ family }), await container.rules(family)];
+  const own = routes.filter(({ table, linkIndex }) => table === mainTable && linkIndex === link);
+  // The driver's routes to the pools name the interface's gateway.
+  const via = own.find((route) => route.via !== undefined)?.via;
+  if (link === undefined || via === undefined || own.some(({ to }) => cidrPrefix(to) === 0)) return [];
+  const from = hostCidr(ip);
+  const known = rules.find((rule) => rule.from === from && rule.priority >= firstTable);
+  let table = known?.table ?? firstTable;
+  while (!known && [...routes, ...rules].some((each) => each.table === table)) table++;
+  const to = parseCidr(family === 4 ? "0.0.0.0/0" : "::/0");
+  return [
+    { op: "route.put", route: { type: "unicast", table, to, link, via, protocol } },
+    ...(known ? [] : [{ op: "rule.put", rule: { family, priority: table, from, table, protocol } } as const]),
+  ];
+}

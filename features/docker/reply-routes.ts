@@ -25,7 +25,8 @@ export async function addReplyRoutes(kernel: Kernel, pid: number, ips: readonly 
 async function replyOperations(container: Kernel, ip: Ip): Promise<readonly KernelOperation[]> {
   const family = familyOf(ip);
   const link = (await container.addresses()).find((each) => each.ip === ip)?.linkIndex;
-  const [routes, rules] = [await container.routes({ family }), await container.rules(family)];
+  const routes = await container.routes({ family });
+  const rules = await container.rules(family);
   const own = routes.filter(({ table, linkIndex }) => table === mainTable && linkIndex === link);
   // The driver's routes to the pools name the interface's gateway.
   const via = own.find((route) => route.via !== undefined)?.via;

@@ -2,7 +2,6 @@
 import { existsSync } from "node:fs";
 import type { Host } from "../lab/host.ts";
 import { programs } from "../lab/programs.ts";
-import type { ComposeCase } from "./compose-case.ts";
 import type { Project, Service } from "./project.ts";
 
 const { traefik } = programs("traefik");
@@ -91,7 +90,7 @@ export function traefikAcrossHosts({ networks: _, ports: __, command, ...service
 export async function observeTraefik(
   host: Host,
   client: Host,
-  { project, requests }: ComposeCase,
+  { project, requests }: { readonly project: Project; readonly requests: readonly string[] },
   withLabels: (text: string) => string,
 ): Promise<Map<string, string>> {
   const curl = async (...words: readonly string[]) =>

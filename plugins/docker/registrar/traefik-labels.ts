@@ -51,7 +51,8 @@ export function isRouted(facts: Labelled): boolean {
 
 /** Returns the protocols for which Traefik makes services. HTTP is among them unless the labels are only for others. */
 export function sectionsOf(facts: Labelled): readonly Section[] {
-  const [http, ...others] = [sectionOf(facts, "http"), sectionOf(facts, "tcp"), sectionOf(facts, "udp")];
+  const http = sectionOf(facts, "http");
+  const others = [sectionOf(facts, "tcp"), sectionOf(facts, "udp")];
   const isUsed = ({ routers, services }: Section) => routers.length + services.length > 0;
   const hasHttp = isUsed(http) || objectsOf(facts, "http.middlewares").length > 0 || !others.some(isUsed);
   return [...(hasHttp ? [http] : []), ...others.filter(isUsed)];

@@ -207,7 +207,7 @@ const plan: Plan = {
     [5, "test/e2e/pools.test.ts"],
     [120, "test/e2e/production-fabric.test.ts"],
     [7, "test/e2e/queries.test.ts"],
-    [41, "test/e2e/registrar.test.ts"],
+    [70, "test/e2e/registrar.test.ts"],
     [16, "test/e2e/render.test.ts"],
     [3, "test/e2e/rights.test.ts"],
     [45, "test/e2e/servers.test.ts"],
@@ -323,7 +323,7 @@ const plan: Plan = {
     [13, "test/long/wait.test.ts"],
   ],
   share4: [
-    [40, "test/compose/traefik.test.ts"],
+    [100, "test/compose/traefik.test.ts"],
     [45, "overlay/policy/filter-under-load.test.ts", "timed"],
     [20, "store/movable-store.test.ts"],
     [58, "test/chaos/etcd-faults.test.ts"],

@@ -1,5 +1,9 @@
 /** `heddle up` on a machine whose server cannot have the store. The tests are steps, in order. */
+
+import { readdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { afterAll, expect, onTestFailed, test } from "vitest";
+import type { ServerList } from "../../api/index.ts";
 import { GrownFabric } from "../lab/grown-fabric.ts";
 import { Lab } from "../lab/lab.ts";
 
@@ -74,4 +78,20 @@ test("a server that was forgotten while it was off stops serving when it returns
   const removed = { state: "failed", summary: expect.stringContaining("is no longer a member of etcd") };
   await expect.poll(store, polling).toMatchObject(removed);
   await expect(fabric.api(learner).kvPut("removed", "1")).rejects.toThrow("no server is connected");
+}, 90_000);
+
+test("a node whose name differs from that of its host is one machine, which one command forgets", async () => {
+  const first = lab.addHost("first", 1);
+  const renamed = lab.addHost("renamed", 1);
+  await (await fabric.start(renamed, "--node", "before")).stop();
+  for (const name of readdirSync(renamed.dataDir))
+    if (!["node.json", "identity"].includes(name)) rmSync(join(renamed.dataDir, name), { recursive: true });
+  await fabric.grow([first, renamed]);
+  const names = async () =>
+    (await fabric.api(first).json<ServerList>("GET", "/v1/heddle/servers")).servers.map(({ name }) => name);
+  await expect.poll(names, polling).toEqual(["before", "first"]);
+  await fabric.kill(renamed);
+  await expect.poll(() => first.tryRun(first.heddle("forget", "before")).status, polling).toBe(0);
+  expect(await names()).toEqual(["first"]);
+  expect(first.run(first.heddle("node", "ls"))).not.toContain("before");
 }, 90_000);

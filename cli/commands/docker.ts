@@ -4,15 +4,20 @@
  */
 
 import { join, resolve } from "node:path";
+import { systemClock } from "../../base/clock/index.ts";
 import { printable } from "../../base/files/index.ts";
+import { someOf } from "../../base/text/index.ts";
 import { dockerSocket } from "../../daemon/index.ts";
 import {
   type DnsChange,
+  EngineClient,
   engineConfigPath,
   engineResolver,
+  engineSocket,
   findEngine,
   installDocker,
   installEngineDns,
+  lanFix,
   uninstallDocker,
   uninstallEngineDns,
 } from "../../plugins/index.ts";
@@ -43,7 +48,12 @@ export async function install(options: DockerOptions): Promise<void> {
     const others = after.slice(1).join(" ");
     if (kind === "write" && others)
       advise(
-        `containers will ask ${others} only while Heddle does not answer; if those servers have names of their own, give them to the agent with --upstream`,
+        `${others} stay in the list, and Alpine on the default bridge asks all servers at once, so it can miss the fabric's names; give them to the agent with --upstream, and remove them from the file`,
+      );
+    const lans = engine ? await lanNetworks(engineSocket(engine)) : [];
+    if (lans.length > 0)
+      advise(
+        `containers of the macvlan or ipvlan networks ${someOf(lans)} cannot reach Heddle, and will lose outside names; ${lanFix}`,
       );
     if (dryRun) advise("this was a dry run, which changed nothing");
     else if (engine && (kind === "write" || engineResolver(engine) === "pending"))
@@ -68,6 +78,14 @@ export function undoEngineDns({
   return undo(undefined, { runDir: resolve(runDir), dryRun }).map(
     (change) => `restore ${change.path}: ${described(change).change}`,
   );
+}
+
+/** The status names the containers later, so an engine that does not answer is no error here. */
+async function lanNetworks(socketPath: string): Promise<readonly string[]> {
+  const client = new EngineClient({ socketPath, clock: systemClock });
+  const networks = await client.listNetworks().catch(() => []);
+  client.close();
+  return networks.flatMap(({ lanName }) => lanName ?? []);
 }
 
 function undo(

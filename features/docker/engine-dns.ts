@@ -5,6 +5,7 @@ import { readJson, writeJson } from "../../daemon/agent/index.ts";
 import type { Teardown } from "../../daemon/process/index.ts";
 import {
   type ContainerFacts,
+  cutOffFromDns,
   EngineBridges,
   type EngineClient,
   otherResolvers,
@@ -20,6 +21,7 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
   const bridges = new EngineBridges(clock);
   bridges.chosenNames = (await readJson<readonly string[]>(journal, bridgesKey)) ?? [];
   let known = new Set<string>();
+  let lans = new Map<string, string>();
   const ending = new AbortController();
   const learner = new Runner({
     action: "read the names of Docker's bridges",
@@ -33,6 +35,7 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
         bridges.chosenNames = names;
         await writeJson(journal, bridgesKey, names);
       }
+      lans = new Map(networks.flatMap(({ id, lanName }) => (lanName ? [[id, lanName] as const] : [])));
       known = new Set(networks.map(({ id }) => id));
     },
   });
@@ -42,6 +45,7 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
   });
   /** Absent until the engine is reached, so that a host without Docker pays nothing. */
   let resolver: ReturnType<typeof watchResolver> | undefined;
+  const isServing = () => ["heddle", "pending"].includes(resolver?.() ?? "");
   return {
     bridges,
     /** Call it without an ID after each new connection to the engine. */
@@ -50,11 +54,16 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
       if (id === undefined || !known.has(id)) learner.request();
     },
     /** Returns the bridges whose containers ask Heddle, or will after the engine's restart. */
-    servedLinks: () => (["heddle", "pending"].includes(resolver?.() ?? "") ? bridges.list() : []),
+    servedLinks: () => (isServing() ? bridges.list() : []),
     rows(containers: readonly ContainerFacts[], spansHosts: (network: string) => boolean): ComponentStatus[] {
-      if (!containers.some(({ attachments }) => attachments.length > 0)) return [];
+      const cutOff = lans.size > 0 && isServing() ? cutOffFromDns(containers, lans) : undefined;
+      if (!cutOff && !containers.some(({ attachments }) => attachments.length > 0)) return [];
       const { finding, note } = otherResolvers(containers, resolver?.(), spansHosts);
-      if (finding) return problemRows("docker dns", [{ code: "docker-other-resolver", ...finding }]);
+      if (finding || cutOff)
+        return problemRows("docker dns", [
+          ...(finding ? [{ code: "docker-other-resolver" as const, ...finding }] : []),
+          ...(cutOff ? [{ code: "docker-dns-unreachable" as const, ...cutOff }] : []),
+        ]);
       return note ? [{ name: "docker dns", state: "ok", summary: note }] : [];
     },
   };

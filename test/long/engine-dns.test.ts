@@ -180,6 +180,39 @@ test("a separate network and Docker's bridges reach only each other's published 
   await expect.poll(reached, polling).toEqual([...direct, ...published]);
 });
 
+test("the command and the status name a macvlan network, and the fix returns outside names", async () => {
+  const lan = ["--subnet", "10.77.1.0/24", "--ip-range", "10.77.1.128/28"];
+  const gateway = h1.run(["ip", "route", "show", "default"]).split(" ")[2] ?? "";
+  first.docker(
+    "network",
+    "create",
+    "-d",
+    "macvlan",
+    "-o",
+    "parent=eth0",
+    "--gateway",
+    gateway,
+    ...lan,
+    "office",
+  );
+  const { stderr } = h1.tryRun(h1.heddle("docker", "install", "--dns", "--plugin-dir", first.specDir));
+  expect(stderr).toContain("networks office cannot reach Heddle");
+  const row = () => fabric.component(h1, "docker dns")?.summary ?? "";
+  run(first, "office", "camera");
+  await expect.poll(row, polling).toContain("camera in office");
+  first.docker("rm", "-f", "camera");
+  run(first, "office", "camera", "--dns", outsideDns);
+  await expect.poll(() => lookUp(first, "camera", "api.example.org"), polling).toEqual([outsideServer(1)[0]]);
+  expect(row()).not.toContain("camera");
+});
+
+test("the error for port 53 on all addresses names a form that works", () => {
+  const everywhere = ["run", "--rm", "--network", "front", "-p", "53:53/udp", image, "/bin/true"];
+  expect(first.tryDocker(...everywhere).stderr).toContain("HOST_ADDRESS:53:53");
+  run(first, "front", "hole", "-p", `${h1.address}:53:53/udp`, "-p", `${h1.address}:53:53/tcp`);
+  expect(lookUp(first, "client", "remote")).toHaveLength(1);
+});
+
 test("two projects in one network each find their own db, and the other one by its full name", async () => {
   const [shop, blog] = ["shop", "blog"].map((project) => {
     run(first, "back", `${project}-app-1`, ...ofCompose(project, "app"));

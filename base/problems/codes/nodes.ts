@@ -99,6 +99,8 @@ export const nodeProblems = {
   "docker-containers-waiting": {},
   /** Containers in Heddle's networks use another resolver. */
   "docker-other-resolver": { isForDoctor: true },
+  /** Containers of macvlan or ipvlan networks cannot reach Heddle, which is the name server of their engine. */
+  "docker-dns-unreachable": { isForDoctor: true },
   /** A watch of Kubernetes, or the work that follows from it, fails. */
   "kubernetes-failing": {},
   /** Pods are closed until their policies or their labels are known. */

@@ -16,6 +16,7 @@ const portMapKey = "com.docker.network.portmap";
 const protocols: Readonly<Record<number, PublishedPort["protocol"]>> = { 6: "tcp", 17: "udp", 132: "sctp" };
 /** Maximum number of attempts to find a free port, when Docker requests any. */
 const anyPortTriesMax = 16;
+const dnsPort = 53;
 
 /** @throws DOCKER_PORT_INVALID */
 export function bindingsIn(options: Readonly<Record<string, unknown>>): readonly PortBinding[] {
@@ -77,9 +78,13 @@ async function choose(
   for (let port = HostPort; port !== 0 && port <= Math.max(HostPort, HostPortEnd); port++) {
     if (isFree(port) && (await probe(requested.protocol, requested.hostIp, port)) !== undefined) return port;
   }
+  const cause =
+    HostPort === dnsPort && requested.hostIp === undefined
+      ? "Heddle's DNS has that port at 169.254.1.1; name an address of the host, as in HOST_ADDRESS:53:53"
+      : "the port is already allocated by another container or program on this host; choose another";
   throw new FabricError(
     "DOCKER_PORT_TAKEN",
-    `publish ${requested.protocol} port ${HostPort === 0 ? "of any number" : HostPort}: the port is already allocated by another container or program on this host; choose another`,
+    `publish ${requested.protocol} port ${HostPort === 0 ? "of any number" : HostPort}: ${cause}`,
     { details: { port: HostPort, protocol: requested.protocol } },
   );
 }

@@ -33,7 +33,15 @@ export function withServers(text: string, path: string, servers: readonly string
   const fitting = edits.find(
     (edit) => edit.split('"dns"').length <= 2 && isDeepStrictEqual(parseJson(withoutMark(edit)), intended),
   );
-  return fitting ?? `${JSON.stringify(intended, undefined, 2)}\n`;
+  if (fitting !== undefined) return fitting;
+  const { dns: __, ...exact } = JSON.parse(withoutMark(text).trim() || "{}", keepDigits) as Settings;
+  return `${JSON.stringify({ ...(servers.length > 0 && { dns: servers }), ...exact }, undefined, 2)}\n`;
+}
+
+/** Limits such as `default-ulimits` have 64 bits, which a number would round. */
+function keepDigits(_: string, value: unknown, context?: { readonly source?: string }): unknown {
+  const { rawJSON } = JSON as JSON & { rawJSON(text: string): unknown };
+  return typeof value === "number" && context?.source ? rawJSON(context.source) : value;
 }
 
 function settingsIn(text: string, path: string): Settings {

@@ -38,6 +38,13 @@ export function engineConfigPath(engine: EngineProcess | undefined): string {
   return (engine && flagOf(engine, "--config-file")) ?? defaultConfigPath;
 }
 
+export function engineSocket(engine: EngineProcess): string {
+  const named = engine.arguments
+    .map((word) => /^(?:--host=|-H=?)?unix:\/\/(\/.+)/.exec(word)?.[1])
+    .find(Boolean);
+  return named ?? "/run/docker.sock";
+}
+
 /** The file that records Heddle's change of the configuration. */
 export function recordPath(configPath: string): string {
   return `${configPath}.heddle`;

@@ -50,6 +50,15 @@ test.each([
   expect([text(), readdirSync(directory)]).toEqual([before, ["daemon.json"]]);
 });
 
+test("a rewrite of the whole file keeps all digits of a number", () => {
+  writeFileSync(path, '{"dns": null, "default-ulimits": {"memlock": {"Hard": 9223372036854775807}}}');
+  install();
+  expect([serversIn(text(), path), text()]).toEqual([
+    ["169.254.1.1"],
+    expect.stringContaining("9223372036854775807"),
+  ]);
+});
+
 test("the undo keeps what the user has changed since", () => {
   writeFileSync(path, '{\n  "debug": true\n}\n');
   install();

@@ -44,3 +44,21 @@ export function otherResolvers(
     ...(rest.length > 0 && { note: `with another resolver than Heddle: ${named(rest)}` }),
   };
 }
+
+/** The cure for containers of macvlan and ipvlan networks, which cannot reach Heddle on their own host. */
+export const lanFix = "start them with `--dns` and the name server of their LAN (`dns:` in Compose)";
+
+/** Finds the containers that have only such networks, and Heddle as their name server. `lans` has their names by id. */
+export function cutOffFromDns(
+  containers: readonly Pick<ContainerFacts, "name" | "dns" | "networkIds">[],
+  lans: ReadonlyMap<string, string>,
+): OtherResolvers["finding"] {
+  const names = containers.flatMap(({ name, dns, networkIds = [] }) =>
+    !dns && networkIds[0] && networkIds.every((id) => lans.has(id))
+      ? `${name} in ${lans.get(networkIds[0])}`
+      : [],
+  );
+  if (names.length === 0) return undefined;
+  const summary = `containers of macvlan or ipvlan networks cannot reach Heddle, the engine's name server (${someOf(names.sort())})`;
+  return { summary, fix: lanFix };
+}

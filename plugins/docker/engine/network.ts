@@ -5,6 +5,8 @@ import { type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 export interface EngineNetwork {
   readonly id: string;
   readonly driver: string;
+  /** Set for a network whose containers are on a LAN, and cannot reach their own host. */
+  readonly lanName?: string;
   readonly ipamDriver: string;
   /** Set for a network of Docker's bridge driver whose interface has a chosen name. */
   readonly bridgeName?: string;
@@ -19,6 +21,7 @@ const text = z
   .transform((value) => value ?? "");
 const networkSchema = z.object({
   Id: z.string().min(1),
+  Name: text,
   Driver: z.string(),
   Options: z.record(z.string(), z.string()).nullish().catch(null),
   IPAM: z.object({
@@ -49,6 +52,7 @@ export function parseNetwork(inspection: unknown): EngineNetwork | undefined {
     driver,
     ipamDriver: IPAM.Driver,
     ...(bridgeName && { bridgeName }),
+    ...(["macvlan", "ipvlan"].includes(driver) && { lanName: parsed.data.Name }),
     endpoints: members.map(({ EndpointID }) => EndpointID),
     addresses: [...aside, ...own].map(withoutPrefix).filter(isIp).map(parseIp),
   };

@@ -64,6 +64,8 @@ export interface ContainerFacts {
   readonly attachments: readonly Attachment[];
   /** The endpoint ids in all its networks, including networks in which this node leases no address to it. */
   readonly endpointIds?: readonly string[];
+  /** The engine's ids of all its networks. */
+  readonly networkIds?: readonly string[];
   /** The agent has removed an interface. Docker does not know that, and still shows its addresses. */
   readonly isCutOff?: true;
 }
@@ -116,6 +118,7 @@ const inspectionSchema = z.object({
       .record(
         z.string(),
         z.object({
+          NetworkID: text,
           EndpointID: text,
           IPAddress: text,
           GlobalIPv6Address: text,
@@ -140,6 +143,9 @@ export function readFacts(
   const name = Name.replace(/^\//, "");
   const ofCompose = composeName(Config.Labels ?? {}) ?? "";
   const [, sharesNetworkOf] = /^container:(.+)/.exec(HostConfig.NetworkMode) ?? [];
+  const networkIds = Object.values(NetworkSettings.Networks ?? {}).flatMap(
+    ({ NetworkID }) => NetworkID || [],
+  );
   const status = State.Health?.Status;
   const output = State.Health?.Log?.at(-1)?.Output ?? "";
   const attachments = Object.entries(NetworkSettings.Networks ?? {}).flatMap(
@@ -184,6 +190,7 @@ export function readFacts(
     ...(sharesNetworkOf && { sharesNetworkOf }),
     ...(HostConfig.Dns?.length && { dns: HostConfig.Dns }),
     attachments,
+    ...(networkIds.length > 0 && { networkIds }),
     endpointIds: Object.values(NetworkSettings.Networks ?? {}).flatMap(({ EndpointID }) => EndpointID || []),
   };
 }

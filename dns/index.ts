@@ -33,6 +33,7 @@ export { dnsLimitDefaults } from "./limits.ts";
 export { MesosDirectory, type MesosDirectoryOptions } from "./mesos/index.ts";
 export type { FabricServer, NamingCatalog } from "./naming/index.ts";
 export type { DnsServerOptions, ForwardOptions, NamingOptions, TlsOptions } from "./options.ts";
+export type { DockerClient, Neighbours } from "./resolver/index.ts";
 export { type AnsweredAddress, type AnswerListener, ignoreAnswer, type LookupGuard } from "./serve/index.ts";
 export { type DnsServer, dnsServer } from "./server.ts";
 export { type DnsRecord, rcodeName, typeNumber } from "./wire/index.ts";

@@ -10,6 +10,7 @@ import { knownNamingSchemes, type NamingSchemeName } from "./known-naming-scheme
 import { type DnsLimits, dnsLimitDefaults } from "./limits.ts";
 import type { CertificateFiles, Endpoint } from "./listen/index.ts";
 import type { FabricServer, NamingScheme, TtlPolicy } from "./naming/index.ts";
+import type { Neighbours } from "./resolver/index.ts";
 import { type CookiePolicy, type LookupGuard, sipKeyBytes } from "./serve/index.ts";
 
 export interface ForwardOptions {
@@ -73,12 +74,8 @@ export interface DnsServerOptions {
   readonly forward?: ForwardOptions;
   /** Address pools of the fabric, whose reverse names this server answers. */
   readonly reversePools?: () => readonly Cidr[];
-  /**
-   * Returns the networks of a client that is a container; in them, it can use names without a domain. Default: none.
-   */
-  readonly networksOf?: (client: Ip) => readonly string[];
-  /** Returns the Compose project of a client. Default: none. */
-  readonly projectOf?: (client: Ip) => string | undefined;
+  /** The containers that a client can name without a domain. Default: none. */
+  readonly neighbours?: Neighbours;
   readonly ttl?: Partial<TtlPolicy>;
   readonly health?: Partial<HealthPolicy>;
   /** Naming schemes in addition to Consul's. Default: none. */
@@ -126,8 +123,7 @@ export interface SettledOptions {
     | (Required<Omit<ForwardOptions, WithoutDefault>> & Pick<ForwardOptions, WithoutDefault>)
     | undefined;
   readonly reversePools: () => readonly Cidr[];
-  readonly networksOf: (client: Ip) => readonly string[];
-  readonly projectOf: (client: Ip) => string | undefined;
+  readonly neighbours: Neighbours;
   readonly ttl: TtlPolicy;
   readonly health: HealthPolicy;
   readonly namingSchemes: readonly NamingScheme[];
@@ -194,8 +190,7 @@ export function settleOptions(options: DnsServerOptions): SettledOptions {
       ...options.forward,
     },
     reversePools: options.reversePools ?? (() => []),
-    networksOf: options.networksOf ?? (() => []),
-    projectOf: options.projectOf ?? (() => undefined),
+    neighbours: options.neighbours ?? { networksOf: () => [] },
     ttl,
     health,
     namingSchemes: schemes,

@@ -14,6 +14,7 @@ import {
   dataplanePart,
   descriptorsPart,
   dnsPart,
+  dottedNamesPart,
   hostWatchPart,
   httpPart,
   journalPart,
@@ -67,6 +68,7 @@ export const agentParts: readonly AgentPart[] = [
   // Its start finds the host's own ranges, so it precedes every part that adds a route.
   rangesPart,
   containerNamesPart,
+  dottedNamesPart,
   blocksPart,
   containersPart,
   policyPart,

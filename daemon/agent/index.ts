@@ -12,7 +12,7 @@ export type { RightsNow } from "./connection/rights-now.ts";
 export { ownServerPart, rightsPart } from "./connection/rights-part.ts";
 export { ServerAddresses } from "./connection/server-addresses.ts";
 export type { ContainerNames } from "./containers/container-names.ts";
-export { blocksPart, containerNamesPart } from "./containers/part.ts";
+export { blocksPart, containerNamesPart, dottedNamesPart } from "./containers/part.ts";
 export type { Dataplane } from "./dataplane/dataplane.ts";
 export type { FabricView } from "./dataplane/fabric-view.ts";
 export type { NodeFacts } from "./dataplane/hooks.ts";

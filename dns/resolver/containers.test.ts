@@ -10,9 +10,20 @@ const web6 = parseIp("fd00::5");
 const inShop = parseIp("10.1.0.9");
 const inBack = parseIp("10.2.0.9");
 const inBoth = parseIp("10.1.0.10");
+const ofDocker = parseIp("10.1.0.11");
+const dockerClient = {
+  networks: [
+    { name: "back", dockerName: "App.back" },
+    { name: "shop", dockerName: "app_default" },
+  ],
+  links: [{ alias: "www", name: "web" }],
+};
+const dottedNames = ["s3.example.org", "nas.home.arpa", "web.service.consul"];
 
-function setUp() {
-  const catalog = new MemoryCatalog();
+function setUp(catalog = new MemoryCatalog()) {
+  for (const name of dottedNames) catalog.setContainer(name, "shop", [web]);
+  catalog.setContainer("both", "shop", [web]);
+  catalog.setContainer("both", "back", [inBack]);
   catalog.setContainer("web", "shop", [web, web6]);
   catalog.setContainer("db", "back", [parseIp("10.2.0.5")]);
   catalog.setReverse(web, [{ kind: "container", name: "web.shop", datacenter: "dc1" }]);
@@ -20,10 +31,15 @@ function setUp() {
     [inShop, ["shop"]],
     [inBack, ["back"]],
     [inBoth, ["shop", "back"]],
+    [ofDocker, ["shop", "back"]],
   ]);
   const resolver = testResolver(catalog, {
     domains: ["consul", "heddle"],
-    networksOf: (client) => networks.get(client) ?? [],
+    neighbours: {
+      networksOf: (client) => networks.get(client) ?? [],
+      dockerClientAt: (client) => (client === ofDocker ? dockerClient : undefined),
+      hasDottedName: (network, name) => network === "shop" && dottedNames.includes(name),
+    },
   });
   return async (name: string, client?: Ip, type = "A") => {
     const result = await resolver.resolve({ name, type: typeNumber(type) ?? 0, class: 1 }, client);
@@ -92,5 +108,45 @@ describe("a container's short name", () => {
 
   test("is never cached, as the answer depends on the client", async () => {
     expect((await setUp()("web", inShop))?.dependsOn).toEqual([]);
+  });
+});
+
+describe("a name with a dot", () => {
+  test.each([...dottedNames, "S3.Example.org.shop"])("%s is answered in its network only", async (name) => {
+    const ask = setUp();
+    expect((await ask(name, inShop))?.shown).toEqual([web]);
+    expect((await ask(name, inBack))?.shown ?? []).toEqual([]);
+  });
+
+  test("hides the addresses of the outside name, but not its other records", async () => {
+    const ask = setUp();
+    for (const type of ["AAAA", "MX", "HTTPS"])
+      expect((await ask("s3.example.org", inShop, type))?.shown).toEqual([]);
+    expect(await ask("s3.example.org", inShop, "TXT")).toBeUndefined();
+  });
+
+  test("that no container has is foreign without a lookup in the catalog", async () => {
+    const catalog = new MemoryCatalog();
+    catalog.container = () => expect.unreachable();
+    expect(await setUp(catalog)("www.example.org", ofDocker)).toBeUndefined();
+  });
+});
+
+describe("a container of Docker", () => {
+  test.each(["web.app_default", "web.shop", "www", "www.app_default"])("finds %s", async (name) => {
+    expect((await setUp()(name, ofDocker))?.shown).toEqual([web]);
+  });
+
+  test("gets the containers of the first network that has the name", async () => {
+    const ask = setUp();
+    expect((await ask("both", ofDocker))?.shown).toEqual([inBack]);
+    expect((await ask("both.app.back", ofDocker))?.shown).toEqual([inBack]);
+    expect((await ask("both", inBoth))?.shown).toEqual([web, inBack]);
+  });
+
+  test("gets Docker's reverse name, which no cached response hides", async () => {
+    const ask = setUp();
+    expect((await ask("5.0.1.10.in-addr.arpa", ofDocker, "PTR"))?.shown).toEqual(["web.app_default"]);
+    expect((await ask("5.0.1.10.in-addr.arpa", inShop, "PTR"))?.dependsOn).toEqual([]);
   });
 });

@@ -25,6 +25,7 @@ import {
   type Question,
   rcodes,
 } from "../wire/index.ts";
+import { type Neighbours, neighbourAddresses } from "./neighbours.ts";
 import { reverseAnswers } from "./reverse-answers.ts";
 
 export interface ResolverOptions extends ConsulOptions, ChoicePolicy {
@@ -40,10 +41,7 @@ export interface ResolverOptions extends ConsulOptions, ChoicePolicy {
   readonly nameserverAddresses: () => readonly Ip[];
   /** Address pools of the fabric; this server is authoritative for their reverse names. */
   readonly reversePools: () => readonly Cidr[];
-  /** Returns the networks of a client; containers in them can be named without a domain. */
-  readonly networksOf: (client: Ip) => readonly string[];
-  /** Returns the Compose project of a client, whose own containers hide others of the same name. */
-  readonly projectOf?: (client: Ip) => string | undefined;
+  readonly neighbours: Neighbours;
   readonly ttl: TtlPolicy;
   readonly clock: Clock;
   readonly random: () => number;
@@ -96,6 +94,10 @@ export class Resolver {
     return this.#schemes.find((each) => each.domain === domain);
   }
 
+  isContainer(client: Ip): boolean {
+    return this.#options.neighbours.networksOf(client).length > 0;
+  }
+
   /**
    * Returns true for one of our names with a search domain appended, if the name itself exists. A client's search list
    * turns `web.service.consul` into `web.service.consul.corp.example`, and its neighbour `db` into `db.corp.example`.
@@ -116,9 +118,12 @@ export class Resolver {
   async #resolveAt(question: Question, origin: Origin): Promise<Resolution | undefined> {
     const labels = nameLabels(lowerName(question.name));
     const scheme = this.schemeOf(labels);
-    if (scheme) return this.#resolveBelow(scheme, question, labels, origin);
-    if (labels.at(-1) === "arpa") return this.#resolveReverse(question, labels);
-    return origin.client && this.#resolveNeighbour(question, labels, origin.client);
+    const own = scheme
+      ? await this.#resolveBelow(scheme, question, labels, origin)
+      : await this.#resolveReverse(question, labels, origin.client);
+    // An alias may also end in `.home.arpa`, or in one of our domains.
+    if (!origin.client || (own && own.rcode !== rcodes.NXDOMAIN)) return own;
+    return (await this.#resolveNeighbour(question, origin.client)) ?? own;
   }
 
   #resolveBelow(
@@ -154,32 +159,25 @@ export class Resolver {
     });
   }
 
-  /**
-   * Resolves `web` or `web.shop` for a container to a container of that name in a network that both share. If there is
-   * none, the name is treated as foreign, since another server may know it. The answer depends on the client, so it is
-   * never cached.
-   */
-  async #resolveNeighbour(
-    question: Question,
-    labels: readonly string[],
-    client: Ip,
-  ): Promise<Resolution | undefined> {
-    const { catalog, datacenter, networksOf, projectOf, ttl, domains } = this.#options;
-    const [name, network, ...more] = labels;
-    if (name === undefined || more.length > 0) return undefined;
-    const ips: Ip[] = [];
-    for (const each of networksOf(client).map((shared) => shared.toLowerCase()))
-      if (network === undefined || each === network)
-        ips.push(...(await catalog.container(name, each, datacenter, projectOf?.(client))));
+  /** The answer depends on the client, so it is never cached. */
+  async #resolveNeighbour(question: Question, client: Ip): Promise<Resolution | undefined> {
+    const { ttl, domains } = this.#options;
+    const name = lowerName(question.name);
+    const ips = await neighbourAddresses(this.#options, name, question, client);
     if (ips.length === 0) return undefined;
-    const soa = this.#soa(nameFromLabels(labels), domains[0]);
-    return answer(addressAnswers(question, ttl.nodeSeconds, ips), soa, []);
+    return answer(addressAnswers(question, ttl.nodeSeconds, ips), this.#soa(name, domains[0]), []);
   }
 
-  #resolveReverse(question: Question, labels: readonly string[]): Promise<Resolution | undefined> {
-    const { catalog, namingSchemes, domains, reversePools, ttl } = this.#options;
+  async #resolveReverse(
+    question: Question,
+    labels: readonly string[],
+    client?: Ip,
+  ): Promise<Resolution | undefined> {
+    if (labels.at(-1) !== "arpa") return undefined;
+    const { catalog, namingSchemes, domains, reversePools, ttl, neighbours } = this.#options;
     return reverseAnswers(question, labels, {
       catalog,
+      dockerClient: client && (await neighbours.dockerClientAt?.(client)),
       namingSchemes,
       pools: reversePools(),
       domain: domains[0],

@@ -16,9 +16,11 @@ import {
 import { type CatalogReader, changeKey, type ReverseTarget } from "../catalog/index.ts";
 import { answer, type NamingScheme, negative, type Resolution, record } from "../naming/index.ts";
 import { type DnsRecord, isPlainName, type Question, rcodes, typeNumbers } from "../wire/index.ts";
+import { type DockerClient, nameInDocker } from "./neighbours.ts";
 
 export interface ReverseFacts {
   readonly catalog: CatalogReader;
+  readonly dockerClient: DockerClient | undefined;
   readonly namingSchemes: readonly NamingScheme[];
   readonly pools: readonly Cidr[];
   /** Domain for the names of catalog entries. */
@@ -31,14 +33,19 @@ export interface ReverseFacts {
 export async function reverseAnswers(
   question: Question,
   labels: readonly string[],
-  { catalog, namingSchemes: schemes, pools, domain, ttlSeconds, soa }: ReverseFacts,
+  { catalog, dockerClient, namingSchemes: schemes, pools, domain, ttlSeconds, soa }: ReverseFacts,
 ): Promise<Resolution | undefined> {
   const ip = parseReverseName(labels);
   if (ip === undefined) return undefined;
-  const targets = (await catalog.reverse(ip)).map((target) => targetName(target, domain));
+  const owners = await catalog.reverse(ip);
+  const containers = owners.filter(({ kind }) => kind === "container");
+  const inDocker = containers.flatMap(({ name }) => nameInDocker(dockerClient, name) ?? []);
+  const targets = inDocker.length > 0 ? inDocker : owners.map((target) => targetName(target, domain));
   const reads = await Promise.all(schemes.flatMap((each) => each.pointers?.(labels, catalog) ?? []));
   const written = reads.filter(({ names }) => names.length > 0);
-  const dependsOn = [changeKey({ kind: "reverse", ip }), ...reads.flatMap((each) => each.dependsOn)];
+  const sources = [changeKey({ kind: "reverse", ip }), ...reads.flatMap((each) => each.dependsOn)];
+  // The name of a container depends on the client, so it is never cached.
+  const dependsOn = containers.length > 0 ? [] : sources;
   const names = new Set([...targets, ...written.flatMap((each) => each.names)]);
   const pool = pools.find((each) => cidrContains(each, ip));
   if (names.size === 0 && pool === undefined) return undefined;

@@ -247,7 +247,9 @@ export class Exchange {
     if (returned === "check") return this.#bare(request, rcodes.NXDOMAIN);
     if (!forwarder || !query.recursionDesired || !mayForward(client.ip)) {
       const text = "no recursion for this client: this server answers for its own domains";
-      return this.#bare(request, rcodes.REFUSED, [{ code: extendedErrors.Prohibited, text }]);
+      const isContainer = this.#options.resolver.isContainer(client.ip);
+      const denial = isContainer && (await this.#denySearched(request, question, ignoreAnswer));
+      return denial || this.#bare(request, rcodes.REFUSED, [{ code: extendedErrors.Prohibited, text }]);
     }
     if (returned) {
       const text = "a forwarding loop: this question was forwarded to this server";

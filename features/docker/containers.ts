@@ -20,6 +20,7 @@ import {
   endpointRef,
   Registrar,
 } from "../../plugins/index.ts";
+import type { differenceRows, Surroundings } from "./differences.ts";
 import type { EngineDns } from "./engine-dns.ts";
 
 const problemsInRowMax = 3;
@@ -39,6 +40,8 @@ export interface ContainersOptions {
   readonly dns: EngineDns;
   /** Returns true if other nodes have addresses of the network. */
   readonly spansHosts: (network: string) => boolean;
+  readonly published: Surroundings["published"];
+  readonly elsewhere: Surroundings["elsewhere"];
   readonly isInternal: (network: string) => boolean;
   readonly copiesTraefikLabels: boolean;
   readonly log: Log;
@@ -50,6 +53,11 @@ export async function followContainers(
   teardown: Teardown,
 ): Promise<() => readonly ComponentStatus[]> {
   const { engine, node, nodeAddress, registry, ipam, cutOff, clock, labels, names, dns, log } = options;
+  /** Loaded with the first container. */
+  let differences: typeof differenceRows | undefined;
+  const loadDifferences = async () => {
+    differences ??= (await import("./differences.ts")).differenceRows;
+  };
   const registrar = new Registrar({
     engine,
     registry: {
@@ -83,6 +91,9 @@ export async function followContainers(
     onFacts: (facts) => {
       names.learn(facts);
       labels.learn(facts);
+      loadDifferences().catch((error: unknown) =>
+        log.warn({ error }, "docker: load the notes on differences"),
+      );
     },
     log: (level, message, details) => log[level](details, `docker: ${message}`),
   });
@@ -92,7 +103,11 @@ export async function followContainers(
     cutOff.onAdded(({ containerId }) => registrar.noteCutOff(containerId)),
   );
   await registrar.start();
-  return () => [containersComponent(registrar), ...dns.rows(registrar.containers(), options.spansHosts)];
+  return () => [
+    containersComponent(registrar),
+    ...dns.rows(registrar.containers(), options.spansHosts),
+    ...(differences?.(registrar.containers(), options) ?? []),
+  ];
 }
 
 function containersComponent(registrar: Registrar): ComponentStatus {

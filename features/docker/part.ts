@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import {
   agentPart,
+  catalogPart,
   connectionPart,
   containerNamesPart,
   dataplanePart,
@@ -40,8 +41,9 @@ export const registrarPart = agentPart({
     registrations: registrationsPart,
     dataplane: dataplanePart,
     names: containerNamesPart,
+    catalog: catalogPart,
   },
-  async open({ options, kernel, clock, log, teardown }, needed) {
+  async open({ options, kernel, clock, log, teardown, parts }, needed) {
     const { node, underlay, facts, engine, registrations, dataplane, names } = needed;
     const { labels, dns } = facts;
     if (!engine || !dns) return {};
@@ -64,6 +66,14 @@ export const registrarPart = agentPart({
             .some(
               ([name, prefixes]) => name !== node.name && prefixes.some((each) => each.network === network),
             ),
+        published: () => parts.hooks.flatMap((part) => part.published?.() ?? []),
+        elsewhere(name, network, project) {
+          const found = needed.catalog.container(name, network.toLowerCase(), options.datacenter, project);
+          if (!(found instanceof Promise)) return found.filter((ip) => !dataplane.ipam.leaseAt(ip));
+          // The next status has the answer, and the row `server` reports a failure.
+          found.catch(() => undefined);
+          return [];
+        },
         isInternal: (network) => dataplane.view.networks.get(network)?.policy === "internal",
         copiesTraefikLabels: options.dockerTags === "traefik",
         log,

@@ -1,6 +1,6 @@
 /** Changes a project as docs/guides/compose.md tells its readers to, and in no other way. Pure. */
 import { type ComposeCase, mapValues } from "./compose-case.ts";
-import type { Network, Project } from "./project.ts";
+import type { Network, Project, Service } from "./project.ts";
 import { isProxy, traefikAcrossHosts } from "./traefik.ts";
 
 /** The body of a request that creates a network in Heddle. */
@@ -9,6 +9,7 @@ export interface FabricNetwork {
   readonly pools: readonly { readonly cidr: string; readonly gateway?: string }[];
   readonly policy: "internal" | "isolated";
   readonly masquerade: boolean;
+  readonly separate: boolean;
 }
 
 /** Returns Heddle's network for each key of the file's `networks`. `nextNumber` numbers the pools that the file leaves open. */
@@ -33,6 +34,7 @@ export function fabricNetworks(
       ],
       policy: internal ? "internal" : "isolated",
       masquerade: !internal,
+      separate: true,
     };
   });
 }
@@ -45,11 +47,17 @@ export function acrossHosts(project: Project, inFabric: Readonly<Record<string, 
   });
   return {
     ...project,
-    services: mapValues(project.services, (each) => (isProxy(each) ? traefikAcrossHosts(each) : each)),
+    services: mapValues(project.services, (each) =>
+      isProxy(each) ? traefikAcrossHosts(each) : withExternalLinks(each),
+    ),
     networks: mapValues(project.networks, (network, key) =>
       inFabric[key] && !network.external ? withDriver(network, inFabric[key]) : network,
     ),
   };
+}
+
+function withExternalLinks({ links = [], external_links = [], ...service }: Service): Service {
+  return { ...service, external_links: [...new Set([...external_links, ...links])] };
 }
 
 /** Returns the indexes of the hosts that run a service. Services that share a network stack run together. */

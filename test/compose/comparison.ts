@@ -44,7 +44,11 @@ export class Comparison {
 
   async start(): Promise<void> {
     const { lab, fabric } = this.#fabric;
-    this.#outside = await OutsideNames.start(lab, [`address=/example.test/${outsideServer(3)[0]}`]);
+    this.#outside = await OutsideNames.start(lab, [
+      `address=/example.test/${outsideServer(3)[0]}`,
+      "txt-record=s3.example.test,outside",
+      "mx-host=s3.example.test",
+    ]);
     await fabric.startServer();
     const agents = this.#engines.map(({ host, socketPath, pluginDir }) => {
       const docker = ["--docker", socketPath, "--docker-plugin-dir", pluginDir, "--docker-tags", "traefik"];
@@ -154,6 +158,8 @@ function judge(given: ComposeCase, plain: Observed, heddle: Observed, status: re
   const differences = [
     ...sentences
       .filter((each) => answer(plain, each) !== answer(heddle, each))
+      // In an internal network, Heddle denies some names for which Docker has only a failure.
+      .filter((each) => answer(plain, each) !== "failure" || answer(heddle, each) !== "nothing")
       .map((each) => `${each}: ${answer(plain, each)} on Docker, but ${answer(heddle, each)} on Heddle`),
     ...[...heddle.sentOutside]
       .filter((name) => !plain.sentOutside.has(name))

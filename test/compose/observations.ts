@@ -23,6 +23,8 @@ export interface Surroundings {
 /** A question of `stand-in.c`, by the words that describe it. */
 type Questions = readonly (readonly [words: string, question: string])[];
 
+const recordTypes = { MX: 15, TXT: 16 };
+
 export async function observe(
   given: ComposeCase,
   deployment: Deployment,
@@ -53,9 +55,7 @@ export async function observe(
       questions.map(([, question]) => question),
     );
     for (const [words, question] of questions) {
-      const answer = withLabels(answers.get(question) ?? "");
-      const isList = question.startsWith("name/");
-      seen.set(sentence(words), isList ? [...new Set(answer.split(" "))].toSorted().join(" ") : answer);
+      seen.set(sentence(words), normalised(question, withLabels(answers.get(question) ?? "")));
     }
   };
   const lookups = lookupsOf(given, containers);
@@ -76,7 +76,11 @@ export async function observe(
       ...libraries.map((library) =>
         record([...inside, `/${library}`], lookups, (words) => `${label} resolves ${words} with ${library}`),
       ),
-      record([...inside, "/musl"], calls, (words) => `${label} reaches ${words}`),
+      record(
+        [...inside, "/musl"],
+        [...calls, ...callsAtGateway(given, serviceOf(container))],
+        (words) => `${label} reaches ${words}`,
+      ),
       record(
         [...outsider.enter, program],
         callsAt(engine.host.address),
@@ -92,6 +96,13 @@ export async function observe(
     for (const [sentence, answer] of await observeTraefik(proxy.engine.host, outsider, given, withLabels))
       seen.set(sentence, answer);
   return seen;
+}
+
+function normalised(question: string, answer: string): string {
+  if (question.startsWith("name/")) return [...new Set(answer.split(" "))].toSorted().join(" ");
+  if (!question.startsWith("address/")) return answer;
+  // Where Docker has no reverse name, Heddle gives one of its own names.
+  return answer.endsWith(".consul") ? "nothing" : answer.toLowerCase();
 }
 
 /** Returns a function that replaces addresses and IDs in a text. */
@@ -116,13 +127,24 @@ function lookupsOf({ project, names }: ComposeCase, containers: readonly Running
   const ofServices = Object.entries(project.services).flatMap(([name, service]) =>
     isProxy(service) ? [] : namesOf(name, service),
   );
-  const plain = new Set([...ofServices, ...names, "api.example.org", "missing"]);
+  const qualified = Object.entries(project.services).flatMap(([name, service]) =>
+    Object.keys(isProxy(service) ? {} : (service.networks ?? {})).map(
+      (key) => `${name}.${project.networks[key]?.name}`,
+    ),
+  );
+  const plain = new Set([...ofServices, ...qualified, ...names, "api.example.org", "missing"]);
   return [
     ...plain.values().map((name) => [name, `name/${name}`] as const),
+    ...names.flatMap((name) =>
+      Object.entries(recordTypes).map(
+        ([type, number]) => [`${type} of ${name}`, `record/${name}/${number}`] as const,
+      ),
+    ),
     ...containers.flatMap(
-      ({ label, name, shortId }): Questions => [
+      ({ label, name, shortId, addresses }): Questions => [
         [`the name of ${label}`, `name/${name}`],
         [`the ID of ${label}`, `name/${shortId}`],
+        ...addresses.entries().map(([words, ip]) => [`the address of ${words}`, `address/${ip}`] as const),
       ],
     ),
   ];
@@ -147,6 +169,19 @@ function callsOf({ project }: ComposeCase, containers: readonly RunningContainer
       [...addresses].map(([words, ip]) => [words, `tcp/${ip}/${ownPort(project, service)}`] as const),
     ),
   ];
+}
+
+/** Calls the published ports of all services by the names that `extra_hosts` gives to the host. */
+function callsAtGateway({ project }: ComposeCase, { extra_hosts = [] }: Service): Questions {
+  const ports = Object.values(project.services).flatMap((each) => (isProxy(each) ? [] : (each.ports ?? [])));
+  const fixed = ports.filter(({ published = "" }) => /^\d+$/.test(published));
+  return extra_hosts
+    .flatMap((entry) => /^(.+)[=:]host-gateway$/.exec(entry)?.[1] ?? [])
+    .flatMap((name) =>
+      fixed.map(
+        ({ published, protocol }) => [`${name}:${published}`, `${protocol}/${name}/${published}`] as const,
+      ),
+    );
 }
 
 /** A port that the engine chooses is called at the number that `docker port` shows. */

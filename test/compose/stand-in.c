@@ -4,11 +4,12 @@
  *   serve SERVICE PORT...   answers HTTP on each TCP port, and any datagram on each UDP port, with
  *                           "SERVICE at ADDRESS port PORT PATH", where the address is the one that was called
  *   ask QUESTION...         prints "QUESTION<tab>ANSWER" for each, in any order. A question is name/NAME,
- *                           address/IP, tcp/IP/PORT or udp/IP/PORT
+ *                           address/IP, record/NAME/TYPE, tcp/IP/PORT or udp/IP/PORT
  */
 #include <arpa/inet.h>
 #include <netdb.h>
 #include <pthread.h>
+#include <resolv.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,7 +18,7 @@
 #include <unistd.h>
 
 /* Docker 20.10 forwards at most 100 queries of a container at once, and a lookup makes two. */
-enum { workers = 48, text_max = 2048 };
+enum { workers = 12, text_max = 2048 };
 
 static const struct timeval timeout = {.tv_sec = 1};
 static const char *service;
@@ -59,9 +60,9 @@ static void listen_on(int port, int type, void *(*serve)(void *)) {
   pthread_create(&thread, NULL, serve, (void *)fd);
 }
 
-static struct addrinfo *numeric(const char *ip, const char *port, int type) {
-  struct addrinfo hints = {.ai_flags = AI_NUMERICHOST, .ai_socktype = type}, *found;
-  if (getaddrinfo(ip, port, &hints, &found) != 0) exit(2);
+static struct addrinfo *address_of(const char *host, const char *port, int type) {
+  struct addrinfo hints = {.ai_socktype = type}, *found;
+  if (getaddrinfo(host, port, &hints, &found) != 0) exit(2);
   return found;
 }
 
@@ -77,14 +78,19 @@ static void look_up(const char *name, char *answer) {
 }
 
 static void look_up_address(const char *ip, char *answer) {
-  struct addrinfo *at = numeric(ip, NULL, SOCK_STREAM);
+  struct addrinfo *at = address_of(ip, NULL, SOCK_STREAM);
   if (getnameinfo(at->ai_addr, at->ai_addrlen, answer, text_max, NULL, 0, NI_NAMEREQD)) strcpy(answer, "nothing");
+}
+
+static void count_records(const char *name, int type, char *answer) {
+  unsigned char reply[512];
+  sprintf(answer, "%d records", res_query(name, C_IN, type, reply, sizeof reply) > 7 ? reply[7] : 0);
 }
 
 /* A refusal counts as no answer, because packet filters differ in whether they send one. */
 static void call(const char *ip, const char *port, int type, char *answer) {
   static const char request[] = "GET / HTTP/1.0\r\n\r\n";
-  struct addrinfo *to = numeric(ip, port, type);
+  struct addrinfo *to = address_of(ip, port, type);
   char reply[text_max] = "";
   int fd = socket(to->ai_family, type, 0);
   setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
@@ -103,6 +109,7 @@ static void *answer_questions(void *unused) {
     sscanf(questions[i], "%7[^/]/%511[^/]/%7s", kind, subject, port);
     if (!strcmp(kind, "name")) look_up(subject, answer);
     else if (!strcmp(kind, "address")) look_up_address(subject, answer);
+    else if (!strcmp(kind, "record")) count_records(subject, atoi(port), answer);
     else call(subject, port, strcmp(kind, "udp") ? SOCK_STREAM : SOCK_DGRAM, answer);
     printf("%s\t%s\n", questions[i], answer);
   }

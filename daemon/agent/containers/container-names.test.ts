@@ -1,9 +1,10 @@
 import { describe, expect, it } from "vitest";
 import { type Ip, parseCidr, parseIp } from "../../../base/addr/index.ts";
-import { systemClock } from "../../../base/clock/index.ts";
+import { type Clock, systemClock } from "../../../base/clock/index.ts";
 import type { AddressLease } from "../../../ipam/index.ts";
 import { containerName } from "../../../plugins/index.ts";
 import { MemoryStore } from "../../../store/index.ts";
+import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { ContainerNames } from "./container-names.ts";
 
 const id = "3f2a90c1d2e4".padEnd(64, "7");
@@ -35,9 +36,13 @@ it.each([
 describe("ContainerNames", () => {
   const first = parseIp("10.9.0.2");
   const second = parseIp("10.9.0.3");
-  const inspected = (name: string, ip: Ip) => ({ id, name, attachments: [{ addresses: [ip] }] });
+  const inspected = (name: string, ip: Ip) => ({
+    id,
+    name,
+    attachments: [{ network: "shop", addresses: [ip] }],
+  });
 
-  async function node() {
+  async function node(clock: Clock = systemClock) {
     const journal = new MemoryStore({ clock: systemClock });
     const leases = new Map<Ip, AddressLease>();
     const lease = (ip: Ip, allocatedAtMs: number) =>
@@ -55,6 +60,9 @@ describe("ContainerNames", () => {
         journal,
         ipam: { leaseAt: (ip) => leases.get(ip), leases: () => [...leases.values()] },
         endpoints: { get: () => undefined },
+        clock,
+        followsEngine: true,
+        isInternal: (network) => network === "back",
         onFailure: (error) => expect.unreachable(String(error)),
       });
     return { journal, leases, lease, open };
@@ -77,6 +85,38 @@ describe("ContainerNames", () => {
     names.learn(inspected("web", first));
     lease(first, 2);
     expect(names.at(first)).toBeUndefined();
+  });
+
+  it("holds the queries of a starting container until it is inspected, for at most a second", async () => {
+    const clock = new ManualClock();
+    const { lease, open } = await node(clock);
+    const names = await open();
+    for (const ip of [first, second]) lease(ip, clock.wallMs());
+    const inTime = names.whenInspected(first);
+    const never = names.whenInspected(second);
+    names.learn(inspected("web", first));
+    expect((await inTime)?.name).toBe("web");
+    await clock.advance(1000);
+    expect(await never).toBeUndefined();
+    await clock.advance(15_000);
+    expect(await names.whenInspected(second)).toBeUndefined();
+  });
+
+  it("orders the networks of a container as Docker does", async () => {
+    const { lease, open } = await node();
+    lease(first, 1);
+    const names = await open();
+    const attachments = ["back", "front", "edge", "six"].map((network) => ({
+      network,
+      addresses: network === "six" ? [first, parseIp("fd00::2")] : [second],
+    }));
+    names.learn({ id, name: "web", attachments });
+    expect(names.inspectedAt(first)?.networks?.map(({ name }) => name)).toEqual([
+      "six",
+      "edge",
+      "front",
+      "back",
+    ]);
   });
 
   it("deletes the names of released addresses", async () => {

@@ -10,11 +10,16 @@
  */
 import type { Container, NamedLease } from "../../../api/index.ts";
 import type { Ip } from "../../../base/addr/index.ts";
+import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
+import { Listeners } from "../../../base/listeners/index.ts";
+import type { DockerClient } from "../../../dns/index.ts";
 import type { AddressLease, NodeIpam } from "../../../ipam/index.ts";
 import {
+  type Attachment,
   containerName,
   containerNameCharsMax,
   type EndpointService,
+  isDockerOwner,
   isNodeGateway,
 } from "../../../plugins/index.ts";
 import { composeLabels } from "../../../registry/index.ts";
@@ -22,11 +27,19 @@ import type { Store, Write } from "../../../store/index.ts";
 import { isNodeAddress } from "../dataplane/node-address.ts";
 
 const prefix = "docker-names/";
+/** Maximum wait of a query for the inspection of its container. */
+const inspectionWaitMs = 1000;
+/** A container whose address is older has been inspected, or the engine does not answer. */
+const startMaxMs = 15_000;
 
 export interface ContainerNamesOptions {
   readonly journal: Store;
   readonly ipam: Pick<NodeIpam, "leaseAt" | "leases">;
   readonly endpoints: Pick<EndpointService, "get">;
+  readonly clock: Clock;
+  /** False if no container is ever inspected. */
+  readonly followsEngine: boolean;
+  readonly isInternal: (network: string) => boolean;
   readonly onFailure: (error: unknown) => void;
 }
 
@@ -34,19 +47,22 @@ export interface InspectedContainer {
   readonly id: string;
   readonly name: string;
   readonly labels?: Readonly<Record<string, string>>;
-  readonly attachments: readonly { readonly addresses: readonly Ip[] }[];
+  readonly hasGateway?: true;
+  readonly attachments: readonly Pick<Attachment, "network" | "dockerNetwork" | "addresses" | "links">[];
 }
 
-interface DockerName {
+interface DockerName extends DockerClient {
   readonly id: string;
   readonly name: string;
-  readonly project?: string | undefined;
+  /** One of its networks, which may be a bridge of Docker, leads to the outside. */
+  readonly hasGateway?: true | undefined;
   readonly allocatedAtMs: number;
 }
 
 export class ContainerNames {
   readonly #options: ContainerNamesOptions;
   readonly #ofDocker: Map<Ip, DockerName>;
+  readonly #learned = new Listeners();
 
   static async open(options: ContainerNamesOptions): Promise<ContainerNames> {
     const { items } = await options.journal.range(prefix);
@@ -66,21 +82,32 @@ export class ContainerNames {
   at(ip: Ip): Container | undefined {
     const lease = this.#options.ipam.leaseAt(ip);
     if (!lease || isNodeGateway(lease.owner)) return undefined;
-    const known = this.#ofDocker.get(ip);
-    if (known?.allocatedAtMs === lease.allocatedAtMs)
-      return { id: known.id, name: known.name, runtime: "docker" };
+    const known = this.inspectedAt(ip);
+    if (known) return { id: known.id, name: known.name, runtime: "docker" };
     const request = this.#options.endpoints.get(lease.owner)?.request;
     return (
       request && { id: request.containerId, name: containerName(request), runtime: request.origin.plugin }
     );
   }
 
-  /** Returns the Compose project of a Docker container. */
-  projectAt(ip: Ip): string | undefined {
+  /** Returns what the inspection of a Docker container has shown. */
+  inspectedAt(ip: Ip): DockerName | undefined {
     const known = this.#ofDocker.get(ip);
-    return known?.allocatedAtMs === this.#options.ipam.leaseAt(ip)?.allocatedAtMs
-      ? known?.project
-      : undefined;
+    return known?.allocatedAtMs === this.#options.ipam.leaseAt(ip)?.allocatedAtMs ? known : undefined;
+  }
+
+  /** Like `inspectedAt`, but waits briefly for a container that has just started, whose first queries precede the inspection. */
+  async whenInspected(ip: Ip): Promise<DockerName | undefined> {
+    const { ipam, clock, followsEngine } = this.#options;
+    const lease = ipam.leaseAt(ip);
+    const isStarting =
+      lease && isDockerOwner(lease.owner) && clock.wallMs() - lease.allocatedAtMs < startMaxMs;
+    if (followsEngine && isStarting && !this.inspectedAt(ip)) {
+      const { promise, resolve } = Promise.withResolvers<void>();
+      const stop = this.#learned.add(() => this.inspectedAt(ip) && resolve());
+      await waitAtMost(clock, inspectionWaitMs, promise).finally(stop);
+    }
+    return this.inspectedAt(ip);
   }
 
   /** Returns all leases of this node with their holders. */
@@ -95,10 +122,12 @@ export class ContainerNames {
   }
 
   /** Records the name of a Docker container, also after a rename, and drops the names of released addresses. */
-  learn({ id, name, labels, attachments }: InspectedContainer): void {
-    const { ipam, journal, onFailure } = this.#options;
+  learn({ id, name, labels, hasGateway, attachments }: InspectedContainer): void {
+    const { ipam, journal, isInternal, onFailure } = this.#options;
     const writes: Write[] = [];
     const project = labels?.[composeLabels.project]?.slice(0, containerNameCharsMax);
+    const networks = inSearchOrder(attachments, isInternal);
+    const links = attachments.flatMap((each) => each.links ?? []);
     for (const ip of attachments.flatMap(({ addresses }) => addresses)) {
       const lease = ipam.leaseAt(ip);
       if (!lease) continue;
@@ -106,6 +135,9 @@ export class ContainerNames {
         id,
         name: name.slice(0, containerNameCharsMax),
         project,
+        networks,
+        links,
+        hasGateway,
         allocatedAtMs: lease.allocatedAtMs,
       };
       const text = JSON.stringify(entry);
@@ -114,6 +146,7 @@ export class ContainerNames {
       writes.push({ op: "put", key: prefix + ip, value: Buffer.from(text) });
     }
     if (writes.length === 0) return;
+    this.#learned.notify();
     const released = this.#ofDocker.keys().filter((ip) => !ipam.leaseAt(ip));
     // Twice as many as were added, so that the rest shrinks and a transaction stays small.
     for (const ip of [...released.take(2 * writes.length)]) {
@@ -122,4 +155,19 @@ export class ContainerNames {
     }
     journal.txn({ success: writes }).catch(onFailure);
   }
+}
+
+/** Docker puts internal networks last and those with IPv6 first, and otherwise orders them by name (libnetwork, Endpoint.Less). */
+function inSearchOrder(
+  attachments: InspectedContainer["attachments"],
+  isInternal: (network: string) => boolean,
+) {
+  const rank = ({ network, addresses }: (typeof attachments)[number]) =>
+    isInternal(network) ? 0 : -addresses.length;
+  return attachments
+    .toSorted(
+      (a, b) =>
+        rank(a) - rank(b) || ((a.dockerNetwork ?? a.network) < (b.dockerNetwork ?? b.network) ? -1 : 1),
+    )
+    .map(({ network, dockerNetwork = network }) => ({ name: network, dockerName: dockerNetwork }));
 }

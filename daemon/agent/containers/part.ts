@@ -8,6 +8,7 @@ import { dataplanePart } from "../dataplane/part.ts";
 import { journalPart } from "../node/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
 import { ContainerNames } from "./container-names.ts";
+import { DottedNames } from "./dotted-names.ts";
 
 export const containerNamesPart = agentPart({
   name: "container names",
@@ -17,9 +18,18 @@ export const containerNamesPart = agentPart({
     connection: connectionPart,
     dataplane: dataplanePart,
   },
-  async open({ log }, { journal, registrations, connection, dataplane: { ipam, endpoints } }) {
+  async open({ options, clock, log }, { journal, registrations, connection, dataplane }) {
+    const { ipam, endpoints } = dataplane;
     const onFailure = (error: unknown) => log.warn({ error }, "store the name of a container");
-    const names = await ContainerNames.open({ journal, ipam, endpoints, onFailure });
+    const names = await ContainerNames.open({
+      journal,
+      ipam,
+      endpoints,
+      clock,
+      followsEngine: options.docker !== undefined,
+      isInternal: (network) => dataplane.view.networks.get(network)?.policy === "internal",
+      onFailure,
+    });
     const load = () => import("./address-answers.ts");
     const all = () =>
       endpoints.list().flatMap((endpoint) => nameRecords(connection.client.node.name, endpoint));
@@ -37,6 +47,23 @@ export const containerNamesPart = agentPart({
         address: async (json) => JSON.stringify((await load()).answerAddress(json, ipam, names)),
         containers: async (json) => JSON.stringify((await load()).answerContainers(json, names)),
       },
+    };
+  },
+});
+
+export const dottedNamesPart = agentPart({
+  name: "dotted names",
+  needs: { registrations: registrationsPart, connection: connectionPart, dataplane: dataplanePart },
+  open({ clock, teardown }, { registrations, connection: { client }, dataplane: { endpoints } }) {
+    const dotted = new DottedNames((view) => client.subscribe(view), clock);
+    teardown.add("dotted names", () => dotted.close());
+    const follow = () => dotted.follow(new Set(endpoints.list().map(({ request }) => request.network)));
+    follow();
+    teardown.add("networks with dotted names", endpoints.onChange(follow));
+    const ofEndpoints = () => endpoints.list().flatMap((endpoint) => nameRecords(client.node.name, endpoint));
+    return {
+      value: dotted,
+      records: () => dotted.records([...registrations.state.services(), ...ofEndpoints()]),
     };
   },
 });

@@ -21,6 +21,7 @@ import {
   type LookupGuard,
   LoopWatch,
   type NameServer,
+  type Neighbours,
   type TlsOptions,
 } from "../../../dns/index.ts";
 import { gateway4 } from "../../../overlay/index.ts";
@@ -56,9 +57,9 @@ export interface DnsServiceOptions {
   readonly pools: () => readonly Cidr[];
   /** Applies network policies to the lookups of those clients, on both listeners. */
   readonly guard: LookupGuard | undefined;
-  /** Returns the networks of the client with this address. */
-  readonly networksOf: (client: Ip) => readonly string[];
-  readonly projectOf: (client: Ip) => string | undefined;
+  readonly neighbours: Neighbours;
+  /** Returns true for a container that has only internal networks, and therefore gets no outside names. */
+  readonly isConfined: (client: Ip) => boolean;
   /** Containers outside of the fabric, which may resolve other names on the containers' listener. */
   readonly guests: GuestClients | undefined;
   /** Returns the location of the clients in a subnet. */
@@ -150,8 +151,8 @@ export class DnsService {
       forwardZones,
       dnsTls,
       pools,
-      networksOf,
-      projectOf,
+      neighbours,
+      isConfined,
       whereIs,
       log,
     } = this.#options;
@@ -162,8 +163,7 @@ export class DnsService {
       datacenter,
       clock,
       reversePools: pools,
-      networksOf,
-      projectOf,
+      neighbours,
       whereIs,
       health: { panicThreshold: answers.panicThreshold },
       namingSchemes: answers.namingSchemes,
@@ -177,7 +177,7 @@ export class DnsService {
         allowed: (client) =>
           isLoopback(client) ||
           client === gateway4 ||
-          pools().some((pool) => cidrContains(pool, client)) ||
+          (pools().some((pool) => cidrContains(pool, client)) && !isConfined(client)) ||
           guests?.has(client) === true,
         ...(this.#options.guard && { guard: this.#options.guard }),
         zones: forwardZones,

@@ -1,4 +1,5 @@
 /** The parts for names: the agent's views of the catalog, and the DNS listeners that answer from them. */
+import type { Ip } from "../../../base/addr/index.ts";
 import { socketKeeper } from "../../../base/files/index.ts";
 import { DampedCatalog, dampingDefaults, dnsLimitDefaults } from "../../../dns/index.ts";
 import { containerNetworks } from "../../../plugins/index.ts";
@@ -9,7 +10,7 @@ import { connectionPart } from "../connection/part.ts";
 import type { RightsNow } from "../connection/rights-now.ts";
 import { rightsPart } from "../connection/rights-part.ts";
 import { hostsOfServers } from "../connection/server-connection.ts";
-import { containerNamesPart } from "../containers/part.ts";
+import { containerNamesPart, dottedNamesPart } from "../containers/part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
 import { nodePart, underlayPart } from "../node/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
@@ -69,14 +70,19 @@ export const dnsPart = agentPart({
     connection: connectionPart,
     dataplane: dataplanePart,
     containers: containerNamesPart,
+    dotted: dottedNamesPart,
     views: catalogPart,
     rights: rightsPart,
   },
-  async open(context, { node, underlay, connection, dataplane, containers, views, rights }) {
+  async open(context, { node, underlay, connection, dataplane, containers, dotted, views, rights }) {
     const { options, clock, log, teardown, parts } = context;
     const [guard] = parts.earlier("lookupGuard");
     const [guests] = parts.earlier("guests");
     const networksAt = containerNetworks(dataplane.endpoints);
+    const networksOf = (ip: Ip) => {
+      const lease = dataplane.ipam.leaseAt(ip);
+      return lease ? (networksAt(ip) ?? [lease.network]) : [];
+    };
     const { dns: listen, upstream, forwardZones, dnsTls, answers, datacenter } = options;
     const damping = { ...dampingDefaults, enabled: answers.flapDamping };
     const guarded = new GuardedCatalog(views, rights.own);
@@ -99,11 +105,16 @@ export const dnsPart = agentPart({
         pools: () => dataplane.view.pools,
         guard,
         guests,
-        networksOf: (ip) => {
-          const lease = dataplane.ipam.leaseAt(ip);
-          return lease ? (networksAt(ip) ?? [lease.network]) : [];
+        neighbours: {
+          networksOf,
+          dockerClientAt: (ip) => containers.whenInspected(ip),
+          hasDottedName: (network, name) => dotted.has(network, name),
         },
-        projectOf: (ip) => containers.projectAt(ip),
+        isConfined: (ip) => {
+          const networks = networksOf(ip);
+          const isInternal = (network: string) => dataplane.view.networks.get(network)?.policy === "internal";
+          return networks.length > 0 && networks.every(isInternal) && !containers.inspectedAt(ip)?.hasGateway;
+        },
         whereIs: (subnet) => locations.whereIs(subnet),
         log,
         forwardZones,

@@ -6,4 +6,5 @@ export type { FabricPlan } from "./fabric-plan.ts";
 export { installDocker, specPath, uninstallDocker } from "./install.ts";
 export { DockerJournal, type DockerJournalLimits, dockerJournalLimits } from "./journal.ts";
 export { endpointRef } from "./network-driver.ts";
+export { isDockerOwner } from "./owners.ts";
 export { type PluginServerLimits, pluginServerLimits } from "./plugin-server.ts";

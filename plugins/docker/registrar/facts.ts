@@ -35,6 +35,10 @@ export interface Attachment {
   readonly endpointId?: string;
   /** In lower case: the container's name, its aliases, its short id, and Compose's `PROJECT-SERVICE`. */
   readonly names: readonly string[];
+  /** Number of names beyond the limit. */
+  readonly omittedNames?: number;
+  /** The names by which only this container knows others, as with `--link`; in lower case. */
+  readonly links?: readonly { readonly alias: string; readonly name: string }[];
 }
 
 export interface ContainerFacts {
@@ -66,6 +70,12 @@ export interface ContainerFacts {
   readonly endpointIds?: readonly string[];
   /** The engine's ids of all its networks. */
   readonly networkIds?: readonly string[];
+  /** One of its networks, of any driver, has a gateway. */
+  readonly hasGateway?: true;
+  /** `extra_hosts` gives its own host a name. */
+  readonly hasHostGateway?: true;
+  /** Docker then forwards no name without a dot. */
+  readonly hasNdots?: true;
   /** The agent has removed an interface. Docker does not know that, and still shows its addresses. */
   readonly isCutOff?: true;
 }
@@ -108,7 +118,7 @@ const inspectionSchema = z.object({
     ExposedPorts: z.record(z.string(), z.unknown()).nullish().catch(null),
     StopSignal: z.string().nullish().catch(null),
   }),
-  HostConfig: z.object({ NetworkMode: text, Dns: texts }),
+  HostConfig: z.object({ NetworkMode: text, Dns: texts, DnsOptions: texts, ExtraHosts: texts }),
   NetworkSettings: z.object({
     Ports: z
       .record(z.string(), z.array(z.object({ HostIp: text, HostPort: text })).nullable())
@@ -122,6 +132,8 @@ const inspectionSchema = z.object({
           EndpointID: text,
           IPAddress: text,
           GlobalIPv6Address: text,
+          Gateway: text,
+          Links: texts,
           Aliases: texts,
           DNSNames: texts,
         }),
@@ -153,10 +165,11 @@ export function readFacts(
       const addresses = [joined.IPAddress, joined.GlobalIPv6Address].filter(isIp).map(parseIp);
       const network = addresses.map(networkOf).find((found) => found !== undefined);
       const names = new Set(
-        [name, ...(joined.Aliases ?? []), ...(joined.DNSNames ?? []), id.slice(0, 12), ofCompose].map(
-          (each) => each.toLowerCase(),
-        ),
+        [name, ...(joined.Aliases ?? []), ...(joined.DNSNames ?? []), id.slice(0, 12), ofCompose]
+          .filter(Boolean)
+          .map((each) => each.toLowerCase()),
       );
+      const links = (joined.Links ?? []).flatMap(linkOf).slice(0, limits.namesMax);
       return network === undefined
         ? []
         : [
@@ -165,7 +178,9 @@ export function readFacts(
               dockerNetwork,
               addresses,
               ...(joined.EndpointID !== "" && { endpointId: joined.EndpointID }),
-              names: [...names].filter(Boolean).slice(0, limits.namesMax),
+              names: [...names].slice(0, limits.namesMax),
+              ...(names.size > limits.namesMax && { omittedNames: names.size - limits.namesMax }),
+              ...(links.length > 0 && { links }),
             },
           ];
     },
@@ -191,6 +206,11 @@ export function readFacts(
     ...(HostConfig.Dns?.length && { dns: HostConfig.Dns }),
     attachments,
     ...(networkIds.length > 0 && { networkIds }),
+    ...(Object.values(NetworkSettings.Networks ?? {}).some(({ Gateway }) => Gateway !== "") && {
+      hasGateway: true,
+    }),
+    ...(HostConfig.ExtraHosts?.some((each) => each.endsWith(":host-gateway")) && { hasHostGateway: true }),
+    ...(HostConfig.DnsOptions?.some((each) => /^ndots:0*[1-9]/.test(each)) && { hasNdots: true }),
     endpointIds: Object.values(NetworkSettings.Networks ?? {}).flatMap(({ EndpointID }) => EndpointID || []),
   };
 }
@@ -227,6 +247,12 @@ function publishedPort(
 ): PublishedPort[] {
   const hostAddress = HostIp === "0.0.0.0" || HostIp === "::" ? "" : HostIp;
   return portOf(HostPort).map(({ number }) => ({ ...port, hostAddress, hostPort: number }));
+}
+
+/** Parses `NAME:ALIAS`. */
+function linkOf(link: string): NonNullable<Attachment["links"]> {
+  const [name, alias] = link.toLowerCase().split(":");
+  return name && alias && alias !== name ? [{ alias, name }] : [];
 }
 
 function environmentOf(variables: readonly string[]): Record<string, string> {

@@ -31,7 +31,7 @@ export interface RegistrarLimits extends FactLimits {
 export const registrarLimits: RegistrarLimits = {
   containersMax: 1024,
   servicesMax: 32,
-  namesMax: 16,
+  namesMax: 128,
   outputBytesMax: 4096,
   pendingMax: 4096,
   inspectionsMax: 4,

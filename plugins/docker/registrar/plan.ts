@@ -58,6 +58,11 @@ export function planContainer(container: ContainerFacts, options: PlanOptions): 
   const facts = inSharedNetwork(container);
   const given = readFields(facts.labels, facts.environment);
   const problems = given.unknown.map((name) => `${name} is unknown and ignored`);
+  for (const { network, omittedNames } of container.attachments)
+    if (omittedNames)
+      problems.push(
+        `it has ${omittedNames} more names in network ${network} than other hosts can know; remove aliases`,
+      );
   const services: Registration[] = [];
   const isForTraefik = options.copiesTraefikLabels === true && isRouted(facts);
   const fields = isForTraefik

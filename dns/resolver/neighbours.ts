@@ -1,0 +1,80 @@
+/**
+ * Finds the containers that a container means by a name without one of our domains, such as `db`, `db.shop` or
+ * `s3.example.org`. The rules are those of Docker's resolver (moby, libnetwork/sandbox.go, ResolveName), which applies them
+ * to the containers of its own host.
+ *
+ * Cost: a name with a dot is usually an outside name, so it reaches the catalog only if a container has it, or if it ends
+ * in the name of one of the client's networks.
+ */
+import type { Ip } from "../../base/addr/index.ts";
+import type { CatalogReader, MaybePromise } from "../catalog/index.ts";
+import { type Question, typeNumbers } from "../wire/index.ts";
+
+export interface DockerClient {
+  /** Its Compose project, whose containers hide others of the same name. */
+  readonly project?: string | undefined;
+  /** In the order in which Docker searches them. */
+  readonly networks?: readonly { readonly name: string; readonly dockerName: string }[];
+  /** The aliases of `--link`, in lower case. */
+  readonly links?: readonly { readonly alias: string; readonly name: string }[];
+}
+
+export interface Neighbours {
+  /** Returns the networks of a client; none unless it is a container. */
+  networksOf(client: Ip): readonly string[];
+  dockerClientAt?(client: Ip): MaybePromise<DockerClient | undefined>;
+  /** Returns true if a container of the network has this name with a dot. */
+  hasDottedName?(network: string, name: string): MaybePromise<boolean>;
+}
+
+interface Sources {
+  readonly neighbours: Neighbours;
+  readonly catalog: CatalogReader;
+  readonly datacenter: string;
+}
+
+/** An alias such as `example.org` hides the addresses of the outside name, but not its other records, such as TXT. */
+const { A, AAAA, ANY, HTTPS, MX, SVCB } = typeNumbers;
+const hiddenTypes: ReadonlySet<number> = new Set([A, AAAA, ANY, HTTPS, MX, SVCB]);
+
+/** Returns no address if the name is foreign. @param whole the question's name, in lower case */
+export async function neighbourAddresses(
+  { neighbours, catalog, datacenter }: Sources,
+  whole: string,
+  { type }: Question,
+  client: Ip,
+): Promise<readonly Ip[]> {
+  const own = neighbours.networksOf(client);
+  if (own.length === 0) return [];
+  const docker = await neighbours.dockerClientAt?.(client);
+  const ofDocker = docker?.networks ?? [];
+  const networks = [...new Set([...ofDocker.map(({ name }) => name), ...own])];
+
+  const search = async (asked: string, among: readonly string[]) => {
+    const name = docker?.links?.find(({ alias }) => alias === asked)?.name ?? asked;
+    const ips: Ip[] = [];
+    for (const network of among) {
+      if (name.includes(".") && !(await neighbours.hasDottedName?.(network, name))) continue;
+      ips.push(...(await catalog.container(name, network.toLowerCase(), datacenter, docker?.project)));
+      if (docker && ips.length > 0) break;
+    }
+    return ips;
+  };
+
+  const ips = !whole.includes(".") || hiddenTypes.has(type) ? await search(whole, networks) : [];
+  for (const network of networks) {
+    const dockerNames = ofDocker.filter(({ name }) => name === network).map(({ dockerName }) => dockerName);
+    for (const suffix of [network, ...dockerNames].map((each) => `.${each.toLowerCase()}`))
+      if (ips.length === 0 && whole.endsWith(suffix))
+        ips.push(...(await search(whole.slice(0, -suffix.length), [network])));
+  }
+  return ips;
+}
+
+/** Turns `web.shop` into Docker's reverse name, such as `web.shop_default`, if the client is in that network. */
+export function nameInDocker(client: DockerClient | undefined, nameAndNetwork: string): string | undefined {
+  const dot = nameAndNetwork.lastIndexOf(".");
+  const network = nameAndNetwork.slice(dot + 1).replaceAll("%2e", ".");
+  const shared = client?.networks?.find(({ name }) => name.toLowerCase() === network);
+  return shared && `${nameAndNetwork.slice(0, dot)}.${shared.dockerName}`;
+}

@@ -1,0 +1,58 @@
+# Names that only one container has, its resolver's settings, network modes, and ports in all forms.
+name: hosts
+services:
+  db:
+    image: stand-in
+    container_name: legacy-db
+    expose: ["5432", "6000-6001/udp"]
+    ports:
+      - "8080:80"
+      - "127.0.0.1:8081:81"
+      - "5353:53/udp"
+      - "9000-9001:90-91"
+      - { target: 82, published: "8082", mode: host }
+      - "83"
+      - "9100-9105:84"
+  linked:
+    image: stand-in
+    links: [db, "db:database"]
+    external_links: ["legacy-db:old", "legacy-db:old.example.test"]
+    extra_hosts: ["fixed=198.51.100.7", "six=2001:db8::7", "host.docker.internal:host-gateway"]
+  searching:
+    image: stand-in
+    dns_search: [example.test, example.org]
+    dns_opt: ["ndots:2", "timeout:1"]
+  resolver:
+    image: stand-in
+    dns: [10.77.1.1]
+  vpn:
+    image: stand-in
+    ports: ["8090:7008"]
+  behind:
+    image: stand-in
+    network_mode: service:vpn
+  alone:
+    image: stand-in
+    network_mode: none
+  monitor:
+    image: stand-in
+    network_mode: host
+x-comparison:
+  hosts: { db: 2, linked: 1, searching: 1, resolver: 1, vpn: 1, alone: 2, monitor: 1 }
+  differences:
+    - { id: own-dns, container: hosts-resolver-1, observations: "^resolver-1 resolves .*(db|old)" }
+    - {
+        id: ndots,
+        container: hosts-searching-1,
+        observations: "^searching-1 resolves (db|legacy-db|the (ID|name) of db-1) ",
+      }
+    - {
+        id: host-gateway,
+        container: hosts-linked-1,
+        observations: "^linked-1 reaches host.docker.internal:(?!8090)",
+      }
+    - {
+        id: docker-port,
+        container: legacy-db,
+        observations: "^docker port shows|reaches port (any|9100-9105):",
+      }

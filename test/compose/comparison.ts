@@ -33,7 +33,7 @@ export interface Outcome {
 const settleMs = 20_000;
 
 /** The engines take nothing from the machine's resolv.conf. musl waits out its timeout after a SERVFAIL. */
-const engineFlags = (dns: string) => [`--dns=${dns}`, "--dns-search=.", "--dns-opt=timeout:1"];
+const engineFlags = (dns: string) => [`--dns=${dns}`, "--dns-search=.", "--dns-opt=timeout:3"];
 
 export class Comparison {
   readonly #fabric = new DockerFabric(2, engineFlags("169.254.1.1"));

@@ -20,7 +20,7 @@ services:
     image: stand-in
     profiles: [late]
     networks:
-      default: { ipv4_address: 172.28.0.12, link_local_ips: [169.254.7.7] }
+      default: { ipv4_address: 172.28.0.12 }
 networks:
   default:
     ipam:

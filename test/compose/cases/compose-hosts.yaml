@@ -21,7 +21,7 @@ services:
   searching:
     image: stand-in
     dns_search: [example.test, example.org]
-    dns_opt: ["ndots:2", "timeout:1"]
+    dns_opt: ["ndots:2"]
   resolver:
     image: stand-in
     dns: [10.77.1.1]

@@ -257,7 +257,7 @@ const plan: Plan = {
     [9, "test/long/survive.test.ts", "timed"],
   ],
   share2: [
-    [60, "test/compose/names.test.ts"],
+    [240, "test/compose/names.test.ts"],
     [40, "test/e2e/datacenters.test.ts"],
     [35, "test/hosts/managers.test.ts"],
     [49, "test/long/advice-nat.test.ts", "timed"],

@@ -137,7 +137,9 @@ export class Comparison {
       program: join(directory, "stand-in/musl"),
     });
     // Addresses and IDs differ between the deployments.
-    const sent = this.#outside?.asked.slice(before).filter((name) => !/\.arpa$|^[\da-f]{12}\b/.test(name));
+    const sent = this.#outside?.asked
+      .slice(before)
+      .filter((name) => !/\.arpa$|-run-|^[\da-f]{12}\b/.test(name));
     return { seen, sentOutside: new Set(sent) };
   }
 

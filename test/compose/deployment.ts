@@ -23,6 +23,7 @@ export interface RunningContainer {
 interface Inspection {
   readonly Id: string;
   readonly Name: string;
+  readonly Created: string;
   readonly State: { readonly Pid: number };
   readonly Config: { readonly Labels: Readonly<Record<string, string>> };
   readonly NetworkSettings: {
@@ -124,5 +125,7 @@ export class Deployment {
 function inspectAll(engine: Engine): Inspection[] {
   const ids = engine.docker("ps", "--quiet").split("\n").filter(Boolean);
   const all = ids.length > 0 ? (JSON.parse(engine.docker("inspect", ...ids)) as Inspection[]) : [];
-  return all.toSorted((a, b) => a.Name.localeCompare(b.Name));
+  // `run` gives a container a random name.
+  const key = ({ Name, Created }: Inspection) => (Name.includes("-run-") ? Created : Name);
+  return all.toSorted((a, b) => key(a).localeCompare(key(b)));
 }

@@ -62,6 +62,10 @@ export async function observe(
   const calls = callsOf(given, containers);
   const probes = containers.flatMap((container) => {
     const { label, pid, engine } = container;
+    const { hostname, domainname } = serviceOf(container);
+    // Docker writes a container's own name into /etc/hosts once per network, in a random order.
+    const ownNames = [`the ID of ${label}`, hostname, `${hostname}.${domainname}`];
+    const asked = lookups.filter(([words]) => container.addresses.size < 2 || !ownNames.includes(words));
     const inside = ["nsenter", `--target=${pid}`, "--net", "--mount", "--uts"];
     const ports = (serviceOf(container).ports ?? []).map((port) => publishedAt(container, port));
     const callsAt = (ip: string): Questions =>
@@ -74,7 +78,7 @@ export async function observe(
         seen.set(`${label} in ${network} has`, mac);
     return [
       ...libraries.map((library) =>
-        record([...inside, `/${library}`], lookups, (words) => `${label} resolves ${words} with ${library}`),
+        record([...inside, `/${library}`], asked, (words) => `${label} resolves ${words} with ${library}`),
       ),
       record(
         [...inside, "/musl"],
@@ -102,7 +106,7 @@ function normalised(question: string, answer: string): string {
   if (question.startsWith("name/")) return [...new Set(answer.split(" "))].toSorted().join(" ");
   if (!question.startsWith("address/")) return answer;
   // Where Docker has no reverse name, Heddle gives one of its own names.
-  return answer.endsWith(".consul") ? "nothing" : answer.toLowerCase();
+  return answer.endsWith(".consul") ? "nothing" : answer.toLowerCase().replace(/-run-\w+/, "-run");
 }
 
 /** Returns a function that replaces addresses and IDs in a text. */

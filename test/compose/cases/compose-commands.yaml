@@ -16,10 +16,8 @@ services:
 x-comparison:
   hosts: { client: 1, web: 2, job: 2 }
   steps:
-    - up --scale=web=3 web; run job
-    - pause web; run --use-aliases job
-    - unpause web; restart web
+    - up --scale=web=3 web; run job; run --use-aliases job
+    - pause web
+    - unpause web; restart web; kill job
     - stop web
-    - up --force-recreate web job
-    - kill web; down job
-    - down; up
+    - down; up; up --force-recreate web job

@@ -12,6 +12,7 @@ import {
   watchResolver,
 } from "../../plugins/index.ts";
 import type { Store } from "../../store/index.ts";
+import type { furtherServersNote } from "./further-servers.ts";
 
 const bridgesKey = "docker-bridges";
 
@@ -22,6 +23,9 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
   bridges.chosenNames = (await readJson<readonly string[]>(journal, bridgesKey)) ?? [];
   let known = new Set<string>();
   let lans = new Map<string, string>();
+  let defaultBridgeId: string | undefined;
+  /** Loaded when the engine has answered. */
+  let noteFurther: typeof furtherServersNote | undefined;
   const ending = new AbortController();
   const learner = new Runner({
     action: "read the names of Docker's bridges",
@@ -36,6 +40,8 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
         await writeJson(journal, bridgesKey, names);
       }
       lans = new Map(networks.flatMap(({ id, lanName }) => (lanName ? [[id, lanName] as const] : [])));
+      defaultBridgeId = networks.find(({ isDefaultBridge }) => isDefaultBridge)?.id;
+      noteFurther ??= (await import("./further-servers.ts")).furtherServersNote;
       known = new Set(networks.map(({ id }) => id));
     },
   });
@@ -44,27 +50,30 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
     return learner.close();
   });
   /** Absent until the engine is reached, so that a host without Docker pays nothing. */
-  let resolver: ReturnType<typeof watchResolver> | undefined;
-  const isServing = () => ["heddle", "pending"].includes(resolver?.() ?? "");
+  let setting: ReturnType<typeof watchResolver> | undefined;
+  const isServing = () => ["heddle", "pending"].includes(setting?.()?.resolver ?? "");
   return {
     bridges,
     /** Call it without an ID after each new connection to the engine. */
     noteNetwork(id?: string): void {
-      if (id === undefined) resolver = watchResolver(clock);
+      if (id === undefined) setting = watchResolver(clock);
       if (id === undefined || !known.has(id)) learner.request();
     },
     /** Returns the bridges whose containers ask Heddle, or will after the engine's restart. */
     servedLinks: () => (isServing() ? bridges.list() : []),
     rows(containers: readonly ContainerFacts[], spansHosts: (network: string) => boolean): ComponentStatus[] {
+      if (containers.length === 0) return [];
       const cutOff = lans.size > 0 && isServing() ? cutOffFromDns(containers, lans) : undefined;
-      if (!cutOff && !containers.some(({ attachments }) => attachments.length > 0)) return [];
-      const { finding, note } = otherResolvers(containers, resolver?.(), spansHosts);
+      const { resolver, servers = [] } = setting?.() ?? {};
+      const { finding, note } = otherResolvers(containers, resolver, spansHosts);
       if (finding || cutOff)
         return problemRows("docker dns", [
           ...(finding ? [{ code: "docker-other-resolver" as const, ...finding }] : []),
           ...(cutOff ? [{ code: "docker-dns-unreachable" as const, ...cutOff }] : []),
         ]);
-      return note ? [{ name: "docker dns", state: "ok", summary: note }] : [];
+      const further = resolver === "heddle" && noteFurther?.(containers, servers, defaultBridgeId);
+      const summary = [note, further].filter(Boolean).join(". Also, ");
+      return summary ? [{ name: "docker dns", state: "ok", summary }] : [];
     },
   };
 }

@@ -148,6 +148,19 @@ describe("ADD", () => {
     expect(fail(await run("ADD")).msg).toMatch(/already has an interface eth0; remove it/);
   });
 
+  test("gives podman three name servers and a search domain, unless the configuration has its own", async () => {
+    const podman = { CNI_ARGS: "IgnoreUnknown=1;K8S_POD_NAME=db" };
+    const nameservers = ["169.254.1.1"];
+    expect((await add({}, podman)).dns).toEqual({
+      nameservers: [...nameservers, ...nameservers, ...nameservers],
+      search: ["default.docker.heddle"],
+    });
+    expect((await add({ dns: { nameservers } }, podman)).dns).toEqual({ nameservers });
+    await run("DEL");
+    const pod = { CNI_ARGS: `${podman.CNI_ARGS};K8S_POD_NAMESPACE=shop` };
+    expect((await add({}, pod)).dns).toEqual({ nameservers });
+  });
+
   test("uses the MTU and DNS of the configuration", async () => {
     const dns = { nameservers: ["10.0.0.53"], search: ["example.org"] };
     const result = await add({ mtu: 1300, dns });

@@ -12,6 +12,7 @@ import {
   type AddressSource,
   type AttachRequest,
   type CompleteEndpoint,
+  containerName,
   type EndpointRef,
   type EndpointService,
   endpointLimits,
@@ -49,8 +50,6 @@ export interface CniPluginOptions {
   readonly onAnswer?: (call: AnsweredCall) => void;
   /** Resolves when the packet filter accepts the pools of `delegatedPools` from links of other plugins. */
   readonly onDelegated?: () => Promise<void>;
-  /** Name servers for containers, unless the configuration has some; default: the gateway address. */
-  readonly nameservers?: readonly string[];
 }
 
 export interface AnsweredCall {
@@ -155,15 +154,15 @@ export class CniPlugin {
       form: delegated ? { kind: "addresses" } : interfaceForm(config, environment),
     };
     const endpoint = await endpoints.attach(request);
-    return endpoint.link
-      ? interfaceResult(config.cniVersion, endpoint.link, this.#dnsOf(config, endpoint.link.gateways))
-      : this.#delegatedResult(config, endpoint);
+    if (!endpoint.link) return this.#delegatedResult(config, endpoint);
+    const dns = config.dns ?? (await dnsOf(request, endpoint.link.gateways));
+    return interfaceResult(config.cniVersion, endpoint.link, dns);
   }
 
   async #delegatedResult(config: CniConfig, endpoint: CompleteEndpoint): Promise<object> {
     const addresses = await withGateways(this.#options, endpoint);
     await this.#options.onDelegated?.();
-    return addressResult(config.cniVersion, addresses, config.ipam?.routes, this.#dnsOf(config, []));
+    return addressResult(config.cniVersion, addresses, config.ipam?.routes, config.dns ?? {});
   }
 
   /** Retries for a short time, because a reconciliation may be in progress. */
@@ -244,11 +243,15 @@ export class CniPlugin {
     const { clock, deadlineMs = endpointLimits.deadlineMs } = this.#options;
     return withinDeadline(clock, deadlineMs, what, work);
   }
+}
 
-  #dnsOf(config: CniConfig, gateways: readonly string[]): object {
-    if (config.dns) return config.dns;
-    return isDelegated(config) ? {} : { nameservers: this.#options.nameservers ?? gateways.slice(0, 1) };
-  }
+async function dnsOf(request: AttachRequest, gateways: readonly string[]): Promise<object> {
+  const [server] = gateways;
+  // The name of a pod of Kubernetes begins with its namespace.
+  const isPodman = containerName(request) === request.labels?.["K8S_POD_NAME"];
+  return server && isPodman
+    ? (await import("./podman-dns.ts")).podmanDns(server, request.network)
+    : { nameservers: gateways.slice(0, 1) };
 }
 
 /** @throws CNI_CONFIG_INVALID */

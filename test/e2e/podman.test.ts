@@ -1,10 +1,15 @@
 /**
- * podman 4 of Debian on a node: published ports, several networks, fixed addresses, and an agent that is
+ * podman 4 of Debian on a node: published ports, several networks, fixed addresses, names, and an agent that is
  * down.
  */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { greeting } from "../lab/busybox-root.ts";
+import { run } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
+import { buildMuslLookup } from "../lab/musl-lookup.ts";
+import { OutsideNames, outsideDns, outsideServer } from "../lab/outside-names.ts";
 import { Podman } from "../lab/podman.ts";
 import { TestCluster } from "../lab/test-cluster.ts";
 
@@ -14,9 +19,13 @@ let outside: Host;
 let podman: Podman;
 
 beforeAll(async () => {
-  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });
+  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 }, agent: () => ["--upstream", outsideDns] });
   h1 = cluster.host("h1");
   outside = cluster.host("h2");
+  // Each test file has its own mounts.
+  const resolvConf = join(cluster.lab.directory, "resolv.conf");
+  writeFileSync(resolvConf, `nameserver ${outsideDns}\nsearch corp.example\n`);
+  run(["mount", "--bind", resolvConf, "/etc/resolv.conf"]);
   cluster.fabric.ask(h1, "network", "create", "blue", "--pool", "10.93.0.0/24");
   const { binDir, confDir } = h1;
   cluster.fabric.ask(
@@ -94,6 +103,34 @@ test("a container in two networks is reached at both addresses, and talks to the
     podman.podman("network", "connect", network, "both");
   }
   podman.podman("rm", "-f", "-t", "0", "both");
+});
+
+test("musl finds a container although the host has a name server and a search domain with a wildcard", async () => {
+  const wildcard = outsideServer(3);
+  const names = await OutsideNames.start(
+    cluster.lab,
+    wildcard.map((ip) => `address=/corp.example/${ip}`),
+  );
+  const musl = ["-v", `${buildMuslLookup(cluster.lab.directory)}:/lookup`];
+  const lookUp = (client: string, name: string) => podman.tryPodman("exec", client, "/lookup", name).stdout;
+  podman.serve("db", "--network", "blue");
+  podman.serve("app", "--network", "demo", "--network", "blue", ...musl);
+  const db = `${podman.addressesOf("db", "eth0")}\n`;
+  await expect.poll(() => lookUp("app", "db.blue.docker.consul")).toBe(db);
+  expect([lookUp("app", "db"), lookUp("app", "db.blue")]).toEqual([db, db]);
+  expect(lookUp("app", "api.example.org")).toContain(outsideServer(1)[0]);
+  expect(lookUp("app", "nas")).toContain(wildcard[0]);
+  await expect.poll(() => names.asked).toContain("nas.corp.example");
+  expect(names.asked.filter((name) => name.startsWith("db."))).toEqual([]);
+
+  // With `--dns`, podman 4.3 also drops the search domain of the result.
+  podman.serve("own", "--network", "blue", "--dns", "169.254.1.1", "--dns-search", ".", ...musl);
+  expect(lookUp("own", "db")).toBe(db);
+  // podman removes the network's name server, although the other network has the same one.
+  podman.podman("network", "disconnect", "demo", "app");
+  podman.podman("restart", "-t", "0", "app");
+  expect(lookUp("app", "db")).toBe(db);
+  podman.podman("rm", "-f", "-t", "0", "db", "app", "own");
 });
 
 test("--ip assigns the address, which is reusable as soon as the container is gone", () => {

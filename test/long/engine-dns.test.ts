@@ -12,6 +12,7 @@ import { Engine, image } from "../lab/engine.ts";
 import { Fabric } from "../lab/fabric.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
+import { buildMuslLookup } from "../lab/musl-lookup.ts";
 import { OutsideNames, outsideDns, outsideServer } from "../lab/outside-names.ts";
 import { Podman } from "../lab/podman.ts";
 
@@ -25,6 +26,7 @@ const first = new Engine(h1, { flags: [`--config-file=${config}`] });
 const second = new Engine(h2, { flags: ["--dns=169.254.1.1"] });
 const polling = { interval: 300 };
 let podman: Podman | undefined;
+let outside: OutsideNames;
 
 /** Starts a container and returns its address in that network. */
 function run(engine: Engine, network: string, name: string, ...options: readonly string[]): string {
@@ -59,7 +61,7 @@ function startAgent(host: Host, { socketPath, pluginDir }: Engine): Promise<unkn
 
 beforeAll(async () => {
   writeFileSync(config, settings);
-  await Promise.all([OutsideNames.start(lab), fabric.startServer()]);
+  [outside] = await Promise.all([OutsideNames.start(lab), fabric.startServer()]);
   await Promise.all(
     [first, second].map(async (engine) => {
       await startAgent(engine.host, engine);
@@ -97,6 +99,48 @@ test("the status names a container that uses another resolver, and its fix works
   await first.start();
   await expect.poll(() => lookUp(first, "client", "remote"), polling).toEqual([remote]);
   await expect.poll(row, polling).toBeUndefined();
+});
+
+test("the status names the containers whose musl asks a further server of the engine, and both fixes work", async () => {
+  const row = () => fabric.component(h1, "docker dns");
+  const musl = ["-v", `${buildMuslLookup(lab.directory)}:/lookup`, "--restart", "always"];
+  const restartWith = async (text: string) => {
+    writeFileSync(config, text);
+    await first.stop();
+    await first.start();
+  };
+  const name = "remote.front.docker.consul";
+  const leaked = () => outside.asked.filter((each) => each === name).length;
+  const asksOnlyHeddle = async (container: string) => {
+    const before = leaked();
+    await waitFor(`${container} to run`, () => first.docker("exec", container, "/bin/echo", "ok"));
+    expect(first.docker("exec", container, "/lookup", name)).toMatch(/^10\.8\./);
+    // The server logs its queries in order.
+    first.tryDocker("exec", container, "/lookup", `${container}.example.org`);
+    await expect.poll(() => outside.asked).toContain(`${container}.example.org`);
+    expect(leaked()).toBe(before);
+  };
+  const installed = readFileSync(config, "utf8");
+  await restartWith(JSON.stringify({ dns: ["169.254.1.1", outsideDns] }));
+  const networks = ["bridge", "host"];
+  for (const network of networks) {
+    run(first, network, `own-${network}`, ...musl, "--dns", "169.254.1.1");
+    await asksOnlyHeddle(`own-${network}`);
+    run(first, network, `alpine-${network}`, ...musl);
+  }
+  await expect.poll(() => row()?.summary, polling).toContain(": alpine-bridge, alpine-host; start them");
+  expect(row()).toMatchObject({ state: "ok", summary: expect.stringContaining(`also ask ${outsideDns}`) });
+  for (const network of networks) {
+    const before = leaked();
+    first.tryDocker("exec", `alpine-${network}`, "/lookup", name);
+    await expect.poll(leaked).toBeGreaterThan(before);
+  }
+
+  // The agent has that server as its upstream already.
+  await restartWith(installed);
+  for (const network of networks) await asksOnlyHeddle(`alpine-${network}`);
+  await expect.poll(row, polling).toBeUndefined();
+  first.docker("rm", "-f", ...networks.flatMap((network) => [`own-${network}`, `alpine-${network}`]));
 });
 
 test("an engine with the flag --dns is refused, because it would not start with both settings", () => {

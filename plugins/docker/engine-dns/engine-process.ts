@@ -19,6 +19,11 @@ export interface EngineProcess {
 /** `pending`: `heddle docker install --dns` ran after the engine had started. `flag`: its `--dns` names another server. */
 export type EngineResolver = "heddle" | "pending" | "flag" | "other";
 
+interface DnsSetting {
+  readonly resolver: EngineResolver;
+  readonly servers: readonly string[];
+}
+
 const defaultConfigPath = "/etc/docker/daemon.json";
 const ticksPerSecond = 100;
 /** The search for an engine that was not found reads all processes, so it is repeated less often. */
@@ -51,38 +56,48 @@ export function recordPath(configPath: string): string {
 }
 
 /** Returns the first value of a flag. */
-export function flagOf({ arguments: words }: EngineProcess, flag: string): string | undefined {
-  const at = words.findIndex((word) => word === flag || word.startsWith(`${flag}=`));
-  return at < 0 ? undefined : words[at] === flag ? words[at + 1] : words[at]?.slice(flag.length + 1);
+export function flagOf(engine: EngineProcess, flag: string): string | undefined {
+  return valuesOf(engine, flag)[0];
+}
+
+function valuesOf({ arguments: words }: EngineProcess, flag: string): readonly string[] {
+  return words.flatMap((word, at) =>
+    word === flag ? (words[at + 1] ?? []) : word.startsWith(`${flag}=`) ? word.slice(flag.length + 1) : [],
+  );
 }
 
 /** Returns undefined if the configuration cannot be read. */
 export function engineResolver(engine: EngineProcess): EngineResolver | undefined {
-  const flag = flagOf(engine, "--dns");
-  if (flag !== undefined) return flag === gateway4 ? "heddle" : "flag";
+  return dnsSettingOf(engine)?.resolver;
+}
+
+function dnsSettingOf(engine: EngineProcess): DnsSetting | undefined {
+  const flags = valuesOf(engine, "--dns");
+  if (flags.length > 0) return { resolver: flags[0] === gateway4 ? "heddle" : "flag", servers: flags };
   // The engine may see other files than this process.
   const path = `/proc/${engine.pid}/root${engineConfigPath(engine)}`;
   try {
     const text = statSync(path, { throwIfNoEntry: false }) ? readFileSync(path, "utf8") : "";
-    if (serversIn(text, path)[0] !== gateway4) return "other";
+    const servers = serversIn(text, path);
+    if (servers[0] !== gateway4) return { resolver: "other", servers };
     const installedMs = statSync(recordPath(path), { throwIfNoEntry: false })?.mtimeMs ?? 0;
-    return installedMs > startOf(engine) ? "pending" : "heddle";
+    return { resolver: installedMs > startOf(engine) ? "pending" : "heddle", servers };
   } catch {
     return undefined;
   }
 }
 
-/** Returns a function that gives the engine's resolver, cheaply enough for every status. */
-export function watchResolver(clock: Clock): () => EngineResolver | undefined {
+/** Returns a function that gives the engine's DNS setting, cheaply enough for every status. */
+export function watchResolver(clock: Clock): () => DnsSetting | undefined {
   let engine: EngineProcess | undefined;
-  let resolver: EngineResolver | undefined;
+  let setting: DnsSetting | undefined;
   let untilMs = Number.NEGATIVE_INFINITY;
   return () => {
-    if (clock.monotonicMs() < untilMs) return resolver;
+    if (clock.monotonicMs() < untilMs) return setting;
     engine = findEngine(engine?.pid);
-    resolver = engine && engineResolver(engine);
+    setting = engine && dnsSettingOf(engine);
     untilMs = clock.monotonicMs() + rereadMs[engine ? "found" : "missing"];
-    return resolver;
+    return setting;
   };
 }
 

@@ -10,6 +10,7 @@ export interface EngineNetwork {
   readonly ipamDriver: string;
   /** Set for a network of Docker's bridge driver whose interface has a chosen name. */
   readonly bridgeName?: string;
+  readonly isDefaultBridge?: true;
   readonly endpoints: readonly string[];
   /** Addresses of containers, and those reserved by `--aux-address` and `--gateway`. */
   readonly addresses: readonly Ip[];
@@ -52,6 +53,7 @@ export function parseNetwork(inspection: unknown): EngineNetwork | undefined {
     driver,
     ipamDriver: IPAM.Driver,
     ...(bridgeName && { bridgeName }),
+    ...(Options?.["com.docker.network.bridge.default_bridge"] === "true" && { isDefaultBridge: true }),
     ...(["macvlan", "ipvlan"].includes(driver) && { lanName: parsed.data.Name }),
     endpoints: members.map(({ EndpointID }) => EndpointID),
     addresses: [...aside, ...own].map(withoutPrefix).filter(isIp).map(parseIp),

@@ -1,0 +1,19 @@
+/**
+ * The DNS settings for a container of podman, which appends the host's name servers and search domains to those of a CNI
+ * result (docs/internals/decisions/107-podman-resolver.md).
+ *
+ * Source: addResolvConf in podman's libpod/container_internal_common.go.
+ */
+
+/** musl and glibc ignore the name servers after the third (MAXNS in resolv.conf(5)). */
+const serversMax = 3;
+const dnsLabel = /^[\w-]{1,63}$/;
+
+export function podmanDns(server: string, network: string) {
+  return {
+    // musl asks all servers at once and takes the first answer, so the host's servers must get no place.
+    nameservers: Array.from({ length: serversMax }, () => server),
+    // A container's name must be found before a wildcard record in a domain of the host.
+    ...(dnsLabel.test(network) && { search: [`${network}.docker.heddle`] }),
+  };
+}

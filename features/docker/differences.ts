@@ -33,7 +33,7 @@ export function differenceRows(
   const portsAt = Map.groupBy(published(), ({ ip }) => ip);
   const withPorts = containers.flatMap(({ name, attachments }) => {
     const ports = attachments.flatMap(({ addresses }) => addresses).flatMap((ip) => portsAt.get(ip) ?? []);
-    const texts = new Set(ports.map(({ hostPort, port, protocol }) => `${hostPort}:${port}/${protocol}`));
+    const texts = new Set(ports.map(portText));
     return texts.size > 0 ? `${name} (${someOf([...texts], 10)})` : [];
   });
   const notes = [
@@ -73,4 +73,10 @@ export function differenceRows(
 
 function note(what: string, containers: readonly string[], cure: string) {
   return containers.length > 0 ? [{ what, containers: containers.toSorted(), cure }] : [];
+}
+
+/** As Compose writes it. */
+function portText({ hostIp, hostPort, port, protocol }: PublishedPort): string {
+  const address = hostIp?.includes(":") ? `[${hostIp}]` : hostIp;
+  return `${address ? `${address}:` : ""}${hostPort}:${port}/${protocol}`;
 }

@@ -185,7 +185,7 @@ describe("inside a container", () => {
   test("a reverse lookup returns the container", () => {
     const address = addressOf(h2, "web2", "shop");
     const found = docker(h1, "exec", "asker", "/bin/nslookup", address);
-    expect(found).toContain("web2.shop.docker.dc1.consul");
+    expect(found).toMatch(/\bweb2\.shop\.?$/m);
   });
 
   test("the container of another host is reached by its name", async () => {

@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { problemRows } from "../../../api/index.ts";
 import { messageOf } from "../../../base/errors/index.ts";
-import { CniPlugin, CniServer, NetavarkPlugin } from "../../../plugins/index.ts";
+import { CniPlugin, CniServer, loadNetavark } from "../../../plugins/index.ts";
 import { cniSocket, netavarkSocket } from "../../process/options.ts";
 import { version } from "../../process/version.ts";
 import { agentPart } from "../agent-part.ts";
@@ -16,7 +16,12 @@ export const cniPart = agentPart({
     const onDelegated = () => dataplane.applyDelegatedPools();
     const plugins = {
       [cniSocket]: new CniPlugin({ endpoints, addresses, networks, clock, onDelegated }),
-      [netavarkSocket]: new NetavarkPlugin({ endpoints, networks, version }),
+      [netavarkSocket]: {
+        async answer(request: Uint8Array) {
+          const { NetavarkPlugin } = await loadNetavark();
+          return new NetavarkPlugin({ endpoints, networks, version }).answer(request);
+        },
+      },
     };
     return {
       async serve() {

@@ -125,6 +125,7 @@ const lostQuorum: Day = async (days, survivor, b, c, random) => {
   const finish = async () =>
     commandIn(await days.run(survivor, "heddle recover status"), "heddle recover finish");
   await days.run(survivor, await waitFor("the advice to finish", finish, polling.timeout));
+  expect((await days.list(survivor)).problems.join()).toContain("only 1 of its 3 servers");
   await days.progress(8);
 
   for (const host of [b, c]) host.run(["ip", "route", "del", "prohibit", survivor.address]);

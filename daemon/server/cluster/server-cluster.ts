@@ -109,9 +109,10 @@ export class ServerCluster implements ClusterBackend {
     const { storage, watch } = this.#parts;
     if (!storage.shared) return 1;
     if (!view?.hasQuorum) return undefined;
-    // The younger of two voters is no member for a moment, while it becomes a learner.
+    // The younger of two voters is no member for a moment, while it becomes a learner. After a forced recovery,
+    // however, the lost majority counts as present until its pulses are overdue.
     const present = watch.roster.list().filter(({ state }) => state === "present");
-    return Math.max(view.members.length, present.length);
+    return present.length === view.members.length + 1 ? present.length : view.members.length;
   }
 
   recent(): ServerList | undefined {

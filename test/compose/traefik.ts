@@ -122,10 +122,14 @@ export async function observeTraefik(
       " %{http_code} %{redirect_url}",
       url,
     );
-    // A service with several containers answers with any of them.
+    // A service with several containers answers with any of them, also with one of `run`.
     seen.set(
       `Traefik answers ${url}`,
-      neutral(answer).replace(/-\d+@/, "@").replace(/\s+/g, " ").trim().slice(-200),
+      neutral(answer)
+        .replace(/(-run)?-\d+@/, "@")
+        .replace(/\s+/g, " ")
+        .trim()
+        .slice(-200),
     );
   }
   return seen;

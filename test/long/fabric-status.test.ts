@@ -34,8 +34,8 @@ function startServer(name: "s1" | "s2", members = etcd.urls): Promise<void> {
   return start(name, "server", "--store", `etcd:${members}`, ...listen);
 }
 
-function startAgent(...more: string[]): Promise<void> {
-  const servers = ["--server", `127.0.0.1:${ports.s1}`, `127.0.0.1:${ports.s2}`];
+function startAgent(names: readonly ("s1" | "s2")[], ...more: string[]): Promise<void> {
+  const servers = ["--server", ...names.map((name) => `127.0.0.1:${ports[name]}`)];
   return start("agent", "agent", "--node", "n1", "--advertise", underlay, "--no-docker", ...servers, ...more);
 }
 
@@ -61,7 +61,8 @@ beforeAll(async () => {
   etcd = await EtcdCluster.start();
   await startServer("s1");
   await startServer("s2");
-  await startAgent("--join-token", JSON.parse(run(command("s1", "token", "create", "--json"))).token);
+  const { token } = JSON.parse(run(command("s1", "token", "create", "--json")));
+  await startAgent(["s1", "s2"], "--join-token", token);
 });
 
 afterAll(async () => {
@@ -110,15 +111,19 @@ test("a retired server is no longer expected", async () => {
 test("a lost quorum is the only problem, also at an agent that cannot join", async () => {
   await etcd.kill(1);
   await processes.get("agent")?.killHard();
-  await startAgent();
+  await startAgent(["s1", "s2"]);
   const problems = [{ kind: "store", summary: expect.stringContaining("etcd has lost its quorum") }];
   for (const name of ["s1", "agent"] as const)
     await until(name, { problems, store: { state: "lost" }, nodes: [{ state: "unobserved" }] });
 });
 
-test("all is well again after the repair", async () => {
+test("all is well again after the repair, once the agent no longer lists the retired server", async () => {
   etcd.startMember(1);
   etcd.signal(2, "SIGCONT");
+  const reason = expect.stringContaining("remove it from --server");
+  await until("agent", { ...well, unobserved: [{ subject: "the server at 127.0.0.1:7401", reason }] });
+  await processes.get("agent")?.killHard();
+  await startAgent(["s1"]);
   await until("agent", well);
 });
 

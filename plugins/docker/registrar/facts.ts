@@ -35,6 +35,8 @@ export interface Attachment {
   readonly endpointId?: string;
   /** In lower case: the container's name, its aliases, its short id, and Compose's `PROJECT-SERVICE`. */
   readonly names: readonly string[];
+  /** The container has a further IPv4 address by `link_local_ips`. */
+  readonly hasLinkLocalIp?: true;
   /** Number of names beyond the limit. */
   readonly omittedNames?: number;
   /** The names by which only this container knows others, as with `--link`; in lower case. */
@@ -58,6 +60,8 @@ export interface ContainerFacts {
   readonly environment: Readonly<Record<string, string>>;
   readonly exposed: readonly Port[];
   readonly published: readonly PublishedPort[];
+  /** The fixed host ports of `--publish`. In the fabric's networks, Docker omits them from `published`. */
+  readonly fixedHostPorts?: readonly string[];
   readonly onHostNetwork: boolean;
   /** The ID or name of the container whose network it shares, as with `--network container:NAME`. */
   readonly sharesNetworkOf?: string;
@@ -90,6 +94,10 @@ export interface FactLimits {
 const text = z.string().catch("");
 const texts = z.array(z.string()).nullish().catch(null);
 const record = z.record(z.string(), z.string()).nullish().catch(null);
+const portBindings = z
+  .record(z.string(), z.array(z.object({ HostIp: text, HostPort: text })).nullable())
+  .nullish()
+  .catch(null);
 
 const inspectionSchema = z.object({
   Id: z.string().min(1),
@@ -118,12 +126,15 @@ const inspectionSchema = z.object({
     ExposedPorts: z.record(z.string(), z.unknown()).nullish().catch(null),
     StopSignal: z.string().nullish().catch(null),
   }),
-  HostConfig: z.object({ NetworkMode: text, Dns: texts, DnsOptions: texts, ExtraHosts: texts }),
+  HostConfig: z.object({
+    NetworkMode: text,
+    Dns: texts,
+    DnsOptions: texts,
+    ExtraHosts: texts,
+    PortBindings: portBindings,
+  }),
   NetworkSettings: z.object({
-    Ports: z
-      .record(z.string(), z.array(z.object({ HostIp: text, HostPort: text })).nullable())
-      .nullish()
-      .catch(null),
+    Ports: portBindings,
     Networks: z
       .record(
         z.string(),
@@ -136,6 +147,7 @@ const inspectionSchema = z.object({
           Links: texts,
           Aliases: texts,
           DNSNames: texts,
+          IPAMConfig: z.object({ LinkLocalIPs: texts }).nullish().catch(null),
         }),
       )
       .nullish()
@@ -157,6 +169,9 @@ export function readFacts(
   const [, sharesNetworkOf] = /^container:(.+)/.exec(HostConfig.NetworkMode) ?? [];
   const networkIds = Object.values(NetworkSettings.Networks ?? {}).flatMap(
     ({ NetworkID }) => NetworkID || [],
+  );
+  const fixedHostPorts = Object.values(HostConfig.PortBindings ?? {}).flatMap((bindings) =>
+    (bindings ?? []).flatMap(({ HostPort }) => HostPort || []),
   );
   const status = State.Health?.Status;
   const output = State.Health?.Log?.at(-1)?.Output ?? "";
@@ -181,6 +196,9 @@ export function readFacts(
               names: [...names].slice(0, limits.namesMax),
               ...(names.size > limits.namesMax && { omittedNames: names.size - limits.namesMax }),
               ...(links.length > 0 && { links }),
+              ...(joined.IPAMConfig?.LinkLocalIPs?.some((ip) => ip.includes(".")) && {
+                hasLinkLocalIp: true,
+              }),
             },
           ];
     },
@@ -201,6 +219,7 @@ export function readFacts(
     published: Object.entries(NetworkSettings.Ports ?? {}).flatMap(([spec, bindings]) =>
       portOf(spec).flatMap((port) => (bindings ?? []).flatMap((at) => publishedPort(port, at))),
     ),
+    ...(fixedHostPorts.length > 0 && { fixedHostPorts }),
     onHostNetwork: HostConfig.NetworkMode === "host",
     ...(sharesNetworkOf && { sharesNetworkOf }),
     ...(HostConfig.Dns?.length && { dns: HostConfig.Dns }),

@@ -58,11 +58,15 @@ export function planContainer(container: ContainerFacts, options: PlanOptions): 
   const facts = inSharedNetwork(container);
   const given = readFields(facts.labels, facts.environment);
   const problems = given.unknown.map((name) => `${name} is unknown and ignored`);
-  for (const { network, omittedNames } of container.attachments)
+  for (const { network, omittedNames, hasLinkLocalIp } of container.attachments) {
+    // The kernel prefers that address as the source, because the gateway is link-local too, and the node drops it.
+    if (hasLinkLocalIp)
+      problems.push(`it cannot open connections in network ${network}; remove link_local_ips`);
     if (omittedNames)
       problems.push(
         `it has ${omittedNames} more names in network ${network} than other hosts can know; remove aliases`,
       );
+  }
   const services: Registration[] = [];
   const isForTraefik = options.copiesTraefikLabels === true && isRouted(facts);
   const fields = isForTraefik

@@ -236,11 +236,9 @@ function rewritten(
 }
 
 /** Any other URL on loopback means a program beside Traefik, with both providers. */
-function isOwnLoopback({ onHostNetwork, published }: ContainerFacts, url: string): boolean {
-  const [isLoopback, port] = loopbackUrl.exec(url) ?? [];
-  return (
-    isLoopback !== undefined && (onHostNetwork || published.some(({ hostPort }) => `${hostPort}` === port))
-  );
+function isOwnLoopback({ onHostNetwork, fixedHostPorts = [] }: ContainerFacts, url: string): boolean {
+  const [isLoopback, port = "80"] = loopbackUrl.exec(url) ?? [];
+  return isLoopback !== undefined && (onHostNetwork || fixedHostPorts.includes(port));
 }
 
 function transportOf(protocol: string): "tcp" | "udp" {

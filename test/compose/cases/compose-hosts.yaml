@@ -37,9 +37,14 @@ services:
   monitor:
     image: stand-in
     network_mode: host
+  zeroconf:
+    image: stand-in
+    networks:
+      default: { link_local_ips: [169.254.8.8] }
 x-comparison:
-  hosts: { db: 2, linked: 1, searching: 1, resolver: 1, vpn: 1, alone: 2, monitor: 1 }
+  hosts: { db: 2, linked: 1, searching: 1, resolver: 1, vpn: 1, alone: 2, monitor: 1, zeroconf: 2 }
   differences:
+    - { id: link-local, container: hosts-zeroconf-1, observations: "^zeroconf-1 (reaches|resolves)" }
     - { id: own-dns, container: hosts-resolver-1, observations: "^resolver-1 resolves .*(db|old)" }
     - {
         id: ndots,

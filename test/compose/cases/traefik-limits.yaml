@@ -27,9 +27,12 @@ services:
       traefik.http.routers.sleepy.rule: Host(`sleepy.test`)
   inner:
     image: stand-in
-    expose: [80]
     networks: [back]
-    labels: { traefik.enable: true, traefik.http.routers.inner.rule: Host(`inner.test`) }
+    labels:
+      traefik.enable: true
+      traefik.http.routers.inner.rule: Host(`inner.test`)
+      # Docker shows no exposed port of a container in an internal network.
+      traefik.http.services.inner.loadbalancer.server.port: 80
   looped:
     image: stand-in
     ports: ["8099:80"]
@@ -108,6 +111,8 @@ x-comparison:
         observations: "^Traefik answers http://guarded|sends implied outside",
       }
     - { id: traefik-stopped, container: limits-sleepy-1, observations: "^Traefik.*sleepy" }
+    - { id: traefik-internal, container: limits-inner-1, observations: "^Traefik.*inner" }
+    - { id: traefik-loopback-url, container: limits-looped-1, observations: "^Traefik.*looped" }
     - { id: traefik-long-label, container: limits-wordy-1, observations: "^Traefik.*wordy" }
     - { id: traefik-shared-network, container: limits-tenant-1, observations: "^Traefik.*tenant" }
     - { id: docker-port, container: limits-looped-1, observations: "^docker port shows" }

@@ -51,7 +51,7 @@ export function examineServers(
   };
 }
 
-const replacementPage = "docs/guides/replace-a-server.md";
+const replacementPage = "docs/guides/own-etcd.md";
 const lastKnown = "the server has lost its store, and shows their last known state";
 
 /** Returns the name, or the address if the name is not unique. `heddle server forget` accepts both. */
@@ -75,7 +75,7 @@ function lostStore(
       code: "store-no-quorum",
       ...common,
       summary: `${engine} has lost its quorum: there is no leader at ${someOf(leaderless)}${others}; ${effect}`,
-      fix: `start the members or repair the network between them, until ${Math.floor(members.length / 2) + 1} of ${members.length} work; if they are lost for good, see docs/operations/backup-and-recovery.md`,
+      fix: `start the members or repair the network between them, until ${Math.floor(members.length / 2) + 1} of ${members.length} work; if they are lost for good, see docs/operations/recovery.md`,
     };
   }
   const cause = silent.length > 0 ? `: no response comes from ${someOf(silent)}` : "";

@@ -48,7 +48,7 @@ test(
   () =>
     new Reader().follow(
       [
-        page("guides/production.md", [/^## 4\..*/gms, ""]),
+        page("guides/setup.md", [/^### 4\..*/gms, ""]),
         joinNode,
         page(
           "tutorials/two-hosts.md",

@@ -118,5 +118,5 @@ const nothingLeft: Interlude = async (machine) => {
 };
 
 test("three empty machines become a fabric that survives its second day", { timeout: 900_000 }, () =>
-  reader.follow(["guides/production.md", likeTheLaboratory, packageAndUnits, secondDay(), nothingLeft]),
+  reader.follow(["guides/setup.md", likeTheLaboratory, packageAndUnits, secondDay(), nothingLeft]),
 );

@@ -28,7 +28,7 @@ export const controlCodes = [
    * - The node was revoked, its key is unknown, or its certificate expired more than `returnWithinMs` ago: run
    *   `heddle token create --node NAME` and start the agent with `--join-token`.
    * - The agent does not know the servers' authority: the store is new, or older than the last rotation or reset
-   *   of the authority. See docs/operations/backup-and-recovery.md.
+   *   of the authority. See docs/operations/recovery.md.
    */
   "CONTROL_IDENTITY_REFUSED",
   /**

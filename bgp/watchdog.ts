@@ -1,6 +1,6 @@
 /**
  * Withdraws the node's public addresses from BGP when the agent is dead or hangs, because nobody checks their instances
- * then. The blocks of containers stay announced (docs/internals/decisions/069-announce-only-while-served.md).
+ * then. The blocks of containers stay announced (docs/internals/decisions/packets.md#announcing-only-while-served).
  *
  * The agent writes a heartbeat to a file, and a shell that outlives it reads that file every second. When the heartbeats
  * end, the shell writes a statement that BIRD's export filters include, reloads BIRD, and exits. It also exits when the

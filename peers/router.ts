@@ -1,5 +1,5 @@
 /**
- * The network namespace in which a gateway ends the tunnels of its peers (docs/internals/decisions/093-peers.md).
+ * The network namespace in which a gateway ends the tunnels of its peers (docs/internals/decisions/packets.md#peers).
  *
  *   peer ── UDP ──▶ socket on the host · WireGuard link ── filter ── veth ──▶ `hdpeers` on the host
  *

@@ -256,7 +256,7 @@ export interface ServiceInstance {
 }
 
 /**
- * Kind of a service record that is the name of a container in a network (docs/internals/decisions/006-container-names.md). DNS
+ * Kind of a service record that is the name of a container in a network (docs/internals/decisions/runtimes.md#container-names). DNS
  * answers it; lists of services omit it.
  */
 export const containerNameKind = "container";

@@ -1,6 +1,6 @@
 /**
- * Decides which requests wait until the store has confirmed the server's memory (docs/internals/decisions/040-reads.md). The wait
- * precedes the look-up of the token and the handler, so no route can forget it, and rights are as current as the data.
+ * Decides which requests wait until the store has confirmed the server's memory (docs/internals/decisions/store.md#confirmed-reads).
+ * The wait precedes the look-up of the token and the handler, so no route can forget it, and rights are as current as the data.
  *
  * Cost: none with an embedded store, apart from `?consistent`.
  */

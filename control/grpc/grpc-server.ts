@@ -1,7 +1,7 @@
 /**
  * Serves gRPC over connections that another module has accepted and authenticated. The server of grpc-js is not used:
  * it takes twice the CPU time per message, and keeps some hundred objects and the last message per session. With ten
- * thousand agents, V8 spends most of a second at a time marking these (docs/internals/decisions/021-grpc-server.md).
+ * thousand agents, V8 spends most of a second at a time marking these (docs/internals/decisions/control.md#own-grpc).
  *
  * Always holds: an unknown path gets the status UNIMPLEMENTED; a connection closes `idleMs` after its last call
  * or its GOAWAY.

@@ -1,4 +1,4 @@
-/** The capabilities of each release, and compatibility between releases: docs/internals/decisions/041-capabilities.md. */
+/** The capabilities of each release, and compatibility between releases: docs/internals/decisions/processes.md#capabilities. */
 export {
   type Capability,
   capabilities,

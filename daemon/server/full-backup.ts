@@ -8,8 +8,8 @@
  *
  * Always holds: a backup is restored only into a store that has no user data and serves no node, such as the one that
  * servers leave behind when they start on an emptied engine. The servers then recover the address plan from the nodes
- * before they admit one (docs/internals/decisions/019-recovery.md), because the plan in the backup may be older than the nodes'
- * blocks.
+ * before they admit one (docs/internals/decisions/recovery.md#rebuilding-the-address-plan), because the plan in the backup may be
+ * older than the nodes' blocks.
  */
 
 import type { Clock } from "../../base/clock/index.ts";

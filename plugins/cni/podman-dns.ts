@@ -1,6 +1,6 @@
 /**
  * The DNS settings for a container of podman, which appends the host's name servers and search domains to those of a CNI
- * result (docs/internals/decisions/107-podman-resolver.md).
+ * result (docs/internals/decisions/runtimes.md#resolver-of-podman).
  *
  * Source: addResolvConf in podman's libpod/container_internal_common.go.
  */

@@ -3,7 +3,7 @@
  * to tokens may read them, and anyone who can read the store's file has all other data as well.
  *
  * Always holds: a server that knows neither roles nor expiry cannot decode a token that has them, and so refuses it
- * (docs/internals/decisions/035-roles-and-logins.md).
+ * (docs/internals/decisions/trust.md#roles-and-logins).
  */
 import * as z from "zod";
 import { type AclKind, type AclRecords, anonymousTokenId, bindTypes, type TokenRecord } from "./acl-model.ts";

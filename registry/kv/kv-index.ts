@@ -4,7 +4,7 @@
  * The index of a key is its ModifyIndex; the index of an absent key is its tombstone. The index of a prefix is the
  * largest index below it, including tombstones. It is cached for requested prefixes, because clients poll the same
  * few prefixes over 100,000 keys. An unused prefix has the index of a folder above it
- * (docs/internals/decisions/037-unused-prefixes.md).
+ * (docs/internals/decisions/api.md#unused-prefixes).
  */
 import type { KvEntry } from "../model.ts";
 import { PrefixTable } from "../wait/prefix-table.ts";

@@ -1,6 +1,6 @@
 /**
  * Watched prefixes without keys, by the folder whose changes wake their readers
- * (docs/internals/decisions/037-unused-prefixes.md). A write visits only the folders above its key.
+ * (docs/internals/decisions/api.md#unused-prefixes). A write visits only the folders above its key.
  */
 import { PrefixTable } from "./prefix-table.ts";
 

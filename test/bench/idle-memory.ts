@@ -2,8 +2,9 @@
  * Measures the memory of a server, of an agent that has joined it over TLS, of `heddle up` and of Consul. All run at once, with
  * their default options. Private memory is RssAnon; RSS adds the pages of Node's program, which all processes of a host share.
  *
- * An idle agent grows and shrinks (decision 059), so `idle` is the median and `idle_peak` the maximum of one sample per second,
- * from `settleSeconds` after the start until `idleSeconds`. `used` is one sample right after light use, before
+ * An idle agent grows and shrinks (docs/internals/decisions/processes.md#light-agent), so `idle` is the median and `idle_peak` the
+ * maximum of one sample per second, from `settleSeconds` after the start until `idleSeconds`.
+ * `used` is one sample right after light use, before
  * the process has returned its garbage.
  */
 import { setTimeout as sleep } from "node:timers/promises";
@@ -19,7 +20,7 @@ import type { RowSpec } from "./result.ts";
 const settleSeconds = 10;
 const consulPorts = { http: 25_500, dns: 25_600 };
 const privateBudgetsMiB = { agent: 45, up: 55 } as const;
-/** A little more than decision 016 measured, so that growth is seen. */
+/** A little more than the processes take with the bundle, so that growth is seen. */
 const rssBudgetsMiB = { server: 120, agent: 150 } as const;
 
 type Samples = ReturnType<typeof memoryOf>[];

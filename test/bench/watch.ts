@@ -49,7 +49,7 @@ export function measureWatch(options: WatchBenchOptions = {}): Promise<BenchResu
           peers: { etcd: weights.etcd },
           budget: 1,
         }),
-        // Of 10,000: the budget of decision 015.
+        // The budget for 10,000 blocking queries is 300 MB.
         ...(idle === 10_000
           ? [
               benchRow({

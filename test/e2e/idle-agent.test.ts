@@ -1,6 +1,6 @@
 /**
- * Keeps an idle agent light (decision 059): it loads no feature that is not in use, and its code and heap have budgets. Both
- * depend on the program alone; `npm run bench -- start` measures the memory of the whole process.
+ * Keeps an idle agent light (docs/internals/decisions/processes.md#light-agent): it loads no feature that is not in use, and its
+ * code and heap have budgets. Both depend on the program alone; `npm run bench -- start` measures the memory of the whole process.
  *
  * If a new feature fails here, load it by `await import(…)` at its first use, and create no schema when a module is loaded.
  */

@@ -24,7 +24,18 @@ function anchorsOf(page: SourceFile): string[] {
   );
 }
 
-function linksOf(page: SourceFile): { path: string; anchor: string | undefined }[] {
+interface Link {
+  readonly path: string;
+  readonly anchor: string | undefined;
+}
+
+const anchors = new Map(pages.map((page) => [page.path, anchorsOf(page)]));
+
+function exists({ path, anchor }: Link): boolean {
+  return anchor ? (anchors.get(path)?.includes(anchor) ?? false) : existsSync(join(projectRoot, path));
+}
+
+function linksOf(page: SourceFile): Link[] {
   const targets = [
     ...proseOf(page)
       .replace(/`[^`\n]*`/g, "")
@@ -44,22 +55,19 @@ test("no page outside the reference and the changelog is too long", () => {
 });
 
 test("every link leads to a file, and to a heading in it", () => {
-  const anchors = new Map(pages.map((page) => [page.path, anchorsOf(page)]));
   const broken = pages.flatMap((page) =>
     linksOf(page)
-      .filter(({ path, anchor }) =>
-        anchor ? !anchors.get(path)?.includes(anchor) : !existsSync(join(projectRoot, path)),
-      )
+      .filter((link) => !exists(link))
       .map(({ path, anchor = "" }) => `${page.path}: ${path}#${anchor}`),
   );
   expect(broken).toEqual([]);
 });
 
-test("every page that the code names exists", () => {
+test("every page and heading that the code names exists", () => {
   const missing = files.flatMap(({ path, text }) =>
-    (text.match(/(?<![\w/-])docs\/[a-z\d/-]+\.md/g) ?? [])
-      .filter((page) => !existsSync(join(projectRoot, page)))
-      .map((page) => `${path}: ${page}`),
+    [...text.matchAll(/(?<![\w/-])(docs\/[a-z\d/-]+\.md)(?:#([a-z\d-]+))?/g)]
+      .filter(([, page = "", anchor]) => !exists({ path: page, anchor }))
+      .map(([named]) => `${path}: ${named}`),
   );
   expect(missing).toEqual([]);
 });

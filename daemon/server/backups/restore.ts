@@ -1,5 +1,5 @@
 /**
- * Restores chosen user data of a backup into the running fabric (docs/internals/decisions/090-undo-from-a-backup.md).
+ * Restores chosen user data of a backup into the running fabric (docs/internals/decisions/recovery.md#undo-from-a-backup).
  *
  * Always holds:
  * - Everything is planned and checked before the first write.

@@ -1,5 +1,5 @@
 /**
- * Builds the plugin binary for this machine's architecture. docs/internals/decisions/004-cni-shim.md explains why it is
+ * Builds the plugin binary for this machine's architecture. docs/internals/decisions/runtimes.md#cni-shim explains why it is
  * generated machine code instead of a script or a Node program.
  */
 import { FabricError } from "../../../base/errors/index.ts";

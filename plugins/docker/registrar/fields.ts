@@ -13,7 +13,8 @@
  * interpret the values.
  *
  * Applications have variables named `SERVICE_…` too, and keep secrets in them, whereas every node can read the catalog.
- * So a variable counts only as far as the container has chosen Registrator's convention (decision 104).
+ * So a variable counts only as far as the container has chosen Registrator's convention
+ * (docs/internals/decisions/runtimes.md#private-variables).
  */
 import { defaultAgentLimits } from "../../../registry/index.ts";
 import { portOf } from "./facts.ts";

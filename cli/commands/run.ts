@@ -340,14 +340,20 @@ Next steps, in another terminal:
 
   open the web page
     http://${http}/ui/
+  connect a Docker container, and find it by name
+    docker network create -d heddle --ipam-driver heddle --subnet 10.50.0.0/16 -o heddle.network=shop shop
+    docker run -d --network shop --dns 169.254.1.1 -l heddle.service=shop nginx
+    ${heddle} dns shop.service.consul
   write a key and read it back
     curl -X PUT -d hello http://${http}/v1/kv/greeting && ${heddle} kv get greeting
   register a service and find it by name
     curl -X PUT -d '{"Name":"web","Address":"127.0.0.1","Port":8080}' http://${http}/v1/agent/service/register
     dig +short @${dnsHost} -p ${dnsPort} web.service.consul
-  connect Docker containers
-    docker network create -d heddle --ipam-driver heddle --subnet 10.50.0.0/16 -o heddle.network=shop shop
   connect other container runtimes (CNI)
     ${heddle} cni install && ${heddle} ipam show
+  see problems and their fixes, and all commands
+    ${heddle} status && ${heddle} --help
+
+Ctrl-C stops Heddle, and containers stay connected. \`${heddle} down --purge\` undoes its changes to this host's network.
 `;
 }

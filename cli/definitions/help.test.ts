@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import { expect, test } from "vitest";
 import { describeCommand, withSubcommands } from "../../packaging/described-command.ts";
-import { createProgram } from "../program.ts";
+import { createProgram, firstSteps } from "../program.ts";
 
 const commands = withSubcommands(describeCommand(createProgram()));
 
@@ -39,6 +39,15 @@ test("a command's own options precede those of the connection", () => {
   expect(service?.commands[0]?.helpInformation()).toMatch(
     /\nOptions:\n +--datacenter .*\nConnection options:\n +--run-dir /s,
   );
+});
+
+test("the first screen of the help has the first steps, and their commands are valid", async () => {
+  const screen = createProgram().helpInformation().split("\n").slice(0, 25);
+  expect(screen.join("\n")).toContain(firstSteps);
+  expect(screen.filter((line) => line.length > 80)).toEqual([]);
+  const examples = examplesIn(firstSteps.replace(/^ +docker .*/gm, ""));
+  expect(examples).toContainEqual(["init"]);
+  for (const words of examples) await withoutActions(createProgram()).parseAsync(words, { from: "user" });
 });
 
 test("the list of commands has groups, and begins with init", () => {

@@ -6,7 +6,7 @@ export function defineRecover(program: Command): void {
   const recover = define(
     program,
     "recover",
-    "collect networks and addresses from the nodes, after the store was lost or restored from an older copy",
+    "bring the fabric back after the loss of the quorum or the store, or after machines were moved or copied",
     "heddle recover begin     # with SQLite, stop the server first and start it afterwards",
     "heddle recover status    # until no node is missing",
     "heddle recover finish",

@@ -1,8 +1,7 @@
 /** docs/reference/commands.md: the help texts of all commands, from the same description as the manual page. */
 import { Command } from "commander";
 import { remote, stored } from "../../../cli/definitions/options.ts";
-import { createProgram } from "../../../cli/program.ts";
-import { terms } from "../../../cli/root-command.ts";
+import { createProgram, terms } from "../../../cli/program.ts";
 import {
   type DescribedCommand,
   type DescribedOption,

@@ -1,4 +1,4 @@
-/** Limits of `bgp`. docs/reference/limits.md lists them. */
+/** Limits of `bgp`. docs/reference/limits.md lists those that users meet. */
 export const bgpLimits = {
   /** Peers of a fabric. */
   peersMax: 1024,

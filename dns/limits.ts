@@ -1,4 +1,4 @@
-/** Limits of the DNS server, with their defaults. Described in docs/reference/limits.md. */
+/** Limits of the DNS server, with their defaults. docs/reference/limits.md lists those that users meet. */
 export interface DnsLimits {
   /** Largest UDP reply with EDNS; 1232 passes every path without fragments (dnsflagday.net/2020). */
   readonly udpBytesMax: number;

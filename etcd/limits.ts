@@ -1,4 +1,4 @@
-/** Limits of `etcd`. docs/reference/limits.md lists them. */
+/** Limits of `etcd`. docs/reference/limits.md lists those that users meet. */
 export const memberLimits = {
   /** Members of the cluster. */
   membersMax: 7,

@@ -1,4 +1,4 @@
-/** Limits of `heddle render`; docs/reference/limits.md lists them. */
+/** Limits of `heddle render`; docs/reference/limits.md lists those that users meet. */
 export const renderLimits = {
   /** First delay before a stream is opened again; doubles each time. */
   reconnectMinMs: 200,

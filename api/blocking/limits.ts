@@ -2,7 +2,7 @@
 export const fanoutLimits = {
   /** Time after which work for many readers yields to other requests. */
   turnMs: 2,
-  /** Readers or parts after which it yields. */
+  /** Readers or parts after which work for many readers yields to other requests. */
   turnStepsMax: 1024,
   /** Time per turn in which up to `turnStepsMax` watchers of single keys are answered without queueing. */
   keyTurnMs: 25,

@@ -1,4 +1,4 @@
-/** Limits of `heddle lock`; docs/reference/limits.md lists them. */
+/** Limits of `heddle lock`; docs/reference/limits.md lists those that users meet. */
 export const lockLimits = {
   /** TTL of the session. The lock counts as lost after this time without a renewal. */
   sessionTtlMs: 15_000,

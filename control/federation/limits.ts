@@ -1,4 +1,4 @@
-/** Limits of links between datacenters, each with its default. docs/reference/limits.md explains them. */
+/** Limits of links between datacenters, each with its default. docs/reference/limits.md lists those that users meet. */
 export const linkLimits = {
   /** Links to other datacenters. */
   linksMax: 64,

@@ -76,7 +76,7 @@ export const observationLimits = {
   tableEventShownMs: 8000,
   /** Interval at which a node asks its LAN whether another machine has its IPv4 address. */
   conflictProbeMs: 4000,
-  /** Such questions per second by all nodes together; the interval grows in a fabric that would exceed it. */
+  /** Probes for address conflicts per second by all nodes together; their interval grows in a larger fabric. */
   conflictProbesPerSecondMax: 50,
   /** Interval at which a node reads the answers, and asks again while there is one. */
   conflictTurnMs: 1000,

@@ -13,7 +13,7 @@ export const traceLimits = {
   traceBurstMax: 10,
   /** Time between further ones. */
   traceIntervalMs: 500,
-  /** A trace that would wait longer is refused. */
+  /** A trace that would wait longer for its turn is refused. */
   traceWaitMaxMs: 3000,
   /** Instances of a service that one trace probes. */
   traceInstancesMax: 64,

@@ -35,7 +35,7 @@ export interface ProbePacket {
 export interface PathStateLimits {
   /** Consecutive replies that prove a path. */
   readonly answersNeeded: number;
-  /** Maximum of that number, which doubles after each loss of the path. */
+  /** Maximum of the replies that prove a path, whose number doubles after each loss of the path. */
   readonly answersNeededMax: number;
   /** Consecutive missing probes after which a path counts as lost. */
   readonly missingMax: number;

@@ -8,7 +8,7 @@ export const wireguardLimits = {
   silentTurnsMax: 3,
   /** Answers in a row that prove a better path. */
   proofTurns: 3,
-  /** The same for a direct path that was lost repeatedly. */
+  /** Answers in a row that prove a direct path that was lost repeatedly. */
   proofTurnsMax: 48,
   /** Reachable relays that a node probes through. */
   relaysMax: 8,

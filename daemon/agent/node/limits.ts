@@ -1,4 +1,4 @@
-/** Limits and intervals that apply when a node's host changes; docs/reference/limits.md has a row for each. */
+/** Limits and intervals that apply when a node's host changes; docs/reference/limits.md lists those that users meet. */
 
 export const hostChangeLimits = {
   /** Interval at which a node checks which pool addresses the host itself talks to. */

@@ -1,7 +1,8 @@
-/** docs/reference/limits.md: the keys under `limits:`, then the fixed limits with the doc comments of the code. */
+/** docs/reference/limits.md: the keys under `limits:`, then the fixed limits that a user can meet, with their doc comments. */
 import { boundsOf } from "../../../cli/config/limit-settings.ts";
 import { printQuantity } from "../../../cli/config/quantity.ts";
 import { settableLimits } from "../../../cli/config/settable-limits.ts";
+import { listFiles, productFiles } from "../../rules/source-files.ts";
 import { limitsOf } from "../limit-comments.ts";
 import { code, document, prose, table } from "../markdown.ts";
 
@@ -188,10 +189,25 @@ export async function page(): Promise<string> {
       "restart. The last column has the name in the `details` of an error.",
     table(["key", "default", "range", "role", "meaning", "name"], settable),
     "## Fixed limits",
-    "No option changes these unless a row names one. With etcd as the store, its own quota replaces `totalBytesMax` and " +
+    "These are the limits of sizes and counts, and the times that an error or a page of the manual names. The other timers " +
+      "are explained in the source. No option changes a fixed limit unless its row names one. With etcd as the store, its own quota replaces `totalBytesMax` and " +
       "`leasesMax`, and `pendingTxnsMax` limits concurrent calls.",
     ...fixed.flat(),
   ]);
+}
+
+/** The words that the product has as strings, as in the details of an error, and those that the manual has as code. */
+const named = new Set(
+  [
+    ...productFiles().map(({ text }) => text.match(/(?<=")\w+(?=")/g)),
+    ...listFiles()
+      .filter(({ path }) => /^docs\/(?!internals\/|reference\/limits).*\.md$/.test(path))
+      .map(({ text }) => text.match(/(?<=`)\w+(?=`)/g)),
+  ].flat(),
+);
+
+function isListed(name: string): boolean {
+  return /Max(?!Ms$)/.test(name) || named.has(name);
 }
 
 /** Omits the settable limits, and verifies that the table of keys has their defaults. */
@@ -204,11 +220,11 @@ async function fixedLimits({ heading, folder, names }: Section): Promise<readonl
         return member === name && sectionsOfGroup[group]?.includes(heading);
       }),
     );
-    if (!settable) return [[code(name), shown(name, value), prose(meaning)]];
+    if (!settable) return isListed(name) ? [[code(name), shown(name, value), prose(meaning)]] : [];
     if (settable.default === value) return [];
     throw new Error(`limits.${settable.key} has the default ${settable.default}, but ${name} is ${value}`);
   });
-  return [`### ${heading}`, table(["limit", "value", "meaning"], rows)];
+  return rows.length > 0 ? [`### ${heading}`, table(["limit", "value", "meaning"], rows)] : [];
 }
 
 type Scale = readonly (readonly [unit: string, size: number])[];

@@ -90,7 +90,10 @@ const benches: Readonly<Record<string, Bench>> = {
   },
   servers: {
     title: "three servers with TLS and ACLs, and the client at an agent",
-    options: { rounds: "3", work: "get_1,put_16,lock" },
+    options: {
+      part: "idle,get_1,get_16,stale_get_16,health_1,health_16,put_1,put_16,lock,register,wake_1000",
+      rounds: "3",
+    },
     measure: async (options) => (await import("./servers.ts")).measureServers(options),
   },
   watch: {

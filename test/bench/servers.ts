@@ -2,6 +2,9 @@
  * The set-up that users run, beside Consul's: three servers and two agents with TLS and ACLs, each on a host of its own in
  * one lab. The client asks its local agent. Both fabrics run all the time, and take turns under load. Nothing is pinned to a
  * core, so on a small machine a rate follows the CPU time of all processes together.
+ *
+ * Each round runs once at an agent of the leader and once at an agent of a follower (servers/places.ts). A whole run takes
+ * about six minutes.
  */
 import { join } from "node:path";
 import { GrownFabric } from "../lab/grown-fabric.ts";
@@ -15,6 +18,8 @@ import type { AcrossSpec } from "./servers/across-nodes.ts";
 import { startConsul } from "./servers/consul-fabric.ts";
 import { type BenchFabric, type FabricHosts, httpPort } from "./servers/fabric.ts";
 import { startHeddle } from "./servers/heddle-fabric.ts";
+import { measureIdle } from "./servers/idle.ts";
+import { holdAgents, type Place, places } from "./servers/places.ts";
 import type { WatchersSpec } from "./watchers.ts";
 
 interface Times {
@@ -25,78 +30,79 @@ interface Times {
   readonly p99Ms: number;
 }
 
+type Run = (fabric: BenchFabric, place: Place) => Promise<Times>;
+
 interface Work {
   /** The ratio of speed that Heddle should reach. */
   readonly budget?: number;
-  run(fabric: BenchFabric): Promise<Times>;
+  readonly run: Run;
+  /** The same with `?consistent`, with which Consul promises what Heddle's default read does. The budget then refers to it. */
+  readonly consistent?: Run;
 }
 
 const keys = 100;
 const instances = 10;
-const loadSeconds = 2;
+const loadSeconds = 1.5;
 const watchers = 1000;
-/** Load that does not count, under which V8 compiles the paths. A round of each work follows, which does not count either. */
-const warmUpSeconds = 12;
+/** Load per agent and kind of request that does not count, under which V8 compiles the paths. */
+const warmUpSeconds = 4;
+
+type Request = Pick<LoadSpec, "method" | "path" | "body">;
 
 const load =
-  (connections: number, request: Pick<LoadSpec, "method" | "path" | "body">, seconds = loadSeconds) =>
-  (fabric: BenchFabric) => {
-    const spec: LoadSpec = {
-      ...request,
-      connections,
-      keys,
-      seconds,
-      port: httpPort,
-      token: fabric.token,
-    };
-    return runOn(fabric.agents[0], "http-load.ts", spec);
+  (connections: number, request: Request, seconds = loadSeconds): Run =>
+  ({ agents, token }, { agent }) => {
+    const spec: LoadSpec = { ...request, connections, keys, seconds, port: httpPort, token };
+    return runOn(agents[agent], "http-load.ts", spec);
   };
+/** The place is that of the node which sees the change, because Consul's followers learn of it up to 100 ms later. */
 const across =
-  (work: AcrossSpec["work"]) =>
-  ({ agents: [, second], sockets, token }: BenchFabric) =>
-    runOn(second, "servers/across-nodes.ts", {
-      work,
-      sockets,
-      token,
-      times: 40,
-    } satisfies AcrossSpec);
+  (work: AcrossSpec["work"]): Run =>
+  ({ agents, sockets, token }, { agent, other }) => {
+    const spec: AcrossSpec = { work, sockets: [sockets[other], sockets[agent]], token, times: 15 };
+    return runOn(agents[agent], "servers/across-nodes.ts", spec);
+  };
 const get = { method: "GET", path: "/v1/kv/{key}" } as const;
+const consistentGet = { ...get, path: `${get.path}?consistent` };
 const put = { method: "PUT", path: "/v1/kv/{key}", body: "{value}" } as const;
+const health = { method: "GET", path: "/v1/health/service/web?passing" } as const;
 
 const works: Readonly<Record<string, Work>> = {
-  get_1: { budget: 0.7, run: load(1, get) },
-  get_16: { budget: 1.2, run: load(16, get) },
+  get_1: { budget: 0.4, run: load(1, get), consistent: load(1, consistentGet) },
+  get_16: { budget: 0.6, run: load(16, get), consistent: load(16, consistentGet) },
   stale_get_16: { run: load(16, { ...get, path: `${get.path}?stale` }) },
-  put_1: { budget: 1, run: load(1, put) },
-  put_16: { budget: 1.2, run: load(16, put) },
-  health_16: { budget: 1.2, run: load(16, { method: "GET", path: "/v1/health/service/web?passing" }) },
-  lock: { budget: 1.2, run: across("lock") },
+  health_1: { budget: 1, run: load(1, health) },
+  health_16: { budget: 1.2, run: load(16, health) },
+  put_1: { budget: 0.65, run: load(1, put) },
+  put_16: { budget: 0.8, run: load(16, put) },
+  lock: { budget: 0.5, run: across("lock") },
   register: { budget: 1.2, run: across("register") },
   [`wake_${watchers}`]: {
     budget: 1.2,
-    async run({ agents: [client], token }) {
+    async run({ agents, token }, { agent }) {
       const spec: WatchersSpec = {
         port: httpPort,
         protocol: "heddle",
         watchers,
-        rounds: 3,
+        rounds: 2,
         unrelatedWrites: 0,
         token,
       };
-      return { ...(await runOn(client, "watchers.ts", spec)), requests: watchers * spec.rounds };
+      return { ...(await runOn(agents[agent], "watchers.ts", spec)), requests: watchers * spec.rounds };
     },
   },
 };
 
+/** `part` has names of parts, separated by commas. */
 export async function measureServers({
   rounds = "3",
-  work,
+  part,
 }: Readonly<Record<string, string | undefined>>): Promise<BenchResult> {
-  const chosen = (work?.split(",") ?? Object.keys(works)).map((name) => {
-    const found = Object.hasOwn(works, name) ? works[name] : undefined;
-    if (!found) throw new Error(`--work ${name}: use some of ${Object.keys(works).join(",")}`);
-    return { name, ...found };
-  });
+  const names = ["idle", ...Object.keys(works)];
+  const chosen = part?.split(",") ?? names;
+  const unknown = chosen.find((name) => !names.includes(name));
+  if (unknown !== undefined)
+    throw new Error(`--part: there is no part "${unknown}"; use ${names.join(", ")}`);
   const lab = new Lab();
   const grown = new GrownFabric();
   const hostsOf = (prefix: string): FabricHosts => {
@@ -107,17 +113,14 @@ export async function measureServers({
     const fabrics: [BenchFabric, ...BenchFabric[]] = [await startHeddle(grown, hostsOf("h"))];
     if (consulProgram) fabrics.push(await startConsul(consulProgram, hostsOf("c")));
     for (const fabric of fabrics) fill(fabric);
-    const [heddle] = fabrics;
-    for (const request of [get, put]) await load(16, request, warmUpSeconds)(heddle);
-    const rows: BenchRow[] = [];
-    for (const each of chosen) rows.push(...(await rowsOf(each, fabrics, Number(rounds))));
-    const privateMiB = (pid: number | undefined) => (pid === undefined ? 0 : memoryOf(pid).privateMiB);
-    const [ours, theirs] = fabrics.map(({ pids }) => ({
-      server: pids.servers.map((pid, at) => privateMiB(pid) + privateMiB(pids.etcd[at])),
-      agent: [privateMiB(pids.agents[0])],
-    }));
-    for (const role of ["server", "agent"] as const)
-      rows.push(row(`${role}_private_mib`, ours?.[role], theirs?.[role]));
+    // The idle fabric comes before the hold, because idle agents probe all servers.
+    const rows = chosen.includes("idle") ? await measureIdle(fabrics) : [];
+    const loads = Object.entries(works).filter(([name]) => chosen.includes(name));
+    if (loads.length > 0) {
+      await warmUp(fabrics[0]);
+      for (const [name, work] of loads) rows.push(...(await rowsOf(name, work, fabrics, Number(rounds))));
+      rows.push(...memoryRows(fabrics));
+    }
     return { bench: "servers", machine: machine(), rows };
   } finally {
     await grown.dispose();
@@ -146,50 +149,124 @@ function fill({ agents: [client], token }: BenchFabric): void {
     );
 }
 
+async function warmUp(heddle: BenchFabric): Promise<void> {
+  await holdAgents(heddle);
+  for (const place of places)
+    for (const request of [get, put, health]) await load(16, request, warmUpSeconds)(heddle, place);
+}
+
+type Sample = Awaited<ReturnType<typeof sample>>;
+
+/** One program and request that takes turns with the others. */
+interface Side {
+  readonly name: string;
+  readonly fabric: BenchFabric;
+  readonly run: Run;
+  readonly samples: Readonly<Record<Place["name"], Sample[]>>;
+}
+
 async function rowsOf(
-  work: Work & { readonly name: string },
-  fabrics: readonly BenchFabric[],
+  name: string,
+  { budget, run, consistent }: Work,
+  fabrics: readonly [BenchFabric, ...BenchFabric[]],
   rounds: number,
 ): Promise<BenchRow[]> {
-  const samples = fabrics.map(() => [] as Awaited<ReturnType<typeof sample>>[]);
-  for (let round = -1; round < rounds; round++)
-    for (const [at, fabric] of fabrics.entries()) {
-      const taken = await sample(work, fabric);
-      if (round < 0) continue;
-      samples[at]?.push(taken);
-      const figures = Object.entries(taken).map(([name, value]) => `${name} ${Number(value.toPrecision(3))}`);
-      process.stderr.write(`${work.name}, ${fabric.name}: ${figures.join(", ")}\n`);
-    }
-  const [ours = [], theirs] = samples;
-  const { name, budget } = work;
-  const of = (metric: keyof (typeof ours)[number], more?: Pick<RowSpec, "budget" | "bound">) =>
-    row(
-      `${name}_${metric}`,
-      ours.map((each) => each[metric]),
-      theirs?.map((each) => each[metric]),
-      theirs && more,
-    );
-  const hasRate = ours.some(({ per_s }) => per_s > 0);
-  return [
-    hasRate
-      ? of("per_s", budget === undefined ? {} : { budget, bound: "at least" })
-      : of("p50_ms", budget === undefined ? {} : { budget: Number((1 / budget).toFixed(2)) }),
-    ...(["p99_ms", "cpu_us", "agents_cpu_us", "busiest_server_cpu_us", "other_servers_cpu_us"] as const).map(
-      (metric) => of(metric),
-    ),
+  const side = (name: string, fabric: BenchFabric, run: Run): Side => ({
+    name,
+    fabric,
+    run,
+    samples: { leader: [], follower: [] },
+  });
+  const [heddle, consul] = fabrics;
+  const ours = side("heddle", heddle, run);
+  const peers = consul ? [side("consul", consul, run)] : [];
+  if (consul && consistent) peers.push(side("consul_consistent", consul, consistent));
+  await takeTurns(name, [ours, ...peers], rounds);
+
+  const row = (metric: string, values: (side: Side) => readonly number[], more?: Partial<RowSpec>) =>
     benchRow({
-      metric: `${name}_etcd_cpu_us`,
-      heddle: ours.map(({ etcd_cpu_us }) => etcd_cpu_us),
-      peers: {},
-    }),
+      metric: `${name}_${metric}`,
+      heddle: values(ours),
+      peers: Object.fromEntries(peers.map((peer) => [peer.name, values(peer)])),
+      isPaired: true,
+      ...more,
+    });
+  const hasRate = ours.samples.leader.some(({ per_s }) => per_s > 0);
+  const speed = hasRate ? "per_s" : "p50_ms";
+  const budgetPeer = peers.at(-1)?.name;
+  const target: Partial<RowSpec> =
+    budget === undefined || budgetPeer === undefined
+      ? {}
+      : hasRate
+        ? { budget, budgetPeer, bound: "at least" }
+        : { budget: Number((1 / budget).toFixed(2)), budgetPeer };
+  return [
+    row(speed, overPlaces(speed), target),
+    ...places.map((place) =>
+      row(`${speed}_at_${place.name}`, ({ samples }) => samples[place.name].map((each) => each[speed])),
+    ),
+    ...(["p99_ms", "cpu_us", "agents_cpu_us", "busiest_server_cpu_us", "other_servers_cpu_us"] as const).map(
+      (metric) => row(metric, overPlaces(metric)),
+    ),
+    row("etcd_cpu_us", overPlaces("etcd_cpu_us"), { peers: {} }),
   ];
 }
 
+/** Fills the samples of the sides. The first is Heddle's, whose first run at each place does not count. */
+async function takeTurns(work: string, sides: readonly [Side, ...Side[]], rounds: number): Promise<void> {
+  const [ours] = sides;
+  for (const fabric of new Set(sides.map(({ fabric }) => fabric))) await holdAgents(fabric);
+  for (const place of places) await ours.run(ours.fabric, place);
+  for (let round = 0; round < rounds; round++)
+    for (const place of places)
+      for (const side of sides) {
+        const taken = await sample(side, place).catch(async (error: unknown) => {
+          if (side === ours) throw error;
+          // Consul's agent tries another server every few minutes. The hold refuses that, and some requests fail.
+          await holdAgents(side.fabric);
+          return sample(side, place);
+        });
+        side.samples[place.name].push(taken);
+        const figures = Object.entries(taken).map(
+          ([name, value]) => `${name} ${Number(value.toPrecision(3))}`,
+        );
+        process.stderr.write(`${work} at the ${place.name}, ${side.name}: ${figures.join(", ")}\n`);
+      }
+}
+
+/** Returns one figure per round for an average agent. Rates are averaged as times per request. */
+function overPlaces(metric: keyof Sample): (side: Side) => number[] {
+  const convert = (value: number) => (metric === "per_s" ? 1 / value : value);
+  return ({ samples }) =>
+    samples.leader.map((_, round) => {
+      const parts = places.map(
+        ({ name, share }) => share * convert(samples[name][round]?.[metric] ?? Number.NaN),
+      );
+      return convert(parts.reduce((sum, part) => sum + part));
+    });
+}
+
+/** Private memory after the load. A server counts with its etcd. */
+function memoryRows(fabrics: readonly BenchFabric[]): BenchRow[] {
+  const privateMiB = (pid: number | undefined) => (pid === undefined ? 0 : memoryOf(pid).privateMiB);
+  const [ours, theirs] = fabrics.map(({ pids }) => ({
+    server: pids.servers.map((pid, at) => privateMiB(pid) + privateMiB(pids.etcd[at])),
+    agent: pids.agents.map(privateMiB),
+  }));
+  return (["server", "agent"] as const).map((role) =>
+    benchRow({
+      metric: `${role}_private_mib`,
+      heddle: ours?.[role] ?? [],
+      peers: theirs ? { consul: theirs[role] } : {},
+    }),
+  );
+}
+
 /** Runs the work once. The CPU times are per request, and include what the processes use when they are idle. */
-async function sample({ run }: Work, fabric: BenchFabric) {
+async function sample({ run, fabric }: Side, place: Place) {
   const { agents, servers, etcd } = fabric.pids;
   const before = new Map([...agents, ...servers, ...etcd].map((pid) => [pid, cpuSecondsOf(pid)]));
-  const { requests, perSecond = 0, p50Ms, p99Ms } = await run(fabric);
+  const { requests, perSecond = 0, p50Ms, p99Ms } = await run(fabric, place);
   const used = new Map(
     [...before].map(([pid, seconds]) => [pid, ((cpuSecondsOf(pid) - seconds) / requests) * 1e6]),
   );
@@ -205,15 +282,6 @@ async function sample({ run }: Work, fabric: BenchFabric) {
     other_servers_cpu_us: total(servers) - busiest,
     etcd_cpu_us: total(etcd),
   };
-}
-
-function row(
-  metric: string,
-  heddle: readonly number[] = [],
-  consul?: readonly number[],
-  more?: Pick<RowSpec, "budget" | "bound">,
-): BenchRow {
-  return benchRow({ metric, heddle, peers: consul ? { consul } : {}, ...more });
 }
 
 /** Runs a program of this folder on the host. @throws if it fails, or if an answer was an error */

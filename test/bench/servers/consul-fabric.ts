@@ -65,6 +65,7 @@ export async function startConsul(program: string, hosts: FabricHosts): Promise<
     ...hosts,
     name: "consul",
     token: await grantRights(admin(first)),
+    serverPort: 8300,
     sockets: [socketOf(hosts.agents[0]), socketOf(hosts.agents[1])],
     pids: { agents, servers, etcd: [] },
   };

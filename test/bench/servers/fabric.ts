@@ -7,14 +7,15 @@ export const httpPort = 8500;
 
 export interface FabricHosts {
   readonly servers: readonly [Host, Host, Host];
-  /** The load runs on the first. The second takes locks over, and looks names up. */
-  readonly agents: readonly [client: Host, other: Host];
+  readonly agents: readonly [Host, Host];
 }
 
 export interface BenchFabric extends FabricHosts {
   readonly name: "heddle" | "consul";
   /** An ordinary token with a policy, because the rules of a management token need no evaluation. */
   readonly token: string;
+  /** The TCP port at which the agents reach a server. */
+  readonly serverPort: number;
   /** Where the agents also serve HTTP. */
   readonly sockets: readonly [string, string];
   readonly pids: Readonly<Record<"agents" | "servers" | "etcd", readonly number[]>>;

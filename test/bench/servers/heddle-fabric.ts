@@ -8,6 +8,8 @@ import type { GrownFabric } from "../../lab/grown-fabric.ts";
 import type { Host } from "../../lab/host.ts";
 import { type BenchFabric, type FabricHosts, grantRights } from "./fabric.ts";
 
+const serverPort = 8502;
+
 export async function startHeddle(grown: GrownFabric, hosts: FabricHosts): Promise<BenchFabric> {
   const { servers } = hosts;
   const [first] = servers;
@@ -22,7 +24,7 @@ export async function startHeddle(grown: GrownFabric, hosts: FabricHosts): Promi
   const invitation = await admin.createToken({ uses: hosts.agents.length });
   const agents = hosts.agents.map((host) => {
     const own = ["--node", host.name, "--data-dir", host.dataDir];
-    const joining = ["--server", `${first.address}:8502`, "--join-token", invitation.token];
+    const joining = ["--server", `${first.address}:${serverPort}`, "--join-token", invitation.token];
     return host.start(host.heddle("agent", ...own, ...joining, "--no-docker", "--json"));
   });
   for (const agent of agents) await ready(agent);
@@ -33,5 +35,5 @@ export async function startHeddle(grown: GrownFabric, hosts: FabricHosts): Promi
   };
   const socketOf = ({ runDir }: Host) => join(runDir, "api.sock");
   const sockets = [socketOf(hosts.agents[0]), socketOf(hosts.agents[1])] as const;
-  return { ...hosts, name: "heddle", token, sockets, pids };
+  return { ...hosts, name: "heddle", token, serverPort, sockets, pids };
 }

@@ -44,7 +44,10 @@ const packageAndUnits: Interlude = async (machine) => {
   expect(s3.sh(etcdPid)).toBe(pid);
   s3.sh("heddle down --purge; test -d /var/lib/heddle/etcd/data");
   expect(s3.sh(etcdPid)).toBe("");
-  s3.sh("systemctl start heddle");
+  const record = "/var/lib/heddle/etcd/member.json";
+  s3.sh(`mv ${record} /root/member.json; echo damaged > ${record}`);
+  expect(s3.sh("! apt-get purge -y heddle 2>&1")).toContain("it may still vote");
+  s3.sh(`mv /root/member.json ${record}; systemctl start heddle`);
   await whole();
 
   // A server without its member still has an agent, which names the cure.

@@ -14,9 +14,18 @@ export interface PurgeRequest {
   readonly isDryRun: boolean;
 }
 
-/** Asks the members. @throws ETCD_CHANGE_REFUSED or DAEMON_MACHINE_COPIED if this server votes and other servers answer */
+/**
+ * Asks the members.
+ * @throws ETCD_CHANGE_REFUSED or DAEMON_MACHINE_COPIED if this server votes and other servers answer, or if it cannot ask them
+ */
 export async function assertMayDeleteMember(dataDir: string): Promise<void> {
-  const member = await inspect(dataDir);
+  const member = await InspectedMember.open(memberDirectory(dataDir), systemClock).catch((cause: unknown) => {
+    throw new FabricError(
+      "ETCD_CHANGE_REFUSED",
+      "delete this server's data: its record of etcd is unreadable, so it may still vote; run `heddle server forget NAME` on another server, and then `heddle down --purge --delete-etcd-data --force` here",
+      { cause },
+    );
+  });
   const others = member?.role === "voter" ? member.answeringOthers : [];
   if (others.length === 0) return;
   // The member that votes is the original's.

@@ -25,6 +25,7 @@ import { prefixIndexesMax } from "./kv/kv-index.ts";
 import { kvKeyBytesMax, kvTotalBytesMax, kvTtlMaxMs, kvTtlMinMs, kvValueBytesMax } from "./kv/kv-writer.ts";
 import { lockDelayMaxMs, lockDelaysMax } from "./kv/lock-delays.ts";
 import { tombstonesMax } from "./kv/tombstones.ts";
+import { groupLimits } from "./kv/write-groups.ts";
 import { ownWriteWaitMaxMs } from "./own-write.ts";
 import { clusterPoliciesMax, clusterPolicyBytesMax } from "./policy/cluster-policy-writer.ts";
 import { networkPoliciesMax, networkPolicyBytesMax } from "./policy/network-policy-writer.ts";
@@ -68,6 +69,7 @@ export const registryLimits = {
   waitersMax,
   unusedPrefixesMax,
   writesQueuedMax,
+  ...groupLimits,
   writesPerTxnMax,
   writesBytesMax,
   ownWriteWaitMaxMs,

@@ -84,7 +84,7 @@ export class RegistryWriter implements RegistryWrites {
     this.#catalog = new CatalogWriter(options.store, options.registry, options.clock);
     const keeping = withHistory(options.store, options.registry, options.clock);
     const valueBytesMax = options.kvValueBytesMax ?? kvValueBytesMax;
-    this.#kv = new KvWriter(keeping, options.registry, valueBytesMax);
+    this.#kv = new KvWriter(keeping, options.registry, options.clock, valueBytesMax);
     let txns: Promise<TxnWriter> | undefined;
     this.#txns = () =>
       (txns ??= import("./txn/txn-writer.ts").then(

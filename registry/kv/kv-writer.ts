@@ -3,10 +3,12 @@
  * creates, deleting an absent key succeeds, and a plain put keeps the session that holds the key.
  *
  * Every write is one transaction that is conditional on the registry's in-memory state, which is almost always
- * current. If it is not, the response contains the current state, and the next attempt uses that.
+ * current. If it is not, the response contains the current state, and the next attempt uses that. The first attempts of
+ * concurrent writes may share a transaction (write-groups.ts).
  */
+import type { Clock } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
-import type { Store, StoreItem, Write } from "../../store/index.ts";
+import type { Store, StoreItem, TxnResult, Write } from "../../store/index.ts";
 import { kvKey, kvTtlKey } from "../keys.ts";
 import type { KvRecord } from "../model.ts";
 import type { RegistryReads } from "../reads.ts";
@@ -18,6 +20,7 @@ import { storedBytes } from "./kv-index.ts";
 import { type KeyLease, KvLease } from "./kv-lease.ts";
 import { KvLocks } from "./kv-locks.ts";
 import { decideWrite } from "./kv-rules.ts";
+import { WriteGroups } from "./write-groups.ts";
 
 /** Key. */
 export const kvKeyBytesMax = 2000;
@@ -41,13 +44,15 @@ export class KvWriter {
   readonly #registry: RegistryReads;
   readonly #queue = writeQueue();
   readonly #locks: KvLocks;
+  readonly #groups: WriteGroups;
   readonly #valueBytesMax: number;
 
-  constructor(store: Store, registry: RegistryReads, valueBytesMax: number) {
+  constructor(store: Store, registry: RegistryReads, clock: Clock, valueBytesMax: number) {
     this.#valueBytesMax = valueBytesMax;
     this.#store = store;
     this.#registry = registry;
     this.#locks = new KvLocks(store, registry);
+    this.#groups = new WriteGroups(store, registry, clock);
   }
 
   async put(key: string, value: Uint8Array, options: KvPutOptions): Promise<KvWriteResult> {
@@ -65,9 +70,11 @@ export class KvWriter {
   async delete(key: string, cas: number | undefined): Promise<KvWriteResult> {
     assertKey(key);
     const storeKey = kvKey(key);
-    if (cas === undefined) return this.#deleted({ op: "delete", key: storeKey });
+    if (cas === undefined)
+      return this.#deleted(await this.#groups.txn(key, transaction([], [{ op: "delete", key: storeKey }])));
     const absent = cas === 0;
-    const { revision, succeeded, results } = await this.#store.txn(
+    const { revision, succeeded, results } = await this.#groups.txn(
+      key,
       transaction(
         [absent ? { key: storeKey, exists: false } : { key: storeKey, modRevision: cas }],
         absent ? [] : [{ op: "delete", key: storeKey }],
@@ -79,11 +86,12 @@ export class KvWriter {
   }
 
   async deleteTree(prefix: string): Promise<KvWriteResult> {
-    return this.#deleted({ op: "deletePrefix", prefix: kvKey(prefix) });
+    return this.#deleted(
+      await this.#store.txn(transaction([], [{ op: "deletePrefix", prefix: kvKey(prefix) }])),
+    );
   }
 
-  async #deleted(write: Write): Promise<KvWriteResult> {
-    const { revision, results } = await this.#store.txn(transaction([], [write]));
+  #deleted({ revision, results }: TxnResult): KvWriteResult {
     const [result] = results;
     const changed = result !== undefined && "deleted" in result && result.deleted > 0;
     return { revision: changed ? revision : this.#registry.index, succeeded: true };
@@ -155,17 +163,20 @@ export class KvWriter {
       const decision = decideWrite(record, { kind: "set", value, flags, ...(time && { time }) });
       const writes: Write[] =
         decision.kind === "write" ? [{ op: "put", key: storeKey, value: encodeKv(decision.record) }] : [];
-      const { revision, succeeded, results } = await this.#store.txn(
-        transaction(
-          [
-            current ? { key: storeKey, modRevision: current.revision } : { key: storeKey, exists: false },
-            ...(time?.compare ?? []),
-            ...(onlyIf ?? []),
-          ],
-          [...writes, ...(time?.writes ?? [])],
-          [{ op: "get", key: storeKey }],
-        ),
+      const txn = transaction(
+        [
+          current ? { key: storeKey, modRevision: current.revision } : { key: storeKey, exists: false },
+          ...(time?.compare ?? []),
+          ...(onlyIf ?? []),
+        ],
+        [...writes, ...(time?.writes ?? [])],
+        [{ op: "get", key: storeKey }],
       );
+      // A write that has lost a race would lose the next one more easily if it waited for a group.
+      const isAlone = attempt > 0 || time !== undefined;
+      const { revision, succeeded, results } = await (isAlone
+        ? this.#store.txn(txn)
+        : this.#groups.txn(key, txn));
       if (succeeded) {
         const wrote = writes.length === 0 ? this.#registry.index : revision;
         return { revision: wrote, succeeded, ...(time && { used: time.lease }) };

@@ -58,7 +58,14 @@ export type Compare =
   | { readonly key: string; readonly value: Uint8Array };
 
 export type Write =
-  | { readonly op: "put"; readonly key: string; readonly value: Uint8Array; readonly lease?: string }
+  | {
+      readonly op: "put";
+      readonly key: string;
+      readonly value: Uint8Array;
+      readonly lease?: string;
+      /** Asks for `previous` in the result, which costs every member of etcd a read. */
+      readonly returnsPrevious?: boolean;
+    }
   | { readonly op: "delete"; readonly key: string }
   | { readonly op: "deletePrefix"; readonly prefix: string };
 

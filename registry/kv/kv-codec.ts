@@ -16,11 +16,12 @@ const headerBytes = 18;
 const timeBytes = 5;
 const textBytesMax = 255;
 
+const noBytes = new Uint8Array(0);
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
 export function encodeKv(record: Omit<KvRecord, "key">): Uint8Array {
-  const session = encoder.encode(record.session ?? "").subarray(0, textBytesMax);
+  const session = record.session ? encoder.encode(record.session).subarray(0, textBytesMax) : noBytes;
   const lease =
     record.lease === undefined ? undefined : encoder.encode(record.lease).subarray(0, textBytesMax);
   const timeAt = headerBytes + session.length;

@@ -24,7 +24,7 @@ export const groupLimits = {
   /** Size of a key with its value above which a write gets a transaction of its own. */
   groupWriteBytesMax: 16 * 1024,
   /** Maximum time that a write waits for the previous group. */
-  groupWaitMaxMs: 20,
+  groupWaitMaxMs: 50,
 } as const;
 
 interface Waiting {

@@ -30,7 +30,7 @@ export class TxnDraft {
     value: Uint8Array,
     record: object,
   ): (results: readonly OperationResult[], revision: number) => Indexes {
-    const at = this.#operations.push({ op: "put", key, value }) - 1;
+    const at = this.#operations.push({ op: "put", key, value, returnsPrevious: true }) - 1;
     this.#written.set(key, { ...record, createIndex: pendingIndex, modifyIndex: pendingIndex });
     return (results, revision) => {
       const result = results[at];

@@ -165,7 +165,7 @@ class Draft {
     switch (operation.op) {
       case "put": {
         const previous = this.#put(operation.key, operation.value, operation.lease);
-        return previous ? { op: "put", previous } : { op: "put" };
+        return previous && operation.returnsPrevious ? { op: "put", previous } : { op: "put" };
       }
       case "delete":
         return { op: "delete", deleted: this.#delete(operation.key) };

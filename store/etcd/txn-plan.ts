@@ -152,7 +152,12 @@ function plain(space: Keyspace, operations: readonly Operation[]): Branch {
     requests: operations.map((operation) => {
       switch (operation.op) {
         case "put":
-          return putRequest(space.key(operation.key), operation.value, operation.lease, true);
+          return putRequest(
+            space.key(operation.key),
+            operation.value,
+            operation.lease,
+            operation.returnsPrevious,
+          );
         case "delete":
           return deleteRequest({ key: space.key(operation.key) });
         case "deletePrefix":
@@ -245,7 +250,8 @@ export function deleteRequest({ key, rangeEnd = new Uint8Array(0) }: Span): Requ
 export function putRequest(key: Uint8Array, value: Uint8Array, lease?: string, prevKv = false): RequestOp {
   const put = {
     key,
-    value: new Uint8Array(value),
+    // A small copy comes from the pool of buffers, which is much cheaper than an array of its own.
+    value: Buffer.from(value),
     lease: lease === undefined ? 0n : leaseNumber(lease),
     prevKv,
   };

@@ -1,7 +1,7 @@
 /**
  * Tests the store on three etcd members that are killed, frozen and partitioned. Acknowledged writes survive,
  * refused writes have no effect, and ambiguous writes are reported as such. The watch delivers every change
- * once, in order.
+ * once, in order. Meanwhile two registries write keys in groups, whose histories must be linearizable.
  */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { isFabricError } from "../../base/errors/index.ts";
@@ -9,6 +9,7 @@ import type { EtcdStore, WatchBatch } from "../../store/index.ts";
 import { put, write } from "../contract/store-subject.ts";
 import { waitFor } from "../lab/command.ts";
 import { EtcdCluster } from "../lab/etcd-cluster.ts";
+import { KeyTraffic } from "./key-traffic.ts";
 
 let cluster: EtcdCluster;
 let store: EtcdStore;
@@ -173,10 +174,23 @@ describe("a store over etcd", () => {
   test.each(faults)(
     "loses nothing and invents nothing while %s",
     async (_, fault) => {
-      const flow = await traffic();
-      await fault(flow);
-      await allHealthy();
-      await flow.check();
+      const servers = [
+        await cluster.open("keys/"),
+        await cluster.open("keys/", { addresses: cluster.addresses.toReversed() }),
+      ];
+      const keys = await KeyTraffic.start(servers);
+      try {
+        const flow = await traffic();
+        await keys.flows();
+        await fault(flow);
+        await allHealthy();
+        await keys.flows();
+        await flow.check();
+        await keys.check();
+      } finally {
+        await keys.close();
+        for (const server of servers) await server.close();
+      }
     },
     90_000,
   );

@@ -11,10 +11,10 @@ const value = fc.uint8Array({ maxLength: 40 });
 const leaseIndex = fc.option(fc.nat(4), { nil: undefined, freq: 3 });
 type Template = (leases: readonly string[]) => Operation;
 const operation: fc.Arbitrary<Template> = fc.oneof(
-  fc.tuple(key, value, leaseIndex).map(([key, value, index]): Template => {
+  fc.tuple(key, value, leaseIndex, fc.boolean()).map(([key, value, index, returnsPrevious]): Template => {
     return (leases) => {
       const lease = index === undefined ? undefined : leases[index % leases.length];
-      return { op: "put", key, value, ...(lease === undefined ? {} : { lease }) };
+      return { op: "put", key, value, returnsPrevious, ...(lease === undefined ? {} : { lease }) };
     };
   }),
   key.map(

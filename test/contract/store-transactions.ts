@@ -112,7 +112,8 @@ export function transactionContract(name: string, make: MakeStore): void {
       await write(store, put("a/1", "old"), put("a/2", "old"));
       const { results } = await write(
         store,
-        put("a/1", "new"),
+        { op: "put", key: "a/1", value: Buffer.from("new"), returnsPrevious: true },
+        put("a/2", "new"),
         { op: "get", key: "a/1" },
         { op: "get", key: "a/9" },
         { op: "range", prefix: "a/", limit: 1 },
@@ -126,7 +127,7 @@ export function transactionContract(name: string, make: MakeStore): void {
           if (result.op === "get") return text(result.item);
           return result.op === "range" ? result.items.map(text) : result.deleted;
         }),
-      ).toEqual(["old", "new", undefined, ["new"], 2, [], 0]);
+      ).toEqual(["old", undefined, "new", undefined, ["new"], 2, [], 0]);
     });
 
     test("runs `success` if all comparisons hold, otherwise `failure`", async () => {

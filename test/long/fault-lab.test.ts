@@ -11,6 +11,7 @@ test("under every kind of fault, processes lose, duplicate and leak nothing, and
   const kinds = Object.keys(result.faults).map((name) => name.split(" ")[0]);
   expect(kinds).toEqual(expect.arrayContaining(allKinds));
   expect(result.containers.adds).toBeGreaterThan(0);
+  expect(result.writeGroups).toBeGreaterThan(0);
   for (const kind of ["get", "put", "cas", "log", "fenced write"])
     expect([kind, result.operations[kind]?.ok ?? 0]).not.toEqual([kind, 0]);
 }, 300_000);

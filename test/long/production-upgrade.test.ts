@@ -2,7 +2,10 @@
 import { expect, onTestFailed, onTestFinished, test } from "vitest";
 import type { Flows } from "../../api/index.ts";
 import { version } from "../../daemon/index.ts";
+import { Keys, Tally } from "../chaos/lab/keys.ts";
+import { keyVerdicts } from "../chaos/lab/verdicts.ts";
 import { reaches } from "../e2e/conditions.ts";
+import { seeded } from "../fuzz/mutate.ts";
 import { heddleCommand } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
 import { askApi, componentsOf } from "../lab/local-api.ts";
@@ -22,7 +25,9 @@ test("an upgrade and its rollback lose no packet and no write, and leave etcd ru
   const stream = new PingStream("the client", client.container, target.ipv4);
   const members = fabric.servers.map((host) => fabric.etcdPid(host));
   const written: string[] = [];
+  const keys = new Keys(new Tally(), 6);
   const poll = { interval: 250 };
+  const apiOf = (host: Host) => fabric.api(host, fabric.adminToken);
 
   async function install(
     host: Host,
@@ -49,11 +54,17 @@ test("an upgrade and its rollback lose no packet and no write, and leave etcd ru
     expect(JSON.parse((await cluster.http(host, "GET", "/v1/kv/steps/?keys")).body)).toEqual(written);
     await stream.flows();
     expect(stream.lost, `${host.name} to ${release}`).toBe(0);
+    // Servers of this release write keys in groups, while those of the previous one read and write the same keys.
+    await Promise.all(
+      hosts.map((each, at) => keys.client(apiOf(each), seeded(written.length * 10 + at), 10)),
+    );
   }
 
   for (const host of hosts) await install(host, heddleCommand().join(), version);
   for (const host of hosts.toReversed())
     await install(host, programOf(previous), previous.version, "--rollback", previous.version);
   expect(fabric.servers.map((host) => fabric.etcdPid(host))).toEqual(members);
+  expect((await keyVerdicts(keys, apiOf(n1))).flatMap(({ against }) => against)).toEqual([]);
+  expect(keys.groups.size).toBeGreaterThan(0);
   await reaches(await cluster.attach(cluster.host("s3")), client);
 });

@@ -1,8 +1,8 @@
 /**
- * Key/value clients that each use one agent, run one operation at a time, and record its call and return
- * times on this process's clock. Values are unique, so a ModifyIndex identifies a value and a check-and-set
- * by index equals one by value. A key is retired after `lostMax` lost responses, because each may double the
- * linearizability search.
+ * Key/value clients that each use one agent, and record the call and return times of their operations on this
+ * process's clock. A client runs one operation at a time, except for bursts, whose writes form groups at the server.
+ * Values are unique, so a key and its ModifyIndex identify a value, and a check-and-set by index equals one by value.
+ * A key is retired after `lostMax` lost responses, because each may double the linearizability search.
  */
 import type { ApiClient, ClientResponse } from "../../../api/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
@@ -13,6 +13,7 @@ import { nowMs, wait } from "./wait.ts";
 const lostMax = 6;
 /** A key is retired after this many operations. */
 const operationsMax = 400;
+const kinds = ["get", "get", "get", "put", "put", "cas", "cas", "cas", "delete", "log", "burst"] as const;
 
 export type Outcome = "ok" | "fail" | "unknown";
 
@@ -80,6 +81,12 @@ export class Keys {
   readonly acknowledged = new Map<string, string>();
   /** Violations of the rule that a key has one value per ModifyIndex. */
   readonly twoOfOneIndex: string[] = [];
+  /** Violations of the rule that each key has its own CreateIndex. */
+  readonly twoCreatedAtOnce: string[] = [];
+  /** The ModifyIndexes that were seen at several keys, which proves that writes have shared a transaction. */
+  readonly groups = new Set<number>();
+  readonly #keyModifiedAt = new Map<number, string>();
+  readonly #keyCreatedAt = new Map<number, string>();
   readonly #active: Register[] = [];
   readonly #indexes = new Map<string, Value>();
   #values = 0;
@@ -95,9 +102,10 @@ export class Keys {
     this.#ending = true;
   }
 
-  async client(api: ApiClient, random: Random): Promise<void> {
+  /** Runs until `end`, or for the given number of turns. */
+  async client(api: ApiClient, random: Random, turns = Number.POSITIVE_INFINITY): Promise<void> {
     const seen = new Map<Register, Seen>();
-    while (!this.#ending) {
+    for (let turn = 0; turn < turns && !this.#ending; turn++) {
       const at = random(this.#active.length);
       const register = this.#active[at];
       if (!register) throw new Error("there are registers");
@@ -105,7 +113,7 @@ export class Keys {
         this.#active[at] = this.#newRegister();
         continue;
       }
-      const kind = pick(random, ["get", "get", "get", "put", "put", "cas", "cas", "cas", "delete", "log"]);
+      const kind = pick(random, kinds);
       const invokedMs = nowMs();
       const outcome = await this.#do(kind, api, register, seen);
       this.tally.add(kind, outcome, invokedMs);
@@ -133,6 +141,7 @@ export class Keys {
     if (kind === "put") return this.#write(api, register, this.#newValue());
     if (kind === "delete") return this.#write(api, register, undefined);
     if (kind === "log") return this.#log(api);
+    if (kind === "burst") return this.#burst(api, seen);
     const before = seen.get(register);
     return before ? this.#cas(api, register, before) : this.#get(api, register, seen);
   }
@@ -147,7 +156,11 @@ export class Keys {
     const [entry] =
       answer.status === 404
         ? []
-        : (JSON.parse(answer.body.toString()) as { Value: string; ModifyIndex: number }[]);
+        : (JSON.parse(answer.body.toString()) as {
+            Value: string;
+            CreateIndex: number;
+            ModifyIndex: number;
+          }[]);
     const value = entry && Buffer.from(entry.Value, "base64").toString();
     register.history.push({ kind: "read", value, invokedMs, returnedMs: performance.now() });
     seen.set(register, { value, index: entry?.ModifyIndex ?? 0 });
@@ -156,6 +169,9 @@ export class Keys {
       const other = this.#indexes.get(name) ?? value;
       if (other !== value) this.twoOfOneIndex.push(`${name} was ${other} and ${value}`);
       this.#indexes.set(name, value);
+      if (noteKey(this.#keyModifiedAt, entry.ModifyIndex, register.key)) this.groups.add(entry.ModifyIndex);
+      const twin = noteKey(this.#keyCreatedAt, entry.CreateIndex, register.key);
+      if (twin) this.twoCreatedAtOnce.push(`${twin} and ${register.key} at ${entry.CreateIndex}`);
     }
     return "ok";
   }
@@ -181,6 +197,16 @@ export class Keys {
     return settled(register, returnedMs);
   }
 
+  /** Writes all registers at once, and reads them. */
+  async #burst(api: ApiClient, seen: Map<Register, Seen>): Promise<Outcome> {
+    const registers = this.#active.filter(({ lost }) => lost < lostMax);
+    const outcomes = await Promise.all(
+      registers.map((register) => this.#write(api, register, this.#newValue())),
+    );
+    await Promise.all(registers.map((register) => this.#get(api, register, seen)));
+    return outcomes.find((outcome) => outcome !== "ok") ?? (registers.length > 0 ? "ok" : "fail");
+  }
+
   /** Writes a unique key, so that a lost write can be found by a plain lookup. */
   async #log(api: ApiClient): Promise<Outcome> {
     const value = this.#newValue();
@@ -201,6 +227,13 @@ export class Keys {
   #newValue(): string {
     return `v${++this.#values}`;
   }
+}
+
+/** Returns another key that was noted at the same index before. */
+function noteKey(keys: Map<number, string>, index: number, key: string): string | undefined {
+  const first = keys.get(index) ?? key;
+  keys.set(index, first);
+  return first === key ? undefined : first;
 }
 
 function settled(register: Register, returnedMs: number | undefined): Outcome {

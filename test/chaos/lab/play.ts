@@ -57,6 +57,8 @@ export interface ChaosResult {
   /** Containers whose host lost its disk. */
   readonly ghosts: number;
   readonly operations: Readonly<Record<string, Readonly<Record<Outcome, number>>>>;
+  /** Transactions that were seen to have written several keys. */
+  readonly writeGroups: number;
   /** Slowdown factor relative to an idle machine. */
   readonly slowness: number;
   /** Time from the last fault until every agent's answers were fresh. */
@@ -159,6 +161,7 @@ export async function playChaos({
       containers: containers.counts,
       ghosts: containers.ghosts,
       operations: tally.counts,
+      writeGroups: keys.groups.size,
       slowness,
       freshAgainMs: fresh.tookMs,
       verdicts: judged.verdicts,

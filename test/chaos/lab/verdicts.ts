@@ -30,7 +30,8 @@ export async function keyVerdicts(keys: Keys, api: ApiClient): Promise<readonly 
   return [
     { holds: `${keys.acknowledged.size} acknowledged keys are there`, against: missing },
     { holds: `${keys.registers.length} registers are linearizable`, against: disorder },
-    { holds: "each ModifyIndex has one value", against: keys.twoOfOneIndex },
+    { holds: "each ModifyIndex of a key has one value", against: keys.twoOfOneIndex },
+    { holds: "each key has its own CreateIndex", against: keys.twoCreatedAtOnce },
   ];
 }
 

@@ -237,7 +237,8 @@ describe("writes over a shared store", () => {
     const acl = new AclWriter({ store, registry, clock });
     const rights = new TokenRights(registry.acl, "dc1", "allow", clock);
     const spec = { ...noGrants, roles: [], local: false, description: "" };
-    const [revoked, valid] = [await acl.createToken(spec), await acl.createToken(spec)];
+    const revoked = await acl.createToken(spec);
+    const valid = await acl.createToken(spec);
     const by = ({ secret }: { secret: string }) => ({ onlyIf: rights.of(secret).basis ?? [] });
     occupy();
     const writes = Promise.all([put("a", by(valid)), put("b", by(revoked)), put("c", by(valid))]);

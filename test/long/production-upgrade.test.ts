@@ -1,6 +1,7 @@
 /** The production fabric goes from the previous release to this one and back, one machine after the other, under traffic. */
+import { join } from "node:path";
 import { expect, onTestFailed, onTestFinished, test } from "vitest";
-import type { Flows } from "../../api/index.ts";
+import { ApiClient, type Flows } from "../../api/index.ts";
 import { version } from "../../daemon/index.ts";
 import { Keys, Tally } from "../chaos/lab/keys.ts";
 import { keyVerdicts } from "../chaos/lab/verdicts.ts";
@@ -27,7 +28,8 @@ test("an upgrade and its rollback lose no packet and no write, and leave etcd ru
   const written: string[] = [];
   const keys = new Keys(new Tally(), 6);
   const poll = { interval: 250 };
-  const apiOf = (host: Host) => fabric.api(host, fabric.adminToken);
+  const apiOf = (host: Host) =>
+    new ApiClient({ kind: "unix", path: join(host.runDir, "api.sock") }, { token: fabric.adminToken });
 
   async function install(
     host: Host,

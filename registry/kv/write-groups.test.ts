@@ -279,6 +279,38 @@ describe("writes over a shared store", () => {
     expect(await writes).toMatchObject([{ reason: full }, { value: { succeeded: true } }]);
   });
 
+  test.each([
+    { until: "they have all returned", returning: ["a", "b"], waitMs: 0 },
+    { until: "half of a round trip has passed", returning: ["a"], waitMs: 3 },
+  ])("a group waits for the writers of the previous one until $until", async ({ returning, waitMs }) => {
+    const { clock, store, put, occupy } = await open();
+    occupy();
+    void Promise.all([put("a"), put("b")]);
+    await store.of("first").pass();
+    void put("c");
+    await clock.advance(6);
+    await store.of("a,b").pass();
+    expect(store.sent).toEqual(["first", "a,b"]);
+    for (const key of returning) void put(key, {}, "again");
+    await clock.advance(waitMs);
+    expect(store.sent).toEqual(["first", "a,b", ["c", ...returning].join()]);
+  });
+
+  test("a lone write waits for no timer right after a slow group, or after another lone write", async () => {
+    const { clock, store, put, occupy } = await open();
+    occupy();
+    void Promise.all([put("a"), put("b")]);
+    await clock.advance(20);
+    await store.of("first").pass();
+    await clock.advance(20);
+    await store.of("a,b").pass();
+    void put("c");
+    void put("a", {}, "again");
+    await clock.advance(20);
+    await store.of("c").pass();
+    expect(store.sent).toEqual(["first", "a,b", "c", "a"]);
+  });
+
   test("a transaction without a reply delays the next group briefly, and later writes not at all", async () => {
     const { clock, store, put, occupy } = await open();
     occupy();

@@ -1,7 +1,7 @@
 /**
  * Lets concurrent writes of different keys share one transaction of a shared store, which costs little more than a
- * transaction for one key (docs/internals/decisions/109-write-groups.md). A write is sent at once if no group is in
- * flight. Otherwise it joins the next group, which has the comparisons and the operations of all its writes.
+ * transaction for one key (docs/internals/decisions/109-write-groups.md). A write is sent at once if no other is in
+ * flight or waiting. Otherwise it joins the next group, which has the comparisons and the operations of all its writes.
  *
  * Always holds:
  * - No write touches a key that another write of its group compares or writes, so any order of them explains the result.
@@ -25,6 +25,8 @@ export const groupLimits = {
   groupWriteBytesMax: 16 * 1024,
   /** Maximum time that a write waits for the previous group. */
   groupWaitMaxMs: 50,
+  /** The part of that time in which a group waits for the writers of the previous one to return. */
+  groupLingerMaxMs: 5,
 } as const;
 
 interface Waiting {
@@ -40,6 +42,8 @@ interface Group {
   readonly compare: Set<Compare>;
   readonly timer: Timer;
   bytes: number;
+  /** Set once the previous group has ended: the number of writes at which this one is sent, and its time limit. */
+  linger?: { readonly writes: number; readonly timer: Timer };
 }
 
 type Memory = Pick<RegistryReads, "kv" | "history" | "acl" | "isAlwaysCurrent">;
@@ -67,7 +71,7 @@ export class WriteGroups {
       return this.#store.txn(txn);
     return new Promise((resolve, reject) => {
       const write = { key, txn, resolve, reject };
-      if (this.#inFlight) this.#join(write, bytes);
+      if (this.#inFlight || this.#next) this.#join(write, bytes);
       else void this.#send([write]);
     });
   }
@@ -98,6 +102,7 @@ export class WriteGroups {
     this.#next.writes.set(write.key, write);
     for (const each of compare) this.#next.compare.add(each);
     this.#next.bytes += bytes;
+    if (this.#next.writes.size === this.#next.linger?.writes) this.#sendNext();
   }
 
   #sendNext(): void {
@@ -105,6 +110,7 @@ export class WriteGroups {
     if (!group) return;
     this.#next = undefined;
     group.timer.cancel();
+    group.linger?.timer.cancel();
     const writes: Waiting[] = [];
     // Memory may have changed during the wait.
     for (const write of group.writes.values())
@@ -115,6 +121,7 @@ export class WriteGroups {
 
   async #send(writes: readonly Waiting[]): Promise<void> {
     this.#inFlight = writes;
+    const startMs = this.#clock.monotonicMs();
     const only = writes.length === 1 ? writes[0] : undefined;
     try {
       const result = await this.#store.txn(only?.txn ?? merged(writes));
@@ -130,7 +137,21 @@ export class WriteGroups {
     }
     if (this.#inFlight !== writes) return;
     this.#inFlight = undefined;
-    this.#sendNext();
+    this.#linger(writes.length, this.#clock.monotonicMs() - startMs);
+  }
+
+  /**
+   * Busy clients send their next write as soon as they have the result. If they just missed the next group, they would
+   * wait a whole round trip, so that group waits up to half of one for them.
+   */
+  #linger(writers: number, roundTripMs: number): void {
+    const group = this.#next;
+    const lingerMs = Math.floor(Math.min(roundTripMs / 2, groupLimits.groupLingerMaxMs));
+    if (!group || writers < 2 || lingerMs === 0) this.#sendNext();
+    else {
+      const timer = this.#clock.setTimer(lingerMs, () => this.#sendNext());
+      group.linger = { writes: group.writes.size + writers, timer };
+    }
   }
 
   #sendAlone({ txn, resolve }: Waiting): void {

@@ -184,8 +184,8 @@ export class RegistryWriter implements RegistryWrites {
     return this.#seen(await this.#catalog.remove([{ op: "delete", key: liveKey(node) }]));
   }
 
-  kvPut(key: string, value: Uint8Array, options: KvPutOptions = {}): Promise<KvWriteResult> {
-    return this.#kv.put(key, value, options);
+  async kvPut(key: string, value: Uint8Array, options: KvPutOptions = {}): Promise<KvWriteResult> {
+    return this.#seen(await this.#kv.put(key, value, options));
   }
 
   async kvDelete(key: string, options: { readonly cas?: number } = {}): Promise<KvWriteResult> {

@@ -11,7 +11,6 @@ import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import type { Store, StoreItem, TxnResult, Write } from "../../store/index.ts";
 import { kvKey, kvTtlKey } from "../keys.ts";
 import type { KvRecord } from "../model.ts";
-import { applied } from "../own-write.ts";
 import type { RegistryReads } from "../reads.ts";
 import { attemptsMax, contention, transaction } from "../transaction.ts";
 import { writeQueue } from "../write-queue.ts";
@@ -43,7 +42,6 @@ interface StoredKey {
 export class KvWriter {
   readonly #store: Store;
   readonly #registry: RegistryReads;
-  readonly #clock: Clock;
   readonly #queue = writeQueue();
   readonly #locks: KvLocks;
   readonly #groups: WriteGroups;
@@ -53,32 +51,20 @@ export class KvWriter {
     this.#valueBytesMax = valueBytesMax;
     this.#store = store;
     this.#registry = registry;
-    this.#clock = clock;
     this.#locks = new KvLocks(store, registry);
     this.#groups = new WriteGroups(store, registry, clock);
   }
 
-  /** Resolves when memory has the write. */
   async put(key: string, value: Uint8Array, options: KvPutOptions): Promise<KvWriteResult> {
     assertKey(key);
     assertValue(key, value, this.#valueBytesMax);
     assertRoom(this.#registry, [{ key, value }]);
     const { acquire, release, flags = 0n, onlyIf } = options;
     if (acquire !== undefined)
-      return this.#seen(
-        await this.#locks.write(key, { kind: "lock", session: acquire, value, flags }, onlyIf),
-      );
+      return this.#locks.write(key, { kind: "lock", session: acquire, value, flags }, onlyIf);
     if (release !== undefined)
-      return this.#seen(
-        await this.#locks.write(key, { kind: "unlock", session: release, value, flags }, onlyIf),
-      );
-    // The next write of the key waits for memory too. It would otherwise compare an outdated index, and need two attempts.
-    return this.#queue.run(key, async () => this.#seen(await this.#put(key, value, options)));
-  }
-
-  async #seen(result: KvWriteResult): Promise<KvWriteResult> {
-    await applied(this.#registry, this.#clock, result.revision);
-    return result;
+      return this.#locks.write(key, { kind: "unlock", session: release, value, flags }, onlyIf);
+    return this.#queue.run(key, () => this.#put(key, value, options));
   }
 
   async delete(key: string, cas: number | undefined): Promise<KvWriteResult> {

@@ -2,7 +2,7 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { FabricError } from "../../base/errors/index.ts";
-import { MemoryStore, type Txn, type TxnResult, type WatchBatch } from "../../store/index.ts";
+import { MemoryStore, type Txn, type TxnResult } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { nodeRecord } from "../../test/fixtures/api.ts";
 import { recordKey } from "../acl/acl-codec.ts";
@@ -26,12 +26,7 @@ interface Held {
 
 class HoldingStore extends MemoryStore {
   isHolding = false;
-  isWatchLate = false;
   readonly held: Held[] = [];
-
-  override async *watch(...request: Parameters<MemoryStore["watch"]>): AsyncGenerator<WatchBatch> {
-    for await (const batch of super.watch(...request)) yield this.isWatchLate ? await turn(batch) : batch;
-  }
 
   override txn(txn: Txn): Promise<TxnResult> {
     if (!this.isHolding) return super.txn(txn);
@@ -148,20 +143,6 @@ describe("writes over a shared store", () => {
     await store.of("b").pass();
     const [one, two] = await writes;
     expect([two.revision - one.revision, textOf("a"), textOf("b")]).toEqual([1, "2", ""]);
-  });
-
-  test("queued writes of one key take one transaction each, also when memory follows the store late", async () => {
-    const { store, put, occupy } = await open();
-    store.isWatchLate = true;
-    occupy();
-    await store.of("first").pass();
-    const writes = Promise.all(["1", "2", "3"].map((value) => put("a", {}, value)));
-    for (const sent of [2, 3, 4]) {
-      await expect.poll(() => store.held.length).toBe(sent);
-      await store.of("a").pass();
-    }
-    await writes;
-    expect(store.sent).toEqual(["first", "a", "a", "a"]);
   });
 
   test("new keys do not wait, and each gets its own CreateIndex", async () => {

@@ -22,6 +22,7 @@ import type { Teardown } from "../teardown.ts";
 import { type FabricIssuer, openHttpsCertificate } from "./https-certificate.ts";
 import { notingIgnoredToken } from "./ignored-token.ts";
 import { SharedPorts } from "./shared-ports.ts";
+import { keepTickShape } from "./tick-shape.ts";
 
 export interface ApiHandlers {
   readonly tcp: ApiHandler;
@@ -80,6 +81,7 @@ export async function listenHttp(
   const { http, https, httpHosts, runDir, insecure, log } = options;
   const limits = options.limits?.http ?? {};
   requireLoopback("--http", http, insecure);
+  keepTickShape();
   const certificate = https && (await openHttpsCertificate(https, fabric, options, teardown));
   for (const socket of sockets) {
     const local = await HttpServer.listen({

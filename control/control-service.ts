@@ -11,6 +11,7 @@ import {
 } from "@bufbuild/protobuf";
 import type { Method } from "./grpc/message-stream.ts";
 import { decodeHeartbeat, encodeHeartbeat } from "./heartbeat-codec.ts";
+import { decodeBatch } from "./http-batch-codec.ts";
 import {
   type AgentMessage,
   Control,
@@ -45,7 +46,7 @@ export const controlService: Definitions = {
   askNode: define(Control.method.askNode),
   http: define(Control.method.http),
   httpStream: define(Control.method.httpStream),
-  httpBatches: define(Control.method.httpBatches),
+  httpBatches: withBatchDecoder(define(Control.method.httpBatches)),
 };
 
 export const enrollmentService = {
@@ -107,6 +108,11 @@ function withHeartbeats(method: SessionMethod): SessionMethod {
     responseDeserialize: (bytes) =>
       read<ServerMessage>("heddle.control.v1.ServerMessage", bytes) ?? responseDeserialize(bytes),
   };
+}
+
+function withBatchDecoder(method: Definitions["httpBatches"]): Definitions["httpBatches"] {
+  const read = (bytes: Buffer) => decodeBatch(bytes) ?? method.requestDeserialize(bytes);
+  return { ...method, requestDeserialize: read, responseDeserialize: read };
 }
 
 function heartbeatOf({ kind }: AgentMessage | ServerMessage): Uint8Array | undefined {

@@ -2,6 +2,8 @@ import { setImmediate } from "node:timers/promises";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { isFabricError } from "../base/errors/index.ts";
+import { FrameReader } from "../base/grpc/index.ts";
+import { controlService } from "./control-service.ts";
 import { type AnswerHead, BatchWriter, isAnswerHead, isRequestHead, readBatch } from "./http-batch.ts";
 import type { HttpBatch } from "./proto/gen/fabric_pb.ts";
 
@@ -11,9 +13,11 @@ test("every head arrives once, in order and with its own body", async () => {
   const body = fc.oneof(fc.string({ unit: "binary" }), fc.uint8Array());
   const property = fc.asyncProperty(fc.array(body, { maxLength: 200, size: "max" }), async (bodies) => {
     const received: unknown[] = [];
-    const writer = new BatchWriter<AnswerHead>("", (batch) =>
-      readBatch(batch, isAnswerHead, ([id], bytes) => received.push([id, Buffer.from(bytes)])),
-    );
+    const frames = new FrameReader(2 ** 20);
+    const writer = new BatchWriter<AnswerHead>("", (frame) => {
+      for (const batch of frames.read(frame).map(controlService.httpBatches.responseDeserialize))
+        readBatch(batch, isAnswerHead, ([id], bytes) => received.push([id, Buffer.from(bytes)]));
+    });
     for (const [id, each] of bodies.entries()) writer.add([id, Buffer.byteLength(each), 200, {}], each);
     await setImmediate();
     expect(received).toEqual(bodies.map((each, id) => [id, Buffer.from(each)]));

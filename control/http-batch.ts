@@ -7,6 +7,7 @@
  * one, and a batch fits into a message.
  */
 import { FabricError } from "../base/errors/index.ts";
+import { encodeBatchFrame } from "./http-batch-codec.ts";
 import type { HttpHeaders } from "./http-exchange.ts";
 import type { HttpBatch } from "./proto/gen/fabric_pb.ts";
 
@@ -38,12 +39,12 @@ type Body = string | Uint8Array;
 
 export class BatchWriter<Each extends Head> {
   readonly #node: string;
-  readonly #send: (batch: HttpBatch) => void;
+  readonly #send: (frame: Buffer) => void;
   #heads: Each[] = [];
   #bodies: Body[] = [];
   #bytes = 0;
 
-  constructor(node: string, send: (batch: HttpBatch) => void) {
+  constructor(node: string, send: (frame: Buffer) => void) {
     this.#node = node;
     this.#send = send;
   }
@@ -59,20 +60,11 @@ export class BatchWriter<Each extends Head> {
 
   readonly #flush = (): void => {
     if (this.#heads.length === 0) return;
-    const heads = JSON.stringify(this.#heads);
-    const bodies = Buffer.allocUnsafe(this.#bytes);
-    let at = 0;
-    for (const body of this.#bodies) {
-      if (typeof body === "string") at += bodies.write(body, at);
-      else {
-        bodies.set(body, at);
-        at += body.length;
-      }
-    }
+    const frame = encodeBatchFrame(this.#node, JSON.stringify(this.#heads), this.#bodies, this.#bytes);
     this.#heads = [];
     this.#bodies = [];
     this.#bytes = 0;
-    this.#send({ $typeName: "heddle.control.v1.HttpBatch", node: this.#node, heads, bodies });
+    this.#send(frame);
   };
 }
 

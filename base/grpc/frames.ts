@@ -12,10 +12,16 @@ import { FabricError } from "../errors/index.ts";
 const headerBytes = 5;
 
 export function encodeFrame(message: Uint8Array): Buffer {
-  const frame = Buffer.allocUnsafe(headerBytes + message.length);
-  frame[0] = 0;
-  frame.writeUInt32BE(message.length, 1);
+  const frame = allocateFrame(message.length);
   frame.set(message, headerBytes);
+  return frame;
+}
+
+/** The caller must fill the last `messageBytes` of the frame, which are not cleared. */
+export function allocateFrame(messageBytes: number): Buffer {
+  const frame = Buffer.allocUnsafe(headerBytes + messageBytes);
+  frame[0] = 0;
+  frame.writeUInt32BE(messageBytes, 1);
   return frame;
 }
 

@@ -68,7 +68,7 @@ export class HttpBatches {
   constructor(options: HttpBatchesOptions) {
     const { call, node } = options;
     this.#options = options;
-    this.#writer = new BatchWriter(node, (batch) => call.write(batch));
+    this.#writer = new BatchWriter(node, (frame) => call.writeFrame(frame));
     call.read({
       message: (batch) => readBatch(batch, isAnswerHead, this.#answered),
       ended: () => undefined,

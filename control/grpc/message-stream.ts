@@ -110,9 +110,9 @@ export abstract class MessageStream<In, Out, Stream extends Http2Stream = Http2S
   }
 
   /** For a reply to what is read: while the other end does not read replies, nothing more is read from it. */
-  writeBeforeReading(message: Out): void {
+  writeBeforeReading(frame: Uint8Array): void {
     const { http2 } = this;
-    this.write(message);
+    this.writeFrame(frame);
     if (!this.isCongested || http2.isPaused()) return;
     http2.pause();
     http2.once("drain", () => http2.resume());

@@ -60,7 +60,7 @@ class Batches {
 
   constructor(context: HttpContext, call: ServerCall<HttpBatch, HttpBatch>) {
     this.#context = context;
-    this.#writer = new BatchWriter("", (batch) => call.writeBeforeReading(batch));
+    this.#writer = new BatchWriter("", (frame) => call.writeBeforeReading(frame));
     call.read({
       message: (batch) =>
         readBatch(batch, isRequestHead, (head, body) => this.#receive(batch.node, head, body)),

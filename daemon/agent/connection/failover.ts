@@ -55,22 +55,26 @@ export class Failover {
       if (this.#servers.all().length < 2 && !this.#running) return forward(request);
       const send = () => forward(request);
       if (!isRepeatable(request)) return this.#running ? this.over(request.signal).then(send) : send();
-      return this.across(send, (waitedMs) => forward(withRemainingWait(request, waitedMs)), request.signal);
+      return this.across(send, (waitedMs) => forward(withRemainingWait(request, waitedMs)), request);
     };
   }
 
-  /** Makes a call once no failover runs. If a failover interrupts it, `repeat` makes it at the next server. */
+  /**
+   * Makes a call once no failover runs. If a failover interrupts it, `repeat` makes it at the next server.
+   * @param client creates its signal on demand, which only a failover or a failure needs
+   */
   async across<T>(
     call: () => Promise<T>,
     repeat: (waitedMs: number) => Promise<T> = call,
-    signal?: AbortSignal,
+    client: Pick<ApiRequest, "signal"> = {},
   ): Promise<T> {
-    if (this.#running) await this.over(signal);
+    if (this.#running) await this.over(client.signal);
     const sentOn = this.#connection;
     const sentAtMs = this.#clock.monotonicMs();
     try {
       return await call();
     } catch (error) {
+      const { signal } = client;
       if (!sentOn || signal?.aborted) throw error;
       // The calls of a connection may fail just before the client reports its loss.
       await pause(this.#clock, 0);

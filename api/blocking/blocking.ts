@@ -136,9 +136,11 @@ function responseOf(
   { context: { registry }, mode }: Read,
   { status, headers, body }: ReadAnswer,
 ): ApiResponse {
-  if (registry.isAlwaysCurrent && headers["X-Consul-KnownLeader"] === "true")
-    return { status, headers, body };
-  return { status, headers: { ...headers, ...contactHeaders(registry, mode) }, body };
+  const contact = contactHeaders(registry, mode);
+  const isUnchanged =
+    headers["X-Consul-KnownLeader"] === contact["X-Consul-KnownLeader"] &&
+    headers["X-Consul-LastContact"] === contact["X-Consul-LastContact"];
+  return { status, headers: isUnchanged ? headers : { ...headers, ...contact }, body };
 }
 
 /** Parameters that decide when a client is answered, but not with what. */
@@ -184,16 +186,19 @@ export function readHeaders(
   index: number,
   mode: ReadMode,
 ): Record<string, string> {
+  // Spreading these would take longer than building the rest of a key's answer.
+  const contact = contactHeaders(registry, mode);
   return {
     "X-Consul-Index": String(Math.max(1, index)),
-    ...contactHeaders(registry, mode),
+    "X-Consul-KnownLeader": contact["X-Consul-KnownLeader"],
+    "X-Consul-LastContact": contact["X-Consul-LastContact"],
     "X-Consul-Effective-Consistency": mode,
     "X-Consul-Default-ACL-Policy": defaultPolicy,
   };
 }
 
 /** A confirmed read has no age, like the answer of Consul's leader. */
-export function contactHeaders(registry: RegistryProgress, mode: ReadMode): Record<string, string> {
+export function contactHeaders(registry: RegistryProgress, mode: ReadMode) {
   const { following, lastContactMs } = registry.contact();
   return {
     "X-Consul-KnownLeader": following ? "true" : "false",

@@ -11,14 +11,14 @@ import type { Call } from "../http/route.ts";
 export type ReadMode = "leader" | "stale" | "consistent";
 
 /** `near` (sorting), `cached` and `token` are missing here, because ignoring them does not make an answer wrong. */
-const unsupported: Readonly<Record<string, string>> = {
+const unsupported = Object.entries({
   filter: "filter expressions on this route; filter the response in the client",
   hash: "hash-based blocking queries on this route; use index and wait",
   peer: "cluster peering",
   ns: "namespaces",
   partition: "admin partitions",
   sg: "sameness groups",
-};
+});
 
 /** @throws API_BAD_REQUEST, API_UNSUPPORTED, API_NO_DATACENTER */
 export function readMode(query: Query, datacenter: string, taken: readonly string[] = []): ReadMode {
@@ -60,7 +60,7 @@ export function waitSignal(registry: RegistryProgress, { request, query }: Call)
 
 /** `taken`: names that this route does support. @throws API_UNSUPPORTED */
 export function refuseUnsupported(query: Query, taken: readonly string[] = []): void {
-  for (const [name, what] of Object.entries(unsupported)) {
+  for (const [name, what] of unsupported) {
     // Many clients always send the default namespace and partition.
     if (taken.includes(name) || !query.has(name) || query.get(name) === "" || query.get(name) === "default")
       continue;

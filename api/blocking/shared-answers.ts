@@ -18,7 +18,7 @@ export interface Answer {
 }
 
 /** Shorter texts stay texts, which node:http sends in one piece with the head. */
-const textCharsMax = 16 * 1024;
+const textCharsMax = 4 * 1024;
 
 export class SharedAnswers<Shared extends Answer = Answer> {
   readonly #answers: BurstCache<Shared>;

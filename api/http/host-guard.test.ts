@@ -38,6 +38,21 @@ test.each([
   expect(await statusOf(headers)).toBe(200);
 });
 
+test("a request is judged by its own headers, whatever came before it", async () => {
+  const host = "127.0.0.1:8500";
+  const foreign = { host: "rebound.example.com" };
+  const requests = [
+    { host },
+    { host, origin: "https://example.com" },
+    { host, "sec-fetch-site": "cross-site" },
+    foreign,
+    foreign,
+  ];
+  const statuses = [];
+  for (const headers of requests) statuses.push(await statusOf(headers));
+  expect(statuses).toEqual([200, 403, 403, 403, 403]);
+});
+
 test.each([
   ["a name that was rebound", { host: "evil.example:8500" }],
   ["a name that begins as an address", { host: "127.0.0.1.evil.example" }],

@@ -25,7 +25,15 @@ const unspecified = /^(?:[0:]+:ffff:0+[:.])?[0:.]+$/i;
 /** `names`: allowed host names besides addresses and localhost, case-insensitive. */
 export function guardHost(handle: ApiHandler, names: readonly string[]): ApiHandler {
   const known = new Set(names.map((name) => name.toLowerCase()));
-  return guarded(handle, (request) => refusalOf(request, known));
+  // Nearly all requests name the same host, and come from no page.
+  let allowedHost: unknown;
+  return guarded(handle, (request) => {
+    const { host, origin, "sec-fetch-site": site } = request.headers;
+    if (host === allowedHost && origin === undefined && site === undefined) return undefined;
+    const refusal = refusalOf(request, known);
+    if (!refusal) allowedHost = host;
+    return refusal;
+  });
 }
 
 /**

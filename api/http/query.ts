@@ -8,10 +8,17 @@ import { parseGoDuration } from "../../registry/index.ts";
 export class Query {
   static readonly none = new Query("");
   readonly #text: string;
+  readonly #isEncoded: boolean;
   #parsed: URLSearchParams | undefined;
 
   constructor(text: string) {
     this.#text = text;
+    this.#isEncoded = text.includes("%") || text.includes("+");
+  }
+
+  /** A read asks for some twenty parameters that few clients send. The text alone shows that they are absent. */
+  #mayHave(name: string): boolean {
+    return this.#isEncoded || (this.#text.length >= name.length && this.#text.includes(name));
   }
 
   get #params(): URLSearchParams {
@@ -35,16 +42,16 @@ export class Query {
   }
 
   has(name: string): boolean {
-    return this.#params.has(name);
+    return this.#mayHave(name) && this.#params.has(name);
   }
 
   /** Returns "" if absent. */
   get(name: string): string {
-    return this.#params.get(name) ?? "";
+    return (this.#mayHave(name) && this.#params.get(name)) || "";
   }
 
   all(name: string): readonly string[] {
-    return this.#params.getAll(name);
+    return this.#mayHave(name) ? this.#params.getAll(name) : [];
   }
 
   /** Returns undefined if absent. @throws API_BAD_REQUEST with `message` unless it is an unsigned 64-bit number */

@@ -103,7 +103,6 @@ export function pathOf(target: string): string {
 
 export type ApiHandler = (request: ApiRequest) => Promise<ApiResponse>;
 
-const jsonHeaders = { "Content-Type": "application/json" };
 const textHeaders = { "Content-Type": "text/plain; charset=utf-8" };
 
 /** `json` is already encoded. */
@@ -112,7 +111,7 @@ export function jsonText(
   headers: Readonly<Record<string, string>> = {},
   status = 200,
 ): ApiResponse {
-  return { status, headers: { ...jsonHeaders, ...headers }, body: json };
+  return { status, headers: { "Content-Type": "application/json", ...headers }, body: json };
 }
 
 /** Consul's errors are plain text without a newline. */

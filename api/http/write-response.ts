@@ -25,18 +25,21 @@ export function writeResponse(
   { status, headers, body }: ApiResponse,
   { stallMs, isLast }: ResponseOptions,
 ): void {
-  const all: Record<string, string | number> = { ...headers };
-  if (isLast) all["Connection"] = "close";
+  // Names and values in turn. A copy of the object would be slow, because the answers have many shapes.
+  const all: string[] = [];
+  for (const name in headers) all.push(name, headers[name] as string);
+  if (isLast) all.push("Connection", "close");
   const isStream = isByteStream(body);
   const bytes = isStream ? 0 : typeof body === "string" ? Buffer.byteLength(body) : body.length;
-  if (!isStream && status !== 204 && status !== 304) all["Content-Length"] = bytes;
+  if (!isStream && status !== 204 && status !== 304) all.push("Content-Length", `${bytes}`);
   response.writeHead(status, all);
   if (response.req.method === "HEAD") {
     response.end();
     if (isStream) abandon(body);
   } else if (isStream) void writeParts(response, body, stallMs);
   else if (bytes > atOnceBytesMax) void writeParts(response, partsOf(body), stallMs);
-  else end(response, body, stallMs);
+  // A text with one byte per character is ASCII, which Node can copy without encoding it.
+  else end(response, body, bytes === body.length ? "latin1" : "utf8", stallMs);
 }
 
 /** Ends the source of an unread stream. The source must start first, so that its cleanup code runs. */
@@ -58,7 +61,7 @@ async function writeParts(response: ServerResponse, parts: ByteStream, stallMs: 
       // The socket of a fast client drains without a turn of the event loop.
       await turn(pathOf(response.req.url ?? ""));
     }
-    end(response, "", stallMs);
+    end(response, "", "utf8", stallMs);
   } catch {
     response.destroy();
   }
@@ -70,8 +73,13 @@ async function* partsOf(body: string | Uint8Array): ByteStream {
   for (let at = 0; at < bytes.length; at += partBytes) yield bytes.subarray(at, at + partBytes);
 }
 
-function end(response: ServerResponse, body: string | Uint8Array, stallMs: number): void {
-  response.end(body);
+function end(
+  response: ServerResponse,
+  body: string | Uint8Array,
+  encoding: BufferEncoding,
+  stallMs: number,
+): void {
+  response.end(body, encoding);
   if (response.req.socket.writableLength > 0) void drained(response, stallMs);
 }
 

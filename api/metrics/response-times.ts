@@ -4,7 +4,7 @@ import { durations, type Metric } from "./metric.ts";
 
 /** Whether the request is a blocking query. Its duration says nothing about the server. */
 export function mayWait(target = ""): boolean {
-  return /[?&](?:index|hash)=/.test(target);
+  return target.includes("=") && /[?&](?:index|hash)=/.test(target);
 }
 
 /** Returns the target of the same read, for which `mayWait` is false. */
@@ -13,21 +13,20 @@ export function withoutWait(target = ""): string {
 }
 
 export class ResponseTimes {
-  /** By method and status, such as `GET 200`. */
-  readonly #byOutcome = new Map<string, Durations>();
+  readonly #byMethod = new Map<string, Map<number, Durations>>();
 
   note(method: string, status: number, ms: number): void {
-    const outcome = `${method} ${status}`;
-    const times = this.#byOutcome.get(outcome) ?? new Durations();
-    if (times.count === 0) this.#byOutcome.set(outcome, times);
+    const byStatus = this.#byMethod.get(method) ?? new Map<number, Durations>();
+    if (byStatus.size === 0) this.#byMethod.set(method, byStatus);
+    const times = byStatus.get(status) ?? new Durations();
+    if (times.count === 0) byStatus.set(status, times);
     times.note(ms);
   }
 
   read(): Metric {
-    const values = [...this.#byOutcome].map(([outcome, value]) => {
-      const [method = "", code = ""] = outcome.split(" ");
-      return { value, labels: { method, code } };
-    });
+    const values = [...this.#byMethod].flatMap(([method, byStatus]) =>
+      [...byStatus].map(([status, value]) => ({ value, labels: { method, code: String(status) } })),
+    );
     return durations("heddle.http.duration.seconds", "Time to answer HTTP requests", values);
   }
 }

@@ -4,8 +4,8 @@
  *
  *   node test/bench/http-load.ts '{"port": 8500, …}'      prints one JSON object
  *
- * Requests are prebuilt except for a counter, and responses are parsed only to find their end, so that the
- * generator is never the bottleneck.
+ * Requests without a value are prebuilt, and responses are parsed only to find their end. The generator's system calls alone
+ * take more than half of the time that Heddle needs for reading a key, so it can still limit the highest rates.
  */
 import { connect, type Socket } from "node:net";
 
@@ -38,9 +38,12 @@ export interface ExplainedLoad extends LoadResult {
 export const valueBytes = 256;
 
 export async function load(spec: LoadSpec): Promise<ExplainedLoad> {
-  const run = {
-    tookMs: [] as number[],
-    failures: [] as string[],
+  const hasValues = `${spec.path}${spec.body}`.includes("{value");
+  const build = (_: unknown, count: number) => Buffer.from(request(spec, count));
+  const run: Run = {
+    prebuilt: hasValues ? undefined : Array.from({ length: spec.keys }, build),
+    tookMs: [],
+    failures: [],
     count: 0,
     endMs: performance.now() + spec.seconds * 1000,
   };
@@ -59,34 +62,43 @@ export async function load(spec: LoadSpec): Promise<ExplainedLoad> {
 }
 
 interface Run {
+  /** The request for each key, unless every request has a value of its own. */
+  readonly prebuilt: readonly Buffer[] | undefined;
   readonly tookMs: number[];
   readonly endMs: number;
   readonly failures: string[];
   count: number;
 }
 
+/** All connections read into one buffer, which spares an allocation and the work of a stream per response. */
+const received = Buffer.allocUnsafe(64 * 1024);
+
 function drive(spec: LoadSpec, run: Run): Promise<void> {
-  const socket = connect({ host: "127.0.0.1", port: spec.port, noDelay: true });
   return new Promise((resolve, reject) => {
     let sentMs = 0;
     let answer = "";
     const send = () => {
+      const count = run.count++;
+      const bytes = run.prebuilt?.[count % spec.keys] ?? request(spec, count);
       sentMs = performance.now();
-      socket.write(request(spec, run.count++));
+      socket.write(bytes);
     };
-    socket.once("connect", send);
-    socket.once("error", reject);
-    socket.once("close", () => reject(new Error("the server closed a connection")));
-    socket.on("data", (bytes: Buffer) => {
-      answer = answer === "" ? bytes.toString("latin1") : answer + bytes.toString("latin1");
-      if (!isWhole(answer)) return;
+    const callback = (bytes: number) => {
+      answer += received.toString("latin1", 0, bytes);
+      if (!isWhole(answer)) return true;
       const nowMs = performance.now();
       run.tookMs.push(nowMs - sentMs);
       if (!answer.startsWith("HTTP/1.1 200")) run.failures.push(answer);
       answer = "";
       if (nowMs < run.endMs) send();
       else finish(socket, resolve);
-    });
+      return true;
+    };
+    const onread = { buffer: received, callback };
+    const socket: Socket = connect({ host: "127.0.0.1", port: spec.port, noDelay: true, onread });
+    socket.once("connect", send);
+    socket.once("error", reject);
+    socket.once("close", () => reject(new Error("the server closed a connection")));
   });
 }
 

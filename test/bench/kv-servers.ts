@@ -116,6 +116,8 @@ async function ready<Name extends string>(server: KvServer<Name>, path: string):
 export interface Loaded extends LoadResult {
   /** The server's user and system time per response. */
   readonly cpuMicros: number;
+  /** The part of the time in which the server used its core. */
+  readonly busyShare: number;
 }
 
 /** @throws when an answer was not the expected one: a figure of errors means nothing */
@@ -129,7 +131,8 @@ export async function loaded(server: KvServer<string>, spec: Omit<LoadSpec, "por
   if (stdout === "") throw new Error(`load on ${server.name}: ${stderr}`);
   const result = JSON.parse(stdout) as LoadResult;
   if (result.failures > 0) throw new Error(`${server.name} refused ${result.failures} of ${result.requests}`);
-  return { ...result, cpuMicros: ((cpuSeconds(server.process.pid) - before) / result.requests) * 1e6 };
+  const eachSeconds = (cpuSeconds(server.process.pid) - before) / result.requests;
+  return { ...result, cpuMicros: eachSeconds * 1e6, busyShare: eachSeconds * result.perSecond };
 }
 
 export function cpuSeconds(pid: number): number {

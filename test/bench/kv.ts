@@ -102,5 +102,6 @@ function rowsOf(work: Work, connections: number, figures: Figures): BenchRow[] {
       ...(budget !== undefined && { budget, bound: "at least" as const }),
     });
   });
-  return [...rates, row("cpu_us", "cpuMicros"), row("p99_ms", "p99Ms")];
+  // A server that is not busy all the time waits for the load generator, and could reach a higher rate.
+  return [...rates, row("cpu_us", "cpuMicros"), row("busy_share", "busyShare"), row("p99_ms", "p99Ms")];
 }

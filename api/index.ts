@@ -107,8 +107,9 @@ export type { BarrierBackend, BarrierRequest, BarrierResult } from "./heddle/wai
 export type { CertificateSource, ServingCertificate } from "./http/certificate-source.ts";
 export { guardHost, guardPosts } from "./http/host-guard.ts";
 export { defaultHttpLimits, type HttpLimits, HttpServer } from "./http/index.ts";
+export { httpsRefreshMs } from "./http/limits.ts";
 export { clientAddressHeader } from "./http/origin.ts";
-export { httpsRefreshMs, PemFiles } from "./http/pem-files.ts";
+export { PemFiles } from "./http/pem-files.ts";
 export {
   type ApiHandler,
   type ApiRequest,

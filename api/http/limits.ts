@@ -34,3 +34,6 @@ export const defaultHttpLimits: HttpLimits = {
   streamStallMs: 60_000,
   closeGraceMs: 3000,
 };
+
+/** Interval at which the files of `--https-cert` and `--https-client-ca` are checked. */
+export const httpsRefreshMs = 10_000;

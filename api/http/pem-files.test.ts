@@ -4,7 +4,8 @@ import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { testAuthority } from "../../test/fixtures/certificates.ts";
 import { testDirectory } from "../../test/fixtures/directory.ts";
-import { httpsRefreshMs, PemFiles, type PemPaths } from "./pem-files.ts";
+import { httpsRefreshMs } from "./limits.ts";
+import { PemFiles, type PemPaths } from "./pem-files.ts";
 
 const failed = (what: RegExp) =>
   expect.objectContaining({ code: "DAEMON_TLS_FAILED", message: expect.stringMatching(what) });

@@ -9,6 +9,7 @@ import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { readPem } from "../../base/files/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
 import type { ServingCertificate } from "./certificate-source.ts";
+import { httpsRefreshMs } from "./limits.ts";
 
 /** Paths of the files. */
 export interface PemPaths {
@@ -16,9 +17,6 @@ export interface PemPaths {
   readonly key?: string;
   readonly clientAuthority?: string;
 }
-
-/** Interval at which the files of `--https-cert` and `--https-client-ca` are checked. */
-export const httpsRefreshMs = 10_000;
 
 export class PemFiles {
   readonly #paths: PemPaths;

@@ -2,7 +2,7 @@
 import type { ApiOptions } from "../../api/index.ts";
 import type { Cidr } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
-import { serverIssuer, serverNames } from "../process/http/https-certificate.ts";
+import { serverIssuer, serverNames } from "../process/http/fabric-issuer.ts";
 import { apiHandlers, listenHttp } from "../process/http/listen-http.ts";
 import { apiSockets, type ServerOptions } from "../process/options.ts";
 import { Parts } from "../process/part.ts";

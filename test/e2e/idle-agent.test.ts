@@ -17,6 +17,7 @@ const lazy = [
   "api/create-api.ts",
   "api/declaration/planner.ts",
   "api/declaration/schema.ts",
+  "api/http/pem-files.ts",
   "bgp/configuration.ts",
   "control/federation/importer/",
   "dns/explain/explain.ts",

@@ -3,7 +3,7 @@
 import type { AgentTrust, ControlClient } from "../../../control/index.ts";
 import { isSocket } from "../../../control/index.ts";
 import type { NodeUnderlay } from "../../process/address/underlay.ts";
-import type { FabricIssuer } from "../../process/http/https-certificate.ts";
+import type { FabricIssuer } from "../../process/http/fabric-issuer.ts";
 import { whenConnected } from "./server-connection.ts";
 
 /** Returns an issuer that asks the servers once the node is connected; undefined if no server can issue certificates. */

@@ -2,8 +2,8 @@
 import { join } from "node:path";
 import type { ApiOptions, LocalBackend } from "../../../api/index.ts";
 import { joinNames, namesOfNode } from "../../../control/index.ts";
+import { serverIssuer, serverNames } from "../../process/http/fabric-issuer.ts";
 import { forwardTo } from "../../process/http/forwarding.ts";
-import { serverIssuer, serverNames } from "../../process/http/https-certificate.ts";
 import { apiHandlers, listenHttp } from "../../process/http/listen-http.ts";
 import { apiSockets, controlSocket } from "../../process/options.ts";
 import { requestFailureLog } from "../../process/request-failure-log.ts";

@@ -3,28 +3,14 @@
  * configured, otherwise a certificate of the fabric's authority. Both may change at any time; existing connections stay
  * open.
  */
-import { hostname, networkInterfaces } from "node:os";
 import type { CertificateSource, ServingCertificate } from "../../../api/index.ts";
 import { PemFiles } from "../../../api/index.ts";
-import { type Ip, parseIp } from "../../../base/addr/index.ts";
 import { systemClock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
-import {
-  type CertificateIssuer,
-  namesOfServer,
-  ServingCertificateRenewal,
-  type ServingCertificateRenewalOptions,
-  type ServingNames,
-} from "../../../control/index.ts";
+import { ServingCertificateRenewal } from "../../../control/index.ts";
 import type { HttpsOptions, ProcessOptions } from "../options.ts";
 import type { Teardown } from "../teardown.ts";
-
-/** Issues the fabric's certificates: on a server its own authority, on an agent its servers. */
-export interface FabricIssuer
-  extends Pick<ServingCertificateRenewalOptions, "issue" | "directory" | "mustName"> {
-  /** Notifies the listener when another authority signs, so that a new certificate is requested. */
-  onAuthority(listener: () => void): () => void;
-}
+import type { FabricIssuer } from "./fabric-issuer.ts";
 
 interface Part {
   readonly current: Partial<ServingCertificate> | undefined;
@@ -90,35 +76,6 @@ function together(parts: readonly Part[]): CertificateSource {
       };
     },
   };
-}
-
-const unspecified: readonly string[] = ["0.0.0.0", "::"];
-
-export function serverIssuer(
-  issuer: Pick<CertificateIssuer, "issueServing" | "authorities">,
-  names: () => ServingNames,
-): FabricIssuer {
-  return {
-    issue: (request) => issuer.issueServing(names(), request),
-    mustName: [],
-    onAuthority: (listener) => issuer.authorities.onChange(listener),
-  };
-}
-
-/** Returns the names of a server: those that the operator configured, and the addresses on which it listens. */
-export function serverNames({ datacenter, httpHosts = [], https }: ProcessOptions): ServingNames {
-  const names = [hostname(), ...httpHosts.filter((name) => name !== "any")].map((name) => name.toLowerCase());
-  const ip = https?.listen.ip;
-  const addresses = ip === undefined || unspecified.includes(ip) ? hostAddresses() : [ip];
-  return namesOfServer(datacenter, [...new Set(names)], addresses);
-}
-
-function hostAddresses(): readonly Ip[] {
-  return Object.values(networkInterfaces()).flatMap((entries) =>
-    (entries ?? []).flatMap(({ address, internal }) =>
-      internal || address.includes("%") || address.startsWith("fe80:") ? [] : [parseIp(address)],
-    ),
-  );
 }
 
 function withoutAuthority(): FabricError {

@@ -19,7 +19,7 @@ import { systemClock } from "../../../base/clock/index.ts";
 import { type HostPort, requireLoopback } from "../host-port.ts";
 import { apiSockets, type ServerOptions } from "../options.ts";
 import type { Teardown } from "../teardown.ts";
-import { type FabricIssuer, openHttpsCertificate } from "./https-certificate.ts";
+import type { FabricIssuer } from "./fabric-issuer.ts";
 import { notingIgnoredToken } from "./ignored-token.ts";
 import { SharedPorts } from "./shared-ports.ts";
 import { keepTickShape } from "./tick-shape.ts";
@@ -82,7 +82,9 @@ export async function listenHttp(
   const limits = options.limits?.http ?? {};
   requireLoopback("--http", http, insecure);
   keepTickShape();
-  const certificate = https && (await openHttpsCertificate(https, fabric, options, teardown));
+  const certificate =
+    https &&
+    (await (await import("./https-certificate.ts")).openHttpsCertificate(https, fabric, options, teardown));
   for (const socket of sockets) {
     const local = await HttpServer.listen({
       handle: own,

@@ -2,6 +2,7 @@ import { createServer, type RequestListener, type Server, type ServerResponse } 
 import type { AddressInfo } from "node:net";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { systemClock } from "../base/clock/index.ts";
+import { shrinkHeap } from "../base/memory/index.ts";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
 import type { Check } from "./check.ts";
 import { HealthRunner, type HealthRunnerOptions } from "./health-runner.ts";
@@ -321,4 +322,24 @@ describe("aliases", () => {
       expect.objectContaining({ code: "HEALTH_INVALID_CHECK" }),
     );
   });
+});
+
+test("a finished run leaves nothing in memory, even if its probe has left a listener on the signal", async () => {
+  const signals: WeakRef<AbortSignal>[] = [];
+  const runner = start({
+    enableScripts: true,
+    async exec(_container, _args, { signal }) {
+      signal.addEventListener("abort", () => undefined);
+      signals.push(new WeakRef(signal));
+      return { exitCode: 0 };
+    },
+  });
+  runner.put({ id: "x", probe: { kind: "exec", container: "c", args: ["true"], intervalMs: 1000 } });
+  await clock.advance(10_000);
+  expect(signals).toHaveLength(10);
+  const kept = () => {
+    shrinkHeap();
+    return signals.slice(0, -1).filter((signal) => signal.deref()).length;
+  };
+  await expect.poll(kept).toBe(0);
 });

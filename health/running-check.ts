@@ -44,11 +44,13 @@ export class RunningCheck {
   readonly check: Check;
   readonly #environment: CheckEnvironment;
   readonly #policy: StatusPolicy;
-  readonly #stopped = new AbortController();
+  #isStopped = false;
   #state: StatusState;
   #wake: Timer | undefined;
   #next: Timer | undefined;
   #run: Promise<void> = Promise.resolve();
+  /** Aborts the run in progress. A signal of `AbortSignal.any` would stay in memory for as long as it has a listener. */
+  #running: AbortController | undefined;
   #unfollow: () => void = () => undefined;
 
   /**
@@ -75,7 +77,7 @@ export class RunningCheck {
     }
     if (probe.kind === "alias")
       this.#unfollow = environment.aliases(check.id, probe, (aliased, output) => {
-        if (!this.#stopped.signal.aborted) this.input({ kind: "set", status: aliased, output });
+        if (!this.#isStopped) this.input({ kind: "set", status: aliased, output });
       });
   }
 
@@ -108,7 +110,8 @@ export class RunningCheck {
 
   /** Stops reporting immediately. Resolves when the check has no probe in progress. */
   stop(): Promise<void> {
-    this.#stopped.abort();
+    this.#isStopped = true;
+    this.#running?.abort();
     this.#wake?.cancel();
     this.#next?.cancel();
     this.#unfollow();
@@ -118,7 +121,7 @@ export class RunningCheck {
   #armWake(): void {
     this.#wake?.cancel();
     const atMs = wakeAtMs(this.#policy, this.#state);
-    if (atMs === undefined || this.#stopped.signal.aborted) return;
+    if (atMs === undefined || this.#isStopped) return;
     const { clock } = this.#environment;
     const delayMs = Math.min(atMs - clock.monotonicMs(), timerMaxMs);
     this.#wake = clock.setTimer(delayMs, () => this.input({ kind: "tick" }));
@@ -133,19 +136,21 @@ export class RunningCheck {
   }
 
   async #runOnce(probe: TimedProbe): Promise<void> {
-    if (this.#stopped.signal.aborted) return;
+    if (this.#isStopped) return;
     const { clock, limits, exec } = this.#environment;
     const startedMs = clock.monotonicMs();
     const timeoutMs = probe.timeoutMs ?? (isProgram(probe) ? scriptTimeoutMs : probeTimeoutMs);
-    const timeout = new AbortController();
-    const timer = clock.setTimer(Math.min(timeoutMs, timerMaxMs), () => timeout.abort());
-    const signal = AbortSignal.any([timeout.signal, this.#stopped.signal]);
+    const running = new AbortController();
+    this.#running = running;
+    const timer = clock.setTimer(Math.min(timeoutMs, timerMaxMs), () => running.abort());
+    const { signal } = running;
     const result = await runProbe(probe, { clock, limits, signal, timeoutMs, exec });
     timer.cancel();
-    if (this.#stopped.signal.aborted) return;
+    this.#running = undefined;
+    if (this.#isStopped) return;
     this.input({ kind: "result", ...result });
     const nextMs = startedMs + intervalOf(probe, limits);
-    if (!this.#stopped.signal.aborted) this.#armNext(probe, Math.max(0, nextMs - clock.monotonicMs()));
+    if (!this.#isStopped) this.#armNext(probe, Math.max(0, nextMs - clock.monotonicMs()));
   }
 }
 

@@ -41,12 +41,14 @@ export async function openConnection(
  */
 export async function addressesOf(host: string, signal: AbortSignal): Promise<readonly LookupAddress[]> {
   signal.throwIfAborted();
+  const family = isIP(host);
+  if (family !== 0) return [{ address: host, family }];
   const aborted = new Promise<never>((_, reject) => {
     signal.addEventListener("abort", () => reject(signal.reason as Error), { once: true });
   });
   const found = await Promise.race([lookup(host, { all: true, order: "verbatim" }), aborted]);
-  const preferred = found.filter(({ family }) => family === found[0]?.family);
-  const others = found.filter(({ family }) => family !== found[0]?.family);
+  const preferred = found.filter((each) => each.family === found[0]?.family);
+  const others = found.filter((each) => each.family !== found[0]?.family);
   const turns = Math.max(preferred.length, others.length);
   return Array.from({ length: turns }, (_, turn) => [preferred[turn], others[turn]])
     .flat()

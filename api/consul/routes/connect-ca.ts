@@ -78,13 +78,16 @@ async function revisionAfterWait(
   const compare = () => void backend.revision().then((revision) => revision > index && resolve(), reject);
   const unsubscribe = backend.onChange(compare);
   const timer = clock.setTimer(waitMs, resolve);
-  signal.addEventListener("abort", () => reject(signal.reason), { once: true });
+  const onAbort = () => reject(signal.reason);
+  signal.addEventListener("abort", onAbort);
   compare();
   try {
     await promise;
   } finally {
     timer.cancel();
     unsubscribe();
+    // Node keeps a combined signal for as long as it has a listener.
+    signal.removeEventListener("abort", onAbort);
   }
   return backend.revision();
 }

@@ -53,6 +53,7 @@ export class WorkerDisk implements Disk {
   #reject: ((error: FabricError) => void) | undefined;
   /** The reason why no more replies will come. */
   #dead: FabricError | undefined;
+  #closing: Promise<void> | undefined;
 
   private constructor(options: DiskOptions) {
     this.#path = options.path;
@@ -101,7 +102,12 @@ export class WorkerDisk implements Disk {
   }
 
   /** Resolves when the thread has ended and the file is released. */
-  async close(): Promise<void> {
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
     if (this.#dead) return;
     const ended = new Promise((resolve) => this.#worker.once("exit", resolve));
     const reply = await this.#ask({ kind: "close" });

@@ -88,11 +88,13 @@ export class SqliteStore extends StateStore {
     );
   }
 
-  /** Frees the state of a retired store. Its watches deliver their history, and continue in the successor. */
+  /** Frees the state and the thread of a retired store. Its watches deliver their history, and continue in the successor. */
   handOver(successor: Store): void {
     this.hub.handOver(successor);
     this.#committed = emptyState;
     this.#head = emptyState;
+    // `close` reports a failure.
+    this.#disk.close().catch(() => undefined);
   }
 
   protected get committed(): StoreState {

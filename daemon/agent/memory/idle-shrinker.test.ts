@@ -2,7 +2,8 @@ import { expect, test } from "vitest";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { shrinkLimits, shrinkWhenIdle } from "./idle-shrinker.ts";
 
-const { quietMs, quietCpuMsMax, shrinkGapMs, growthBytesMin, heapBytesMax } = shrinkLimits;
+const { quietMs, quietCpuMsMax, shrinkGapMs, growthBytesMin, burstBytesMin, idleGapMs, heapBytesMax } =
+  shrinkLimits;
 const shrunkBytes = 40 * 2 ** 20;
 
 function started() {
@@ -27,7 +28,7 @@ test("shrinkWhenIdle() shrinks in the first quiet moment, and not again without 
   await clock.advance(quietMs);
   expect(state.shrinks).toBe(1);
   state.rss += growthBytesMin - 1;
-  await clock.advance(3 * shrinkGapMs);
+  await clock.advance(2 * idleGapMs);
   expect(state.shrinks).toBe(1);
 });
 
@@ -42,13 +43,29 @@ test("shrinkWhenIdle() waits while the process is busy", async () => {
   expect(state.shrinks).toBe(1);
 });
 
-test("shrinkWhenIdle() shrinks a process that has grown, but only after the gap", async () => {
+test.each([
+  ["a burst", burstBytesMin, shrinkGapMs],
+  ["idle growth", growthBytesMin, idleGapMs],
+])("shrinkWhenIdle() returns the memory of %s, but only after its gap", async (_, bytes, gapMs) => {
   const { clock, state } = started();
   await clock.advance(quietMs);
-  state.rss += growthBytesMin;
-  await clock.advance(shrinkGapMs - quietMs);
+  state.rss += bytes;
+  await clock.advance(gapMs - quietMs);
   expect(state.shrinks).toBe(1);
   await clock.advance(quietMs);
+  expect(state.shrinks).toBe(2);
+});
+
+test("shrinkWhenIdle() keeps the optimized code of a process whose load keeps returning", async () => {
+  const { clock, state } = started();
+  await clock.advance(quietMs);
+  state.rss += burstBytesMin;
+  for (let burst = 0; burst < 10; burst++) {
+    state.cpuMs += shrinkLimits.loadCpuMsMin + 1;
+    await clock.advance(shrinkLimits.calmMs / 2);
+  }
+  expect(state.shrinks).toBe(1);
+  await clock.advance(shrinkLimits.calmMs);
   expect(state.shrinks).toBe(2);
 });
 
@@ -62,7 +79,7 @@ test("shrinkWhenIdle() leaves a large heap to V8", async () => {
 test("shrinkWhenIdle() does nothing after cancel()", async () => {
   const { clock, state, timer } = started();
   await clock.advance(quietMs);
-  state.rss += growthBytesMin;
+  state.rss += burstBytesMin;
   timer.cancel();
   await clock.advance(2 * shrinkGapMs);
   expect(state.shrinks).toBe(1);

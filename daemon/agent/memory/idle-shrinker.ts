@@ -3,7 +3,8 @@
  * idle agent grows by 10 MB within minutes, because its periodic work makes V8 enlarge the young generation.
  *
  * Shrinking the heap pauses the main thread, for about 0.1 s in an idle agent. So it never happens under load or with a large
- * heap, and at most once in `shrinkGapMs`.
+ * heap, and at most once in `shrinkGapMs`. Once per minute, it would still take a third of an idle agent's CPU time, so the small
+ * growth of an idle process waits for `idleGapMs`.
  */
 import { type Clock, every, type Timer } from "../../../base/clock/index.ts";
 
@@ -12,8 +13,14 @@ export const shrinkLimits = {
   quietMs: 2000,
   quietCpuMsMax: 40,
   shrinkGapMs: 60_000,
+  /** Shrinking also drops optimized code. So it waits for `calmMs` after the process has used more than this CPU in `quietMs`. */
+  loadCpuMsMin: 200,
+  calmMs: 30_000,
   /** Growth since the previous shrinking that is worth a pause. The smallest young generation alone takes 2 MB again. */
   growthBytesMin: 3 * 2 ** 20,
+  /** Growth that is more than an idle process has. */
+  burstBytesMin: 8 * 2 ** 20,
+  idleGapMs: 15 * 60_000,
   /** The pause grows with the heap, and V8 collects a larger heap in small steps by itself. */
   heapBytesMax: 40 * 2 ** 20,
 } as const;
@@ -26,15 +33,21 @@ export interface ShrinkableProcess {
 }
 
 export function shrinkWhenIdle(process: ShrinkableProcess, clock: Clock): Timer {
-  const { quietMs, quietCpuMsMax, shrinkGapMs, growthBytesMin, heapBytesMax } = shrinkLimits;
+  const { quietMs, quietCpuMsMax, shrinkGapMs, growthBytesMin, burstBytesMin, idleGapMs, heapBytesMax } =
+    shrinkLimits;
   let shrunk = { atMs: Number.NEGATIVE_INFINITY, toBytes: 0 };
   let cpuMs = process.cpuMs();
+  let loadedAtMs = Number.NEGATIVE_INFINITY;
   return every(quietMs, clock, () => {
     const beforeMs = cpuMs;
     cpuMs = process.cpuMs();
+    // The start is no load that would return.
+    if (cpuMs - beforeMs > shrinkLimits.loadCpuMsMin && shrunk.toBytes > 0) loadedAtMs = clock.monotonicMs();
+    if (clock.monotonicMs() < loadedAtMs + shrinkLimits.calmMs) return;
     if (cpuMs - beforeMs > quietCpuMsMax || clock.monotonicMs() < shrunk.atMs + shrinkGapMs) return;
     const { rss, heapUsed } = process.memory();
-    if (rss < shrunk.toBytes + growthBytesMin || heapUsed > heapBytesMax) return;
+    const dueBytes = clock.monotonicMs() < shrunk.atMs + idleGapMs ? burstBytesMin : growthBytesMin;
+    if (rss < shrunk.toBytes + dueBytes || heapUsed > heapBytesMax) return;
     process.shrink();
     shrunk = { atMs: clock.monotonicMs(), toBytes: process.memory().rss };
   });

@@ -6,7 +6,7 @@
  * original servers in files of their own. A resolver that does not forward to us takes precedence over these, since it
  * knows which names belong to a VPN.
  */
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import type { Clock } from "../base/clock/index.ts";
 import type { NameServer } from "./client/index.ts";
 import { parseResolvConf } from "./forward/index.ts";
@@ -46,6 +46,8 @@ function readAll({ servers, resolvConf, uplinkConfs }: UpstreamSource): readonly
 /** Returns no servers if the file cannot be read: a machine without it has no upstream. */
 function readServers(path: string): NameServer[] {
   try {
+    // Most hosts lack some of these files, and an error costs more than the question.
+    if (!existsSync(path)) return [];
     return parseResolvConf(readFileSync(path, "utf8"));
   } catch {
     return [];

@@ -4,16 +4,23 @@
  * The lock is a lease with a fixed id, so it needs no key and adds no revision. If its holder stalls for longer than the
  * lease, etcd's own check of each reconfiguration still protects the quorum.
  *
- * Cost of a view: one call per member, one linearizable read and one list.
+ * Cost of a view: one call per member. Unless the previous view still holds, each voter also gets a linearizable read and a list.
  */
 
 import type { Ip } from "../base/addr/index.ts";
-import type { Clock } from "../base/clock/index.ts";
+import { type Clock, waitInBackground } from "../base/clock/index.ts";
 import { FabricError, messageOf } from "../base/errors/index.ts";
 import { compareText } from "../base/text/index.ts";
 import type { EtcdAdmin, EtcdStatus, ListedMember } from "../store/index.ts";
 import { addressIn, clientAddress, peerUrl } from "./addresses.ts";
-import { type ClusterView, isUp, type MemberView, spareVoters, votersOf } from "./cluster-view.ts";
+import {
+  type ClusterView,
+  isListCurrent,
+  isUp,
+  type MemberView,
+  spareVoters,
+  votersOf,
+} from "./cluster-view.ts";
 import type { MemberLimits } from "./limits.ts";
 import type { KnownMember } from "./member-directory.ts";
 
@@ -23,6 +30,7 @@ const lockId = 0x68_65_64_64_6c_65n;
 const roomyShare = 0.9;
 
 type Probe = EtcdStatus | "silent" | "foreign";
+type Prober = (address: Ip) => Promise<Probe>;
 
 export class ClusterClient {
   readonly #admin: EtcdAdmin;
@@ -36,23 +44,22 @@ export class ClusterClient {
     this.#limits = limits;
   }
 
-  /** Asks the known members and the server's own address. Never rejects. */
-  async view(known: readonly KnownMember[], own: Ip): Promise<ClusterView> {
+  /**
+   * Asks the known members and the server's own address. Never rejects.
+   * @param previous the members of the last view, if all were up and the caller has other proof of the quorum
+   */
+  async view(known: readonly KnownMember[], own: Ip, previous?: readonly MemberView[]): Promise<ClusterView> {
     const probes = new Map<Ip, Promise<Probe>>();
     const probe = (address: Ip) => {
       const result = probes.get(address) ?? this.#probe(address);
       probes.set(address, result);
       return result;
     };
-    const lists = [...new Set([own, ...known.map(({ address }) => address)])].map(async (address) => {
-      const status = await probe(address);
-      const isUseful = typeof status !== "string" && !status.isLearner && status.leaderId !== undefined;
-      if (!isUseful) throw refused("list the members", `${address} is no voter with a leader`);
-      return this.#admin.currentMembers(clientAddress(address), this.#limits.probeMs);
-    });
-    const current = await Promise.any(lists).catch(() => undefined);
-    const listed =
-      current?.map(fromList) ?? known.map((member) => ({ ...member, peerAddress: member.address }));
+    const current =
+      previous && (await this.#stillHolds(previous, probe))
+        ? previous.map(listedPart)
+        : await this.#list([...new Set([own, ...known.map(({ address }) => address)])], probe);
+    const listed = current ?? known.map((member) => ({ ...member, peerAddress: member.address }));
     for (const { address } of listed) void probe(address);
     const statuses = (await Promise.all(probes.values())).filter((each) => typeof each !== "string");
     const members = await Promise.all(
@@ -184,6 +191,27 @@ export class ClusterClient {
     this.#admin.keepOnly(addresses.map(clientAddress));
   }
 
+  /** A silent member delays the list by `retryMs` at most. */
+  async #stillHolds(members: readonly MemberView[], probe: Prober): Promise<boolean> {
+    const verdicts = members.map(async (member) => {
+      const status = await probe(member.address);
+      return typeof status !== "string" && isListCurrent(member, status);
+    });
+    const all = await waitInBackground(this.#clock, this.#limits.retryMs, Promise.all(verdicts));
+    return all?.every(Boolean) ?? false;
+  }
+
+  /** Returns undefined if no voter can prove a quorum. */
+  async #list(addresses: readonly Ip[], probe: Prober) {
+    const lists = addresses.map(async (address) => {
+      const status = await probe(address);
+      const isUseful = typeof status !== "string" && !status.isLearner && status.leaderId !== undefined;
+      if (!isUseful) throw refused("list the members", `${address} is no voter with a leader`);
+      return this.#admin.currentMembers(clientAddress(address), this.#limits.probeMs);
+    });
+    return (await Promise.any(lists).catch(() => undefined))?.map(fromList);
+  }
+
   async #probe(address: Ip): Promise<Probe> {
     try {
       return await this.#admin.status(clientAddress(address), this.#limits.probeMs);
@@ -202,6 +230,10 @@ export function refused(action: string, why: string): FabricError {
 /** Returns the members of a view that are kept on disk. */
 export function known({ id, name, address, isLearner }: KnownMember): KnownMember {
   return { id, name, address, isLearner };
+}
+
+function listedPart(member: MemberView) {
+  return { ...known(member), peerAddress: member.peerAddress };
 }
 
 function fromList({ id, name, isLearner, clientUrl, peerUrl: url }: ListedMember) {

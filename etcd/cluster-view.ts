@@ -57,6 +57,18 @@ export function seemDiverged(members: readonly MemberView[]): boolean {
   return all.some((a) => all.some((b) => a.revision - b.revision > Math.max(0, a.entry - b.entry)));
 }
 
+/**
+ * True if the status shows that the list of members is still that of the member's view. Every change of the list is an entry of
+ * the log that leaves the revision alone, so it widens the gap between the two numbers. Ordinary writes raise both.
+ */
+export function isListCurrent({ id, isLeader, progress }: MemberView, status: EtcdStatus): boolean {
+  const gapOf = ({ entry, revision }: EtcdStatus["progress"]) => entry - revision;
+  const hasSameRole = status.leaderId !== undefined && isLeader === (status.leaderId === id);
+  return (
+    status.id === id && hasSameRole && progress !== undefined && gapOf(progress) === gapOf(status.progress)
+  );
+}
+
 export function oldestVersion(members: readonly MemberView[]): string | undefined {
   return members.flatMap(({ version }) => version ?? []).toSorted(compareVersions)[0];
 }

@@ -4,7 +4,7 @@
  */
 
 import type { Ip } from "../base/addr/index.ts";
-import { type Clock, Runner } from "../base/clock/index.ts";
+import { Runner } from "../base/clock/index.ts";
 import { messageOf } from "../base/errors/index.ts";
 import { Listeners } from "../base/listeners/index.ts";
 import { type Problem, type ProblemCode, problemOfError } from "../base/problems/index.ts";
@@ -17,10 +17,11 @@ import { known, refused } from "./cluster-client.ts";
 import { type ClusterView, type MemberView, oldestVersion, votersDown } from "./cluster-view.ts";
 import { joinStep, removalStep, type Step } from "./decisions.ts";
 import { forceIfRequested } from "./forced-cluster.ts";
-import { type MemberLimits, memberLimits } from "./limits.ts";
+import { memberLimits } from "./limits.ts";
 import { LocalMember } from "./local-member.ts";
 import { type Invitation, isInvitation, MemberDirectory, type MemberRecord } from "./member-directory.ts";
 import { checkEtcdHost, purgeEtcd, stopEtcd } from "./member-host.ts";
+import type { MemberOptions } from "./member-options.ts";
 import {
   clusterProblems,
   differentData,
@@ -30,27 +31,6 @@ import {
   startProblem,
 } from "./problems.ts";
 import { Steward } from "./steward.ts";
-
-export interface MemberOptions {
-  /** A directory for this member alone; `purgeEtcd` deletes it. */
-  readonly directory: string;
-  /** The server's name. A member keeps the name with which it has joined. */
-  readonly name: string;
-  /** An address of this host that the other servers reach without NAT. It may differ from start to start. */
-  readonly address: Ip;
-  /** Returns the address now, which the member then follows; undefined while the host lacks it. */
-  readonly currentAddress?: () => Ip | undefined;
-  /** The setting that fixes the address, for the advice when the host loses it. */
-  readonly fixedBy?: string | undefined;
-  /** Called with the addresses of the other members when they may have changed. */
-  readonly onOthers?: (addresses: readonly Ip[]) => void;
-  readonly clock: Clock;
-  /** Called after each change that this server has made, with a text for the log. */
-  readonly onStep?: (step: string) => void;
-  /** Paths to try instead of the package's and those of PATH. */
-  readonly programs?: readonly string[];
-  readonly limits?: Partial<MemberLimits>;
-}
 
 const failedStartsMax = 3;
 
@@ -189,6 +169,16 @@ export class EtcdMember {
   /** The view of the last pass; undefined before the first one, and for a member that was removed. */
   get lastView(): ClusterView | undefined {
     return this.isRemoved ? undefined : this.#local.lastView;
+  }
+
+  /** The members while all is well, so that others need not ask them. Undefined before `trustStore`. */
+  get calmMembers(): readonly MemberView[] | undefined {
+    return this.#local.calmMembers;
+  }
+
+  /** Lets the store's linearizable answers prove the quorum. The function returns the age of the last one. */
+  trustStore(ageMs: () => number): void {
+    this.#local.storeAgeMs = ageMs;
   }
 
   get isRemoved(): boolean {

@@ -4,6 +4,10 @@ export const memberLimits = {
   membersMax: 7,
   /** Interval at which a server checks its member and the cluster. */
   checkMs: 2000,
+  /** Maximum interval at which a server lists the members while nothing shows a change. */
+  relistMs: 60_000,
+  /** Age up to which an answer of the store shows such a server that etcd has its quorum. */
+  confirmedMs: 1500,
   /** Time for which the revisions of the members must contradict each other before the status says so. */
   divergedMs: 10_000,
   /** Time for which the cluster may publish another address for a member, before that member restarts. */

@@ -12,7 +12,7 @@ import { loadEtcdAdmin } from "../store/index.ts";
 import { etcdPorts } from "./addresses.ts";
 import { hasReplaced } from "./certificates.ts";
 import { ClusterClient, known } from "./cluster-client.ts";
-import { type ClusterView, isUp, labelOf, oldestVersion } from "./cluster-view.ts";
+import { type ClusterView, isUp, labelOf, type MemberView, oldestVersion } from "./cluster-view.ts";
 import { EtcdProcess } from "./etcd-process.ts";
 import type { MemberLimits } from "./limits.ts";
 import type { KnownMember, MemberDirectory, MemberRecord } from "./member-directory.ts";
@@ -32,14 +32,22 @@ export interface LocalOptions {
   readonly onMembers: () => void;
 }
 
+/** A view is overdue after this multiple of `checkMs`, for example while a pass waits for a silent member. */
+const overdueShare = 1.25;
+
 export class LocalMember {
   readonly options: LocalOptions;
   readonly process: EtcdProcess;
+  /** Returns the time since the store last answered a linearizable read of this server. */
+  storeAgeMs = () => Number.POSITIVE_INFINITY;
   #record: MemberRecord;
   #address: Ip;
   #proxy: PeerProxy | undefined;
   #client: { readonly ca: string; readonly cluster: ClusterClient } | undefined;
   #view: ClusterView | undefined;
+  #observedAtMs = 0;
+  /** When an observation last had to list the members. */
+  #listedAtMs = 0;
   /** Starts since etcd last answered. */
   #starts = 0;
   #nextStartMs = 0;
@@ -80,6 +88,16 @@ export class LocalMember {
 
   get lastView(): ClusterView | undefined {
     return this.#view;
+  }
+
+  /** The members of the last view, if all of them were up and the next view is not overdue. */
+  get calmMembers(): readonly MemberView[] | undefined {
+    const { clock, limits } = this.options;
+    const { hasQuorum, members = [] } = this.#view ?? {};
+    const isOwn = ({ id, address }: MemberView) => id === this.#record.id && address === this.#address;
+    const isRecent = clock.monotonicMs() - this.#observedAtMs <= limits.checkMs * overdueShare;
+    const isWell = hasQuorum && members.every(isUp) && members.some(isOwn);
+    return isWell && isRecent && this.storeAgeMs() <= limits.confirmedMs ? members : undefined;
   }
 
   get isDataLost(): boolean {
@@ -132,10 +150,10 @@ export class LocalMember {
   }
 
   /** Returns a new view, and changes nothing. */
-  async look(): Promise<ClusterView> {
+  async look(previous?: readonly MemberView[]): Promise<ClusterView> {
     const { members, id } = this.#record;
     const cluster = await this.cluster();
-    const view = await cluster.view(members, this.#address);
+    const view = await cluster.view(members, this.#address, previous);
     if (view.hasQuorum) return view;
     // A learner lists the members to no client, but its log tells it where the voter has gone.
     const isLearner = view.members.some((each) => each.id === id && each.isLearner);
@@ -179,9 +197,14 @@ export class LocalMember {
     return directory.certify(this.#record, this.#address, clock.wallMs());
   }
 
-  /** Returns a new view, and records its members. */
-  async observe(): Promise<ClusterView> {
-    const view = await this.look();
+  /** Returns a new view, and records its members. A routine view keeps the list of members while nothing shows a change. */
+  async observe(isRoutine = false): Promise<ClusterView> {
+    const { clock, limits } = this.options;
+    const isListDue = !isRoutine || clock.monotonicMs() - this.#listedAtMs >= limits.relistMs;
+    const previous = isListDue ? undefined : this.calmMembers;
+    const view = await this.look(previous);
+    this.#observedAtMs = clock.monotonicMs();
+    if (!previous) this.#listedAtMs = this.#observedAtMs;
     this.#view = { ...view, advice: versionAdvice(view) };
     if (view.members.some((member) => member.id === this.#record.id && member.version !== undefined)) {
       this.#starts = 0;

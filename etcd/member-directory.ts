@@ -130,7 +130,7 @@ export class MemberDirectory {
 
   /** Empty once the cluster has recorded them. */
   get moves(): readonly Move[] {
-    const moves = parseJson(textOf(this.#moves));
+    const moves = existsSync(this.#moves) ? parseJson(textOf(this.#moves)) : [];
     return Array.isArray(moves) ? moves.filter((move) => isIp(move?.from) && isIp(move?.to)) : [];
   }
 

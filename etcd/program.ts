@@ -106,8 +106,8 @@ function minorOf(version: string): number {
 async function versionAt(path: string): Promise<string | undefined> {
   let stamp: string;
   try {
-    const file = statSync(path);
-    if (!file.isFile()) return undefined;
+    const file = statSync(path, { throwIfNoEntry: false });
+    if (!file?.isFile()) return undefined;
     stamp = `${file.ino} ${file.ctimeMs}`;
   } catch {
     return undefined;

@@ -47,7 +47,7 @@ export class Steward {
     local.followAddress();
     await this.#tendFiles();
     await this.supervise();
-    const view = await local.observe();
+    const view = await local.observe(local.record.phase === "member");
     if (await local.yieldToSuccessor(view.members.filter(({ state }) => state === "foreign"))) {
       this.#onStep(`stop etcd, because ${local.record.successor} has recovered the quorum without it`);
       return { kind: "none" };

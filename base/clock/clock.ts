@@ -13,4 +13,6 @@ export interface Clock {
   setTimer(delayMs: number, callback: () => void): Timer;
   /** Resolves after `delayMs`, or rejects with the signal's reason as soon as it aborts. */
   sleep(delayMs: number, signal?: AbortSignal): Promise<void>;
+  /** Returns the delay after which periodic work runs together with other such work. Absent: the interval itself. */
+  untilTickMs?(intervalMs: number): number;
 }

@@ -11,4 +11,5 @@ export { pause } from "./pause.ts";
 export { RepeatFilter } from "./repeat-filter.ts";
 export { failingRunners, Runner } from "./runner.ts";
 export { systemClock } from "./system-clock.ts";
-export { waitAtMost } from "./wait-at-most.ts";
+export { nextPassMs } from "./tick.ts";
+export { waitAtMost, waitInBackground } from "./wait-at-most.ts";

@@ -8,6 +8,7 @@
  */
 import { backoffMs } from "./backoff.ts";
 import type { Clock, Timer } from "./clock.ts";
+import { nextPassMs } from "./tick.ts";
 
 export interface RunnerOptions {
   /** Names the work in the status, for example `trim the key history`. */
@@ -15,7 +16,7 @@ export interface RunnerOptions {
   readonly clock: Clock;
   /** `isScheduled` is true if a delay has ended, and false if only `request` caused the pass. */
   readonly pass: (isScheduled: boolean) => unknown;
-  /** Delay between the end of a pass and the next one. Without it, the runner waits for a request. */
+  /** Delay between the end of a pass and the next one, adjusted to the clock's tick. Without it, the runner waits for a request. */
   readonly intervalMs?: number;
   /** Delay after a failed pass; default `intervalMs`. It doubles with each further failure, up to `retryMaxMs`. */
   readonly retryMs?: number;
@@ -125,7 +126,7 @@ export class Runner {
       await pass(isScheduled);
       this.#failures = 0;
       failing.get(clock)?.delete(this);
-      if (intervalMs !== undefined) this.requestIn(intervalMs);
+      if (intervalMs !== undefined) this.requestIn(nextPassMs(clock, intervalMs));
     } catch (error) {
       if (!this.#isClosed) this.#fail(error);
     }

@@ -7,6 +7,7 @@ import { performance } from "node:perf_hooks";
 import { setTimeout as sleepFor } from "node:timers/promises";
 import type { Clock, Timer } from "./clock.ts";
 import { suspendAwareMs } from "./monotonic.ts";
+import { delayToTick } from "./tick.ts";
 
 /** Maximum delay of a Node timer. Node prints a warning for a longer or a negative one, and fires it at once. */
 const timerMaxMs = 2 ** 31 - 1;
@@ -35,4 +36,5 @@ export const systemClock: Clock = {
   wallMs: () => Date.now(),
   setTimer,
   sleep: (delayMs, signal) => sleepFor(withinRange(delayMs), undefined, signal ? { signal } : {}),
+  untilTickMs: (intervalMs) => delayToTick(intervalMs, performance.now()),
 };

@@ -14,3 +14,15 @@ export async function waitAtMost<T>(
     done.abort();
   }
 }
+
+/** The same for periodic work. The wait does not keep the process alive, and saves the two errors that an abort creates. */
+export function waitInBackground<T>(
+  clock: Clock,
+  timeoutMs: number,
+  work: Promise<T>,
+): Promise<T | undefined> {
+  return new Promise((resolve, reject) => {
+    const timer = clock.setTimer(timeoutMs, () => resolve(undefined));
+    void work.finally(() => timer.cancel()).then(resolve, reject);
+  });
+}

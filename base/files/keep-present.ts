@@ -7,6 +7,7 @@
 import { existsSync, lstatSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { dirname } from "node:path";
+import { every, systemClock, type Timer } from "../clock/index.ts";
 import { messageOf } from "../errors/index.ts";
 
 /** Interval at which a process checks that its sockets and files still exist. */
@@ -23,17 +24,17 @@ export interface Restoration {
 
 const kept = new Set<{ readonly path: string; readonly restore: Restore }>();
 const listeners = new Set<(restoration: Restoration) => void>();
-let timer: NodeJS.Timeout | undefined;
+let timer: Timer | undefined;
 
 /** Calls `restore` while the path is missing, in the order of the calls of this function. Returns a function that ends this. */
 export function keepPresent(path: string, restore: Restore): () => void {
   const file = { path, restore };
   kept.add(file);
-  timer ??= setInterval(restoreMissing, presenceCheckMs).unref();
+  timer ??= every(presenceCheckMs, systemClock, restoreMissing);
   return () => {
     kept.delete(file);
     if (kept.size > 0) return;
-    clearInterval(timer);
+    timer?.cancel();
     timer = undefined;
   };
 }

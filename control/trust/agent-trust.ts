@@ -340,9 +340,16 @@ function nodeOf({ chain }: NodeCertificate): PeerIdentity | undefined {
   return identityOf(new X509Certificate(chain));
 }
 
-function lifeOf({ chain }: NodeCertificate): { readonly fromMs: number; readonly toMs: number } {
-  const { validFrom, validTo } = new X509Certificate(chain);
-  return { fromMs: Date.parse(validFrom), toMs: Date.parse(validTo) };
+/** Every report of the node asks for these times. */
+const lives = new WeakMap<NodeCertificate, { readonly fromMs: number; readonly toMs: number }>();
+
+function lifeOf(certificate: NodeCertificate): { readonly fromMs: number; readonly toMs: number } {
+  const known = lives.get(certificate);
+  if (known) return known;
+  const { validFrom, validTo } = new X509Certificate(certificate.chain);
+  const life = { fromMs: Date.parse(validFrom), toMs: Date.parse(validTo) };
+  lives.set(certificate, life);
+  return life;
 }
 
 function noIdentity(node: string): FabricError {

@@ -45,9 +45,11 @@ export const reportLimits = {
   /** Time after which a connected agent without a report is a problem, unless its node was down before: then at once. */
   firstReportMs: 10_000,
   /** Interval at which agents probe the servers that they would fail over to. */
-  standbyTurnMs: 1500,
+  standbyTurnMs: 3000,
+  /** The same interval after a probe has failed. */
+  standbyRetryMs: 1500,
   /** Such probes per server and turn, by all agents together. */
-  standbyProbesPerTurn: 6,
+  standbyProbesPerTurn: 12,
   /** Time for such a server to accept the connection. */
   standbyTimeoutMs: 1500,
   /** Consecutive failed probes after which an agent reports the server. */
@@ -112,6 +114,10 @@ export const fabricStatusLimits = {
   reconnectGraceMs: 5000,
   /** Pause between two probes of the members of etcd or Consul. */
   memberProbeEveryMs: 1500,
+  /** The same pause while the servers run etcd themselves, and see that all its members work. */
+  memberCalmProbeMs: 60_000,
+  /** Time for which the members must be unchanged and well before that longer pause applies. */
+  memberSettleMs: 6000,
   /** Timeout of such a probe. A member is lost after two failed probes. */
   memberProbeTimeoutMs: 2500,
   /** Maximum number of listed problems per kind; all are counted. */

@@ -20,7 +20,7 @@ import {
   problemRows,
   statusRow,
 } from "../../api/index.ts";
-import { type Clock, failingRunners, waitAtMost } from "../../base/clock/index.ts";
+import { type Clock, failingRunners, waitInBackground } from "../../base/clock/index.ts";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { problemOfError } from "../../base/problems/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
@@ -177,7 +177,7 @@ export class Parts<Context extends ProcessContext, Hooks> implements PartsView<H
   /** One part that hangs must not hide the rows of the others. */
   async #inTime(reading: Promise<readonly ComponentStatus[]>): Promise<readonly ComponentStatus[]> {
     const { partWaitMs } = fabricStatusLimits;
-    const rows = await waitAtMost(this.#clock, partWaitMs, reading);
+    const rows = await waitInBackground(this.#clock, partWaitMs, reading);
     if (rows) return rows;
     throw new FabricError("CONTROL_TIMEOUT", `no answer within ${formatDuration(partWaitMs)}`);
   }

@@ -60,7 +60,7 @@ export class Reaper {
       onFailure: (error, failures) => failures === 1 && onFailure(action, error),
     });
     this.#noteStall();
-    this.#sampling = every(storeProbeMs, clock, () => this.#noteStall());
+    this.#sampling = every(storeProbeMs / 2, clock, () => this.#noteStall());
     void follow(store, {
       prefix: pulsesPrefix,
       clock,

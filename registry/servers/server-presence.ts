@@ -3,7 +3,7 @@
  * the server's pulse, so that it disappears when the server dies or loses the store. An embedded store has one server,
  * which replaces the record of its predecessor and writes nothing more.
  */
-import { type Clock, pause, waitAtMost } from "../../base/clock/index.ts";
+import { type Clock, nextPassMs, pause, waitAtMost } from "../../base/clock/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import type { Store } from "../../store/index.ts";
 import { serverKey, serversPrefix } from "../keys.ts";
@@ -15,6 +15,8 @@ import { encodeServer, type ServerRecord } from "./server-record.ts";
 /** Time for which a dead server stays listed. */
 export const serverTtlMs = 10_000;
 const renewEveryMs = serverTtlMs / 4;
+/** A long lease is renewed after this share of its TTL, which leaves more than two minutes for a stall of the store. */
+const heldRenewalShare = 1 / 6;
 /** Maximum time that a stopping server waits for the store to remove its record. */
 export const serverLeaveMaxMs = 1000;
 
@@ -33,6 +35,8 @@ interface PresenceLease {
   readonly id: string;
   /** As requested. */
   readonly ttlMs: number;
+  /** Monotonic time at which the last renewal, or the grant, was sent. */
+  renewedAtMs: number;
   /** The record that was written under this lease. */
   written?: ServerRecord;
 }
@@ -82,7 +86,7 @@ export class ServerPresence {
   async #repeat(server: ServerRecord, signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
     while (this.#isShared || this.#isFailing) {
-      await pause(clock, renewEveryMs, signal);
+      await pause(clock, nextPassMs(clock, renewEveryMs), signal);
       if (signal.aborted) return;
       await this.#attempt(server);
     }
@@ -99,15 +103,20 @@ export class ServerPresence {
   }
 
   async #write(server: ServerRecord): Promise<void> {
-    const { store, registry, pulse } = this.#options;
+    const { store, registry, pulse, clock } = this.#options;
     const put = (record: ServerRecord) =>
       ({ op: "put", key: serverKey(record.id), value: encodeServer(record) }) as const;
     if (!this.#isShared) {
       await store.txn({ success: [{ op: "deletePrefix", prefix: serversPrefix }, put(server)] });
       return;
     }
-    const lease = await this.#renewedLease(pulse?.holdsRecords ? pulseLimits.heldTtlMs : serverTtlMs);
-    if (lease.written === server && registry.servers().some(({ id }) => id === server.id)) return;
+    const ttlMs = pulse?.holdsRecords ? pulseLimits.heldTtlMs : serverTtlMs;
+    const isListed = (lease: PresenceLease) =>
+      lease.written === server && registry.servers().some(({ id }) => id === server.id);
+    const held = this.#lease?.ttlMs === ttlMs && ttlMs > serverTtlMs ? this.#lease : undefined;
+    if (held && isListed(held) && clock.monotonicMs() - held.renewedAtMs < ttlMs * heldRenewalShare) return;
+    const lease = await this.#renewedLease(ttlMs);
+    if (isListed(lease)) return;
     await store.txn({
       success: [{ ...put({ ...server, ...(pulse && { pulse: pulse.id }) }), lease: lease.id }],
     });
@@ -115,16 +124,18 @@ export class ServerPresence {
   }
 
   async #renewedLease(ttlMs: number): Promise<PresenceLease> {
-    const { store } = this.#options;
+    const { store, clock } = this.#options;
+    const renewedAtMs = clock.monotonicMs();
     if (this.#lease?.ttlMs === ttlMs) {
       try {
         await store.keepAlive(this.#lease.id);
+        this.#lease.renewedAtMs = renewedAtMs;
         return this.#lease;
       } catch (error) {
         if (!isFabricError(error, "STORE_LEASE_NOT_FOUND")) throw error;
       }
     }
-    this.#lease = { id: (await store.grantLease(ttlMs)).id, ttlMs };
+    this.#lease = { id: (await store.grantLease(ttlMs)).id, ttlMs, renewedAtMs };
     return this.#lease;
   }
 }

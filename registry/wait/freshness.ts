@@ -9,7 +9,7 @@
  * embedded store none.
  */
 
-import { type Clock, pause, type Timer } from "../../base/clock/index.ts";
+import { type Clock, nextPassMs, pause, type Timer } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
 import { type RangeOptions, RevisionWaiters, SharedRound, type Store } from "../../store/index.ts";
@@ -21,8 +21,10 @@ import type { StoreContact } from "../reads.ts";
  */
 export const confirmTimeoutMs = 5000;
 /** Interval at which an idle server has etcd or Consul confirm its memory. */
-export const storeProbeMs = 500;
+export const storeProbeMs = 1000;
 
+/** Delay after a probe has failed. */
+const retryMs = 500;
 /** etcd counts all keys of a range, whatever the limit. */
 const emptyPrefix = "no-keys/";
 const inContact: StoreContact = { following: true, lastContactMs: 0 };
@@ -111,14 +113,16 @@ export class Freshness {
   /** Keeps the age low, and notices a loss of the store. Never rejects. */
   async probe(): Promise<void> {
     const { clock, ending: signal } = this.#options;
+    let afterMs = storeProbeMs;
     while (this.#isShared && !signal.aborted) {
-      const dueMs = Math.ceil(storeProbeMs - this.#ageMs());
+      const dueMs = Math.ceil(afterMs - this.#ageMs());
       if (dueMs > 0) {
         await pause(clock, dueMs, signal);
         continue;
       }
+      afterMs = nextPassMs(clock, storeProbeMs);
       this.#silence ??= clock.setTimer(confirmTimeoutMs, () => this.#lose());
-      await this.#confirm({ probe: true }).catch(() => pause(clock, storeProbeMs, signal));
+      await this.#confirm({ probe: true }).catch(() => pause(clock, retryMs, signal));
     }
   }
 

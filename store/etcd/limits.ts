@@ -18,7 +18,7 @@ export const etcdLimits = {
   retryMinMs: 50,
   /** Maximum delay. */
   retryMaxMs: 1000,
-  /** Time without watch events after which Heddle requests a progress notification. */
+  /** Time without watch events, and without a probe that confirms the watch, after which Heddle requests a progress notification. */
   silenceProbeMs: 2000,
   /** Time without a response after which the watch is opened at another member. */
   silenceMaxMs: 5000,

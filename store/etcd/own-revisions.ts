@@ -51,7 +51,7 @@ export class OwnRevisions {
       await this.#wait(revision, action, limits.suspectAfterMs / 2, (signal) =>
         Promise.race([hub.until(revision, signal), feed.reported(revision, signal)]),
       );
-    }
+    } else feed.confirm();
     return hub.lastChange(Math.min(revision, hub.reached));
   }
 

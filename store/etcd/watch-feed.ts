@@ -56,6 +56,7 @@ export class WatchFeed {
   #next: number;
   #lose: ((why: string) => void) | undefined;
   #requestProgress: (() => void) | undefined;
+  #restartSilence: (() => void) | undefined;
   /** Time of the last event or progress report. */
   #dataAtMs = Number.NEGATIVE_INFINITY;
   readonly #reports = new RevisionWaiters();
@@ -79,6 +80,11 @@ export class WatchFeed {
     if (this.#torn.isOpen || clock.monotonicMs() - this.#dataAtMs < limits.suspectAfterMs) return;
     this.#dataAtMs = Number.POSITIVE_INFINITY;
     this.#lose?.("a read returned changes that the watch missed");
+  }
+
+  /** Reports that a read has found nothing that the watch lacks, which spares the next request for a progress report. */
+  confirm(): void {
+    this.#restartSilence?.();
   }
 
   /** Sends a progress request. Resolves when the watch's member reports the revision; possibly never. */
@@ -134,7 +140,9 @@ export class WatchFeed {
       this.#partial = [];
       const reason = await new Promise<string>((resolve) => {
         let silence: Timer;
+        let isLost = false;
         const lose = (why: string) => {
+          isLost = true;
           silence.cancel();
           stream.cancel();
           resolve(why);
@@ -163,6 +171,12 @@ export class WatchFeed {
             } else if (response.created) {
               served = true;
               this.#requestProgress = requestProgress;
+              this.#restartSilence = () => {
+                // The answer of another member says nothing about this stream.
+                if (isLost || !member.admitted || cluster.inOrder()[0] !== member) return;
+                silence.cancel();
+                listen("quiet");
+              };
               hub.resume();
             } else this.#take(response);
           },
@@ -184,6 +198,7 @@ export class WatchFeed {
     } finally {
       this.#lose = undefined;
       this.#requestProgress = undefined;
+      this.#restartSilence = undefined;
     }
   }
 

@@ -1,6 +1,6 @@
 /** The part that reports the servers which this node could not fail over to. A node with one server sets no timer. */
 import { connect } from "node:net";
-import { every, type Timer } from "../../../base/clock/index.ts";
+import { Runner } from "../../../base/clock/index.ts";
 import { isSocket, splitHostPort } from "../../../control/index.ts";
 import { reportLimits } from "../../process/limits.ts";
 import { standbyShare } from "../../process/status/shares.ts";
@@ -27,21 +27,24 @@ export const standbyPart = agentPart({
       const { connected, address } = connection.client.state;
       // Without a session, the node's own link is the likelier cause.
       const others = connected ? servers.others(address).filter((server) => !isSocket(server)) : [];
+      const hadFailures = standby.failing.length > 0;
       await standby.turn(others, clock.wallMs());
       servers.setFailing(standby.failing);
-      connection.reportChanged();
+      if (standby.failing.length > 0) runner.requestIn(reportLimits.standbyRetryMs);
+      if (hadFailures || standby.failing.length > 0) connection.reportChanged();
     };
+    const intervalMs = reportLimits.standbyTurnMs;
+    const runner = new Runner({ action: "probe the standby servers", clock, intervalMs, pass: turn });
     return {
       serve() {
-        let timer: Timer | undefined;
         const begin = () => {
-          if (servers.all().length > 1) timer ??= every(reportLimits.standbyTurnMs, clock, turn);
+          if (servers.all().length > 1) runner.start(reportLimits.standbyRetryMs);
         };
         begin();
         const stop = servers.onChange(begin);
         teardown.add("standby servers", () => {
           stop();
-          timer?.cancel();
+          void runner.close();
         });
       },
       report: () => (standby.unreachable.length > 0 ? { [standbyShare]: standby.unreachable } : {}),

@@ -33,6 +33,7 @@ export const statusPart = agentPart({
     const watch = new RowWatch();
     let share: NodeStatus | undefined;
     let readings = 0;
+    let announced = "";
     // Each new certificate replaces a file in this directory.
     const certifiedMs = statSync(connection.identityDirectory, { throwIfNoEntry: false })?.mtimeMs ?? 0;
     const clocks = new ClockWatch(clock, certifiedMs);
@@ -48,7 +49,9 @@ export const statusPart = agentPart({
       // A row counts from its second reading. A report before that would call a node well that is not.
       if (++readings === 1 && rows.some(({ state }) => state === "degraded" || state === "failed")) return;
       share = nodeStatus(rows, failing, trust?.untilMs);
-      connection.reportChanged();
+      const current = JSON.stringify([share, clocks.share]);
+      if (current !== announced) connection.reportChanged();
+      announced = current;
     };
     const fabricStatus: NonNullable<ApiOptions["fabricStatus"]> = async (request, rightsOf) => {
       const { askForFabricStatus } = await import("./ask-servers.ts");

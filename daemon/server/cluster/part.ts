@@ -12,7 +12,7 @@ import { IntendedServers } from "./intended-servers.ts";
 import { ServerCluster } from "./server-cluster.ts";
 
 /** A short interval is cheap, because a pass calls etcd only when it has to forget a server. */
-const followEveryMs = 500;
+const followEveryMs = 1000;
 
 export const clusterPart = serverPart({
   name: "cluster",

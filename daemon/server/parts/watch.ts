@@ -29,8 +29,21 @@ export const serverWatchPart = serverPart({
     teardown.add("server roster", () => roster.close());
     const watchMembers = () => {
       const { spec: store, access: storeAccess = {} } = storage.location;
-      return new MemberWatch((timeoutMs) => storage.members(timeoutMs), clock, { store, storeAccess });
+      return new MemberWatch({
+        probe: (timeoutMs) => storage.members(timeoutMs),
+        clock,
+        store: { store, storeAccess },
+        calmMembers: () =>
+          replication.member?.calmMembers
+            ?.map(({ id, address, isLearner }) => [id, address, isLearner])
+            .join(),
+      });
     };
+    const storeAgeMs = () => (storage.shared ? registry.contact().lastContactMs : Number.POSITIVE_INFINITY);
+    teardown.add(
+      "proof of the quorum",
+      replication.withMember((member) => member.trustStore(storeAgeMs)),
+    );
     let members = storage.shared ? watchMembers() : undefined;
     teardown.add("store members", () => members?.close());
     storage.onShared(() => {

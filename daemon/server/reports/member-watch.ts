@@ -1,10 +1,12 @@
 /**
  * Probes the members of a shared store. A member counts as lost after two consecutive probes failed, because an election
  * or a busy host can fail one.
+ *
+ * A server that runs etcd itself observes the members anyway. While that view shows the same healthy members, no probe is needed.
  */
 import { resolve } from "node:path";
 import type { FabricStatus } from "../../../api/index.ts";
-import { type Clock, every, type Timer } from "../../../base/clock/index.ts";
+import { type Clock, nextPassMs, Runner } from "../../../base/clock/index.ts";
 import type { Store, StoreMember } from "../../../store/index.ts";
 import { fabricStatusLimits } from "../../process/limits.ts";
 import type { ServerOptions } from "../../process/options.ts";
@@ -26,21 +28,35 @@ export type WatchedStore = Omit<FabricStatus["store"], "members"> & {
 
 type Members = readonly WatchedMember[];
 
+/** Interval at which the other observer's view is read, which costs no call. */
+const calmCheckMs = 1000;
+
+export interface MemberWatchOptions {
+  readonly probe: NonNullable<Store["members"]>;
+  readonly clock: Clock;
+  readonly store: StoreSettings;
+  /** Returns a text that identifies the members, while another observer sees that all of them work. */
+  readonly calmMembers: () => string | undefined;
+}
+
 export class MemberWatch {
-  readonly #probe: NonNullable<Store["members"]>;
-  readonly #clock: Clock;
-  readonly #store: StoreSettings;
-  readonly #timer: Timer;
+  readonly #options: MemberWatchOptions;
+  readonly #runner: Runner;
+  /** The members about which the probes and the other observer agree, since when, and the time of the last probe. */
+  #agreed: { readonly members: string; readonly sinceMs: number; readonly probedAtMs: number } | undefined;
   #members: Members = [];
   /** Start of the first of the consecutive probes that failed, by address. */
   #failingSinceMs = new Map<string, number>();
 
-  constructor(probe: NonNullable<Store["members"]>, clock: Clock, store: StoreSettings) {
-    this.#store = store;
-    this.#probe = probe;
-    this.#clock = clock;
-    this.#timer = every(fabricStatusLimits.memberProbeEveryMs, clock, () => this.#update());
-    void this.#update();
+  constructor(options: MemberWatchOptions) {
+    this.#options = options;
+    this.#runner = new Runner({
+      action: "probe the members of the store",
+      clock: options.clock,
+      intervalMs: fabricStatusLimits.memberProbeEveryMs,
+      pass: () => this.#pass(),
+    });
+    this.#runner.request();
   }
 
   /** Empty until the first probe has ended. */
@@ -49,12 +65,28 @@ export class MemberWatch {
   }
 
   close(): void {
-    this.#timer.cancel();
+    void this.#runner.close();
+  }
+
+  async #pass(): Promise<void> {
+    const { clock, calmMembers } = this.#options;
+    const { memberSettleMs, memberCalmProbeMs } = fabricStatusLimits;
+    const members = calmMembers();
+    const nowMs = clock.monotonicMs();
+    const agreed = this.#agreed?.members === members ? this.#agreed : undefined;
+    // The probes also write the voters into the store's record, which may take several attempts.
+    const isSettled = agreed !== undefined && agreed.probedAtMs - agreed.sinceMs >= memberSettleMs;
+    if (isSettled && nowMs - agreed.probedAtMs < memberCalmProbeMs)
+      return this.#runner.requestIn(nextPassMs(clock, calmCheckMs));
+    await this.#update();
+    const agrees = members !== undefined && this.#failingSinceMs.size === 0;
+    this.#agreed = agrees ? { members, sinceMs: agreed?.sinceMs ?? nowMs, probedAtMs: nowMs } : undefined;
   }
 
   async #update(): Promise<void> {
-    const startMs = this.#clock.wallMs();
-    const probed = await this.#probe(fabricStatusLimits.memberProbeTimeoutMs);
+    const { probe, clock, store } = this.#options;
+    const startMs = clock.wallMs();
+    const probed = await probe(fabricStatusLimits.memberProbeTimeoutMs);
     const before = this.#failingSinceMs;
     this.#failingSinceMs = new Map(
       probed.filter(isLost).map(({ address }) => [address, before.get(address) ?? startMs]),
@@ -62,7 +94,7 @@ export class MemberWatch {
     this.#members = probed.map((member) => {
       if (!isLost(member)) return member;
       const sinceMs = before.get(member.address);
-      if (sinceMs !== undefined) return { ...member, sinceMs, ...removalOf(member, probed, this.#store) };
+      if (sinceMs !== undefined) return { ...member, sinceMs, ...removalOf(member, probed, store) };
       return (
         this.#members.find(({ address }) => address === member.address) ?? { ...member, state: "unobserved" }
       );

@@ -315,15 +315,15 @@ describe("members of etcd that join, leave and fail", () => {
     });
 
     test("a member corrects the client address that a copy has published", async () => {
-      await using lab = new EtcdMembers(21, { limits: { misdirectedMs: 1000 } });
+      await using lab = new EtcdMembers(24, { limits: { misdirectedMs: 1000 } });
       await lab.three();
       const [program = "", ...flags] = argumentsOf(lab.pid(2) ?? 0);
       await lab.lose(2);
       const published = async () => (await lab.server(1).members()).members[1]?.address;
-      spawn(program, [...flags, "--advertise-client-urls=https://127.0.21.22:8504"], { stdio: "ignore" });
-      await until(async () => expect(await published()).toBe("127.0.21.22"));
+      spawn(program, [...flags, "--advertise-client-urls=https://127.0.24.22:8504"], { stdio: "ignore" });
+      await until(async () => expect(await published()).toBe("127.0.24.22"));
       await lab.open(2);
-      await until(async () => expect(await published()).toBe("127.0.21.2"));
+      await until(async () => expect(await published()).toBe("127.0.24.2"));
       await lab.settled(1, "s1 s2 s3");
     });
 

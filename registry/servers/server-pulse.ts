@@ -14,7 +14,7 @@ import type { Store } from "../../store/index.ts";
 import { pulseKey } from "../keys.ts";
 import type { RegistryReads } from "../reads.ts";
 import { pulseLimits } from "./pulse-limits.ts";
-import { Reaper } from "./reaper.ts";
+import type { Reaper } from "./reaper.ts";
 
 const retryMs = 250;
 
@@ -49,8 +49,10 @@ export class ServerPulse {
     });
   }
 
-  /** Call it once the store is shared. Resolves after the first attempt, and never rejects. */
+  /** Call it once the store is shared. Resolves after the first attempt, even if the store has refused it. */
   async start(): Promise<void> {
+    const { Reaper } = await import("./reaper.ts");
+    if (this.#renewals.isClosed) return;
     // The watch counts, because etcd's former leader can still renew a lease that has ended (etcd#15247).
     const onMissing = () => {
       this.#lease = undefined;

@@ -20,6 +20,7 @@ const lazy = [
   "api/http/pem-files.ts",
   "bgp/configuration.ts",
   "control/federation/importer/",
+  "daemon/server/reports/member-watch.ts",
   "dns/explain/explain.ts",
   "features/flow-log/agent/flow-log.ts",
   "features/trace/hops/",
@@ -35,6 +36,7 @@ const lazy = [
   "overlay/wireguard/mesh.ts",
   "peers/gateway.ts",
   "peers/directory.ts",
+  "registry/servers/reaper.ts",
   "render/",
   "store/etcd/",
 ];

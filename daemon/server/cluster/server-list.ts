@@ -3,8 +3,8 @@ import type { ServerList } from "../../../api/index.ts";
 import { describeProblem, type Problem } from "../../../base/problems/index.ts";
 import { splitHostPort } from "../../../control/index.ts";
 import type { ClusterView, MemberView } from "../../../etcd/index.ts";
-import type { WatchedStore } from "../reports/member-watch.ts";
 import type { ExpectedServer } from "../reports/server-roster.ts";
+import type { WatchedStore } from "../reports/watched-store.ts";
 
 type Server = Omit<ExpectedServer, "rows" | "isSelf">;
 

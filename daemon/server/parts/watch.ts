@@ -1,6 +1,5 @@
 /** The part that watches the servers and the members of their store, for the status of the fabric. */
 import { replicationPart } from "../replication/part.ts";
-import { MemberWatch } from "../reports/member-watch.ts";
 import { isCrowded } from "../reports/server-directory.ts";
 import { ServerRoster } from "../reports/server-roster.ts";
 import { ServerWatch } from "../reports/server-watch.ts";
@@ -27,7 +26,10 @@ export const serverWatchPart = serverPart({
       },
     });
     teardown.add("server roster", () => roster.close());
-    const watchMembers = () => {
+    let isClosed = false;
+    const watchMembers = async () => {
+      const { MemberWatch } = await import("../reports/member-watch.ts");
+      if (isClosed) return undefined;
       const { spec: store, access: storeAccess = {} } = storage.location;
       return new MemberWatch({
         probe: (timeoutMs) => storage.members(timeoutMs),
@@ -44,10 +46,13 @@ export const serverWatchPart = serverPart({
       "proof of the quorum",
       replication.withMember((member) => member.trustStore(storeAgeMs)),
     );
-    let members = storage.shared ? watchMembers() : undefined;
-    teardown.add("store members", () => members?.close());
-    storage.onShared(() => {
-      members ??= watchMembers();
+    let members = storage.shared ? await watchMembers() : undefined;
+    teardown.add("store members", () => {
+      isClosed = true;
+      members?.close();
+    });
+    storage.onShared(async () => {
+      members ??= await watchMembers();
       return roster.storeIn(storage.store);
     });
     const watch = new ServerWatch({

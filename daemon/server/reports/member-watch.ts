@@ -5,28 +5,13 @@
  * A server that runs etcd itself observes the members anyway. While that view shows the same healthy members, no probe is needed.
  */
 import { resolve } from "node:path";
-import type { FabricStatus } from "../../../api/index.ts";
 import { type Clock, nextPassMs, Runner } from "../../../base/clock/index.ts";
 import type { Store, StoreMember } from "../../../store/index.ts";
 import { fabricStatusLimits } from "../../process/limits.ts";
 import type { ServerOptions } from "../../process/options.ts";
+import { isLost, type Members, type WatchedMember } from "./watched-store.ts";
 
 type StoreSettings = Pick<ServerOptions, "store" | "storeAccess">;
-
-export interface WatchedMember extends StoreMember {
-  readonly sinceMs?: number;
-  /** The command that takes a lost member out of the engine's quorum. */
-  readonly removal?: string;
-}
-
-/** The store with more facts about its members than the API shows. */
-export type WatchedStore = Omit<FabricStatus["store"], "members"> & {
-  readonly members: Members;
-  /** True if the servers run the etcd themselves. Their row `etcd` then has its problems. */
-  readonly isReplicated?: boolean;
-};
-
-type Members = readonly WatchedMember[];
 
 /** Interval at which the other observer's view is read, which costs no call. */
 const calmCheckMs = 1000;
@@ -102,11 +87,6 @@ export class MemberWatch {
   }
 }
 
-/** A majority of two is two, so such a cluster fails with either member. It remains when a third one is removed. */
-export function isPair(members: Members): boolean {
-  return new Set(members.flatMap(({ voterId }) => voterId ?? [])).size === 2;
-}
-
 /** Only etcd gives its members an id. The command uses the server's own files, so it works on the server's host. */
 function removalOf(
   { voterId }: StoreMember,
@@ -128,8 +108,4 @@ function removalOf(
 
 function shellWord(text: string): string {
   return /^[\w:/.@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
-}
-
-export function isLost({ state }: StoreMember): boolean {
-  return state === "silent" || state === "leaderless";
 }

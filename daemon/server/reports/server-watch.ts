@@ -16,11 +16,12 @@ import { type ClockReading, clockReader } from "../../process/status/clocks.ts";
 import { RowWatch } from "../../process/status/row-watch.ts";
 import { publicAddressesRow, statusShare } from "../../process/status/shares.ts";
 import type { SettingValues } from "../shared-settings.ts";
-import { isLost, isPair, type MemberWatch, type WatchedStore } from "./member-watch.ts";
+import type { MemberWatch } from "./member-watch.ts";
 import { NodeAbsences, type NodePresence } from "./node-absences.ts";
 import { endedShape, endedShare, type NodeReports } from "./node-reports.ts";
 import { directoryOf } from "./server-directory.ts";
 import type { ServerRoster } from "./server-roster.ts";
+import { isLost, isPair, type WatchedStore } from "./watched-store.ts";
 
 const anyContent = z.object({});
 

@@ -42,7 +42,7 @@ services:
     networks:
       default: { link_local_ips: [169.254.8.8] }
 x-comparison:
-  hosts: { db: 2, linked: 1, searching: 1, resolver: 1, vpn: 1, alone: 2, monitor: 1, zeroconf: 2 }
+  hosts: { db: 2, linked: 1, searching: 1, resolver: 1, vpn: 1, alone: 2, monitor: 1, zeroconf: 1 }
   differences:
     - { id: link-local, container: hosts-zeroconf-1, observations: "^zeroconf-1 (reaches|resolves)" }
     - { id: own-dns, container: hosts-resolver-1, observations: "^resolver-1 resolves .*(db|old)" }

@@ -86,14 +86,12 @@ export class ServerDays implements AsyncDisposable {
     this.#histories = undefined;
   }
 
-  /** Restarts the nodes with the address of this server. Their lookups pause meanwhile. */
-  async redirectNodes(server: Host): Promise<void> {
+  /** Restarts the nodes with the address of this server, which `repair` then brings back. Their lookups pause meanwhile. */
+  async redirectNodes(server: Host, repair: () => Promise<unknown>): Promise<void> {
     await this.#expectAnswers();
     await this.#lookups?.killHard();
-    for (const node of this.nodes) {
-      await this.#agents.get(node)?.stop();
-      await this.#startAgent(node, server);
-    }
+    for (const node of this.nodes) await this.#agents.get(node)?.stop();
+    await Promise.all([...this.nodes.map((node) => this.#startAgent(node, server)), repair()]);
     await this.#startLookups();
   }
 
@@ -217,7 +215,7 @@ export class ServerDays implements AsyncDisposable {
     const agent = node.start(node.heddle("agent", "--server", `${server.address}:8502`, ...options));
     this.#agents.set(node, agent);
     this.#agentLogs.push(() => `── ${node.name}\n${agent.stderr}`);
-    await ready(agent);
+    await ready(agent, settleMs);
   }
 
   async #startNode(node: Host, server: Host, token: string): Promise<CniRuntime> {

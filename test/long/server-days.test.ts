@@ -234,8 +234,8 @@ async function newSubnet(days: ServerDays, at: Host): Promise<void> {
   expect(wrong.stderr).toContain("no server of this fabric answers");
   const addressOf = (_: string, name: string) =>
     days.servers.find((host) => host.name === name)?.address ?? "";
-  await days.run(at, advice.replaceAll(/ADDRESS_OF_(\w+)/g, addressOf));
-  await days.redirectNodes(at);
+  // The nodes come first, as in the guide, because the servers wait only some seconds for them once they have a quorum.
+  await days.redirectNodes(at, () => days.run(at, advice.replaceAll(/ADDRESS_OF_(\w+)/g, addressOf)));
 }
 
 /** Gives the host a default route that leads nowhere, as under Vagrant. Returns a function that removes it. */

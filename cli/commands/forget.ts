@@ -14,6 +14,8 @@ type ForgetOptions = RemoteOptions & { readonly force?: boolean };
 
 /** A machine that was lost a moment ago counts as running for less than this. */
 const deathWaitMs = 20_000;
+/** etcd can stand still for about 10 s while it removes a member that was lost a moment ago. */
+const stallWaitMs = 30_000;
 const pollMs = 500;
 
 export async function forget(given: readonly string[], options: ForgetOptions): Promise<void> {
@@ -39,12 +41,16 @@ export async function forget(given: readonly string[], options: ForgetOptions): 
   const steps = await finishRecovery(client, gone, force);
   for (const { name, server, node } of machines) {
     if (server) {
-      await forgetServer(client, name);
+      await despiteStall(() => forgetServer(client, name));
       steps.push(`removed server ${server.name}${server.etcd ? " and its member of etcd" : ""}`);
     }
     if (!node) continue;
-    if (await hasStopped(client, node.name)) {
-      await client.forgetNode(node.name, { force });
+    if (await despiteStall(() => hasStopped(client, node.name))) {
+      await despiteStall(async () => {
+        // An attempt with an unknown outcome may have removed the node.
+        const isListed = (await client.nodes()).some((each) => each.name === node.name);
+        if (isListed) await client.forgetNode(node.name, { force });
+      });
       steps.push(
         `removed node ${node.name}: its addresses ${force ? "are free" : "become free within 24 hours"}`,
       );
@@ -52,7 +58,7 @@ export async function forget(given: readonly string[], options: ForgetOptions): 
     else
       throw refused([name], "its agent is running; switch the machine off, or run `heddle node leave` there");
   }
-  const { problems } = await listServers();
+  const { problems } = await despiteStall(listServers);
   print(options, { forgotten: given, steps, problems }, () =>
     [...steps, ...problems.map((each) => `problem: ${each}`)].join("\n"),
   );
@@ -99,6 +105,18 @@ async function hasStopped(client: ApiClient, node: string): Promise<boolean> {
   for (; performance.now() < endMs; await sleep(pollMs))
     if (!(await client.nodes()).some(({ name, alive }) => name === node && alive)) return true;
   return false;
+}
+
+/** Repeats a step while the store does not answer. */
+async function despiteStall<T>(step: () => Promise<T>): Promise<T> {
+  for (const endMs = performance.now() + stallWaitMs; ; await sleep(pollMs)) {
+    try {
+      return await step();
+    } catch (error) {
+      const isStall = isFabricError(error, "STORE_UNAVAILABLE") || isFabricError(error, "STORE_AMBIGUOUS");
+      if (!isStall || performance.now() > endMs) throw error;
+    }
+  }
 }
 
 function refused(names: readonly string[], why: string): FabricError {

@@ -10,7 +10,11 @@ import { gateway4, type PublishedPort } from "../../overlay/index.ts";
 import type { ContainerFacts } from "../../plugins/index.ts";
 import { composeLabels } from "../../registry/index.ts";
 
+/** These versions omit the conversion of an address from an IPAM plugin (moby, libnetwork/endpoint.go, getEtcHostsAddrs). */
+const mapsHostnames = /^(28\.|29\.0\.)/;
+
 export interface Surroundings {
+  readonly engine: { readonly dockerVersion: string };
   readonly spansHosts: (network: string) => boolean;
   readonly published: () => readonly PublishedPort[];
   /** Returns the addresses of other hosts that have the name, as far as they are known without waiting. */
@@ -19,7 +23,7 @@ export interface Surroundings {
 
 export function differenceRows(
   containers: readonly ContainerFacts[],
-  { spansHosts, published, elsewhere }: Surroundings,
+  { engine, spansHosts, published, elsewhere }: Surroundings,
 ): ComponentStatus[] {
   const spread = containers.filter(({ attachments }) =>
     attachments.some(({ network }) => spansHosts(network)),
@@ -36,7 +40,15 @@ export function differenceRows(
     const texts = new Set(ports.map(portText));
     return texts.size > 0 ? `${name} (${someOf([...texts], 10)})` : [];
   });
+  const withMappedHostname = mapsHostnames.test(engine.dockerVersion)
+    ? containers.filter(({ attachments }) => attachments.length > 0)
+    : [];
   const notes = [
+    note(
+      `Docker ${engine.dockerVersion} gives a container's own host name an address that begins with ::ffff:`,
+      withMappedHostname.map(({ name }) => name),
+      "upgrade Docker to 29.1 or later",
+    ),
     note(
       "Docker answers the name of a service with only this host's containers",
       named(hasReplicaElsewhere),

@@ -16,7 +16,7 @@ import { OutsideNames, outsideDns, outsideServer } from "../lab/outside-names.ts
 import { acrossHosts, fabricNetworks, hostsOf } from "./across-hosts.ts";
 import { type ComposeCase, mapValues } from "./compose-case.ts";
 import { Deployment } from "./deployment.ts";
-import { listedDifferences, namesCure } from "./listed-differences.ts";
+import { listedDifferences, mappedHostname, namesCure } from "./listed-differences.ts";
 import { type Observations, observe } from "./observations.ts";
 import { buildStandIn, standInImage } from "./stand-in.ts";
 import { plainSocket } from "./traefik.ts";
@@ -157,9 +157,12 @@ interface Observed {
 function judge(given: ComposeCase, plain: Observed, heddle: Observed, status: readonly ComponentStatus[]) {
   const sentences = [...new Set([...plain.seen.keys(), ...heddle.seen.keys()])].toSorted();
   const answer = ({ seen }: Observed, sentence: string) => seen.get(sentence) ?? "absent";
+  const cures = listedDifferences();
+  const isMappingNamed = namesCure(status, "", cures.get(mappedHostname) ?? mappedHostname);
+  const unmapped = (text: string) => (isMappingNamed ? text.replaceAll("::ffff:", "") : text);
   const differences = [
     ...sentences
-      .filter((each) => answer(plain, each) !== answer(heddle, each))
+      .filter((each) => answer(plain, each) !== unmapped(answer(heddle, each)))
       // In an internal network, Heddle denies some names for which Docker has only a failure.
       .filter((each) => answer(plain, each) !== "failure" || answer(heddle, each) !== "nothing")
       .map((each) => `${each}: ${answer(plain, each)} on Docker, but ${answer(heddle, each)} on Heddle`),
@@ -170,7 +173,6 @@ function judge(given: ComposeCase, plain: Observed, heddle: Observed, status: re
   const covers = ({ observations }: { observations: string }, text: string) =>
     new RegExp(observations).test(text);
   const occurred = given.differences.filter((each) => differences.some((text) => covers(each, text)));
-  const cures = listedDifferences();
   const complaints = [
     ...differences.filter((text) => !occurred.some((each) => covers(each, text))),
     ...occurred.flatMap(({ id, container }) => {

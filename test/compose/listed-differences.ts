@@ -3,6 +3,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { projectRoot } from "../rules/source-files.ts";
 
+/** The row that occurs in every case, but only with some versions of Docker. */
+export const mappedHostname = "mapped-hostname";
+
 /** Returns the cure of each row by the row's first cell. */
 export function listedDifferences(): Map<string, string> {
   const guide = readFileSync(join(projectRoot, "docs/guides/compose.md"), "utf8");

@@ -2,11 +2,11 @@
 import { expect, test } from "vitest";
 import { casePaths, testCases } from "./cases.ts";
 import { readCase } from "./compose-case.ts";
-import { listedDifferences } from "./listed-differences.ts";
+import { listedDifferences, mappedHostname } from "./listed-differences.ts";
 
 testCases("compose-");
 
 test("each difference that the guide lists occurs in a case", () => {
   const expected = casePaths().flatMap((path) => readCase(path).differences.map(({ id }) => id));
-  expect(new Set(listedDifferences().keys())).toEqual(new Set(expected));
+  expect(new Set(listedDifferences().keys())).toEqual(new Set([...expected, mappedHostname]));
 });

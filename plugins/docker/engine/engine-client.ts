@@ -50,6 +50,8 @@ export interface EngineClientOptions {
 }
 
 export class EngineClient {
+  /** As of the last connection; empty before that, and for podman. */
+  dockerVersion = "";
   readonly socketPath: string;
   readonly #clock: Clock;
   readonly #limits: EngineLimits;
@@ -67,11 +69,13 @@ export class EngineClient {
   /** The engine's id, which persists with its data directory. @throws DOCKER_ENGINE_* */
   async id(signal?: AbortSignal): Promise<string> {
     const info = (await this.#getJson("/info", signal)) as {
+      readonly ServerVersion?: unknown;
       readonly ID?: unknown;
       readonly DockerRootDir?: unknown;
     } | null;
     // podman returns another ID each time.
     if ((await this.#api)?.isPodman) return `podman:${String(info?.DockerRootDir)}`;
+    this.dockerVersion = String(info?.ServerVersion);
     if (typeof info?.ID === "string" && info.ID !== "") return info.ID;
     throw unreadable("/info", "it has no ID");
   }

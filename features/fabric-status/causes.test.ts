@@ -74,3 +74,28 @@ test.each<[string, Trouble, ProblemCode[]]>([
 ])("%s is one problem", (_, trouble, codes) => {
   expect(problemsOf(trouble)).toEqual(codes);
 });
+
+test.each([
+  [1, ["servers-too-few"]],
+  [2, []],
+  [3, []],
+])("three present servers with %i members of etcd have the problems %j", (memberCount, codes) => {
+  const servers = ["s1", "s2", "s3"].map((name) => ({
+    id: name,
+    name,
+    address: `${name}:8502`,
+    version: "0.7.0",
+    state: "present" as const,
+    isSelf: name === "s1",
+    rows: [],
+  }));
+  const members = servers
+    .slice(0, memberCount)
+    .map(({ address }) => ({ address, state: "answering" as const }));
+  const store = { engine: "etcd", isReplicated: true, state: "ok", members } as const;
+  const { problems } = examineServers(
+    { servers, store, storeContactAtMs: 0 },
+    new Causes(servers, [], store),
+  );
+  expect(problems.map(({ code }) => code)).toEqual(codes);
+});

@@ -32,6 +32,11 @@ export function examineServers(
   const refusesWrites = store.state === "ok" && rows.some(({ subject }) => subject === "store");
   const ofMembers = isReplicated ? [] : [...lostMembers(store, observedBy), ...pair(store)];
   const ofLoss = rows.some(({ subject }) => subject === "etcd") ? [] : [lostStore(facts, observedBy)];
+  const problems = [
+    ...(isStoreLost ? ofLoss : ofMembers),
+    ...(isStoreLost ? [] : servers.flatMap((server) => absence(server, facts, causes) ?? [])),
+    ...rows,
+  ];
   return {
     observedBy,
     servers: servers.map(({ isSelf: _, rows: __, ...server }) => server),
@@ -40,11 +45,7 @@ export function examineServers(
       ...(refusesWrites && { state: "degraded" }),
       members: store.members.map(({ voterId: _, isRemoved: __, removal: ___, ...member }) => member),
     },
-    problems: [
-      ...(isStoreLost ? ofLoss : ofMembers),
-      ...(isStoreLost ? [] : servers.flatMap((server) => absence(server, facts, causes) ?? [])),
-      ...rows,
-    ],
+    problems: problems.length === 0 && isReplicated ? justForced(facts) : problems,
     unobserved: isStoreLost
       ? [{ subject: "other servers, nodes, paths, pools and checks", reason: lastKnown }]
       : unobservedOf(facts),
@@ -57,6 +58,21 @@ const lastKnown = "the server has lost its store, and shows their last known sta
 /** Returns the name, or the address if the name is not unique. `heddle server forget` accepts both. */
 function labelOf(server: ExpectedServer, all: readonly ExpectedServer[]): string {
   return all.some((other) => other !== server && other.name === server.name) ? server.address : server.name;
+}
+
+/** For some seconds after a forced recovery, the lost majority still counts as present, and no row has named its loss. */
+function justForced({ servers, store: { members } }: ServerFacts): FabricProblem[] {
+  const working = members.filter((member) => !isLost(member)).length;
+  if (working === 0 || servers.length <= 2 * working) return [];
+  return [
+    {
+      code: "servers-too-few",
+      kind: "server",
+      subject: "server count",
+      summary: `only ${working} of the fabric's ${servers.length} servers can be seen in etcd`,
+      fix: "if the others are lost, add servers with `heddle token create --role server`",
+    },
+  ];
 }
 
 function lostStore(

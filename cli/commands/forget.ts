@@ -16,6 +16,8 @@ type ForgetOptions = RemoteOptions & { readonly force?: boolean };
 const deathWaitMs = 20_000;
 /** etcd can stand still for about 10 s while it removes a member that was lost a moment ago. */
 const stallWaitMs = 30_000;
+/** The servers drop one whose member is gone at their next pass. */
+const delistWaitMs = 3000;
 const pollMs = 500;
 
 export async function forget(given: readonly string[], options: ForgetOptions): Promise<void> {
@@ -58,7 +60,13 @@ export async function forget(given: readonly string[], options: ForgetOptions): 
     else
       throw refused([name], "its agent is running; switch the machine off, or run `heddle node leave` there");
   }
-  const { problems } = await despiteStall(listServers);
+  const isForgotten = ({ name }: { name: string }) => machines.some(({ server }) => server?.name === name);
+  let list = await despiteStall(listServers);
+  for (let ms = 0; ms < delistWaitMs && list.servers.some(isForgotten); ms += pollMs) {
+    await sleep(pollMs);
+    list = await despiteStall(listServers);
+  }
+  const { problems } = list;
   print(options, { forgotten: given, steps, problems }, () =>
     [...steps, ...problems.map((each) => `problem: ${each}`)].join("\n"),
   );

@@ -1,4 +1,4 @@
-/** What servers and agents share for `heddle wait` (docs/internals/decisions/control.md#barrier). */
+/** Code that servers and agents share for `heddle wait` (docs/internals/decisions/control.md#barrier). */
 import * as z from "zod";
 import { type Clock, pause } from "../../base/clock/index.ts";
 

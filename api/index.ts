@@ -106,8 +106,8 @@ export {
 export type { BarrierBackend, BarrierRequest, BarrierResult } from "./heddle/wait.ts";
 export type { CertificateSource, ServingCertificate } from "./http/certificate-source.ts";
 export { guardHost, guardPosts } from "./http/host-guard.ts";
-export { defaultHttpLimits, type HttpLimits, HttpServer } from "./http/index.ts";
-export { httpsRefreshMs } from "./http/limits.ts";
+export { HttpServer } from "./http/http-server.ts";
+export { defaultHttpLimits, type HttpLimits, httpsRefreshMs } from "./http/limits.ts";
 export { clientAddressHeader } from "./http/origin.ts";
 export { PemFiles } from "./http/pem-files.ts";
 export {
@@ -130,7 +130,6 @@ export {
   type Metric,
 } from "./metrics/metric.ts";
 export { ResponseTimes } from "./metrics/response-times.ts";
-export { pageLimits } from "./ui/limits.ts";
 export type { SourceFailure, SourceValue } from "./ui/page-sources.ts";
 export { withPage } from "./ui/with-page.ts";
 

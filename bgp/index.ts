@@ -18,10 +18,10 @@ export {
   peersPrefix,
 } from "./peer.ts";
 export { assertNoDuplicate, PeerStore } from "./peer-store.ts";
-export { type Peering, type PeeringNode, peeringsOf } from "./peering.ts";
+export { type PeeringNode, peeringsOf } from "./peering.ts";
 export type { Precedence } from "./precedence.ts";
 export { blocksRollback } from "./release-change.ts";
 export { birdProtocol, servedMetric } from "./route-marks.ts";
 export { familyProblem, sessionProblem } from "./session-faults.ts";
-export { type BgpSession, bgpPort, carries, lacksPort } from "./sessions.ts";
+export { type BgpSession, bgpPort, carries } from "./sessions.ts";
 export { BgpSpeaker, type SpeakerEvent, type SpeakerStatus } from "./speaker.ts";

@@ -17,7 +17,12 @@ export { fixedServers, type ServerList } from "./agent/server-choice.ts";
 export { storeViewCache } from "./agent/view-cache.ts";
 export type { ViewChange, ViewHandle } from "./agent/view-handle.ts";
 export type { AgentIdentity } from "./agent-identity.ts";
-export * from "./federation/index.ts";
+export { Federation } from "./federation/federation.ts";
+export { federationPrefix } from "./federation/federation-records.ts";
+export { datacenterViews, type RemoteViewItem } from "./federation/federation-views.ts";
+export { type LinkLimits, linkLimits } from "./federation/limits.ts";
+export type { AdmittedDatacenter, LinkStatus, LinkSummary } from "./federation/link-status.ts";
+export { exportedName, type LinkStore, linkTokenSpec } from "./federation/link-store.ts";
 export { isSocket, splitHostPort } from "./grpc/address.ts";
 export {
   actionOf,
@@ -27,7 +32,28 @@ export {
   inParts,
 } from "./http-exchange.ts";
 export { type ControlServerLimits, controlClientLimits, controlServerLimits } from "./limits.ts";
-export * from "./release/index.ts";
+export {
+  type Capability,
+  capabilities,
+  capabilitiesInUse,
+  type FabricUse,
+  featureOf,
+} from "./release/capabilities.ts";
+export {
+  capabilitiesOfVersion,
+  offers,
+  releaseOfNode,
+  releaseOfServer,
+  unknownVersion,
+} from "./release/peer-release.ts";
+export { withheldBy } from "./release/retention.ts";
+export {
+  assertOffered,
+  describeShortfall,
+  findShortfalls,
+  type Member,
+  membersOf,
+} from "./release/shortfalls.ts";
 export type { OtherServers } from "./server/calls/other-servers.ts";
 export type { PoolService } from "./server/calls/pool-service.ts";
 export {
@@ -35,40 +61,31 @@ export {
   type ControlServerEvent,
   type ControlServerOptions,
 } from "./server/control-server.ts";
-export type { ClusterReview } from "./server/listen/secure-listener.ts";
 export type { ReceivedReport } from "./server/session/session-events.ts";
 export { whenGroupsReported } from "./server/views/group-progress.ts";
 export {
   AgentTrust,
   type AgentTrustEvent,
-  AuthorityRotation,
-  askToAdmitServer,
   authorityOfToken,
-  CertificateIssuer,
-  ClusterMembers,
   type ClusterProof,
-  certifiedIdentity,
-  certifiedNode,
-  clusterRefused,
-  fabricOfAuthorities,
-  fingerprintOf,
-  isServerToken,
-  type JoiningServer,
-  joinNames,
-  namesOfNode,
-  namesOfServer,
-  parseServerToken,
-  parseToken,
+} from "./trust/agent-trust.ts";
+export { fabricOfAuthorities } from "./trust/authority.ts";
+export { AuthorityRotation } from "./trust/authority-rotation.ts";
+export { stepOf, trustedAuthorities, waitedFor } from "./trust/authority-state.ts";
+export { CertificateIssuer } from "./trust/certificate-issuer.ts";
+export { ClusterMembers, clusterRefused } from "./trust/cluster-members.ts";
+export { certifiedIdentity, certifiedNode } from "./trust/identity-files.ts";
+export { fingerprintOf, isServerToken, parseServerToken, parseToken } from "./trust/join-token.ts";
+export type { TokenRecord } from "./trust/join-tokens.ts";
+export { trustLimits } from "./trust/limits.ts";
+export { linkOfHolder } from "./trust/link-holder.ts";
+export { askToAdmitServer, type JoiningServer } from "./trust/server-admission.ts";
+export {
   ServingCertificateRenewal,
   type ServingCertificateRenewalOptions,
-  type ServingNames,
-  stepOf,
-  type TokenRecord,
-  type TrustSummary,
-  trustedAuthorities,
-  trustLimits,
-  waitedFor,
-} from "./trust/index.ts";
+} from "./trust/serving-certificate.ts";
+export { joinNames, namesOfNode, namesOfServer, type ServingNames } from "./trust/serving-names.ts";
+export type { TrustSummary } from "./trust/trust-summary.ts";
 export {
   authoritiesItem,
   type BalancedInstanceItem,

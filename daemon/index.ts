@@ -17,7 +17,7 @@ export { type PurgeOptions, type PurgeRun, purgeParts } from "./agent/node/purge
 export { assertMayRollBack } from "./agent/node/rollback.ts";
 export { descriptorShortageIn } from "./process/descriptor-watch.ts";
 export { type HostPort, isWildcard, parseHostPort, printHostPort } from "./process/host-port.ts";
-export { fabricStatusLimits, type ProcessLimits, reportLimits } from "./process/limits.ts";
+export type { ProcessLimits } from "./process/limits.ts";
 export { LiveSetting } from "./process/live-setting.ts";
 export { type LogFormat, type LogLevel, openLog, type ProcessLog, standardError } from "./process/log.ts";
 export {
@@ -36,7 +36,6 @@ export {
   dockerSocket,
   type HttpsOptions,
   netavarkSocket,
-  type ServerJoin,
   type ServerOptions,
   type ServiceAccount,
   type WireguardOptions,

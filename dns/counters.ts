@@ -1,7 +1,7 @@
 /** Counters of the DNS server, for metrics. */
 import { Durations } from "../base/clock/index.ts";
-import type { ForwarderStats } from "./forward/index.ts";
-import { rcodeName } from "./wire/index.ts";
+import type { ForwarderStats } from "./forward/forwarder.ts";
+import { rcodeName } from "./wire/numbers.ts";
 
 /** The keys appear in `heddle status --json` and are released; `ready` means cached. */
 export interface DnsStats {

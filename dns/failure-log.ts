@@ -2,7 +2,8 @@
 import { type Clock, RepeatFilter } from "../base/clock/index.ts";
 import { isFabricError } from "../base/errors/index.ts";
 import type { LogLevel } from "./options.ts";
-import { type Question, typeName } from "./wire/index.ts";
+import type { Question } from "./wire/message.ts";
+import { typeName } from "./wire/numbers.ts";
 
 type Log = (level: LogLevel, message: string, details: Readonly<Record<string, unknown>>) => void;
 

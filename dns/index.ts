@@ -1,16 +1,19 @@
 /**
  * The DNS server: wire codec, naming schemes, answers from the catalog, forwarding, and listeners for UDP, TCP and TLS.
  * The catalog itself is implemented elsewhere and is read through `CatalogReader`.
+ *
+ * - `wire/`: messages in memory, their encoding and decoding (RFC 1035, 3597, 6891)
+ * - `listen/`, `serve/`: the listeners, and the general path from the bytes of a query to those of its reply
+ * - `fast/`: cached responses for frequent names, and the thread that sends them
+ * - `resolver/`, `catalog/`: names of our own domains, and the choice of the instances that an answer may name
+ * - `naming/`: the interface of a naming scheme; `consul/`, `mesos/` and `skydns/` implement it
+ * - `forward/`, `client/`: forwarding to other name servers, with a cache
  */
+export { CatalogAge, type ContactState, type ServerContact } from "./catalog/catalog-age.ts";
 export {
-  CatalogAge,
   type CatalogChange,
   type CatalogReader,
-  type ClientLocation,
-  type ContactState,
   changeKey,
-  DampedCatalog,
-  dampingDefaults,
   type FederatedCatalog,
   failbackDue,
   type KeyTree,
@@ -21,19 +24,24 @@ export {
   type Remote,
   type ReverseTarget,
   remoteChange,
-  type ServerContact,
   type ServiceInstance,
-} from "./catalog/index.ts";
-export { type NameServer, queryDns } from "./client/index.ts";
+} from "./catalog/catalog-reader.ts";
+export { DampedCatalog } from "./catalog/damped-catalog.ts";
+export { dampingDefaults } from "./catalog/flap-damping.ts";
+export type { ClientLocation } from "./catalog/proximity.ts";
+export type { NameServer } from "./client/exchange.ts";
+export { queryDns } from "./client/query.ts";
 export type { DnsStats } from "./counters.ts";
-export type { ExplainedInstance, ExplainQuestion, Explanation } from "./explain/index.ts";
-export { LoopWatch, parseForwardZone, parseNameServer } from "./forward/index.ts";
+export type { ExplainedInstance, ExplainQuestion, Explanation } from "./explain/explanation.ts";
+export { LoopWatch } from "./forward/loop-check.ts";
+export { parseForwardZone, parseNameServer } from "./forward/name-servers.ts";
 export { knownNamingSchemes } from "./known-naming-schemes.ts";
 export { dnsLimitDefaults } from "./limits.ts";
 export { MesosDirectory, type MesosDirectoryOptions } from "./mesos/index.ts";
-export type { FabricServer, NamingCatalog } from "./naming/index.ts";
+export type { FabricServer, NamingCatalog } from "./naming/naming-scheme.ts";
 export type { DnsServerOptions, ForwardOptions, NamingOptions, TlsOptions } from "./options.ts";
-export type { DockerClient, Neighbours } from "./resolver/index.ts";
-export { type AnsweredAddress, type AnswerListener, ignoreAnswer, type LookupGuard } from "./serve/index.ts";
+export type { DockerClient, Neighbours } from "./resolver/neighbours.ts";
+export { type AnswerListener, ignoreAnswer, type LookupGuard } from "./serve/lookup-guard.ts";
 export { type DnsServer, dnsServer } from "./server.ts";
-export { type DnsRecord, rcodeName, typeNumber } from "./wire/index.ts";
+export type { DnsRecord } from "./wire/message.ts";
+export { rcodeName, typeNumber } from "./wire/numbers.ts";

@@ -4,8 +4,8 @@ import { describe, expect, test } from "vitest";
 import { MemoryCatalog } from "../test/fakes/memory-catalog.ts";
 import { testResolver } from "../test/fixtures/resolver.ts";
 import { knownNamingSchemes } from "./known-naming-schemes.ts";
-import type { Resolver } from "./resolver/index.ts";
-import { typeNumbers } from "./wire/index.ts";
+import type { Resolver } from "./resolver/resolver.ts";
+import { typeNumbers } from "./wire/numbers.ts";
 
 const known = Object.entries(knownNamingSchemes);
 

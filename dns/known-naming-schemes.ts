@@ -4,7 +4,7 @@
  * scheme is always enabled and therefore not in it.
  */
 import { mesosNaming } from "./mesos/index.ts";
-import type { NamingSchemeFactory } from "./naming/index.ts";
+import type { NamingSchemeFactory } from "./naming/naming-scheme.ts";
 import { skyDnsNaming } from "./skydns/index.ts";
 
 export const knownNamingSchemes = {

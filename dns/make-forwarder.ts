@@ -2,12 +2,14 @@
 
 import { randomInt } from "node:crypto";
 import { isIp, parseIp } from "../base/addr/index.ts";
-import type { NameServer } from "./client/index.ts";
-import { isOnHost, type StubSource, UpstreamForwarder } from "./forward/index.ts";
-import { domainOf } from "./naming/index.ts";
+import type { NameServer } from "./client/exchange.ts";
+import { UpstreamForwarder } from "./forward/forwarder.ts";
+import { isOnHost } from "./forward/loop-check.ts";
+import type { StubSource } from "./forward/upstream-set.ts";
+import { domainOf } from "./naming/naming-scheme.ts";
 import type { SettledOptions } from "./options.ts";
 import { upstreamServers } from "./upstreams.ts";
-import { lowerName, nameLabels } from "./wire/index.ts";
+import { lowerName, nameLabels } from "./wire/name.ts";
 
 /** @param isSelf returns true for an address that this server listens on, to avoid forwarding to itself */
 export function makeForwarder(

@@ -3,15 +3,21 @@ import { randomBytes } from "node:crypto";
 import { type Cidr, type Ip, isLoopback, parseFqdn } from "../base/addr/index.ts";
 import { type Clock, systemClock } from "../base/clock/index.ts";
 import { FabricError } from "../base/errors/index.ts";
-import type { CatalogReader, ClientLocation, HealthPolicy, SubsetPolicy } from "./catalog/index.ts";
-import type { NameServer } from "./client/index.ts";
-import { LoopWatch } from "./forward/index.ts";
+import type { CatalogReader } from "./catalog/catalog-reader.ts";
+import type { HealthPolicy, SubsetPolicy } from "./catalog/choose-instances.ts";
+import type { ClientLocation } from "./catalog/proximity.ts";
+import type { NameServer } from "./client/exchange.ts";
+import { LoopWatch } from "./forward/loop-check.ts";
 import { knownNamingSchemes, type NamingSchemeName } from "./known-naming-schemes.ts";
 import { type DnsLimits, dnsLimitDefaults } from "./limits.ts";
-import type { CertificateFiles, Endpoint } from "./listen/index.ts";
-import type { FabricServer, NamingScheme, TtlPolicy } from "./naming/index.ts";
-import type { Neighbours } from "./resolver/index.ts";
-import { type CookiePolicy, type LookupGuard, sipKeyBytes } from "./serve/index.ts";
+import type { CertificateFiles } from "./listen/certificate.ts";
+import type { Endpoint } from "./listen/endpoint.ts";
+import type { FabricServer, NamingScheme } from "./naming/naming-scheme.ts";
+import type { TtlPolicy } from "./naming/service-records.ts";
+import type { Neighbours } from "./resolver/neighbours.ts";
+import type { CookiePolicy } from "./serve/cookie.ts";
+import type { LookupGuard } from "./serve/lookup-guard.ts";
+import { sipKeyBytes } from "./serve/siphash.ts";
 
 export interface ForwardOptions {
   /** Servers to ask, best first. Default: the name servers in `resolvConf`, except this server itself. */

@@ -15,15 +15,11 @@ import {
   queryDns,
   type ServiceInstance,
 } from "./index.ts";
-import { FrameReader, frame } from "./listen/index.ts";
-import {
-  decodeMessage,
-  emptyMessage,
-  encodeMessage,
-  type Message,
-  rcodes,
-  typeNumbers,
-} from "./wire/index.ts";
+import { FrameReader, frame } from "./listen/frames.ts";
+import { decodeMessage } from "./wire/decode.ts";
+import { encodeMessage } from "./wire/encode.ts";
+import { emptyMessage, type Message } from "./wire/message.ts";
+import { rcodes, typeNumbers } from "./wire/numbers.ts";
 
 const run = promisify(execFile);
 const loopback = parseIp("127.0.0.1");

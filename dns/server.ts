@@ -7,26 +7,26 @@ import type { Ip } from "../base/addr/index.ts";
 import { type Durations, waitAtMost } from "../base/clock/index.ts";
 import { drainMs, socketKeeper } from "../base/files/index.ts";
 import { Counters, type DnsStats } from "./counters.ts";
-import type { ExplainParts, ExplainQuestion, Explanation } from "./explain/index.ts";
+import type { ExplainParts } from "./explain/explain.ts";
+import type { ExplainQuestion, Explanation } from "./explain/explanation.ts";
 import { FailureLog } from "./failure-log.ts";
-import { ResponseCache, WorkerUdpListener } from "./fast/index.ts";
-import type { UpstreamForwarder } from "./forward/index.ts";
-import { Certificate, type Endpoint, TcpListener, UdpListener } from "./listen/index.ts";
+import { ResponseCache } from "./fast/response-cache.ts";
+import { WorkerUdpListener } from "./fast/worker-listener.ts";
+import type { UpstreamForwarder } from "./forward/forwarder.ts";
+import { Certificate } from "./listen/certificate.ts";
+import type { Endpoint } from "./listen/endpoint.ts";
+import { TcpListener } from "./listen/tcp.ts";
+import { UdpListener } from "./listen/udp.ts";
 import { makeForwarder } from "./make-forwarder.ts";
 import { type DnsServerOptions, type SettledOptions, settleOptions } from "./options.ts";
-import { Resolver, type ResolverOptions } from "./resolver/index.ts";
-import {
-  type ClientFacts,
-  CookieJar,
-  clientView,
-  Exchange,
-  exemptRanges,
-  RateAdmission,
-  type RateLimitOptions,
-  staleNotice,
-} from "./serve/index.ts";
+import { Resolver, type ResolverOptions } from "./resolver/resolver.ts";
+import { CookieJar } from "./serve/cookie.ts";
+import { clientView } from "./serve/edns-options.ts";
+import { type ClientFacts, Exchange, staleNotice } from "./serve/exchange.ts";
+import { exemptRanges, RateAdmission } from "./serve/rate-admission.ts";
+import type { RateLimitOptions } from "./serve/rate-limit.ts";
 import { StubZones } from "./skydns/index.ts";
-import { rcodes } from "./wire/index.ts";
+import { rcodes } from "./wire/numbers.ts";
 
 export interface DnsServer {
   /**
@@ -156,7 +156,7 @@ class Server implements DnsServer {
   }
 
   async explain(question: ExplainQuestion): Promise<Explanation> {
-    const { explain } = await import("./explain/index.ts");
+    const { explain } = await import("./explain/explain.ts");
     return explain(question, {
       resolver: this.#resolverOptions,
       exchange: this.#exchangeOptions,

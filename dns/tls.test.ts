@@ -9,8 +9,11 @@ import { parseIp } from "../base/addr/index.ts";
 import { MemoryCatalog } from "../test/fakes/memory-catalog.ts";
 import { testDirectory } from "../test/fixtures/directory.ts";
 import { type DnsServerOptions, dnsServer } from "./index.ts";
-import { FrameReader, frame } from "./listen/index.ts";
-import { decodeMessage, emptyMessage, encodeMessage, type Message, typeNumbers } from "./wire/index.ts";
+import { FrameReader, frame } from "./listen/frames.ts";
+import { decodeMessage } from "./wire/decode.ts";
+import { encodeMessage } from "./wire/encode.ts";
+import { emptyMessage, type Message } from "./wire/message.ts";
+import { typeNumbers } from "./wire/numbers.ts";
 
 const run = promisify(execFile);
 

@@ -8,8 +8,8 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import type { Clock } from "../base/clock/index.ts";
-import type { NameServer } from "./client/index.ts";
-import { parseResolvConf } from "./forward/index.ts";
+import type { NameServer } from "./client/exchange.ts";
+import { parseResolvConf } from "./forward/name-servers.ts";
 
 export interface UpstreamSource {
   readonly servers: readonly NameServer[] | undefined;

@@ -4,7 +4,7 @@ export { etcdPorts } from "./addresses.ts";
 export type { ClusterView, MemberView } from "./cluster-view.ts";
 export { copyError } from "./copied-member.ts";
 export { EtcdMember } from "./etcd-member.ts";
-export { type ForceOutcome, InspectedMember } from "./inspected-member.ts";
+export { InspectedMember } from "./inspected-member.ts";
 export { memberLimits } from "./limits.ts";
 export type { Invitation } from "./member-directory.ts";
 export { checkEtcdHost, etcdPhase, isOnlyVoter, purgeEtcd, stopEtcd } from "./member-host.ts";

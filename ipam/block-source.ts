@@ -4,7 +4,8 @@
  * must be dropped, never delivered late.
  */
 import type { Cidr, Ip } from "../base/addr/index.ts";
-import type { BlockClaim, LeaseOwner, NetworkRecord, StaticClaim } from "./plan/index.ts";
+import type { BlockClaim, LeaseOwner, StaticClaim } from "./plan/claims.ts";
+import type { NetworkRecord } from "./plan/network.ts";
 
 /** The servers' request to all nodes to release empty blocks, when blocks are short or a network is to be deleted. */
 export interface EmptyBlocksRequest {

@@ -2,46 +2,40 @@
  * The address plan. Servers run a `PoolAuthority` on top of the store: networks, node leases, claims of blocks
  * and of explicitly requested addresses. Nodes run a `NodeIpam` with a journal: it allocates inside the node's
  * blocks without contacting a server.
+ *
+ * - `plan/`: networks and claims, their records, and consistent reads of several records
+ * - `authority/`: the servers' side; `node/`: the node's side
  */
 
-export {
-  type ClaimBlockRequest,
-  type ClaimStaticRequest,
-  changePins,
-  type Pin,
-  PoolAuthority,
-  type PoolUse,
-  pinOf,
-} from "./authority/index.ts";
+export type { ClaimBlockRequest } from "./authority/block-claims.ts";
+export { changePins, type Pin, pinOf } from "./authority/pins.ts";
+export { PoolAuthority } from "./authority/pool-authority.ts";
+export type { PoolUse } from "./authority/pool-use.ts";
+export type { ClaimStaticRequest } from "./authority/static-claims.ts";
 export type { BlockSource, EmptyBlocksRequest } from "./block-source.ts";
 export { type BootClock, readBootId, systemBootClock } from "./boot-clock.ts";
 export { ipamLimits } from "./limits.ts";
-export { type LeaseJournal, NodeIpam, type Shortage, storeLeaseJournal } from "./node/index.ts";
+export type { Shortage } from "./node/full-pools.ts";
+export { type LeaseJournal, storeLeaseJournal } from "./node/lease-journal.ts";
+export { NodeIpam } from "./node/node-ipam.ts";
+export type { AddressLease, BlockClaim, LeaseOwner, NodeLease, StaticClaim } from "./plan/claims.ts";
 export {
-  type AddressLease,
-  type BlockClaim,
   changeNetwork,
   checkPlan,
   defaultBlockPrefix,
   defineNetwork,
-  drawPool,
   excludesMax,
   familiesOf,
   type Isolation,
-  ipamKeys,
-  isDefaultRoute,
-  isUsable,
-  type LabelChanges,
-  type LeaseOwner,
   type NetworkChanges,
   type NetworkRecord,
   type NetworkSpec,
-  type NodeLease,
   reservedRanges,
-  type StaticClaim,
-  type UsedRange,
-  usesOf,
-} from "./plan/index.ts";
+} from "./plan/network.ts";
+export type { LabelChanges } from "./plan/network-labels.ts";
+export { drawPool, isDefaultRoute, type UsedRange, usesOf } from "./plan/pool-draw.ts";
+export { isUsable } from "./plan/pool-layout.ts";
+export { ipamKeys } from "./plan/records.ts";
 export {
   encodeInventory,
   gatheringMark,

@@ -3,17 +3,16 @@
  * output and documentation.
  */
 
-import { networksMax, retiredNodeLeasesMax } from "./authority/index.ts";
+import { networksMax } from "./authority/network-plan.ts";
+import { retiredNodeLeasesMax } from "./authority/node-leases.ts";
 import { marginDefaultMs, reclaimAfterDefaultMs } from "./fence.ts";
-import {
-  claimsPerAllocationMax,
-  ownerTextMax,
-  quarantineDefaultMs,
-  renewalJournalIntervalMs,
-  tickIntervalMs,
-  waitingStepsMax,
-} from "./node/index.ts";
-import { attemptsMax, blockAddressesMax, excludesMax, networkLabelsMax, poolsMax } from "./plan/index.ts";
+import { waitingStepsMax } from "./node/commit-queue.ts";
+import { ownerTextMax } from "./node/node-allocate.ts";
+import { claimsPerAllocationMax, quarantineDefaultMs, tickIntervalMs } from "./node/node-ipam.ts";
+import { renewalJournalIntervalMs } from "./node/node-step.ts";
+import { blockAddressesMax, excludesMax, poolsMax } from "./plan/network.ts";
+import { networkLabelsMax } from "./plan/network-labels.ts";
+import { attemptsMax } from "./plan/plan-reader.ts";
 import { inventoryBytesMax, peersMax } from "./recovery/index.ts";
 
 export const ipamLimits = {

@@ -19,8 +19,8 @@ import {
   openSocket,
   sendMessage,
   setSocketOption,
-} from "./libc/index.ts";
-import { addressFamily, socketAddress } from "./packets/index.ts";
+} from "./libc/libc.ts";
+import { addressFamily, socketAddress } from "./packets/socket-address.ts";
 import { refusal, refusedErrno } from "./refusal.ts";
 
 const firstInherited = 3;

@@ -2,7 +2,7 @@
 
 export type * from "./bpf/traffic-control.ts";
 export { chosenRoute } from "./chosen-route.ts";
-export type { Flow, FlowFilter } from "./conntrack/index.ts";
+export type { Flow, FlowFilter } from "./conntrack/flow.ts";
 export { describeOperation } from "./describe-operation.ts";
 export { DescriptorStore } from "./descriptor-store.ts";
 export {
@@ -19,12 +19,19 @@ export { applyAll } from "./kernel.ts";
 export { openPipe, readFileAttributes, removeFileAttribute, setFileAttribute } from "./libc/files.ts";
 export { trimMalloc } from "./libc/malloc.ts";
 export { createNetns, deleteNetns } from "./libc/named-netns.ts";
-export { openKernel } from "./netlink/index.ts";
+export { openKernel } from "./netlink/open-kernel.ts";
 export type * from "./objects.ts";
 export type * from "./operation.ts";
-export { echo, type ProbeOptions, type ProbeResult, tryConnect } from "./packets/index.ts";
+export { tryConnect } from "./packets/connect.ts";
+export { echo, type ProbeOptions, type ProbeResult } from "./packets/echo.ts";
 export { refusedErrno } from "./refusal.ts";
 export { spreadMetric } from "./spread-metric.ts";
-export type { Connection, LoggedPacket, NftCounts, TrackedConnection, Traffic } from "./traffic/index.ts";
-export { hasPorts } from "./traffic/index.ts";
+export {
+  type Connection,
+  hasPorts,
+  type LoggedPacket,
+  type NftCounts,
+  type TrackedConnection,
+  type Traffic,
+} from "./traffic/traffic.ts";
 export * from "./wireguard/index.ts";

@@ -10,10 +10,10 @@
 import type { Family, Ip, Mac } from "../base/addr/index.ts";
 import type { FabricError } from "../base/errors/index.ts";
 import type { TrafficControl } from "./bpf/traffic-control.ts";
-import type { Flow, FlowFilter } from "./conntrack/index.ts";
+import type { Flow, FlowFilter } from "./conntrack/flow.ts";
 import type { Address, FdbEntry, Link, Neighbour, NetnsPath, Route, Rule } from "./objects.ts";
 import type { KernelOperation } from "./operation.ts";
-import type { Traffic } from "./traffic/index.ts";
+import type { Traffic } from "./traffic/traffic.ts";
 
 export interface RouteQuery {
   readonly protocol?: number;

@@ -2,7 +2,7 @@
  * Limits and timeouts of the communication with Linux. Each is defined where it is used, and collected here for
  * status output and documentation.
  */
-import { filteredFlowsMin, flowFiltersMax } from "./conntrack/index.ts";
+import { filteredFlowsMin, flowFiltersMax } from "./conntrack/flows.ts";
 import { burstMs } from "./event-feed.ts";
 import { bufferMaxBytes } from "./netlink/message-writer.ts";
 import {
@@ -18,7 +18,7 @@ import { routeRestartDelayMs } from "./netlink/route-notifications.ts";
 import { queueBytes } from "./netlink/subscription.ts";
 import { nftOutputMaxBytes, nftTimeoutMs } from "./nft/nft.ts";
 import { nftSessionLineMaxBytes, nftSessionMaxBytes } from "./nft/nft-session.ts";
-import { trafficLimits } from "./traffic/index.ts";
+import { trafficLimits } from "./traffic/netlink-traffic.ts";
 
 export const kernelLimits = {
   batchMax,

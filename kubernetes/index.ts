@@ -2,18 +2,17 @@
  * A client of the Kubernetes API on `node:https`, and the parts of its objects that Heddle reads. Processes load this
  * folder only with `--kubernetes`.
  */
-export { KubernetesClient, type KubernetesClientOptions } from "./client/client.ts";
+export { KubernetesClient } from "./client/client.ts";
 export { kubernetesLimits } from "./client/limits.ts";
-export type { Change, Watch, WatchOptions, WatchState } from "./client/watch.ts";
+export type { Change, Watch } from "./client/watch.ts";
 export { type KubernetesObject, type Labels, readLabels, readShape } from "./objects/object.ts";
-export { type NamedPort, type Pod, readPod } from "./objects/pod.ts";
+export { type Pod, readPod } from "./objects/pod.ts";
 export {
   addressOwner,
   annotationPrefix,
   ingressAddresses,
   type KubernetesService,
   type LoadBalancer,
-  loadBalancerClass,
   oldestFirst,
   readService,
   syncLabel,

@@ -1,4 +1,15 @@
-/** Programs the node's kernel: endpoints, plan, reconciliation. */
+/**
+ * Programs the node's kernel: endpoints, plan, reconciliation.
+ *
+ * - `observed/`, `entry/`: the kernel's current state, in the form that it shares with the desired one
+ * - `plan/`: turns the desired state into kernel operations, without I/O; `reconcile/` applies them
+ * - `endpoint/`: the interface of one container
+ * - `host/`: the host's settings that Heddle needs, their original values, and how they are restored
+ * - `path/`: finds the nodes that can be reached without the tunnel
+ * - `nft/`: the tables of a node; `policy/` and `service-addresses/` add their rules
+ */
+
+export { localTable, mainTable } from "../kernel/index.ts";
 export {
   type BackendName,
   backendNames,
@@ -7,7 +18,6 @@ export {
   knownBackends,
   segmentOf,
 } from "./backends/index.ts";
-
 export type {
   AnnouncedPrefix,
   FabricNetwork,
@@ -18,16 +28,10 @@ export type {
   RemotePrefix,
   TunnelPorts,
 } from "./desired.ts";
-export {
-  type AttachedEndpoint,
-  type ContainerRouting,
-  type DefaultRoute,
-  type DetachTarget,
-  type EndpointSpec,
-  prefixOf,
-  type Segment,
-  withdrawEndpoint,
-} from "./endpoint/index.ts";
+export { withdrawEndpoint } from "./endpoint/detach.ts";
+export { prefixOf } from "./endpoint/entries.ts";
+export type { ContainerRouting, DefaultRoute } from "./endpoint/routing.ts";
+export type { AttachedEndpoint, DetachTarget, EndpointSpec, Segment } from "./endpoint/spec.ts";
 export {
   aliasMark,
   announcedTable,
@@ -41,17 +45,14 @@ export {
   hostPrefix,
   isGateway,
   isHostEnd,
-  localTable,
-  mainTable,
   nftFamily,
   numberedGateway,
   peerInterfaceName,
   peersLink,
   routeProtocol,
   vxlanDevice,
-} from "./entry/index.ts";
+} from "./entry/ownership.ts";
 export {
-  type FastPath,
   type FastPathStatus,
   type FormerSettings,
   fastPathTable,
@@ -66,7 +67,7 @@ export {
   purgeFlows,
   type RemoteRelease,
 } from "./flows/index.ts";
-export type { HostState, HostStateJournal } from "./host/index.ts";
+export type { HostState, HostStateJournal } from "./host/host-state.ts";
 export {
   type ContainerFindings,
   type ContainerWatch,
@@ -79,38 +80,21 @@ export {
   type NeighbourSource,
   openContainerWatch,
   openPathMonitor,
-  type PathFault,
   type PathMonitor,
   type PathObservation,
 } from "./monitor/index.ts";
-export {
-  fixedRefusals,
-  readSourceDrops,
-  refusalCountsSet,
-  refusalLogGroup,
-  type SourceDrops,
-  samplingLimits,
-} from "./nft/index.ts";
-export { kernelHasIpv6 } from "./observed/index.ts";
-export {
-  answerLogGroup,
-  type PathChoice,
-  type PathReport,
-  type PathWithHistory,
-  probePorts,
-} from "./path/index.ts";
-export { type EntryPath, type PathEntry, pathEntries } from "./plan/index.ts";
-export {
-  endedTableName,
-  type FilterInput,
-  type LearnedAddress,
-  type PolicyEndpoint,
-  PolicyFilter,
-  type PortMember,
-  policyTableName,
-  refusingTables,
-  unsampledAuditMark,
-} from "./policy/index.ts";
+export { fixedRefusals, refusalCountsSet, refusalLogGroup } from "./nft/refusals.ts";
+export { readSourceDrops, type SourceDrops } from "./nft/source-drops.ts";
+export { kernelHasIpv6 } from "./observed/kernel-entries.ts";
+export type { PathChoice, PathWithHistory } from "./path/path-history.ts";
+export { type PathReport, probePorts } from "./path/path-prober.ts";
+export { answerLogGroup } from "./path/probe-marks.ts";
+export { type EntryPath, type PathEntry, pathEntries } from "./plan/path-entries.ts";
+export { unsampledAuditMark } from "./policy/audit-recording.ts";
+export type { FilterInput, LearnedAddress, PolicyEndpoint, PortMember } from "./policy/filter-input.ts";
+export { policyTableName } from "./policy/filter-table.ts";
+export { PolicyFilter } from "./policy/policy-filter.ts";
+export { endedTableName, refusingTables } from "./policy/script.ts";
 export type { KernelFailure } from "./problem.ts";
 export {
   type LanAnnouncer,
@@ -120,24 +104,15 @@ export {
   readLans,
   removeFloatingAddresses,
 } from "./public-addresses/index.ts";
-export {
-  type Comparison,
-  floodPath,
-  Reconciler,
-  type ReconcilerStatus,
-  type RollbackTarget,
-  rollBackKernel,
-} from "./reconcile/index.ts";
-export {
-  type BalancerChange,
-  type BalancerDesired,
-  readServiceRanges,
-  readServiceTargets,
-  type ServiceAddress,
-  ServiceBalancer,
-  type ServiceTarget,
-  servicesTableName,
-} from "./service-addresses/index.ts";
+export { floodPath } from "./reconcile/flood-path.ts";
+export type { Comparison } from "./reconcile/node-pass.ts";
+export { Reconciler, type ReconcilerStatus } from "./reconcile/reconciler.ts";
+export { type RollbackTarget, rollBackKernel } from "./reconcile/rollback.ts";
+export { type BalancerChange, type BalancerDesired, ServiceBalancer } from "./service-addresses/balancer.ts";
+export { readServiceTargets } from "./service-addresses/read-targets.ts";
+export { servicesTableName } from "./service-addresses/script.ts";
+export type { ServiceAddress, ServiceTarget } from "./service-addresses/service-address.ts";
+export { readServiceRanges } from "./service-addresses/service-routes.ts";
 export { fabricMtu, underlayMtu, vxlanOverheadBytes } from "./underlay.ts";
 export { UnderlayMtu } from "./underlay-mtu.ts";
 export {

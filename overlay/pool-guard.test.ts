@@ -3,7 +3,7 @@ import { parseCidr, parseIp } from "../base/addr/index.ts";
 import type { Route } from "../kernel/index.ts";
 import { dualStackNetwork, remoteNode } from "../test/fixtures/overlay-nodes.ts";
 import type { NodeDesired } from "./desired.ts";
-import type { TablesObserved } from "./observed/index.ts";
+import type { TablesObserved } from "./observed/observed.ts";
 import { poolGuards } from "./pool-guard.ts";
 
 const pool = parseCidr("10.1.0.0/16");

@@ -20,7 +20,7 @@ import {
 import type { Route } from "../kernel/index.ts";
 import { backendOf, encryptedPools } from "./backends/index.ts";
 import type { NodeDesired } from "./desired.ts";
-import type { TablesObserved } from "./observed/index.ts";
+import type { TablesObserved } from "./observed/observed.ts";
 
 export type PoolGuard = { readonly family: Family; readonly pools: readonly Cidr[] } & (
   | { readonly kind: "filter"; readonly gateways: readonly Ip[] }

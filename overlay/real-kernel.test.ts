@@ -6,7 +6,7 @@ import { type Kernel, openKernel } from "../kernel/index.ts";
 import { dualStackNetwork, endpointSpec } from "../test/fixtures/overlay-nodes.ts";
 import { requireSandbox } from "../test/world.ts";
 import type { NodeDesired, RemoteNode } from "./desired.ts";
-import type { EndpointSpec } from "./endpoint/index.ts";
+import type { EndpointSpec } from "./endpoint/spec.ts";
 import { hostInterfaceName } from "./entry/ownership.ts";
 import type { HostState } from "./host/host-state.ts";
 import { Reconciler } from "./reconcile/reconciler.ts";

@@ -1,5 +1,38 @@
 /** The interfaces to container engines: the endpoint service and the plugins that use it. */
-export * from "./cni/index.ts";
-export * from "./docker/index.ts";
-export * from "./endpoint/index.ts";
+export { delegatedPools, isNodeGateway } from "./cni/delegated.ts";
+export { type InstallAction, installCni, uninstallCni } from "./cni/install.ts";
+export { listsBefore } from "./cni/list-names.ts";
+export { CniPlugin } from "./cni/plugin.ts";
+export { CniServer } from "./cni/server.ts";
+export { DockerDriver, driverName } from "./docker/driver/docker-driver.ts";
+export type { FabricPlan } from "./docker/driver/fabric-plan.ts";
+export { installDocker, specPath, uninstallDocker } from "./docker/driver/install.ts";
+export { DockerJournal } from "./docker/driver/journal.ts";
+export { endpointRef } from "./docker/driver/network-driver.ts";
+export { isDockerOwner } from "./docker/driver/owners.ts";
+export { EngineClient } from "./docker/engine/engine-client.ts";
+export type { EngineNetwork } from "./docker/engine/network.ts";
+export { EngineBridges } from "./docker/engine-dns/bridges.ts";
+export {
+  engineConfigPath,
+  engineResolver,
+  engineSocket,
+  findEngine,
+  watchResolver,
+} from "./docker/engine-dns/engine-process.ts";
+export { type DnsChange, installEngineDns, uninstallEngineDns } from "./docker/engine-dns/install.ts";
+export { cutOffFromDns, lanFix, otherResolvers } from "./docker/engine-dns/other-resolvers.ts";
+export { DockerLabels } from "./docker/registrar/docker-labels.ts";
+export type { Attachment, ContainerFacts } from "./docker/registrar/facts.ts";
+export { Registrar } from "./docker/registrar/registrar.ts";
+export { Restarter, type RestarterStatus } from "./docker/restarter/restarter.ts";
+export { containerName, containerNameCharsMax, shortId } from "./endpoint/container-name.ts";
+export { containerNetworks } from "./endpoint/container-networks.ts";
+export type { AttachRequest, Endpoint, EndpointRef } from "./endpoint/endpoint.ts";
+export { nameRecords } from "./endpoint/endpoint-names.ts";
+export { hasLeases } from "./endpoint/leases.ts";
+export type { EndpointLimits } from "./endpoint/options.ts";
+export { peerEndpoints } from "./endpoint/peer-endpoints.ts";
+export type { AddressSource, EndpointFlows, EndpointLinks, Lease, NetworkView } from "./endpoint/ports.ts";
+export { EndpointService } from "./endpoint/service.ts";
 export * from "./netavark/index.ts";

@@ -14,13 +14,7 @@ export {
 } from "./domain-names.ts";
 export { GroupIndex } from "./group-index.ts";
 export { type KubernetesPolicy, policyBytesMax, policyShape } from "./kubernetes-form.ts";
-export {
-  type LabelRequirement,
-  type LabelSelector,
-  type Labels,
-  labelSelector,
-  matchesLabels,
-} from "./label-selector.ts";
+export { type LabelSelector, type Labels, labelSelector, matchesLabels } from "./label-selector.ts";
 export { isLabelKey, isLabelValue, labelSyntax } from "./label-syntax.ts";
 export {
   allPorts,
@@ -74,7 +68,6 @@ export {
   readStoredPolicy,
   storedPolicy,
 } from "./stored-policy.ts";
-export { withoutNulls } from "./written-values.ts";
 
 /** Loads the YAML parser, which agents and servers do not need. */
 export const loadPolicyReader = () => import("./read-policies.ts");

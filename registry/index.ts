@@ -136,18 +136,13 @@ export {
   unknownAddress,
   worstStatus,
 } from "./model.ts";
-export { ClusterPolicyWriter, type CopiedPolicies } from "./policy/cluster-policy-writer.ts";
+export { ClusterPolicyWriter } from "./policy/cluster-policy-writer.ts";
 export { assertPolicySize, NetworkPolicyWriter } from "./policy/network-policy-writer.ts";
 export { type CommittedChange, committedChangeKey, finishPolicyChange } from "./policy/policy-change.ts";
-export {
-  PublicAddressBook,
-  type PublicWish,
-  readPublicRecords,
-  serviceOfOwner,
-  serviceOwner,
-  usableAddresses,
-  wishOf,
-} from "./public-addresses/index.ts";
+export { PublicAddressBook } from "./public-addresses/address-book.ts";
+export { type PublicWish, usableAddresses } from "./public-addresses/plan-claim.ts";
+export { readPublicRecords, serviceOfOwner, serviceOwner } from "./public-addresses/public-record.ts";
+export { wishOf } from "./public-addresses/service-wish.ts";
 export type { Datacenters, LinkedDatacenter } from "./query/datacenters.ts";
 export { Failback, failbackLimits } from "./query/failback.ts";
 export { type FailoverTarget, failoverPolicyOf, failoverTargets } from "./query/failover-policy.ts";
@@ -165,16 +160,10 @@ export { pulseLimits } from "./servers/pulse-limits.ts";
 export { ServerPresence } from "./servers/server-presence.ts";
 export { ServerPulse } from "./servers/server-pulse.ts";
 export { consulServerPort, type ServerRecord, serverService } from "./servers/server-record.ts";
-export {
-  AddressAssigner,
-  type BalancedInstance,
-  balancedService,
-  drawServiceRanges,
-  healthyInstance,
-  lacksAddress,
-  serviceRangesWrite,
-  withVirtualTag,
-} from "./service-addresses/index.ts";
+export { AddressAssigner, lacksAddress, serviceRangesWrite } from "./service-addresses/address-assigner.ts";
+export { drawServiceRanges } from "./service-addresses/address-plan.ts";
+export { balancedService, healthyInstance } from "./service-addresses/balanced-service.ts";
+export { withVirtualTag } from "./service-addresses/virtual-tag.ts";
 export { expireSessions } from "./session/expire-sessions.ts";
 export type { SessionSpec } from "./session/plan-session.ts";
 export {

@@ -35,7 +35,9 @@ import { regexStepsMax } from "./regex/pattern-steps.ts";
 import { resourceDepthMax, resourcePathBytesMax, resourcePathsMax } from "./resource/resource-paths.ts";
 import { pulseLimits } from "./servers/pulse-limits.ts";
 import { serverLeaveMaxMs, serverTtlMs } from "./servers/server-presence.ts";
-import { serviceAddressesMax, serviceAddressHoldMs, virtualPortsMax } from "./service-addresses/index.ts";
+import { serviceAddressHoldMs } from "./service-addresses/address-assigner.ts";
+import { serviceAddressesMax } from "./service-addresses/address-plan.ts";
+import { virtualPortsMax } from "./service-addresses/port-map.ts";
 import {
   sessionChecksMax,
   sessionNameBytesMax,

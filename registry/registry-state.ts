@@ -44,7 +44,7 @@ import { decodeKv } from "./kv/kv-codec.ts";
 import { KvIndex } from "./kv/kv-index.ts";
 import type { EventEntry } from "./model.ts";
 import { decodeNetworkPolicy, type NetworkPolicyEntry } from "./policy/network-policy-codec.ts";
-import { PublicState } from "./public-addresses/index.ts";
+import { PublicState } from "./public-addresses/public-state.ts";
 import { QueryIndex } from "./query/query-index.ts";
 import { ServerState } from "./servers/server-state.ts";
 import { AddressState } from "./service-addresses/address-state.ts";

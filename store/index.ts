@@ -13,7 +13,7 @@ export { etcdLimits } from "./etcd/limits.ts";
 export { etcdPorts } from "./etcd-ports.ts";
 export { eachPut, type Follower, follow } from "./follow.ts";
 export { MemoryStore } from "./memory/memory-store.ts";
-export { cannotMove, MovableStore, type MoveStep, moveLimits } from "./movable-store.ts";
+export { cannotMove, MovableStore, moveLimits } from "./movable-store.ts";
 export { isShared, movedTo, openStore } from "./open-store.ts";
 export { type PagedRead, pages, readAll } from "./pages.ts";
 export { PrefixMirror } from "./prefix-mirror.ts";

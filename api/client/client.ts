@@ -25,7 +25,7 @@ import type {
 } from "../heddle/fabric-backend.ts";
 import type { NamedLease } from "../heddle/lease-shapes.ts";
 import type { FabricNode } from "../heddle/shapes.ts";
-import type { HttpAddress } from "../http/index.ts";
+import type { HttpAddress } from "../http/http-server.ts";
 import { type ClientTls, isTlsFailure, tlsConnector } from "./client-tls.ts";
 
 /** Time that commands wait for a response. */

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { testDirectory } from "../../test/fixtures/directory.ts";
 import { RawConnection, startHttp, talk } from "../../test/fixtures/raw-http.ts";
 import { ApiClient, parseApiAddress } from "../client/client.ts";
-import { HttpServer } from "./index.ts";
+import { HttpServer } from "./http-server.ts";
 import type { ApiHandler } from "./request.ts";
 
 const echo: ApiHandler = async ({ method, target, body }) => ({

@@ -7,7 +7,8 @@ import { startApi } from "../../test/fixtures/api.ts";
 import { type TestAuthority, testAuthority } from "../../test/fixtures/certificates.ts";
 import { ApiClient } from "../client/client.ts";
 import type { ServingCertificate } from "./certificate-source.ts";
-import { type HttpLimits, HttpServer } from "./index.ts";
+import { HttpServer } from "./http-server.ts";
+import type { HttpLimits } from "./limits.ts";
 
 /** A certificate source that the test controls. */
 class ManualSource {

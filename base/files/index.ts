@@ -32,7 +32,6 @@ export {
   readStream,
   readText,
   readValue,
-  textBytesMax,
   withoutMark,
 } from "./text.ts";
 export { replaceFile, writeWhole } from "./write-whole.ts";

@@ -13,7 +13,7 @@ import type {
   HttpResponsePart,
   ServerMessage,
 } from "../proto/gen/fabric_pb.ts";
-import type { ServerTls } from "../trust/index.ts";
+import type { ServerTls } from "../trust/server-tls.ts";
 import type { HttpBatchesCall } from "./http-batches.ts";
 
 /** The part of the session's call that a connection uses. */

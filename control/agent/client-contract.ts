@@ -5,7 +5,7 @@ import type { EmptyBlocksRequest } from "../../ipam/index.ts";
 import type { Release } from "../../registry/index.ts";
 import type { AgentIdentity } from "../agent-identity.ts";
 import type { ControlClientLimits } from "../limits.ts";
-import type { AgentTrust } from "../trust/index.ts";
+import type { AgentTrust } from "../trust/agent-trust.ts";
 import type { OpenChannel } from "./channel.ts";
 import type { RegistrationSource } from "./registration-sync.ts";
 import type { ServerList } from "./server-choice.ts";

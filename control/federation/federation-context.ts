@@ -3,7 +3,7 @@ import type { Cidr } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import type { RegistryReads } from "../../registry/index.ts";
 import type { Store } from "../../store/index.ts";
-import type { CertificateIssuer } from "../trust/index.ts";
+import type { CertificateIssuer } from "../trust/certificate-issuer.ts";
 import type { FederationRecords } from "./federation-records.ts";
 import type { LinkLimits } from "./limits.ts";
 import type { LinkState } from "./link-status.ts";

@@ -7,7 +7,7 @@
  */
 import type { CheckRecord, NodeRecord, ServiceRecord } from "../../registry/index.ts";
 import { controlService, enrollmentService } from "../control-service.ts";
-import type { TrustSummary } from "../trust/index.ts";
+import type { TrustSummary } from "../trust/trust-summary.ts";
 
 export const linkService = {
   /** With a token and without a certificate. The token determines the name. */

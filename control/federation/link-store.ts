@@ -2,7 +2,8 @@
 
 import { FabricError } from "../../base/errors/index.ts";
 import { serverService } from "../../registry/index.ts";
-import type { IssuedRecord, TokenSpec } from "../trust/index.ts";
+import type { IssuedRecord } from "../trust/issued.ts";
+import type { TokenSpec } from "../trust/join-tokens.ts";
 import { decode, generationsPrefix, issuedPrefix } from "../trust/keys.ts";
 import { linkHolder } from "../trust/link-holder.ts";
 import type { FederationContext } from "./federation-context.ts";

@@ -4,7 +4,7 @@
  * socket, which only its owner may open, or plain text, which the operator has allowed.
  */
 import { FabricError } from "../../base/errors/index.ts";
-import type { PeerIdentity } from "../trust/index.ts";
+import type { PeerIdentity } from "../trust/peer-identity.ts";
 
 export interface Certified {
   readonly identity: PeerIdentity;

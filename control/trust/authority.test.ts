@@ -9,9 +9,12 @@ import { MemoryStore } from "../../store/index.ts";
 import { type TestAgent, TestFabric, type TestServer } from "../../test/control/fabric.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { testDirectory } from "../../test/fixtures/directory.ts";
+import { AgentTrust } from "./agent-trust.ts";
 import { createKeyPair, createRequest, requestedKey } from "./authority.ts";
 import { nextStep, stepOf, trustedAuthorities, waitedFor } from "./authority-state.ts";
-import { AgentTrust, authorityKey, CertificateIssuer, fingerprintOf, parseToken } from "./index.ts";
+import { CertificateIssuer } from "./certificate-issuer.ts";
+import { fingerprintOf, parseToken } from "./join-token.ts";
+import { authorityKey } from "./keys.ts";
 
 const dayMs = 24 * 3600_000;
 const code = (expected: string, message = /./) =>

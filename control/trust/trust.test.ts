@@ -10,16 +10,13 @@ import { MemoryStore } from "../../store/index.ts";
 import { type TestAgent, TestFabric, type TestServer } from "../../test/control/fabric.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { testDirectory } from "../../test/fixtures/directory.ts";
+import { AgentTrust } from "./agent-trust.ts";
 import { Authority, createAuthority, createKeyPair } from "./authority.ts";
-import {
-  AgentTrust,
-  CertificateIssuer,
-  namesOfNode,
-  parseIdentity,
-  parseToken,
-  printIdentity,
-  ServingCertificateRenewal,
-} from "./index.ts";
+import { CertificateIssuer } from "./certificate-issuer.ts";
+import { parseToken } from "./join-token.ts";
+import { parseIdentity, printIdentity } from "./peer-identity.ts";
+import { ServingCertificateRenewal } from "./serving-certificate.ts";
+import { namesOfNode } from "./serving-names.ts";
 
 const nodeId = "00000000-0000-4000-8000-000000000001";
 const code = (expected: string) => expect.objectContaining({ code: expected });

@@ -3,7 +3,6 @@
  * exports only types, and values of modules that every server loads anyway.
  */
 
-export type { AgentQuestions } from "./addresses/agent-questions.ts";
 export type { BackupRecord } from "./backups/backup-log.ts";
 export { examineBackups } from "./backups/examine-backups.ts";
 export { backupsPart } from "./backups/part.ts";
@@ -21,7 +20,6 @@ export { descriptorsPart, nodeReportsPart, poolsPart, registryPart, storePart } 
 export { serverWatchPart } from "./parts/watch.ts";
 export { assertFabricOffers, serverReleaseComponents } from "./releases.ts";
 export { replicationPart } from "./replication/part.ts";
-export type { Replication } from "./replication/replication.ts";
 export type { NodeReports } from "./reports/node-reports.ts";
 export type { ExpectedServer } from "./reports/server-roster.ts";
 export type { ServerWatch } from "./reports/server-watch.ts";
@@ -29,6 +27,5 @@ export { isLost, isPair, type WatchedMember, type WatchedStore } from "./reports
 export { addressPart } from "./server-address.ts";
 export { serverName } from "./server-identity.ts";
 export { type ServerHooks, type ServerPart, serverPart } from "./server-part.ts";
-export type { ServerStore } from "./server-store.ts";
 export { assertNoServiceRange, chooseServiceRanges } from "./service-ranges.ts";
 export { listValue } from "./shared-settings.ts";

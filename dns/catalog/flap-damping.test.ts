@@ -3,8 +3,16 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
-import { type FlapRecord, firstSeen, observe, penaltyAt, suppressedForMs } from "./flap-damping.ts";
-import { type CatalogChange, DampedCatalog, dampingDefaults, type ServiceInstance } from "./index.ts";
+import type { CatalogChange, ServiceInstance } from "./catalog-reader.ts";
+import { DampedCatalog } from "./damped-catalog.ts";
+import {
+  dampingDefaults,
+  type FlapRecord,
+  firstSeen,
+  observe,
+  penaltyAt,
+  suppressedForMs,
+} from "./flap-damping.ts";
 
 const policy = { ...dampingDefaults, enabled: true };
 

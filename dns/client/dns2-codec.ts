@@ -4,14 +4,9 @@
  * not notice a closed port, and both default to a public server.
  */
 import { Packet, type Resource } from "dns2";
-import {
-  type DnsRecord,
-  decodeMessage,
-  emptyMessage,
-  type Message,
-  nameFromLabels,
-  nameLabels,
-} from "../wire/index.ts";
+import { decodeMessage } from "../wire/decode.ts";
+import { type DnsRecord, emptyMessage, type Message } from "../wire/message.ts";
+import { nameFromLabels, nameLabels } from "../wire/name.ts";
 import type { Codec } from "./exchange.ts";
 
 export const dns2Codec: Codec = { encode, decode };

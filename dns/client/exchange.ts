@@ -12,15 +12,12 @@ import { connect } from "node:net";
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
-import { FrameReader, frame } from "../listen/index.ts";
-import {
-  decodeMessage,
-  encodeMessage,
-  lowerName,
-  type Message,
-  messageBytesMax,
-  typeName,
-} from "../wire/index.ts";
+import { FrameReader, frame } from "../listen/frames.ts";
+import { decodeMessage } from "../wire/decode.ts";
+import { encodeMessage } from "../wire/encode.ts";
+import { type Message, messageBytesMax } from "../wire/message.ts";
+import { lowerName } from "../wire/name.ts";
+import { typeName } from "../wire/numbers.ts";
 
 export interface NameServer {
   /** Numeric address; a link-local IPv6 address may have a zone. */

@@ -3,8 +3,11 @@ import { createSocket } from "node:dgram";
 import { createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { listenOnOnePort } from "../../test/fixtures/name-server.ts";
-import { frame } from "../listen/index.ts";
-import { classIn, type DnsRecord, decodeMessage, encodeMessage } from "../wire/index.ts";
+import { frame } from "../listen/frames.ts";
+import { decodeMessage } from "../wire/decode.ts";
+import { encodeMessage } from "../wire/encode.ts";
+import type { DnsRecord } from "../wire/message.ts";
+import { classIn } from "../wire/numbers.ts";
 import { queryDns } from "./query.ts";
 
 /** Listens on one port for UDP and TCP. Without `data`, TCP never replies. */

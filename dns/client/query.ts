@@ -2,14 +2,9 @@
 import { randomInt } from "node:crypto";
 import { systemClock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import {
-  classIn,
-  emptyMessage,
-  type Message,
-  nameFromLabels,
-  nameLabels,
-  typeNumber,
-} from "../wire/index.ts";
+import { emptyMessage, type Message } from "../wire/message.ts";
+import { nameFromLabels, nameLabels } from "../wire/name.ts";
+import { classIn, typeNumber } from "../wire/numbers.ts";
 import { exchangeTcp, exchangeUdp, ownCodec } from "./exchange.ts";
 
 export interface DnsQuery {

@@ -10,8 +10,9 @@ import type { Clock, Timer } from "../../base/clock/index.ts";
 import type { FabricError } from "../../base/errors/index.ts";
 import { tlsTrust } from "../../base/files/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
-import { FrameReader, frame } from "../listen/index.ts";
-import { encodeMessage, type Message, messageBytesMax } from "../wire/index.ts";
+import { FrameReader, frame } from "../listen/frames.ts";
+import { encodeMessage } from "../wire/encode.ts";
+import { type Message, messageBytesMax } from "../wire/message.ts";
 import { type NameServer, queryFailed, readReply } from "./exchange.ts";
 
 export interface StreamClientOptions {

@@ -1,22 +1,11 @@
 /** Answers for Consul's names from the catalog (consul-name.ts). */
-import { changeKey, type NodeAnswer, remoteChange } from "../catalog/index.ts";
-import {
-  addressAnswers,
-  addressRecord,
-  aged,
-  answer,
-  found,
-  type NameMeaning,
-  type NamingQuestion,
-  type NamingScheme,
-  negative,
-  nsRecord,
-  type Resolution,
-  record,
-  serviceTtl,
-  textStrings,
-} from "../naming/index.ts";
-import { type DnsRecord, rcodes, typeNumbers } from "../wire/index.ts";
+import { changeKey, type NodeAnswer, remoteChange } from "../catalog/catalog-reader.ts";
+import type { NameMeaning, NamingQuestion, NamingScheme } from "../naming/naming-scheme.ts";
+import { addressAnswers, addressRecord, nsRecord, record, textStrings } from "../naming/records.ts";
+import { aged, answer, found, negative, type Resolution } from "../naming/resolution.ts";
+import { serviceTtl } from "../naming/service-records.ts";
+import type { DnsRecord } from "../wire/message.ts";
+import { rcodes, typeNumbers } from "../wire/numbers.ts";
 import { type ConsulName, parseConsulName } from "./consul-name.ts";
 import { type ConsulOptions, queryAnswers, serviceAnswers } from "./instance-answers.ts";
 

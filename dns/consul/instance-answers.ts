@@ -6,24 +6,17 @@
 import { type Cidr, hostCidr } from "../../base/addr/index.ts";
 import {
   type CatalogReader,
-  type ClientLocation,
   changeKey,
-  nearestFirst,
   type QueryAnswer,
   type ServiceInstance,
-  type SubsetPolicy,
-} from "../catalog/index.ts";
-import {
-  aged,
-  answer,
-  type NamingQuestion,
-  negative,
-  type Resolution,
-  serviceRecords,
-  serviceTtl,
-} from "../naming/index.ts";
+} from "../catalog/catalog-reader.ts";
+import type { SubsetPolicy } from "../catalog/choose-instances.ts";
+import { type ClientLocation, nearestFirst } from "../catalog/proximity.ts";
+import type { NamingQuestion } from "../naming/naming-scheme.ts";
+import { aged, answer, negative, type Resolution } from "../naming/resolution.ts";
+import { serviceRecords, serviceTtl } from "../naming/service-records.ts";
 import { shuffled } from "../shuffled.ts";
-import { rcodes, typeNumbers } from "../wire/index.ts";
+import { rcodes, typeNumbers } from "../wire/numbers.ts";
 import { type ConsulName, portLabel } from "./consul-name.ts";
 import { serviceSource } from "./service-source.ts";
 

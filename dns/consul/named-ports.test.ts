@@ -3,8 +3,8 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { instance, testResolver } from "../../test/fixtures/resolver.ts";
-import type { ServiceInstance } from "../resolver/index.ts";
-import { rcodes, typeNumber } from "../wire/index.ts";
+import type { ServiceInstance } from "../catalog/catalog-reader.ts";
+import { rcodes, typeNumber } from "../wire/numbers.ts";
 
 function setUp(instances: readonly Partial<ServiceInstance>[]) {
   const catalog = new MemoryCatalog();

@@ -3,8 +3,9 @@ import { describe, expect, test } from "vitest";
 import { type Cidr, parseCidr, parseIp } from "../../base/addr/index.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { instance, resolved, testResolver } from "../../test/fixtures/resolver.ts";
-import { type ClientLocation, changeKey } from "../catalog/index.ts";
-import { rcodes } from "../wire/index.ts";
+import { changeKey } from "../catalog/catalog-reader.ts";
+import type { ClientLocation } from "../catalog/proximity.ts";
+import { rcodes } from "../wire/numbers.ts";
 
 function coordinate(seconds: number) {
   return { vector: [seconds, 0, 0, 0, 0, 0, 0, 0], error: 0, adjustment: 0, height: 0 };

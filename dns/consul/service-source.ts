@@ -5,13 +5,13 @@
 import { type FailoverTarget, failoverPolicyOf, failoverTargets } from "../../registry/index.ts";
 import {
   type CatalogReader,
-  type ChosenInstances,
   changeKey,
   failbackDue,
   remoteChange,
   type ServiceInstance,
-} from "../catalog/index.ts";
-import type { NamingQuestion } from "../naming/index.ts";
+} from "../catalog/catalog-reader.ts";
+import type { ChosenInstances } from "../catalog/choose-instances.ts";
+import type { NamingQuestion } from "../naming/naming-scheme.ts";
 import type { ConsulName } from "./consul-name.ts";
 
 type ServiceName = Extract<ConsulName, { kind: "service" }>;

@@ -4,8 +4,8 @@ import { describe, expect, test } from "vitest";
 import { type Ip, parseIp } from "../../base/addr/index.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { type DnsServerOptions, dnsServer, type ServiceInstance } from "../index.ts";
-import { typeNumber } from "../wire/index.ts";
-import type { ExplainQuestion } from "./index.ts";
+import { typeNumber } from "../wire/numbers.ts";
+import type { ExplainQuestion } from "./explanation.ts";
 
 const address = (n: number): Ip => parseIp(`10.0.0.${n}`);
 const instance = (n: number, more: Partial<ServiceInstance> = {}): ServiceInstance => ({

@@ -7,28 +7,17 @@
 
 import type { Clock } from "../../base/clock/index.ts";
 import { messageOf } from "../../base/errors/index.ts";
-import { type CatalogReader, type Choice, isNamed, placeOf, type ServiceInstance } from "../catalog/index.ts";
-import { Resolver, type ResolverOptions } from "../resolver/index.ts";
-import {
-  Exchange,
-  type ExchangeOptions,
-  encodeShuffled,
-  type Forwarder,
-  ignoreAnswer,
-  type LookupGuard,
-  plainUdpBytesMax,
-  replyBytesMax,
-} from "../serve/index.ts";
-import {
-  classIn,
-  decodeMessage,
-  emptyMessage,
-  encodeMessage,
-  type Message,
-  rcodeName,
-  rcodes,
-  typeName,
-} from "../wire/index.ts";
+import { type CatalogReader, placeOf, type ServiceInstance } from "../catalog/catalog-reader.ts";
+import { type Choice, isNamed } from "../catalog/choose-instances.ts";
+import { Resolver, type ResolverOptions } from "../resolver/resolver.ts";
+import { Exchange, type ExchangeOptions, type Forwarder } from "../serve/exchange.ts";
+import { ignoreAnswer, type LookupGuard } from "../serve/lookup-guard.ts";
+import { encodeShuffled } from "../serve/order.ts";
+import { plainUdpBytesMax, replyBytesMax } from "../serve/reply.ts";
+import { decodeMessage } from "../wire/decode.ts";
+import { encodeMessage } from "../wire/encode.ts";
+import { emptyMessage, type Message } from "../wire/message.ts";
+import { classIn, rcodeName, rcodes, typeName } from "../wire/numbers.ts";
 import type { ExplainedChoice, ExplainQuestion, Explanation } from "./explanation.ts";
 import { meaningOf, outcomeOf, parseName, recordText, ttlReasonOf, ttlSeconds } from "./meaning.ts";
 import { type Lookup, observedCatalog } from "./observed-catalog.ts";

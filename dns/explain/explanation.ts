@@ -1,6 +1,7 @@
 /** The explanation of an answer. It is the JSON of `heddle explain`, so its keys are released. */
 import type { Ip } from "../../base/addr/index.ts";
-import type { FailingCheck, InstanceStatus, Verdict } from "../catalog/index.ts";
+import type { FailingCheck, InstanceStatus } from "../catalog/catalog-reader.ts";
+import type { Verdict } from "../catalog/choose-instances.ts";
 import type { Lookup } from "./observed-catalog.ts";
 
 export interface ExplainQuestion {

@@ -1,6 +1,10 @@
 /** The textual parts of an explanation. */
-import { parseReverseName, type Resolver } from "../resolver/index.ts";
-import { type DnsRecord, lowerName, type Message, nameLabels, rcodeName, rcodes } from "../wire/index.ts";
+
+import type { Resolver } from "../resolver/resolver.ts";
+import { parseReverseName } from "../resolver/reverse-answers.ts";
+import type { DnsRecord, Message } from "../wire/message.ts";
+import { lowerName, nameLabels } from "../wire/name.ts";
+import { rcodeName, rcodes } from "../wire/numbers.ts";
 import type { ExplainedChoice, Explanation, ParsedName } from "./explanation.ts";
 import type { Lookup } from "./observed-catalog.ts";
 

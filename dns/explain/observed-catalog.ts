@@ -1,6 +1,6 @@
 /** A catalog that records each lookup with its duration and the age of the data. */
 import type { Clock } from "../../base/clock/index.ts";
-import { type CatalogReader, changeKey, type MaybePromise, remoteChange } from "../catalog/index.ts";
+import { type CatalogReader, changeKey, type MaybePromise, remoteChange } from "../catalog/catalog-reader.ts";
 
 export interface Lookup {
   /** The source that was read, for example `service/web` or `keys/skydns/local`. */

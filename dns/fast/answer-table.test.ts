@@ -2,15 +2,11 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Ipv6, parseIp } from "../../base/addr/index.ts";
-import { ClientView } from "../serve/index.ts";
-import {
-  decodeMessage,
-  emptyMessage,
-  encodeMessage,
-  type Message,
-  rcodes,
-  typeNumbers,
-} from "../wire/index.ts";
+import { ClientView } from "../serve/cookie.ts";
+import { decodeMessage } from "../wire/decode.ts";
+import { encodeMessage } from "../wire/encode.ts";
+import { emptyMessage, type Message } from "../wire/message.ts";
+import { rcodes, typeNumbers } from "../wire/numbers.ts";
 import { usesBuffer } from "./answer-ring.ts";
 import { AnswerTable } from "./answer-table.ts";
 import { CachedReplies } from "./cached-replies.ts";

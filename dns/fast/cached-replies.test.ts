@@ -5,16 +5,15 @@ import { type Ip, type Ipv4, ipFromBytes, parseIp } from "../../base/addr/index.
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { testResolver } from "../../test/fixtures/resolver.ts";
-import type { ServiceInstance } from "../resolver/index.ts";
-import { ClientView, CookieJar, clientView, Exchange, RateAdmission, staleNotice } from "../serve/index.ts";
-import {
-  type DnsRecord,
-  decodeMessage,
-  emptyMessage,
-  encodeMessage,
-  type Message,
-  typeNumbers,
-} from "../wire/index.ts";
+import type { ServiceInstance } from "../catalog/catalog-reader.ts";
+import { ClientView, CookieJar } from "../serve/cookie.ts";
+import { clientView } from "../serve/edns-options.ts";
+import { Exchange, staleNotice } from "../serve/exchange.ts";
+import { RateAdmission } from "../serve/rate-admission.ts";
+import { decodeMessage } from "../wire/decode.ts";
+import { encodeMessage } from "../wire/encode.ts";
+import { type DnsRecord, emptyMessage, type Message } from "../wire/message.ts";
+import { typeNumbers } from "../wire/numbers.ts";
 import { usesBuffer } from "./answer-ring.ts";
 import { AnswerTable } from "./answer-table.ts";
 import { CachedReplies } from "./cached-replies.ts";

@@ -6,8 +6,10 @@
  * A property test compares the result with `encodeMessage` of the same reply (cached-replies.test.ts).
  */
 
-import { type ClientView, type CookieJar, cookieBytes, plainUdpBytesMax } from "../serve/index.ts";
-import { cookieOption, headerBytes, typeNumbers } from "../wire/index.ts";
+import { type ClientView, type CookieJar, cookieBytes } from "../serve/cookie.ts";
+import { plainUdpBytesMax } from "../serve/reply.ts";
+import { headerBytes } from "../wire/message.ts";
+import { cookieOption, typeNumbers } from "../wire/numbers.ts";
 import type { AnswerTable } from "./answer-table.ts";
 import { bodyHeaderBytes, optBytes, truncatedBit } from "./cached-response.ts";
 import { QueryView, viewQuery } from "./query-view.ts";

@@ -4,8 +4,10 @@
  * SRV) are rotated by a random number of positions. Their records may have different lengths, and names of additional
  * records may point into them. `turn` therefore contains the start of each answer and the pointers to change.
  */
-import { fixedOrder } from "../serve/index.ts";
-import { type DnsRecord, decodeMessage, encodeMessage, headerBytes, type Message } from "../wire/index.ts";
+import { fixedOrder } from "../serve/order.ts";
+import { decodeMessage } from "../wire/decode.ts";
+import { encodeMessage } from "../wire/encode.ts";
+import { type DnsRecord, headerBytes, type Message } from "../wire/message.ts";
 import { findRotation } from "./rotation.ts";
 
 export interface CachedResponse {

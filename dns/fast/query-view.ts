@@ -6,8 +6,10 @@
  *
  * The key is the question in lower case. Length bytes are below 64, so lower-casing does not change them.
  */
-import { isCookieLength } from "../serve/index.ts";
-import { clientSubnetOption, cookieOption, headerBytes, nameBytesMax, typeNumbers } from "../wire/index.ts";
+import { isCookieLength } from "../serve/cookie.ts";
+import { headerBytes } from "../wire/message.ts";
+import { nameBytesMax } from "../wire/name.ts";
+import { clientSubnetOption, cookieOption, typeNumbers } from "../wire/numbers.ts";
 
 /** The kernel truncates a larger UDP query, and it is then dropped. */
 export const queryBytesMax = 2048;

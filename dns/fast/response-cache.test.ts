@@ -1,17 +1,12 @@
 /** Which responses are cached and for how long, and that followers and threads have the same ones. */
 import { describe, expect, test } from "vitest";
 import { type Ipv4, parseIp } from "../../base/addr/index.ts";
-import type { CatalogChange } from "../catalog/index.ts";
-import { negative, type Resolution } from "../naming/index.ts";
-import { ClientView } from "../serve/index.ts";
-import {
-  type DnsRecord,
-  emptyMessage,
-  encodeMessage,
-  type Message,
-  rcodes,
-  typeNumbers,
-} from "../wire/index.ts";
+import type { CatalogChange } from "../catalog/catalog-reader.ts";
+import { negative, type Resolution } from "../naming/resolution.ts";
+import { ClientView } from "../serve/cookie.ts";
+import { encodeMessage } from "../wire/encode.ts";
+import { type DnsRecord, emptyMessage, type Message } from "../wire/message.ts";
+import { rcodes, typeNumbers } from "../wire/numbers.ts";
 import { AnswerTable } from "./answer-table.ts";
 import { CachedReplies } from "./cached-replies.ts";
 import { ResponseCache } from "./response-cache.ts";

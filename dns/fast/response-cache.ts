@@ -11,18 +11,14 @@
  * their next use. A frequently requested name is soon among those cached.
  */
 import { Listeners } from "../../base/listeners/index.ts";
-import { type CatalogChange, changeKey } from "../catalog/index.ts";
-import type { Resolution } from "../naming/index.ts";
-import {
-  type ClientView,
-  type CookieJar,
-  type ExtendedError,
-  extendedError,
-  plainUdpBytesMax,
-  type RateAdmission,
-} from "../serve/index.ts";
+import { type CatalogChange, changeKey } from "../catalog/catalog-reader.ts";
+import type { Resolution } from "../naming/resolution.ts";
+import type { ClientView, CookieJar } from "../serve/cookie.ts";
+import type { RateAdmission } from "../serve/rate-admission.ts";
+import { type ExtendedError, extendedError, plainUdpBytesMax } from "../serve/reply.ts";
 import { shuffled } from "../shuffled.ts";
-import { type EdnsOption, type Message, rcodes, typeNumbers } from "../wire/index.ts";
+import type { EdnsOption, Message } from "../wire/message.ts";
+import { rcodes, typeNumbers } from "../wire/numbers.ts";
 import { AnswerRing, usesBuffer } from "./answer-ring.ts";
 import { AnswerTable, type TableBounds } from "./answer-table.ts";
 import { CachedReplies } from "./cached-replies.ts";

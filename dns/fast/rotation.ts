@@ -10,8 +10,8 @@
  * pointer therefore moves to the first of them in the new order. A rotated reply is thus identical, byte for byte, to
  * the encoded rotated message (`encodeMessage`).
  */
-import { fixedOrder } from "../serve/index.ts";
-import type { Message } from "../wire/index.ts";
+import { fixedOrder } from "../serve/order.ts";
+import type { Message } from "../wire/message.ts";
 
 const pointerBits = 0xc000;
 const pointerMax = 0x3fff;

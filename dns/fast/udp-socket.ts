@@ -8,7 +8,7 @@ import { constants } from "node:os";
 import { errno, load } from "koffi";
 import { familyOf, type Ip, ipFromBytes, ipToBytes, parseIp } from "../../base/addr/index.ts";
 import { socketKeeper } from "../../base/files/index.ts";
-import type { Endpoint } from "../listen/index.ts";
+import type { Endpoint } from "../listen/endpoint.ts";
 
 const afInet = 2;
 const afInet6 = 10;

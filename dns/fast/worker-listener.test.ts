@@ -4,7 +4,7 @@ import { parseIp } from "../../base/addr/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { dnsServer, queryDns } from "../index.ts";
-import { rcodes } from "../wire/index.ts";
+import { rcodes } from "../wire/numbers.ts";
 import { demand } from "./worker-listener.ts";
 
 const thread = vi.hoisted(() => ({ isCreated: false, online: Promise.withResolvers<Worker>() }));

@@ -13,8 +13,11 @@ import { Worker } from "node:worker_threads";
 import type { Ip } from "../../base/addr/index.ts";
 import type { Clock, Timer } from "../../base/clock/index.ts";
 import { drainMs, socketKeeper } from "../../base/files/index.ts";
-import { type Endpoint, listenFailed, type UdpHandlers, type UdpLimits } from "../listen/index.ts";
-import type { CookiePolicy, ExemptRange, RateLimitOptions } from "../serve/index.ts";
+import { type Endpoint, listenFailed } from "../listen/endpoint.ts";
+import type { UdpHandlers, UdpLimits } from "../listen/udp.ts";
+import type { CookiePolicy } from "../serve/cookie.ts";
+import type { ExemptRange } from "../serve/rate-admission.ts";
+import type { RateLimitOptions } from "../serve/rate-limit.ts";
 import type { TableBounds } from "./answer-table.ts";
 import type { ResponseCache } from "./response-cache.ts";
 import {

@@ -1,5 +1,7 @@
 /** Data shared by the fast thread and the main thread: startup data, messages and shared words. */
-import type { CookiePolicy, ExemptRange, RateLimitOptions } from "../serve/index.ts";
+import type { CookiePolicy } from "../serve/cookie.ts";
+import type { ExemptRange } from "../serve/rate-admission.ts";
+import type { RateLimitOptions } from "../serve/rate-limit.ts";
 import type { TableBounds } from "./answer-table.ts";
 import type { TableStep } from "./table-step.ts";
 

@@ -10,7 +10,8 @@
 import { type MessagePort, parentPort, receiveMessageOnPort, workerData } from "node:worker_threads";
 import { errno, load } from "koffi";
 import { systemClock } from "../../base/clock/index.ts";
-import { ClientView, CookieJar, type ExemptRange, RateAdmission } from "../serve/index.ts";
+import { ClientView, CookieJar } from "../serve/cookie.ts";
+import { type ExemptRange, RateAdmission } from "../serve/rate-admission.ts";
 import { AnswerTable } from "./answer-table.ts";
 import { Batch, batchMax } from "./batch.ts";
 import { CachedReplies } from "./cached-replies.ts";

@@ -6,14 +6,10 @@
  */
 import { LRUCache } from "lru-cache";
 import type { Clock } from "../../base/clock/index.ts";
-import {
-  type DnsRecord,
-  encodeMessage,
-  lowerName,
-  type Message,
-  type Question,
-  rcodes,
-} from "../wire/index.ts";
+import { encodeMessage } from "../wire/encode.ts";
+import type { DnsRecord, Message, Question } from "../wire/message.ts";
+import { lowerName } from "../wire/name.ts";
+import { rcodes } from "../wire/numbers.ts";
 
 export interface AnswerCacheLimits {
   readonly entriesMax: number;

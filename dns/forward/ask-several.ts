@@ -3,7 +3,7 @@
  * much longer than usual (hedging). The first good answer is used. The caller limits the number of hedges.
  */
 import type { Clock, Timer } from "../../base/clock/index.ts";
-import type { Message, Question } from "../wire/index.ts";
+import type { Message, Question } from "../wire/message.ts";
 import { isAnswer, type QueryBits, type Upstream } from "./upstream.ts";
 
 export interface HedgingOptions {

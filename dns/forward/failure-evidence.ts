@@ -6,7 +6,7 @@
  * - A server is `refusing` when it has only returned errors for that time, for several names in several domains. The probe
  *   for the root counts as a domain. Only questions of clients renew this verdict, so it ends when they end.
  */
-import { lowerName } from "../wire/index.ts";
+import { lowerName } from "../wire/name.ts";
 
 export const failureLimits = {
   /** Time without an answer after which an upstream server counts as failed. */

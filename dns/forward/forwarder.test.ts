@@ -13,8 +13,11 @@ import {
 } from "../../test/fixtures/forwarder.ts";
 import { type Answer, answers, aRecord } from "../../test/fixtures/name-server.ts";
 import { dnsServer, queryDns } from "../index.ts";
-import { decodeMessage, extendedErrorOption, type Message, rcodes } from "../wire/index.ts";
-import { AnswerCache, parseResolvConf } from "./index.ts";
+import { decodeMessage } from "../wire/decode.ts";
+import type { Message } from "../wire/message.ts";
+import { extendedErrorOption, rcodes } from "../wire/numbers.ts";
+import { AnswerCache } from "./answer-cache.ts";
+import { parseResolvConf } from "./name-servers.ts";
 
 const ips = ({ message }: { readonly message: Message }) => addresses(message);
 const addresses = (message: Message) =>

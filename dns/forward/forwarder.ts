@@ -21,15 +21,11 @@ import { LRUCache } from "lru-cache";
 import { type Ip, isLoopback } from "../../base/addr/index.ts";
 import { waitAtMost } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
-import type { ExtendedError, Forwarded, Forwarder } from "../serve/index.ts";
-import {
-  extendedErrorOption,
-  extendedErrors,
-  lowerName,
-  type Message,
-  type Question,
-  rcodes,
-} from "../wire/index.ts";
+import type { Forwarded, Forwarder } from "../serve/exchange.ts";
+import type { ExtendedError } from "../serve/reply.ts";
+import type { Message, Question } from "../wire/message.ts";
+import { lowerName } from "../wire/name.ts";
+import { extendedErrorOption, extendedErrors, rcodes } from "../wire/numbers.ts";
 import { AnswerCache, type AnswerCacheLimits, type CachedAnswer, cacheKey } from "./answer-cache.ts";
 import { askSeveral, inOrder } from "./ask-several.ts";
 import { loopFound } from "./loop-check.ts";

@@ -13,15 +13,10 @@ import { networkInterfaces } from "node:os";
 import { isLoopback, parseIp } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import type { NameServer } from "../client/index.ts";
-import {
-  classIn,
-  type EdnsOption,
-  lowerName,
-  type Message,
-  type Question,
-  typeNumbers,
-} from "../wire/index.ts";
+import type { NameServer } from "../client/exchange.ts";
+import type { EdnsOption, Message, Question } from "../wire/message.ts";
+import { lowerName } from "../wire/name.ts";
+import { classIn, typeNumbers } from "../wire/numbers.ts";
 
 /** In the range for local use (RFC 6891 section 9). */
 const markOption = 65_072;

@@ -14,9 +14,12 @@ import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { suiteDirectory } from "../../test/fixtures/directory.ts";
 import { answers } from "../../test/fixtures/name-server.ts";
 import { requireSandbox } from "../../test/world.ts";
-import { exchangeUdp, type NameServer } from "../client/index.ts";
+import { exchangeUdp, type NameServer } from "../client/exchange.ts";
 import { dnsServer, LoopWatch, queryDns } from "../index.ts";
-import { decodeMessage, encodeMessage, type Message, rcodes } from "../wire/index.ts";
+import { decodeMessage } from "../wire/decode.ts";
+import { encodeMessage } from "../wire/encode.ts";
+import type { Message } from "../wire/message.ts";
+import { rcodes } from "../wire/numbers.ts";
 
 const gateway = "10.72.0.1";
 beforeAll(() => {

@@ -4,7 +4,7 @@
  */
 import { isIp, parseFqdn } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import type { NameServer } from "../client/index.ts";
+import type { NameServer } from "../client/exchange.ts";
 
 const dnsPort = 53;
 const tlsPort = 853;

@@ -2,8 +2,9 @@
  * The upstream name servers by name: those of a matching stub zone, otherwise those of the longest matching zone. The
  * lists of servers are inputs that change at runtime; servers that are removed from them are closed.
  */
-import type { NameServer } from "../client/index.ts";
-import { type EdnsOption, lowerName } from "../wire/index.ts";
+import type { NameServer } from "../client/exchange.ts";
+import type { EdnsOption } from "../wire/message.ts";
+import { lowerName } from "../wire/name.ts";
 import type { UpstreamFailure } from "./failure-evidence.ts";
 import { Upstream, type UpstreamOptions } from "./upstream.ts";
 

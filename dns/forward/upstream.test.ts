@@ -12,17 +12,14 @@ import { pauselessClock } from "../../test/fakes/pauseless-clock.ts";
 import { testDirectory } from "../../test/fixtures/directory.ts";
 import { bits, cache, question, testForwarder, upstream } from "../../test/fixtures/forwarder.ts";
 import { answers } from "../../test/fixtures/name-server.ts";
-import type { NameServer } from "../client/index.ts";
+import type { NameServer } from "../client/exchange.ts";
 import { dnsServer, queryDns } from "../index.ts";
-import {
-  decodeMessage,
-  encodeMessage,
-  extendedErrorOption,
-  extendedErrors,
-  type Message,
-  rcodes,
-} from "../wire/index.ts";
-import { type ForwarderOptions, parseForwardZone, parseNameServer } from "./index.ts";
+import { decodeMessage } from "../wire/decode.ts";
+import { encodeMessage } from "../wire/encode.ts";
+import type { Message } from "../wire/message.ts";
+import { extendedErrorOption, extendedErrors, rcodes } from "../wire/numbers.ts";
+import type { ForwarderOptions } from "./forwarder.ts";
+import { parseForwardZone, parseNameServer } from "./name-servers.ts";
 
 function forwarder(servers: readonly NameServer[], more: Partial<ForwarderOptions> = {}) {
   const made = testForwarder(() => servers, {

@@ -13,17 +13,10 @@
 
 import type { Timer } from "../../base/clock/index.ts";
 import { backoffMs } from "../../base/clock/index.ts";
-import { exchangeUdp, type NameServer, StreamClient } from "../client/index.ts";
-import {
-  classIn,
-  cookieOption,
-  type EdnsOption,
-  emptyMessage,
-  type Message,
-  type Question,
-  rcodes,
-  typeNumbers,
-} from "../wire/index.ts";
+import { exchangeUdp, type NameServer } from "../client/exchange.ts";
+import { StreamClient } from "../client/stream.ts";
+import { type EdnsOption, emptyMessage, type Message, type Question } from "../wire/message.ts";
+import { classIn, cookieOption, rcodes, typeNumbers } from "../wire/numbers.ts";
 import { FailureEvidence, failureLimits } from "./failure-evidence.ts";
 import { LoopCheck, type LoopCheckOptions } from "./loop-check.ts";
 

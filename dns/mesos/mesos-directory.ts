@@ -4,16 +4,14 @@
  * empty fields, as clients of Mesos-DNS expect.
  */
 import { FabricError } from "../../base/errors/index.ts";
-import { type HealthPolicy, placeOf, type ServiceInstance, usableInstances } from "../catalog/index.ts";
-import {
-  type FabricServer,
-  found,
-  type NamingCatalog,
-  type NamingQuestion,
-  type Resolution,
-  record,
-} from "../naming/index.ts";
-import { classIn, isPlainName, lowerName, nameLabels, type Rdata, typeNumbers } from "../wire/index.ts";
+import { placeOf, type ServiceInstance } from "../catalog/catalog-reader.ts";
+import { type HealthPolicy, usableInstances } from "../catalog/choose-instances.ts";
+import type { FabricServer, NamingCatalog, NamingQuestion } from "../naming/naming-scheme.ts";
+import { record } from "../naming/records.ts";
+import { found, type Resolution } from "../naming/resolution.ts";
+import { isPlainName, lowerName, nameLabels } from "../wire/name.ts";
+import { classIn, typeNumbers } from "../wire/numbers.ts";
+import type { Rdata } from "../wire/rdata-layout.ts";
 import { MesosNaming } from "./mesos-naming.ts";
 import { canonicalLabel, frameworkOf, hasProtocol, portsOf } from "./mesos-task.ts";
 

@@ -3,24 +3,14 @@
  * while Mesos-DNS names every running task, and TTLs are those of the catalog instead of 60 s.
  */
 import { type Ip, isIp, parseIp } from "../../base/addr/index.ts";
-import { changeKey, placeOf, type ServiceInstance } from "../catalog/index.ts";
-import {
-  addressAnswers,
-  addressRecord,
-  answer,
-  type FabricServer,
-  found,
-  type NameMeaning,
-  type NamingQuestion,
-  type NamingScheme,
-  negative,
-  nsRecord,
-  type Resolution,
-  record,
-  serviceRecords,
-  serviceTtl,
-} from "../naming/index.ts";
-import { type DnsRecord, isPlainName, rcodes, typeNumbers } from "../wire/index.ts";
+import { changeKey, placeOf, type ServiceInstance } from "../catalog/catalog-reader.ts";
+import type { FabricServer, NameMeaning, NamingQuestion, NamingScheme } from "../naming/naming-scheme.ts";
+import { addressAnswers, addressRecord, nsRecord, record } from "../naming/records.ts";
+import { answer, found, negative, type Resolution } from "../naming/resolution.ts";
+import { serviceRecords, serviceTtl } from "../naming/service-records.ts";
+import type { DnsRecord } from "../wire/message.ts";
+import { isPlainName } from "../wire/name.ts";
+import { rcodes, typeNumbers } from "../wire/numbers.ts";
 import { type MesosName, parseMesosName } from "./mesos-name.ts";
 import { canonicalLabel, frameworkOf, hasProtocol, portsOf, taskOfCanonical } from "./mesos-task.ts";
 

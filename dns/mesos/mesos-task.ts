@@ -10,7 +10,8 @@
  * hash of the instance, and a hash of its node, as in Mesos-DNS. It is resolved by comparing the hashes of the
  * service's instances.
  */
-import { instanceKey, type ServiceInstance, textHash } from "../catalog/index.ts";
+import { instanceKey, type ServiceInstance } from "../catalog/catalog-reader.ts";
+import { textHash } from "../catalog/stable-subset.ts";
 import type { MesosProtocol } from "./mesos-name.ts";
 
 const defaultFramework = "marathon";

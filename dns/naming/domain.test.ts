@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { domainOf } from "./index.ts";
+import { domainOf } from "./naming-scheme.ts";
 
 test("the longest matching domain is used", () => {
   const domains = ["consul", "eu.consul", "heddle"];

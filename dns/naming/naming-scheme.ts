@@ -3,8 +3,9 @@
  * below its domain. A scheme is pure except for the reads that it awaits.
  */
 import type { Cidr, Ip } from "../../base/addr/index.ts";
-import type { CatalogReader, ChosenInstances, InstanceSelector, ServiceInstance } from "../catalog/index.ts";
-import type { DnsRecord, Question } from "../wire/index.ts";
+import type { CatalogReader, ServiceInstance } from "../catalog/catalog-reader.ts";
+import type { ChosenInstances, InstanceSelector } from "../catalog/choose-instances.ts";
+import type { DnsRecord, Question } from "../wire/message.ts";
 import type { Resolution } from "./resolution.ts";
 import type { TtlPolicy } from "./service-records.ts";
 

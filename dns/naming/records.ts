@@ -1,6 +1,8 @@
 /** The records that answers of every naming scheme consist of. */
 import { familyOf, type Ip, type Ipv4, type Ipv6 } from "../../base/addr/index.ts";
-import { classIn, type DnsRecord, type Question, type Rdata, typeNumbers } from "../wire/index.ts";
+import type { DnsRecord, Question } from "../wire/message.ts";
+import { classIn, typeNumbers } from "../wire/numbers.ts";
+import type { Rdata } from "../wire/rdata-layout.ts";
 
 const textBytesMax = 255;
 

@@ -1,5 +1,6 @@
 /** The resolver's result before it becomes a message: without id, size limit and order. */
-import { type DnsRecord, rcodes } from "../wire/index.ts";
+import type { DnsRecord } from "../wire/message.ts";
+import { rcodes } from "../wire/numbers.ts";
 
 export interface Resolution {
   readonly rcode: number;

@@ -7,8 +7,10 @@
  * with only a host name are answered with one CNAME, and only if no instance has an address.
  */
 import { ipToBytes } from "../../base/addr/index.ts";
-import { placeOf, type ServiceInstance } from "../catalog/index.ts";
-import { type DnsRecord, isPlainName, typeNumbers } from "../wire/index.ts";
+import { placeOf, type ServiceInstance } from "../catalog/catalog-reader.ts";
+import type { DnsRecord } from "../wire/message.ts";
+import { isPlainName } from "../wire/name.ts";
+import { typeNumbers } from "../wire/numbers.ts";
 import { addressDigits, addressRecord, addressRecords, isAddressType, record } from "./records.ts";
 
 export interface ServiceQuestion {

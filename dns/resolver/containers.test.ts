@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { type Ip, parseIp } from "../../base/addr/index.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { testResolver } from "../../test/fixtures/resolver.ts";
-import { rcodes, typeNumber } from "../wire/index.ts";
+import { rcodes, typeNumber } from "../wire/numbers.ts";
 
 const web = parseIp("10.1.0.5");
 const web6 = parseIp("fd00::5");

@@ -7,8 +7,9 @@
  * in the name of one of the client's networks.
  */
 import type { Ip } from "../../base/addr/index.ts";
-import type { CatalogReader, MaybePromise } from "../catalog/index.ts";
-import { type Question, typeNumbers } from "../wire/index.ts";
+import type { CatalogReader, MaybePromise } from "../catalog/catalog-reader.ts";
+import type { Question } from "../wire/message.ts";
+import { typeNumbers } from "../wire/numbers.ts";
 
 export interface DockerClient {
   /** Its Compose project, whose containers hide others of the same name. */

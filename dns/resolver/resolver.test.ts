@@ -5,8 +5,11 @@ import { type Ip, parseIp } from "../../base/addr/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { instance, resolved, testResolver } from "../../test/fixtures/resolver.ts";
-import { type DnsRecord, rcodes, typeNumber, typeNumbers } from "../wire/index.ts";
-import type { HealthPolicy, ResolverOptions, ServiceInstance } from "./index.ts";
+import type { ServiceInstance } from "../catalog/catalog-reader.ts";
+import type { HealthPolicy } from "../catalog/choose-instances.ts";
+import type { DnsRecord } from "../wire/message.ts";
+import { rcodes, typeNumber, typeNumbers } from "../wire/numbers.ts";
+import type { ResolverOptions } from "./resolver.ts";
 
 const address = (n: number): Ip => parseIp(`10.0.${n >> 8}.${n & 255}`);
 

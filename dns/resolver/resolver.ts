@@ -5,26 +5,16 @@
  */
 import type { Cidr, Ip } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
-import { anyInstance, type ChoicePolicy, chooseInstances } from "../catalog/index.ts";
-import { ConsulNaming, type ConsulOptions } from "../consul/index.ts";
-import {
-  addressAnswers,
-  answer,
-  domainOf,
-  found,
-  type NamingScheme,
-  type Resolution,
-  soaRecord,
-  type TtlPolicy,
-} from "../naming/index.ts";
-import {
-  type DnsRecord,
-  lowerName,
-  nameFromLabels,
-  nameLabels,
-  type Question,
-  rcodes,
-} from "../wire/index.ts";
+import { anyInstance, type ChoicePolicy, chooseInstances } from "../catalog/choose-instances.ts";
+import { ConsulNaming } from "../consul/consul-naming.ts";
+import type { ConsulOptions } from "../consul/instance-answers.ts";
+import { domainOf, type NamingScheme } from "../naming/naming-scheme.ts";
+import { addressAnswers, soaRecord } from "../naming/records.ts";
+import { answer, found, type Resolution } from "../naming/resolution.ts";
+import type { TtlPolicy } from "../naming/service-records.ts";
+import type { DnsRecord, Question } from "../wire/message.ts";
+import { lowerName, nameFromLabels, nameLabels } from "../wire/name.ts";
+import { rcodes } from "../wire/numbers.ts";
 import { type Neighbours, neighbourAddresses } from "./neighbours.ts";
 import { reverseAnswers } from "./reverse-answers.ts";
 

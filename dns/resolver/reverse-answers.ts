@@ -13,9 +13,13 @@ import {
   ipFromBytes,
   reverseName,
 } from "../../base/addr/index.ts";
-import { type CatalogReader, changeKey, type ReverseTarget } from "../catalog/index.ts";
-import { answer, type NamingScheme, negative, type Resolution, record } from "../naming/index.ts";
-import { type DnsRecord, isPlainName, type Question, rcodes, typeNumbers } from "../wire/index.ts";
+import { type CatalogReader, changeKey, type ReverseTarget } from "../catalog/catalog-reader.ts";
+import type { NamingScheme } from "../naming/naming-scheme.ts";
+import { record } from "../naming/records.ts";
+import { answer, negative, type Resolution } from "../naming/resolution.ts";
+import type { DnsRecord, Question } from "../wire/message.ts";
+import { isPlainName } from "../wire/name.ts";
+import { rcodes, typeNumbers } from "../wire/numbers.ts";
 import { type DockerClient, nameInDocker } from "./neighbours.ts";
 
 export interface ReverseFacts {

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { cidrFirst, cidrFromIp, ipFromBytes, ipToBytes } from "../../base/addr/index.ts";
-import { clientSubnetOption } from "../wire/index.ts";
+import { clientSubnetOption } from "../wire/numbers.ts";
 import { clientSubnetOf, replySubnet } from "./client-subnet.ts";
 
 function edns(...data: readonly number[]) {

@@ -4,7 +4,8 @@
  * prefix if the answer is specific to that network, and 0 if it is valid for everyone.
  */
 import { type Cidr, cidrFromIp, ipFromBytes } from "../../base/addr/index.ts";
-import { clientSubnetOption, type Edns, type EdnsOption } from "../wire/index.ts";
+import type { Edns, EdnsOption } from "../wire/message.ts";
+import { clientSubnetOption } from "../wire/numbers.ts";
 
 export interface ClientSubnet {
   /** Undefined: the client asks the server to ignore its network (source prefix 0). */

@@ -3,13 +3,8 @@
  * 7828), and padding over TLS (RFC 7830, RFC 8467).
  */
 import { type Ip, ipToBytes } from "../../base/addr/index.ts";
-import {
-  cookieOption,
-  type EdnsOption,
-  keepaliveOption,
-  type Message,
-  paddingOption,
-} from "../wire/index.ts";
+import type { EdnsOption, Message } from "../wire/message.ts";
+import { cookieOption, keepaliveOption, paddingOption } from "../wire/numbers.ts";
 import { ClientView, type CookieJar, cookieBytes, isCookieLength } from "./cookie.ts";
 import { firstOption, type Transport } from "./reply.ts";
 

@@ -9,20 +9,13 @@
 import { type Ip, isLoopback } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
-import type { Resolution } from "../naming/index.ts";
-import type { Resolver } from "../resolver/index.ts";
-import {
-  decodeMessage,
-  type EdnsOption,
-  emptyMessage,
-  encodeMessage,
-  extendedErrors,
-  headerBytes,
-  lowerName,
-  type Message,
-  type Question,
-  rcodes,
-} from "../wire/index.ts";
+import type { Resolution } from "../naming/resolution.ts";
+import type { Resolver } from "../resolver/resolver.ts";
+import { decodeMessage } from "../wire/decode.ts";
+import { encodeMessage } from "../wire/encode.ts";
+import { type EdnsOption, emptyMessage, headerBytes, type Message, type Question } from "../wire/message.ts";
+import { lowerName } from "../wire/name.ts";
+import { extendedErrors, rcodes } from "../wire/numbers.ts";
 import { clientSubnetOf, replySubnet } from "./client-subnet.ts";
 import type { ClientView, CookieJar } from "./cookie.ts";
 import { clientView, keepalive, padded, viewCookie } from "./edns-options.ts";

@@ -9,7 +9,8 @@ import { testDirectory } from "../../test/fixtures/directory.ts";
 import { upstream } from "../../test/fixtures/forwarder.ts";
 import { answers, aRecord } from "../../test/fixtures/name-server.ts";
 import { type DnsServerOptions, dnsServer, queryDns } from "../index.ts";
-import { type DnsRecord, emptyMessage, rcodes } from "../wire/index.ts";
+import { type DnsRecord, emptyMessage } from "../wire/message.ts";
+import { rcodes } from "../wire/numbers.ts";
 import { type LookupGuard, readAnswer } from "./lookup-guard.ts";
 
 const loopback = parseIp("127.0.0.1");

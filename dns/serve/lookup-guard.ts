@@ -4,7 +4,10 @@
  * responses of the fast path never contain forwarded records.
  */
 import { type Ip, ipFromBytes } from "../../base/addr/index.ts";
-import { classIn, lowerName, type Message, type Rdata, rcodes, typeNumbers } from "../wire/index.ts";
+import type { Message } from "../wire/message.ts";
+import { lowerName } from "../wire/name.ts";
+import { classIn, rcodes, typeNumbers } from "../wire/numbers.ts";
+import type { Rdata } from "../wire/rdata-layout.ts";
 
 export interface AnsweredAddress {
   readonly ip: Ip;

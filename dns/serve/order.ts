@@ -5,7 +5,8 @@
  */
 import { compareText } from "../../base/text/index.ts";
 import { shuffled } from "../shuffled.ts";
-import { type DnsRecord, encodeMessage, type Message } from "../wire/index.ts";
+import { encodeMessage } from "../wire/encode.ts";
+import type { DnsRecord, Message } from "../wire/message.ts";
 
 const flagsAt = 2;
 const truncatedBit = 0x02;

@@ -7,7 +7,10 @@
  * The table has a fixed size. A new bucket replaces the fullest of four neighbours, which is the least important one.
  * Positions depend on a random number, so that an attacker cannot target another network's bucket.
  */
-import { lowerName, type Message, rcodes } from "../wire/index.ts";
+
+import type { Message } from "../wire/message.ts";
+import { lowerName } from "../wire/name.ts";
+import { rcodes } from "../wire/numbers.ts";
 import type { ClientView } from "./cookie.ts";
 
 export interface RateLimitOptions {

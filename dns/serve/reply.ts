@@ -2,21 +2,24 @@
  * Rules for replies: the queries that are refused before any lookup, the flags that are copied, and the maximum size
  * (RFC 1035 section 4.1.1, RFC 6891 section 6.2.3, RFC 4035 section 3.1.6).
  */
+
 import {
-  classIn,
-  cookieOption,
   type DnsRecord,
   type EdnsOption,
   emptyMessage,
-  extendedErrorOption,
-  keepaliveOption,
   type Message,
   messageBytesMax,
-  opcodeQuery,
   type Question,
+} from "../wire/message.ts";
+import {
+  classIn,
+  cookieOption,
+  extendedErrorOption,
+  keepaliveOption,
+  opcodeQuery,
   rcodes,
   typeNumbers,
-} from "../wire/index.ts";
+} from "../wire/numbers.ts";
 import { isCookieLength } from "./cookie.ts";
 
 /** Limit without EDNS (RFC 1035 section 4.2.1). */

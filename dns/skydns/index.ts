@@ -1,5 +1,5 @@
 /** SkyDNS's naming scheme, answered from its records in the key/value store. */
-import type { NamingSchemeFactory } from "../naming/index.ts";
+import type { NamingSchemeFactory } from "../naming/naming-scheme.ts";
 import { SkyDnsNaming } from "./skydns-naming.ts";
 
 export { StubZones } from "./stub-zones.ts";

@@ -3,8 +3,9 @@
  * address is named after its key, so that it can be resolved again. All records of an answer have their smallest TTL
  * (RFC 2181 section 5.2).
  */
-import { addressRecord, record, textStrings } from "../naming/index.ts";
-import { type DnsRecord, isPlainName, type Question } from "../wire/index.ts";
+import { addressRecord, record, textStrings } from "../naming/records.ts";
+import type { DnsRecord, Question } from "../wire/message.ts";
+import { isPlainName } from "../wire/name.ts";
 import { skyDnsName } from "./sky-path.ts";
 import type { SkyRecord } from "./sky-record.ts";
 

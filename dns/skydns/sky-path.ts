@@ -3,7 +3,7 @@
  * `1.web.prod.skydns.local` is `skydns/local/skydns/prod/web/1`. `*` and `any` match any single part (SkyDNS's README,
  * "Wildcards").
  */
-import { isPlainName } from "../wire/index.ts";
+import { isPlainName } from "../wire/name.ts";
 
 export interface SkyDnsPath {
   /** The key, up to the first wildcard. */

@@ -5,7 +5,7 @@
  */
 import { type Ip, isIp, parseIp } from "../../base/addr/index.ts";
 import { parseHcl } from "../../base/files/index.ts";
-import { isPlainName } from "../wire/index.ts";
+import { isPlainName } from "../wire/name.ts";
 
 export interface SkyRecord {
   readonly key: string;

@@ -8,31 +8,19 @@
  */
 import { FabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
-import { changeKey } from "../catalog/index.ts";
-import {
-  addressAnswers,
-  addressRecord,
-  answer,
-  found,
-  isAddressType,
-  type NameMeaning,
-  type NamingCatalog,
-  type NamingQuestion,
-  type NamingScheme,
-  negative,
-  nsRecord,
-  type Pointers,
-  type Resolution,
-  record,
-} from "../naming/index.ts";
-import {
-  type DnsRecord,
-  isPlainName,
-  lowerName,
-  nameFromLabels,
-  rcodes,
-  typeNumbers,
-} from "../wire/index.ts";
+import { changeKey } from "../catalog/catalog-reader.ts";
+import type {
+  NameMeaning,
+  NamingCatalog,
+  NamingQuestion,
+  NamingScheme,
+  Pointers,
+} from "../naming/naming-scheme.ts";
+import { addressAnswers, addressRecord, isAddressType, nsRecord, record } from "../naming/records.ts";
+import { answer, found, negative, type Resolution } from "../naming/resolution.ts";
+import type { DnsRecord } from "../wire/message.ts";
+import { isPlainName, lowerName, nameFromLabels } from "../wire/name.ts";
+import { rcodes, typeNumbers } from "../wire/numbers.ts";
 import { mxTargets, nsTargets, smallestTtl, srvTargets, type Targets, textRecords } from "./sky-answers.ts";
 import { keyMatches, skyDnsPath } from "./sky-path.ts";
 import { oneGroup, parseSkyRecord, type SkyRecord, skyRecordFault } from "./sky-record.ts";

@@ -4,9 +4,10 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
-import { exchangeUdp } from "../client/index.ts";
+import { exchangeUdp } from "../client/exchange.ts";
 import { type DnsServerOptions, dnsServer } from "../index.ts";
-import { type EdnsOption, emptyMessage, rcodes, typeNumbers } from "../wire/index.ts";
+import { type EdnsOption, emptyMessage } from "../wire/message.ts";
+import { rcodes, typeNumbers } from "../wire/numbers.ts";
 import { readStubZones } from "./stub-zones.ts";
 
 const rules = { domain: "skydns.local", domains: ["consul", "skydns.local"], zonesMax: 3, serversMax: 2 };

@@ -9,9 +9,9 @@
  * has succeeded or failed.
  */
 import { type Clock, every, type Timer } from "../../base/clock/index.ts";
-import { type CatalogChange, type CatalogReader, changeKey } from "../catalog/index.ts";
-import type { NameServer } from "../client/index.ts";
-import { isPlainName } from "../wire/index.ts";
+import { type CatalogChange, type CatalogReader, changeKey } from "../catalog/catalog-reader.ts";
+import type { NameServer } from "../client/exchange.ts";
+import { isPlainName } from "../wire/name.ts";
 import { skyDnsPath } from "./sky-path.ts";
 import { parseSkyRecord } from "./sky-record.ts";
 

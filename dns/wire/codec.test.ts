@@ -9,21 +9,12 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Ip, ipFromBytes } from "../../base/addr/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
-import {
-  type DnsRecord,
-  decodeMessage,
-  emptyMessage,
-  encodeMessage,
-  type KnownType,
-  knownTypes,
-  type Layout,
-  layouts,
-  type Message,
-  nameFromLabels,
-  nameLabels,
-  type Rdata,
-  typeNumbers,
-} from "./index.ts";
+import { decodeMessage } from "./decode.ts";
+import { encodeMessage } from "./encode.ts";
+import { type DnsRecord, emptyMessage, type Message } from "./message.ts";
+import { nameFromLabels, nameLabels } from "./name.ts";
+import { typeNumbers } from "./numbers.ts";
+import { type KnownType, knownTypes, type Layout, layouts, type Rdata } from "./rdata-layout.ts";
 import { Reader } from "./reader.ts";
 import { Writer } from "./writer.ts";
 

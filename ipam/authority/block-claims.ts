@@ -13,23 +13,19 @@ import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { count } from "../../base/text/index.ts";
 import type { Store } from "../../store/index.ts";
+import type { BlockClaim, NodeLease } from "../plan/claims.ts";
+import type { NetworkRecord, PoolRecord } from "../plan/network.ts";
 import {
-  type BlockClaim,
   type Decision,
   decide,
-  encodeRecord,
-  ipamKeys,
-  type NetworkRecord,
-  type NodeLease,
-  networkNotFound,
-  type PoolRecord,
   readRecords,
   readTogether,
   type Snapshot,
   transaction,
-  unusableIn,
-  usableCount,
-} from "../plan/index.ts";
+} from "../plan/plan-reader.ts";
+import { unusableIn, usableCount } from "../plan/pool-layout.ts";
+import { encodeRecord, ipamKeys } from "../plan/records.ts";
+import { networkNotFound } from "../plan/refusals.ts";
 import { offsetOf } from "../recovery/index.ts";
 import { BlockIndex } from "./block-index.ts";
 import { checkNodeLease } from "./node-leases.ts";

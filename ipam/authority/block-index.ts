@@ -9,7 +9,9 @@
  */
 import { createHash } from "node:crypto";
 import { type Cidr, cidrContainsCidr, cidrPrefix, subnetCount } from "../../base/addr/index.ts";
-import { type BlockClaim, blocksFrom, type NetworkRecord, type PoolRecord } from "../plan/index.ts";
+import type { BlockClaim } from "../plan/claims.ts";
+import type { NetworkRecord, PoolRecord } from "../plan/network.ts";
+import { blocksFrom } from "../plan/pool-layout.ts";
 
 /** The holder of a block. Without a node, all of the block's addresses are static ones, so no node could use it. */
 export type BlockHolder = Pick<BlockClaim, "pool"> & Partial<Pick<BlockClaim, "node" | "epoch">>;

@@ -9,14 +9,9 @@
  * are not known yet; the transaction therefore compares the recovery mark.
  */
 import type { Compare, Store } from "../../store/index.ts";
-import {
-  type BlockClaim,
-  ipamKeys,
-  type NodeLease,
-  readStored,
-  type StaticClaim,
-  transaction,
-} from "../plan/index.ts";
+import type { BlockClaim, NodeLease, StaticClaim } from "../plan/claims.ts";
+import { readStored, transaction } from "../plan/plan-reader.ts";
+import { ipamKeys } from "../plan/records.ts";
 
 /** Maximum number of leases per transaction: each needs a comparison and a delete. */
 const nodeLeasesPerTxnMax = 24;

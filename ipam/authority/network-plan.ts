@@ -12,19 +12,10 @@ import { isDeepStrictEqual } from "node:util";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { count } from "../../base/text/index.ts";
 import type { RangeResult, Store, Write } from "../../store/index.ts";
-import {
-  changeNetwork,
-  checkPlan,
-  decide,
-  encodeRecord,
-  ipamKeys,
-  type NetworkChanges,
-  type NetworkRecord,
-  networkNotFound,
-  readRecords,
-  readTogether,
-  transaction,
-} from "../plan/index.ts";
+import { changeNetwork, checkPlan, type NetworkChanges, type NetworkRecord } from "../plan/network.ts";
+import { decide, readRecords, readTogether, transaction } from "../plan/plan-reader.ts";
+import { encodeRecord, ipamKeys } from "../plan/records.ts";
+import { networkNotFound } from "../plan/refusals.ts";
 
 /** Networks. */
 export const networksMax = 1024;

@@ -12,15 +12,9 @@
  */
 import { FabricError } from "../../base/errors/index.ts";
 import type { Store } from "../../store/index.ts";
-import {
-  decide,
-  decodeRecord,
-  encodeRecord,
-  ipamKeys,
-  type NodeLease,
-  readTogether,
-  transaction,
-} from "../plan/index.ts";
+import type { NodeLease } from "../plan/claims.ts";
+import { decide, readTogether, transaction } from "../plan/plan-reader.ts";
+import { decodeRecord, encodeRecord, ipamKeys } from "../plan/records.ts";
 import { assertGivenUp, offsetOf } from "../recovery/index.ts";
 import { endEmptyNodeLeases } from "./empty-node-leases.ts";
 

@@ -6,14 +6,10 @@
  */
 import type { Ip } from "../../base/addr/index.ts";
 import type { Change, Store } from "../../store/index.ts";
-import {
-  blockOfIp,
-  encodeRecord,
-  ipamKeys,
-  type NetworkRecord,
-  poolOf,
-  readTogether,
-} from "../plan/index.ts";
+import { type NetworkRecord, poolOf } from "../plan/network.ts";
+import { readTogether } from "../plan/plan-reader.ts";
+import { blockOfIp } from "../plan/pool-layout.ts";
+import { encodeRecord, ipamKeys } from "../plan/records.ts";
 
 /** The pins in one block: address → `containerId` of its owner. */
 export type BlockPins = Readonly<Record<string, string>>;

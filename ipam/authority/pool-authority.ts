@@ -10,16 +10,10 @@ import { isFabricError } from "../../base/errors/index.ts";
 import type { Store } from "../../store/index.ts";
 import type { BlockSource, EmptyBlocksRequest } from "../block-source.ts";
 import { reclaimAfterDefaultMs } from "../fence.ts";
-import {
-  type BlockClaim,
-  ipamKeys,
-  type NetworkChanges,
-  type NetworkRecord,
-  type NetworkSpec,
-  type NodeLease,
-  readStored,
-  type StaticClaim,
-} from "../plan/index.ts";
+import type { BlockClaim, NodeLease, StaticClaim } from "../plan/claims.ts";
+import type { NetworkChanges, NetworkRecord, NetworkSpec } from "../plan/network.ts";
+import { readStored } from "../plan/plan-reader.ts";
+import { ipamKeys } from "../plan/records.ts";
 import { isGathering, loadRecovery } from "../recovery/index.ts";
 import { BlockClaims, type ClaimBlockRequest } from "./block-claims.ts";
 import { NetworkCreations } from "./network-creations.ts";

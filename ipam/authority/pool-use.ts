@@ -5,16 +5,12 @@
 
 import { addressCount, type Cidr, type Ip, subnetCount } from "../../base/addr/index.ts";
 import type { Store } from "../../store/index.ts";
-import {
-  type BlockClaim,
-  ipamKeys,
-  type NetworkRecord,
-  networkNotFound,
-  readStored,
-  readTogether,
-  type StaticClaim,
-  usableCount,
-} from "../plan/index.ts";
+import type { BlockClaim, StaticClaim } from "../plan/claims.ts";
+import type { NetworkRecord } from "../plan/network.ts";
+import { readStored, readTogether } from "../plan/plan-reader.ts";
+import { usableCount } from "../plan/pool-layout.ts";
+import { ipamKeys } from "../plan/records.ts";
+import { networkNotFound } from "../plan/refusals.ts";
 
 /** Counts are decimal strings, because those of an IPv6 pool can exceed a double. */
 export interface PoolUse {

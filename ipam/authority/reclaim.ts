@@ -13,15 +13,9 @@
 
 import type { Clock } from "../../base/clock/index.ts";
 import type { Store, Txn } from "../../store/index.ts";
-import {
-  type BlockClaim,
-  ipamKeys,
-  type NodeLease,
-  readStored,
-  type StaticClaim,
-  type Stored,
-  transaction,
-} from "../plan/index.ts";
+import type { BlockClaim, NodeLease, StaticClaim } from "../plan/claims.ts";
+import { readStored, type Stored, transaction } from "../plan/plan-reader.ts";
+import { ipamKeys } from "../plan/records.ts";
 import { releaseStatic } from "./static-claims.ts";
 
 /** Maximum number of claims deleted per transaction: each needs a comparison and a delete. */

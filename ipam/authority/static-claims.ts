@@ -12,22 +12,17 @@ import type { Ip } from "../../base/addr/index.ts";
 import type { Operation, Store } from "../../store/index.ts";
 import {
   type BlockClaim,
-  blockOfIp,
-  decide,
-  encodeRecord,
-  inUse,
-  ipamKeys,
   isSameOwner,
-  isUsable,
   type LeaseOwner,
   type NodeLease,
-  poolOf,
-  readTogether,
-  reservedAddress,
   type StaticClaim,
   showOwner,
-  transaction,
-} from "../plan/index.ts";
+} from "../plan/claims.ts";
+import { poolOf } from "../plan/network.ts";
+import { decide, readTogether, transaction } from "../plan/plan-reader.ts";
+import { blockOfIp, isUsable } from "../plan/pool-layout.ts";
+import { encodeRecord, ipamKeys } from "../plan/records.ts";
+import { inUse, reservedAddress } from "../plan/refusals.ts";
 import { offsetOf } from "../recovery/index.ts";
 import { type BlockHold, isSameClaim, liveNetwork } from "./block-claims.ts";
 import { checkNodeLease } from "./node-leases.ts";

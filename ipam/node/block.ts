@@ -16,7 +16,7 @@ import {
   type Ip,
   ipToBigInt,
 } from "../../base/addr/index.ts";
-import type { BlockClaim } from "../plan/index.ts";
+import type { BlockClaim } from "../plan/claims.ts";
 
 /**
  * State of an address. `reserved`: excluded by the claim, or claimed individually through the store; `quarantined`:

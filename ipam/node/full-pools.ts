@@ -4,7 +4,8 @@
  * quarantine each end it. It is kept in memory only: after a restart, the next failed allocation records it again.
  */
 import type { Cidr, Family } from "../../base/addr/index.ts";
-import { familiesOf, type NetworkRecord, type PoolStatus, poolsOfFamily } from "../plan/index.ts";
+import type { PoolStatus } from "../plan/claims.ts";
+import { familiesOf, type NetworkRecord, poolsOfFamily } from "../plan/network.ts";
 
 export interface Shortage {
   readonly network: string;

@@ -7,8 +7,9 @@
 import type { Cidr, Ip } from "../../base/addr/index.ts";
 import type { Operation, Store } from "../../store/index.ts";
 import type { BootInstant } from "../boot-clock.ts";
-import type { AddressLease, BlockClaim, LeaseOwner, StaticClaim } from "../plan/index.ts";
-import { encodeRecord, readStored, transaction } from "../plan/index.ts";
+import type { AddressLease, BlockClaim, LeaseOwner, StaticClaim } from "../plan/claims.ts";
+import { readStored, transaction } from "../plan/plan-reader.ts";
+import { encodeRecord } from "../plan/records.ts";
 
 export type JournalRecord =
   | {

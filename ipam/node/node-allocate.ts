@@ -16,18 +16,13 @@ import { fencedError, fenceStatus } from "../fence.ts";
 import {
   type AddressLease,
   type AllocateRequest,
-  familiesOf,
-  inUse,
   isSameOwner,
-  isUsable,
   type LeaseOwner,
-  type NetworkRecord,
-  networkNotFound,
-  poolOf,
-  poolsOfFamily,
-  reservedAddress,
   showOwner,
-} from "../plan/index.ts";
+} from "../plan/claims.ts";
+import { familiesOf, type NetworkRecord, poolOf, poolsOfFamily } from "../plan/network.ts";
+import { isUsable } from "../plan/pool-layout.ts";
+import { inUse, networkNotFound, reservedAddress } from "../plan/refusals.ts";
 import { type Block, cellOf, nextFree } from "./block.ts";
 import type { NodeEffect } from "./node-messages.ts";
 import { blockHolding, type NodeState, type StateDraft, type StepContext } from "./node-state.ts";

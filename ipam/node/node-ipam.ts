@@ -26,15 +26,14 @@ import {
   type AddressLease,
   type AllocateRequest,
   type BlockClaim,
-  familiesOf,
   isSameOwner,
   type LeaseOwner,
-  networkNotFound,
   type PoolStatus,
-  poolsOfFamily,
   type StaticClaim,
   showOwner,
-} from "../plan/index.ts";
+} from "../plan/claims.ts";
+import { familiesOf, poolsOfFamily } from "../plan/network.ts";
+import { networkNotFound } from "../plan/refusals.ts";
 import { CommitQueue } from "./commit-queue.ts";
 import type { Shortage } from "./full-pools.ts";
 import type { LeaseJournal } from "./lease-journal.ts";

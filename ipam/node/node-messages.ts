@@ -1,14 +1,8 @@
 /** The inputs of the node's allocator (node-step.ts), and the effects that it asks its caller to perform. */
 import type { Cidr, Ip } from "../../base/addr/index.ts";
 import type { FabricError } from "../../base/errors/index.ts";
-import type {
-  AddressLease,
-  AllocateRequest,
-  BlockClaim,
-  LeaseOwner,
-  NetworkRecord,
-  StaticClaim,
-} from "../plan/index.ts";
+import type { AddressLease, AllocateRequest, BlockClaim, LeaseOwner, StaticClaim } from "../plan/claims.ts";
+import type { NetworkRecord } from "../plan/network.ts";
 
 export type NodeInput =
   | {

@@ -8,7 +8,7 @@
 import type { Cidr, Ip } from "../../base/addr/index.ts";
 import { type BootInstant, elapsedSince } from "../boot-clock.ts";
 import type { KnownNodeLease } from "../fence.ts";
-import type { AddressLease, LeaseOwner, StaticClaim } from "../plan/index.ts";
+import type { AddressLease, LeaseOwner, StaticClaim } from "../plan/claims.ts";
 import { type Block, type Cell, holdsIp, makeBlock, withCell } from "./block.ts";
 import type { JournalChange, JournalRecord } from "./lease-journal.ts";
 

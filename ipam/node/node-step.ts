@@ -6,7 +6,7 @@
 
 import { FabricError } from "../../base/errors/index.ts";
 import type { BootInstant } from "../boot-clock.ts";
-import { type AddressLease, type BlockClaim, isSameOwner, type LeaseOwner } from "../plan/index.ts";
+import { type AddressLease, type BlockClaim, isSameOwner, type LeaseOwner } from "../plan/claims.ts";
 import { isEmptyBlock } from "./block.ts";
 import type { JournalChange } from "./lease-journal.ts";
 import { allocate } from "./node-allocate.ts";

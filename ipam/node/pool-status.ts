@@ -1,6 +1,7 @@
 /** Use of a node's share of each pool. */
 import { type Cidr, cidrContains } from "../../base/addr/index.ts";
-import type { NetworkRecord, PoolStatus } from "../plan/index.ts";
+import type { PoolStatus } from "../plan/claims.ts";
+import type { NetworkRecord } from "../plan/network.ts";
 import { blockCidrs, countCells } from "./block.ts";
 import type { NodeState } from "./node-state.ts";
 

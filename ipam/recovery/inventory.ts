@@ -5,7 +5,8 @@
  */
 
 import { FabricError } from "../../base/errors/index.ts";
-import type { BlockClaim, NetworkRecord, NodeLease, StaticClaim } from "../plan/index.ts";
+import type { BlockClaim, NodeLease, StaticClaim } from "../plan/claims.ts";
+import type { NetworkRecord } from "../plan/network.ts";
 
 /** Other nodes that a node names in its report during a recovery. */
 export const peersMax = 64;

@@ -22,7 +22,8 @@ import {
   type Ip,
 } from "../../base/addr/index.ts";
 import { someOf } from "../../base/text/index.ts";
-import type { BlockClaim, NetworkRecord, NodeLease, StaticClaim } from "../plan/index.ts";
+import type { BlockClaim, NodeLease, StaticClaim } from "../plan/claims.ts";
+import type { NetworkRecord } from "../plan/network.ts";
 import type { NodeInventory } from "./inventory.ts";
 
 export interface Plan {

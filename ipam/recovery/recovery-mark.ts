@@ -5,7 +5,8 @@
  */
 import { FabricError } from "../../base/errors/index.ts";
 import type { Store } from "../../store/index.ts";
-import { encodeRecord, ipamKeys, readTogether, type Snapshot } from "../plan/index.ts";
+import { readTogether, type Snapshot } from "../plan/plan-reader.ts";
+import { encodeRecord, ipamKeys } from "../plan/records.ts";
 
 export type RecoveryMark =
   | { readonly phase: "gathering"; readonly sinceMs: number; readonly offset: number }

@@ -13,17 +13,10 @@ import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { count } from "../../base/text/index.ts";
 import { readAll, type Store, type StoreItem, type Write } from "../../store/index.ts";
-import {
-  type BlockClaim,
-  encodeRecord,
-  ipamKeys,
-  type NetworkRecord,
-  type NodeLease,
-  readRecords,
-  readTogether,
-  type StaticClaim,
-  transaction,
-} from "../plan/index.ts";
+import type { BlockClaim, NodeLease, StaticClaim } from "../plan/claims.ts";
+import type { NetworkRecord } from "../plan/network.ts";
+import { readRecords, readTogether, transaction } from "../plan/plan-reader.ts";
+import { encodeRecord, ipamKeys } from "../plan/records.ts";
 import { type NodeInventory, readInventory } from "./inventory.ts";
 import { type Plan, type Rebuilt, rebuild } from "./rebuild.ts";
 import type { GivenUp, RecoveryMark } from "./recovery-mark.ts";

@@ -3,7 +3,7 @@
  * them while a descriptor is open or a program is attached.
  */
 import { bpf, fixedBytes } from "../libc/bpf.ts";
-import { closeDescriptor } from "../libc/index.ts";
+import { closeDescriptor } from "../libc/libc.ts";
 import { refusal } from "../refusal.ts";
 import { commands, run } from "./commands.ts";
 import { type MapDefinition, type ProgramDefinition, readObjectFile, textAt } from "./elf.ts";

@@ -4,7 +4,7 @@
  * others are never changed. All functions work in the namespace of the calling thread.
  */
 import { addressOf, fixedBytes } from "../libc/bpf.ts";
-import { closeDescriptor } from "../libc/index.ts";
+import { closeDescriptor } from "../libc/libc.ts";
 import { refusedErrno } from "../refusal.ts";
 import { run } from "./commands.ts";
 import { type MapDefinition, textAt } from "./elf.ts";

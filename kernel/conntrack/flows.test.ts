@@ -6,7 +6,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest"
 import { familyOf, type Ip, parseIp } from "../../base/addr/index.ts";
 import { requireSandbox } from "../../test/world.ts";
 import { type Flow, type FlowFilter, type Kernel, openKernel } from "../index.ts";
-import { filteredFlowsMin } from "./index.ts";
+import { filteredFlowsMin } from "./flows.ts";
 
 const run = (script: string) => execFileSync("sh", ["-ec", script], { encoding: "utf8" });
 const families = [

@@ -1,4 +1,4 @@
-/** bpf(2), for which the C library has no function. index.ts does not export it, so that it is loaded on demand. */
+/** bpf(2), for which the C library has no function. It is loaded on demand. */
 import { address, errno, load } from "koffi";
 
 const syscall = load(null).func("long syscall(long number, long command, void *attributes, long size)") as (

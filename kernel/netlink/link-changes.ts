@@ -6,7 +6,7 @@
  */
 
 import { describeOperation } from "../describe-operation.ts";
-import { withNetns } from "../libc/index.ts";
+import { withNetns } from "../libc/netns.ts";
 import type { Link } from "../objects.ts";
 import type { KernelOperation, LinkRef, VethEnd } from "../operation.ts";
 import { refusal, refusedErrno } from "../refusal.ts";

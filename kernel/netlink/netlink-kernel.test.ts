@@ -8,7 +8,7 @@ import { cidrNth, hostCidr, type Ip, parseCidr, parseIp } from "../../base/addr/
 import { systemClock } from "../../base/clock/index.ts";
 import { requireSandbox } from "../../test/world.ts";
 import { applyAll, type Kernel, type KernelOperation } from "../index.ts";
-import { openNetns, withinNetns } from "../libc/index.ts";
+import { openNetns, withinNetns } from "../libc/netns.ts";
 import { messageType } from "./constants.ts";
 import { freeGroup } from "./link-group.ts";
 import { MessageWriter } from "./message-writer.ts";

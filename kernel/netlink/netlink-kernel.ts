@@ -8,7 +8,8 @@ import { cidrFamily, type Family, type Ip } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import type { FabricError } from "../../base/errors/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
-import { deleteFlows, type Flow, type FlowFilter, netfilterProtocol } from "../conntrack/index.ts";
+import type { Flow, FlowFilter } from "../conntrack/flow.ts";
+import { deleteFlows, netfilterProtocol } from "../conntrack/flows.ts";
 import { EventFeed } from "../event-feed.ts";
 import type {
   Kernel,
@@ -22,22 +23,18 @@ import type {
   RouteQuery,
   TimedElement,
 } from "../kernel.ts";
-import { type NetnsHandle, openNetns, withinNetns } from "../libc/index.ts";
-import {
-  applyRuleset,
-  changesByTable,
-  isNftCrash,
-  listTable,
-  type NftCommands,
-  type NftOptions,
-  NftSession,
-  RecentRuns,
-} from "../nft/index.ts";
+import { type NetnsHandle, openNetns, withinNetns } from "../libc/netns.ts";
+import { applyRuleset, isNftCrash, listTable, type NftOptions } from "../nft/nft.ts";
+import { NftSession } from "../nft/nft-session.ts";
+import { RecentRuns } from "../nft/recent-runs.ts";
+import { changesByTable, type NftCommands } from "../nft/table-changes.ts";
 import type { Address, FdbEntry, Link, Neighbour, NetnsPath, Route, Rule } from "../objects.ts";
 import type { KernelOperation } from "../operation.ts";
-import { openLanPort, openPacketPort, openSynSocket } from "../packets/index.ts";
+import { openLanPort } from "../packets/lan-port.ts";
+import { openPacketPort } from "../packets/packet-port.ts";
+import { openSynSocket } from "../packets/syn-socket.ts";
 import { refusal, refusedErrno } from "../refusal.ts";
-import { NetlinkTraffic } from "../traffic/index.ts";
+import { NetlinkTraffic } from "../traffic/netlink-traffic.ts";
 import { isFloating, readAddress, writeAddressQuery } from "./address-codec.ts";
 import { applyOperations } from "./apply.ts";
 import { messageType } from "./constants.ts";

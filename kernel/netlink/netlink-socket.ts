@@ -9,7 +9,7 @@
 
 import { FabricError } from "../../base/errors/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
-import { bindSocket, closeDescriptor, openSocket, receive, send, setSocketOption } from "../libc/index.ts";
+import { bindSocket, closeDescriptor, openSocket, receive, send, setSocketOption } from "../libc/libc.ts";
 import { refusal } from "../refusal.ts";
 import { addressFamily, flag, messageType } from "./constants.ts";
 import { type NetlinkMessage, readMessages, readVerdict, type Verdict } from "./message-reader.ts";

@@ -14,7 +14,7 @@
  */
 import type { EventFeed } from "../event-feed.ts";
 import type { KernelTopic, NftTopic } from "../kernel.ts";
-import type { RecentRuns } from "../nft/index.ts";
+import type { RecentRuns } from "../nft/recent-runs.ts";
 import { nftables } from "./constants.ts";
 import { type NetlinkMessage, readAttributes, readText } from "./message-reader.ts";
 import { nftFamilies, nftHeaderLength } from "./nft-queries.ts";

@@ -10,7 +10,7 @@
 import { Socket } from "node:net";
 import { systemClock } from "../../base/clock/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
-import { closeDescriptor, openSocket, replaceDescriptor } from "../libc/index.ts";
+import { closeDescriptor, openSocket, replaceDescriptor } from "../libc/libc.ts";
 import { addressFamily } from "./constants.ts";
 import { type NetlinkMessage, readMessages } from "./message-reader.ts";
 import { channelOf, NetlinkSocket, openNetlinkDescriptor } from "./netlink-socket.ts";

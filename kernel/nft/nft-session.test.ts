@@ -4,7 +4,7 @@ import { systemClock } from "../../base/clock/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { run, waitFor } from "../../test/lab/command.ts";
 import { requireSandbox } from "../../test/world.ts";
-import { withinNetns, withNetns } from "../libc/index.ts";
+import { withinNetns, withNetns } from "../libc/netns.ts";
 import type { NftOptions } from "./nft.ts";
 import { NftSession } from "./nft-session.ts";
 import { RecentRuns } from "./recent-runs.ts";

@@ -9,7 +9,7 @@ import { spawn } from "node:child_process";
 import { closeSync, writeSync } from "node:fs";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
-import { openMemoryFile } from "../libc/index.ts";
+import { openMemoryFile } from "../libc/libc.ts";
 import type { RecentRuns } from "./recent-runs.ts";
 import type { NftCommands } from "./table-changes.ts";
 

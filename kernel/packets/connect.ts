@@ -1,7 +1,8 @@
 /** Opens one TCP connection from any network namespace and closes it again, without sending data. */
 import { Socket } from "node:net";
 import { familyOf } from "../../base/addr/index.ts";
-import { openSocket, withinNetns, withNetns } from "../libc/index.ts";
+import { openSocket } from "../libc/libc.ts";
+import { withinNetns, withNetns } from "../libc/netns.ts";
 import type { ProbeOptions, ProbeResult } from "./echo.ts";
 import { addressFamily } from "./socket-address.ts";
 

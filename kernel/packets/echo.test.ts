@@ -3,7 +3,8 @@ import { createServer } from "node:net";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
 import { requireSandbox } from "../../test/world.ts";
-import { echo, tryConnect } from "./index.ts";
+import { tryConnect } from "./connect.ts";
+import { echo } from "./echo.ts";
 
 requireSandbox();
 

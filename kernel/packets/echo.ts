@@ -7,15 +7,8 @@
  */
 import { randomBytes } from "node:crypto";
 import { type Family, familyOf, type Ip } from "../../base/addr/index.ts";
-import {
-  closeDescriptor,
-  openSocket,
-  receive,
-  sendTo,
-  setSocketOption,
-  withinNetns,
-  withNetns,
-} from "../libc/index.ts";
+import { closeDescriptor, openSocket, receive, sendTo, setSocketOption } from "../libc/libc.ts";
+import { withinNetns, withNetns } from "../libc/netns.ts";
 import type { NetnsPath } from "../objects.ts";
 import { refusal } from "../refusal.ts";
 import { addressFamily, socketAddress } from "./socket-address.ts";

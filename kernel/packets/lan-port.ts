@@ -13,7 +13,7 @@ import {
   receive,
   send,
   setSocketOption,
-} from "../libc/index.ts";
+} from "../libc/libc.ts";
 import { messageType } from "../netlink/constants.ts";
 import { writeLinkHeader } from "../netlink/link-codec.ts";
 import { NetlinkSocket, openChannel } from "../netlink/netlink-socket.ts";

@@ -7,7 +7,7 @@
 import { createSocket, type Socket } from "node:dgram";
 import { type Family, familyOf, type Ip, parseIp } from "../../base/addr/index.ts";
 import type { OutgoingPacket, PacketPort, PacketPortOptions } from "../kernel.ts";
-import { bindSocket, closeDescriptor, openSocket, sendTo, setSocketOption } from "../libc/index.ts";
+import { bindSocket, closeDescriptor, openSocket, sendTo, setSocketOption } from "../libc/libc.ts";
 import { refusal } from "../refusal.ts";
 import { packetBytes } from "./packet.ts";
 import { addressFamily, socketAddress } from "./socket-address.ts";

@@ -15,11 +15,11 @@ import {
   receive,
   sendTo,
   setSocketOption,
-} from "../libc/index.ts";
+} from "../libc/libc.ts";
 import { readAttributes, readMessages } from "../netlink/message-reader.ts";
 import { nftHeaderLength } from "../netlink/nft-queries.ts";
 import { refusal } from "../refusal.ts";
-import { logMessageType, readPacket } from "../traffic/index.ts";
+import { logMessageType, readPacket } from "../traffic/packet-log-codec.ts";
 import { packetBytes, synBytes, withHeaderChecksum } from "./packet.ts";
 import { addressFamily, socketAddress } from "./socket-address.ts";
 import { openLog } from "./syn-socket.ts";

@@ -6,14 +6,14 @@
  * Sources: raw(7), ip(7), ipv6(7), linux/netfilter/nfnetlink_log.h.
  */
 import { type Family, familyOf, type Ip, ipToBytes } from "../../base/addr/index.ts";
-import { netfilterProtocol } from "../conntrack/index.ts";
+import { netfilterProtocol } from "../conntrack/flows.ts";
 import type { ReceivedReset, SynSocket } from "../kernel.ts";
-import { closeDescriptor, openSocket, receive, sendMessage, setSocketOption } from "../libc/index.ts";
+import { closeDescriptor, openSocket, receive, sendMessage, setSocketOption } from "../libc/libc.ts";
 import { readAttributes, readMessages } from "../netlink/message-reader.ts";
 import { channelOf, NetlinkSocket, openNetlinkDescriptor } from "../netlink/netlink-socket.ts";
 import { nftHeaderLength } from "../netlink/nft-queries.ts";
 import { refusal } from "../refusal.ts";
-import { logMessageType, writeLogBinding } from "../traffic/index.ts";
+import { logMessageType, writeLogBinding } from "../traffic/packet-log-codec.ts";
 import { ignorePathMtu } from "./echo.ts";
 import { readReset, synBytes } from "./packet.ts";
 import { addressFamily, socketAddress } from "./socket-address.ts";

@@ -4,7 +4,7 @@
  * conntrack stores no times unless a sysctl makes every connection pay for them. But each packet restarts the entry's
  * timeout, so the remaining time tells when the last one passed.
  */
-import { isPickedUp, readTuple } from "../conntrack/index.ts";
+import { isPickedUp, readTuple } from "../conntrack/flow-codec.ts";
 import { Attributes, readAttributes, readNetworkU32, readU8 } from "../netlink/message-reader.ts";
 import { nftHeaderLength } from "../netlink/nft-queries.ts";
 import { protocolName, type TrackedConnection } from "./traffic.ts";

@@ -4,7 +4,9 @@
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { isFabricError } from "../../base/errors/index.ts";
-import { type FlowProtocol, type FlowTuple, netfilterProtocol, writeFlowLookup } from "../conntrack/index.ts";
+import type { FlowProtocol, FlowTuple } from "../conntrack/flow.ts";
+import { writeFlowLookup } from "../conntrack/flow-codec.ts";
+import { netfilterProtocol } from "../conntrack/flows.ts";
 import type { NetlinkSocket } from "../netlink/netlink-socket.ts";
 import { nftHeaderLength, readSetCounts } from "../netlink/nft-queries.ts";
 import { subscribe } from "../netlink/subscription.ts";

@@ -3,7 +3,7 @@
  * sender chooses those headers, so a short or inconsistent packet is never an error.
  */
 import { ipFromBytes } from "../../base/addr/index.ts";
-import { readTuple } from "../conntrack/index.ts";
+import { readTuple } from "../conntrack/flow-codec.ts";
 import { Attributes, readAttributes, readNetworkU32 } from "../netlink/message-reader.ts";
 import type { MessageWriter } from "../netlink/message-writer.ts";
 import { nftHeaderLength } from "../netlink/nft-queries.ts";

@@ -1,6 +1,6 @@
 /** The contract for reading the traffic of a namespace. Nothing here changes a packet or a flow. */
 import type { Ip } from "../../base/addr/index.ts";
-import type { FlowProtocol, FlowTuple } from "../conntrack/index.ts";
+import type { FlowProtocol, FlowTuple } from "../conntrack/flow.ts";
 
 /** The first packet of a connection, after destination NAT and before source NAT. */
 export interface Connection extends FlowTuple {

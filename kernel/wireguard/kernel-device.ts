@@ -3,7 +3,7 @@
  * when the module is reloaded.
  */
 import { FabricError } from "../../base/errors/index.ts";
-import { withinNetns, withNetns } from "../libc/index.ts";
+import { withinNetns, withNetns } from "../libc/netns.ts";
 import { flag, ifla, messageType } from "../netlink/constants.ts";
 import { writeLinkHeader } from "../netlink/link-codec.ts";
 import { badMessage, readAttributes } from "../netlink/message-reader.ts";

@@ -13,8 +13,9 @@ import {
   type Ip,
 } from "../../base/addr/index.ts";
 import type { RemoteNode } from "../desired.ts";
-import { type TableEntry, vxlanDevice } from "../entry/index.ts";
-import { type DirectCandidate, pathKey } from "../path/index.ts";
+import { vxlanDevice } from "../entry/ownership.ts";
+import type { TableEntry } from "../entry/table-entry.ts";
+import { type DirectCandidate, pathKey } from "../path/path-prober.ts";
 import { firstOf } from "../underlay.ts";
 import { type Backend, type BackendContext, type CarryResult, unable } from "./backend.ts";
 import { direct } from "./direct.ts";

@@ -4,11 +4,12 @@
  */
 import { createHash } from "node:crypto";
 import { type Cidr, type Ip, privateMac } from "../../base/addr/index.ts";
-import { type LinkSpec, type RoutePath, spreadMetric } from "../../kernel/index.ts";
+import { type LinkSpec, mainTable, type RoutePath, spreadMetric } from "../../kernel/index.ts";
 import type { FabricNetwork, FabricSelf, RemoteNode } from "../desired.ts";
-import type { BridgeLink, Segment } from "../endpoint/index.ts";
-import { deviceAlias, mainTable, routeProtocol, type TableEntry } from "../entry/index.ts";
-import type { DirectCandidate } from "../path/index.ts";
+import type { BridgeLink, Segment } from "../endpoint/spec.ts";
+import { deviceAlias, routeProtocol } from "../entry/ownership.ts";
+import type { TableEntry } from "../entry/table-entry.ts";
+import type { DirectCandidate } from "../path/path-prober.ts";
 import { fabricMtu } from "../underlay.ts";
 
 export interface Backend {

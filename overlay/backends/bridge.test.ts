@@ -8,10 +8,10 @@ import {
   webNetwork,
 } from "../../test/fixtures/overlay-nodes.ts";
 import type { FabricNetwork, NodeDesired, RemoteNode } from "../desired.ts";
-import type { EndpointSpec } from "../endpoint/index.ts";
-import { hostInterfaceName } from "../entry/index.ts";
-import type { HostState } from "../host/index.ts";
-import { Reconciler } from "../reconcile/index.ts";
+import type { EndpointSpec } from "../endpoint/spec.ts";
+import { hostInterfaceName } from "../entry/ownership.ts";
+import type { HostState } from "../host/host-state.ts";
+import { Reconciler } from "../reconcile/reconciler.ts";
 import { segmentOf } from "./index.ts";
 
 const netns = "/run/netns/c1";

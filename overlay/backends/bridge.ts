@@ -25,16 +25,10 @@ import {
   type Vni,
   vniMax,
 } from "../../base/addr/index.ts";
+import { mainTable, scopeHost } from "../../kernel/index.ts";
 import type { FabricNetwork, RemoteNode } from "../desired.ts";
-import {
-  containerMac,
-  gateway4,
-  hostPrefix,
-  mainTable,
-  routeProtocol,
-  scopeHost,
-  type TableEntry,
-} from "../entry/index.ts";
+import { containerMac, gateway4, hostPrefix, routeProtocol } from "../entry/ownership.ts";
+import type { TableEntry } from "../entry/table-entry.ts";
 import { firstOf, outerFamily } from "../underlay.ts";
 import {
   type Backend,

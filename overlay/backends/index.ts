@@ -5,7 +5,7 @@
  */
 import { type Cidr, cidrContains } from "../../base/addr/index.ts";
 import type { FabricNetwork, FabricSelf } from "../desired.ts";
-import type { Segment } from "../endpoint/index.ts";
+import type { Segment } from "../endpoint/spec.ts";
 import { auto } from "./auto.ts";
 import { type Backend, segmentOn } from "./backend.ts";
 import { bgp } from "./bgp.ts";

@@ -18,15 +18,10 @@ import {
   type Ip,
   linkLocalFromMac,
 } from "../../base/addr/index.ts";
+import { scopeLink, scopeUniverse } from "../../kernel/index.ts";
 import type { FabricSelf, RemoteNode } from "../desired.ts";
-import {
-  deviceAlias,
-  gateway4,
-  scopeLink,
-  scopeUniverse,
-  type TableEntry,
-  vxlanDevice,
-} from "../entry/index.ts";
+import { deviceAlias, gateway4, vxlanDevice } from "../entry/ownership.ts";
+import type { TableEntry } from "../entry/table-entry.ts";
 import { fabricMtu, firstOf, outerFamily } from "../underlay.ts";
 import {
   type Backend,

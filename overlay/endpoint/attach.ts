@@ -13,7 +13,8 @@
 import { type Family, familyOf } from "../../base/addr/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../base/errors/index.ts";
 import { type Kernel, type KernelOperation, type Link, refusedErrno } from "../../kernel/index.ts";
-import { endpointAlias, entryOperation, gatewayOf, isDevice, isHostEnd } from "../entry/index.ts";
+import { endpointAlias, gatewayOf, isDevice, isHostEnd } from "../entry/ownership.ts";
+import { entryOperation } from "../entry/table-entry.ts";
 import { containerEntries, hasIpv6, hostEntries } from "./entries.ts";
 import { decideRouting } from "./routing.ts";
 import {

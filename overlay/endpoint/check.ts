@@ -4,9 +4,10 @@
  * is not drift: see CHECK in SPEC.md of CNI 1.1.0.
  */
 import { FabricError } from "../../base/errors/index.ts";
-import type { Kernel, Link, RouteQuery } from "../../kernel/index.ts";
-import { entryText, isHostEnd, mainTable, type TableEntry } from "../entry/index.ts";
-import { kernelEntries } from "../observed/index.ts";
+import { type Kernel, type Link, mainTable, type RouteQuery } from "../../kernel/index.ts";
+import { isHostEnd } from "../entry/ownership.ts";
+import { entryText, type TableEntry } from "../entry/table-entry.ts";
+import { kernelEntries } from "../observed/kernel-entries.ts";
 import { containerEntries, hostEntries } from "./entries.ts";
 import type { EndpointSpec } from "./spec.ts";
 

@@ -13,8 +13,8 @@
  */
 import { hostCidr } from "../../base/addr/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
-import { applyAll, type Kernel, type KernelOperation } from "../../kernel/index.ts";
-import { isHostEnd, mainTable, peerInterfaceName, routeProtocol } from "../entry/index.ts";
+import { applyAll, type Kernel, type KernelOperation, mainTable } from "../../kernel/index.ts";
+import { isHostEnd, peerInterfaceName, routeProtocol } from "../entry/ownership.ts";
 import type { DetachTarget } from "./spec.ts";
 
 /**

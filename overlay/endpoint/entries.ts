@@ -19,15 +19,9 @@ import {
   type Ip,
   type Mac,
 } from "../../base/addr/index.ts";
-import {
-  gateway6,
-  gatewayOf,
-  mainTable,
-  routeProtocol,
-  scopeHost,
-  scopeLink,
-  type TableEntry,
-} from "../entry/index.ts";
+import { mainTable, scopeHost, scopeLink } from "../../kernel/index.ts";
+import { gateway6, gatewayOf, routeProtocol } from "../entry/ownership.ts";
+import type { TableEntry } from "../entry/table-entry.ts";
 import { soleRouting } from "./routing.ts";
 import type { EndpointSpec } from "./spec.ts";
 

@@ -3,7 +3,7 @@ import { parseCidr, parseIp, parseMac } from "../../base/addr/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
 import { detachEndpoint } from "../../test/fixtures/detach-endpoint.ts";
-import { hostInterfaceName } from "../entry/index.ts";
+import { hostInterfaceName } from "../entry/ownership.ts";
 import { attachEndpoint } from "./attach.ts";
 import { checkEndpoint } from "./check.ts";
 

@@ -20,8 +20,17 @@ import {
   type Ip,
   parseCidr,
 } from "../../base/addr/index.ts";
-import type { Address, Kernel, Link, Route, Rule } from "../../kernel/index.ts";
-import { gatewayOf, mainTable, metricOf, type RouteEntry, scopeUniverse } from "../entry/index.ts";
+import {
+  type Address,
+  type Kernel,
+  type Link,
+  mainTable,
+  type Route,
+  type Rule,
+  scopeUniverse,
+} from "../../kernel/index.ts";
+import { gatewayOf } from "../entry/ownership.ts";
+import { metricOf, type RouteEntry } from "../entry/table-entry.ts";
 
 /** Whether an interface gets the container's default route; `first`: only if there is none yet. */
 export type DefaultRoute = "first" | "always" | "never";

@@ -10,7 +10,7 @@
  */
 import { familyOf, type Ip } from "../../base/addr/index.ts";
 import { type Link, type LinkHook, type Qdisc, scopeUniverse } from "../../kernel/index.ts";
-import { isDevice, isHostEnd, isOurs, vxlanDevice } from "../entry/index.ts";
+import { isDevice, isHostEnd, isOurs, vxlanDevice } from "../entry/ownership.ts";
 import type { Tables } from "../underlay.ts";
 
 export const linkHooks: readonly LinkHook[] = ["ingress", "egress"];

@@ -1,9 +1,9 @@
 /** Removes the fast path of any earlier process: programs, table and settings. Connections continue on the normal path. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { cidrFirst } from "../../base/addr/index.ts";
-import { type Kernel, refusedErrno } from "../../kernel/index.ts";
-import { isHostEnd, mainTable, routeProtocol } from "../entry/index.ts";
-import { deleteTable } from "../nft/index.ts";
+import { type Kernel, mainTable, refusedErrno } from "../../kernel/index.ts";
+import { isHostEnd, routeProtocol } from "../entry/ownership.ts";
+import { deleteTable } from "../nft/ruleset.ts";
 import { applyChanges, changesTo, type Settings } from "./conntrack-settings.ts";
 import { linkHooks } from "./placement.ts";
 import { fastPathTable } from "./table.ts";

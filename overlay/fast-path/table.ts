@@ -6,7 +6,7 @@
  * A second chain drops the segments that bpf/resets.h shows to conntrack alone.
  */
 import { segmentLinks } from "../backends/index.ts";
-import { hostPrefix, nftFamily } from "../entry/index.ts";
+import { hostPrefix, nftFamily } from "../entry/ownership.ts";
 import { wireguardPrefix } from "../wireguard/link.ts";
 
 export const fastPathTable = { family: nftFamily, name: "heddle_fast_path" } as const;

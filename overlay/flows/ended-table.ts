@@ -7,7 +7,7 @@
  */
 import { familyOf } from "../../base/addr/index.ts";
 import type { Flow } from "../../kernel/index.ts";
-import { recordChain, refusalChainsText, refusalMark } from "../nft/index.ts";
+import { recordChain, refusalChainsText, refusalMark } from "../nft/refusals.ts";
 import { baseChain, families, type Script, endedTable as table } from "../policy/script.ts";
 
 /** Before the chain `forward` of `inet heddle`, which would drop an invalid segment without a reset. */

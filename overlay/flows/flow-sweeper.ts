@@ -21,7 +21,8 @@ import type { Clock, Timer } from "../../base/clock/index.ts";
 import type { FlowFilter, Kernel } from "../../kernel/index.ts";
 import type { NodeDesired, PublishedPort } from "../desired.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
-import type { BalancerChange, ServiceAddress } from "../service-addresses/index.ts";
+import type { BalancerChange } from "../service-addresses/balancer.ts";
+import type { ServiceAddress } from "../service-addresses/service-address.ts";
 import { type Ended, isStale, nothingEnded, type RemoteRelease, type Translations } from "./stale-flow.ts";
 
 export const flowLimits = {

@@ -10,7 +10,7 @@ import type { Ip } from "../../base/addr/index.ts";
 import type { Clock, Timer } from "../../base/clock/index.ts";
 import type { Flow, Kernel } from "../../kernel/index.ts";
 import type { FabricNetwork } from "../desired.ts";
-import { startRecording } from "../nft/index.ts";
+import { startRecording } from "../nft/refusals.ts";
 import { endedTable, removeTable } from "../policy/script.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
 import { endedElements, endedScript } from "./ended-table.ts";

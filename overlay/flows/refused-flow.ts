@@ -8,8 +8,8 @@
 import { type Cidr, cidrContains, type Ip } from "../../base/addr/index.ts";
 import type { Flow } from "../../kernel/index.ts";
 import type { FabricNetwork } from "../desired.ts";
-import { isGateway } from "../entry/index.ts";
-import { probePorts } from "../path/index.ts";
+import { isGateway } from "../entry/ownership.ts";
+import { probePorts } from "../path/path-prober.ts";
 import { isWithin } from "./stale-flow.ts";
 
 /** The first packet of a flow, as the rules on `forward` and `input` see it. */

@@ -12,7 +12,7 @@
 import { type Cidr, cidrContains, familyOf, type Ip, isLoopback } from "../../base/addr/index.ts";
 import type { Flow } from "../../kernel/index.ts";
 import type { PublishedPort } from "../desired.ts";
-import type { ServiceAddress } from "../service-addresses/index.ts";
+import type { ServiceAddress } from "../service-addresses/service-address.ts";
 
 /** The translations that the kernel's rules apply to a new flow. */
 export interface Translations {

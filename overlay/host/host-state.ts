@@ -3,17 +3,10 @@
  * it describes, so a crash in between restores a value that is already in place.
  */
 import { hostCidr } from "../../base/addr/index.ts";
-import type { KernelOperation } from "../../kernel/index.ts";
-import {
-  entryOperation,
-  gateway4,
-  isDevice,
-  isHostEnd,
-  localTable,
-  routeProtocol,
-  type TableEntry,
-} from "../entry/index.ts";
-import type { NodeObserved } from "../observed/index.ts";
+import { type KernelOperation, localTable } from "../../kernel/index.ts";
+import { gateway4, isDevice, isHostEnd, routeProtocol } from "../entry/ownership.ts";
+import { entryOperation, type TableEntry } from "../entry/table-entry.ts";
+import type { NodeObserved } from "../observed/observed.ts";
 import { isOfForwarding, valuesBefore } from "./sysctls.ts";
 
 export interface HostState {

@@ -26,8 +26,8 @@ import {
   putSetting,
   strict,
 } from "../endpoint/settings.ts";
-import { isDevice, isOurs } from "../entry/index.ts";
-import type { NodeObserved } from "../observed/index.ts";
+import { isDevice, isOurs } from "../entry/ownership.ts";
+import type { NodeObserved } from "../observed/observed.ts";
 import { underlayLinks } from "../underlay.ts";
 
 type Path = readonly string[];

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { type Ip, parseCidr, parseIp } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { Sighting, SynSegment } from "../../kernel/index.ts";
-import { containerProbeMarks } from "../path/index.ts";
+import { containerProbeMarks } from "../path/probe-marks.ts";
 import { ContainerProbes } from "./container-probes.ts";
 import { monitorLimits } from "./limits.ts";
 import type { MonitoredPath } from "./monitored-paths.ts";

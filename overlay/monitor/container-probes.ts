@@ -15,14 +15,9 @@
  */
 import { type Cidr, cidrContains, familyOf, type Ip } from "../../base/addr/index.ts";
 import { type ProbeLink, refusedErrno, type SynSegment, type SynSocket } from "../../kernel/index.ts";
-import { gateway4 } from "../entry/index.ts";
-import {
-  containerProbeMarks,
-  type ProbePlaceName,
-  probeMarks,
-  probePorts,
-  specialAcks,
-} from "../path/index.ts";
+import { gateway4 } from "../entry/ownership.ts";
+import { probePorts } from "../path/path-prober.ts";
+import { containerProbeMarks, type ProbePlaceName, probeMarks, specialAcks } from "../path/probe-marks.ts";
 import { monitorLimits } from "./limits.ts";
 import type { MonitoredPath } from "./monitored-paths.ts";
 import { smallProbeBytes } from "./path-check.ts";

@@ -11,8 +11,9 @@ import {
 } from "../../kernel/index.ts";
 import type { NodeDesired } from "../desired.ts";
 import { loose, putSetting } from "../endpoint/settings.ts";
-import { entryOperation, gateway4 } from "../entry/index.ts";
-import { containerProbeMarks } from "../path/index.ts";
+import { gateway4 } from "../entry/ownership.ts";
+import { entryOperation } from "../entry/table-entry.ts";
+import { containerProbeMarks } from "../path/probe-marks.ts";
 import { ContainerProbes, type LostProbe, type ProbedContainer } from "./container-probes.ts";
 import { type DivertingRule, divertingRule } from "./diverting-rule.ts";
 import { monitorLimits } from "./limits.ts";

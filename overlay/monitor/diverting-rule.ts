@@ -1,7 +1,7 @@
 /** Finds the routing rule by which another program, typically a VPN, takes a packet away from the main table. */
 import { type Cidr, cidrContains, cidrPrefix, familyOf } from "../../base/addr/index.ts";
 import { type Kernel, localTable, mainTable } from "../../kernel/index.ts";
-import { routeProtocol } from "../entry/index.ts";
+import { routeProtocol } from "../entry/ownership.ts";
 import type { LostProbe } from "./container-probes.ts";
 
 export interface DivertingRule {

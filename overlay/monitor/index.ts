@@ -7,7 +7,6 @@ export type { ContainerFindings, ContainerWatch } from "./container-watch.ts";
 export { type FailingPath, failingPath } from "./failing-path.ts";
 export { monitorLimits } from "./limits.ts";
 export type { MonitoredFabric, MonitoredPath } from "./monitored-paths.ts";
-export type { PathFault } from "./path-check.ts";
 export type { PathMonitor, PathObservation } from "./path-monitor.ts";
 export type { NeighbourSource } from "./pinned-neighbours.ts";
 

@@ -13,7 +13,8 @@
 import type { Ip } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import { refusedErrno, type SynSocket, type Traffic } from "../../kernel/index.ts";
-import { probeMarks, probePorts, specialAcks } from "../path/index.ts";
+import { probePorts } from "../path/path-prober.ts";
+import { probeMarks, specialAcks } from "../path/probe-marks.ts";
 import { busyNodes } from "./busy-nodes.ts";
 import { monitorLimits } from "./limits.ts";
 import {

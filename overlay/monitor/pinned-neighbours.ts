@@ -7,7 +7,7 @@
  */
 import { familyOf, type Ip, type Mac } from "../../base/addr/index.ts";
 import { chosenRoute, type Kernel } from "../../kernel/index.ts";
-import { isOurs } from "../entry/index.ts";
+import { isOurs } from "../entry/ownership.ts";
 import type { MonitoredPath } from "./monitored-paths.ts";
 
 export type NeighbourSource = Pick<Kernel, "routeTo" | "neighbours" | "links">;

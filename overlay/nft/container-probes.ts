@@ -8,8 +8,9 @@
  * Cost: none for established flows, which meet neither `opening` nor a NAT chain.
  */
 import type { NodeDesired } from "../desired.ts";
-import { hostPrefix } from "../entry/index.ts";
-import { containerProbeMarks, type ProbePlaceName, probePorts } from "../path/index.ts";
+import { hostPrefix } from "../entry/ownership.ts";
+import { probePorts } from "../path/path-prober.ts";
+import { containerProbeMarks, type ProbePlaceName } from "../path/probe-marks.ts";
 import { accept, chain, drop, field, link, match, type NftObject, plainChain, rule } from "./syntax.ts";
 
 export type ProbeInput = Pick<NodeDesired, "pathProbes">;

@@ -5,7 +5,7 @@
  * only the rules that can refuse them. Conntrack believes addresses, so that includes the checks of their source.
  * `npm run bench -- packets` shows the cost of a further rule.
  */
-import { hostPrefix } from "../entry/index.ts";
+import { hostPrefix } from "../entry/ownership.ts";
 import type { PoolGuard } from "../pool-guard.ts";
 import { containerProbeRules, type ProbeInput, untrackedQueryRules } from "./container-probes.ts";
 import { invalidForwardRules, invalidOutputRules, isInvalid } from "./invalid-packets.ts";

@@ -3,9 +3,11 @@ import { parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts
 import { applyAll, type KernelOperation, type Link } from "../../kernel/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
 import type { NodeDesired, RemoteNode } from "../desired.ts";
-import { observe, PathCache } from "../observed/index.ts";
+import { observe } from "../observed/observed.ts";
+import { PathCache } from "../observed/path-cache.ts";
+import { canonicalTable } from "./canonical.ts";
 import { hostBridges, hostFacts } from "./host-facts.ts";
-import { canonicalTable, nodeTable } from "./index.ts";
+import { nodeTable } from "./ruleset.ts";
 
 const pool = parseCidr("10.1.0.0/16");
 const node = (ip: string): RemoteNode => ({

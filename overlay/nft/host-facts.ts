@@ -8,8 +8,8 @@ import {
   hostCidr,
 } from "../../base/addr/index.ts";
 import type { NodeDesired } from "../desired.ts";
-import { hostMetricMax, isOurs } from "../entry/index.ts";
-import type { TablesObserved } from "../observed/index.ts";
+import { hostMetricMax, isOurs } from "../entry/ownership.ts";
+import type { TablesObserved } from "../observed/observed.ts";
 
 export interface HostFacts {
   /** Names of the links on which other nodes are neighbours. */

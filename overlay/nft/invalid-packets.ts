@@ -13,7 +13,7 @@
  * but it weakens the host's own firewall.
  */
 import { segmentLinks } from "../backends/index.ts";
-import { hostPrefix } from "../entry/index.ts";
+import { hostPrefix } from "../entry/ownership.ts";
 import { counter, drop, field, match, type NftObject, pass, protocols, rule } from "./syntax.ts";
 
 export const isInvalid = match("in", { ct: { key: "state" } }, "invalid");

@@ -18,7 +18,7 @@
 import { hash } from "node:crypto";
 import { type Cidr, cidrFamily, type Family, outermostCidrs } from "../../base/addr/index.ts";
 import type { FabricNetwork } from "../desired.ts";
-import { gateway4, hostPrefix } from "../entry/index.ts";
+import { gateway4, hostPrefix } from "../entry/ownership.ts";
 import { refuse } from "./refusals.ts";
 import { switchedFrames } from "./segment.ts";
 import {

@@ -3,7 +3,9 @@
  * A probe meets the source rules like a container's packet. Probes and answers end before routing, so they reach no container
  * and no policy, and their addresses need not be in use. Both are detours, as a base chain would cost every packet.
  */
-import { answerLogGroup, probeBytesMax, probeMarks, probePorts } from "../path/index.ts";
+
+import { probePorts } from "../path/path-prober.ts";
+import { answerLogGroup, probeBytesMax, probeMarks } from "../path/probe-marks.ts";
 import { type ProbeInput, probeLogs } from "./container-probes.ts";
 import type { Detour } from "./source-rules.ts";
 import { chain, drop, field, match, type NftObject, protocols, rule } from "./syntax.ts";

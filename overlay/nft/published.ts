@@ -5,7 +5,7 @@
  */
 import { cidrContains, cidrFamily, type Family, familyOf, type Ip } from "../../base/addr/index.ts";
 import type { NodeDesired, PublishedPort } from "../desired.ts";
-import { hostPrefix } from "../entry/index.ts";
+import { hostPrefix } from "../entry/ownership.ts";
 import { gatewayDnsRules } from "./isolation.ts";
 import { accept, chain, cidrElement, field, match, type NftObject, rule } from "./syntax.ts";
 

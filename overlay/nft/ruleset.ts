@@ -18,7 +18,7 @@
  * FORWARD policy is drop for another reason needs its own accept for the pools.
  */
 import type { NodeDesired } from "../desired.ts";
-import { nftFamily, nftTableName } from "../entry/index.ts";
+import { nftFamily, nftTableName } from "../entry/ownership.ts";
 import { type HookInput, hookChains } from "./hooks.ts";
 import { probeDetours, untrackedProbes } from "./probes.ts";
 import { publishedChains, publishedSources } from "./published.ts";

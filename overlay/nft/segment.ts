@@ -5,7 +5,7 @@
 import { cidrFamily } from "../../base/addr/index.ts";
 import { bridgeOf, encryptedPools, hasSegment, segmentLinks } from "../backends/index.ts";
 import type { FabricNetwork } from "../desired.ts";
-import { gatewayRanges, nftTableName } from "../entry/index.ts";
+import { gatewayRanges, nftTableName } from "../entry/ownership.ts";
 import { refusalChains, refuse } from "./refusals.ts";
 import { accept, cidrElement, drop, field, link, match, type NftObject, rule, toGroup } from "./syntax.ts";
 

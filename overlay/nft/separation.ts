@@ -10,7 +10,7 @@
  * The ports of the tunnels close as well, because VXLAN would carry any packet into the network.
  * All rules are absent without such a network (docs/internals/decisions/policies.md#separate-networks).
  */
-import { hostPrefix } from "../entry/index.ts";
+import { hostPrefix } from "../entry/ownership.ts";
 import { publishedPorts } from "./isolation.ts";
 import { refuse } from "./refusals.ts";
 import type { SourceInput } from "./source-scope.ts";

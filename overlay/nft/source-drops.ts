@@ -1,6 +1,6 @@
 /** Reads how many packets each row of source-table.ts has dropped, for `heddle trace`. */
 import type { Kernel } from "../../kernel/index.ts";
-import { nftFamily, nftTableName } from "../entry/index.ts";
+import { nftFamily, nftTableName } from "../entry/ownership.ts";
 import { frameFamily } from "./segment.ts";
 import { sourceTable } from "./source-table.ts";
 

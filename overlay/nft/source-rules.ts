@@ -5,7 +5,7 @@
  * Cost: one route look-up for a packet that arrives, and in IPv6 one more if it goes from another host to a container.
  */
 import { bridgeOf } from "../backends/index.ts";
-import { hostPrefix, vxlanDevice } from "../entry/index.ts";
+import { hostPrefix, vxlanDevice } from "../entry/ownership.ts";
 import { refuse } from "./refusals.ts";
 import { type SourceInput, type SourceScope, type Stage, sourceScopes } from "./source-scope.ts";
 import { isNoTunnel, sourceShortcuts } from "./source-shortcuts.ts";

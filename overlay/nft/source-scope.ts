@@ -8,7 +8,7 @@ import { type Cidr, cidrFamily, type Family, familyOf, type Ip } from "../../bas
 import type { UdpEndpoint } from "../../kernel/index.ts";
 import { backendOf, encryptedPools } from "../backends/index.ts";
 import type { FabricNetwork, NodeDesired } from "../desired.ts";
-import { probePorts } from "../path/index.ts";
+import { probePorts } from "../path/path-prober.ts";
 import { meshProbePort } from "../wireguard/index.ts";
 import type { HostFacts } from "./host-facts.ts";
 import { addressSet, type NftObject, plainSet, protocols } from "./syntax.ts";

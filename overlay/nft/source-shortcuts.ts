@@ -4,7 +4,7 @@
  * costs as much as another eight. Linux copies a link's name for each comparison, so a shortcut compares few of them.
  */
 import { type Cidr, cidrFromIp, cidrOverlaps, familyBits, familyOf, type Ip } from "../../base/addr/index.ts";
-import { hostPrefix } from "../entry/index.ts";
+import { hostPrefix } from "../entry/ownership.ts";
 import { wireguardPrefix } from "../wireguard/index.ts";
 import type { SourceScope } from "./source-scope.ts";
 import type { Alternatives } from "./source-terms.ts";

@@ -4,7 +4,7 @@ import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { dualStackNetwork } from "../../test/fixtures/overlay-nodes.ts";
 import { backendNames } from "../backends/index.ts";
 import type { FabricNetwork } from "../desired.ts";
-import { hostPrefix } from "../entry/index.ts";
+import { hostPrefix } from "../entry/ownership.ts";
 import { nodeTable } from "./ruleset.ts";
 import { type Stage, sourceScopes } from "./source-scope.ts";
 import { nearby } from "./source-shortcuts.ts";

@@ -1,8 +1,9 @@
 /** The sources and destinations of source-table.ts, each in the words of SECURITY.md and as matches of nftables. */
 import { cidrContains, cidrFamily } from "../../base/addr/index.ts";
 import { segmentLinks } from "../backends/index.ts";
-import { hostPrefix } from "../entry/index.ts";
-import { containerProbeMarks, probePorts } from "../path/index.ts";
+import { hostPrefix } from "../entry/ownership.ts";
+import { probePorts } from "../path/path-prober.ts";
+import { containerProbeMarks } from "../path/probe-marks.ts";
 import { probeRange, wireguardPrefix } from "../wireguard/index.ts";
 import type { PoolSet, SourceScope } from "./source-scope.ts";
 import {

@@ -8,7 +8,7 @@ import {
   familyBits,
   outermostCidrs,
 } from "../../base/addr/index.ts";
-import { nftFamily, nftTableName } from "../entry/index.ts";
+import { nftFamily, nftTableName } from "../entry/ownership.ts";
 
 export type NftObject = Readonly<Record<string, unknown>>;
 

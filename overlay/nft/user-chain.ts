@@ -6,7 +6,7 @@
  * Source: https://docs.docker.com/engine/network/packet-filtering-firewalls/
  */
 
-import { hostPrefix } from "../entry/index.ts";
+import { hostPrefix } from "../entry/ownership.ts";
 import { wireguardPrefix } from "../wireguard/index.ts";
 import { match, type NftObject } from "./syntax.ts";
 

@@ -9,7 +9,7 @@
  */
 import type { Family } from "../../base/addr/index.ts";
 import { encryptedPools } from "../backends/index.ts";
-import { hostPrefix } from "../entry/index.ts";
+import { hostPrefix } from "../entry/ownership.ts";
 import { wireguardPrefix } from "../wireguard/index.ts";
 import { refuse } from "./refusals.ts";
 import { type SourceInput, sourceScopes } from "./source-scope.ts";

@@ -1,6 +1,6 @@
 /** Reads the kernel's dumps: entries with link names, which compare with the desired ones, and its families. */
 import type { Address, FdbEntry, Link, Neighbour, Route, Rule } from "../../kernel/index.ts";
-import type { TableEntry } from "../entry/index.ts";
+import type { TableEntry } from "../entry/table-entry.ts";
 
 export interface Dumps {
   readonly links: readonly Link[];

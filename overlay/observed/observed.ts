@@ -5,24 +5,28 @@
  */
 
 import type { Cidr, Family, Ip } from "../../base/addr/index.ts";
-import type { Address, Kernel, Link, Route, RoutePath, Rule } from "../../kernel/index.ts";
+import {
+  type Address,
+  type Kernel,
+  type Link,
+  localTable,
+  mainTable,
+  type Route,
+  type RoutePath,
+  type Rule,
+  scopeUniverse,
+} from "../../kernel/index.ts";
 import type { NodeDesired } from "../desired.ts";
 import {
   announcedTable,
-  type EntryTable,
-  entryKey,
   isDevice,
   isGateway,
   isHostEnd,
   isOurs,
-  localTable,
-  mainTable,
-  metricOf,
   poolTable,
   routeProtocol,
-  scopeUniverse,
-  type TableEntry,
-} from "../entry/index.ts";
+} from "../entry/ownership.ts";
+import { type EntryTable, entryKey, metricOf, type TableEntry } from "../entry/table-entry.ts";
 import { encryptedTable } from "../wireguard/index.ts";
 import { type Dumps, kernelEntries } from "./kernel-entries.ts";
 import type { PathCache } from "./path-cache.ts";

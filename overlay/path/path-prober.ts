@@ -19,7 +19,7 @@ import { type Family, familyOf, type Ip } from "../../base/addr/index.ts";
 import type { Clock, Timer } from "../../base/clock/index.ts";
 import type { Kernel, Link } from "../../kernel/index.ts";
 import type { FabricSelf } from "../desired.ts";
-import { vxlanDevice } from "../entry/index.ts";
+import { vxlanDevice } from "../entry/ownership.ts";
 import { firstOf } from "../underlay.ts";
 import { type PathChoice, type PathWithHistory, recordPath } from "./path-history.ts";
 import {

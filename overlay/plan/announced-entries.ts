@@ -6,16 +6,12 @@
  *   return them to the router, which would send them here again until their TTL ends.
  */
 import { type Cidr, cidrContainsCidr } from "../../base/addr/index.ts";
+import { mainTable } from "../../kernel/index.ts";
 import { bridgeOf, type Device } from "../backends/index.ts";
 import type { NodeDesired } from "../desired.ts";
-import {
-  announcedTable,
-  hostMetricMax,
-  mainTable,
-  routeProtocol as protocol,
-  type TableEntry,
-} from "../entry/index.ts";
-import type { TablesObserved } from "../observed/index.ts";
+import { announcedTable, hostMetricMax, routeProtocol as protocol } from "../entry/ownership.ts";
+import type { TableEntry } from "../entry/table-entry.ts";
+import type { TablesObserved } from "../observed/observed.ts";
 
 export function announcedEntries(
   { announced = [], networks }: Pick<NodeDesired, "announced" | "networks">,

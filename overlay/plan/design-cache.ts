@@ -5,7 +5,7 @@
  */
 
 import type { NodeDesired } from "../desired.ts";
-import type { TablesObserved } from "../observed/index.ts";
+import type { TablesObserved } from "../observed/observed.ts";
 import { type Design, designNode } from "./design.ts";
 
 interface Last {

@@ -10,23 +10,26 @@
  * Pure and independent of order. Where two owners request the same entry, the first keeps it and the other is
  * reported as a problem, so that two reconciliations never fight. Endpoints come before remotes.
  */
+
+import { mainTable } from "../../kernel/index.ts";
 import type { NodeDesired } from "../desired.ts";
-import { type AttachedEndpoint, hostEntries } from "../endpoint/index.ts";
+import { hostEntries } from "../endpoint/entries.ts";
+import type { AttachedEndpoint } from "../endpoint/spec.ts";
+import { isHostEnd } from "../entry/ownership.ts";
 import {
   type EntryTable,
   entryKey,
   entryText,
   familyOfEntry,
-  isHostEnd,
-  mainTable,
   metricOf,
   type TableEntry,
-} from "../entry/index.ts";
-import { gatewayEntry } from "../host/index.ts";
-import { kernelHasIpv6, type TablesObserved } from "../observed/index.ts";
+} from "../entry/table-entry.ts";
+import { gatewayEntry } from "../host/host-state.ts";
+import { kernelHasIpv6 } from "../observed/kernel-entries.ts";
+import type { TablesObserved } from "../observed/observed.ts";
 import { type PoolGuard, poolGuards } from "../pool-guard.ts";
 import type { KernelFailure } from "../problem.ts";
-import { serviceRoutes } from "../service-addresses/index.ts";
+import { serviceRoutes } from "../service-addresses/service-routes.ts";
 import { underlayLinks } from "../underlay.ts";
 import { announcedEntries } from "./announced-entries.ts";
 import { loopbackRoutes } from "./loopback-routes.ts";

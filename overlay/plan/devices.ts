@@ -9,8 +9,8 @@
 import { familyOf } from "../../base/addr/index.ts";
 import type { KernelOperation, Link } from "../../kernel/index.ts";
 import type { Device, DeviceLink } from "../backends/index.ts";
-import { deviceSettings, putSetting } from "../endpoint/index.ts";
-import { isDevice } from "../entry/index.ts";
+import { deviceSettings, putSetting } from "../endpoint/settings.ts";
+import { isDevice } from "../entry/ownership.ts";
 
 export interface DevicePlan {
   readonly puts: readonly KernelOperation[];

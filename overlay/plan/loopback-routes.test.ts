@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
 import type { PublishedPort } from "../desired.ts";
-import type { AttachedEndpoint } from "../endpoint/index.ts";
+import type { AttachedEndpoint } from "../endpoint/spec.ts";
 import { entryText } from "../entry/table-entry.ts";
 import { loopback6, loopbackRoutes } from "./loopback-routes.ts";
 

@@ -8,9 +8,11 @@
  * 4291 section 2.5.3).
  */
 import { familyOf, hostCidr, parseIpv6 } from "../../base/addr/index.ts";
+import { mainTable } from "../../kernel/index.ts";
 import type { PublishedPort } from "../desired.ts";
-import type { AttachedEndpoint } from "../endpoint/index.ts";
-import { hostPrefix, mainTable, routeProtocol, type TableEntry } from "../entry/index.ts";
+import type { AttachedEndpoint } from "../endpoint/spec.ts";
+import { hostPrefix, routeProtocol } from "../entry/ownership.ts";
+import type { TableEntry } from "../entry/table-entry.ts";
 
 export const loopback6 = parseIpv6("::1");
 /** Linux accepts one route per metric, so each link has its own, above the values that other programs choose. */

@@ -3,7 +3,7 @@ import { type Ip, parseCidr, parseIp } from "../../base/addr/index.ts";
 import type { RoutePath } from "../../kernel/index.ts";
 import { localNode, remoteNode, webNetwork } from "../../test/fixtures/overlay-nodes.ts";
 import type { NodeDesired } from "../desired.ts";
-import { type EntryTable, entryKey, type TableEntry } from "../entry/index.ts";
+import { type EntryTable, entryKey, type TableEntry } from "../entry/table-entry.ts";
 import type { TablesObserved } from "../observed/observed.ts";
 import { designNode } from "./design.ts";
 import { pathEntries } from "./path-entries.ts";

@@ -4,15 +4,15 @@
  */
 
 import { cidrContains, cidrPrefix, type Ip } from "../../base/addr/index.ts";
+import { mainTable } from "../../kernel/index.ts";
+import { vxlanDevice } from "../entry/ownership.ts";
 import {
   type EntryTable,
   entryKey,
   entryText,
-  mainTable,
   type RouteEntry,
   type TableEntry,
-  vxlanDevice,
-} from "../entry/index.ts";
+} from "../entry/table-entry.ts";
 import { encryptedTable, wireguardPrefix } from "../wireguard/index.ts";
 
 /** Entries in the syntax of ip(8) and bridge(8). */

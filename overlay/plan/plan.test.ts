@@ -5,7 +5,8 @@ import { describeOperation, type KernelOperation, spreadMetric } from "../../ker
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
 import { dualStackNetwork, endpointSpec } from "../../test/fixtures/overlay-nodes.ts";
 import type { NodeDesired, RemoteNode } from "../desired.ts";
-import { type AttachedEndpoint, attachEndpoint } from "../endpoint/index.ts";
+import { attachEndpoint } from "../endpoint/attach.ts";
+import type { AttachedEndpoint } from "../endpoint/spec.ts";
 import { observeSysctls } from "../host/sysctls.ts";
 import { type NodeObserved, observe } from "../observed/observed.ts";
 import { PathCache } from "../observed/path-cache.ts";

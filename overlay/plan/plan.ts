@@ -5,16 +5,17 @@
  */
 import type { KernelOperation, Link } from "../../kernel/index.ts";
 import type { NodeDesired } from "../desired.ts";
+import { isHostEnd } from "../entry/ownership.ts";
 import {
   type EntryTable,
   entryLink,
   entryOperation,
-  isHostEnd,
   isSameEntry,
   type TableEntry,
-} from "../entry/index.ts";
-import { planSysctls } from "../host/index.ts";
-import { kernelHasIpv6, type NodeObserved } from "../observed/index.ts";
+} from "../entry/table-entry.ts";
+import { planSysctls } from "../host/sysctls.ts";
+import { kernelHasIpv6 } from "../observed/kernel-entries.ts";
+import type { NodeObserved } from "../observed/observed.ts";
 import { type Design, designNode } from "./design.ts";
 import { planDevices } from "./devices.ts";
 import { withIndexes } from "./link-index.ts";

@@ -12,14 +12,9 @@
  * Linux tries the rules one by one. So the pools in which this node has a block come first: most packets are for them.
  */
 import { type Cidr, cidrContainsCidr, cidrFamily, cidrPrefix } from "../../base/addr/index.ts";
-import type { KernelOperation } from "../../kernel/index.ts";
-import {
-  mainTable,
-  poolRulePriority,
-  poolTable,
-  routeProtocol as protocol,
-  type TableEntry,
-} from "../entry/index.ts";
+import { type KernelOperation, mainTable } from "../../kernel/index.ts";
+import { poolRulePriority, poolTable, routeProtocol as protocol } from "../entry/ownership.ts";
+import type { TableEntry } from "../entry/table-entry.ts";
 
 /** In the order in which they must be added: without its first rule, the second one cuts off all of a pool. */
 export function poolEntries(pool: Cidr, ownBlocks: readonly Cidr[] = []): readonly TableEntry[] {

@@ -14,9 +14,10 @@ import {
   isSourceEncrypted,
 } from "../backends/index.ts";
 import type { FabricNetwork, NodeDesired, RemoteNode, RemotePrefix } from "../desired.ts";
-import { entryLink, isOurs, type TableEntry, vxlanDevice } from "../entry/index.ts";
-import type { TablesObserved } from "../observed/index.ts";
-import { type DirectCandidate, pathKey } from "../path/index.ts";
+import { isOurs, vxlanDevice } from "../entry/ownership.ts";
+import { entryLink, type TableEntry } from "../entry/table-entry.ts";
+import type { TablesObserved } from "../observed/observed.ts";
+import { type DirectCandidate, pathKey } from "../path/path-prober.ts";
 import type { KernelFailure } from "../problem.ts";
 import { underlayMtu } from "../underlay.ts";
 import { vxlanProbeEntries, wireguardEntries } from "./wireguard-entries.ts";

@@ -7,15 +7,11 @@
  *   static address of this node can lie in such a block, and has a rule before that one.
  */
 import { type Cidr, cidrFamily, cidrFirst, hostCidr } from "../../base/addr/index.ts";
+import { mainTable, scopeUniverse } from "../../kernel/index.ts";
 import { type BackendContext, carryByWireguard, encryptedPools, vxlanHop } from "../backends/index.ts";
 import type { NodeDesired } from "../desired.ts";
-import {
-  mainTable,
-  poolRulePriority,
-  routeProtocol as protocol,
-  scopeUniverse,
-  type TableEntry,
-} from "../entry/index.ts";
+import { poolRulePriority, routeProtocol as protocol } from "../entry/ownership.ts";
+import type { TableEntry } from "../entry/table-entry.ts";
 import { encryptedTable, probeRange } from "../wireguard/index.ts";
 
 const rulePriority = { own: poolRulePriority.claimedHere - 2, encrypted: poolRulePriority.claimedHere - 1 };

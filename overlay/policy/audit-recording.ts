@@ -8,7 +8,7 @@
  *
  * The chains are empty in the table's own transaction. So a kernel that lacks nft_log or nft_limit still filters.
  */
-import { refusalCountsSet, refusalLogGroup, refusalMark, samplingLimits } from "../nft/index.ts";
+import { refusalCountsSet, refusalLogGroup, refusalMark, samplingLimits } from "../nft/refusals.ts";
 import { families, type Script, packetTable as table } from "./script.ts";
 
 /** Returns to its caller for a packet that is a sample, and accepts the others. */

@@ -3,7 +3,7 @@
  * policies in audit mode records the packet instead, and accepts it. No chain has policies of both modes.
  */
 import { hash } from "node:crypto";
-import { refusalMark, refuseText } from "../nft/index.ts";
+import { refusalMark, refuseText } from "../nft/refusals.ts";
 import { auditChains, auditRules } from "./audit-recording.ts";
 import { type Direction, open, type PolicyRefusal } from "./filter-table.ts";
 import type { PolicyChain } from "./policy-chain.ts";

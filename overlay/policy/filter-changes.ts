@@ -6,9 +6,10 @@
  * rules, but finds the new elements. A chain of the same transaction is empty for it, and a deleted map has no elements.
  */
 import { type Cidr, cidrFamily, type Family, familyOf, type Ip } from "../../base/addr/index.ts";
-import { gateway4, hostPrefix } from "../entry/index.ts";
-import { isRecordSet, recordChain, refusalChainsText, refuseChain, refuseText } from "../nft/index.ts";
-import { containerProbeMarks, probePorts } from "../path/index.ts";
+import { gateway4, hostPrefix } from "../entry/ownership.ts";
+import { isRecordSet, recordChain, refusalChainsText, refuseChain, refuseText } from "../nft/refusals.ts";
+import { probePorts } from "../path/path-prober.ts";
+import { containerProbeMarks } from "../path/probe-marks.ts";
 import {
   type Direction,
   type DirectionTable,

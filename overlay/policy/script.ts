@@ -1,5 +1,5 @@
 /** Commands of nft(8) as text, one per line. nft reads a large table a sixth faster than its JSON form. */
-import { nftFamily, nftTableName } from "../entry/index.ts";
+import { nftFamily, nftTableName } from "../entry/ownership.ts";
 import { policyTableName } from "./filter-table.ts";
 
 export type Script = readonly string[];

@@ -16,7 +16,8 @@
  */
 import { type Cidr, cidrFamily, familyOf } from "../../base/addr/index.ts";
 import { segmentLinks } from "../backends/index.ts";
-import { refusalChainsText, refuseText, tunnelLinks } from "../nft/index.ts";
+import { refusalChainsText, refuseText } from "../nft/refusals.ts";
+import { tunnelLinks } from "../nft/syntax.ts";
 import { isAuditChain, isRestricting } from "./endpoint-chain.ts";
 import { directions, open, type SegmentPort, type SegmentTable } from "./filter-table.ts";
 import {

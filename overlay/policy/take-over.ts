@@ -6,7 +6,7 @@
  * The desired tables must not use a number of the listed ones. Their chains and members can then stand beside the old
  * ones, and the change takes the three steps of `changeFilter`.
  */
-import { isRecordSet } from "../nft/index.ts";
+import { isRecordSet } from "../nft/refusals.ts";
 import type { Script } from "./script.ts";
 
 type Kind = "chain" | "set" | "map";

@@ -7,8 +7,9 @@ import { tryRun } from "../../test/lab/command.ts";
 import { inputOf, outside } from "../../test/lab/filter-members.ts";
 import { FilterRig } from "../../test/lab/filter-rig.ts";
 import { requireSandbox } from "../../test/world.ts";
-import { refusalCountsSet } from "../nft/index.ts";
-import { containerProbeMarks, probePorts } from "../path/index.ts";
+import { refusalCountsSet } from "../nft/refusals.ts";
+import { probePorts } from "../path/path-prober.ts";
+import { containerProbeMarks } from "../path/probe-marks.ts";
 import { policyTableName } from "./filter-table.ts";
 import { PolicyFilter } from "./policy-filter.ts";
 

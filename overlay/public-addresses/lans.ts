@@ -14,8 +14,14 @@ import {
   isLinkLocal,
   type Mac,
 } from "../../base/addr/index.ts";
-import { applyAll, describeOperation, type Kernel, type KernelOperation } from "../../kernel/index.ts";
-import { isOurs, mainTable, routeProtocol } from "../entry/index.ts";
+import {
+  applyAll,
+  describeOperation,
+  type Kernel,
+  type KernelOperation,
+  mainTable,
+} from "../../kernel/index.ts";
+import { isOurs, routeProtocol } from "../entry/ownership.ts";
 
 export interface Lan {
   readonly subnet: Cidr;

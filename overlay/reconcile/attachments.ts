@@ -12,15 +12,10 @@
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { type Kernel, refusedErrno } from "../../kernel/index.ts";
-import {
-  type AttachedEndpoint,
-  attachEndpoint,
-  type DetachTarget,
-  type EndpointSpec,
-  LinkReaper,
-  type LinkReaperLimits,
-  withdrawEndpoint,
-} from "../endpoint/index.ts";
+import { attachEndpoint } from "../endpoint/attach.ts";
+import { withdrawEndpoint } from "../endpoint/detach.ts";
+import { LinkReaper, type LinkReaperLimits } from "../endpoint/link-reaper.ts";
+import type { AttachedEndpoint, DetachTarget, EndpointSpec } from "../endpoint/spec.ts";
 
 export interface AttachmentLimits extends LinkReaperLimits {
   /** Maximum number of concurrent attachments and detachments, queued ones included. */

@@ -1,8 +1,8 @@
 /** The FDB entry by which frames of a layer-2 segment find another node, as desired and as Linux has it. Pure. */
 import type { Ip } from "../../base/addr/index.ts";
 import { isFloodMac } from "../../kernel/index.ts";
-import { entryText } from "../entry/index.ts";
-import type { EntryPath } from "../plan/index.ts";
+import { entryText } from "../entry/table-entry.ts";
+import type { EntryPath } from "../plan/path-entries.ts";
 import type { Comparison } from "./node-pass.ts";
 
 /** Returns undefined if no port of the bridge leads to one of the node's underlay addresses. */

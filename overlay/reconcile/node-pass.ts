@@ -20,38 +20,32 @@ import {
   type KernelTopic,
 } from "../../kernel/index.ts";
 import type { NodeDesired, PublishedPort } from "../desired.ts";
-import { type EntryTable, entryOperation, nftFamily, nftTableName } from "../entry/index.ts";
+import { nftFamily, nftTableName } from "../entry/ownership.ts";
+import { type EntryTable, entryOperation } from "../entry/table-entry.ts";
 import {
   type HostState,
   type HostStateJournal,
-  observeSysctls,
   planFormerGateway,
   planPurge,
   remember,
-} from "../host/index.ts";
-import {
-  deleteTable,
-  frameFamily,
-  frameTable,
-  type HostBridge,
-  hostBridges,
-  hostFacts,
-  type NftObject,
-  nodeTable,
-} from "../nft/index.ts";
-import {
-  kernelHasIpv6,
-  type NodeObserved,
-  observe,
-  PathCache,
-  type TablesObserved,
-} from "../observed/index.ts";
-import type { DirectCandidate, PathProber } from "../path/index.ts";
-import { DesignCache, orphanLinks, planDesign, removesPoolEntry } from "../plan/index.ts";
-import { endedTableName, policyTableName, segmentFamily } from "../policy/index.ts";
+} from "../host/host-state.ts";
+import { observeSysctls } from "../host/sysctls.ts";
+import { type HostBridge, hostBridges, hostFacts } from "../nft/host-facts.ts";
+import { deleteTable, nodeTable } from "../nft/ruleset.ts";
+import { frameFamily, frameTable } from "../nft/segment.ts";
+import type { NftObject } from "../nft/syntax.ts";
+import { kernelHasIpv6 } from "../observed/kernel-entries.ts";
+import { type NodeObserved, observe, type TablesObserved } from "../observed/observed.ts";
+import { PathCache } from "../observed/path-cache.ts";
+import type { DirectCandidate, PathProber } from "../path/path-prober.ts";
+import { DesignCache } from "../plan/design-cache.ts";
+import { orphanLinks, planDesign } from "../plan/plan.ts";
+import { removesPoolEntry } from "../plan/pool-entries.ts";
+import { policyTableName } from "../policy/filter-table.ts";
+import { endedTableName, segmentFamily } from "../policy/script.ts";
 import type { PoolGuard } from "../pool-guard.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
-import { servicesTableName } from "../service-addresses/index.ts";
+import { servicesTableName } from "../service-addresses/script.ts";
 import type { Attachments } from "./attachments.ts";
 import { OwnTable, tableTopic } from "./own-table.ts";
 import { brokenEntries, isUndoneByRepair, type LastPass } from "./quick-repair.ts";

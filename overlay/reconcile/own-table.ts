@@ -3,15 +3,12 @@
  * or after another program changed the table. A table loaded here counts as known.
  */
 import type { Kernel, NftTopic } from "../../kernel/index.ts";
-import { nftTableName } from "../entry/index.ts";
-import {
-  canonicalTable,
-  changeTable,
-  lacksRecording,
-  type NftObject,
-  replaceTable,
-  startRecording,
-} from "../nft/index.ts";
+import { nftTableName } from "../entry/ownership.ts";
+import { canonicalTable } from "../nft/canonical.ts";
+import { lacksRecording, startRecording } from "../nft/refusals.ts";
+import { replaceTable } from "../nft/ruleset.ts";
+import type { NftObject } from "../nft/syntax.ts";
+import { changeTable } from "../nft/table-changes.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
 
 export function tableTopic(family: string): NftTopic {

@@ -4,15 +4,9 @@
  * takes milliseconds. A pass still follows each notification, but needs no dump if the repair has undone every change.
  */
 import type { EntryChange, Link } from "../../kernel/index.ts";
-import {
-  type EntryTable,
-  entryKey,
-  entryLink,
-  isHostEnd,
-  isSameEntry,
-  type TableEntry,
-} from "../entry/index.ts";
-import { kernelEntries } from "../observed/index.ts";
+import { isHostEnd } from "../entry/ownership.ts";
+import { type EntryTable, entryKey, entryLink, isSameEntry, type TableEntry } from "../entry/table-entry.ts";
+import { kernelEntries } from "../observed/kernel-entries.ts";
 
 /** The result of the last pass. */
 export interface LastPass {

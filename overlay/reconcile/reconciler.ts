@@ -10,17 +10,14 @@ import type { Ip } from "../../base/addr/index.ts";
 import { type Clock, systemClock, type Timer } from "../../base/clock/index.ts";
 import type { Kernel, KernelEvent, KernelTopic } from "../../kernel/index.ts";
 import type { NodeDesired } from "../desired.ts";
-import {
-  type AttachedEndpoint,
-  checkEndpoint,
-  type DetachTarget,
-  EndpointChurn,
-  type EndpointSpec,
-} from "../endpoint/index.ts";
-import { nftFamily } from "../entry/index.ts";
-import type { HostStateJournal } from "../host/index.ts";
-import { frameFamily, ownUdpPorts } from "../nft/index.ts";
-import { type PathLimits, PathProber, type PathReport } from "../path/index.ts";
+import { checkEndpoint } from "../endpoint/check.ts";
+import { EndpointChurn } from "../endpoint/churn.ts";
+import type { AttachedEndpoint, DetachTarget, EndpointSpec } from "../endpoint/spec.ts";
+import { nftFamily } from "../entry/ownership.ts";
+import type { HostStateJournal } from "../host/host-state.ts";
+import { frameFamily } from "../nft/segment.ts";
+import { ownUdpPorts } from "../nft/source-scope.ts";
+import { type PathLimits, PathProber, type PathReport } from "../path/path-prober.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
 import { type AttachmentLimits, Attachments } from "./attachments.ts";
 import { type Comparison, NodePass, type NodePlan, type PassResult } from "./node-pass.ts";

@@ -2,21 +2,23 @@
  * Removes the kernel state that an earlier release does not know. That release would neither update nor purge it: a
  * forgotten policy table closes every new container. All other state stays, so containers keep their connections.
  */
-import { applyAll, describeOperation, type Kernel, type KernelOperation } from "../../kernel/index.ts";
 import {
-  isDevice,
+  applyAll,
+  describeOperation,
+  type Kernel,
+  type KernelOperation,
   mainTable,
-  nftFamily,
-  nftTableName,
-  type TableEntry,
-  vxlanDevice,
-} from "../entry/index.ts";
-import { planPurge } from "../host/index.ts";
-import { deleteTable } from "../nft/index.ts";
-import { observe, PathCache, type TablesObserved } from "../observed/index.ts";
-import { endedTableName, policyTableName, segmentFamily } from "../policy/index.ts";
+} from "../../kernel/index.ts";
+import { isDevice, nftFamily, nftTableName, vxlanDevice } from "../entry/ownership.ts";
+import type { TableEntry } from "../entry/table-entry.ts";
+import { planPurge } from "../host/host-state.ts";
+import { deleteTable } from "../nft/ruleset.ts";
+import { observe, type TablesObserved } from "../observed/observed.ts";
+import { PathCache } from "../observed/path-cache.ts";
+import { policyTableName } from "../policy/filter-table.ts";
+import { endedTableName, segmentFamily } from "../policy/script.ts";
 import { removeFloatingAddresses } from "../public-addresses/index.ts";
-import { servicesTableName } from "../service-addresses/index.ts";
+import { servicesTableName } from "../service-addresses/script.ts";
 
 /** The releases to which a node can return. */
 export type RollbackTarget = "0.1.0" | "0.2.0" | "0.3.0" | "0.4.0" | "0.5.0" | "0.6.0";

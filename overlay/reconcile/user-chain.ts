@@ -6,7 +6,7 @@ import {
   userChainFamilies,
   userChainRemoval,
   userChainTable,
-} from "../nft/index.ts";
+} from "../nft/user-chain.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
 
 /** Notifications of changes to the tables that contain the chain. */

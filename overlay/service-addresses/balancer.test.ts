@@ -9,7 +9,7 @@ import { MemoryKernel } from "../../test/fakes/kernel/index.ts";
 import { endpointSpec, localNode } from "../../test/fixtures/overlay-nodes.ts";
 import { requireSandbox } from "../../test/world.ts";
 import type { NodeDesired } from "../desired.ts";
-import { Reconciler } from "../reconcile/index.ts";
+import { Reconciler } from "../reconcile/reconciler.ts";
 import { ServiceBalancer } from "./balancer.ts";
 import type { ServiceAddress, ServiceTarget } from "./service-address.ts";
 

@@ -11,7 +11,7 @@
 import type { Cidr } from "../../base/addr/index.ts";
 import { Backoff, type Clock, Runner, type Timer } from "../../base/clock/index.ts";
 import type { Kernel, NftTopic } from "../../kernel/index.ts";
-import { nftFamily } from "../entry/index.ts";
+import { nftFamily } from "../entry/ownership.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
 import { noElements, type ServiceElements, serviceElements } from "./elements.ts";
 import {

@@ -20,7 +20,7 @@
  */
 import { type Cidr, cidrFamily, type Family, familyOf, type Ip } from "../../base/addr/index.ts";
 import { segmentLinks } from "../backends/index.ts";
-import { hostPrefix } from "../entry/index.ts";
+import { hostPrefix } from "../entry/ownership.ts";
 import {
   localSlots,
   type MapName,

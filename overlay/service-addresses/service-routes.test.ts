@@ -2,8 +2,9 @@ import { expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
-import { entryOperation, entryText } from "../entry/index.ts";
-import { observe, PathCache } from "../observed/index.ts";
+import { entryOperation, entryText } from "../entry/table-entry.ts";
+import { observe } from "../observed/observed.ts";
+import { PathCache } from "../observed/path-cache.ts";
 import { serviceRoutes } from "./service-routes.ts";
 
 const ranges = [parseCidr("240.72.0.0/16"), parseCidr("fd72::/112")];

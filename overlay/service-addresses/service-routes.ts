@@ -9,9 +9,10 @@
  * is unreachable, so that programs use the other family at once.
  */
 import { type Cidr, cidrFamily, familyOf, hostCidr } from "../../base/addr/index.ts";
-import type { Address, Kernel } from "../../kernel/index.ts";
+import { type Address, type Kernel, localTable } from "../../kernel/index.ts";
 import type { FabricSelf } from "../desired.ts";
-import { gateway4, localTable, routeProtocol, type TableEntry } from "../entry/index.ts";
+import { gateway4, routeProtocol } from "../entry/ownership.ts";
+import type { TableEntry } from "../entry/table-entry.ts";
 
 /**
  * The source address differs from node to node, because a sticky service chooses the instance by it. Linux refuses a

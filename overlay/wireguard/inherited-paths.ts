@@ -1,8 +1,8 @@
 /** Reads the paths that the previous agent process chose from the kernel, so that a restart changes none of them. */
 import { type Cidr, cidrContains, cidrFirst } from "../../base/addr/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
-import type { Kernel, Link, WireguardPeer } from "../../kernel/index.ts";
-import { mainTable, routeProtocol } from "../entry/index.ts";
+import { type Kernel, type Link, mainTable, type WireguardPeer } from "../../kernel/index.ts";
+import { routeProtocol } from "../entry/ownership.ts";
 import { probeRange } from "./link.ts";
 import type { Member } from "./members.ts";
 import { deviceOf } from "./mesh-link.ts";

@@ -12,7 +12,7 @@ import {
   type WireguardPeer,
   wireguardDevice,
 } from "../../kernel/index.ts";
-import { deviceAlias } from "../entry/index.ts";
+import { deviceAlias } from "../entry/ownership.ts";
 
 export interface LinkSettings {
   readonly name: string;

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import type { Clock } from "../../base/clock/index.ts";
 import { printEndpoint, type UdpEndpoint, type WireguardPeer } from "../../kernel/index.ts";
 import type { RemoteTunnel } from "../desired.ts";
-import { type PathWithHistory, recordPath } from "../path/index.ts";
+import { type PathWithHistory, recordPath } from "../path/path-history.ts";
 import { EndpointSearch } from "./endpoint-search.ts";
 import { wireguardMtu } from "./link.ts";
 import type { Member } from "./members.ts";

@@ -10,7 +10,7 @@
  * A path is left only for one that has just answered. When the other agent stops, all paths fall silent together and
  * nothing changes, so its containers stay connected.
  */
-import type { PathChoice } from "../path/index.ts";
+import type { PathChoice } from "../path/path-history.ts";
 import { wireguardLimits } from "./limits.ts";
 
 const { silentTurnsMax, proofTurns, proofTurnsMax, spareRelayTurns } = wireguardLimits;

@@ -5,14 +5,9 @@
  * permanent.
  */
 import { type Cidr, familyOf, type Ip } from "../../base/addr/index.ts";
-import type {
-  CompleteEndpoint,
-  Endpoint,
-  EndpointAddress,
-  EndpointRef,
-  EndpointService,
-  NetworkDirectory,
-} from "../endpoint/index.ts";
+import type { CompleteEndpoint, Endpoint, EndpointAddress, EndpointRef } from "../endpoint/endpoint.ts";
+import type { NetworkDirectory } from "../endpoint/ports.ts";
+import type { EndpointService } from "../endpoint/service.ts";
 import type { DelegatedAddress } from "./result.ts";
 
 /** No runtime can use this id, because it begins with a dot. */

@@ -14,7 +14,7 @@ import { makeDirectory, replaceFile } from "../../base/files/index.ts";
 import { pluginType } from "./config.ts";
 import { firstFileName, furtherFileName, mainFileName, ownFileNames } from "./list-names.ts";
 import { listNameOf, listText, type Owner, ownerOfList, ownListIn } from "./network-list.ts";
-import { buildShim, isShim } from "./shim/index.ts";
+import { buildShim, isShim } from "./shim/shim.ts";
 
 export interface CniInstallOptions {
   /** Socket of the agent. */

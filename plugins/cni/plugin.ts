@@ -8,17 +8,12 @@
 import { cidrFamily } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../base/errors/index.ts";
-import {
-  type AddressSource,
-  type AttachRequest,
-  type CompleteEndpoint,
-  containerName,
-  type EndpointRef,
-  type EndpointService,
-  endpointLimits,
-  type NetworkDirectory,
-  withinDeadline,
-} from "../endpoint/index.ts";
+import { containerName } from "../endpoint/container-name.ts";
+import { withinDeadline } from "../endpoint/deadline.ts";
+import type { AttachRequest, CompleteEndpoint, EndpointRef } from "../endpoint/endpoint.ts";
+import { endpointLimits } from "../endpoint/options.ts";
+import type { AddressSource, NetworkDirectory } from "../endpoint/ports.ts";
+import type { EndpointService } from "../endpoint/service.ts";
 import { type CniAnswer, successAnswer } from "./answer.ts";
 import {
   type CniConfig,

@@ -6,7 +6,7 @@
  */
 import * as z from "zod";
 import { type Ip, parseIp } from "../../base/addr/index.ts";
-import type { PortRequest } from "../endpoint/index.ts";
+import type { PortRequest } from "../endpoint/endpoint.ts";
 
 const port = z.int().min(0).max(65_535);
 

@@ -8,7 +8,7 @@ import { createServer, type Server, type Socket } from "node:net";
 import type { Clock } from "../../base/clock/index.ts";
 import { listenPrivately, removeSocket } from "../unix-socket.ts";
 import { type CniAnswer, cniErrorNumbers, errorAnswer } from "./answer.ts";
-import { requestBytesMax } from "./shim/index.ts";
+import { requestBytesMax } from "./shim/program.ts";
 import { newestCniVersion } from "./version.ts";
 
 export interface CniServerLimits {

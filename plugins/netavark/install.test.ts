@@ -6,7 +6,7 @@ import { beforeEach, expect, test } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { testDirectory } from "../../test/fixtures/directory.ts";
 import { Background } from "../../test/lab/command.ts";
-import { CniServer } from "../cni/index.ts";
+import { CniServer } from "../cni/server.ts";
 import { installNetavark, type NetavarkInstallOptions, uninstallNetavark } from "./install.ts";
 
 let directory: string;

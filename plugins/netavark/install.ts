@@ -7,7 +7,8 @@ import { readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { FabricError } from "../../base/errors/index.ts";
 import { makeDirectory, replaceFile } from "../../base/files/index.ts";
-import { attempt, buildShim, failureTexts, type InstallAction, isShim } from "../cni/index.ts";
+import { attempt, type InstallAction } from "../cni/install.ts";
+import { buildShim, failureTexts, isShim } from "../cni/shim/shim.ts";
 import { errorAnswer, infoOf } from "./plugin.ts";
 
 export interface NetavarkInstallOptions {

@@ -11,14 +11,10 @@ import type * as z from "zod";
 import { familyOf } from "../../base/addr/index.ts";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { type AttachedEndpoint, prefixOf } from "../../overlay/index.ts";
-import type { CniAnswer } from "../cni/index.ts";
-import type {
-  AttachRequest,
-  EndpointForm,
-  EndpointService,
-  NetworkDirectory,
-  PortRequest,
-} from "../endpoint/index.ts";
+import type { CniAnswer } from "../cni/answer.ts";
+import type { AttachRequest, EndpointForm, PortRequest } from "../endpoint/endpoint.ts";
+import type { NetworkDirectory } from "../endpoint/ports.ts";
+import type { EndpointService } from "../endpoint/service.ts";
 import {
   type PodmanContainer,
   type PodmanNetwork,

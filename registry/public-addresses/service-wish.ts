@@ -6,7 +6,7 @@
  */
 import { familyOf, type IpRange, isIp, parseIp } from "../../base/addr/index.ts";
 import type { ServiceInstance } from "../model.ts";
-import { asksForPublicAddress, balancedService, metaKeys } from "../service-addresses/index.ts";
+import { asksForPublicAddress, balancedService, metaKeys } from "../service-addresses/balanced-service.ts";
 import type { PublicWish } from "./plan-claim.ts";
 
 /** Returns undefined for a service that asks for none, and `<cause>; <what to do>` for invalid metadata. */

@@ -10,7 +10,7 @@ import { CertificateIssuer, linkLimits, stepOf } from "../../control/index.ts";
 import { HttpRequestSchema } from "../../control/proto/gen/fabric_pb.ts";
 import { createKeyPair } from "../../control/trust/authority.ts";
 import { ask, askToEnroll, askToRenew } from "../../control/trust/certificate-calls.ts";
-import { parseToken } from "../../control/trust/index.ts";
+import { parseToken } from "../../control/trust/join-token.ts";
 import { decode } from "../../control/trust/keys.ts";
 import { linkHolder } from "../../control/trust/link-holder.ts";
 import { serverTls } from "../../control/trust/server-tls.ts";

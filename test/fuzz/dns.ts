@@ -16,25 +16,17 @@ import { parseIp } from "../../base/addr/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import { AnswerTable } from "../../dns/fast/answer-table.ts";
 import { CachedReplies } from "../../dns/fast/cached-replies.ts";
-import { ResponseCache } from "../../dns/fast/index.ts";
+import { ResponseCache } from "../../dns/fast/response-cache.ts";
 import { applyStep } from "../../dns/fast/table-step.ts";
-import { FrameReader, frame } from "../../dns/listen/index.ts";
-import {
-  CookieJar,
-  clientView,
-  Exchange,
-  type ExchangeOptions,
-  RateAdmission,
-} from "../../dns/serve/index.ts";
-import {
-  type DnsRecord,
-  decodeMessage,
-  type EdnsOption,
-  emptyMessage,
-  encodeMessage,
-  type Message,
-  typeNumbers,
-} from "../../dns/wire/index.ts";
+import { FrameReader, frame } from "../../dns/listen/frames.ts";
+import { CookieJar } from "../../dns/serve/cookie.ts";
+import { clientView } from "../../dns/serve/edns-options.ts";
+import { Exchange, type ExchangeOptions } from "../../dns/serve/exchange.ts";
+import { RateAdmission } from "../../dns/serve/rate-admission.ts";
+import { decodeMessage } from "../../dns/wire/decode.ts";
+import { encodeMessage } from "../../dns/wire/encode.ts";
+import { type DnsRecord, type EdnsOption, emptyMessage, type Message } from "../../dns/wire/message.ts";
+import { typeNumbers } from "../../dns/wire/numbers.ts";
 import { ManualClock } from "../fakes/manual-clock.ts";
 import { MemoryCatalog } from "../fakes/memory-catalog.ts";
 import { testResolver } from "../fixtures/resolver.ts";

@@ -1,7 +1,8 @@
 /** UDP sockets of this process in other network namespaces, with any source address. */
 import { createSocket, type Socket } from "node:dgram";
 import { parseIp } from "../../base/addr/index.ts";
-import { bindSocket, openSocket, setSocketOption, withinNetns, withNetns } from "../../kernel/libc/index.ts";
+import { bindSocket, openSocket, setSocketOption } from "../../kernel/libc/libc.ts";
+import { withinNetns, withNetns } from "../../kernel/libc/netns.ts";
 import { addressFamily, socketAddress } from "../../kernel/packets/socket-address.ts";
 
 export interface Datagram {

@@ -3,15 +3,8 @@
  * one processor, so a probe is complete when it returns: nothing waits for a packet that was dropped.
  */
 import { type Family, familyOf, type Ip, parseIp } from "../../base/addr/index.ts";
-import {
-  bindSocket,
-  closeDescriptor,
-  openSocket,
-  receive,
-  sendTo,
-  withinNetns,
-  withNetns,
-} from "../../kernel/libc/index.ts";
+import { bindSocket, closeDescriptor, openSocket, receive, sendTo } from "../../kernel/libc/libc.ts";
+import { withinNetns, withNetns } from "../../kernel/libc/netns.ts";
 import { addressFamily, socketAddress } from "../../kernel/packets/socket-address.ts";
 import { run } from "./command.ts";
 

@@ -8,7 +8,10 @@
  * Each new maximum of the time until an answer goes to standard error, in milliseconds.
  */
 import { createSocket } from "node:dgram";
-import { classIn, decodeMessage, emptyMessage, encodeMessage, typeNumber } from "../../dns/wire/index.ts";
+import { decodeMessage } from "../../dns/wire/decode.ts";
+import { encodeMessage } from "../../dns/wire/encode.ts";
+import { emptyMessage } from "../../dns/wire/message.ts";
+import { classIn, typeNumber } from "../../dns/wire/numbers.ts";
 
 const [name = "", address = "", server, port = "8600"] = process.argv.slice(2);
 const timeoutMs = 5000;

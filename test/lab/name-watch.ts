@@ -8,7 +8,10 @@
  */
 import { createSocket } from "node:dgram";
 import { createInterface } from "node:readline";
-import { classIn, decodeMessage, emptyMessage, encodeMessage, typeNumber } from "../../dns/wire/index.ts";
+import { decodeMessage } from "../../dns/wire/decode.ts";
+import { encodeMessage } from "../../dns/wire/encode.ts";
+import { emptyMessage } from "../../dns/wire/message.ts";
+import { classIn, typeNumber } from "../../dns/wire/numbers.ts";
 
 const timeoutMs = 5000;
 const typeA = typeNumber("A") ?? 1;

@@ -1,5 +1,5 @@
 /** Imitates nft 1.1.2 and later, which describe the key of `set { type ipv4_addr; }` in a way that crashes earlier versions. */
-import { netfilterProtocol } from "../../kernel/conntrack/index.ts";
+import { netfilterProtocol } from "../../kernel/conntrack/flows.ts";
 import { flag, nftables } from "../../kernel/netlink/constants.ts";
 import { NetlinkSocket, openChannel } from "../../kernel/netlink/netlink-socket.ts";
 import { familyNumber, typeOf } from "../../kernel/netlink/nft-queries.ts";

@@ -1,5 +1,5 @@
 /** Reads the counters of nftables rules over netlink, because nft(8) spends far longer on formatting a large ruleset. */
-import { withinNetns, withNetns } from "../../kernel/libc/index.ts";
+import { withinNetns, withNetns } from "../../kernel/libc/netns.ts";
 import { Attributes, readAttributes, readNetworkU64, readText } from "../../kernel/netlink/message-reader.ts";
 import { NetlinkSocket, openChannel } from "../../kernel/netlink/netlink-socket.ts";
 import { nftHeaderLength, typeOf } from "../../kernel/netlink/nft-queries.ts";

@@ -9,9 +9,11 @@ import { FabricError, isFabricError, messageOf } from "../../../base/errors/inde
 import { EnrollRequestSchema, RenewRequestSchema } from "../../proto/gen/fabric_pb.ts";
 import { createKeyPair, createRequest } from "../../trust/authority.ts";
 import { ask, askForAuthorities } from "../../trust/certificate-calls.ts";
-import { fingerprintOf, identityOf, parseToken, type TrustSummary } from "../../trust/index.ts";
+import { fingerprintOf, parseToken } from "../../trust/join-token.ts";
 import { linkOfHolder } from "../../trust/link-holder.ts";
+import { identityOf } from "../../trust/peer-identity.ts";
 import { serverTls } from "../../trust/server-tls.ts";
+import type { TrustSummary } from "../../trust/trust-summary.ts";
 import type { FederationContext } from "../federation-context.ts";
 import type { LinkRecord } from "../federation-records.ts";
 import { linkService } from "../link-protocol.ts";

@@ -14,7 +14,8 @@ import { isAbsent } from "../../agent/ask-node.ts";
 import { SharedChannels } from "../../agent/own-channel.ts";
 import { controlClientLimits } from "../../limits.ts";
 import { AskNodeRequestSchema } from "../../proto/gen/fabric_pb.ts";
-import type { CertificateIssuer, ServerTls } from "../../trust/index.ts";
+import type { CertificateIssuer } from "../../trust/certificate-issuer.ts";
+import type { ServerTls } from "../../trust/server-tls.ts";
 import { nodeUnreachable, serverCallerPrefix } from "../session/node-questions.ts";
 
 /** Time for a connection. It is short, because the caller has another way and a deadline of its own. */

@@ -21,20 +21,15 @@ import {
   type EnrollRequest,
   type RenewRequest,
 } from "../../proto/gen/fabric_pb.ts";
-import {
-  type Admission,
-  assertOwnName,
-  type CertificateIssuer,
-  checkServerToken,
-  clusterRefused,
-  type JoiningServer,
-  namesOfNode,
-  Revocations,
-  spendServerToken,
-  TlsListener,
-  tlsListenerLimits,
-  trustedAuthorities,
-} from "../../trust/index.ts";
+import { trustedAuthorities } from "../../trust/authority-state.ts";
+import type { CertificateIssuer } from "../../trust/certificate-issuer.ts";
+import { clusterRefused } from "../../trust/cluster-members.ts";
+import { assertOwnName } from "../../trust/node-name.ts";
+import { Revocations } from "../../trust/revocations.ts";
+import type { JoiningServer } from "../../trust/server-admission.ts";
+import { checkServerToken, spendServerToken } from "../../trust/server-tokens.ts";
+import { namesOfNode } from "../../trust/serving-names.ts";
+import { type Admission, TlsListener, tlsListenerLimits } from "../../trust/tls-listener.ts";
 import { readNodeName } from "../session/read-hello.ts";
 
 /** Connections beside those of agents, for links and enrollments. */

@@ -10,7 +10,7 @@
 import { FabricError } from "../../../base/errors/index.ts";
 import type { RegistryReads } from "../../../registry/index.ts";
 import type { AgentIdentity } from "../../agent-identity.ts";
-import { assertOwnName } from "../../trust/index.ts";
+import { assertOwnName } from "../../trust/node-name.ts";
 
 interface NodeSession {
   readonly id: string | undefined;

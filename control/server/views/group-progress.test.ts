@@ -12,7 +12,7 @@ import { MemoryStore } from "../../../store/index.ts";
 import { service } from "../../../test/control/fabric.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { nodeRecord } from "../../../test/fixtures/api.ts";
-import { capabilities } from "../../release/index.ts";
+import { capabilities } from "../../release/capabilities.ts";
 import { groupProgressKey } from "../../view-items.ts";
 import {
   GroupProgress,

@@ -4,7 +4,8 @@
  */
 import { isFabricError } from "../../../base/errors/index.ts";
 import type { Store } from "../../../store/index.ts";
-import { type CertificateIssuer, trustSummary } from "../../trust/index.ts";
+import type { CertificateIssuer } from "../../trust/certificate-issuer.ts";
+import { trustSummary } from "../../trust/trust-summary.ts";
 import { authoritiesItem, trustView } from "../../view-items.ts";
 import type { ViewSource } from "./view-source.ts";
 

@@ -11,7 +11,7 @@
 import type { Ip } from "../../../base/addr/index.ts";
 import { type Clock, every, type Timer } from "../../../base/clock/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
-import type { EngineNetwork } from "../engine/index.ts";
+import type { EngineNetwork } from "../engine/network.ts";
 import type { AddressDriver } from "./address-driver.ts";
 import type { DockerAddresses, FabricPlan } from "./fabric-plan.ts";
 import type { DockerJournal } from "./journal.ts";

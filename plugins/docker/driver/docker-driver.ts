@@ -7,7 +7,7 @@ import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { hostInterfaceName, type PublishedPort } from "../../../overlay/index.ts";
 import type { Store } from "../../../store/index.ts";
-import type { EndpointService } from "../../endpoint/index.ts";
+import type { EndpointService } from "../../endpoint/service.ts";
 import { AddressDriver } from "./address-driver.ts";
 import { Collector, type CollectorLimits, type CollectReport, type DockerEngine } from "./collector.ts";
 import { DockerPlugin, type DockerPluginLimits, type DockerPluginOptions } from "./docker-plugin.ts";

@@ -11,7 +11,7 @@
 import * as z from "zod";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
-import { OperationQueue } from "../../endpoint/index.ts";
+import { OperationQueue } from "../../endpoint/operation-queue.ts";
 import type { AddressDriver } from "./address-driver.ts";
 import {
   type AddressCall,

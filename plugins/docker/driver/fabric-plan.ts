@@ -1,7 +1,8 @@
 /** The parts of the fabric that the driver uses: networks, the addresses of this node, interfaces. */
 import type { Cidr, Family, Ip } from "../../../base/addr/index.ts";
 import type { Isolation } from "../../../ipam/index.ts";
-import type { EndpointRef, Lease } from "../../endpoint/index.ts";
+import type { EndpointRef } from "../../endpoint/endpoint.ts";
+import type { Lease } from "../../endpoint/ports.ts";
 
 export interface PlannedNetwork {
   readonly name: string;

@@ -10,7 +10,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import { makeDirectory, replaceFile } from "../../../base/files/index.ts";
-import type { InstallAction } from "../../cni/index.ts";
+import type { InstallAction } from "../../cni/install.ts";
 
 export interface DockerInstallOptions {
   /** Plugin directory of engines: /etc/docker/plugins or /usr/lib/docker/plugins. */

@@ -23,7 +23,8 @@ import {
   numberedGateway,
   type PublishedPort,
 } from "../../../overlay/index.ts";
-import type { EndpointRef, EndpointService } from "../../endpoint/index.ts";
+import type { EndpointRef } from "../../endpoint/endpoint.ts";
+import type { EndpointService } from "../../endpoint/service.ts";
 import type { DockerAddresses, FabricPlan } from "./fabric-plan.ts";
 import type { DockerJournal } from "./journal.ts";
 import type { NetworkMessage } from "./messages.ts";

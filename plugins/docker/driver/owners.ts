@@ -4,7 +4,7 @@
  * back at once, although it is in quarantine for all others. Any other address gets a new owner.
  */
 import type { Ip } from "../../../base/addr/index.ts";
-import type { EndpointRef } from "../../endpoint/index.ts";
+import type { EndpointRef } from "../../endpoint/endpoint.ts";
 
 const named = "docker-named";
 const drawn = "docker-drawn-";

@@ -1,7 +1,7 @@
 /** Finds the containers of fabric networks that do not ask Heddle for names. Pure. */
 import { someOf } from "../../../base/text/index.ts";
 import { gateway4 } from "../../../overlay/index.ts";
-import type { ContainerFacts } from "../registrar/index.ts";
+import type { ContainerFacts } from "../registrar/facts.ts";
 import type { EngineResolver } from "./engine-process.ts";
 
 export interface OtherResolvers {

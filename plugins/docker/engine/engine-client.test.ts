@@ -5,8 +5,10 @@ import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { testDirectory } from "../../../test/fixtures/directory.ts";
+import { EngineClient } from "./engine-client.ts";
+import { parseEvent } from "./event.ts";
 import { OutputFrames } from "./exec.ts";
-import { EngineClient, lines, parseEvent } from "./index.ts";
+import { lines } from "./lines.ts";
 
 let directory: string;
 let server: Server;

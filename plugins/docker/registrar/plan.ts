@@ -15,7 +15,7 @@ import {
   reservedUse,
   type ServiceDefinition,
 } from "../../../registry/index.ts";
-import { containerNameCharsMax } from "../../endpoint/index.ts";
+import { containerNameCharsMax } from "../../endpoint/container-name.ts";
 import { checksOf, dockerCheckId, invalid, truth } from "./checks.ts";
 import type { Attachment, ContainerFacts, Port } from "./facts.ts";
 import { portOf } from "./facts.ts";

@@ -14,7 +14,7 @@ import { type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 import { Backoff, type Clock, pause, type Timer, waitAtMost } from "../../../base/clock/index.ts";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import type { Advice } from "../../../base/problems/index.ts";
-import type { EngineClient } from "../engine/index.ts";
+import type { EngineClient } from "../engine/engine-client.ts";
 import { unroutedContainers } from "./docker-provider.ts";
 import { EffectQueue } from "./effect-queue.ts";
 import { type ContainerFacts, markHostOnly, readFacts } from "./facts.ts";

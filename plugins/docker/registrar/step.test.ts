@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { parseIp } from "../../../base/addr/index.ts";
-import type { EngineEvent } from "../engine/index.ts";
+import type { EngineEvent } from "../engine/event.ts";
 import type { ContainerFacts } from "./facts.ts";
 import {
   initialState,

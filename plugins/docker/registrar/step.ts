@@ -12,7 +12,7 @@
  * A container's registrations always match its plan, and a service id belongs to one container.
  */
 import type { CheckStatus } from "../../../registry/index.ts";
-import type { EngineEvent } from "../engine/index.ts";
+import type { EngineEvent } from "../engine/event.ts";
 import type { ContainerFacts, Health } from "./facts.ts";
 import { type PlanOptions, planContainer, type Registration } from "./plan.ts";
 import { isStopSignal } from "./stop-signal.ts";

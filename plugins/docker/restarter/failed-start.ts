@@ -4,7 +4,7 @@
  */
 import * as z from "zod";
 import { type ErrorCode, isErrorCode } from "../../../base/errors/index.ts";
-import { isTemporary } from "../../cni/index.ts";
+import { isTemporary } from "../../cni/failure.ts";
 
 export type FailureCause =
   /** Heddle refused for a reason that is worth retrying, or no agent responded. */

@@ -4,7 +4,8 @@ import { createSocket } from "node:dgram";
 import dnsPacket from "dns-packet";
 import { parseIp } from "../../../base/addr/index.ts";
 import { echo, tryConnect } from "../../../kernel/index.ts";
-import { openSocket, withinNetns, withNetns } from "../../../kernel/libc/index.ts";
+import { openSocket } from "../../../kernel/libc/libc.ts";
+import { withinNetns, withNetns } from "../../../kernel/libc/netns.ts";
 import { addressFamily } from "../../../kernel/packets/socket-address.ts";
 
 const timeoutMs = 700;

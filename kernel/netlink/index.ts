@@ -1,2 +1,0 @@
-/** The contract implemented over netlink. */
-export { openKernel } from "./open-kernel.ts";

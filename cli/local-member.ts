@@ -3,8 +3,13 @@ import { accessSync, constants, existsSync } from "node:fs";
 import { systemClock } from "../base/clock/index.ts";
 import { FabricError, isFabricError } from "../base/errors/index.ts";
 import { describeProblem } from "../base/problems/index.ts";
-import { copiedMachine, isCopied, memberDirectory } from "../daemon/index.ts";
-import type { InspectedMember } from "../etcd/index.ts";
+import {
+  copiedMachine,
+  type InspectedMember,
+  isCopied,
+  loadMember,
+  memberDirectory,
+} from "../daemon/index.ts";
 import { isLocal } from "./connection.ts";
 import { exitSoon } from "./exit.ts";
 import type { RemoteOptions } from "./options.ts";
@@ -28,7 +33,7 @@ export async function localMember(dataDir: string): Promise<InspectedMember | un
       );
     return undefined;
   }
-  return (await import("../etcd/index.ts")).InspectedMember.open(directory, systemClock);
+  return (await loadMember()).InspectedMember.open(directory, systemClock);
 }
 
 /** Returns the member if the failure of a request means that no server has answered. */
@@ -65,5 +70,5 @@ async function asCopy(dataDir: string): Promise<FabricError | undefined> {
   if (isCopied(dataDir)) return copiedMachine(dataDir);
   const directory = memberDirectory(dataDir);
   if (!existsSync(directory)) return undefined;
-  return (await import("../etcd/index.ts")).copyError(directory, systemClock).catch(() => undefined);
+  return (await loadMember()).copyError(directory, systemClock).catch(() => undefined);
 }

@@ -49,12 +49,15 @@ export {
 } from "./process/pid-file.ts";
 export { version } from "./process/version.ts";
 export { type AclMode, aclModeOfBackup } from "./server/acl.ts";
-export { replicatedList } from "./server/cluster/server-list.ts";
 export { fullBackup, restoreFullBackup } from "./server/full-backup.ts";
 export { memberDirectory, readJoinRecord, runsEtcd } from "./server/replication/join-record.ts";
+export type { InspectedMember } from "./server/replication/member/inspected-member.ts";
+export { replicatedList } from "./server/replication/server-list.ts";
 export { listValue } from "./server/shared-settings.ts";
 
-/** Loads the functions with which a further server asks for its admission, and with them `etcd/`. */
+/** Loads the functions that inspect and stop this machine's member of etcd. */
+export const loadMember = () => import("./server/replication/member/index.ts");
+/** Loads the functions with which a further server asks for its admission. */
 export const loadEnlist = () => import("./server/replication/enlist.ts");
 export const loadMemberPurge = () => import("./server/replication/purge-member.ts");
 

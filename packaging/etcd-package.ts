@@ -14,7 +14,7 @@ import {
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { makeDirectory } from "../base/files/index.ts";
-import { packagedPrograms } from "../etcd/index.ts";
+import { packagedPrograms } from "../daemon/server/replication/member/program.ts";
 import manifest from "../package.json" with { type: "json" };
 import type { Architecture } from "./architecture.ts";
 import { type PackageOptions, packDebian, sizeKiB, versionOf } from "./debian.ts";

@@ -110,7 +110,7 @@ const plan: Plan = {
     [16, "dns/server.test.ts"],
     [1, "dns/tls.test.ts"],
     [9, "dns/wire/codec.test.ts"],
-    [61, "etcd/etcd-member.test.ts"],
+    [61, "daemon/server/replication/member/etcd-member.test.ts"],
     [4, "health/probes/connection.test.ts"],
     [2, "health/probes/network-probe.test.ts"],
     [1, "health/probes/probe.test.ts"],

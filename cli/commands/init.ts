@@ -12,7 +12,7 @@ import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { readValue } from "../../base/files/index.ts";
 import { count } from "../../base/text/index.ts";
 import { isServerToken, parseServerToken, parseToken } from "../../control/index.ts";
-import { type HostPort, isWildcard, printHostPort } from "../../daemon/index.ts";
+import { type HostPort, isWildcard, loadMember, printHostPort } from "../../daemon/index.ts";
 import { anonymousTokenId } from "../../registry/index.ts";
 import { carryOut, nodeName, type SetupOptions, writePrivate } from "../setup/carry-out.ts";
 import { printJoinWord } from "../setup/join-word.ts";
@@ -58,7 +58,7 @@ export async function init(options: InitOptions): Promise<void> {
   let token = isRunning ? await keptToken(client, tokenPath) : undefined;
   const serverTokenPath = join(machine.runDir, "join-server.token");
   let serverToken = isRunning ? await keptToken(client, serverTokenPath) : undefined;
-  const noEtcd = await (await import("../../etcd/index.ts")).findEtcd().then(() => undefined, messageOf);
+  const noEtcd = await (await loadMember()).findEtcd().then(() => undefined, messageOf);
   // A command that is repeated every day must not keep a token with full control alive.
   const needsServerToken = noEtcd === undefined && !machine.hasStore;
   // The request fails while a changed key `acl` waits for the restart.

@@ -19,13 +19,13 @@ import { FabricError } from "../../base/errors/index.ts";
 import { readText, writeWhole } from "../../base/files/index.ts";
 import {
   isCopied,
+  loadMember,
   machinePaths,
   memberDirectory,
   runningProcesses,
   thisMachine,
   writeMachine,
 } from "../../daemon/index.ts";
-import { announceMoves, copyError, stopEtcd } from "../../etcd/index.ts";
 import { configPath } from "../config/configured.ts";
 import { exitSoon } from "../exit.ts";
 import { print } from "../print.ts";
@@ -51,6 +51,7 @@ interface Flags {
 const asidePrefix = "original.";
 
 export async function recoverAddresses(texts: readonly string[], flags: Flags): Promise<void> {
+  const { announceMoves } = await loadMember();
   const moves = await announceMoves(memberDirectory(flags.dataDir), texts.map(parseIp), systemClock);
   const lines = moves.map(({ name, to }) => `${name} is at ${to}`);
   const next =
@@ -84,6 +85,7 @@ export async function recoverMachine(
 
 async function confirmMove(flags: Flags): Promise<void> {
   const { dataDir } = flags;
+  const { copyError } = await loadMember();
   const refusal = await copyError(memberDirectory(dataDir), systemClock);
   if (refusal) throw refusal;
   const paths = Object.values(machinePaths)
@@ -110,6 +112,7 @@ async function makeNew(flags: Flags): Promise<void> {
   const { dataDir, runDir } = flags;
   const names = readdirSync(dataDir).filter((name) => !name.startsWith(asidePrefix));
   const member = memberDirectory(dataDir);
+  const { copyError, stopEtcd } = await loadMember();
   if (names.includes("store.sqlite") && !isCopied(dataDir) && !(await copyError(member, systemClock)))
     throw new FabricError(
       "CLI_USAGE",

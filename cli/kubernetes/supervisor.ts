@@ -9,7 +9,7 @@ import { once } from "node:events";
 import type { ApiClient } from "../../api/index.ts";
 import { pause } from "../../base/clock/index.ts";
 import { isFabricError, messageOf } from "../../base/errors/index.ts";
-import { memberDirectory } from "../../daemon/index.ts";
+import { loadMember, memberDirectory } from "../../daemon/index.ts";
 import { updateInvitations } from "./invitations.ts";
 import { planStart, type ServerStart, type StartOptions } from "./server-start.ts";
 import { markGrown, preparedText } from "./store-record.ts";
@@ -45,7 +45,7 @@ export async function superviseServer(options: SupervisorOptions): Promise<void>
     }
   }
   // A leader that is stopped hands over its role; one that is killed with the container causes an election.
-  await (await import("../../etcd/index.ts")).stopEtcd(memberDirectory(dataDir), clock);
+  await (await loadMember()).stopEtcd(memberDirectory(dataDir), clock);
 }
 
 async function runServer(options: SupervisorOptions, { token, prepared }: ServerStart): Promise<void> {

@@ -1,9 +1,9 @@
 /** Opens a member that is to force a new cluster, and kills itself at a step: DIRECTORY NAME ADDRESS STEP. */
 import { parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
-import { ClusterClient } from "../../etcd/cluster-client.ts";
-import { EtcdMember } from "../../etcd/index.ts";
-import { LocalMember } from "../../etcd/local-member.ts";
+import { ClusterClient } from "../../daemon/server/replication/member/cluster-client.ts";
+import { EtcdMember } from "../../daemon/server/replication/member/etcd-member.ts";
+import { LocalMember } from "../../daemon/server/replication/member/local-member.ts";
 
 const [directory = "", name = "", address = "", step] = process.argv.slice(2);
 const die = (): never => process.kill(process.pid, "SIGKILL") as never;

@@ -4,8 +4,8 @@
  */
 import { parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
-import { EtcdMember, type Invitation } from "../../etcd/index.ts";
-import { MemberDirectory } from "../../etcd/member-directory.ts";
+import { EtcdMember } from "../../daemon/server/replication/member/etcd-member.ts";
+import { type Invitation, MemberDirectory } from "../../daemon/server/replication/member/member-directory.ts";
 
 const [directory = "", name = "", address = "", invitation = "", step] = process.argv.slice(2);
 

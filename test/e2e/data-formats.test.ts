@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { ApiClient } from "../../api/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
-import { stopEtcd } from "../../etcd/index.ts";
+import { stopEtcd } from "../../daemon/server/replication/member/member-host.ts";
 import { ipamKeys } from "../../ipam/index.ts";
 import { networkPoliciesPrefix } from "../../registry/index.ts";
 import { openStore } from "../../store/index.ts";

@@ -18,7 +18,7 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { pageSourcesFile } from "../../cli/bundle/page.ts";
-import { packagedEtcd } from "../../etcd/index.ts";
+import { packagedEtcd } from "../../daemon/server/replication/member/program.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import { run } from "./command.ts";
 

@@ -5,7 +5,7 @@
 import { copyFileSync, mkdtempSync, readdirSync, renameSync } from "node:fs";
 import { basename, join } from "node:path";
 import { inject } from "vitest";
-import { packagedPrograms } from "../../etcd/index.ts";
+import { packagedPrograms } from "../../daemon/server/replication/member/program.ts";
 import { type Architecture, architectures } from "../../packaging/architecture.ts";
 import { buildDebian } from "../../packaging/debian.ts";
 import type { buildEtcdDebian } from "../../packaging/etcd-package.ts";

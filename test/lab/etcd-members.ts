@@ -6,14 +6,12 @@ import { expect, vi } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { findProcess, sendSignal } from "../../base/process/index.ts";
-import {
-  type ClusterView,
-  EtcdMember,
-  InspectedMember,
-  type Invitation,
-  type MemberOptions,
-  purgeEtcd,
-} from "../../etcd/index.ts";
+import type { ClusterView } from "../../daemon/server/replication/member/cluster-view.ts";
+import { EtcdMember } from "../../daemon/server/replication/member/etcd-member.ts";
+import { InspectedMember } from "../../daemon/server/replication/member/inspected-member.ts";
+import type { Invitation } from "../../daemon/server/replication/member/member-directory.ts";
+import { purgeEtcd } from "../../daemon/server/replication/member/member-host.ts";
+import type { MemberOptions } from "../../daemon/server/replication/member/member-options.ts";
 import { openStore, type Store } from "../../store/index.ts";
 import { requireSandbox } from "../world.ts";
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { ApiClient, type ComponentStatus } from "../../api/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { findProcess, sendSignal } from "../../base/process/index.ts";
-import { stopEtcd } from "../../etcd/index.ts";
+import { stopEtcd } from "../../daemon/server/replication/member/member-host.ts";
 import { type Background, ready } from "./command.ts";
 import type { Host } from "./host.ts";
 

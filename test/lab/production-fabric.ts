@@ -16,7 +16,7 @@ import { parse, stringify } from "yaml";
 import type { ServerList } from "../../api/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { sendSignal } from "../../base/process/index.ts";
-import { stopEtcd } from "../../etcd/index.ts";
+import { stopEtcd } from "../../daemon/server/replication/member/member-host.ts";
 import { anonymousTokenId } from "../../registry/index.ts";
 import { type Background, ready, waitFor } from "./command.ts";
 import { LabFabric } from "./fabric.ts";

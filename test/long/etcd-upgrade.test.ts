@@ -2,7 +2,7 @@
 import { mkdirSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { findEtcd, packagedPrograms } from "../../etcd/index.ts";
+import { findEtcd, packagedPrograms } from "../../daemon/server/replication/member/program.ts";
 import { pinnedEtcd } from "../../packaging/etcd-package.ts";
 import { put, write } from "../contract/store-subject.ts";
 import { compiledEtcd } from "../lab/compiled-etcd.ts";

@@ -12,7 +12,7 @@ const layers: readonly (readonly string[])[] = [
   ["daemon", "render"],
   ["plugins", "api"],
   ["control", "host", "peers"],
-  ["bgp", "dns", "etcd", "overlay"],
+  ["bgp", "dns", "overlay"],
   ["ipam", "registry"],
   ["store", "kernel", "health", "policy", "kubernetes"],
   ["base/addr", "base/files", "base/grpc", "base/process", "base/x509"],

@@ -5,12 +5,13 @@
 import { isLoopback, parseIp } from "../../../base/addr/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import type { JoiningServer } from "../../../control/index.ts";
-import { EtcdMember, findEtcd } from "../../../etcd/index.ts";
 import { readMarker } from "../../../store/index.ts";
 import type { ServerOptions } from "../../process/options.ts";
 import type { ServerStore } from "../server-store.ts";
 import { readGreetings } from "./call-back.ts";
 import type { Admission } from "./enlist.ts";
+import { EtcdMember } from "./member/etcd-member.ts";
+import { findEtcd } from "./member/program.ts";
 import { storeFile } from "./member-place.ts";
 import { locationOf, type Replication } from "./replication.ts";
 

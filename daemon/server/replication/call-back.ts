@@ -7,7 +7,8 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import type { Ip } from "../../../base/addr/index.ts";
-import { etcdPorts, memberLimits } from "../../../etcd/index.ts";
+import { etcdPorts } from "./member/addresses.ts";
+import { memberLimits } from "./member/limits.ts";
 
 const ports = Object.values(etcdPorts);
 const greetingBytes = 16;

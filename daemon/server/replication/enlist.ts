@@ -13,11 +13,14 @@ import {
   parseServerToken,
   splitHostPort,
 } from "../../../control/index.ts";
-import { checkEtcdHost, etcdPhase, findEtcd, type Invitation, memberLimits } from "../../../etcd/index.ts";
 import { readMarker } from "../../../store/index.ts";
 import type { ServerJoin, ServerOptions } from "../../process/options.ts";
 import { whileGreeting } from "./call-back.ts";
 import { readJoinRecord, writeJoinRecord } from "./join-record.ts";
+import { memberLimits } from "./member/limits.ts";
+import type { Invitation } from "./member/member-directory.ts";
+import { checkEtcdHost, etcdPhase } from "./member/member-host.ts";
+import { findEtcd } from "./member/program.ts";
 import { type MemberPlace, memberOf, storeFile } from "./member-place.ts";
 
 export const enlistLimits = {

@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { FabricError } from "../../../base/errors/index.ts";
 import { makeDirectory, readText, writeWhole } from "../../../base/files/index.ts";
 import { parseJson } from "../../../base/text/index.ts";
-import type { Invitation } from "../../../etcd/index.ts";
 import type { ServerOptions } from "../../process/options.ts";
+import type { Invitation } from "./member/member-directory.ts";
 
 export interface JoinRecord {
   /** A secret that lets this server repeat its request with a token that it has used up. */

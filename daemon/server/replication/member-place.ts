@@ -1,11 +1,11 @@
 /** Derives the directory, the name and the address of a server's member of etcd from the server's options. */
 
 import type { Ip } from "../../../base/addr/index.ts";
-import type { MemberOptions } from "../../../etcd/index.ts";
 import { keptNodeName } from "../../process/machine.ts";
 import type { ServerOptions } from "../../process/options.ts";
 import { serverName } from "../server-identity.ts";
 import { memberDirectory } from "./join-record.ts";
+import type { MemberOptions } from "./member/member-options.ts";
 
 /** Returns the path of `sqlite:PATH`. */
 export function storeFile(spec: string): string | undefined {

@@ -6,18 +6,14 @@
  */
 import { existsSync } from "node:fs";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
-import {
-  EtcdMember,
-  etcdPhase,
-  etcdPorts,
-  type MemberOptions,
-  purgeEtcd,
-  stopEtcd,
-} from "../../../etcd/index.ts";
 import { placeMarker, readMarker } from "../../../store/index.ts";
 import type { ServerContext } from "../server-part.ts";
 import { enlist, enlistLimits } from "./enlist.ts";
 import { readJoinRecord, writeJoinRecord } from "./join-record.ts";
+import { etcdPorts } from "./member/addresses.ts";
+import { EtcdMember } from "./member/etcd-member.ts";
+import { etcdPhase, purgeEtcd, stopEtcd } from "./member/member-host.ts";
+import type { MemberOptions } from "./member/member-options.ts";
 import { storeFile } from "./member-place.ts";
 
 /** Returns undefined if the store is not in an etcd that Heddle runs. @throws ETCD_MEMBER_STATE, and errors of a join */

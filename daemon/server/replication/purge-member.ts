@@ -4,9 +4,10 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { systemClock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
-import { etcdPhase, InspectedMember, isOnlyVoter, purgeEtcd, stopEtcd } from "../../../etcd/index.ts";
 import { copiedMachine, isCopied } from "../../process/machine.ts";
 import { joinRecordPath, memberDirectory, writeJoinRecord } from "./join-record.ts";
+import { InspectedMember } from "./member/inspected-member.ts";
+import { etcdPhase, isOnlyVoter, purgeEtcd, stopEtcd } from "./member/member-host.ts";
 
 export interface PurgeRequest {
   /** `keep` and `delete` are the operator's words. Without either, the data goes only if the cluster no longer needs it. */

@@ -1,6 +1,6 @@
 /**
  * This server's member of the etcd that Heddle runs. A server has none until a second one joins, and loads no module of
- * `etcd/` before that. The member opens before the store, and its etcd keeps running when the server stops.
+ * `member/` before that. The member opens before the store, and its etcd keeps running when the server stops.
  */
 import { existsSync } from "node:fs";
 import type { Ip } from "../../../base/addr/index.ts";
@@ -8,12 +8,13 @@ import { every } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import { describeProblem } from "../../../base/problems/index.ts";
-import type { EtcdMember, MemberOptions } from "../../../etcd/index.ts";
 import type { StoreLocation } from "../../../store/index.ts";
 import type { ServerOptions } from "../../process/options.ts";
 import type { ServerAddress } from "../server-address.ts";
 import type { ServerContext } from "../server-part.ts";
 import { joinRecordPath, memberDirectory, readJoinRecord } from "./join-record.ts";
+import type { EtcdMember } from "./member/etcd-member.ts";
+import type { MemberOptions } from "./member/member-options.ts";
 import { memberOf } from "./member-place.ts";
 
 const quorumWaitMs = 12_000;
@@ -130,7 +131,7 @@ export class Replication {
     const address = this.#address;
     const endMs = clock.monotonicMs() + quorumWaitMs;
     for (; !address.isPresent; await clock.sleep(retryMs)) {
-      const { missingAddress } = await import("../../../etcd/index.ts");
+      const { missingAddress } = await import("./member/address-problems.ts");
       const why = describeProblem(missingAddress(address.ip, address.fixedBy));
       onStoreMissing?.(() => why);
       if (clock.monotonicMs() > endMs) throw new FabricError("ETCD_CANNOT_LISTEN", `start etcd: ${why}`);

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { etcdPorts } from "../../../etcd/index.ts";
+import { etcdPorts } from "../../../daemon/server/replication/member/addresses.ts";
 import type { Host } from "../../lab/host.ts";
 import { memoryOf } from "../fanout/processes.ts";
 import { type BenchRow, benchRow, type RowSpec } from "../result.ts";

@@ -101,7 +101,7 @@ const sections: readonly Section[] = [
     ],
   },
   { heading: "dns", folder: "dns/", names: ["dnsLimitDefaults", "failureLimits"] },
-  { heading: "etcd", folder: "etcd/", names: ["memberLimits"] },
+  { heading: "etcd", folder: "daemon/server/replication/member/", names: ["memberLimits"] },
   {
     heading: "files",
     folder: "base/",

@@ -1,0 +1,51 @@
+/** The problems of a member whose address is gone or has changed, and of a copy of its machine. */
+import { type Ip, isLoopback } from "../../../../base/addr/index.ts";
+import { FabricError } from "../../../../base/errors/index.ts";
+import type { Problem } from "../../../../base/problems/index.ts";
+import { type ClusterView, labelOf } from "./cluster-view.ts";
+import type { MemberRecord } from "./member-directory.ts";
+
+/** `fixedBy` is the setting that names the address. */
+export function missingAddress(address: Ip, fixedBy: string | undefined): Problem {
+  const code = "address-missing";
+  if (fixedBy === undefined) {
+    const summary = isLoopback(address)
+      ? "this host has no address yet"
+      : `this host lacks its address ${address}`;
+    return { code, summary, fix: "check its link and DHCP; the server follows the next address by itself" };
+  }
+  return {
+    code,
+    summary: `this host lacks the address ${address}, which --${fixedBy} sets`,
+    fix: "give the host that address again, or replace it in the settings and restart Heddle",
+  };
+}
+
+/** Returns a problem if this member has moved and reaches no quorum. A quorum would have recorded the new address. */
+export function movedAway(view: ClusterView, ownId: string | undefined, address: Ip): Problem | undefined {
+  const own = view.members.find(({ id }) => id === ownId);
+  if (view.hasQuorum || !own || own.address === address) return undefined;
+  const others = view.members.filter((member) => member !== own && member.state === "silent");
+  if (others.length === 0) return undefined;
+  const names = others.map(labelOf).join(", ");
+  const placeholders = others.map((member) => `ADDRESS_OF_${labelOf(member)}`).join(" ");
+  return {
+    code: "servers-moved",
+    summary: `the address of this server has changed from ${own.address} to ${address}, and it does not find ${names} at ${others.map((each) => each.address).join(", ")}`,
+    fix: `if they have new addresses too, run \`heddle recover addresses ${placeholders}\` here; otherwise start them, or check the firewalls; if they are lost for good, run \`heddle recover quorum\``,
+  };
+}
+
+/** Returns an error if the member answers although no etcd runs here. That shows a copy even if it has the original's ids. */
+export function runsElsewhere(
+  { members }: ClusterView,
+  { id, name }: Pick<MemberRecord, "id" | "name">,
+  process: { readonly pid: number | undefined },
+): FabricError | undefined {
+  const own = members.find((member) => member.id === id && member.version !== undefined);
+  if (!own || process.pid !== undefined) return undefined;
+  return new FabricError(
+    "DAEMON_MACHINE_COPIED",
+    `this machine is a copy of server ${name}, which runs at ${own.address}; run \`heddle recover machine --new\`, and join with a token`,
+  );
+}

@@ -1,0 +1,31 @@
+/** Where a member listens. The ports differ from etcd's defaults, because Debian's package runs a service on those. */
+import { createServer } from "node:net";
+import { type Ip, joinHostPort, parseIp } from "../../../../base/addr/index.ts";
+import { FabricError } from "../../../../base/errors/index.ts";
+import { etcdPorts } from "../../../../store/index.ts";
+
+export { etcdPorts };
+
+export const clientAddress = (address: Ip) => joinHostPort(address, etcdPorts.client);
+export const clientUrl = (address: Ip) => `https://${clientAddress(address)}`;
+export const peerUrl = (address: Ip) => `https://${joinHostPort(address, etcdPorts.peer)}`;
+
+export function addressIn(url: string): Ip {
+  return parseIp(new URL(url).hostname.replace(/^\[|\]$/g, ""));
+}
+
+/** @throws ETCD_CANNOT_LISTEN */
+export async function assertPortsFree(address: Ip): Promise<void> {
+  for (const port of Object.values(etcdPorts)) {
+    const cause = await new Promise<NodeJS.ErrnoException | undefined>((resolve) => {
+      const server = createServer((socket) => socket.destroy()).once("error", resolve);
+      server.listen(port, address, () => server.close(() => resolve(undefined)));
+    });
+    if (!cause) continue;
+    const why =
+      cause.code === "EADDRINUSE"
+        ? `TCP port ${port} of ${address} is taken; end the program that \`ss -ltnp sport = :${port}\` shows`
+        : `cannot listen on ${address} (${cause.code}); give the server an address of this host`;
+    throw new FabricError("ETCD_CANNOT_LISTEN", `start etcd: ${why}`, { cause, details: { address, port } });
+  }
+}

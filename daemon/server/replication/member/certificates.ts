@@ -1,0 +1,117 @@
+/**
+ * etcd's own certificate authority. etcd gives full access to every certificate of its authority, so the fabric's, which
+ * signs for all nodes, cannot serve. Every server has the key and signs its own certificate. A cluster that was off for
+ * years, or whose clocks are behind, therefore still starts.
+ */
+import {
+  createHash,
+  createPrivateKey,
+  createPublicKey,
+  generateKeyPairSync,
+  X509Certificate,
+} from "node:crypto";
+import { networkInterfaces } from "node:os";
+import { connect } from "node:tls";
+import { type Ip, isLinkLocal, parseIp } from "../../../../base/addr/index.ts";
+
+/** Secret: its owner can read and change the whole store. Both members are PEM. */
+export interface EtcdAuthority {
+  readonly certificate: string;
+  readonly key: string;
+}
+
+const x509 = () => import("../../../../base/x509/index.ts");
+const notBefore = new Date("1970-01-02T00:00:00Z");
+/** Means "no expiry" (RFC 5280 section 4.1.2.5). A new authority would need a restart of all members (etcd#11555). */
+const never = new Date("9999-12-31T23:59:59Z");
+const lifeMs = 20 * 365 * 24 * 3600_000;
+const addressesMax = 64;
+const authorityName = "Heddle etcd";
+/** As many as fit into a common name. */
+const proofsMax = 3;
+
+export function createKey(): string {
+  const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+  return privateKey.export({ type: "pkcs8", format: "pem" }) as string;
+}
+
+/** The name of an authority that replaces another one has the proofs of its predecessors, for `hasReplaced`. */
+export async function createEtcdAuthority(previous?: EtcdAuthority): Promise<EtcdAuthority> {
+  const { signAuthority } = await x509();
+  const key = createKey();
+  const earlier = previous && new X509Certificate(previous.certificate).subject.match(/[0-9a-f]{16}/g);
+  const proofs = previous ? [proofOf(previous), ...(earlier ?? [])].slice(0, proofsMax) : [];
+  const name = [authorityName, ...proofs].join(" ");
+  return {
+    key,
+    certificate: await signAuthority(name, createPrivateKey(key), { notBefore, notAfter: never }),
+  };
+}
+
+/**
+ * Returns true if the etcd at this address has an authority that has replaced the given one. An unknown authority alone
+ * proves nothing, because the address may have gone to a machine of another fabric. Never rejects.
+ */
+export function hasReplaced(
+  authority: EtcdAuthority,
+  host: Ip,
+  port: number,
+  timeoutMs: number,
+): Promise<boolean> {
+  return new Promise((resolve) => {
+    // The connection only reads the certificate, and carries no data.
+    const socket = connect({ host, port, rejectUnauthorized: false, ALPNProtocols: ["h2"] }, () => {
+      resolve(socket.getPeerX509Certificate()?.issuer.includes(proofOf(authority)) === true);
+      socket.destroy();
+    });
+    socket.setTimeout(timeoutMs, () => socket.destroy());
+    socket.on("error", () => resolve(false)).once("close", () => resolve(false));
+  });
+}
+
+/** Only an owner of the key can compute it, and publishes it only when it gives the authority up. */
+function proofOf({ key }: EtcdAuthority): string {
+  return createHash("sha256").update(`replaced ${key}`).digest("hex").slice(0, 16);
+}
+
+/** etcd accepts a peer only from an address in its certificate, and the kernel may choose any address of the host. */
+export function certifiedAddresses(...own: readonly Ip[]): readonly Ip[] {
+  const all = Object.values(networkInterfaces()).flatMap((each = []) =>
+    each.map(({ address }) => parseIp(address)),
+  );
+  return [...new Set([...own, ...all.filter((address) => !isLinkLocal(address))])].slice(0, addressesMax);
+}
+
+export interface CertificateNeeds {
+  readonly authority: EtcdAuthority;
+  readonly key: string;
+  readonly addresses: readonly Ip[];
+  readonly nowMs: number;
+}
+
+/** Returns false for a certificate that is damaged, does not meet the needs, or is in the second half of its life. */
+export function isCurrent(pem: string, { authority, key, addresses, nowMs }: CertificateNeeds): boolean {
+  try {
+    const certificate = new X509Certificate(pem);
+    return (
+      certificate.verify(new X509Certificate(authority.certificate).publicKey) &&
+      certificate.checkPrivateKey(createPrivateKey(key)) &&
+      addresses.every((address) => certificate.checkIP(address) !== undefined) &&
+      Date.parse(certificate.validTo) - nowMs > lifeMs / 2
+    );
+  } catch {
+    return false;
+  }
+}
+
+export async function issueCertificate(name: string, needs: CertificateNeeds): Promise<string> {
+  const { openSigner, signLeaf } = await x509();
+  return signLeaf(openSigner(needs.authority.certificate, createPrivateKey(needs.authority.key)), {
+    notBefore,
+    notAfter: new Date(needs.nowMs + lifeMs),
+    subject: name,
+    uses: ["clientAuth", "serverAuth"],
+    names: needs.addresses.map((value) => ({ type: "ip", value })),
+    publicKey: createPublicKey(needs.key),
+  });
+}

@@ -1,0 +1,216 @@
+/**
+ * The process of etcd. It leaves the server's process group and writes to a file, so it survives the server. The next
+ * server finds it by its data directory; a file with its id would be missing after a kill at the wrong moment.
+ */
+
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import {
+  closeSync,
+  copyFileSync,
+  existsSync,
+  openSync,
+  rmSync,
+  statfsSync,
+  statSync,
+  truncateSync,
+} from "node:fs";
+import type { Ip } from "../../../../base/addr/index.ts";
+import type { Clock } from "../../../../base/clock/index.ts";
+import { FabricError } from "../../../../base/errors/index.ts";
+import { argumentsOf, findProcess, sendSignal } from "../../../../base/process/index.ts";
+import { parseJson } from "../../../../base/text/index.ts";
+import { addressIn, assertPortsFree, clientUrl, peerUrl } from "./addresses.ts";
+import type { MemberLimits } from "./limits.ts";
+import { type KnownMember, type MemberDirectory, type TlsFiles, textOf } from "./member-directory.ts";
+import { etcdEnvironment } from "./program.ts";
+
+export interface Launch {
+  readonly program: string;
+  readonly name: string;
+  readonly address: Ip;
+  readonly tls: TlsFiles;
+  /** etcd reads these only while it has no data. */
+  readonly others: readonly KnownMember[];
+  /** Further flags for this one start. */
+  readonly flags: readonly string[];
+  /** The URL of a proxy for the connections to other members. */
+  readonly proxy?: string | undefined;
+}
+
+const pollMs = 20;
+/** etcd reserves this much for each file of its write-ahead log. */
+const logSegmentBytes = 64_000_000;
+const portAttemptsMax = 25;
+
+export class EtcdProcess {
+  readonly #directory: MemberDirectory;
+  readonly #clock: Clock;
+  readonly #limits: MemberLimits;
+  readonly #marker: string;
+  #pid: number | undefined;
+
+  constructor(directory: MemberDirectory, clock: Clock, limits: MemberLimits) {
+    this.#directory = directory;
+    this.#clock = clock;
+    this.#limits = limits;
+    this.#marker = `--data-dir=${directory.data}`;
+    // Any user can start a process with these arguments, so it must also belong to the owner of the directory.
+    const owner = statSync(directory.path, { throwIfNoEntry: false })?.uid;
+    this.#pid = owner === undefined ? undefined : findProcess(this.#marker, owner);
+  }
+
+  /** Undefined if etcd does not run. */
+  get pid(): number | undefined {
+    return this.#has(this.#marker) ? this.#pid : undefined;
+  }
+
+  /** The address on which the running etcd listens. */
+  get address(): Ip | undefined {
+    const flag = "--listen-peer-urls=";
+    const found = argumentsOf(this.pid ?? 0).find((each) => each.startsWith(flag));
+    return found === undefined ? undefined : addressIn(found.slice(flag.length));
+  }
+
+  /** The proxy with which the running etcd was started. */
+  get proxy(): string | undefined {
+    return /HTTPS_PROXY=([^\0]+)/.exec(textOf(`/proc/${this.#pid}/environ`))?.[1];
+  }
+
+  /** True if the last run learned of its removal. The exit status, 0, is known only to the parent. */
+  get wasRemoved(): boolean {
+    return textOf(this.#directory.log).includes("the member has been permanently removed from the cluster");
+  }
+
+  /** Returns when the process exists, which is long before it answers. @throws ETCD_CANNOT_LISTEN */
+  async start(launch: Launch, onExit: () => void): Promise<void> {
+    await this.#waitForPorts(launch.address);
+    const log = openSync(this.#directory.log, "a", 0o600);
+    try {
+      this.rotateLog(0);
+      // After a reboot, the other servers get their time to start.
+      rmSync(this.#directory.outage, { force: true });
+      const child = spawn(launch.program, this.#arguments(launch), {
+        cwd: "/",
+        detached: true,
+        env: { ...etcdEnvironment, HTTPS_PROXY: launch.proxy },
+        stdio: ["ignore", log, log],
+      });
+      child.once("exit", onExit).unref();
+      await once(child, "spawn");
+      this.#pid = child.pid;
+      // The kernel shows the arguments a moment after the program has replaced the child.
+      const hasEnded = () => child.exitCode !== null || child.signalCode !== null;
+      await this.#waitUntil(() => this.pid !== undefined || hasEnded());
+    } finally {
+      closeSync(log);
+    }
+  }
+
+  /** A leader hands over its role before it ends. A process that does not end in time is killed. */
+  async stop(): Promise<void> {
+    for (const signal of ["SIGTERM", "SIGKILL"] as const) {
+      const { pid } = this;
+      if (pid === undefined) return;
+      sendSignal(pid, signal);
+      await this.#waitUntil(() => this.pid === undefined);
+    }
+    if (this.pid !== undefined)
+      throw this.#directory.unfit(
+        "stop etcd",
+        `process ${this.pid} does not end`,
+        "check the disk, and run this as root",
+      );
+  }
+
+  /** Copies the log, because etcd keeps it open. */
+  rotateLog(bytesMax = this.#limits.logBytesMax): void {
+    const { log } = this.#directory;
+    if ((statSync(log, { throwIfNoEntry: false })?.size ?? 0) <= bytesMax) return;
+    copyFileSync(log, `${log}.1`);
+    truncateSync(log);
+  }
+
+  /** Returns an error with the last reason in the log. Its detail `fault` is the cause, if that is known. */
+  failure(what: string): FabricError {
+    const { log } = this.#directory;
+    const lines = textOf(log).trim().split("\n");
+    const last = lines.findLast((each) => /^(panic|unexpected fault)|"level":"(fatal|panic)"/.test(each));
+    const line = last ?? lines.at(-1) ?? "";
+    const { msg = line, error } = Object(parseJson(line)) as { msg?: string; error?: string };
+    const reason = (error ?? msg).slice(0, 200);
+    const details = { reason, fault: this.#isDiskFull() ? "full" : faultIn(last ?? "") };
+    return new FabricError("ETCD_START", `run etcd: ${what}${reason && ` (${reason})`}; see ${log}`, {
+      details,
+    });
+  }
+
+  /** On a full disk, etcd cannot even log its reason. */
+  #isDiskFull(): boolean {
+    const { path } = this.#directory;
+    const { bavail = Number.POSITIVE_INFINITY, bsize = 1 } = existsSync(path) ? statfsSync(path) : {};
+    return bavail * bsize < logSegmentBytes;
+  }
+
+  #has(argument: string): boolean {
+    return this.#pid !== undefined && argumentsOf(this.#pid).includes(argument);
+  }
+
+  async #waitUntil(isDone: () => boolean): Promise<void> {
+    const endMs = this.#clock.monotonicMs() + this.#limits.stopMs;
+    while (!isDone() && this.#clock.monotonicMs() < endMs) await this.#clock.sleep(pollMs);
+  }
+
+  /** A process that ends loses its arguments before it closes its sockets. */
+  async #waitForPorts(address: Ip): Promise<void> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await assertPortsFree(address);
+      } catch (error) {
+        if (attempt === portAttemptsMax) throw error;
+        await this.#clock.sleep(pollMs);
+      }
+    }
+  }
+
+  #arguments({ name, address, tls, others, flags }: Launch): string[] {
+    const { caFile, certFile, keyFile } = tls;
+    const peers = others.map((other) => `${other.id}=${peerUrl(other.address)}`);
+    return [
+      `--name=${name}`,
+      this.#marker,
+      `--listen-client-urls=${clientUrl(address)}`,
+      `--advertise-client-urls=${clientUrl(address)}`,
+      `--listen-peer-urls=${peerUrl(address)}`,
+      `--initial-advertise-peer-urls=${peerUrl(address)}`,
+      `--initial-cluster=${[`${name}=${peerUrl(address)}`, ...peers].join()}`,
+      // etcd's default would found a cluster whenever the data is missing.
+      "--initial-cluster-state=existing",
+      ...["--", "--peer-"].flatMap((side) => [
+        `${side}client-cert-auth`,
+        `${side}trusted-ca-file=${caFile}`,
+        `${side}cert-file=${certFile}`,
+        `${side}key-file=${keyFile}`,
+      ]),
+      "--pre-vote",
+      "--snapshot-count=10000",
+      "--auto-compaction-mode=periodic",
+      `--auto-compaction-retention=${this.#limits.historyMinutes}m`,
+      `--quota-backend-bytes=${this.#limits.databaseBytesMax}`,
+      `--max-request-bytes=${this.#limits.requestBytesMax}`,
+      "--logger=zap",
+      "--log-outputs=stderr",
+      "--log-level=warn",
+      ...flags,
+    ];
+  }
+}
+
+/** Classifies the line with which etcd has ended. It panics if its database is damaged. */
+function faultIn(line: string): "full" | "refusing" | "damaged" | undefined {
+  if (/no space left|quota exceeded/.test(line)) return "full";
+  if (/read-only file system|input\/output error|permission denied/.test(line)) return "refusing";
+  const damage =
+    /^(panic|unexpected fault)|"level":"panic"|\bwal(pb)?:|snap:|crc mismatch|invalid database|checksum/i;
+  return damage.test(line) ? "damaged" : undefined;
+}

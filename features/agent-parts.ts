@@ -34,13 +34,13 @@ import {
 } from "../daemon/agent/index.ts";
 import { configurationPart, filesPart, httpsCertificatePart } from "../daemon/process/index.ts";
 import { bgpPart } from "./bgp/part.ts";
+import { gapPart } from "./conntrack/gap-part.ts";
+import { flowsPart } from "./conntrack/part.ts";
 import { enginePart } from "./docker/engine-part.ts";
 import { containersPart, dockerDriverPart, registrarPart } from "./docker/part.ts";
 import { egressNamesPart } from "./egress-names/part.ts";
 import { fastPathPart } from "./fast-path/part.ts";
 import { flowLogPart } from "./flow-log/agent/part.ts";
-import { gapPart } from "./flows/gap-part.ts";
-import { flowsPart } from "./flows/part.ts";
 import { kubernetesPart } from "./kubernetes/agent/part.ts";
 import { podsPart } from "./kubernetes/agent/pods/part.ts";
 import { kubernetesServicesPart } from "./kubernetes/agent/services/part.ts";

@@ -2,7 +2,7 @@
 import { serviceAddressesView } from "../../control/index.ts";
 import { agentPart, connectionPart, dataplanePart, rangesPart } from "../../daemon/agent/index.ts";
 import { ServiceBalancer } from "../../overlay/index.ts";
-import { flowsPart } from "../flows/part.ts";
+import { flowsPart } from "../conntrack/part.ts";
 import { policyPart } from "../policy/agent/part.ts";
 import { publicAddressesPart } from "../public-addresses/agent/part.ts";
 import { wireguardPart } from "../wireguard/part.ts";

@@ -4,7 +4,7 @@ import { type Ip, parseIp } from "../../../base/addr/index.ts";
 import { type Connection, hasPorts, type Traffic } from "../../../kernel/index.ts";
 import { isGateway, type PublishedPort, type ServiceAddress } from "../../../overlay/index.ts";
 import { composeName, isInternal, type ServiceRecord } from "../../../registry/index.ts";
-import type { AddressIndex } from "../../flows/address-index.ts";
+import type { AddressIndex } from "../../conntrack/address-index.ts";
 import type { LocalDecisions } from "../../policy/agent/local-decisions.ts";
 import { flowLogLimits } from "../collector/limits.ts";
 import { type AskedEnd, type EndFacts, outdatedReason, type ReportedFlow } from "../collector/questions.ts";

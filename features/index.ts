@@ -4,6 +4,8 @@
  */
 
 export type { WithdrawnPrefixes } from "./bgp/bgp-component.ts";
+export { KubernetesClient } from "./kubernetes/client/client.ts";
+export type { KubernetesObject } from "./kubernetes/client/objects/object.ts";
 export { nodeNameInFabric } from "./kubernetes/cluster-access.ts";
 export type { PathsDetails, ProbedNode } from "./paths/paths-component.ts";
 export { planPurge, purge } from "./purge.ts";

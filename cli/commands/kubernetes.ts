@@ -4,7 +4,7 @@ import { systemClock as clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { count } from "../../base/text/index.ts";
 import { apiSockets } from "../../daemon/index.ts";
-import { KubernetesClient } from "../../kubernetes/index.ts";
+import { KubernetesClient } from "../../features/index.ts";
 import { connectServer } from "../connection.ts";
 import { exitSoon } from "../exit.ts";
 import type { Installation } from "../kubernetes/installation.ts";

@@ -1,6 +1,6 @@
 /** The objects of Heddle's chart in one namespace. Their names are those of examples/kubernetes/chart. */
 import { isFabricError } from "../../base/errors/index.ts";
-import type { KubernetesClient } from "../../kubernetes/index.ts";
+import type { KubernetesClient } from "../../features/index.ts";
 
 export interface Installation {
   readonly client: Pick<KubernetesClient, "request">;

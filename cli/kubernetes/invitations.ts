@@ -8,7 +8,7 @@
 import type { ApiClient, ServerList } from "../../api/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import { parseServerToken } from "../../control/index.ts";
-import type { KubernetesObject } from "../../kubernetes/index.ts";
+import type { KubernetesObject } from "../../features/index.ts";
 import { type Installation, ifFound } from "./installation.ts";
 
 export interface Invitations {

@@ -10,8 +10,8 @@
 import { existsSync } from "node:fs";
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import type { KubernetesObject } from "../../features/index.ts";
 import { gatheringMark, Recovery } from "../../ipam/index.ts";
-import type { KubernetesObject } from "../../kubernetes/index.ts";
 import { type EngineAccess, isShared, openStore, readMarker } from "../../store/index.ts";
 import { type Installation, ifFound, leasesPath, podsPath, storeName } from "./installation.ts";
 

@@ -4,7 +4,7 @@ import { type ComponentStatus, statusRow } from "../../api/index.ts";
 import { problemOfError } from "../../base/problems/index.ts";
 import { formatNumber } from "../../base/text/index.ts";
 import type { ClusterOptions, ProcessContext } from "../../daemon/process/index.ts";
-import type { KubernetesClient } from "../../kubernetes/index.ts";
+import type { KubernetesClient } from "./client/client.ts";
 
 /** The audience of the tokens with which nodes join. The API server does not accept such a token for requests. */
 export const joinAudience = "heddle";
@@ -28,7 +28,7 @@ export async function openCluster(
   { name, kubeconfig }: ClusterOptions,
   { clock, log, teardown }: ProcessContext,
 ): Promise<KubernetesClient> {
-  const { KubernetesClient } = await import("../../kubernetes/index.ts");
+  const { KubernetesClient } = await import("./client/client.ts");
   const onFailure = (error: unknown) => log.warn({ error, cluster: name }, "watch Kubernetes; retrying");
   const client = await KubernetesClient.open({ name, kubeconfig, clock, onFailure });
   teardown.add(`cluster ${name}`, () => client.close());

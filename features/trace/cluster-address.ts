@@ -8,8 +8,8 @@
 import * as z from "zod";
 import { familyOf, type Ip, isIp, parseIp } from "../../base/addr/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
-import { readShape } from "../../kubernetes/index.ts";
 import type { NodeCluster } from "../kubernetes/agent/part.ts";
+import { readShape } from "../kubernetes/client/objects/object.ts";
 import type { ServiceFacts } from "./facts.ts";
 
 const portShape = z.object({

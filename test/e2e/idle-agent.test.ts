@@ -25,7 +25,7 @@ const lazy = [
   "features/flow-log/agent/flow-log.ts",
   "features/trace/hops/",
   "features/sets/sets.ts",
-  "kubernetes/client/",
+  "features/kubernetes/client/",
   "node_modules/@grpc/",
   "node_modules/@peculiar/",
   "node_modules/find-my-way/",

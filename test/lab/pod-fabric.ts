@@ -3,7 +3,7 @@
  * object and a namespace that is attached with the arguments of containerd. The server runs on h1.
  */
 import { systemClock } from "../../base/clock/index.ts";
-import { KubernetesClient } from "../../kubernetes/index.ts";
+import { KubernetesClient } from "../../features/kubernetes/client/client.ts";
 import { CniRuntime } from "./cni-runtime.ts";
 import { waitFor } from "./command.ts";
 import type { Container } from "./container.ts";

@@ -3,11 +3,13 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
-import { collectionOf } from "../../kubernetes/client/collection.ts";
-import { kubeconfigCredentials } from "../../kubernetes/client/kubeconfig.ts";
-import { Transport } from "../../kubernetes/client/transport.ts";
-import { ListWatch } from "../../kubernetes/client/watch.ts";
-import { KubernetesClient, type KubernetesObject, kubernetesLimits } from "../../kubernetes/index.ts";
+import { KubernetesClient } from "../../features/kubernetes/client/client.ts";
+import { collectionOf } from "../../features/kubernetes/client/collection.ts";
+import { kubeconfigCredentials } from "../../features/kubernetes/client/kubeconfig.ts";
+import { kubernetesLimits } from "../../features/kubernetes/client/limits.ts";
+import type { KubernetesObject } from "../../features/kubernetes/client/objects/object.ts";
+import { Transport } from "../../features/kubernetes/client/transport.ts";
+import { ListWatch } from "../../features/kubernetes/client/watch.ts";
 import { ApiServer } from "../lab/kubernetes/api-server.ts";
 
 vi.setConfig({ testTimeout: 240_000, hookTimeout: 240_000 });

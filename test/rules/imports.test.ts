@@ -14,7 +14,7 @@ const layers: readonly (readonly string[])[] = [
   ["control", "host", "peers"],
   ["bgp", "dns", "overlay"],
   ["ipam", "registry"],
-  ["store", "kernel", "health", "policy", "kubernetes"],
+  ["store", "kernel", "health", "policy"],
   ["base/addr", "base/files", "base/grpc", "base/process", "base/x509"],
   [
     "base/clock",

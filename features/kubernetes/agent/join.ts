@@ -5,7 +5,7 @@ import { readValue } from "../../../base/files/index.ts";
 import { parseJson } from "../../../base/text/index.ts";
 import { type AgentTrust, type ClusterProof, type ControlEvent, isSocket } from "../../../control/index.ts";
 import type { Log } from "../../../daemon/process/index.ts";
-import type { KubernetesClient } from "../../../kubernetes/index.ts";
+import type { KubernetesClient } from "../client/client.ts";
 import { authorityMap } from "../cluster-access.ts";
 
 const claimsShape = z.object({ "kubernetes.io": z.object({ namespace: z.string().regex(/^[a-z0-9-]+$/) }) });

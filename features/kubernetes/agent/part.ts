@@ -4,7 +4,10 @@
  */
 import { existsSync } from "node:fs";
 import { agentPart } from "../../../daemon/agent/index.ts";
-import type { KubernetesClient, Labels, Pod, Watch } from "../../../kubernetes/index.ts";
+import type { KubernetesClient } from "../client/client.ts";
+import type { Labels } from "../client/objects/object.ts";
+import type { Pod } from "../client/objects/pod.ts";
+import type { Watch } from "../client/watch.ts";
 import { clusterRow, openCluster } from "../cluster-access.ts";
 
 export interface NodeCluster {
@@ -25,7 +28,8 @@ export const kubernetesPart = agentPart({
     if (!cluster) return {};
     const { name, node, joinTokenFile: file } = cluster;
     const client = await openCluster(cluster, context);
-    const { readLabels, readPod } = await import("../../../kubernetes/index.ts");
+    const { readLabels } = await import("../client/objects/object.ts");
+    const { readPod } = await import("../client/objects/pod.ts");
     const { ClusterJoin } = await import("./join.ts");
     const { watchedPods } = await import("./pods/watched-pods.ts");
     // Without a join token, a missing file is an error that the join reports.

@@ -3,9 +3,9 @@ import type { Clock } from "../../../base/clock/index.ts";
 import type { CertificateIssuer } from "../../../control/index.ts";
 import type { Log, ServiceAccount } from "../../../daemon/process/index.ts";
 import type { PoolAuthority } from "../../../ipam/index.ts";
-import type { KubernetesClient } from "../../../kubernetes/index.ts";
 import type { PublicAddressBook, Registry } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
+import type { KubernetesClient } from "../client/client.ts";
 
 export interface DutyContext {
   /** The name of the cluster. */

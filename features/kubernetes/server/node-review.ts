@@ -13,7 +13,8 @@ import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
 import { clusterRefused } from "../../../control/index.ts";
 import type { ServiceAccount } from "../../../daemon/process/index.ts";
-import { type KubernetesClient, readShape } from "../../../kubernetes/index.ts";
+import type { KubernetesClient } from "../client/client.ts";
+import { readShape } from "../client/objects/object.ts";
 import { joinAudience, nodeNameInFabric } from "../cluster-access.ts";
 
 export const nodeReviewLimits = {

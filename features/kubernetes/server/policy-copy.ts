@@ -11,9 +11,10 @@
  */
 import type { Timer } from "../../../base/clock/index.ts";
 import { count } from "../../../base/text/index.ts";
-import type { KubernetesObject, Watch } from "../../../kubernetes/index.ts";
 import { isOwnAnnotation } from "../../../policy/index.ts";
 import { ClusterPolicyWriter } from "../../../registry/index.ts";
+import type { KubernetesObject } from "../client/objects/object.ts";
+import type { Watch } from "../client/watch.ts";
 import { DutyRunner } from "../duty-runner.ts";
 import type { Duty, DutyContext } from "./duty.ts";
 

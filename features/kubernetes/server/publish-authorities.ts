@@ -7,7 +7,7 @@
  */
 import * as z from "zod";
 import { fabricOfAuthorities, trustedAuthorities } from "../../../control/index.ts";
-import { readShape } from "../../../kubernetes/index.ts";
+import { readShape } from "../client/objects/object.ts";
 import { authorityMap } from "../cluster-access.ts";
 import { DutyRunner } from "../duty-runner.ts";
 import type { Duty, DutyContext } from "./duty.ts";

@@ -1,9 +1,9 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { printable } from "../../../base/files/index.ts";
-import type { KubernetesService } from "../../../kubernetes/index.ts";
 import { assertNoRegistrarMeta, defaultAgentLimits, planService } from "../../../registry/index.ts";
 import { kubernetesService } from "../../../test/fixtures/kubernetes-service.ts";
+import type { KubernetesService } from "../client/objects/service.ts";
 import { planCatalog } from "./catalog-entries.ts";
 
 function plan(services: readonly KubernetesService[], hasAcl = false) {

@@ -6,13 +6,13 @@
  * annotation yields a name or metadata key that Heddle trusts (docs/internals/decisions/runtimes.md#services-of-kubernetes).
  */
 import { printable } from "../../../base/files/index.ts";
+import { defaultAgentLimits, serverService } from "../../../registry/index.ts";
 import {
   annotationPrefix,
   type KubernetesService,
   oldestFirst,
   syncLabel,
-} from "../../../kubernetes/index.ts";
-import { defaultAgentLimits, serverService } from "../../../registry/index.ts";
+} from "../client/objects/service.ts";
 
 /** With ACLs, this label on a namespace lets its Services choose any name. */
 export const anyNameLabel = "heddle.io/any-service-name";

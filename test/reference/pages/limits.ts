@@ -110,7 +110,7 @@ const sections: readonly Section[] = [
   { heading: "health", folder: "health/", names: ["healthLimits", "probeTimeoutMs", "scriptTimeoutMs"] },
   { heading: "ipam", folder: "ipam/", names: ["ipamLimits"] },
   { heading: "kernel", folder: "kernel/", names: ["kernelLimits"] },
-  { heading: "kubernetes", folder: "kubernetes/", names: ["kubernetesLimits"] },
+  { heading: "kubernetes", folder: "features/kubernetes/client/", names: ["kubernetesLimits"] },
   {
     heading: "overlay",
     folder: "overlay/",

@@ -1,7 +1,9 @@
 import { expect, test, vi } from "vitest";
 import { Listeners } from "../../../../base/listeners/index.ts";
-import type { Change, Labels, Pod } from "../../../../kubernetes/index.ts";
 import type { AttachRequest, Endpoint } from "../../../../plugins/index.ts";
+import type { Labels } from "../../client/objects/object.ts";
+import type { Pod } from "../../client/objects/pod.ts";
+import type { Change } from "../../client/watch.ts";
 import { podReference } from "./pod-reference.ts";
 import { unwatchedPods } from "./unwatched-pods.ts";
 import { watchedPods } from "./watched-pods.ts";

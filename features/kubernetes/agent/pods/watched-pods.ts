@@ -6,10 +6,13 @@
  *
  * Cost: three map look-ups per endpoint.
  */
-import type { Labels, Pod as PodObject, Watch } from "../../../../kubernetes/index.ts";
+
 import type { AttachRequest } from "../../../../plugins/index.ts";
 import type { Pod, PodPort } from "../../../../policy/index.ts";
 import type { PodSource } from "../../../policy/agent/node-pods.ts";
+import type { Labels } from "../../client/objects/object.ts";
+import type { Pod as PodObject } from "../../client/objects/pod.ts";
+import type { Watch } from "../../client/watch.ts";
 import { podReference } from "./pod-reference.ts";
 
 export interface WatchedCluster {

@@ -1,10 +1,10 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { Ip } from "../../../../base/addr/index.ts";
-import type { Watch } from "../../../../kubernetes/index.ts";
 import { type AgentLimits, AgentState, allRights } from "../../../../registry/index.ts";
 import { MemoryStore } from "../../../../store/index.ts";
 import { ManualClock } from "../../../../test/fakes/manual-clock.ts";
 import { kubernetesService } from "../../../../test/fixtures/kubernetes-service.ts";
+import type { Watch } from "../../client/watch.ts";
 import { CatalogSync } from "./catalog-sync.ts";
 import { readSlice } from "./endpoint-slice.ts";
 

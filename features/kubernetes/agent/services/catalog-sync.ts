@@ -11,9 +11,9 @@ import { type Problem, problemOfError } from "../../../../base/problems/index.ts
 import { ago, count } from "../../../../base/text/index.ts";
 import { type RightsNow, readJson, writeJson } from "../../../../daemon/agent/index.ts";
 import type { Log } from "../../../../daemon/process/index.ts";
-import { kubernetesLimits } from "../../../../kubernetes/index.ts";
 import { type AgentState, allRights, registrarMeta, type ServiceRecord } from "../../../../registry/index.ts";
 import type { Store } from "../../../../store/index.ts";
+import { kubernetesLimits } from "../../client/limits.ts";
 import { DutyRunner } from "../../duty-runner.ts";
 import { anyNameLabel, planCatalog } from "../../services/catalog-entries.ts";
 import type { NodeCluster } from "../part.ts";

@@ -7,7 +7,7 @@
  */
 import * as z from "zod";
 import { type Ip, isIp, parseIp } from "../../../../base/addr/index.ts";
-import { readShape } from "../../../../kubernetes/index.ts";
+import { readShape } from "../../client/objects/object.ts";
 
 export const slicesPath = "/apis/discovery.k8s.io/v1/endpointslices";
 export const serviceNameLabel = "kubernetes.io/service-name";

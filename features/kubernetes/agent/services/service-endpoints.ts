@@ -5,8 +5,8 @@
  * LoadBalancer. Slices are watched only while a Service concerns Heddle, and only this node's endpoints are kept.
  */
 import type { Ip } from "../../../../base/addr/index.ts";
-import type { Watch } from "../../../../kubernetes/index.ts";
-import { type KubernetesService, watchServices } from "../../../../kubernetes/index.ts";
+import { type KubernetesService, watchServices } from "../../client/objects/service.ts";
+import type { Watch } from "../../client/watch.ts";
 import type { NodeCluster } from "../part.ts";
 import { type EndpointSlice, readSlice, serviceNameLabel, slicesPath } from "./endpoint-slice.ts";
 

@@ -1,6 +1,6 @@
 /** The duty for the Services of a cluster: addresses for LoadBalancers, and Events about these and about the catalog. */
 
-import { addressOwner, watchServices } from "../../../../kubernetes/index.ts";
+import { addressOwner, watchServices } from "../../client/objects/service.ts";
 import { DutyRunner } from "../../duty-runner.ts";
 import { anyNameLabel, planCatalog } from "../../services/catalog-entries.ts";
 import type { Duty, DutyContext } from "../duty.ts";

@@ -6,14 +6,14 @@
  */
 import { familyOf, type Ip } from "../../../../base/addr/index.ts";
 import { isFabricError } from "../../../../base/errors/index.ts";
-import type { Watch } from "../../../../kubernetes/index.ts";
 import {
   addressOwner,
   ingressAddresses,
   type KubernetesService,
   oldestFirst,
   readService,
-} from "../../../../kubernetes/index.ts";
+} from "../../client/objects/service.ts";
+import type { Watch } from "../../client/watch.ts";
 import type { Notice } from "../../services/catalog-entries.ts";
 import type { DutyContext } from "../duty.ts";
 import { type BalancedService, claimOrder, heldBy, isOurs, planClaim } from "./plan-load-balancer.ts";

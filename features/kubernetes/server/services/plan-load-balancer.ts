@@ -1,12 +1,12 @@
 /** Decides whether a Service of the type LoadBalancer is Heddle's, and which addresses to claim for it. Pure. */
 import { familyOf, type Ip, isIp, parseIp, rangeContains } from "../../../../base/addr/index.ts";
+import type { PublicAddressBook, PublicWish } from "../../../../registry/index.ts";
 import {
   annotationPrefix,
   ingressAddresses,
   type KubernetesService,
   type LoadBalancer,
-} from "../../../../kubernetes/index.ts";
-import type { PublicAddressBook, PublicWish } from "../../../../registry/index.ts";
+} from "../../client/objects/service.ts";
 import { quoted } from "../../services/catalog-entries.ts";
 
 const wishAnnotation = `${annotationPrefix}load-balancer-ips`;

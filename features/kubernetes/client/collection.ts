@@ -4,9 +4,9 @@
  * Source: https://kubernetes.io/docs/reference/using-api/api-concepts/
  */
 import * as z from "zod";
-import { FabricError } from "../../base/errors/index.ts";
-import type { KubernetesObject } from "../objects/object.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import type { KubernetesLimits } from "./limits.ts";
+import type { KubernetesObject } from "./objects/object.ts";
 import { refusal, type Transport, unexpected } from "./transport.ts";
 
 export interface Selection {

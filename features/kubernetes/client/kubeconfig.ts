@@ -7,8 +7,8 @@
 import { dirname, resolve } from "node:path";
 import * as yaml from "yaml";
 import * as z from "zod";
-import { FabricError } from "../../base/errors/index.ts";
-import { oneValue, parseYaml, readPem, readText, readValue } from "../../base/files/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import { oneValue, parseYaml, readPem, readText, readValue } from "../../../base/files/index.ts";
 import type { CredentialSource, Credentials } from "./credentials.ts";
 
 type Settings = Readonly<Record<string, unknown>>;

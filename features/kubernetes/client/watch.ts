@@ -12,14 +12,14 @@
  * Requests are therefore short.
  */
 import { isDeepStrictEqual } from "node:util";
-import { Backoff, type Clock, pause, type Timer } from "../../base/clock/index.ts";
-import { isFabricError, messageOf } from "../../base/errors/index.ts";
-import { printable } from "../../base/files/index.ts";
-import { Listeners } from "../../base/listeners/index.ts";
-import { formatDuration, someOf } from "../../base/text/index.ts";
-import type { KubernetesObject } from "../objects/object.ts";
+import { Backoff, type Clock, pause, type Timer } from "../../../base/clock/index.ts";
+import { isFabricError, messageOf } from "../../../base/errors/index.ts";
+import { printable } from "../../../base/files/index.ts";
+import { Listeners } from "../../../base/listeners/index.ts";
+import { formatDuration, someOf } from "../../../base/text/index.ts";
 import { type Collection, resourceOf, type Selection, tooMany, type WatchEvent } from "./collection.ts";
 import type { KubernetesLimits } from "./limits.ts";
+import type { KubernetesObject } from "./objects/object.ts";
 
 /** `before` is absent for a new object, and `after` for one that was deleted or has become unreadable. */
 export interface Change<T> {

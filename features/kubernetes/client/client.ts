@@ -1,5 +1,8 @@
-/** The client of one cluster. It knows all its watches, so that the status can report on them. */
-import type { Clock } from "../../base/clock/index.ts";
+/**
+ * The client of one cluster's API, on `node:https`. It knows all its watches, so that the status can report on them. Processes
+ * load this folder only with `--kubernetes`.
+ */
+import type { Clock } from "../../../base/clock/index.ts";
 import { collectionOf } from "./collection.ts";
 import { type CredentialSource, podCredentials } from "./credentials.ts";
 import { type KubernetesLimits, kubernetesLimits } from "./limits.ts";

@@ -3,8 +3,8 @@
  * read for each request, because kubelet replaces tokens and operators renew certificates while the process runs.
  */
 import { isIPv6 } from "node:net";
-import { FabricError } from "../../base/errors/index.ts";
-import { readPem, readValue } from "../../base/files/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import { readPem, readValue } from "../../../base/files/index.ts";
 
 export interface Credentials {
   /** An HTTPS URL without a final slash. It may have a path. */

@@ -1,6 +1,6 @@
 /** The fields of a pod that Heddle keeps. Source: https://kubernetes.io/docs/reference/kubernetes-api/workload-resources/pod-v1/ */
 import * as z from "zod";
-import { type Ip, parseIp } from "../../base/addr/index.ts";
+import { type Ip, parseIp } from "../../../../base/addr/index.ts";
 import { type KubernetesObject, type Labels, readLabels, readShape } from "./object.ts";
 
 export interface NamedPort {

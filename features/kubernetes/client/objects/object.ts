@@ -1,6 +1,6 @@
 /** The fields that all objects of Kubernetes share. Items of a list have neither `kind` nor `apiVersion`. */
 import type * as z from "zod";
-import { FabricError } from "../../base/errors/index.ts";
+import { FabricError } from "../../../../base/errors/index.ts";
 
 export type Labels = Readonly<Record<string, string>>;
 

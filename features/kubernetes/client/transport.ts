@@ -8,9 +8,9 @@
 import type { IncomingMessage } from "node:http";
 import { Agent as HttpsAgent, request as requestHttps } from "node:https";
 import { setTimeout as sleep } from "node:timers/promises";
-import { FabricError, isFabricError, messageOf } from "../../base/errors/index.ts";
-import { printable, tlsTrust } from "../../base/files/index.ts";
-import { formatDuration, parseJson } from "../../base/text/index.ts";
+import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
+import { printable, tlsTrust } from "../../../base/files/index.ts";
+import { formatDuration, parseJson } from "../../../base/text/index.ts";
 import type { CredentialSource } from "./credentials.ts";
 import type { KubernetesLimits } from "./limits.ts";
 

@@ -4,9 +4,9 @@
  * Source: Kubernetes API reference, core/v1 Service.
  */
 import * as z from "zod";
-import { type Family, type Ip, isIp, parseIp } from "../../base/addr/index.ts";
-import type { KubernetesClient } from "../client/client.ts";
-import type { Watch } from "../client/watch.ts";
+import { type Family, type Ip, isIp, parseIp } from "../../../../base/addr/index.ts";
+import type { KubernetesClient } from "../client.ts";
+import type { Watch } from "../watch.ts";
 import { readShape } from "./object.ts";
 
 const servicesPath = "/api/v1/services";

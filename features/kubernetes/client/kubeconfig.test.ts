@@ -4,7 +4,7 @@ import { join } from "node:path";
 import fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import { stringify } from "yaml";
-import { isFabricError } from "../../base/errors/index.ts";
+import { isFabricError } from "../../../base/errors/index.ts";
 import { kubeconfigCredentials } from "./kubeconfig.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "heddle-kubeconfig-"));

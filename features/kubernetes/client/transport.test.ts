@@ -2,8 +2,8 @@ import { createServer } from "node:https";
 import { Readable } from "node:stream";
 import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
-import { testAuthority } from "../../test/fixtures/certificates.ts";
-import { listen } from "../../test/fixtures/listen.ts";
+import { testAuthority } from "../../../test/fixtures/certificates.ts";
+import { listen } from "../../../test/fixtures/listen.ts";
 import { kubernetesLimits } from "./limits.ts";
 import { linesOf, refusal, Transport } from "./transport.ts";
 

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
-import { ManualClock } from "../../test/fakes/manual-clock.ts";
+import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { kubernetesLimits as limits } from "./limits.ts";
 import { refusal } from "./transport.ts";
 import { ListWatch } from "./watch.ts";

@@ -3,8 +3,8 @@ import type { FabricBackend, Metric } from "../api/index.ts";
 import { systemClock } from "../base/clock/index.ts";
 import { MemoryStore } from "../store/index.ts";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
-import { connectionMetrics, type MeasuredConnection } from "./agent/connection/connection-meter.ts";
-import { dataplaneMetrics, type MeasuredDataplane } from "./agent/dataplane/dataplane-meter.ts";
+import { connectionMetrics, type MeasuredConnection } from "./agent/connection/part.ts";
+import { dataplaneMetrics, type MeasuredDataplane } from "./agent/dataplane/part.ts";
 import { type MeasuredServer, serverMetrics } from "./server/server-meter.ts";
 import { StoreTimes } from "./server/timed-store.ts";
 

@@ -1,9 +1,23 @@
 /** The parts of a server that routes receive: neither the registry nor its writer, in type and at run time. */
-import type { QueryEntry, RegistryReads } from "../../registry/index.ts";
+import {
+  type Datacenters,
+  placeQuery,
+  type QueryEntry,
+  type RegistryReads,
+  type Rights,
+} from "../../registry/index.ts";
 import type { ServerBackends } from "../api-options.ts";
+import { linkHeaders } from "../consul/across-datacenters.ts";
 import { usageOf } from "../consul/operator/usage.ts";
 import type { Call } from "../http/route.ts";
-import { type QueryTarget, queryTarget } from "./query-target.ts";
+import { type ContentReads, GuardedReads } from "./guarded-reads.ts";
+
+interface QueryTarget {
+  readonly query: QueryEntry;
+  readonly failovers: number;
+  /** Absent if this datacenter answers. */
+  readonly remote?: { readonly reads: ContentReads; readonly headers: Readonly<Record<string, string>> };
+}
 
 export interface RouteBackends extends Omit<ServerBackends, "registry" | "writer" | "datacenters"> {
   /** Returns the whole registry to a token that could grant itself every right. @throws REGISTRY_PERMISSION_DENIED */
@@ -33,5 +47,21 @@ export function routeBackends({
       call.rights().assert("acl", "", "write");
       return registry;
     },
+  };
+}
+
+/** Returns the target that answers a prepared query. It is the same for all tokens, and each reads it with its own rights. */
+function queryTarget(
+  registry: RegistryReads,
+  datacenters: Datacenters | undefined,
+  resolved: QueryEntry,
+  rights: Rights,
+): QueryTarget {
+  const { query, failovers, link } = placeQuery(registry, resolved, datacenters);
+  if (!link?.catalog) return { query, failovers };
+  return {
+    query,
+    failovers,
+    remote: { reads: new GuardedReads(link.catalog, rights), headers: linkHeaders(link) },
   };
 }

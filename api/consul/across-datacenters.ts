@@ -6,14 +6,18 @@
  */
 import { FabricError } from "../../base/errors/index.ts";
 import type { Datacenters, LinkedDatacenter, RegistryReads } from "../../registry/index.ts";
-import type { ReadContext } from "../blocking/blocking.ts";
+import { type ReadContext, readHeaders } from "../blocking/blocking.ts";
 import { assertDatacenterNamed, readMode } from "../blocking/read-mode.ts";
 import { Query } from "../http/query.ts";
 import { type ApiResponse, changed } from "../http/request.ts";
-import type { Call, Route, RouteHandler } from "../http/route.ts";
+import { type Call, json, type Route, type RouteHandler } from "../http/route.ts";
 import { catalogRoutes } from "./routes/catalog.ts";
 import { healthRoutes } from "./routes/health.ts";
-import { instancesPath, readUnknownPeer } from "./unknown-peer.ts";
+
+const instancesPath = /^\/v1\/(catalog|health)\/(service|connect)\//;
+
+/** No service has an empty name, so only the end of the wait answers. */
+const unchanging = { kind: "service", name: "" } as const;
 
 const isExportedPath = /^\/v1\/(catalog|health)\//;
 
@@ -115,4 +119,19 @@ function notExported({ name }: LinkedDatacenter): FabricError {
     "CONTROL_LINK_REFUSED",
     `Permission denied: the link to "${name}" only reads exported services; send this request to that datacenter`,
   );
+}
+
+/**
+ * Instances of a `?peer=` without a link: an empty list, as in Consul, so that a client can start before its link exists.
+ * The index is 1, so the first query after the link is made returns at once.
+ */
+async function readUnknownPeer(context: ReadContext, call: Call): Promise<ApiResponse> {
+  const { query, request } = call;
+  call.rights();
+  const mode = readMode(query, context.registry.datacenter, ["peer", "filter"]);
+  const waitMs = query.duration("wait", "Invalid wait time") ?? 0;
+  if (query.uint("index", "Invalid index") === 1n)
+    await context.longPolls.wait(unchanging, Number.POSITIVE_INFINITY, waitMs, request.signal, "stale");
+  const warning = { "X-Heddle-Warning": "this peer has no link; see `heddle link ls`" };
+  return json(call, [], { ...readHeaders(context, 1, mode), ...warning });
 }

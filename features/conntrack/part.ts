@@ -14,11 +14,13 @@ import {
   type Dataplane,
   dataplanePart,
   journalPart,
+  leasesPrefix,
   nodePart,
 } from "../../daemon/agent/index.ts";
+import { storeLeaseJournal } from "../../ipam/index.ts";
 import { FlowSweeper, purgeFlows, type RemoteRelease, readServiceRanges } from "../../overlay/index.ts";
+import type { Store } from "../../store/index.ts";
 import { policyPart } from "../policy/agent/part.ts";
-import { journaledAddresses } from "./journaled-addresses.ts";
 import { ReleaseLog, releasesService } from "./release-log.ts";
 import { RemoteReleases } from "./remote-releases.ts";
 
@@ -114,4 +116,15 @@ function followOtherNodes(
     () => readLogs(logs.items),
     () => undefined,
   );
+}
+
+/** The node's addresses in the journal of its allocator, for work on flows that runs without the allocator. */
+async function journaledAddresses(
+  journal: Store,
+): Promise<{ readonly leased: readonly Ip[]; readonly quarantined: readonly Ip[] }> {
+  const records = await storeLeaseJournal(journal, leasesPrefix).load();
+  return {
+    leased: records.flatMap((record) => (record.kind === "lease" ? record.lease.ip : [])),
+    quarantined: records.flatMap((record) => (record.kind === "rest" ? record.ip : [])),
+  };
 }

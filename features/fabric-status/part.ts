@@ -1,4 +1,5 @@
 /** The part behind `heddle status --fabric`, and the metrics of the whole fabric. */
+import type { FabricStatusBackend } from "../../api/index.ts";
 import {
   backendsPart,
   backupsPart,
@@ -12,8 +13,8 @@ import {
 } from "../../daemon/server/index.ts";
 import { isGathering } from "../../ipam/index.ts";
 import { allRights } from "../../registry/index.ts";
-import { fabricStatusBackend } from "./backend.ts";
 import { fabricMetrics } from "./meter.ts";
+import type { FabricObserver, FabricObserverOptions } from "./observer.ts";
 
 export const fabricStatusPart = serverPart({
   name: "fabric status",
@@ -48,3 +49,20 @@ export const fabricStatusPart = serverPart({
     };
   },
 });
+
+/** The backend of the fabric's status. Its code is loaded with the first request, which many servers never get. */
+function fabricStatusBackend(options: FabricObserverOptions): FabricStatusBackend & { invalidate(): void } {
+  let loading: Promise<FabricObserver> | undefined;
+  const observer = () => {
+    loading ??= import("./observer.ts").then((loaded) => new loaded.FabricObserver(options));
+    return loading;
+  };
+  return {
+    read: async (rights) => (await observer()).read(rights),
+    invalidate: () =>
+      void loading?.then(
+        (loaded) => loaded.invalidate(),
+        () => undefined,
+      ),
+  };
+}

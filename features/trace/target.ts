@@ -1,12 +1,22 @@
 /** Resolves the target of a trace to the places that a connection to it may reach. */
-import { type Ip, isIp, parseIp } from "../../base/addr/index.ts";
+import { type Cidr, cidrContains, familyOf, type Ip, isIp, parseIp } from "../../base/addr/index.ts";
 import type { FabricView } from "../../daemon/agent/index.ts";
 import type { ExplainQuestion, Explanation } from "../../dns/index.ts";
+import type { Kernel } from "../../kernel/index.ts";
+import { readServiceTargets, type ServiceAddress } from "../../overlay/index.ts";
 import { endAt, nodeEnd } from "./ends.ts";
 import type { InstanceFacts, ServiceFacts, SideFacts } from "./facts.ts";
 import { type ContainerSources, facing, findContainer } from "./find-container.ts";
 import { readName, targetsOf } from "./name.ts";
-import { readService, type ServiceSources } from "./service.ts";
+
+interface ServiceSources {
+  readonly kernel: Pick<Kernel, "nftTable">;
+  readonly services: {
+    /** The ranges that this node balances. */
+    readonly ranges: readonly Cidr[];
+    readonly byName: ReadonlyMap<string, ServiceAddress>;
+  };
+}
 
 export interface TargetSources extends ContainerSources, ServiceSources {
   readonly node: string;
@@ -65,4 +75,32 @@ async function resolve(sources: TargetSources, client: Ip, to: string): Promise<
   if (end) return { places: [{ end, port: undefined }] };
   const name = await readName(to, client, explain);
   return { name, places: targetsOf(name).map(({ ip, port }) => ({ end: endAt(ip, view()), port })) };
+}
+
+/**
+ * Reads what is behind a service address: its healthy instances, beside those in the kernel's table.
+ * Returns undefined for an address outside of the service ranges. The default port is the service's lowest.
+ */
+async function readService(
+  { kernel, services }: ServiceSources,
+  address: Ip,
+  requestedPort: number | undefined,
+): Promise<ServiceFacts | undefined> {
+  if (!services.ranges.some((range) => cidrContains(range, address))) return undefined;
+  const [name, service] =
+    services.byName.entries().find(([, { addresses }]) => addresses.includes(address)) ?? [];
+  const offers = (service?.targets ?? []).flatMap((target) => {
+    const ip = target.addresses.find((each) => familyOf(each) === familyOf(address));
+    return ip === undefined ? [] : target.ports.map(([front, port]) => ({ front, ip, port }));
+  });
+  const ports = [...new Set(offers.map(({ front }) => front))].toSorted((a, b) => a - b);
+  const port = requestedPort ?? ports[0];
+  return {
+    address,
+    name,
+    port,
+    ports,
+    instances: offers.filter(({ front }) => front === port),
+    balanced: port === undefined ? [] : await readServiceTargets(kernel, address, port),
+  };
 }

@@ -2,7 +2,6 @@
  * Follows a connection: the sender's node looks up the target and sends a probe, then the receiver's node checks its side.
  * Either may be this node. Both judge their own hops, so a node needs no facts of another one.
  */
-
 import type { TraceCaller as Caller, Trace, TraceHop, TraceRequest } from "../../api/index.ts";
 import { type Ip, isIp, parseIp } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
@@ -31,7 +30,7 @@ import {
   sourceDropsAnswer,
 } from "./questions.ts";
 import { readReceiver, readSender, repeatProbe, type Sender, type SideSources } from "./side.ts";
-import { sourcesOfEnd } from "./target-sources.ts";
+import type { TargetSources } from "./target.ts";
 
 const loopback = parseIp("127.0.0.1");
 
@@ -272,4 +271,29 @@ export class Tracer {
     const container = isIp(to) ? undefined : await findContainer(to, this.#options);
     return (container && facing(container, {})?.address) ?? to;
   }
+}
+
+/**
+ * Finds the entries of the catalog that a trace would show, so that the caller's right on them is checked first.
+ * Returns the sources behind one end, such as `service/web`; none for a container or a node.
+ */
+async function sourcesOfEnd(node: TargetSources, end: string): Promise<readonly string[]> {
+  if (nodeEnd(end, node.view()) || (await findContainer(end, node))) return [];
+  const sources: string[] = [];
+  const explain: TargetSources["explain"] = async (question) => {
+    const explanation = await node.explain(question);
+    sources.push(...explanation.lookups.map(({ source }) => source));
+    return explanation;
+  };
+  const { addresses } = isIp(end)
+    ? { addresses: [parseIp(end)] }
+    : await readName(end, parseIp("127.0.0.1"), explain).catch((error: unknown) => {
+        // The sender's node may have a container of this name.
+        if (isFabricError(error, "DNS_INVALID_NAME")) return { addresses: [] };
+        throw error;
+      });
+  for (const [name, service] of node.services.byName)
+    if (addresses.some((address) => service.addresses.includes(address)))
+      sources.push(`service-address/${decodeURIComponent(name)}`);
+  return sources;
 }

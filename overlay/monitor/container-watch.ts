@@ -1,23 +1,30 @@
 /** Owns the link of the container probes, chooses the containers whose addresses they use, and looks for a diverting rule. */
-import { cidrContains, familyOf } from "../../base/addr/index.ts";
+import { type Cidr, cidrContains, cidrPrefix, familyOf } from "../../base/addr/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import {
   applyAll,
   type Kernel,
   type KernelOperation,
+  localTable,
+  mainTable,
   type ProbeLink,
   type SynSocket,
   scopeHost,
 } from "../../kernel/index.ts";
 import type { NodeDesired } from "../desired.ts";
 import { loose, putSetting } from "../endpoint/settings.ts";
-import { gateway4 } from "../entry/ownership.ts";
+import { gateway4, routeProtocol } from "../entry/ownership.ts";
 import { entryOperation } from "../entry/table-entry.ts";
 import { containerProbeMarks } from "../path/probe-marks.ts";
 import { ContainerProbes, type LostProbe, type ProbedContainer } from "./container-probes.ts";
-import { type DivertingRule, divertingRule } from "./diverting-rule.ts";
 import { monitorLimits } from "./limits.ts";
 import type { MonitoredPath } from "./monitored-paths.ts";
+
+interface DivertingRule {
+  readonly priority: number;
+  readonly table: number;
+  readonly route: Cidr;
+}
 
 export interface ContainerWatchOptions {
   readonly node: string;
@@ -121,4 +128,30 @@ export class ContainerWatch {
       }
     return chosen;
   }
+}
+
+/**
+ * Finds the routing rule by which another program, typically a VPN, takes a packet away from the main table.
+ * Follows the rules as Linux does. It knows only their selectors by address and mark, so it names a rule only if the
+ * rule's route explains what happened to the probe. @throws KERNEL_REFUSED
+ */
+async function divertingRule(
+  kernel: Pick<Kernel, "rules" | "routes">,
+  { source, destination, cause }: LostProbe,
+): Promise<DivertingRule | undefined> {
+  const family = familyOf(destination);
+  const rules = (await kernel.rules(family)).toSorted((a, b) => a.priority - b.priority);
+  for (const { priority, table, from, to, fwmark, protocol, suppressPrefix = -1 } of rules) {
+    const isSelected = (!from || cidrContains(from, source)) && (!to || cidrContains(to, destination));
+    if (table === localTable || fwmark || !isSelected) continue;
+    const [route] = (await kernel.routes({ table, family }))
+      .filter((each) => cidrContains(each.to, destination))
+      .sort((a, b) => cidrPrefix(b.to) - cidrPrefix(a.to));
+    if (route === undefined || cidrPrefix(route.to) <= suppressPrefix) continue;
+    const explains = cause === (route.type === "unicast" ? "diverted" : "dropped");
+    return explains && table !== mainTable && protocol !== routeProtocol
+      ? { priority, table, route: route.to }
+      : undefined;
+  }
+  return undefined;
 }

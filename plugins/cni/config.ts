@@ -3,7 +3,6 @@
  * valid JSON (6), supported version (1), required keys (7), supported features (2, 7). Keys of other programs
  * are ignored. Source: SPEC.md sections 1 and 3.
  */
-
 import * as z from "zod";
 import {
   type Ip,
@@ -14,10 +13,20 @@ import {
   parseMac,
 } from "../../base/addr/index.ts";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
+import { editDistance } from "../../base/text/index.ts";
 import type { CniEnvironment } from "./environment.ts";
 import { portMappings } from "./port-mappings.ts";
-import { misspelt } from "./spelling.ts";
 import { type CniVersion, cniVersions, isCniVersion, unnamedCniVersion } from "./version.ts";
+
+/** Maximum edit distance of a misspelt key; short keys have a lower one. */
+const typosMax = 2;
+const shortTyposMax = 1;
+const shortKeyLength = 4;
+
+interface Misspelling {
+  readonly key: string;
+  readonly nearest: string;
+}
 
 export const pluginType = "heddle";
 
@@ -227,4 +236,28 @@ function parsed<T>(what: string, parse: () => T): T {
 
 function invalid(why: string): FabricError {
   return new FabricError("CNI_CONFIG_INVALID", `read the network configuration: ${why}`);
+}
+
+/**
+ * Finds misspelt Heddle keys in a configuration. CNI allows any additional key, so an unknown one is not an
+ * error by itself. But `"netwrk": "blue"` must not silently put a container into another network.
+ * Returns the first key of the object that is not in `known` and resembles one of `ours`.
+ */
+function misspelt(
+  object: object,
+  ours: readonly string[],
+  known: readonly string[] = [],
+): Misspelling | undefined {
+  for (const key of Object.keys(object)) {
+    if (ours.includes(key) || known.includes(key)) continue;
+    const nearest = ours.find((each) => isNear(key, each));
+    if (nearest !== undefined) return { key, nearest };
+  }
+  return undefined;
+}
+
+function isNear(key: string, known: string): boolean {
+  if (Math.abs(key.length - known.length) > typosMax) return false;
+  const changes = editDistance(key.toLowerCase(), known.toLowerCase());
+  return changes <= (known.length <= shortKeyLength ? shortTyposMax : typosMax);
 }

@@ -4,9 +4,9 @@
  * Cost: two commits. The intent is submitted before the leases and shares their commit: a store never keeps a later
  * change and loses an earlier one.
  */
-
-import { existsSync } from "node:fs";
-import { familyOf } from "../../base/addr/index.ts";
+import { createHash } from "node:crypto";
+import { existsSync, statSync } from "node:fs";
+import { familyOf, type Mac, privateMac } from "../../base/addr/index.ts";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
 import {
   type AttachedEndpoint,
@@ -19,17 +19,16 @@ import {
   type AttachRequest,
   type CompleteEndpoint,
   type EndpointAddress,
+  type EndpointForm,
+  type EndpointRef,
   isSameRequest,
   showEndpoint,
 } from "./endpoint.ts";
 import type { EndpointJournal } from "./journal.ts";
 import { hasLeases, ownerOf } from "./leases.ts";
-import { hostMac } from "./mac.ts";
 import type { EndpointChange, EndpointServiceOptions } from "./options.ts";
 import { after } from "./overlap.ts";
-import { assertOwnNamespace } from "./own-namespace.ts";
 import { assertPortsFree } from "./published-ports.ts";
-import { routingRequest } from "./routing-request.ts";
 
 export class Attacher {
   readonly #options: EndpointServiceOptions;
@@ -198,4 +197,44 @@ export class Attacher {
       );
     }
   }
+}
+
+/** Derives the MAC address of the host's end from the interface, so that a repeated attach gets the same one. */
+function hostMac({ containerId, ifname }: EndpointRef): Mac {
+  return privateMac(createHash("sha256").update(`host ${containerId} ${ifname}`).digest());
+}
+
+/**
+ * Ensures that a container has its own network namespace. In the host's namespace, an interface with a default
+ * route would disconnect the host.
+ * @throws ENDPOINT_HOST_NETWORK
+ */
+function assertOwnNamespace(request: AttachRequest): void {
+  const { form } = request;
+  if (form.kind !== "interface" || !isHostNamespace(form.netns)) return;
+  throw new FabricError(
+    "ENDPOINT_HOST_NETWORK",
+    `attach ${showEndpoint(request)}: ${form.netns} is the host's own network namespace; use a separate namespace for the container`,
+  );
+}
+
+/** Compares device and inode, which are the same for every path to a namespace. */
+function isHostNamespace(path: string): boolean {
+  const [other, own] = [path, "/proc/self/ns/net"].map((each) => statSync(each, { throwIfNoEntry: false }));
+  return other !== undefined && own !== undefined && other.ino === own.ino && other.dev === own.dev;
+}
+
+/**
+ * Converts an interface's options, apart from its address, to the overlay's form.
+ * `earlier`: the existing link of a repeated attachment, which keeps its routes.
+ */
+function routingRequest(
+  { defaultRoute, ports = [] }: Extract<EndpointForm, { kind: "interface" }>,
+  earlier: AttachedEndpoint | undefined,
+): Pick<AttachedEndpoint, "defaultRoute" | "routing" | "isPublished"> {
+  return {
+    ...(defaultRoute && { defaultRoute }),
+    ...(earlier?.routing && { routing: earlier.routing }),
+    ...(ports.length > 0 && { isPublished: true }),
+  };
 }

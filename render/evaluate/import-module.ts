@@ -1,9 +1,10 @@
 /** Imports a module of the user's, saved in any encoding, and finds the line of a mistake in it. Call it once per thread. */
-import { registerHooks } from "node:module";
+import { spawnSync } from "node:child_process";
+import { registerHooks, stripTypeScriptTypes } from "node:module";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { readText } from "../../base/files/index.ts";
+import { renderLimits } from "../limits.ts";
 import { describeError, type Failure } from "./evaluate.ts";
-import { syntaxErrorLine } from "./syntax-error-line.ts";
 
 /** Returns the default export. `sources` receives the texts of the module and of its imports, by path. */
 export async function importModule(
@@ -47,4 +48,22 @@ function placeOfSyntaxError(sources: ReadonlyMap<string, string>): string | unde
     }
   }
   return undefined;
+}
+
+/**
+ * Finds the line of a syntax error that Node reports without one, such as a name that is declared twice. Starts a second Node
+ * that only parses the file, which takes a fraction of a second and happens only after an error.
+ * `source` may have types. Returns undefined if it has no such error.
+ */
+function syntaxErrorLine(source: string): number | undefined {
+  // Types become spaces, so lines keep their numbers.
+  const input = stripTypeScriptTypes(source);
+  const { stderr } = spawnSync(process.execPath, ["--check", "--input-type=module", "-"], {
+    input,
+    encoding: "utf8",
+    timeout: renderLimits.moduleTimeoutMs,
+    killSignal: "SIGKILL",
+  });
+  const line = /^\[stdin\]:(\d+)$/m.exec(stderr)?.[1];
+  return line === undefined ? undefined : Number(line);
 }

@@ -1,6 +1,7 @@
 /** The part that talks to the servers: the session with its certificate and views. */
 import { join } from "node:path";
-import { waitAtMost } from "../../../base/clock/index.ts";
+import { gauge, type Metric } from "../../../api/index.ts";
+import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import {
   AgentTrust,
@@ -17,7 +18,6 @@ import { journalPart, nodePart, underlayPart } from "../node/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
 import type { Registrations } from "../registrations/registrations.ts";
 import { agentIdentity } from "./agent-identity.ts";
-import { connectionMetrics } from "./connection-meter.ts";
 import { Failover } from "./failover.ts";
 import type { ConnectionHooks, JoinProof } from "./hooks.ts";
 import { KnownServers } from "./known-servers.ts";
@@ -33,6 +33,13 @@ import {
   watchersRows,
 } from "./server-connection.ts";
 import { ServersFile } from "./servers-file.ts";
+
+export interface MeasuredConnection {
+  readonly client: Pick<ControlClient, "state">;
+  /** Absent with `--insecure`. */
+  readonly trust: { readonly untilMs: number | undefined } | undefined;
+  readonly clock: Pick<Clock, "wallMs">;
+}
 
 /** How long the start waits for a server, on a node that can work without one. */
 const knownNodeWaitMs = 250;
@@ -199,4 +206,30 @@ function withRecords(
     },
     onSynced,
   };
+}
+
+/** Metrics of a node's connection to the servers. */
+export function connectionMetrics({ client, trust, clock }: MeasuredConnection): readonly Metric[] {
+  const untilMs = trust?.untilMs;
+  return [
+    gauge(
+      "heddle.server.connected",
+      "1 while this node is connected to a server",
+      Number(client.state.connected),
+    ),
+    gauge(
+      "heddle.views.age.seconds",
+      "Age of what this node knows of the fabric; 0 while it follows every change",
+      viewsAgeMs(client.state) / 1000,
+    ),
+    gauge(
+      "consul.agent.tls.cert.expiry",
+      "Seconds until the certificate of this node expires",
+      untilMs === undefined ? [] : (untilMs - clock.wallMs()) / 1000,
+    ),
+  ];
+}
+
+function viewsAgeMs({ connected, storeSilentMs = 0, lastContactMs }: ControlClient["state"]): number {
+  return connected ? storeSilentMs : (lastContactMs ?? process.uptime() * 1000);
 }

@@ -6,12 +6,13 @@
  * other node, so packets to a pool reach the unreachable route. If its blocks were reclaimed meanwhile, the node
  * returns in a new epoch, after it has detached the endpoints of the old one (see node-lease-holder.ts).
  */
-
 import { existsSync } from "node:fs";
-import type { ComponentStatus } from "../../../api/index.ts";
+import { type ComponentStatus, problemRows, statusRow } from "../../../api/index.ts";
 import type { Cidr } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
+import { problemOfError } from "../../../base/problems/index.ts";
+import { count, someOf } from "../../../base/text/index.ts";
 import type { JoinedNodeLease, ServerWelcome, ViewHandle } from "../../../control/index.ts";
 import {
   type BlockSource,
@@ -28,6 +29,7 @@ import {
   type MeshPath,
   type NodeDesired,
   Reconciler,
+  type ReconcilerStatus,
 } from "../../../overlay/index.ts";
 import { delegatedPools, type EndpointService, hasLeases } from "../../../plugins/index.ts";
 import { type AgentState, nodeMaintenanceCheck } from "../../../registry/index.ts";
@@ -37,7 +39,6 @@ import type { Log } from "../../process/log.ts";
 import type { Teardown } from "../../process/teardown.ts";
 import { hostStateJournal, leasesPrefix } from "../node/agent-journal.ts";
 import { NodeLeaseHolder } from "../node/node-lease-holder.ts";
-import { cutOffComponents, cutOffWarning } from "./cut-off-component.ts";
 import { desiredOf, FabricPosition, type FabricView } from "./fabric-view.ts";
 import type { DataplaneHooks } from "./hooks.ts";
 import { ipamComponent } from "./ipam-component.ts";
@@ -45,8 +46,11 @@ import { attachedLinks, deleteUnusedLinks, leftovers } from "./leftovers.ts";
 import { NodeAddress } from "./node-address.ts";
 import { openEndpoints } from "./node-endpoints.ts";
 import { nodeInventory } from "./node-inventory.ts";
-import { type NodePath, nodePaths } from "./node-paths.ts";
-import { overlayComponent } from "./overlay-component.ts";
+import { type NodePath, nodePaths, nodePathsMax } from "./node-paths.ts";
+
+const cutOffCause = "as the node lost its data directory or its node lease";
+
+const cutOffWarning = `removed the interface of a running container, ${cutOffCause}; recreate the container`;
 
 export interface DataplaneOptions {
   readonly limits?: ProcessLimits["endpoints"];
@@ -305,4 +309,36 @@ export class Dataplane {
     );
     for (const error of await this.endpoints.detachAll(gone)) log.warn({ error }, "detach a leftover");
   }
+}
+
+/** The row `containers` of `heddle status`, which appears while running containers lack an interface. */
+function cutOffComponents(endpoints: readonly string[]): ComponentStatus[] {
+  if (endpoints.length === 0) return [];
+  const removed = `removed ${count(endpoints.length, "interface")} (${someOf(endpoints)})`;
+  const fix = "recreate each container that `heddle status --json` lists";
+  return problemRows(
+    "containers",
+    [{ code: "containers-cut-off", summary: `${removed}, ${cutOffCause}`, fix }],
+    {
+      endpoints,
+    },
+  );
+}
+
+/** The overlay in `heddle status`. */
+function overlayComponent(
+  { problems, problemCount, passes, operations, paths, hasIpv6 }: ReconcilerStatus,
+  nodes: readonly NodePath[],
+  counts: { readonly endpoints: number; readonly nodesWithBlocks: number },
+): ComponentStatus {
+  const first = problems
+    .slice(0, 1)
+    .map(({ message }) =>
+      problemOfError("overlay-failing", `${count(problemCount, "problem")}, first: ${message}`),
+    );
+  const families = hasIpv6 ? "" : "; IPv4 only, as this kernel has no IPv6";
+  return statusRow("overlay", first, {
+    ok: `${count(counts.endpoints, "endpoint")}, ${count(counts.nodesWithBlocks, "node")} with address blocks${families}`,
+    details: { passes, operations, problems, paths, nodes: nodes.slice(0, nodePathsMax), hasIpv6 },
+  });
 }

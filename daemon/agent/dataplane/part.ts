@@ -1,6 +1,8 @@
 /** The part with the node's addresses, endpoints and kernel state. It also keeps the node lease. */
+import { counter, gauge, type Metric } from "../../../api/index.ts";
 import { parseVni } from "../../../base/addr/index.ts";
 import { controlBlockSource, relinquishNodeLease } from "../../../control/index.ts";
+import type { NodeIpam } from "../../../ipam/index.ts";
 import { type HostStateJournal, Reconciler } from "../../../overlay/index.ts";
 import { agentPart } from "../agent-part.ts";
 import { connectionPart } from "../connection/part.ts";
@@ -8,8 +10,12 @@ import { hostStateJournal } from "../node/agent-journal.ts";
 import { journalPart, nodePart, underlayPart } from "../node/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
 import { Dataplane } from "./dataplane.ts";
-import { dataplaneMetrics } from "./dataplane-meter.ts";
 import { mustChangeMac } from "./fabric-view.ts";
+
+export interface MeasuredDataplane {
+  readonly ipam: Pick<NodeIpam, "status">;
+  readonly reconciler: Pick<Reconciler, "status">;
+}
 
 /** VNI of the fabric's VXLAN device. */
 const vni = parseVni(7272);
@@ -118,3 +124,31 @@ export const dataplanePart = agentPart({
     },
   }),
 });
+
+/** Metrics of a node's addresses and of its kernel state. */
+export function dataplaneMetrics({ ipam, reconciler }: MeasuredDataplane): readonly Metric[] {
+  const { passes, operations, repairs, problemCount } = reconciler.status;
+  const pools = ipam.status();
+  const byPool = (read: (pool: (typeof pools)[number]) => number) =>
+    pools.map((each) => ({ value: read(each), labels: { network: each.network, pool: each.pool } }));
+  return [
+    gauge(
+      "heddle.node.addresses.used",
+      "Addresses of this node in use",
+      byPool(({ used }) => used),
+    ),
+    gauge(
+      "heddle.node.addresses.free",
+      "Free addresses in the blocks of this node",
+      byPool(({ free }) => free),
+    ),
+    counter("heddle.kernel.passes.total", "Comparisons of the kernel with the desired state", passes),
+    counter("heddle.kernel.operations.total", "Changes of the kernel", operations),
+    counter(
+      "heddle.kernel.repairs.total",
+      "Changes of the kernel that undid those of other programs",
+      repairs,
+    ),
+    gauge("heddle.kernel.problems", "Changes that the kernel refuses", problemCount),
+  ];
+}

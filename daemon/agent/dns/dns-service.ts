@@ -3,16 +3,17 @@
  * every node, and exists once the overlay has added it to loopback. The second listener may fail at first, because the
  * address is missing or port 53 is in use. It is then retried, and never prevents the node from working.
  */
-
 import { type ComponentStatus, type Metric, problemRows, statusRow } from "../../../api/index.ts";
 import { type Cidr, cidrContains, hostCidr, type Ip, isLoopback } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { isFabricError, messageOf } from "../../../base/errors/index.ts";
 import { type Problem, problemOfError } from "../../../base/problems/index.ts";
+import { someOf } from "../../../base/text/index.ts";
 import {
   type CatalogReader,
   type ClientLocation,
   type DnsServer,
+  type DnsStats,
   dnsServer,
   type ExplainQuestion,
   type Explanation,
@@ -32,7 +33,8 @@ import type { AnswerOptions } from "../../process/options.ts";
 import type { Teardown } from "../../process/teardown.ts";
 import { dnsMetrics } from "./dns-meter.ts";
 import type { GuestClients } from "./hooks.ts";
-import { upstreamFindings } from "./upstream-findings.ts";
+
+type Failing = NonNullable<DnsStats["forward"]["failing"]>[number];
 
 export interface DnsServiceOptions {
   readonly limits?: ProcessLimits["dns"];
@@ -210,4 +212,35 @@ export class DnsService {
     this.#retry?.cancel();
     await Promise.all([this.#host.stop(), this.#gateway?.stop()]);
   }
+}
+
+/**
+ * Words the failures of upstream name servers for the row `upstream dns`.
+ * A host without an uplink still has servers in /etc/resolv.conf, so those count only when they are missed. A server
+ * that an operator has named always counts.
+ *
+ * @param all of both listeners, which ask the same servers
+ * @param isUpstreamGiven the agent runs with `--upstream`
+ */
+function upstreamFindings(all: readonly Failing[], isUpstreamGiven: boolean): Problem[] {
+  const counted = all.filter(({ zones, isMissed }) => isMissed || isUpstreamGiven || !zones.includes(""));
+  return [...new Map(counted.map((each) => [`${each.server} ${each.isStub}`, each])).values()].map(
+    ({ server, kind, zones, isStub, hasOther }) => {
+      const isDefault = zones.includes("");
+      const fault = kind === "silent" ? "does not answer" : "answers only with errors";
+      const names = isDefault ? "outside names" : `names below ${someOf(zones)}`;
+      const effect = hasOther ? `${names} depend on the remaining servers` : `${names} do not resolve`;
+      const option = isDefault ? "--upstream" : "--forward";
+      const source = isStub
+        ? "the keys of its stub zone"
+        : isDefault && !isUpstreamGiven
+          ? "/etc/resolv.conf"
+          : `${option} and restart the agent`;
+      return {
+        code: "dns-upstream-failing",
+        summary: `name server ${server} ${fault}, so ${effect}`,
+        fix: `repair that server or the network to it; if it is retired, replace it in ${source}`,
+      };
+    },
+  );
 }

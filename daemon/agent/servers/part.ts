@@ -2,17 +2,18 @@
  * The part that keeps the learned servers useful: it verifies them, saves them, and leaves a crowded server. The connection
  * loads and learns the list, because it needs the list before this part opens. An agent that learns nothing sets no timer.
  */
+import type { ComponentStatus } from "../../../api/index.ts";
 import { Runner } from "../../../base/clock/index.ts";
 import { isSocket, withOwnChannel } from "../../../control/index.ts";
 import { learningLimits } from "../../process/limits.ts";
-import { unreachedShare } from "../../process/status/shares.ts";
+import { type UnreachableServer, unreachedShare } from "../../process/status/shares.ts";
 import { agentPart } from "../agent-part.ts";
+import type { KnownServers } from "../connection/known-servers.ts";
 import { connectionPart } from "../connection/part.ts";
 import { serversPath } from "../connection/servers-file.ts";
 import { dataplanePart } from "../dataplane/part.ts";
 import { leaveCrowdedServer } from "./rebalancing.ts";
 import { ServerVerifier } from "./server-verifier.ts";
-import { serversRow } from "./servers-row.ts";
 
 export const knownServersPart = agentPart({
   name: "known servers",
@@ -78,3 +79,29 @@ export const knownServersPart = agentPart({
   },
   purge: ({ dataDir }) => ({ files: [serversPath(dataDir)] }),
 });
+
+/**
+ * The row `known servers` of `heddle status`.
+ * Returns no row for an agent that knows one address. The row is always `ok`, because an address that this node cannot reach
+ * may be intended. The status of the fabric reports the servers that are lost.
+ */
+function serversRow(
+  known: Pick<KnownServers, "configured" | "all" | "unverified">,
+  unreached: readonly UnreachableServer[],
+): ComponentStatus[] {
+  const { configured } = known;
+  const learned = known.all().slice(configured.length).sort();
+  const unverified = known.unverified().toSorted();
+  if (configured.length + learned.length + unverified.length < 2) return [];
+  const withReason = (address: string) => {
+    const reason = unreached.find((each) => each.address === address)?.reason;
+    return reason === undefined ? address : `${address} (${reason})`;
+  };
+  const groups = [
+    `configured: ${configured.join(", ")}`,
+    ...(learned.length > 0 ? [`learned: ${learned.join(", ")}`] : []),
+    ...(unverified.length > 0 ? [`not reached yet: ${unverified.map(withReason).join(", ")}`] : []),
+  ];
+  const details = { configured, learned, unverified };
+  return [{ name: "known servers", state: "ok", summary: groups.join("; "), details }];
+}

@@ -1,6 +1,14 @@
 /** The part that announces public addresses. The part `service addresses` balances them. */
 import { gauge } from "../../../api/index.ts";
-import { agentPart, connectionPart, dataplanePart, registrationsPart } from "../../../daemon/agent/index.ts";
+import { cidrContains, familyOf, type Ip } from "../../../base/addr/index.ts";
+import {
+  agentPart,
+  connectionPart,
+  dataplanePart,
+  type FabricView,
+  hostWatchLimits,
+  registrationsPart,
+} from "../../../daemon/agent/index.ts";
 import {
   announcedShare,
   publicAddressesRow,
@@ -8,11 +16,12 @@ import {
   serverReportShape,
   serversOwnRow,
 } from "../../../daemon/process/index.ts";
+import type { HostUses } from "../../../host/index.ts";
 import { removeFloatingAddresses } from "../../../overlay/index.ts";
 import { bgpPart } from "../../bgp/part.ts";
 import { type Offers, offersFile } from "./offers.ts";
+import type { PublicEntry } from "./plan.ts";
 import { PublicAddresses } from "./public-addresses.ts";
-import { publicTargets } from "./public-targets.ts";
 
 declare module "../../../daemon/agent/index.ts" {
   interface AgentHooks {
@@ -82,3 +91,27 @@ export const publicAddressesPart = agentPart({
     files: [offersFile(runDir)],
   }),
 });
+
+/**
+ * The targets with which the checks of the host test whether outside clients reach a public address.
+ * Returns one container and port of this node per public address that containers serve here.
+ */
+function publicTargets(
+  entries: Iterable<PublicEntry>,
+  view: FabricView,
+): NonNullable<HostUses["publicTargets"]> {
+  const isOfContainer = (ip: Ip) =>
+    view.networks.values().some(({ pools }) => pools.some(({ cidr }) => cidrContains(cidr, ip)));
+  return [...entries]
+    .flatMap((entry) =>
+      entry.kind === "service" && entry.local[0] ? [{ ...entry, first: entry.local[0] }] : [],
+    )
+    .slice(0, hostWatchLimits.publicTargetsMax)
+    .flatMap(({ addresses, first }) =>
+      addresses.flatMap((address) => {
+        const ip = first.addresses.find((each) => familyOf(each) === familyOf(address));
+        const port = first.ports[0]?.[1];
+        return ip && port && isOfContainer(ip) ? [{ address, ip, port }] : [];
+      }),
+    );
+}

@@ -1,10 +1,9 @@
 /** Hops of the path between two nodes: desired entries beside those of Linux, packet sizes and address translation. */
-
-import type { PathEntry } from "../../../overlay/index.ts";
-import type { SideFacts } from "../facts.ts";
+import type { PathEntry, PathWithHistory } from "../../../overlay/index.ts";
+import { silentPathFix } from "../../wireguard/status.ts";
+import type { PathFacts, SideFacts } from "../facts.ts";
 import { type Finding, failed, type HopKind, passed, unchecked, warning } from "../hop.ts";
 import { showEnd } from "./ends.ts";
-import { showChoice, throughWireguard } from "./probed-path.ts";
 
 export const pathHop: HopKind = {
   hop: "path",
@@ -136,3 +135,18 @@ export const nat: HopKind = {
     );
   },
 };
+
+/** Describes a path that probes have chosen, with its reason and the previous path. */
+function throughWireguard(node: string | undefined, { link, probed }: PathFacts): Finding {
+  const tunnel = `to node ${node} through the WireGuard tunnel ${link}`;
+  const choice = probed?.wireguard;
+  if (!choice) return passed(tunnel);
+  if (choice.way === "silent") return warning(`${tunnel}${showChoice(choice)}`, silentPathFix);
+  const hop = choice.relay === undefined ? `at ${choice.endpoint}` : `by relay ${choice.relay}`;
+  return passed(`${tunnel} ${hop}${showChoice(choice)}`);
+}
+
+function showChoice({ reason, sinceMs, history: [previous] }: PathWithHistory): string {
+  const before = previous ? `, before: ${[previous.way, previous.relay ?? []].flat().join(" ")}` : "";
+  return `: ${reason} (since ${new Date(sinceMs).toISOString()}${before})`;
+}

@@ -3,15 +3,23 @@
  * unix socket of Docker or podman. Paths contain the API version that both sides support (api-version.ts).
  * Replies are limited in size and time, the event stream in the length of a line.
  */
-import { Agent, type IncomingMessage, request } from "node:http";
+import { Agent, type IncomingHttpHeaders, type IncomingMessage, request } from "node:http";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
-import { type EngineApi, engineApi } from "./api-version.ts";
 import { type EngineEvent, parseEvent, podmanActions } from "./event.ts";
 import { OutputFrames } from "./exec.ts";
 import { type EngineLimits, engineLimits } from "./limits.ts";
 import { lines } from "./lines.ts";
 import { type EngineNetwork, parseNetwork } from "./network.ts";
+
+/** The version of Docker 29. All fields that this client reads exist since 1.24. */
+const newestKnown = [1, 52] as const;
+
+interface EngineApi {
+  /** Prefix of every path; empty if the engine reports no version. */
+  readonly prefix: string;
+  readonly isPodman: boolean;
+}
 
 /**
  * For containers: events that change the running ones, their names or their health. For networks: events that
@@ -298,4 +306,20 @@ function unreadable(path: string, why: string, cause?: unknown): FabricError {
     `ask the Docker Engine for ${path.split("?")[0]}: ${why}; check the engine's log`,
     { cause },
   );
+}
+
+/**
+ * Chooses the version of the Engine API: the lower of the engine's version and the newest one that this client
+ * supports. Paths without a version are deprecated (moby's api/swagger.yaml), except `/_ping`, which returns
+ * the engine's version.
+ *
+ * Reads the version from the headers of `/_ping`.
+ */
+function engineApi(headers: IncomingHttpHeaders): EngineApi {
+  const isPodman = headers["libpod-api-version"] !== undefined;
+  const [, major, minor] = /^(\d+)\.(\d+)$/.exec(String(headers["api-version"])) ?? [];
+  if (major === undefined) return { prefix: "", isPodman };
+  const engine = [Number(major), Number(minor)] as const;
+  const isNewer = engine[0] > newestKnown[0] || (engine[0] === newestKnown[0] && engine[1] > newestKnown[1]);
+  return { prefix: `/v${(isNewer ? newestKnown : engine).join(".")}`, isPodman };
 }

@@ -1,10 +1,13 @@
 /** The part that reports pods to which no policy can apply, because the agent runs without `--kubernetes`. */
-
+import { type ComponentStatus, statusRow } from "../../../../api/index.ts";
+import { describeProblem, type Problem } from "../../../../base/problems/index.ts";
+import { count } from "../../../../base/text/index.ts";
 import { agentPart, dataplanePart } from "../../../../daemon/agent/index.ts";
+import type { Endpoint } from "../../../../plugins/index.ts";
 import { isOfCluster } from "../../../../policy/index.ts";
 import { policyPart } from "../../../policy/agent/part.ts";
 import { kubernetesPart } from "../part.ts";
-import { unwatchedPods } from "./unwatched-pods.ts";
+import { podReference } from "./pod-reference.ts";
 
 export const podsPart = agentPart({
   name: "pods",
@@ -15,3 +18,28 @@ export const podsPart = agentPart({
     return {};
   },
 });
+
+/**
+ * Words the row `pods` of the status, for a node that has pods but no `--kubernetes`.
+ * Such a cluster may have no NetworkPolicy, or another program may enforce it. So the row is a fault only if the servers
+ * copy policies from Kubernetes, which shows that the operator relies on Heddle for them.
+ */
+export function unwatchedPods(
+  endpoints: readonly Endpoint[],
+  hasClusterPolicies: boolean,
+): ComponentStatus[] {
+  const pods = new Set(endpoints.flatMap(({ request }) => podReference(request)?.key ?? [])).size;
+  if (pods === 0) return [];
+  const processes = hasClusterPolicies ? "this agent" : "the servers and agents";
+  const problem: Problem = {
+    code: "pods-unprotected",
+    summary: `Heddle does not enforce Kubernetes' NetworkPolicy for ${count(pods, "pod")} of this node`,
+    fix: `to enforce it, start ${processes} with --kubernetes NAME`,
+  };
+  return [
+    statusRow("pods", hasClusterPolicies ? [problem] : [], {
+      ok: describeProblem(problem),
+      details: { pods },
+    }),
+  ];
+}

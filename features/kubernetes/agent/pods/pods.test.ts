@@ -4,8 +4,8 @@ import type { AttachRequest, Endpoint } from "../../../../plugins/index.ts";
 import type { Labels } from "../../client/objects/object.ts";
 import type { Pod } from "../../client/objects/pod.ts";
 import type { Change } from "../../client/watch.ts";
+import { unwatchedPods } from "./part.ts";
 import { podReference } from "./pod-reference.ts";
-import { unwatchedPods } from "./unwatched-pods.ts";
 import { watchedPods } from "./watched-pods.ts";
 
 const args = (namespace: string, name: string, uid?: string) => ({

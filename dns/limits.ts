@@ -1,135 +1,92 @@
 /** Limits of the DNS server, with their defaults. docs/reference/limits.md lists those that users meet. */
-export interface DnsLimits {
+export const dnsLimitDefaults = {
   /** Largest UDP reply with EDNS; 1232 passes every path without fragments (dnsflagday.net/2020). */
-  readonly udpBytesMax: number;
+  udpBytesMax: 1232,
   /** Concurrent UDP queries per address, apart from cached responses; more are dropped. */
-  readonly udpInflightMax: number;
+  udpInflightMax: 1024,
   /** Receive buffer of a UDP socket. */
-  readonly udpReceiveBufferBytes: number;
+  udpReceiveBufferBytes: 1 << 20,
   /** TCP connections per address. */
-  readonly tcpConnectionsMax: number;
+  tcpConnectionsMax: 256,
   /** TCP connections per address and client. */
-  readonly tcpConnectionsPerClientMax: number;
+  tcpConnectionsPerClientMax: 32,
   /** Concurrent queries per connection. */
-  readonly tcpInflightPerConnectionMax: number;
+  tcpInflightPerConnectionMax: 64,
   /** Idle time after which a connection closes. */
-  readonly tcpIdleTimeoutMs: number;
+  tcpIdleTimeoutMs: 10_000,
   /** A larger query over TCP closes its connection. */
-  readonly tcpQueryBytesMax: number;
+  tcpQueryBytesMax: 4096,
   /** Maximum size of replies that a TCP client has not read; more close its connection. */
-  readonly tcpUnreadReplyBytesMax: number;
+  tcpUnreadReplyBytesMax: 256 << 10,
   /** Interval between two checks of the certificate for DNS over TLS. */
-  readonly certificateRefreshMs: number;
+  certificateRefreshMs: 10_000,
   /** Equal UDP replies per second to one client network outside of the fabric; 0 disables the limit. */
-  readonly rateLimitPerSecond: number;
+  rateLimitPerSecond: 200,
   /** One in this many replies above the limit asks the client to use TCP; the others are dropped. */
-  readonly rateLimitSlip: number;
+  rateLimitSlip: 2,
   /** Number of combinations of network and reply kind that are counted, per address. */
-  readonly rateLimitEntriesMax: number;
+  rateLimitEntriesMax: 16_384,
   /** Prefix length of an IPv4 network that counts as one client. */
-  readonly rateLimitPrefix4Bits: number;
+  rateLimitPrefix4Bits: 24,
   /** Prefix length of an IPv6 network that counts as one client. */
-  readonly rateLimitPrefix6Bits: number;
+  rateLimitPrefix6Bits: 56,
   /** Maximum TTL of names in our own domains while no server is reachable (RFC 8767). */
-  readonly staleTtlSecondsMax: number;
+  staleTtlSecondsMax: 30,
   /** Time from a query to SERVFAIL when the catalog or an upstream does not respond. */
-  readonly replyTimeoutMs: number;
+  replyTimeoutMs: 5000,
   /** Timeout of one attempt at one upstream; over UDP up to three times as long for one that is measured to be slow. */
-  readonly forwardTimeoutMs: number;
+  forwardTimeoutMs: 1500,
   /** Attempts per query. */
-  readonly forwardTriesMax: number;
+  forwardTriesMax: 3,
   /** Different queries in progress upstream; more return SERVFAIL. */
-  readonly forwardInflightMax: number;
+  forwardInflightMax: 512,
   /** Forwarded questions that are sent to a second server before the first has failed. */
-  readonly forwardHedgesMax: number;
+  forwardHedgesMax: 64,
   /** Minimum time before another server is asked in parallel. */
-  readonly forwardHedgeMinMs: number;
+  forwardHedgeMinMs: 250,
   /** Time that a failed upstream is skipped; doubles each time. */
-  readonly forwardRestMinMs: number;
+  forwardRestMinMs: 1000,
   /** Maximum of that time. */
-  readonly forwardRestMaxMs: number;
+  forwardRestMaxMs: 4000,
   /** Idle time after which a connection to a server closes. */
-  readonly forwardStreamIdleMs: number;
+  forwardStreamIdleMs: 10_000,
   /**
    * Interval between checks whether a resolver on this host forwards questions back to us; a tenth of it once it does,
    * or when it does not reply.
    */
-  readonly forwardLoopCheckMs: number;
-  /** Time for which an expired answer is kept, in case no server responds. */
-  readonly forwardStaleSecondsMax: number;
-  /** Time that a client waits for a fresh answer when an expired one exists. */
-  readonly forwardStaleAfterMs: number;
-  /** Time after a failure during which an expired answer is returned without a new request. */
-  readonly forwardStaleRetryMs: number;
-  /** Time after a failure during which the same question fails without a new request. */
-  readonly forwardFailureMs: number;
-  /** Forwarded answers in the cache. */
-  readonly forwardCacheEntriesMax: number;
-  /** Memory of that cache. */
-  readonly forwardCacheBytesMax: number;
-  /** Maximum TTL of a forwarded answer. */
-  readonly forwardTtlSecondsMax: number;
-  /** Maximum TTL of a negative answer. */
-  readonly forwardNegativeTtlSecondsMax: number;
-  /** Interval at which `/etc/resolv.conf` is checked for changes. */
-  readonly resolvConfRefreshMs: number;
-  /** Maximum number of SkyDNS stub zones, and of servers per zone; more are ignored. */
-  readonly stubZonesMax: number;
-  /** Servers per stub zone. */
-  readonly stubServersMax: number;
-  /** Interval between two reads of the stub zones, in addition to those after changes. */
-  readonly stubRefreshMs: number;
-  /** Cached responses; the least recently queried ones are dropped first. */
-  readonly readyEntriesMax: number;
-  /** Their size per thread, plus 16 MiB of index. */
-  readonly readyBytesMax: number;
-  /** Services whose instances are monitored for flapping; the one unchanged for longest is dropped. */
-  readonly dampedServicesMax: number;
-  /** Maximum number of instances in Mesos-DNS's list of all tasks; a longer list is refused. */
-  readonly mesosTasksMax: number;
-}
-
-export const dnsLimitDefaults: DnsLimits = {
-  udpBytesMax: 1232,
-  udpInflightMax: 1024,
-  udpReceiveBufferBytes: 1 << 20,
-  tcpConnectionsMax: 256,
-  tcpConnectionsPerClientMax: 32,
-  tcpInflightPerConnectionMax: 64,
-  tcpIdleTimeoutMs: 10_000,
-  tcpQueryBytesMax: 4096,
-  tcpUnreadReplyBytesMax: 256 << 10,
-  certificateRefreshMs: 10_000,
-  rateLimitPerSecond: 200,
-  rateLimitSlip: 2,
-  rateLimitEntriesMax: 16_384,
-  rateLimitPrefix4Bits: 24,
-  rateLimitPrefix6Bits: 56,
-  staleTtlSecondsMax: 30,
-  replyTimeoutMs: 5000,
-  forwardTimeoutMs: 1500,
-  forwardTriesMax: 3,
-  forwardInflightMax: 512,
-  forwardHedgesMax: 64,
-  forwardHedgeMinMs: 250,
-  forwardRestMinMs: 1000,
-  forwardRestMaxMs: 4000,
-  forwardStreamIdleMs: 10_000,
   forwardLoopCheckMs: 10_000,
+  /** Time for which an expired answer is kept, in case no server responds. */
   forwardStaleSecondsMax: 86_400,
+  /** Time that a client waits for a fresh answer when an expired one exists. */
   forwardStaleAfterMs: 1800,
+  /** Time after a failure during which an expired answer is returned without a new request. */
   forwardStaleRetryMs: 30_000,
+  /** Time after a failure during which the same question fails without a new request. */
   forwardFailureMs: 1000,
+  /** Forwarded answers in the cache. */
   forwardCacheEntriesMax: 10_000,
+  /** Memory of that cache. */
   forwardCacheBytesMax: 16 << 20,
+  /** Maximum TTL of a forwarded answer. */
   forwardTtlSecondsMax: 86_400,
+  /** Maximum TTL of a negative answer. */
   forwardNegativeTtlSecondsMax: 10_800,
+  /** Interval at which `/etc/resolv.conf` is checked for changes. */
   resolvConfRefreshMs: 1000,
+  /** Maximum number of SkyDNS stub zones, and of servers per zone; more are ignored. */
   stubZonesMax: 256,
+  /** Servers per stub zone. */
   stubServersMax: 16,
+  /** Interval between two reads of the stub zones, in addition to those after changes. */
   stubRefreshMs: 60_000,
+  /** Cached responses; the least recently queried ones are dropped first. */
   readyEntriesMax: 262_144,
+  /** Their size per thread, plus 16 MiB of index. */
   readyBytesMax: 48 << 20,
+  /** Services whose instances are monitored for flapping; the one unchanged for longest is dropped. */
   dampedServicesMax: 4096,
+  /** Maximum number of instances in Mesos-DNS's list of all tasks; a longer list is refused. */
   mesosTasksMax: 10_000,
 };
+
+export type DnsLimits = Readonly<typeof dnsLimitDefaults>;

@@ -1,36 +1,26 @@
 /** Limits and intervals of the check runner, with their defaults. */
-export interface HealthLimits {
+export const healthLimits = {
   /** Maximum number of checks on this node. Above it: HEALTH_LIMIT. */
-  readonly checksMax: number;
-  /** Minimum time between two runs of a check; shorter intervals are raised to it. */
-  readonly intervalMinMs: number;
-  /** Concurrent network probes; the others wait in order. */
-  readonly probesInFlightMax: number;
-  /** Concurrent script checks; others are queued. */
-  readonly scriptsInFlightMax: number;
-  /** Maximum size of a result's output. */
-  readonly outputMaxBytes: number;
-  /** Minimum time between two reports in which only the output changed. */
-  readonly outputIntervalMs: number;
-  /** Minimum of `deregisterCriticalServiceAfterMs`. */
-  readonly deregisterAfterMinMs: number;
-  /** A check that continues after a restart runs within this time, since its last result may be outdated. */
-  readonly resumeWithinMs: number;
-  /** Maximum number of redirects that an HTTP probe follows. */
-  readonly redirectsMax: number;
-}
-
-export const healthLimits: HealthLimits = {
   checksMax: 4096,
+  /** Minimum time between two runs of a check; shorter intervals are raised to it. */
   intervalMinMs: 1000,
+  /** Concurrent network probes; the others wait in order. */
   probesInFlightMax: 256,
+  /** Concurrent script checks; others are queued. */
   scriptsInFlightMax: 16,
+  /** Maximum size of a result's output. */
   outputMaxBytes: 4096,
+  /** Minimum time between two reports in which only the output changed. */
   outputIntervalMs: 60_000,
+  /** Minimum of `deregisterCriticalServiceAfterMs`. */
   deregisterAfterMinMs: 60_000,
+  /** A check that continues after a restart runs within this time, since its last result may be outdated. */
   resumeWithinMs: 5000,
+  /** Maximum number of redirects that an HTTP probe follows. */
   redirectsMax: 10,
 };
+
+export type HealthLimits = Readonly<typeof healthLimits>;
 
 /** Default timeout of a probe. */
 export const probeTimeoutMs = 10_000;

@@ -71,29 +71,22 @@ export interface ServerCertificate {
   readonly resets: number;
 }
 
-export interface TlsListenerLimits {
+export const tlsListenerLimits = {
   /** TLS connections per server. */
-  readonly connectionsMax: number;
-  /** Accept queue, long enough for all agents after a restart; the kernel caps it at somaxconn. */
-  readonly acceptQueueMax: number;
-  /** Connections of unauthenticated clients, which present a join token. */
-  readonly unauthenticatedMax: number;
-  /** Maximum duration of such a connection. */
-  readonly unauthenticatedMs: number;
-  /** Timeout of a TLS handshake. */
-  readonly handshakeMs: number;
-  /** Lifetime of a server's certificate; renewed after half. */
-  readonly serverCertificateMs: number;
-}
-
-export const tlsListenerLimits: TlsListenerLimits = {
   connectionsMax: 20_500,
+  /** Accept queue, long enough for all agents after a restart; the kernel caps it at somaxconn. */
   acceptQueueMax: 4096,
+  /** Connections of unauthenticated clients, which present a join token. */
   unauthenticatedMax: 64,
+  /** Maximum duration of such a connection. */
   unauthenticatedMs: 15_000,
+  /** Timeout of a TLS handshake. */
   handshakeMs: 10_000,
+  /** Lifetime of a server's certificate; renewed after half. */
   serverCertificateMs: 24 * 3600_000,
 };
+
+export type TlsListenerLimits = Readonly<typeof tlsListenerLimits>;
 
 const renewRetryMs = 10_000;
 /** Maximum delay of a Node timer. */

@@ -8,16 +8,16 @@ import type { Clock, Timer } from "../../base/clock/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import type { Kernel, KernelOperation } from "../../kernel/index.ts";
 
-export interface LinkReaperLimits {
+export const linkReaperDefaults = {
   /** Links of removed containers are deleted after this time without a further removal. */
-  readonly quietMs: number;
+  quietMs: 200,
   /** Maximum time that such a link waits. */
-  readonly waitMaxMs: number;
+  waitMaxMs: 2000,
   /** With more links queued, deletion starts at once. */
-  readonly queueMax: number;
-}
+  queueMax: 64,
+};
 
-export const linkReaperDefaults: LinkReaperLimits = { quietMs: 200, waitMaxMs: 2000, queueMax: 64 };
+export type LinkReaperLimits = Readonly<typeof linkReaperDefaults>;
 
 interface Withdrawn {
   readonly index: number;

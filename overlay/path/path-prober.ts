@@ -22,36 +22,23 @@ import type { FabricSelf } from "../desired.ts";
 import { vxlanDevice } from "../entry/ownership.ts";
 import { firstOf } from "../underlay.ts";
 import { type PathChoice, type PathWithHistory, recordPath } from "./path-history.ts";
-import {
-  afterPacket,
-  afterSilence,
-  newPathState,
-  type PathState,
-  type PathStateLimits,
-} from "./path-state.ts";
+import { afterPacket, afterSilence, newPathState, type PathState, pathStateDefaults } from "./path-state.ts";
 import { decodeProbe, encodeProbe, type ProbeMessage } from "./probe-message.ts";
 import { type ProbePlace, ProbePorts } from "./probe-ports.ts";
 
-export interface PathLimits extends PathStateLimits {
+export const pathDefaults = {
+  ...pathStateDefaults,
   /** Interval of probes to a node on the same link. */
-  readonly probeEveryMs: number;
-  /** Probes per second; with more nodes the interval grows. */
-  readonly probesPerSecondMax: number;
-  /** Time without an answer after which a node gets fewer probes. */
-  readonly quietAfterMs: number;
-  /** Such a node gets one probe in this many turns. */
-  readonly quietTurns: number;
-}
-
-export const pathDefaults: PathLimits = {
   probeEveryMs: 1000,
+  /** Probes per second; with more nodes the interval grows. */
   probesPerSecondMax: 100,
-  answersNeeded: 3,
-  answersNeededMax: 300,
-  missingMax: 4,
+  /** Time without an answer after which a node gets fewer probes. */
   quietAfterMs: 30_000,
+  /** Such a node gets one probe in this many turns. */
   quietTurns: 10,
 };
+
+export type PathLimits = Readonly<typeof pathDefaults>;
 
 const unproven: PathChoice = { way: "vxlan", reason: "the direct path is not proven yet" };
 const assumed: PathChoice = { way: "direct", reason: "its release routes directly without probes" };

@@ -32,14 +32,16 @@ export interface ProbePacket {
   readonly everyMs: number;
 }
 
-export interface PathStateLimits {
+export const pathStateDefaults = {
   /** Consecutive replies that prove a path. */
-  readonly answersNeeded: number;
+  answersNeeded: 3,
   /** Maximum of the replies that prove a path, whose number doubles after each loss of the path. */
-  readonly answersNeededMax: number;
+  answersNeededMax: 300,
   /** Consecutive missing probes after which a path counts as lost. */
-  readonly missingMax: number;
-}
+  missingMax: 4,
+};
+
+export type PathStateLimits = Readonly<typeof pathStateDefaults>;
 
 export function newPathState({ answersNeeded }: PathStateLimits, nowMs: number): PathState {
   return { isProven: false, answers: 0, answersNeeded, sinceMs: nowMs };

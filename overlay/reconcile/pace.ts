@@ -8,29 +8,22 @@
  * nothing else.
  */
 import { backoffMs } from "../../base/clock/index.ts";
-export interface PaceLimits {
+export const paceDefaults = {
   /** Time to collect changes before a pass. */
-  readonly debounceMs: number;
-  /** Pause after a pass, in multiples of its duration. */
-  readonly pauseFactor: number;
-  /** Repairs in a row before they are slowed down. */
-  readonly freeRepairs: number;
-  /** Interval at which one repair is taken off that count. */
-  readonly forgiveMs: number;
-  /** First delay before a failed operation is retried. */
-  readonly retryMinMs: number;
-  /** Maximum delay. */
-  readonly backoffMaxMs: number;
-}
-
-export const paceDefaults: PaceLimits = {
   debounceMs: 10,
+  /** Pause after a pass, in multiples of its duration. */
   pauseFactor: 1,
+  /** Repairs in a row before they are slowed down. */
   freeRepairs: 50,
+  /** Interval at which one repair is taken off that count. */
   forgiveMs: 200,
+  /** First delay before a failed operation is retried. */
   retryMinMs: 100,
+  /** Maximum delay. */
   backoffMaxMs: 10_000,
 };
+
+export type PaceLimits = Readonly<typeof paceDefaults>;
 
 /** About the duration of a pass without a dump, with 10,000 remote nodes. */
 const lightPassMs = 30;

@@ -25,16 +25,6 @@ import { tableTopic } from "./own-table.ts";
 import { Pace, type PaceLimits } from "./pace.ts";
 import { userChainTopics } from "./user-chain.ts";
 
-export interface ReconcilerLimits extends AttachmentLimits, PaceLimits, PathLimits {
-  readonly fullDumpMs: number;
-  /** Time without an endpoint after which a host end is deleted. */
-  readonly orphanGraceMs: number;
-  /** Maximum number of problems in the status; the count includes all. */
-  readonly problemsMax: number;
-  /** Maximum number of paths in the status. */
-  readonly pathsMax: number;
-}
-
 export const reconcilerDefaults = {
   /** Interval between two full comparisons with the kernel. */
   fullDumpMs: 60_000,
@@ -44,7 +34,12 @@ export const reconcilerDefaults = {
   problemsMax: 100,
   /** Checked paths shown by `heddle status --json`. */
   pathsMax: 100,
-} as const;
+};
+
+export type ReconcilerLimits = Readonly<typeof reconcilerDefaults> &
+  AttachmentLimits &
+  PaceLimits &
+  PathLimits;
 
 export interface ReconcilerOptions {
   readonly kernel: Kernel;
@@ -103,7 +98,7 @@ export class Reconciler {
   readonly churn: EndpointChurn;
   readonly #kernel: Kernel;
   readonly #clock: Clock;
-  readonly #limits: Pick<ReconcilerLimits, keyof typeof reconcilerDefaults>;
+  readonly #limits: Readonly<typeof reconcilerDefaults>;
   readonly #attachments: Attachments;
   readonly #pass: NodePass;
   readonly #pace: Pace;

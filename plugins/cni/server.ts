@@ -11,23 +11,18 @@ import { type CniAnswer, cniErrorNumbers, errorAnswer } from "./answer.ts";
 import { requestBytesMax } from "./shim/program.ts";
 import { newestCniVersion } from "./version.ts";
 
-export interface CniServerLimits {
+export const cniServerLimits = {
   /** Concurrent calls; further ones return error 11. */
-  readonly connectionsMax: number;
-  /** Maximum size of one call's environment and configuration. */
-  readonly requestBytesMax: number;
-  /** Time limit for receiving a request. It also runs while the agent stalls, so it is long. */
-  readonly requestTimeoutMs: number;
-  /** Time limit for sending a reply, and for running calls when the agent stops. */
-  readonly transferTimeoutMs: number;
-}
-
-export const cniServerLimits: CniServerLimits = {
   connectionsMax: 512,
+  /** Maximum size of one call's environment and configuration. */
   requestBytesMax,
+  /** Time limit for receiving a request. It also runs while the agent stalls, so it is long. */
   requestTimeoutMs: 60_000,
+  /** Time limit for sending a reply, and for running calls when the agent stops. */
   transferTimeoutMs: 5000,
 };
+
+export type CniServerLimits = Readonly<typeof cniServerLimits>;
 
 export interface CniServerOptions {
   readonly socketPath: string;

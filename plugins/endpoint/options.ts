@@ -5,20 +5,20 @@ import type { AttachedEndpoint, PublishedPort, Segment } from "../../overlay/ind
 import type { Store } from "../../store/index.ts";
 import type { AddressSource, EndpointFlows, EndpointLinks } from "./ports.ts";
 
-export interface EndpointLimits {
+export const endpointLimits = {
   /** Attachments and detachments in progress or queued; then ENDPOINT_BUSY. */
-  readonly operationsMax: number;
+  operationsMax: 1024,
   /**
    * Timeout of a call; then ENDPOINT_DEADLINE.
    *
    * Time after which a caller gets an error instead of a result; the plugin binary waits 10 s.
    */
-  readonly deadlineMs: number;
+  deadlineMs: 8000,
   /** Endpoints per node; then ENDPOINT_LIMIT. */
-  readonly endpointsMax: number;
-}
+  endpointsMax: 8192,
+};
 
-export const endpointLimits: EndpointLimits = { operationsMax: 1024, deadlineMs: 8000, endpointsMax: 8192 };
+export type EndpointLimits = Readonly<typeof endpointLimits>;
 
 export interface EndpointServiceOptions {
   readonly addresses: AddressSource;

@@ -29,64 +29,47 @@ export interface ServiceDefinition {
 }
 
 /** Limits for the registrations of one agent. Limits for metadata are Consul's. */
-export interface AgentLimits {
+export const defaultAgentLimits = {
   /** Services per node. */
-  readonly servicesMax: number;
+  servicesMax: 4096,
   /** Checks per node. */
-  readonly checksMax: number;
+  checksMax: 4096,
   /** Checks per service. */
-  readonly checksPerServiceMax: number;
+  checksPerServiceMax: 32,
   /** Name or address. */
-  readonly nameBytesMax: number;
+  nameBytesMax: 255,
   /** Id. */
-  readonly idBytesMax: number;
+  idBytesMax: 512,
   /** Named ports per service. */
-  readonly portsMax: number;
+  portsMax: 64,
   /** Tags per service. */
-  readonly tagsMax: number;
+  tagsMax: 256,
   /** Tag; Traefik and Fabio read whole routing rules from tags. */
-  readonly tagBytesMax: number;
+  tagBytesMax: 4096,
   /** Metadata entries, and tagged addresses, per service. */
-  readonly metaPairsMax: number;
+  metaPairsMax: 64,
   /** Metadata key. */
-  readonly metaKeyBytesMax: number;
+  metaKeyBytesMax: 128,
   /** Metadata value. */
-  readonly metaValueBytesMax: number;
+  metaValueBytesMax: 512,
   /** Maximum size of a check's notes and output. Output is truncated; longer notes are rejected. */
-  readonly textBytesMax: number;
+  textBytesMax: 4096,
   /** Maximum size of a service's `Proxy`, and of a check's `Definition`, as JSON. */
-  readonly proxyBytesMax: number;
+  proxyBytesMax: 16 * 1024,
   /** Nested objects and lists in `Proxy`; deeper ones return 400. */
-  readonly proxyDepthMax: number;
+  proxyDepthMax: 64,
   /**
    * Service as JSON; larger ones return 400.
    *
    * Maximum size of a service as JSON, escapes included; every store accepts that much in one transaction.
    */
-  readonly serviceBytesMax: number;
+  serviceBytesMax: 224 * 1024,
   /**
    * Services and checks of a node as JSON; further ones return 429.
    *
    * Maximum size of all services and checks as JSON; below `registrationsMaxBytes`, because outputs grow later.
    */
-  readonly registeredBytesMax: number;
-}
-
-export const defaultAgentLimits: AgentLimits = {
-  servicesMax: 4096,
-  checksMax: 4096,
-  checksPerServiceMax: 32,
-  nameBytesMax: 255,
-  idBytesMax: 512,
-  portsMax: 64,
-  tagsMax: 256,
-  tagBytesMax: 4096,
-  metaPairsMax: 64,
-  metaKeyBytesMax: 128,
-  metaValueBytesMax: 512,
-  textBytesMax: 4096,
-  proxyBytesMax: 16 * 1024,
-  proxyDepthMax: 64,
-  serviceBytesMax: 224 * 1024,
   registeredBytesMax: 6 * 1024 * 1024,
 };
+
+export type AgentLimits = Readonly<typeof defaultAgentLimits>;

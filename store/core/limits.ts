@@ -2,55 +2,40 @@
 import { FabricError } from "../../base/errors/index.ts";
 import type { Compare, Lease, Operation, Replacement, Txn } from "../store.ts";
 
-export interface StoreLimits {
-  /** Maximum size of a key as UTF-8. */
-  readonly keyBytesMax: number;
-  /** Value. */
-  readonly valueBytesMax: number;
-  /** Total size of the keys and values of one transaction. */
-  readonly txnBytesMax: number;
-  /** Operations in each of compare, success and failure. */
-  readonly operationsMax: number;
-  /** Total size of the keys and values of the store, which are held in memory. */
-  readonly totalBytesMax: number;
-  /** Leases. */
-  readonly leasesMax: number;
-  /** Maximum TTL of a lease. */
-  readonly leaseTtlMaxMs: number;
-  /** Concurrent watches. */
-  readonly watchersMax: number;
-  /** Events kept for watches that resume or lag. */
-  readonly historyEventsMax: number;
-  /** Size of these events. */
-  readonly historyBytesMax: number;
-  /** Transactions that wait for the disk. */
-  readonly pendingTxnsMax: number;
-  /** Size of these transactions. */
-  readonly pendingBytesMax: number;
-  /** Size of the SQLite file, without its log. */
-  readonly fileBytesMax: number;
-  /** For shared engines: time without progress after which another server takes over a replacement. */
-  readonly restoreStallMs: number;
-}
-
 const mib = 1024 * 1024;
 
-export const defaultStoreLimits: StoreLimits = {
+export const defaultStoreLimits = {
+  /** Maximum size of a key as UTF-8. */
   keyBytesMax: 2048,
+  /** Value. */
   valueBytesMax: mib,
+  /** Total size of the keys and values of one transaction. */
   txnBytesMax: 4 * mib,
+  /** Operations in each of compare, success and failure. */
   operationsMax: 128,
+  /** Total size of the keys and values of the store, which are held in memory. */
   totalBytesMax: 1024 * mib,
+  /** Leases. */
   leasesMax: 300_000,
+  /** Maximum TTL of a lease. */
   leaseTtlMaxMs: 7 * 24 * 3600 * 1000,
+  /** Concurrent watches. */
   watchersMax: 10_000,
+  /** Events kept for watches that resume or lag. */
   historyEventsMax: 20_000,
+  /** Size of these events. */
   historyBytesMax: 32 * mib,
+  /** Transactions that wait for the disk. */
   pendingTxnsMax: 20_000,
+  /** Size of these transactions. */
   pendingBytesMax: 64 * mib,
+  /** Size of the SQLite file, without its log. */
   fileBytesMax: 4096 * mib,
+  /** For shared engines: time without progress after which another server takes over a replacement. */
   restoreStallMs: 10_000,
 };
+
+export type StoreLimits = Readonly<typeof defaultStoreLimits>;
 
 /** Upper bound of a key's size as UTF-8; exact for ASCII. */
 export function itemBytes(key: string, value: Uint8Array): number {

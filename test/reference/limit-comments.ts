@@ -1,7 +1,7 @@
 /**
  * Reads limits from the product: the value by importing its file, and the meaning from the first paragraph of its doc
  * comment. TypeScript has no API for that, so comments are found in the formatted text. A member of an object has its
- * comment in the object, in the object's interface, or at the constant that it collects.
+ * comment in the object, or at the constant that it collects.
  */
 import { dirname, join } from "node:path";
 import { productFiles, projectRoot } from "../rules/source-files.ts";
@@ -56,27 +56,14 @@ function constantComment(source: Source, name: string): string | undefined {
 
 function memberComment(source: Source, object: string, name: string): string | undefined {
   const { text, local } = resolve(source, object);
-  const [, type, body = ""] =
-    new RegExp(`const ${local}(?:: (\\w+))? = (\\{[^]*?\\})[^,\\n]*;`).exec(text) ?? [];
-  const own = commentIn(body, name) ?? (type && interfaceComment(source, type, name));
+  const [, body = ""] = new RegExp(`const ${local} = (\\{[^]*?\\})[^,\\n]*;`).exec(text) ?? [];
+  const own = new RegExp(`${docComment}${name}[:,]`).exec(body)?.[1];
   if (own) return own;
   const collected = new RegExp(`[{,]\\s*${name}(?:: ([a-z]\\w*))?\\s*[,}]`).exec(body);
   if (collected) return constantComment(source, collected[1] ?? name);
   return [...body.matchAll(/\.\.\.(\w+)/g)]
     .map(([, spread = ""]) => memberComment(resolve(source, spread), spread, name))
     .find(Boolean);
-}
-
-function interfaceComment(source: Source, type: string, name: string): string | undefined {
-  const declaring = resolve(source, type);
-  const pattern = new RegExp(`interface ${type}(?: extends ([\\w, ]+))? (\\{[^]*?\\n\\})`);
-  const [, bases, body = ""] = pattern.exec(declaring.text) ?? [];
-  const inBases = () => bases?.split(", ").map((base) => interfaceComment(declaring, base, name));
-  return commentIn(body, name) ?? inBases()?.find(Boolean);
-}
-
-function commentIn(body: string, name: string): string | undefined {
-  return new RegExp(`${docComment}(?:readonly )?${name}[:,]`).exec(body)?.[1];
 }
 
 /** Follows imports and re-exports to the file that declares a name, which may be called differently there. */

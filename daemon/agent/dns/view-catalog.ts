@@ -54,23 +54,18 @@ export interface ViewOpener extends ServerContact {
   subscribe(view: string): ViewHandle;
 }
 
-export interface ViewCatalogLimits {
+export const viewCatalogLimits = {
   /** Names that a node's DNS keeps up to date. */
-  readonly viewsMax: number;
-  /** A name without queries for this time is released. */
-  readonly idleMs: number;
-  /** Time that DNS waits for a new name; then SERVFAIL. */
-  readonly firstAnswerMs: number;
-  /** After this time without a server, answers are marked as possibly out of date. */
-  readonly staleAfterMs: number;
-}
-
-export const viewCatalogLimits: ViewCatalogLimits = {
   viewsMax: 4096,
+  /** A name without queries for this time is released. */
   idleMs: 600_000,
+  /** Time that DNS waits for a new name; then SERVFAIL. */
   firstAnswerMs: 2000,
+  /** After this time without a server, answers are marked as possibly out of date. */
   staleAfterMs: 5000,
 };
+
+export type ViewCatalogLimits = Readonly<typeof viewCatalogLimits>;
 
 interface ViewCatalogOptions {
   readonly limits?: Partial<ViewCatalogLimits>;

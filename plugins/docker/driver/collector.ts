@@ -19,14 +19,14 @@ import type { NetworkDriver } from "./network-driver.ts";
 import { isDockerOwner } from "./owners.ts";
 import type { DockerEndpoint } from "./records.ts";
 
-export interface CollectorLimits {
+export const collectorLimits = {
   /** Interval between two comparisons with the engine; a third of `--docker-grace`. */
-  readonly intervalMs: number;
+  intervalMs: 10_000,
   /** Time after which something that the engine does not have is removed (`--docker-grace`). */
-  readonly graceMs: number;
-}
+  graceMs: 30_000,
+};
 
-export const collectorLimits: CollectorLimits = { intervalMs: 10_000, graceMs: 30_000 };
+export type CollectorLimits = Readonly<typeof collectorLimits>;
 
 export interface CollectReport {
   readonly endpoints: readonly string[];

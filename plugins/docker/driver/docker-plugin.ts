@@ -24,14 +24,14 @@ import {
 import type { NetworkDriver } from "./network-driver.ts";
 import { addressSpace, type PoolDriver } from "./pool-driver.ts";
 
-export interface DockerPluginLimits {
+export const dockerPluginLimits = {
   /** Concurrent calls of Docker Engines. */
-  readonly callsMax: number;
+  callsMax: 512,
   /** Maximum time until a call is answered, after a wait of up to `failoverHoldMs`; its work continues afterwards. */
-  readonly deadlineMs: number;
-}
+  deadlineMs: 1900,
+};
 
-export const dockerPluginLimits: DockerPluginLimits = { callsMax: 512, deadlineMs: 1900 };
+export type DockerPluginLimits = Readonly<typeof dockerPluginLimits>;
 
 export interface PluginAnswer {
   readonly status: number;

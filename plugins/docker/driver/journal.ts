@@ -5,20 +5,16 @@ import { Quota } from "../../../base/queue/index.ts";
 import type { Store, Write } from "../../../store/index.ts";
 import type { DockerEndpoint, DockerNetwork, DockerPool } from "./records.ts";
 
-export interface DockerJournalLimits {
+export const dockerJournalLimits = {
   /** Maximum number of pools, including those not collected yet. */
-  readonly poolsMax: number;
-  /** Docker networks per node. */
-  readonly networksMax: number;
-  /** Docker endpoints per node. */
-  readonly endpointsMax: number;
-}
-
-export const dockerJournalLimits: DockerJournalLimits = {
   poolsMax: 1024,
+  /** Docker networks per node. */
   networksMax: 512,
+  /** Docker endpoints per node. */
   endpointsMax: 8192,
 };
+
+export type DockerJournalLimits = Readonly<typeof dockerJournalLimits>;
 
 const prefix = "docker/";
 

@@ -12,23 +12,18 @@ import type { Socket } from "node:net";
 import { listenPrivately, removeSocket } from "../../unix-socket.ts";
 import type { PluginAnswer } from "./docker-plugin.ts";
 
-export interface PluginServerLimits {
+export const pluginServerLimits = {
   /** Maximum number of concurrent calls; further connections are closed. */
-  readonly connectionsMax: number;
-  /** Body of a call; larger ones return 413. */
-  readonly bodyBytesMax: number;
-  /** Time limit for receiving a request. It also runs while the agent stalls, so it is long. */
-  readonly requestTimeoutMs: number;
-  /** Time after which a stop closes the connections that have sent no complete call. */
-  readonly closeGraceMs: number;
-}
-
-export const pluginServerLimits: PluginServerLimits = {
   connectionsMax: 256,
+  /** Body of a call; larger ones return 413. */
   bodyBytesMax: 1024 * 1024,
+  /** Time limit for receiving a request. It also runs while the agent stalls, so it is long. */
   requestTimeoutMs: 60_000,
+  /** Time after which a stop closes the connections that have sent no complete call. */
   closeGraceMs: 3000,
 };
+
+export type PluginServerLimits = Readonly<typeof pluginServerLimits>;
 
 export interface PluginServerOptions {
   readonly socketPath: string;

@@ -5,6 +5,7 @@
 import * as z from "zod";
 import { type Ip, isIp, isLinkLocal, isLoopback, parseIp } from "../../../base/addr/index.ts";
 import { composeName } from "../../../registry/index.ts";
+import type { RegistrarLimits } from "./limits.ts";
 import { signalNumber } from "./stop-signal.ts";
 
 export type Protocol = "tcp" | "udp";
@@ -84,12 +85,7 @@ export interface ContainerFacts {
   readonly isCutOff?: true;
 }
 
-export interface FactLimits {
-  /** Maximum number of names of one container in one network. */
-  readonly namesMax: number;
-  /** Maximum number of stored bytes of a health check's output. */
-  readonly outputBytesMax: number;
-}
+export type FactLimits = Pick<RegistrarLimits, "namesMax" | "outputBytesMax">;
 
 const text = z.string().catch("");
 const texts = z.array(z.string()).nullish().catch(null);

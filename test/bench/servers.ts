@@ -4,7 +4,7 @@
  * core, so on a small machine a rate follows the CPU time of all processes together.
  *
  * Each round runs once at an agent of the leader and once at an agent of a follower (servers/places.ts). A whole run takes
- * about six minutes.
+ * about eight minutes.
  */
 import { join } from "node:path";
 import { GrownFabric } from "../lab/grown-fabric.ts";
@@ -16,6 +16,7 @@ import type { ExplainedLoad, LoadSpec } from "./http-load.ts";
 import { type BenchResult, type BenchRow, benchRow, machine, type RowSpec } from "./result.ts";
 import type { AcrossSpec } from "./servers/across-nodes.ts";
 import { startConsul } from "./servers/consul-fabric.ts";
+import { measureContainers } from "./servers/containers.ts";
 import { type BenchFabric, type FabricHosts, httpPort } from "./servers/fabric.ts";
 import { startHeddle } from "./servers/heddle-fabric.ts";
 import { measureIdle } from "./servers/idle.ts";
@@ -98,8 +99,9 @@ export async function measureServers({
   rounds = "3",
   part,
 }: Readonly<Record<string, string | undefined>>): Promise<BenchResult> {
-  const names = ["idle", ...Object.keys(works)];
-  const chosen = part?.split(",") ?? names;
+  const names = ["idle", "containers", ...Object.keys(works)];
+  // Containers would add their checks to every later figure, so they are measured on request.
+  const chosen = part?.split(",") ?? names.filter((name) => name !== "containers");
   const unknown = chosen.find((name) => !names.includes(name));
   if (unknown !== undefined)
     throw new Error(`--part: there is no part "${unknown}"; use ${names.join(", ")}`);
@@ -115,6 +117,7 @@ export async function measureServers({
     for (const fabric of fabrics) fill(fabric);
     // The idle fabric comes before the hold, because idle agents probe all servers.
     const rows = chosen.includes("idle") ? await measureIdle(fabrics) : [];
+    if (chosen.includes("containers")) rows.push(...(await measureContainers(fabrics)));
     const loads = Object.entries(works).filter(([name]) => chosen.includes(name));
     if (loads.length > 0) {
       await warmUp(fabrics[0]);

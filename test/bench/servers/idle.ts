@@ -8,10 +8,10 @@ import { memoryOf } from "../fanout/processes.ts";
 import { type BenchRow, benchRow, type RowSpec } from "../result.ts";
 import type { BenchFabric } from "./fabric.ts";
 
-/** Time in which the processes finish the work of their start, and return its memory. */
-const settleSeconds = 20;
-/** A multiple of the periods of Heddle's regular passes. */
-const idleSeconds = 40;
+/** Time in which the processes finish the work of their start. They return its memory at once, and again a minute later. */
+export const settleSeconds = 90;
+/** A multiple of the periods of Heddle's regular passes, the rarest of which run once per minute. */
+export const idleSeconds = 60;
 const tickMs = 10;
 const roles = ["agents", "servers", "etcd"] as const;
 
@@ -21,7 +21,7 @@ export async function measureIdle(fabrics: readonly [BenchFabric, ...BenchFabric
   await sleep(settleSeconds * 1000);
   // etcd needs CPU time for its metrics, so they are read outside of the measured time.
   const calls = { before: callsToEtcd(heddle), sinceMs: performance.now() };
-  const ends = fabrics.map(beginUsage);
+  const ends = fabrics.map(({ pids }) => beginUsage(pids));
   await sleep(idleSeconds * 1000);
   const [ours, theirs] = ends.map((end) => end());
   const callsPerSecond = (callsToEtcd(heddle) - calls.before) / ((performance.now() - calls.sinceMs) / 1000);
@@ -46,7 +46,7 @@ const budgets: Readonly<Record<string, Pick<RowSpec, "budget">>> = {
 };
 
 /** Returns a function that ends the measurement. */
-function beginUsage({ pids }: BenchFabric): () => Readonly<Record<string, number>> {
+export function beginUsage(pids: BenchFabric["pids"]): () => Readonly<Record<string, number>> {
   const all = roles.flatMap((role) => pids[role]);
   const rate = (counter: (pid: number) => number, of: readonly number[] = all) => {
     const before = sum(of.map(counter));

@@ -12,7 +12,6 @@ type Change = readonly [from: string | RegExp, to: string];
 const withoutSetUp: readonly Change[] = [
   [/^heddle (init|join .*)\n(#>.*\n)*/gm, ""],
   [/^apt purge .*\n/gm, "true\n"],
-  ["systemctl enable --now heddle\n", "systemctl try-restart heddle heddle-agent\n"],
   // Lists also have the other machines.
   [/^(heddle (service|node) ls.*\n)((?:#>.*\n)+)/gm, "$1#> …\n$3#> …\n"],
 ];
@@ -39,7 +38,6 @@ const joinNode: Interlude = async (machine) => {
   const { join } = JSON.parse(machine("s1").sh("heddle token create --json"));
   const token = machine("s1").sh("cat /etc/heddle/admin.token").trim();
   machine("worker").sh(`apt-get install -y /root/heddle_*.deb; heddle join ${join}`);
-  machine("worker").write("root/.curlrc", `header = "X-Consul-Token: ${token}"\n`);
   machine("worker").sh(`echo "export HEDDLE_TOKEN=${token}" >/run/shell-state`);
 };
 
@@ -61,14 +59,7 @@ test(
           ["shop", "pair"],
           [/(10\\?\.)50/g, "$151"],
         ),
-        on(
-          "s2",
-          "10.77.1.11",
-          "least-privilege.md",
-          ["mkdir shop;", "heddle network create shop --pool 10.50.0.0/16; mkdir shop;"],
-          ["shop", "store"],
-          ["10.50.", "10.52."],
-        ),
+        on("s2", "10.77.1.11", "least-privilege.md", ["shop", "store"], ["10.50.", "10.52."]),
         page(
           "tutorials/compose.md",
           ...withoutSetUp,
@@ -84,7 +75,7 @@ test(
           [/^#> default .*\n/gm, "$&#> …\n"],
           ["systemctl restart heddle\n", "systemctl restart heddle-agent\n"],
         ),
-        onNode("from-consul.md"),
+        onNode("from-consul.md", [/^echo .*heddle\.yaml\n/gm, "$&systemctl restart heddle-agent\n"]),
       ],
       installCompose,
     ),

@@ -1,5 +1,6 @@
 /** docs/reference/commands.md: the help texts of all commands, from the same description as the manual page. */
 import { Command } from "commander";
+import { roles } from "../../../cli/config/roles.ts";
 import { remote, stored } from "../../../cli/definitions/options.ts";
 import { createProgram, terms } from "../../../cli/program.ts";
 import {
@@ -17,24 +18,15 @@ const groups = [
   { title: "Store options", options: ownOptions(describeCommand(stored(new Command()))) },
 ];
 
-/** Read by cli/connection.ts, cli/heddle and base/files. A rule checks that the page names those of cli/connection.ts. */
-const variables = {
-  HEDDLE_TOKEN: "secret of the ACL token",
-  CONSUL_HTTP_TOKEN: "the same, if `HEDDLE_TOKEN` is not set",
-  CONSUL_HTTP_TOKEN_FILE: "file with the secret, if neither is set",
-  CONSUL_HTTP_ADDR:
-    "address of the API if `--http` is not given; commands that need a server's socket ignore it",
-  CONSUL_HTTP_SSL: "`true`: use HTTPS if `CONSUL_HTTP_ADDR` has no scheme",
-  CONSUL_HTTP_SSL_VERIFY: "`false`: do not verify the server's certificate",
-  SSL_CERT_FILE: "CA certificates (PEM) to trust instead of the host's",
-  HEDDLE_YOUNG_MIB:
-    "semi-space size of the JavaScript heap in MiB (default: 8 for `heddle server`, 4 for other long-running commands, otherwise Node's)",
-};
+/** An option that so many commands have is described once. */
+const commonUsesMin = 6;
 
 export function page(): string {
   const program = describeCommand(createProgram());
+  const commands = program.subcommands.flatMap(withSubcommands);
+  const common = commonOptions(commands);
   return document("Commands", "`cli/definitions/`", [
-    "`heddle COMMAND --help` prints the same texts. An option whose value ends in `...` takes several values.",
+    "`heddle COMMAND --help` prints the same texts. An option whose value ends in `...` takes several values. The first line of a command says whether it has the [connection options](#connection-options) or the [store options](#store-options).",
     table(
       ["command", "purpose"],
       program.subcommands.map(({ name, description }) => [link(code(name), name), prose(description)]),
@@ -43,54 +35,89 @@ export function page(): string {
     table(["term", "meaning"], Object.entries(terms)),
     "## Environment and exit status",
     program.epilog.split("\n").at(-1) ?? "",
-    "If an environment variable can set an option, the option's row names that variable. The following variables have no option:",
-    table(
-      ["variable", "meaning"],
-      Object.entries(variables).map(([name, meaning]) => [code(name), meaning]),
-    ),
-    ...groups.flatMap(({ title, options }) => [`## ${title}`, optionTable(options)]),
-    ...program.subcommands.flatMap(withSubcommands).flatMap(section),
+    "[environment.md](environment.md) lists the variables that commands read, such as `HEDDLE_TOKEN`.",
+    ...groups.flatMap(({ title, options }) => [`## ${title}`, optionList(options)]),
+    "## Common options",
+    "A command has these options if its first line names them.",
+    optionList(common),
+    ...commands.flatMap((command) => section(command, common)),
   ]);
 }
 
-function section(command: DescribedCommand): string[] {
-  const { name, usage, description, aliases, epilog } = command;
-  const options = ownOptions(command);
-  const shared = groups.filter((group) => group.options.every((each) => includes(options, each)));
-  const links = shared.map(({ title }) => link(title.toLowerCase(), title));
-  const summary = [
-    `${prose(description.charAt(0).toUpperCase() + description.slice(1))}.`,
-    ...aliases.map((alias) => `Alias: ${code(alias)}.`),
-    ...(links.length > 0 ? [`Takes the ${links.join(" and the ")}.`] : []),
+/** A flag can have several meanings, of which only the most frequent one is common. */
+function commonOptions(commands: readonly DescribedCommand[]): readonly DescribedOption[] {
+  const uses = commands.filter((each) => !isProcess(each)).flatMap(ungroupedOptions);
+  const frequent = [...Map.groupBy(uses, (option) => JSON.stringify(option)).values()]
+    .filter((same) => same.length >= commonUsesMin)
+    .toSorted((a, b) => b.length - a.length)
+    .flatMap((same) => same.slice(0, 1));
+  return frequent.filter((option) => frequent.find(({ flag }) => flag === option.flag) === option);
+}
+
+function section(command: DescribedCommand, common: readonly DescribedOption[]): string[] {
+  const { name, usage, description, aliases, subcommands } = command;
+  const options = ungroupedOptions(command);
+  const own = options.filter((each) => isProcess(command) || !includes(common, each));
+  const keys = isProcess(command) ? own.filter(({ flag }) => flag !== "--config") : [];
+  const choices = [
+    ...(own.length > 0 ? ["options"] : []),
+    ...groupsOf(command).map(({ title }) => title.toLowerCase()),
+    ...options.filter((each) => !own.includes(each)).map((each) => each.usage),
   ];
+  const line = usage.replace(" [options]", choices.map((each) => ` [${each}]`).join(""));
   return [
     `${name.split(" ").length > 2 ? "###" : "##"} ${name}`,
-    command.subcommands.length === 0 ? code(usage) : "",
-    summary.join(" "),
-    table(
-      ["argument", "meaning", "default"],
-      command.arguments.map((each) => [
-        code(each.name()),
-        ...meaningAndDefault({ description: each.description, defaultValue: each.defaultValue }),
-      ]),
-    ),
-    optionTable(options.filter((each) => !shared.some((group) => includes(group.options, each)))),
-    ...epilog.split("\n\n").map(epilogParagraph),
+    subcommands.length === 0 || isProcess(command) ? code(line) : "",
+    [
+      `${prose(description.charAt(0).toUpperCase() + description.slice(1))}.`,
+      ...aliases.map((alias) => `Alias: ${code(alias)}.`),
+    ].join(" "),
+    [
+      ...command.arguments.map((each) =>
+        item(each.name(), { description: each.description, defaultValue: each.defaultValue }),
+      ),
+      ...own.filter((each) => !keys.includes(each)).map((each) => item(each.usage, each)),
+    ].join("\n"),
+    keys.length > 0
+      ? `The other options are also [keys of the configuration file](configuration.md), and are described there: ${keys.map(({ flag }) => code(flag)).join(", ")}.`
+      : "",
+    ...command.epilog.split("\n\n").map((text) => epilogParagraph(text, command)),
   ];
 }
 
-function epilogParagraph(text: string): string {
-  const [title = "", ...lines] = text.split("\n");
-  return /^Examples?:$/.test(title)
-    ? ["```sh", ...lines.map((line) => line.trim()), "```"].join("\n")
-    : prose(text);
+/** Leaves out an example that is only the command's name, or that a subcommand has too. */
+function epilogParagraph(text: string, { name, subcommands }: DescribedCommand): string {
+  const [title = "", ...lines] = linesOf(text);
+  if (!/^Examples?:$/.test(title)) return prose(text);
+  const below = subcommands.flatMap(withSubcommands).flatMap(({ epilog }) => linesOf(epilog));
+  const examples = lines.filter((line) => !below.includes(line));
+  return examples.every((line) => line === name) ? "" : ["```sh", ...examples, "```"].join("\n");
 }
 
-function optionTable(options: readonly DescribedOption[]): string {
-  return table(
-    ["option", "meaning", "default"],
-    options.map((option) => [code(option.usage), ...meaningAndDefault(option)]),
-  );
+function linesOf(text: string): string[] {
+  return text.split("\n").map((line) => line.trim());
+}
+
+function isProcess({ name }: DescribedCommand): boolean {
+  return roles.some((role) => name === `heddle ${role}`);
+}
+
+function groupsOf(command: DescribedCommand): typeof groups {
+  return groups.filter(({ options }) => options.every((each) => includes(command.options, each)));
+}
+
+function ungroupedOptions(command: DescribedCommand): readonly DescribedOption[] {
+  const grouped = groupsOf(command).flatMap(({ options }) => options);
+  return ownOptions(command).filter((each) => !includes(grouped, each));
+}
+
+function optionList(options: readonly DescribedOption[]): string {
+  return options.map((option) => item(option.usage, option)).join("\n");
+}
+
+function item(name: string, described: Parameters<typeof meaningAndDefault>[0]): string {
+  const [meaning, byDefault] = meaningAndDefault(described);
+  return `- ${code(name)}: ${meaning}${byDefault && ` (default: ${byDefault})`}`;
 }
 
 function ownOptions({ options }: DescribedCommand): readonly DescribedOption[] {

@@ -189,38 +189,73 @@ export async function page(): Promise<string> {
       "restart. The last column has the name in the `details` of an error.",
     table(["key", "default", "range", "role", "meaning", "name"], settable),
     "## Fixed limits",
-    "These are the limits of sizes and counts, and the times that an error or a page of the manual names. The other timers " +
-      "are explained in the source. No option changes a fixed limit unless its row names one. With etcd as the store, its own quota replaces `totalBytesMax` and " +
+    "These are the sizes and counts that a user's input can reach, and the limits that an error or a page of the manual names. " +
+      "The source explains the others, such as those of caches, batches and timers. No option changes a fixed limit unless its row names one. With etcd as the store, its own quota replaces `totalBytesMax` and " +
       "`leasesMax`, and `pendingTxnsMax` limits concurrent calls.",
     ...fixed.flat(),
   ]);
 }
 
-/** The words that the product has as strings, as in the details of an error, and those that the manual has as code. */
+/** The words that the product has as strings or in messages, as in an error, and those that the manual has as code. */
 const named = new Set(
   [
-    ...productFiles().map(({ text }) => text.match(/(?<=")\w+(?=")/g)),
+    ...productFiles().map(({ text }) => text.match(/(?<=")\w+(?=")|\w+Max\w*(?=\)?\}[^`\n]*`)/g)),
     ...listFiles()
       .filter(({ path }) => /^docs\/(?!internals\/|reference\/limits).*\.md$/.test(path))
       .map(({ text }) => text.match(/(?<=`)\w+(?=`)/g)),
   ].flat(),
 );
 
-function isListed(name: string): boolean {
-  return /Max(?!Ms$)/.test(name) || named.has(name);
+/** The objects whose sizes and counts bound what users register, send or configure. */
+const ofInput = new Set([
+  "defaultHttpLimits",
+  "bodyDepthMax",
+  "loginLimits",
+  "filterCharsMax",
+  "filterDepthMax",
+  "bgpLimits",
+  "peerLimits",
+  "suggestLimits",
+  "lockLimits",
+  "trustLimits",
+  "publicRangesMax",
+  "flowsShownMax",
+  "egressNameLimits",
+  "aliasNodesMax",
+  "definitionFilesMax",
+  "annotationLimits",
+  "dnsLimitDefaults",
+  "memberLimits",
+  "textBytesMax",
+  "importBytesMax",
+  "yamlLimits",
+  "healthLimits",
+  "ipamLimits",
+  "dockerJournalLimits",
+  "registrarLimits",
+  "defaultAgentLimits",
+  "registryLimits",
+  "publicAddressesMax",
+  "renderLimits",
+]);
+
+function isListed(name: string, exported: string): boolean {
+  return named.has(name) || (ofInput.has(exported) && /Max(?!Ms$)/.test(name));
 }
 
 /** Omits the settable limits, and verifies that the table of keys has their defaults. */
 async function fixedLimits({ heading, folder, names }: Section): Promise<readonly string[]> {
-  const limits = (await Promise.all(names.map((name) => limitsOf([folder].flat(), name)))).flat();
-  const rows = limits.flatMap(({ name, value, meaning }) => {
+  const read = async (exported: string) =>
+    (await limitsOf([folder].flat(), exported)).map((limit) => ({ ...limit, exported }));
+  const limits = (await Promise.all(names.map(read))).flat();
+  const rows = limits.flatMap(({ name, value, meaning, exported }) => {
     const settable = settableLimits.find(({ targets }) =>
       targets.some((target) => {
         const [group = "", member] = target.split(".");
         return member === name && sectionsOfGroup[group]?.includes(heading);
       }),
     );
-    if (!settable) return isListed(name) ? [[code(name), shown(name, value), prose(meaning)]] : [];
+    if (!settable) return isListed(name, exported) ? [[code(name), shown(name, value), prose(meaning)]] : [];
     if (settable.default === value) return [];
     throw new Error(`limits.${settable.key} has the default ${settable.default}, but ${name} is ${value}`);
   });

@@ -40,13 +40,21 @@ export function page(): string {
     "## Consul's API",
     "[compatibility.md](compatibility.md) lists the differences from Consul. `/v1/config`, `/v1/enumerate`, `/v1/hosts/*`, `/v1/services/*` and `/v1/version` are the routes of Mesos-DNS, which need `--naming mesos`.",
     table(
-      ["path", "methods", "required", "filtered by", "notes"],
-      served
-        .filter((route) => !isOwn(route))
-        .map((route) => [code(route.path), route.methods.join(" "), ...rightsCells(route), noteOf(route)]),
+      ["paths", "methods", "required", "filtered by", "notes"],
+      consulRows(served.filter((route) => !isOwn(route))),
     ),
     "## Unsupported routes of Consul",
     `These return status 501 with the reason, except for the more specific paths above: ${unsupported.map(({ path }) => code(path)).join(", ")}.`,
+  ]);
+}
+
+/** Paths of one family, such as `/v1/acl`, share a row if all other cells are equal. */
+function consulRows(routes: readonly RouteRights[]): string[][] {
+  const cells = (route: RouteRights) => [route.methods.join(" "), ...rightsCells(route), noteOf(route)];
+  const rows = Map.groupBy(routes, (route) => JSON.stringify([route.path.split("/")[2], cells(route)]));
+  return [...rows.values()].map((same) => [
+    same.map(({ path }) => code(path)).join(", "),
+    ...same.slice(0, 1).flatMap(cells),
   ]);
 }
 

@@ -1,7 +1,7 @@
 /** The peers in the store. Runs on servers. */
 import { FabricError } from "../base/errors/index.ts";
 import { KeyedQueue } from "../base/queue/index.ts";
-import { again, retry, type Store, type StoreItem } from "../store/index.ts";
+import { again, putRecord, retry, type Store, type StoreItem } from "../store/index.ts";
 import { bgpLimits } from "./limits.ts";
 import {
   type BgpPeer,
@@ -100,7 +100,7 @@ export class PeerStore {
         }
         const { succeeded } = await this.#store.txn({
           compare: [current ? { key, modRevision: current.modRevision } : { key, exists: false }],
-          success: [{ op: "put", key, value: new TextEncoder().encode(JSON.stringify(peer)) }],
+          success: [putRecord(key, peer)],
         });
         return succeeded ? peer : again;
       }),

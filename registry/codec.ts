@@ -6,6 +6,7 @@
 import * as z from "zod";
 import { type Cidr, type Ip, isIp, type Mac, parseCidr } from "../base/addr/index.ts";
 import { isNestedDeeper } from "../base/files/index.ts";
+import { encodeRecord } from "../store/index.ts";
 import { defaultAgentLimits } from "./agent/definition.ts";
 import { coordinateDimensions } from "./coordinate/coordinate.ts";
 import type {
@@ -170,12 +171,11 @@ const coordinateSchema = z.object({
   }),
 });
 
-const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true });
 
 export function encodeNode(node: NodeRecord): Uint8Array {
   const { fabric } = node;
-  return encode({
+  return encodeRecord({
     name: node.name,
     id: node.id,
     address: node.address,
@@ -197,7 +197,7 @@ export function encodeNode(node: NodeRecord): Uint8Array {
 }
 
 export function encodeService(service: ServiceRecord): Uint8Array {
-  return encode({
+  return encodeRecord({
     node: service.node,
     id: service.id,
     name: service.name,
@@ -220,7 +220,7 @@ export function encodeService(service: ServiceRecord): Uint8Array {
 }
 
 export function encodeCheck(check: CheckRecord): Uint8Array {
-  return encode({
+  return encodeRecord({
     node: check.node,
     id: check.id,
     name: check.name,
@@ -240,7 +240,7 @@ export function encodeCheck(check: CheckRecord): Uint8Array {
 
 /** Field order is not canonical, because encoded sessions are never compared. */
 export function encodeSession(session: SessionRecord): Uint8Array {
-  return encode(session);
+  return encodeRecord(session);
 }
 
 export function decodeSession(bytes: Uint8Array): SessionRecord | undefined {
@@ -248,7 +248,7 @@ export function decodeSession(bytes: Uint8Array): SessionRecord | undefined {
 }
 
 export function encodeEvent(event: EventRecord): Uint8Array {
-  return encode(event);
+  return encodeRecord(event);
 }
 
 export function decodeEvent(bytes: Uint8Array): EventRecord | undefined {
@@ -256,7 +256,7 @@ export function decodeEvent(bytes: Uint8Array): EventRecord | undefined {
 }
 
 export function encodeQuery(query: QueryRecord): Uint8Array {
-  return encode(query);
+  return encodeRecord(query);
 }
 
 export function decodeQuery(bytes: Uint8Array): QueryRecord | undefined {
@@ -265,7 +265,7 @@ export function decodeQuery(bytes: Uint8Array): QueryRecord | undefined {
 
 export function encodeCoordinate({ node, segment, coordinate }: CoordinateRecord): Uint8Array {
   const { vector, error, adjustment, height } = coordinate;
-  return encode({ node, segment, coordinate: { vector, error, adjustment, height } });
+  return encodeRecord({ node, segment, coordinate: { vector, error, adjustment, height } });
 }
 
 export function decodeCoordinate(bytes: Uint8Array): CoordinateRecord | undefined {
@@ -273,7 +273,7 @@ export function decodeCoordinate(bytes: Uint8Array): CoordinateRecord | undefine
 }
 
 export function encodeAssignedOffset(assigned: AssignedOffset): Uint8Array {
-  return encode(assigned);
+  return encodeRecord(assigned);
 }
 
 export function decodeAssignedOffset(bytes: Uint8Array): AssignedOffset | undefined {
@@ -281,7 +281,7 @@ export function decodeAssignedOffset(bytes: Uint8Array): AssignedOffset | undefi
 }
 
 export function encodeServiceRanges(ranges: readonly Cidr[]): Uint8Array {
-  return encode(ranges);
+  return encodeRecord(ranges);
 }
 
 export function decodeServiceRanges(bytes: Uint8Array): readonly Cidr[] | undefined {
@@ -306,10 +306,6 @@ function isCidr(value: string): boolean {
   } catch {
     return false;
   }
-}
-
-export function encode(record: unknown): Uint8Array {
-  return encoder.encode(JSON.stringify(record));
 }
 
 export function decode<T>(schema: z.ZodType<T>, bytes: Uint8Array): T | undefined {

@@ -17,6 +17,7 @@ export { cannotMove, MovableStore, moveLimits } from "./movable-store.ts";
 export { isShared, movedTo, openStore } from "./open-store.ts";
 export { type PagedRead, pages, readAll } from "./pages.ts";
 export { PrefixMirror } from "./prefix-mirror.ts";
+export { encodeRecord, parseRecord, putRecord } from "./record.ts";
 export { withDiskThreads } from "./sqlite/disk.ts";
 export { placeMarker, readMarker, type StoreLocation, syncPath } from "./sqlite/move-marker.ts";
 export { SqliteStore } from "./sqlite/sqlite-store.ts";

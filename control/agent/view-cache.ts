@@ -6,7 +6,7 @@
  * The meta key is written last. A crash in between leaves content whose digest does not match: the view still answers,
  * and the first connected server repairs it.
  */
-import type { Operation, Store } from "../../store/index.ts";
+import { type Operation, putRecord, type Store } from "../../store/index.ts";
 import type { ViewDelta } from "./view-mirror.ts";
 
 export interface CachedView {
@@ -71,7 +71,7 @@ export function storeViewCache(store: Store): ViewCache {
         const value = encoder.encode(json);
         await add({ op: "put", key: `${base}items/${key}`, value }, key.length + value.length);
       }
-      await add({ op: "put", key: `${base}meta`, value: encoder.encode(JSON.stringify(stamp)) }, 0);
+      await add(putRecord(`${base}meta`, stamp), 0);
       await flush();
     },
     async forget(view) {

@@ -13,6 +13,8 @@ import type { Clock } from "../../base/clock/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
 import {
   follow,
+  parseRecord,
+  putRecord,
   RevisionWaiters,
   type Store,
   type StoreItem,
@@ -20,7 +22,6 @@ import {
   type WatchBatch,
 } from "../../store/index.ts";
 import { contention } from "../trust/contention.ts";
-import { decode, put } from "../trust/keys.ts";
 
 export const federationPrefix = "federation/";
 
@@ -48,7 +49,7 @@ class Table<T> extends Map<string, T> {
 
   parse(item: StoreItem | undefined): T | undefined {
     try {
-      return item && this.#schema.parse(decode(item));
+      return item && this.#schema.parse(parseRecord(item));
     } catch {
       return undefined;
     }
@@ -121,7 +122,7 @@ export class FederationRecords {
       const current = table.parse(item);
       const next = change(current);
       if (JSON.stringify(next) === JSON.stringify(current)) return { writes: [] };
-      return { writes: [next === undefined ? ({ op: "delete", key } as const) : put(key, next)] };
+      return { writes: [next === undefined ? ({ op: "delete", key } as const) : putRecord(key, next)] };
     });
     if (revision > this.#revision) await this.#waiters.add(revision, undefined);
   }

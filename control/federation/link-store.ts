@@ -2,9 +2,10 @@
 
 import { FabricError } from "../../base/errors/index.ts";
 import { serverService } from "../../registry/index.ts";
+import { parseRecord } from "../../store/index.ts";
 import type { IssuedRecord } from "../trust/issued.ts";
 import type { TokenSpec } from "../trust/join-tokens.ts";
-import { decode, generationsPrefix, issuedPrefix } from "../trust/keys.ts";
+import { generationsPrefix, issuedPrefix } from "../trust/keys.ts";
 import { linkHolder } from "../trust/link-holder.ts";
 import type { FederationContext } from "./federation-context.ts";
 import type { Link } from "./importer/link.ts";
@@ -167,7 +168,7 @@ export class LinkStore {
   async #byDatacenter<T>(table: string): Promise<ReadonlyMap<string, T>> {
     const prefix = table + linkHolder("");
     const { items } = await this.#context.store.range(prefix);
-    return new Map(items.map((item) => [item.key.slice(prefix.length), decode<T>(item)]));
+    return new Map(items.map((item) => [item.key.slice(prefix.length), parseRecord<T>(item)]));
   }
 
   #assertWithin(limit: "linksMax" | "linkServersMax" | "exportsMax", count: number, action: string): void {

@@ -10,7 +10,16 @@ import { randomUUID } from "node:crypto";
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
-import { eachPut, follow, readKeys, type Store, type StoreItem, update } from "../../store/index.ts";
+import {
+  eachPut,
+  follow,
+  parseRecord,
+  putRecord,
+  readKeys,
+  type Store,
+  type StoreItem,
+  update,
+} from "../../store/index.ts";
 import { Authority, createAuthority, createBridge } from "./authority.ts";
 import {
   type AuthorityState,
@@ -22,7 +31,7 @@ import {
 import { contention } from "./contention.ts";
 import type { IssuedRecord } from "./issued.ts";
 import { fingerprintOf } from "./join-token.ts";
-import { authorityKey, decode, issuedPrefix, put } from "./keys.ts";
+import { authorityKey, issuedPrefix } from "./keys.ts";
 import type { TrustLimits } from "./limits.ts";
 
 /** The authority as read; writes based on it compare the revision. */
@@ -109,14 +118,14 @@ export class AuthorityStore {
       const before = item && readable(() => this.#open(item))?.state;
       const made = await createAuthority(before?.fabric ?? randomUUID(), this.#clock.wallMs());
       const after: AuthorityState = { ...made, resets: (before?.resets ?? 0) + 1 };
-      return { after, writes: [put(authorityKey, after)] };
+      return { after, writes: [putRecord(authorityKey, after)] };
     };
     return (await update(this.#store, authorityKey, contention("reset the authority"), replace)).after;
   }
 
   async issued(): Promise<readonly IssuedRecord[]> {
     const { items } = await this.#store.range(issuedPrefix);
-    return items.map((item) => decode<IssuedRecord>(item));
+    return items.map((item) => parseRecord<IssuedRecord>(item));
   }
 
   async #move(state: AuthorityState, nowMs: number): Promise<AuthorityState> {
@@ -149,7 +158,7 @@ export class AuthorityStore {
   async #replace(modRevision: number, state: AuthorityState): Promise<boolean> {
     const { succeeded } = await this.#store.txn({
       compare: [{ key: authorityKey, modRevision }],
-      success: [put(authorityKey, state)],
+      success: [putRecord(authorityKey, state)],
     });
     return succeeded;
   }
@@ -161,7 +170,7 @@ export class AuthorityStore {
 
 function stateOf(item: StoreItem): AuthorityState {
   try {
-    const state = decode<AuthorityState>(item);
+    const state = parseRecord<AuthorityState>(item);
     for (const certificate of trustedAuthorities(state)) fingerprintOf(certificate);
     return state;
   } catch (cause) {

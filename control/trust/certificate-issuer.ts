@@ -12,6 +12,8 @@ import {
   again,
   type Compare,
   type Operation,
+  parseRecord,
+  putRecord,
   readKeys,
   retry,
   type Store,
@@ -25,15 +27,7 @@ import { contention } from "./contention.ts";
 import { checkReturn, type IssuedRecord } from "./issued.ts";
 import { fingerprintOf, isSecret } from "./join-token.ts";
 import { JoinTokens, type TokenRecord, type TokenSpec } from "./join-tokens.ts";
-import {
-  authorityKey,
-  decode,
-  generationsPrefix,
-  issuedPrefix,
-  membersPrefix,
-  put,
-  tokensPrefix,
-} from "./keys.ts";
+import { authorityKey, generationsPrefix, issuedPrefix, membersPrefix, tokensPrefix } from "./keys.ts";
 import { type TrustLimits, trustLimits } from "./limits.ts";
 import { linkOfHolder } from "./link-holder.ts";
 import { assertCanonical } from "./node-name.ts";
@@ -94,14 +88,14 @@ export class CertificateIssuer {
     return this.#issue(node, request, `admit node "${node}"`, async () => {
       const keys = [key, nodeKey(node), generationsPrefix + node, issuedPrefix + node, relayListKey];
       const [token, known, generationItem, last, relays] = await readKeys(this.#store, keys);
-      const record = token && decode<TokenRecord>(token);
+      const record = token && parseRecord<TokenRecord>(token);
       if (!token || !record || !isSecret(secret, record.hash) || this.tokens.isOver(record))
         throw refused(node, "the token is unknown, used up or expired");
       if (record.node !== undefined && canonicalNodeName(record.node) !== node)
         throw refused(node, `the token is for node "${record.node}"`);
-      const generation = generationItem ? decode<number>(generationItem) : 0;
+      const generation = generationItem ? parseRecord<number>(generationItem) : 0;
       // The key of the last certificate proves the node's identity, and the token permits the join.
-      const before = last && decode<IssuedRecord>(last);
+      const before = last && parseRecord<IssuedRecord>(last);
       const isItself = before?.generation === generation && before.keys.includes(shown);
       // A generation newer than the last certificate means that the node was revoked.
       const isReadmitted = record.readmits === true && generation === (before?.generation ?? 0);
@@ -119,7 +113,7 @@ export class CertificateIssuer {
           { key: generationsPrefix + node, modRevision: generationItem?.modRevision ?? 0 },
         ],
         writes: [
-          left.usesLeft > 0 ? put(key, left) : { op: "delete", key },
+          left.usesLeft > 0 ? putRecord(key, left) : { op: "delete", key },
           // The holder of the token need not be the member that had this name.
           { op: "delete", key: membersPrefix + node },
         ],
@@ -145,10 +139,10 @@ export class CertificateIssuer {
       const keys = [...compared, nodeKey(node), liveKey(node), relayListKey];
       const items = await readKeys(this.#store, keys);
       const [member, issued, generationItem, known, live, relays] = items;
-      const before = generationItem ? decode<number>(generationItem) : 0;
+      const before = generationItem ? parseRecord<number>(generationItem) : 0;
       const generation = admitMember(node, claim, shown, {
-        member: member && decode<MemberRecord>(member),
-        issued: issued && decode<IssuedRecord>(issued),
+        member: member && parseRecord<MemberRecord>(member),
+        issued: issued && parseRecord<IssuedRecord>(issued),
         generation: before,
         isListed: isInCatalog || known !== undefined || (readRelayList(relays)?.includes(node) ?? false),
         isLive: live !== undefined,
@@ -158,8 +152,8 @@ export class CertificateIssuer {
         keys: [shown],
         compare: compared.map((key, index) => ({ key, modRevision: items[index]?.modRevision ?? 0 })),
         writes: [
-          put(membersPrefix + node, { ...claim, generation } satisfies MemberRecord),
-          ...(generation === before ? [] : [put(generationsPrefix + node, generation)]),
+          putRecord(membersPrefix + node, { ...claim, generation } satisfies MemberRecord),
+          ...(generation === before ? [] : [putRecord(generationsPrefix + node, generation)]),
         ],
       };
     });
@@ -174,7 +168,7 @@ export class CertificateIssuer {
     const key = generationsPrefix + node;
     return this.#issue(node, request, `renew the certificate of node "${node}"`, async () => {
       const [item] = await readKeys(this.#store, [key]);
-      if (generation !== (item ? decode<number>(item) : 0)) throw revoked(node);
+      if (generation !== (item ? parseRecord<number>(item) : 0)) throw revoked(node);
       const compare = [{ key, modRevision: item?.modRevision ?? 0 }];
       return { generation, keys: [...new Set([shown, by])], compare, writes: [] };
     });
@@ -189,8 +183,8 @@ export class CertificateIssuer {
     const key = generationsPrefix + node;
     return this.#issue(node, request, `readmit node "${node}"`, async () => {
       const [item, last] = await readKeys(this.#store, [key, issuedPrefix + node]);
-      const generation = item ? decode<number>(item) : 0;
-      const record = last && decode<IssuedRecord>(last);
+      const generation = item ? parseRecord<number>(item) : 0;
+      const record = last && parseRecord<IssuedRecord>(last);
       const within = { nowMs: this.#clock.wallMs(), withinMs: this.#limits.returnWithinMs };
       const refusal = checkReturn(record, generation, shown, within);
       if (refusal) throw returnRefused(node, refusal, this.#limits.returnWithinMs);
@@ -245,7 +239,7 @@ export class CertificateIssuer {
     for (const name of new Set([canonical, ...spellings])) {
       const key = generationsPrefix + name;
       await update(this.#store, key, contention(`revoke node "${name}"`), (item) => ({
-        writes: [put(key, (item ? decode<number>(item) : 0) + 1)],
+        writes: [putRecord(key, (item ? parseRecord<number>(item) : 0) + 1)],
       }));
     }
   }
@@ -259,7 +253,7 @@ export class CertificateIssuer {
   /** Returns the end of the node's last certificate; undefined if none is on record. */
   async validUntilMs(node: string): Promise<number | undefined> {
     const [item] = await readKeys(this.#store, [issuedPrefix + node]);
-    return item && decode<IssuedRecord>(item).untilMs;
+    return item && parseRecord<IssuedRecord>(item).untilMs;
   }
 
   /** Forgets the node's key, so that the node needs a join token to return. */
@@ -273,7 +267,7 @@ export class CertificateIssuer {
     const { items } = await this.#store.range(issuedPrefix);
     for (const item of items) {
       const { key, modRevision } = item;
-      if (decode<IssuedRecord>(item).untilMs + this.#limits.returnWithinMs > nowMs) continue;
+      if (parseRecord<IssuedRecord>(item).untilMs + this.#limits.returnWithinMs > nowMs) continue;
       await this.#store.txn({ compare: [{ key, modRevision }], success: [{ op: "delete", key }] });
     }
   }
@@ -298,7 +292,7 @@ export class CertificateIssuer {
       };
       const { succeeded } = await this.#store.txn({
         compare: [...compare, { key: authorityKey, modRevision: now.modRevision }],
-        success: [...writes, put(issuedPrefix + node, record)],
+        success: [...writes, putRecord(issuedPrefix + node, record)],
       });
       return succeeded ? this.#sign(now, node, generation, request, nowMs) : again;
     });

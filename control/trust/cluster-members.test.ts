@@ -1,12 +1,11 @@
 import { beforeEach, expect, test } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { liveKey } from "../../registry/index.ts";
-import { MemoryStore } from "../../store/index.ts";
+import { MemoryStore, putRecord } from "../../store/index.ts";
 import { createKeyPair } from "./authority.ts";
 import { CertificateIssuer } from "./certificate-issuer.ts";
 import { ClusterMembers, type Member } from "./cluster-members.ts";
 import { parseToken } from "./join-token.ts";
-import { put } from "./keys.ts";
 
 const [disk, newDisk] = await Promise.all([createKeyPair(), createKeyPair()]);
 let store: MemoryStore;
@@ -71,7 +70,7 @@ test("remove() keeps a member that is alive, or has joined since the list", asyn
   const listed = await member();
   await join();
   expect(await members.remove(listed, nothing)).toBe(false);
-  await store.txn({ success: [put(liveKey("n1"), 1)] });
+  await store.txn({ success: [putRecord(liveKey("n1"), 1)] });
   expect(await members.remove(await member(), nothing)).toBe(false);
   await issuer.renew("n1", 0, disk.request, "");
 });

@@ -7,9 +7,9 @@
  */
 import { FabricError } from "../../base/errors/index.ts";
 import { liveKey } from "../../registry/index.ts";
-import { readKeys, type Store } from "../../store/index.ts";
+import { parseRecord, putRecord, readKeys, type Store } from "../../store/index.ts";
 import type { IssuedRecord } from "./issued.ts";
-import { decode, generationsPrefix, issuedPrefix, membersPrefix, put } from "./keys.ts";
+import { generationsPrefix, issuedPrefix, membersPrefix } from "./keys.ts";
 
 /** A node as its cluster knows it. */
 export interface ClusterNode {
@@ -82,7 +82,7 @@ export class ClusterMembers {
     const { items } = await this.#store.range(membersPrefix);
     return items
       .map((item) => ({
-        ...decode<MemberRecord>(item),
+        ...parseRecord<MemberRecord>(item),
         node: item.key.slice(membersPrefix.length),
         modRevision: item.modRevision,
       }))
@@ -105,8 +105,8 @@ export class ClusterMembers {
         { key: liveKey(node), exists: false },
       ],
       success: [
-        put(key, { ...record, isDeleted: true }),
-        put(generationKey, (generation ? decode<number>(generation) : 0) + 1),
+        putRecord(key, { ...record, isDeleted: true }),
+        putRecord(generationKey, (generation ? parseRecord<number>(generation) : 0) + 1),
       ],
     });
     if (!marked.succeeded) return false;

@@ -2,9 +2,9 @@
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { KeyedQueue } from "../../base/queue/index.ts";
-import type { Store, StoreItem } from "../../store/index.ts";
+import { parseRecord, putRecord, type Store, type StoreItem } from "../../store/index.ts";
 import { createToken, hashSecret, printToken } from "./join-token.ts";
-import { decode, put, serverTokensPrefix, tokensPrefix } from "./keys.ts";
+import { serverTokensPrefix, tokensPrefix } from "./keys.ts";
 import type { TrustLimits } from "./limits.ts";
 
 export interface TokenRecord {
@@ -85,14 +85,16 @@ export class JoinTokens {
       createdAtMs,
       expiresAtMs: createdAtMs + ttlMs,
     };
-    await this.#store.txn({ success: [put((role ? serverTokensPrefix : tokensPrefix) + token.id, record)] });
+    await this.#store.txn({
+      success: [putRecord((role ? serverTokensPrefix : tokensPrefix) + token.id, record)],
+    });
     return { text: printToken(token, role), record };
   }
 
   /** Returns the valid tokens. */
   async list(): Promise<readonly TokenRecord[]> {
     const items = await this.#items();
-    return items.map((item) => decode<TokenRecord>(item)).filter((record) => !this.isOver(record));
+    return items.map((item) => parseRecord<TokenRecord>(item)).filter((record) => !this.isOver(record));
   }
 
   /** Returns true if the token existed. */
@@ -128,7 +130,7 @@ export class JoinTokens {
   async #dropExpired(): Promise<void> {
     for (const item of await this.#items()) {
       const { key, modRevision } = item;
-      if (this.#clock.wallMs() < decode<TokenRecord>(item).expiresAtMs) continue;
+      if (this.#clock.wallMs() < parseRecord<TokenRecord>(item).expiresAtMs) continue;
       await this.#store.txn({ compare: [{ key, modRevision }], success: [{ op: "delete", key }] });
     }
   }

@@ -3,8 +3,8 @@
  * reported immediately. Only nodes that were revoked at least once have an entry.
  */
 import type { Clock } from "../../base/clock/index.ts";
-import { eachPut, follow, type Store, type StoreItem } from "../../store/index.ts";
-import { decode, generationsPrefix } from "./keys.ts";
+import { eachPut, follow, parseRecord, type Store, type StoreItem } from "../../store/index.ts";
+import { generationsPrefix } from "./keys.ts";
 
 export class Revocations {
   readonly #generations = new Map<string, number>();
@@ -34,7 +34,7 @@ export class Revocations {
 
   #take(item: StoreItem): void {
     const node = item.key.slice(generationsPrefix.length);
-    const generation = decode<number>(item);
+    const generation = parseRecord<number>(item);
     const before = this.#generations.get(node) ?? 0;
     this.#generations.set(node, generation);
     if (generation !== before) this.#onRevoked(node);

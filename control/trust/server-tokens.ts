@@ -7,11 +7,11 @@
  */
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import { readKeys, type Store, type StoreItem, update } from "../../store/index.ts";
+import { parseRecord, putRecord, readKeys, type Store, type StoreItem, update } from "../../store/index.ts";
 import { contention } from "./contention.ts";
 import { hashSecret, isSecret } from "./join-token.ts";
 import type { TokenRecord } from "./join-tokens.ts";
-import { decode, put, serverTokensPrefix } from "./keys.ts";
+import { serverTokensPrefix } from "./keys.ts";
 
 export interface ServerProof {
   readonly tokenId: string;
@@ -29,12 +29,12 @@ export async function checkServerToken(store: Store, clock: Clock, proof: Server
 export async function spendServerToken(store: Store, clock: Clock, proof: ServerProof): Promise<void> {
   const key = serverTokensPrefix + proof.tokenId;
   await update(store, key, contention("admit a server"), (item) => ({
-    writes: [put(key, afterUse(item, proof, clock))],
+    writes: [putRecord(key, afterUse(item, proof, clock))],
   }));
 }
 
 function afterUse(item: StoreItem | undefined, { secret, claim }: ServerProof, clock: Clock): TokenRecord {
-  const record = item && decode<TokenRecord>(item);
+  const record = item && parseRecord<TokenRecord>(item);
   if (record && isSecret(secret, record.hash) && clock.wallMs() < record.expiresAtMs) {
     const { claims = [], usesLeft } = record;
     if (claims.some((hash) => isSecret(claim, hash))) return record;

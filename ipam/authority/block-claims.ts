@@ -12,7 +12,7 @@ import { addressCount, type Cidr, type Ip, subnetCount } from "../../base/addr/i
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { count } from "../../base/text/index.ts";
-import type { Store } from "../../store/index.ts";
+import { putRecord, type Store } from "../../store/index.ts";
 import type { BlockClaim, NodeLease } from "../plan/claims.ts";
 import type { NetworkRecord, PoolRecord } from "../plan/network.ts";
 import {
@@ -24,7 +24,7 @@ import {
   transaction,
 } from "../plan/plan-reader.ts";
 import { unusableIn, usableCount } from "../plan/pool-layout.ts";
-import { encodeRecord, ipamKeys } from "../plan/records.ts";
+import { ipamKeys } from "../plan/records.ts";
 import { networkNotFound } from "../plan/refusals.ts";
 import { offsetOf } from "../recovery/index.ts";
 import { BlockIndex } from "./block-index.ts";
@@ -130,7 +130,7 @@ export class BlockClaims {
       kind: "write",
       txn: transaction(
         Object.values(keys).map((key) => snapshot.unchanged(key)),
-        [{ op: "put", key: keys.block, value: encodeRecord(claim) }],
+        [putRecord(keys.block, claim)],
       ),
       answer: () => {
         index.take(block, claim);

@@ -4,9 +4,8 @@
  */
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
-import { inParts, type Store } from "../../store/index.ts";
+import { encodeRecord, inParts, type Store } from "../../store/index.ts";
 import { defineNetwork, type NetworkRecord, type NetworkSpec } from "../plan/network.ts";
-import { encodeRecord } from "../plan/records.ts";
 import { createNetworks, networksMax } from "./network-plan.ts";
 
 interface Waiting {

@@ -11,10 +11,10 @@
 import { isDeepStrictEqual } from "node:util";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { count } from "../../base/text/index.ts";
-import type { RangeResult, Store, Write } from "../../store/index.ts";
+import { putRecord, type RangeResult, type Store, type Write } from "../../store/index.ts";
 import { changeNetwork, checkPlan, type NetworkChanges, type NetworkRecord } from "../plan/network.ts";
 import { decide, readRecords, readTogether, transaction } from "../plan/plan-reader.ts";
-import { encodeRecord, ipamKeys } from "../plan/records.ts";
+import { ipamKeys } from "../plan/records.ts";
 import { networkNotFound } from "../plan/refusals.ts";
 
 /** Networks. */
@@ -48,15 +48,11 @@ export function createNetworks(
       const key = ipamKeys.network(network.name);
       others.push(network);
       compare.push({ key, exists: false });
-      writes.push({ op: "put", key, value: encodeRecord(network) });
+      writes.push(putRecord(key, network));
       return network;
     });
     if (writes.length === 0) return { kind: "answer", answer: outcomes };
-    writes.push({
-      op: "put",
-      key: ipamKeys.plan,
-      value: encodeRecord({ lastCreatedAtMs } satisfies PlanMark),
-    });
+    writes.push(putRecord(ipamKeys.plan, { lastCreatedAtMs } satisfies PlanMark));
     return { kind: "write", txn: transaction(compare, writes), answer: () => outcomes };
   });
 }
@@ -95,13 +91,13 @@ export function updateNetwork(store: Store, name: string, changes: NetworkChange
     if (isDeepStrictEqual(changed, record)) return { kind: "answer", answer: record };
     const next: NetworkRecord = { ...changed, generation: (record.generation ?? 0) + 1 };
     const compare = [snapshot.unchanged(key)];
-    const writes: Write[] = [{ op: "put", key, value: encodeRecord(next) }];
+    const writes: Write[] = [putRecord(key, next)];
     if (next.pools.length > record.pools.length) {
       const others = (await listNetworks(store)).filter((other) => other.name !== name);
       checkPlan(next, others, "update");
       const mark = snapshot.get<PlanMark>(ipamKeys.plan) ?? { lastCreatedAtMs: record.createdAtMs };
       compare.push(snapshot.unchanged(ipamKeys.plan));
-      writes.push({ op: "put", key: ipamKeys.plan, value: encodeRecord(mark) });
+      writes.push(putRecord(ipamKeys.plan, mark));
     }
     return { kind: "write", txn: transaction(compare, writes), answer: () => next };
   });
@@ -155,7 +151,7 @@ async function setDeleting(store: Store, name: string, deleting: boolean): Promi
     const next: NetworkRecord = deleting ? { ...rest, deleting: true } : rest;
     return {
       kind: "write",
-      txn: transaction([snapshot.unchanged(key)], [{ op: "put", key, value: encodeRecord(next) }]),
+      txn: transaction([snapshot.unchanged(key)], [putRecord(key, next)]),
       answer: (revision) => revision,
     };
   });

@@ -11,10 +11,10 @@
  * store (recovery/).
  */
 import { FabricError } from "../../base/errors/index.ts";
-import type { Compare, Store } from "../../store/index.ts";
+import { type Compare, putRecord, type Store } from "../../store/index.ts";
 import type { BlockClaim, NodeLease, StaticClaim } from "../plan/claims.ts";
 import { decide, readStored, readTogether, transaction } from "../plan/plan-reader.ts";
-import { decodeRecord, encodeRecord, ipamKeys } from "../plan/records.ts";
+import { decodeRecord, ipamKeys } from "../plan/records.ts";
 import { assertGivenUp, offsetOf } from "../recovery/index.ts";
 
 /** Maximum number of leases per transaction: each needs a comparison and a delete. */
@@ -79,10 +79,7 @@ export async function joinNode(
       kind: "write",
       txn: transaction(
         [snapshot.unchanged(key), snapshot.unchanged(ipamKeys.recovery)],
-        [
-          { op: "put", key, value: encodeRecord(nodeLease) },
-          ...(current && !goesOn ? [retire(current)] : []),
-        ],
+        [putRecord(key, nodeLease), ...(current && !goesOn ? [retire(current)] : [])],
       ),
       answer: () => nodeLease,
     };
@@ -106,7 +103,7 @@ export async function renewNode(
       kind: "write",
       txn: transaction(
         [snapshot.unchanged(key), snapshot.unchanged(ipamKeys.recovery)],
-        [{ op: "put", key, value: encodeRecord(nodeLease) }],
+        [putRecord(key, nodeLease)],
       ),
       answer: () => nodeLease,
     };
@@ -207,11 +204,7 @@ function renewed(nodeLease: NodeLease, reclaimAfterMs: number): NodeLease {
 }
 
 function retire(nodeLease: NodeLease) {
-  return {
-    op: "put",
-    key: ipamKeys.retiredNodeLease(nodeLease.node, nodeLease.epoch),
-    value: encodeRecord(nodeLease),
-  } as const;
+  return putRecord(ipamKeys.retiredNodeLease(nodeLease.node, nodeLease.epoch), nodeLease);
 }
 
 /**

@@ -5,11 +5,11 @@
  * A pin only keeps other owners away. The owner uses the address under a lease like any other, so no address is used twice.
  */
 import type { Ip } from "../../base/addr/index.ts";
-import type { Change, Store } from "../../store/index.ts";
+import { type Change, putRecord, type Store } from "../../store/index.ts";
 import { type NetworkRecord, poolOf } from "../plan/network.ts";
 import { readTogether } from "../plan/plan-reader.ts";
 import { blockOfIp } from "../plan/pool-layout.ts";
-import { encodeRecord, ipamKeys } from "../plan/records.ts";
+import { ipamKeys } from "../plan/records.ts";
 
 /** The pins in one block: address → `containerId` of its owner. */
 export type BlockPins = Readonly<Record<string, string>>;
@@ -42,9 +42,7 @@ export async function changePins(
         if (change === "set") pins.set(ip, id);
         else if (pins.get(ip) === id) pins.delete(ip);
       }
-      return pins.size === 0
-        ? { op: "delete", key }
-        : { op: "put", key, value: encodeRecord(Object.fromEntries(pins)) };
+      return pins.size === 0 ? { op: "delete", key } : putRecord(key, Object.fromEntries(pins));
     }),
   };
 }

@@ -9,7 +9,7 @@
  */
 
 import type { Ip } from "../../base/addr/index.ts";
-import type { Operation, Store } from "../../store/index.ts";
+import { type Operation, putRecord, type Store } from "../../store/index.ts";
 import {
   type BlockClaim,
   isSameOwner,
@@ -21,7 +21,7 @@ import {
 import { poolOf } from "../plan/network.ts";
 import { decide, readTogether, transaction } from "../plan/plan-reader.ts";
 import { blockOfIp, isUsable } from "../plan/pool-layout.ts";
-import { encodeRecord, ipamKeys } from "../plan/records.ts";
+import { ipamKeys } from "../plan/records.ts";
 import { inUse, reservedAddress } from "../plan/refusals.ts";
 import { offsetOf } from "../recovery/index.ts";
 import { type BlockHold, isSameClaim, liveNetwork } from "./block-claims.ts";
@@ -100,12 +100,8 @@ export async function claimStatic(
       txn: transaction(
         Object.values(keys).map((key) => snapshot.unchanged(key)),
         [
-          { op: "put", key: keys.static, value: encodeRecord(claim) },
-          {
-            op: "put",
-            key: keys.hold,
-            value: encodeRecord({ ips: [...new Set([...(hold?.ips ?? []), ip])] }),
-          },
+          putRecord(keys.static, claim),
+          putRecord(keys.hold, { ips: [...new Set([...(hold?.ips ?? []), ip])] }),
         ],
       ),
       answer: () => claim,
@@ -123,9 +119,7 @@ export async function releaseStatic(store: Store, claim: StaticClaim): Promise<v
     if (!stored || !isSameClaim(stored, claim)) return { kind: "answer", answer: undefined };
     const ips = (snapshot.get<BlockHold>(holdKey)?.ips ?? []).filter((ip) => ip !== claim.ip);
     const updateHold: Operation =
-      ips.length === 0
-        ? { op: "delete", key: holdKey }
-        : { op: "put", key: holdKey, value: encodeRecord({ ips }) };
+      ips.length === 0 ? { op: "delete", key: holdKey } : putRecord(holdKey, { ips });
     return {
       kind: "write",
       txn: transaction(

@@ -5,11 +5,10 @@
  * The stored kinds `term` (the node lease) and `rest` (a quarantine) are part of the released format.
  */
 import type { Cidr, Ip } from "../../base/addr/index.ts";
-import type { Operation, Store } from "../../store/index.ts";
+import { type Operation, putRecord, type Store } from "../../store/index.ts";
 import type { BootInstant } from "../boot-clock.ts";
 import type { AddressLease, BlockClaim, LeaseOwner, StaticClaim } from "../plan/claims.ts";
 import { readStored, transaction } from "../plan/plan-reader.ts";
-import { encodeRecord } from "../plan/records.ts";
 
 export type JournalRecord =
   | {
@@ -74,7 +73,7 @@ export function storeLeaseJournal(store: Store, prefix: string): LeaseJournal {
   const operation = (change: JournalChange): Operation => {
     switch (change.op) {
       case "put":
-        return { op: "put", key: keyOf(change.record), value: encodeRecord(change.record) };
+        return putRecord(keyOf(change.record), change.record);
       case "drop":
         return { op: "delete", key: heldKey(change.kind, change.id) };
       case "clear":

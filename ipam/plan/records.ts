@@ -38,12 +38,7 @@ export const ipamKeys = {
   retiredNodeLease: (node: string, epoch: number) => `ipam/retired/${encodeURIComponent(node)}/${epoch}`,
 } as const;
 
-const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true });
-
-export function encodeRecord(value: unknown): Uint8Array {
-  return encoder.encode(JSON.stringify(value));
-}
 
 /** Decodes a record; the caller chooses the type that belongs to the key. @throws IPAM_RECORD_INVALID */
 export function decodeRecord<T>(item: Pick<StoreItem, "key" | "value">): T {

@@ -4,9 +4,9 @@
  * offset that puts epochs and serials of this store above those from the previous store.
  */
 import { FabricError } from "../../base/errors/index.ts";
-import type { Store } from "../../store/index.ts";
+import { encodeRecord, type Store } from "../../store/index.ts";
 import { readTogether, type Snapshot } from "../plan/plan-reader.ts";
-import { encodeRecord, ipamKeys } from "../plan/records.ts";
+import { ipamKeys } from "../plan/records.ts";
 
 export type RecoveryMark =
   | { readonly phase: "gathering"; readonly sinceMs: number; readonly offset: number }

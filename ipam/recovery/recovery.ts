@@ -12,11 +12,18 @@
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { count } from "../../base/text/index.ts";
-import { readAll, type Store, type StoreItem, type Write } from "../../store/index.ts";
+import {
+  encodeRecord,
+  putRecord,
+  readAll,
+  type Store,
+  type StoreItem,
+  type Write,
+} from "../../store/index.ts";
 import type { BlockClaim, NodeLease, StaticClaim } from "../plan/claims.ts";
 import type { NetworkRecord } from "../plan/network.ts";
 import { readRecords, readTogether, transaction } from "../plan/plan-reader.ts";
-import { encodeRecord, ipamKeys } from "../plan/records.ts";
+import { ipamKeys } from "../plan/records.ts";
 import { type NodeInventory, readInventory } from "./inventory.ts";
 import { type Plan, type Rebuilt, rebuild } from "./rebuild.ts";
 import type { GivenUp, RecoveryMark } from "./recovery-mark.ts";
@@ -60,9 +67,7 @@ export class Recovery {
       sinceMs: this.#clock.wallMs(),
       offset: stored.mark?.offset ?? 0,
     };
-    await this.#store.txn(
-      transaction([stored.unchanged], [{ op: "put", key: ipamKeys.recovery, value: encodeRecord(mark) }]),
-    );
+    await this.#store.txn(transaction([stored.unchanged], [putRecord(ipamKeys.recovery, mark)]));
   }
 
   /**
@@ -73,12 +78,7 @@ export class Recovery {
     const inventory = readInventory(node, text);
     const { unchanged } = await this.#gathering(`record the addresses of node "${node}"`);
     const reported: ReportedInventory = { ...inventory, atMs: this.#clock.wallMs(), record };
-    await this.#store.txn(
-      transaction(
-        [unchanged],
-        [{ op: "put", key: ipamKeys.restatedBy(node), value: encodeRecord(reported) }],
-      ),
-    );
+    await this.#store.txn(transaction([unchanged], [putRecord(ipamKeys.restatedBy(node), reported)]));
   }
 
   async status(gone: readonly string[] = []): Promise<RecoveryStatus> {
@@ -110,7 +110,7 @@ export class Recovery {
     const stored = await this.#planItems();
     const writes: Write[] = [];
     for (const { key } of stored) if (!desired.has(key)) writes.push({ op: "delete", key });
-    for (const [key, record] of desired) writes.push({ op: "put", key, value: encodeRecord(record) });
+    for (const [key, record] of desired) writes.push(putRecord(key, record));
     const left = reported.filter(({ hasLeft }) => hasLeft).map(({ node }) => node);
     await this.#guarded(unchanged, [...writes, ...this.#giveUp([...gone, ...left])], action);
     const confirmedGone = new Set(gone);
@@ -120,8 +120,8 @@ export class Recovery {
     await this.#guarded(
       unchanged,
       [
-        { op: "put", key: ipamKeys.recovery, value: encodeRecord(done) },
-        { op: "put", key: ipamKeys.plan, value: encodeRecord({ lastCreatedAtMs }) },
+        putRecord(ipamKeys.recovery, done),
+        putRecord(ipamKeys.plan, { lastCreatedAtMs }),
         { op: "deletePrefix", prefix: ipamKeys.restated },
       ],
       action,
@@ -149,10 +149,7 @@ export class Recovery {
     const done: RecoveryMark = { phase: "done", offset: mark.offset };
     await this.#guarded(
       unchanged,
-      [
-        { op: "put", key: ipamKeys.recovery, value: encodeRecord(done) },
-        { op: "deletePrefix", prefix: ipamKeys.restated },
-      ],
+      [putRecord(ipamKeys.recovery, done), { op: "deletePrefix", prefix: ipamKeys.restated }],
       action,
     );
   }

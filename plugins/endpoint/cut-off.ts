@@ -9,7 +9,7 @@
 import { existsSync } from "node:fs";
 import { Listeners } from "../../base/listeners/index.ts";
 import { hostInterfaceName } from "../../overlay/index.ts";
-import type { Store, Write } from "../../store/index.ts";
+import { parseRecord, putRecord, type Store, type Write } from "../../store/index.ts";
 import { type EndpointRef, showEndpoint } from "./endpoint.ts";
 import type { EndpointServiceOptions } from "./options.ts";
 
@@ -38,7 +38,7 @@ export class CutOffEndpoints {
   static async open(options: EndpointServiceOptions): Promise<CutOffEndpoints> {
     const cutOff = new CutOffEndpoints(options);
     for (const { key, value } of (await options.store.range(prefix)).items) {
-      const entry = JSON.parse(Buffer.from(value).toString()) as Entry;
+      const entry = parseRecord<Entry>({ value });
       if (entry.bootId === cutOff.#bootId) cutOff.#lost.set(key.slice(prefix.length), entry);
       else await cutOff.#write({ op: "delete", key });
     }
@@ -52,7 +52,7 @@ export class CutOffEndpoints {
     const entry = { name: showEndpoint(ref), netns, bootId: this.#bootId };
     this.#lost.set(hostIfname, entry);
     this.#listeners.notify(ref);
-    await this.#write({ op: "put", key: prefix + hostIfname, value: Buffer.from(JSON.stringify(entry)) });
+    await this.#write(putRecord(prefix + hostIfname, entry));
   }
 
   /** Returns a function that unsubscribes. */

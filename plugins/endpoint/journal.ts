@@ -1,7 +1,7 @@
 /** The endpoints of this node on disk, one store entry each, with all of them in memory. */
 import { randomBytes } from "node:crypto";
 import { FabricError } from "../../base/errors/index.ts";
-import type { Store, Write } from "../../store/index.ts";
+import { parseRecord, putRecord, type Store, type Write } from "../../store/index.ts";
 import { type Endpoint, type EndpointRef, showEndpoint } from "./endpoint.ts";
 
 const endpointPrefix = "endpoint/";
@@ -49,7 +49,7 @@ export class EndpointJournal {
   /** Resolves when the entry would survive a crash. */
   async put(endpoint: Endpoint): Promise<void> {
     const key = keyOf(endpoint.request);
-    await this.#write({ op: "put", key, value: Buffer.from(JSON.stringify(endpoint)) });
+    await this.#write(putRecord(key, endpoint));
     this.#entries.set(key, endpoint);
   }
 
@@ -91,7 +91,7 @@ function keyOf({ containerId, ifname }: EndpointRef): string {
 
 function parseEntry(key: string, value: Uint8Array): Endpoint {
   try {
-    const entry = JSON.parse(Buffer.from(value).toString()) as Endpoint;
+    const entry = parseRecord<Endpoint>({ value });
     if (keyOf(entry.request) === key && ["attaching", "attached"].includes(entry.phase)) return entry;
   } catch {
     // falls through to the error below, which names the entry instead of the place of a missing brace

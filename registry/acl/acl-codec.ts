@@ -6,6 +6,7 @@
  * (docs/internals/decisions/trust.md#roles-and-logins).
  */
 import * as z from "zod";
+import { encodeRecord } from "../../store/index.ts";
 import { type AclKind, type AclRecords, anonymousTokenId, bindTypes, type TokenRecord } from "./acl-model.ts";
 
 /** Exists once the first token was created. */
@@ -47,7 +48,7 @@ export function uniqueKey<Kind extends AclKind>(kind: Kind, record: AclRecords[K
 
 export function encodeAcl(record: AclRecords[AclKind]): Uint8Array {
   const stored = "secret" in record && needsEnvelope(record) ? { format: 2, token: record } : record;
-  return new TextEncoder().encode(JSON.stringify(stored));
+  return encodeRecord(stored);
 }
 
 /** The anonymous token is exempt: a server that cannot decode it would lose the `deny` rules of its policies too. */

@@ -4,7 +4,7 @@
  * with the known statuses instead of reporting everything as critical.
  */
 import { unescape as percentDecode } from "node:querystring";
-import type { Operation, Store } from "../../store/index.ts";
+import { encodeRecord, type Operation, type Store } from "../../store/index.ts";
 import type { RegisteredCheck } from "../catalog/plan-registration.ts";
 import { decodeService, encodeService } from "../codec.ts";
 import type { ServiceRecord } from "../model.ts";
@@ -12,7 +12,6 @@ import { transaction } from "../transaction.ts";
 
 const servicesPrefix = "registration/services/";
 const checksPrefix = "registration/checks/";
-const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
 export interface JournalChange {
@@ -53,8 +52,7 @@ export class AgentJournal {
     const put = (key: string, value: Uint8Array) => writes.push({ op: "put", key, value });
     for (const service of change.services ?? [])
       put(keyOf(servicesPrefix, service.id), encodeService(service));
-    for (const check of change.checks ?? [])
-      put(keyOf(checksPrefix, check.record.id), encoder.encode(JSON.stringify(check)));
+    for (const check of change.checks ?? []) put(keyOf(checksPrefix, check.record.id), encodeRecord(check));
     for (const id of change.removedServices ?? [])
       writes.push({ op: "delete", key: keyOf(servicesPrefix, id) });
     for (const id of change.removedChecks ?? []) writes.push({ op: "delete", key: keyOf(checksPrefix, id) });

@@ -72,10 +72,6 @@ export interface HistoryCut {
   readonly atMs: number;
 }
 
-export function encodeJson(value: HistoryCut | HistoryRule): Uint8Array {
-  return new TextEncoder().encode(JSON.stringify(value));
-}
-
 export function decodeCut(bytes: Uint8Array): HistoryCut | undefined {
   const { prefix, atMs } = parse(bytes);
   return typeof prefix === "string" && typeof atMs === "number" ? { prefix, atMs } : undefined;

@@ -12,6 +12,7 @@ import {
   again,
   type Compare,
   type Operation,
+  putRecord,
   retry,
   type Store,
   type Txn,
@@ -21,7 +22,7 @@ import {
 import { historyCutKey, historyKey, kvKey, kvPrefix } from "../keys.ts";
 import type { RegistryReads } from "../reads.ts";
 import { contention } from "../transaction.ts";
-import { encodeJson, encodeVersion } from "./history-model.ts";
+import { encodeVersion, type HistoryCut } from "./history-model.ts";
 
 /**
  * Maximum number of operations per transaction. Versions that do not fit are deleted later by the background worker.
@@ -89,7 +90,7 @@ function versionsOf(registry: RegistryReads, operations: readonly Operation[], a
       const prefix = operation.prefix.slice(kvPrefix.length);
       for (const key of last.keys()) if (key.startsWith(prefix)) last.delete(key);
       if (registry.kvKeys(prefix).some((key) => history.ruleOf(key)))
-        writes.push({ op: "put", key: historyCutKey(randomUUID()), value: encodeJson({ prefix, atMs }) });
+        writes.push(putRecord(historyCutKey(randomUUID()), { prefix, atMs } satisfies HistoryCut));
     }
   }
   for (const [key, change] of last) {

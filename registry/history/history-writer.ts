@@ -1,18 +1,12 @@
 /** Creates and deletes history rules, and returns the value of a key at a revision. */
 import { FabricError } from "../../base/errors/index.ts";
-import type { Store } from "../../store/index.ts";
+import { putRecord, type Store } from "../../store/index.ts";
 import { historyRuleKey } from "../keys.ts";
 import { kvKeyBytesMax } from "../kv/kv-writer.ts";
 import type { KvRecord } from "../model.ts";
 import type { RegistryReads } from "../reads.ts";
 import { transaction } from "../transaction.ts";
-import {
-  encodeJson,
-  type HistoryRule,
-  historyAgeMaxMs,
-  historyRulesMax,
-  historyVersionsMax,
-} from "./history-model.ts";
+import { type HistoryRule, historyAgeMaxMs, historyRulesMax, historyVersionsMax } from "./history-model.ts";
 
 export class HistoryWriter {
   readonly #store: Store;
@@ -34,7 +28,7 @@ export class HistoryWriter {
         { details: { limit: "historyRulesMax", max: historyRulesMax } },
       );
     }
-    const write = { op: "put", key: historyRuleKey(rule.prefix), value: encodeJson(rule) } as const;
+    const write = putRecord(historyRuleKey(rule.prefix), rule);
     return (await this.#store.txn(transaction([], [write]))).revision;
   }
 

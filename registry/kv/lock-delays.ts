@@ -7,7 +7,8 @@
  */
 import type { Clock } from "../../base/clock/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
-import type { Store, StoreEvent, StoreItem, Write } from "../../store/index.ts";
+import { parseJson } from "../../base/text/index.ts";
+import { putRecord, type Store, type StoreEvent, type StoreItem, type Write } from "../../store/index.ts";
 
 /** Maximum lock delay; longer ones are reduced to it. */
 export const lockDelayMaxMs = 60_000;
@@ -34,7 +35,7 @@ export async function recordLockDelay(
   const record: DelayRecord = { keys, delayMs: Math.min(lockDelayMs, lockDelayMaxMs) };
   try {
     const { id } = await store.grantLease(Math.max(record.delayMs + leaseMarginMs, leaseMinMs));
-    return [{ op: "put", key: lockDelaysPrefix + id, value: Buffer.from(JSON.stringify(record)), lease: id }];
+    return [{ ...putRecord(lockDelaysPrefix + id, record), lease: id }];
   } catch (error) {
     // A session must be able to end in a store that is full.
     if (isFabricError(error, "STORE_LIMIT")) return [];
@@ -99,10 +100,6 @@ export class LockDelays {
 }
 
 function decodeRecord(value: Uint8Array): DelayRecord | undefined {
-  try {
-    const { keys, delayMs } = JSON.parse(Buffer.from(value).toString());
-    return Array.isArray(keys) && typeof delayMs === "number" ? { keys, delayMs } : undefined;
-  } catch {
-    return undefined;
-  }
+  const { keys, delayMs } = Object(parseJson(value));
+  return Array.isArray(keys) && typeof delayMs === "number" ? { keys, delayMs } : undefined;
 }

@@ -13,7 +13,7 @@ import {
   readSpec,
   scopeOf,
 } from "../../policy/index.ts";
-import { readAll, type Store, type Write } from "../../store/index.ts";
+import { putRecord, readAll, type Store, type Write } from "../../store/index.ts";
 import { inTransactions } from "../catalog/catalog-writer.ts";
 import { clusterPoliciesOf, clusterPolicyKey, policyClusterKey } from "../keys.ts";
 import { transaction } from "../transaction.ts";
@@ -90,7 +90,7 @@ export class ClusterPolicyWriter {
     if (writes.length > 0) await writePolicyChange(store, { writes });
     if (items[0]?.key !== clusterKey)
       await store.txn({
-        success: [{ op: "put", key: clusterKey, value: Buffer.from(JSON.stringify({ cluster })) }],
+        success: [putRecord(clusterKey, { cluster })],
       });
     const unreadable = entries.flatMap(({ namespace, policy: { metadata, origin } }) =>
       origin?.problem === undefined

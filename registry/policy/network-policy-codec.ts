@@ -1,5 +1,6 @@
 /** The stored form of a network policy: the JSON of its Kubernetes form, as policy/stored-policy.ts describes it. */
 import { type ListedPolicy, readStoredPolicy, storedPolicy } from "../../policy/index.ts";
+import { encodeRecord } from "../../store/index.ts";
 
 export interface NetworkPolicyEntry {
   readonly policy: ListedPolicy;
@@ -7,7 +8,7 @@ export interface NetworkPolicyEntry {
 }
 
 export function encodeNetworkPolicy(policy: ListedPolicy): Uint8Array {
-  return new TextEncoder().encode(JSON.stringify(storedPolicy(policy)));
+  return encodeRecord(storedPolicy(policy));
 }
 
 /** Undefined for a damaged record, and for one of a later release with fields that this one does not know. */

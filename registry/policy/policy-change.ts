@@ -18,10 +18,12 @@ import {
   again,
   type Compare,
   type Contention,
+  encodeRecord,
+  parseRecord,
+  putRecord,
   readAll,
   retry,
   type Store,
-  type StoreItem,
   type Write,
 } from "../../store/index.ts";
 import { inTransactions } from "../catalog/catalog-writer.ts";
@@ -66,7 +68,7 @@ export async function writePolicyChange(
   return retry(contention, async () => {
     const id = randomUUID();
     const staged = isSmall ? [] : await stage(store, id, writes);
-    const commit: Write = { op: "put", key: committedChangeKey, value: encode({ id, labels }) };
+    const commit = putRecord(committedChangeKey, { id, labels });
     const { succeeded, revision } = await store.txn(
       transaction([isFree, ...staged], isSmall ? writes : [commit]),
     );
@@ -81,7 +83,7 @@ export async function finishPolicyChange(store: Store): Promise<number> {
   const { revision, items } = await store.range(committedChangeKey, { limit: 1 });
   const [committed] = items;
   if (!committed) return revision;
-  const { id, labels } = decode<CommittedChange>(committed);
+  const { id, labels } = parseRecord<CommittedChange>(committed);
   const isOpen: Compare = { key: committedChangeKey, modRevision: committed.modRevision };
   // If a comparison fails, another server has finished the change.
   for (const part of inTransactions(await readStaged(store, id))) {
@@ -136,8 +138,8 @@ function relabel(store: Store, isOpen: Compare, key: string, labels: Labels): Pr
     const { results } = await store.txn(transaction([isOpen], [{ op: "get", key }]));
     const item = results[0]?.op === "get" ? results[0].item : undefined;
     if (!item) return undefined;
-    const record = decode<{ readonly generation?: number }>(item);
-    const value = encode({ ...record, labels, generation: (record.generation ?? 0) + 1 });
+    const record = parseRecord<{ readonly generation?: number }>(item);
+    const value = encodeRecord({ ...record, labels, generation: (record.generation ?? 0) + 1 });
     const unchanged: Compare = { key, modRevision: item.modRevision };
     const { succeeded } = await store.txn(transaction([isOpen, unchanged], [{ op: "put", key, value }]));
     return succeeded ? undefined : again;
@@ -146,12 +148,4 @@ function relabel(store: Store, isOpen: Compare, key: string, labels: Labels): Pr
 
 function stagedPrefix(id: string): string {
   return `${changesPrefix}staged/${id}/`;
-}
-
-function encode(value: object): Uint8Array {
-  return Buffer.from(JSON.stringify(value));
-}
-
-function decode<T>({ value }: StoreItem): T {
-  return JSON.parse(Buffer.from(value).toString());
 }

@@ -7,8 +7,7 @@
 import { type Family, familyOf, type Ip, type IpRange } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import { again, retry, type Store, type Write } from "../../store/index.ts";
-import { encode } from "../codec.ts";
+import { again, putRecord, retry, type Store, type Write } from "../../store/index.ts";
 import { publicAddressPrefix } from "../keys.ts";
 import type { RegistryReads } from "../reads.ts";
 import { contention } from "../transaction.ts";
@@ -120,5 +119,5 @@ export class PublicAddressBook {
 
 function writeOf(id: string, value: object | undefined): Write {
   const key = publicAddressPrefix + id;
-  return value === undefined ? { op: "delete", key } : { op: "put", key, value: encode(value) };
+  return value === undefined ? { op: "delete", key } : putRecord(key, value);
 }

@@ -1,6 +1,6 @@
 /** Stores Consul's autopilot configuration for the provisioning tools that write it. It has no effect. */
 import * as z from "zod";
-import type { Store } from "../../store/index.ts";
+import { putRecord, type Store } from "../../store/index.ts";
 import { decode } from "../codec.ts";
 import type { Indexes } from "../model.ts";
 
@@ -27,7 +27,7 @@ export class AutopilotSettings {
     if (cas !== undefined && !Number.isSafeInteger(cas)) return false;
     const { succeeded } = await this.#store.txn({
       compare: cas === undefined ? [] : [{ key, modRevision: cas }],
-      success: [{ op: "put", key, value: Buffer.from(JSON.stringify(settings)) }],
+      success: [putRecord(key, settings)],
     });
     return succeeded;
   }

@@ -5,12 +5,12 @@
  */
 import { type Clock, nextPassMs, pause, waitAtMost } from "../../base/clock/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
-import type { Store } from "../../store/index.ts";
+import { putRecord, type Store } from "../../store/index.ts";
 import { serverKey, serversPrefix } from "../keys.ts";
 import type { RegistryReads } from "../reads.ts";
 import { pulseLimits } from "./pulse-limits.ts";
 import type { ServerPulse } from "./server-pulse.ts";
-import { encodeServer, type ServerRecord } from "./server-record.ts";
+import type { ServerRecord } from "./server-record.ts";
 
 /** Time for which a dead server stays listed. */
 export const serverTtlMs = 10_000;
@@ -104,8 +104,7 @@ export class ServerPresence {
 
   async #write(server: ServerRecord): Promise<void> {
     const { store, registry, pulse, clock } = this.#options;
-    const put = (record: ServerRecord) =>
-      ({ op: "put", key: serverKey(record.id), value: encodeServer(record) }) as const;
+    const put = (record: ServerRecord) => putRecord(serverKey(record.id), record);
     if (!this.#isShared) {
       await store.txn({ success: [{ op: "deletePrefix", prefix: serversPrefix }, put(server)] });
       return;

@@ -39,10 +39,6 @@ const serverSchema = nodeSchema.pick({ id: true, name: true, address: true, data
   pulse: z.string().exactOptional(),
 });
 
-export function encodeServer(server: ServerRecord): Uint8Array {
-  return Buffer.from(JSON.stringify(server));
-}
-
 export function decodeServer(bytes: Uint8Array): ServerRecord | undefined {
   return decode(serverSchema, bytes);
 }

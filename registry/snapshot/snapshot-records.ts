@@ -8,6 +8,7 @@
  * every store.
  */
 import { parseJson } from "../../base/text/index.ts";
+import { encodeRecord } from "../../store/index.ts";
 import {
   decodeCheck,
   decodeNode,
@@ -18,7 +19,7 @@ import {
   encodeQuery,
   encodeService,
 } from "../codec.ts";
-import { decodeRule, encodeJson } from "../history/history-model.ts";
+import { decodeRule } from "../history/history-model.ts";
 import { isInternal } from "../internal-records.ts";
 import {
   checkKey,
@@ -73,7 +74,7 @@ export function snapshotRecords(
     for (const { key, value, flags, lockIndex } of keys)
       yield { key: kvKey(key), value: encodeKv({ value, flags, lockIndex }) };
     yield* sets;
-    for (const rule of rules) yield { key: historyRuleKey(rule.prefix), value: encodeJson(rule) };
+    for (const rule of rules) yield { key: historyRuleKey(rule.prefix), value: encodeRecord(rule) };
     for (const policy of policies) {
       const { namespace = "", name } = policy.metadata;
       yield { key: networkPolicyKey(namespace, name), value: encodeNetworkPolicy(policy) };

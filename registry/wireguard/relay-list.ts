@@ -3,7 +3,7 @@
  *
  * Agents of all releases take the role from the node's record, so servers apply the list when they write that record.
  */
-import type { StoreItem, Write } from "../../store/index.ts";
+import { parseRecord, putRecord, type StoreItem, type Write } from "../../store/index.ts";
 import { canonicalNodeName } from "../acl/subjects.ts";
 import type { NodeRecord } from "../model.ts";
 
@@ -14,13 +14,13 @@ export const relayListKey = "trust/relays";
 export type RelayList = readonly string[] | undefined;
 
 export function readRelayList(item: StoreItem | undefined): RelayList {
-  return item && (JSON.parse(Buffer.from(item.value).toString()) as { nodes: string[] }).nodes;
+  return item && parseRecord<{ nodes: string[] }>(item).nodes;
 }
 
 export function writeRelayList(list: RelayList): Write {
   if (!list) return { op: "delete", key: relayListKey };
   const nodes = [...new Set(list.map(canonicalNodeName))].sort();
-  return { op: "put", key: relayListKey, value: Buffer.from(JSON.stringify({ nodes })) };
+  return putRecord(relayListKey, { nodes });
 }
 
 /** Returns true if the node's agent was started with `--relay`. */

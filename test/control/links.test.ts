@@ -11,10 +11,10 @@ import { HttpRequestSchema } from "../../control/proto/gen/fabric_pb.ts";
 import { createKeyPair } from "../../control/trust/authority.ts";
 import { ask, askToEnroll, askToRenew } from "../../control/trust/certificate-calls.ts";
 import { parseToken } from "../../control/trust/join-token.ts";
-import { decode } from "../../control/trust/keys.ts";
 import { linkHolder } from "../../control/trust/link-holder.ts";
 import { serverTls } from "../../control/trust/server-tls.ts";
 import { failbackLimits } from "../../registry/index.ts";
+import { parseRecord } from "../../store/index.ts";
 import { type DatacenterServer, TestDatacenter } from "./datacenter.ts";
 
 const web = "/v1/health/service/web?dc=dc2";
@@ -243,7 +243,7 @@ describe("a link's certificate", () => {
       );
     }
     await vi.waitUntil(async () =>
-      (await dc1.store.range(key)).items.some((item) => decode<LinkRecord>(item).chain !== record.chain),
+      (await dc1.store.range(key)).items.some((item) => parseRecord<LinkRecord>(item).chain !== record.chain),
     );
   });
 
@@ -316,7 +316,7 @@ describe("failover", () => {
   test("policies outlive their instances for a limited time", async () => {
     const { dc1, here } = await linked();
     const stored = async () =>
-      (await dc1.store.range("federation/failover/")).items.map((item) => decode(item));
+      (await dc1.store.range("federation/failover/")).items.map((item) => parseRecord(item));
     await here.register("web", "10.1.0.1", { Meta: { "heddle-failover": "dc2,typo" } });
     await vi.waitFor(() => expect(here.federation.skippedTargets()).toEqual(["web: typo"]));
     await here.deregister("10.1.0.1");

@@ -18,6 +18,7 @@ import {
   serviceKey,
   serviceSchema,
 } from "../../../registry/index.ts";
+import { encodeRecord } from "../../../store/index.ts";
 import { ViewMirror } from "../../agent/view-mirror.ts";
 import type { ViewUpdate } from "../../proto/gen/fabric_pb.ts";
 import { aboutItem } from "../link-protocol.ts";
@@ -125,7 +126,7 @@ export class Replica {
       const records = this.#recordsOf(item);
       for (const [key, record] of records) {
         this.#use(key, 1);
-        changes.set(key, Buffer.from(JSON.stringify(record)));
+        changes.set(key, encodeRecord(record));
       }
       if (records.length === 0) this.#keys.delete(item);
       else

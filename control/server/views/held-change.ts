@@ -10,7 +10,7 @@ import {
   finishPolicyChange,
   networkPoliciesPrefix,
 } from "../../../registry/index.ts";
-import type { Store, StoreEvent } from "../../../store/index.ts";
+import { parseRecord, type Store, type StoreEvent } from "../../../store/index.ts";
 
 /** Time without progress after which another server finishes a large change of policies. */
 export const policyChangeTakeoverMs = 3000;
@@ -36,7 +36,7 @@ export class HeldChange {
       return [...held, ...events];
     }
     if (mark) {
-      this.#change = JSON.parse(Buffer.from(mark.item.value).toString());
+      this.#change = parseRecord(mark.item);
       this.#armTakeover();
     }
     return this.#change ? events.filter((event) => !this.#holds(event)) : events;

@@ -23,7 +23,7 @@ import {
   isNodeGateway,
 } from "../../../plugins/index.ts";
 import { composeLabels } from "../../../registry/index.ts";
-import type { Store, Write } from "../../../store/index.ts";
+import { parseRecord, type Store, type Write } from "../../../store/index.ts";
 import { isNodeAddress } from "../dataplane/node-address.ts";
 
 const prefix = "docker-names/";
@@ -67,8 +67,7 @@ export class ContainerNames {
   static async open(options: ContainerNamesOptions): Promise<ContainerNames> {
     const { items } = await options.journal.range(prefix);
     const stored = items.map(
-      ({ key, value }) =>
-        [key.slice(prefix.length) as Ip, JSON.parse(Buffer.from(value).toString()) as DockerName] as const,
+      (item) => [item.key.slice(prefix.length) as Ip, parseRecord<DockerName>(item)] as const,
     );
     return new ContainerNames(options, new Map(stored));
   }

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import type { Clock } from "../../../base/clock/index.ts";
 import { storeLeaseJournal } from "../../../ipam/index.ts";
 import type { HostState, HostStateJournal } from "../../../overlay/index.ts";
-import { openStore, readKeys, type Store } from "../../../store/index.ts";
+import { openStore, parseRecord, putRecord, readKeys, type Store } from "../../../store/index.ts";
 
 const fileName = "agent.sqlite";
 const hostStateKey = "host-state";
@@ -44,11 +44,11 @@ export function rememberPlan(store: Store, storeId: string): Promise<void> {
 /** Returns undefined when the key does not exist. */
 export async function readJson<T>(store: Store, key: string): Promise<T | undefined> {
   const [item] = await readKeys(store, [key]);
-  return item && (JSON.parse(Buffer.from(item.value).toString()) as T);
+  return item && parseRecord<T>(item);
 }
 
 export async function writeJson(store: Store, key: string, value: unknown): Promise<void> {
-  await store.txn({ success: [{ op: "put", key, value: Buffer.from(JSON.stringify(value)) }] });
+  await store.txn({ success: [putRecord(key, value)] });
 }
 
 /** Returns the node that claimed the journal's blocks and addresses; undefined when there are none. */

@@ -16,7 +16,7 @@ import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import type { EmptyBlocksRequest } from "../../../ipam/index.ts";
-import { follow, type Store, type StoreItem } from "../../../store/index.ts";
+import { encodeRecord, follow, type Store, type StoreItem } from "../../../store/index.ts";
 import { addressLimits } from "../../process/limits.ts";
 import { readReport } from "../../process/status/shares.ts";
 
@@ -126,7 +126,7 @@ export class AgentQuestions {
 
   /** Passes the request to the agents of the other servers. @throws STORE_UNAVAILABLE */
   async wantEmptyBlocks(request: EmptyBlocksRequest): Promise<void> {
-    const value = encode({ ...request, by: this.#id });
+    const value = encodeRecord({ ...request, by: this.#id });
     await this.#options.store?.txn({ success: [{ op: "put", key: emptyBlocksKey, value }] });
   }
 
@@ -178,7 +178,7 @@ export class AgentQuestions {
     const answer = async (node: string) => {
       const reply = await this.#askHere(node, question.json);
       const key = `${answeredPrefix}${item.key.slice(askedPrefix.length)}/${node}`;
-      if (reply) await store.txn({ success: [{ op: "put", key, value: encode(reply), lease }] });
+      if (reply) await store.txn({ success: [{ op: "put", key, value: encodeRecord(reply), lease }] });
     };
     // The write fails when the other server has stopped waiting.
     for (const node of question.nodes) answer(node).catch(() => undefined);
@@ -196,7 +196,7 @@ async function askThrough(
   const { id: lease } = await store.grantLease(leaseTtlMs);
   try {
     const { revision } = await store.txn({
-      success: [{ op: "put", key: askedPrefix + id, value: encode(question), lease }],
+      success: [{ op: "put", key: askedPrefix + id, value: encodeRecord(question), lease }],
     });
     for await (const { events } of store.watch(prefix, revision + 1, done)) {
       for (const event of events) {
@@ -208,10 +208,6 @@ async function askThrough(
   } finally {
     store.revokeLease(lease).catch(() => undefined);
   }
-}
-
-function encode(value: object): Uint8Array {
-  return Buffer.from(JSON.stringify(value));
 }
 
 function decode<T>(shape: z.ZodType<T>, { value }: StoreItem): T | undefined {

@@ -11,7 +11,7 @@ import type { BackupOutcome } from "../../../api/index.ts";
 import { type Clock, Runner } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { parseJson, someOf } from "../../../base/text/index.ts";
-import { type Store, type StoreItem, update } from "../../../store/index.ts";
+import { putRecord, type Store, type StoreItem, update } from "../../../store/index.ts";
 import { backupLimits } from "./limits.ts";
 
 const key = "reports/backups";
@@ -100,7 +100,7 @@ export class BackupLog {
   async #update(change: (records: Records) => Records): Promise<void> {
     const included = this.#unsaved;
     await update(this.#store, key, contention, (item) => ({
-      writes: [{ op: "put", key, value: Buffer.from(JSON.stringify(change(this.#recordsIn(item)))) }],
+      writes: [putRecord(key, change(this.#recordsIn(item)))],
     }));
     if (this.#unsaved === included) this.#unsaved = undefined;
   }

@@ -8,7 +8,7 @@
 import { randomUUID } from "node:crypto";
 import * as z from "zod";
 import type { Clock } from "../../../base/clock/index.ts";
-import { eachPut, follow, type Store, type StoreItem } from "../../../store/index.ts";
+import { eachPut, encodeRecord, follow, type Store, type StoreItem } from "../../../store/index.ts";
 import { readReport } from "../../process/status/shares.ts";
 import { answeredPrefix, askedPrefix } from "../addresses/agent-questions.ts";
 import type { OwnAgents, Progress } from "./own-agents.ts";
@@ -49,7 +49,7 @@ export class OtherServers {
     const revoke = () => void store.revokeLease(lease).catch(() => undefined);
     if (signal.aborted) revoke();
     else signal.addEventListener("abort", revoke, { once: true });
-    const value = Buffer.from(JSON.stringify({ by: this.#id, timeoutMs }));
+    const value = encodeRecord({ by: this.#id, timeoutMs });
     const { revision } = await store.txn({ success: [{ op: "put", key: askedPrefix + name, value, lease }] });
     const reports = eachPut(store, `${answeredPrefix}${name}/`, (item) =>
       note(decode(progressShape, item) ?? []),
@@ -75,7 +75,7 @@ export class OtherServers {
     let reports = 0;
     await agents.follow(modRevision, AbortSignal.any([over.signal, ending]), async (progress) => {
       const answer = `${answeredPrefix}${key.slice(askedPrefix.length)}/${this.#id}/${reports}`;
-      const value = Buffer.from(JSON.stringify(progress));
+      const value = encodeRecord(progress);
       await this.#store.txn({ success: [{ op: "put", key: answer, value, lease }] });
       reports += 1;
     });

@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { AttachRequest } from "../../../plugins/index.ts";
 import type { Pod } from "../../../policy/index.ts";
-import type { Store } from "../../../store/index.ts";
+import { parseRecord, putRecord, type Store } from "../../../store/index.ts";
 
 export interface PodSource {
   readonly cluster: string;
@@ -37,8 +37,7 @@ export class NodePods {
   static async open(journal: Store, onFailure: (error: unknown) => void): Promise<NodePods> {
     const { items } = await journal.range(prefix);
     const known = items.map(
-      ({ key, value }) =>
-        [key.slice(prefix.length), { pod: JSON.parse(Buffer.from(value).toString()) as Pod }] as const,
+      (item) => [item.key.slice(prefix.length), { pod: parseRecord<Pod>(item) }] as const,
     );
     return new NodePods(journal, new Map(known), onFailure);
   }
@@ -58,8 +57,7 @@ export class NodePods {
     if (given === known?.given) return known.pod;
     const pod = known && isDeepStrictEqual(known.pod, given) ? known.pod : given;
     this.#known.set(containerId, { pod, given });
-    if (pod !== known?.pod)
-      this.#write([{ op: "put", key: prefix + containerId, value: Buffer.from(JSON.stringify(pod)) }]);
+    if (pod !== known?.pod) this.#write([putRecord(prefix + containerId, pod)]);
     return pod;
   }
 

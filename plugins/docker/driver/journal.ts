@@ -2,7 +2,7 @@
 import type { Ip } from "../../../base/addr/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { Quota } from "../../../base/queue/index.ts";
-import type { Store, Write } from "../../../store/index.ts";
+import { parseRecord, putRecord, type Store, type Write } from "../../../store/index.ts";
 import type { DockerEndpoint, DockerNetwork, DockerPool } from "./records.ts";
 
 export const dockerJournalLimits = {
@@ -63,7 +63,7 @@ export class RecordTable<T extends { readonly id: string }> {
         { details: { limit: this.#max } },
       );
     }
-    await this.#write({ op: "put", key: this.#keyOf(record.id), value: Buffer.from(JSON.stringify(record)) });
+    await this.#write(putRecord(this.#keyOf(record.id), record));
     this.#entries.set(record.id, record);
   }
 
@@ -111,7 +111,7 @@ export class DockerJournal {
 
 function parse<T extends { readonly id: string }>(key: string, value: Uint8Array): T {
   try {
-    return JSON.parse(Buffer.from(value).toString()) as T;
+    return parseRecord<T>({ value });
   } catch {
     throw unreadable(key);
   }

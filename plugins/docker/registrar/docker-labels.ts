@@ -5,7 +5,7 @@
  */
 import { Listeners } from "../../../base/listeners/index.ts";
 import type { Labels } from "../../../policy/index.ts";
-import type { Store } from "../../../store/index.ts";
+import { encodeRecord, parseRecord, type Store } from "../../../store/index.ts";
 
 const prefix = "endpoint-labels/";
 
@@ -22,10 +22,7 @@ export class DockerLabels {
 
   static async open(store: Store, onFailure: (error: unknown) => void): Promise<DockerLabels> {
     const { items } = await store.range(prefix);
-    const labels = items.map(
-      ({ key, value }) =>
-        [key.slice(prefix.length), JSON.parse(Buffer.from(value).toString()) as Labels] as const,
-    );
+    const labels = items.map((item) => [item.key.slice(prefix.length), parseRecord<Labels>(item)] as const);
     return new DockerLabels(store, new Map(labels), onFailure);
   }
 
@@ -50,7 +47,7 @@ export class DockerLabels {
       endpointId !== undefined && !this.#labels.has(endpointId) ? [endpointId] : [],
     );
     if (fresh.length === 0) return;
-    const value = Buffer.from(JSON.stringify(labels));
+    const value = encodeRecord(labels);
     for (const id of fresh) this.#labels.set(id, labels);
     this.#write(fresh.map((id) => ({ op: "put", key: prefix + id, value })));
     this.#listeners.notify();

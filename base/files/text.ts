@@ -8,6 +8,7 @@
 import { closeSync, openSync, readSync } from "node:fs";
 import { TextDecoder } from "node:util";
 import { FabricError } from "../errors/index.ts";
+import { readAtMost } from "../text/index.ts";
 import { systemReason } from "./system-reason.ts";
 
 /** A file or standard input that is read whole; also the text that aliases repeat in YAML. */
@@ -72,19 +73,11 @@ export async function readStream(
   stream: AsyncIterable<Uint8Array>,
   bytesMax = textBytesMax,
 ): Promise<Buffer> {
-  const parts: Uint8Array[] = [];
-  let bytes = 0;
-  try {
-    for await (const part of stream) {
-      bytes += part.length;
-      if (bytes > bytesMax) break;
-      parts.push(part);
-    }
-  } catch (cause) {
+  const bytes = await readAtMost(stream, bytesMax).catch((cause: unknown) => {
     throw unreadable("", name, `${systemReason(cause)}; pass a file or a pipe`, "", cause);
-  }
-  if (bytes > bytesMax) throw unfit(name, `it has more than ${bytesMax / 2 ** 20} MiB; pass less at a time`);
-  return Buffer.concat(parts);
+  });
+  if (!bytes) throw unfit(name, `it has more than ${bytesMax / 2 ** 20} MiB; pass less at a time`);
+  return bytes;
 }
 
 /** Returns the whole text, which may be empty. @throws FILES_READ_FAILED */

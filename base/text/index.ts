@@ -4,3 +4,4 @@ export { editDistance } from "./edit-distance.ts";
 export { parseJson } from "./parse-json.ts";
 export { ago, count, formatAge, formatDuration, formatNumber } from "./quantities.ts";
 export { someOf } from "./some-of.ts";
+export { linesOf, readAtMost } from "./streams.ts";

@@ -8,6 +8,7 @@ import { request as requestHttps } from "node:https";
 import type * as z from "zod";
 import { FabricError } from "../../../base/errors/index.ts";
 import { tlsTrust } from "../../../base/files/index.ts";
+import { readAtMost } from "../../../base/text/index.ts";
 import type { BodyFields } from "../../http/body-fields.ts";
 import { invalidMethod, loginLimits } from "./verifier.ts";
 
@@ -75,16 +76,11 @@ async function exchange({ url, ca, bearerToken }: Provider, body: object | undef
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     request(url, options, resolve).on("error", reject).end(JSON.stringify(body));
   });
-  const parts: Buffer[] = [];
-  let bytes = 0;
-  for await (const part of response as AsyncIterable<Buffer>) {
-    bytes += part.length;
-    if (bytes > loginLimits.providerBytesMax) throw providerFailed("sent too much data");
-    parts.push(part);
-  }
+  const bytes = await readAtMost(response, loginLimits.providerBytesMax);
+  if (!bytes) throw providerFailed("sent too much data");
   const { statusCode } = response;
   if (statusCode !== 200 && statusCode !== 201) throw providerFailed(`responded with status ${statusCode}`);
-  return Buffer.concat(parts).toString();
+  return bytes.toString();
 }
 
 /** Unauthenticated clients get this text, so it contains neither the provider's address nor its response. */

@@ -10,7 +10,7 @@ import { Agent as HttpsAgent, request as requestHttps } from "node:https";
 import { setTimeout as sleep } from "node:timers/promises";
 import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
 import { printable, tlsTrust } from "../../../base/files/index.ts";
-import { formatDuration, parseJson } from "../../../base/text/index.ts";
+import { formatDuration, linesOf, parseJson, readAtMost } from "../../../base/text/index.ts";
 import type { CredentialSource } from "./credentials.ts";
 import type { KubernetesLimits } from "./limits.ts";
 
@@ -30,7 +30,6 @@ export interface ApiRequest {
 const keepAliveMs = 5000;
 /** Below the idle timeouts of load balancers, so that a connection is not closed at the moment of its reuse. */
 const idleMs = 20_000;
-const newline = 0x0a;
 const checkServer = "check the API server and the network to it";
 
 export class Transport {
@@ -64,8 +63,10 @@ export class Transport {
   lines(request: ApiRequest, onOpen: () => void, onLine: (line: unknown) => void): Promise<void> {
     return this.#exchange(request, this.#streams, async (response) => {
       onOpen();
-      for await (const line of linesOf(response, (bytes) => this.#assertSize(request, bytes)))
-        onLine(documentOf(request, line));
+      const onPending = (bytes: number) => {
+        if (bytes > this.#bytesMax) this.#refuseSize(request);
+      };
+      for await (const line of linesOf(response, onPending)) onLine(documentOf(request, line));
     });
   }
 
@@ -125,38 +126,11 @@ export class Transport {
   }
 
   async #body(request: ApiRequest, response: IncomingMessage): Promise<Buffer> {
-    const parts: Buffer[] = [];
-    let bytes = 0;
-    for await (const part of response as AsyncIterable<Buffer>) {
-      bytes += part.length;
-      this.#assertSize(request, bytes);
-      parts.push(part);
-    }
-    return Buffer.concat(parts);
+    return (await readAtMost(response, this.#bytesMax)) ?? this.#refuseSize(request);
   }
 
-  #assertSize({ action }: ApiRequest, bytes: number): void {
-    if (bytes > this.#bytesMax) throw unexpected(action, `more than ${this.#bytesMax} bytes`);
-  }
-}
-
-/** Yields the complete lines of a stream. `onPending` gets the size of the line that is not complete yet, and may throw. */
-export async function* linesOf(
-  chunks: AsyncIterable<Buffer>,
-  onPending: (bytes: number) => void,
-): AsyncGenerator<Buffer> {
-  let parts: Buffer[] = [];
-  let bytes = 0;
-  for await (let rest of chunks) {
-    for (let end = rest.indexOf(newline); end >= 0; end = rest.indexOf(newline)) {
-      yield Buffer.concat([...parts, rest.subarray(0, end)]);
-      parts = [];
-      bytes = 0;
-      rest = rest.subarray(end + 1);
-    }
-    parts.push(rest);
-    bytes += rest.length;
-    onPending(bytes);
+  #refuseSize({ action }: ApiRequest): never {
+    throw unexpected(action, `more than ${this.#bytesMax} bytes`);
   }
 }
 

@@ -8,7 +8,6 @@ import { testDirectory } from "../../../test/fixtures/directory.ts";
 import { EngineClient } from "./engine-client.ts";
 import { parseEvent } from "./event.ts";
 import { OutputFrames } from "./exec.ts";
-import { lines } from "./lines.ts";
 
 let directory: string;
 let server: Server;
@@ -245,25 +244,6 @@ describe("an event", () => {
   test("never causes an error, for any line", () => {
     fc.assert(fc.property(fc.oneof(fc.string(), fc.json()), (line) => void parseEvent(line)));
   });
-});
-
-test("lines are the same for any chunks of the stream", async () => {
-  const cut = fc.array(fc.stringMatching(/^[a-zäß]{0,20}$/), { maxLength: 8 });
-  await fc.assert(
-    fc.asyncProperty(cut, fc.array(fc.nat(10), { minLength: 1 }), async (texts, sizes) => {
-      const bytes = Buffer.from(texts.map((text) => `${text}\n`).join(""));
-      async function* chunks() {
-        for (let at = 0, i = 0; at < bytes.length; i++) {
-          const size = (sizes[i % sizes.length] ?? 0) + 1;
-          yield bytes.subarray(at, at + size);
-          at += size;
-        }
-      }
-      const found: string[] = [];
-      for await (const line of lines(chunks(), 1000)) found.push(line);
-      expect(found).toEqual(texts);
-    }),
-  );
 });
 
 describe("a program in a container", () => {

@@ -6,10 +6,10 @@
 import { Agent, type IncomingHttpHeaders, type IncomingMessage, request } from "node:http";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
+import { linesOf, readAtMost } from "../../../base/text/index.ts";
 import { type EngineEvent, parseEvent, podmanActions } from "./event.ts";
 import { OutputFrames } from "./exec.ts";
 import { type EngineLimits, engineLimits } from "./limits.ts";
-import { lines } from "./lines.ts";
 import { type EngineNetwork, parseNetwork } from "./network.ts";
 
 /** The version of Docker 29. All fields that this client reads exist since 1.24. */
@@ -192,9 +192,13 @@ export class EngineClient {
   }
 
   async *#read(response: IncomingMessage, path: string, signal: AbortSignal): AsyncGenerator<EngineEvent> {
+    const assertFits = (bytes: number) => {
+      if (bytes > this.#limits.eventBytesMax) throw eventTooLong(this.#limits.eventBytesMax);
+    };
     try {
-      for await (const line of lines(response, this.#limits.eventBytesMax)) {
-        const event = parseEvent(line);
+      for await (const line of linesOf(response, assertFits)) {
+        assertFits(line.length);
+        const event = parseEvent(line.toString());
         if (event) yield event;
       }
     } catch (cause) {
@@ -214,20 +218,13 @@ export class EngineClient {
       response.resume();
       return undefined;
     }
-    const chunks: Buffer[] = [];
-    let bytes = 0;
+    const { bodyBytesMax } = this.#limits;
+    const bytes = await readAtMost(response, bodyBytesMax).catch((cause: unknown) => {
+      throw this.#unreachable(path, cause);
+    });
+    if (!bytes) throw unreadable(path, `it is longer than ${bodyBytesMax} bytes`);
     try {
-      for await (const chunk of response as AsyncIterable<Buffer>) {
-        bytes += chunk.length;
-        if (bytes > this.#limits.bodyBytesMax)
-          throw unreadable(path, `it is longer than ${this.#limits.bodyBytesMax} bytes`);
-        chunks.push(chunk);
-      }
-    } catch (cause) {
-      throw cause instanceof FabricError ? cause : this.#unreachable(path, cause);
-    }
-    try {
-      return JSON.parse(Buffer.concat(chunks).toString()) as unknown;
+      return JSON.parse(bytes.toString()) as unknown;
     } catch (cause) {
       throw unreadable(path, "the response is not JSON", cause);
     }
@@ -305,6 +302,13 @@ function unreadable(path: string, why: string, cause?: unknown): FabricError {
     "DOCKER_ENGINE_ANSWER",
     `ask the Docker Engine for ${path.split("?")[0]}: ${why}; check the engine's log`,
     { cause },
+  );
+}
+
+function eventTooLong(bytesMax: number): FabricError {
+  return new FabricError(
+    "DOCKER_ENGINE_ANSWER",
+    `read the events of the Docker Engine: an event exceeds ${bytesMax} bytes; reading all containers again`,
   );
 }
 

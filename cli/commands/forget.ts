@@ -12,11 +12,11 @@ import { changeTimeoutMs } from "./servers.ts";
 
 type ForgetOptions = RemoteOptions & { readonly force?: boolean };
 
-/** A machine that was lost a moment ago counts as running for less than this. */
+/** Maximum time for which a machine that was just lost still counts as running. */
 const deathWaitMs = 20_000;
 /** etcd can stand still for about 10 s while it removes a member that was lost a moment ago. */
 const stallWaitMs = 30_000;
-/** The servers drop one whose member is gone at their next pass. */
+/** Time for the next pass of the servers, which drops a server whose member of etcd is gone. */
 const delistWaitMs = 3000;
 const pollMs = 500;
 
@@ -100,7 +100,7 @@ async function forgetServer(client: ApiClient, name: string): Promise<void> {
     } catch (error) {
       const { servers } = await client.json<ServerList>("GET", "/v1/heddle/servers");
       const server = servers.find((each) => each.name.toLowerCase() === name);
-      // The servers forget one whose member is gone by themselves, as after `heddle recover quorum`.
+      // The servers drop a server by themselves once its member of etcd is gone, as after `heddle recover quorum`.
       if (!server) return;
       const mayBeDead = isFabricError(error, "DAEMON_SERVER_RUNNING") && server.etcd?.state !== "answering";
       if (!mayBeDead || performance.now() > endMs) throw error;

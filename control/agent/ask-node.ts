@@ -39,7 +39,7 @@ export async function askOtherNode(
         return (await channels.use(server, trust, (channel) => channel.call("askNode", request, options)))
           .json;
       } catch (cause) {
-        // A server that is away says nothing about the node.
+        // If this server is unreachable, the node may still be connected to the next one.
         if (!isAbsent(cause) && !isFabricError(cause, "CONTROL_UNAVAILABLE")) throw explained(cause, target);
       }
     }

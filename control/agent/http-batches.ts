@@ -106,7 +106,7 @@ export class HttpBatches {
 
   #collect(id: number, request: BatchedRequest): Promise<StreamedResponse> {
     const response = this.#options.collect(id, request);
-    // Otherwise the server would keep an answer that was never asked for.
+    // If the answer cannot be collected, the request is cancelled, so that the server does not keep the answer.
     response.catch(() => this.#writer.add([id]));
     return response;
   }

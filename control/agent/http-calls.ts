@@ -49,7 +49,7 @@ export class HttpCalls {
     const { client, timeoutMs } = this.#options;
     return forwardHttp(client, request, { timeoutMs, ...options }).catch((error: unknown) => {
       const details = isFabricError(error, "CONTROL_UNAVAILABLE") ? error.details : {};
-      // Only a call that has begun has a status.
+      // An error with a gRPC status comes from a call that had begun, so the server may have carried out the request.
       throw "grpcStatus" in details ? interrupted(request, String(details["server"]), error) : error;
     });
   }

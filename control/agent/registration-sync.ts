@@ -202,7 +202,7 @@ export class RegistrationSync {
   #transmit(kind: InFlight["kind"], texts: Pick<InFlight, "services" | "checks">, body: Body): void {
     this.#timer?.cancel();
     const bytes = body.case === "full" || body.case === "delta" ? bytesOf(body.value) : 0;
-    // The transport would close the whole session.
+    // An oversized message is refused here, because sending it would close the whole session.
     if (bytes > this.#limits.registrationsMaxBytes) {
       this.#failed(tooLarge(bytes, this.#limits));
       return;

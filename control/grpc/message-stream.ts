@@ -41,7 +41,7 @@ export abstract class MessageStream<In, Out, Stream extends Http2Stream = Http2S
   constructor(http2: Stream, messageMaxBytes: number) {
     this.http2 = http2;
     this.#frames = new FrameReader(messageMaxBytes);
-    // `close` follows.
+    // Node emits `close` after every error, and the call ends there.
     http2.on("error", ignored);
   }
 

@@ -50,6 +50,6 @@ function withKnownKey(next: NodeRecord | null, previous: NodeRecord | null): Nod
   const wireguard = previous?.fabric?.wireguard;
   if (!next?.fabric || next.fabric.release || next.fabric.wireguard) return next;
   if (!wireguard || previous.id !== next.id) return next;
-  // The explicit release prevents the key from counting as a sign of capabilities.
+  // The release is stated, because a later one would otherwise be inferred from the presence of the key.
   return { ...next, fabric: { ...next.fabric, wireguard, release: releaseOfNode(next.fabric) } };
 }

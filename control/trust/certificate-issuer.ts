@@ -114,7 +114,8 @@ export class CertificateIssuer {
         ],
         writes: [
           left.usesLeft > 0 ? putRecord(key, left) : { op: "delete", key },
-          // The holder of the token need not be the member that had this name.
+          // The record of the cluster member with this name is deleted, because the token may be used by another
+          // machine.
           { op: "delete", key: membersPrefix + node },
         ],
       };

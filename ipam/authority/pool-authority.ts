@@ -138,7 +138,8 @@ export class PoolAuthority {
       if (!ask || !isFabricError(error, "IPAM_POOL_EXHAUSTED")) throw error;
     }
     const { network } = request;
-    // Concurrent claims share one round, because every node of a full network asks and every node is asked.
+    // When a network is full, all nodes may claim at once, and each claim would ask all nodes for empty blocks.
+    // Concurrent claims therefore share one round of questions.
     const round =
       this.#rounds.get(network) ??
       ask({ network, deleting: false }).finally(() => {
@@ -219,7 +220,7 @@ export class PoolAuthority {
    * @throws STORE_UNAVAILABLE; nothing is lost, and the next tick continues
    */
   async reclaimTick(store: Store = this.#store): Promise<readonly ReclaimedNodeLease[]> {
-    // Addresses that nodes have not reported yet appear unclaimed.
+    // Nothing is freed during a recovery, because addresses that their nodes have not reported yet appear unclaimed.
     if (await isGathering(this.#store)) return [];
     const nodeLeases = await readNodeLeases(this.#store);
     const expired = new Set(this.#watch.expired(nodeLeases.map(({ record }) => record)).map(nodeLeaseKey));

@@ -97,7 +97,7 @@ export class CommitQueue {
       this.#state = state;
       for (const { waiting, effects } of group) waiting.resolve(effects);
     } catch (error) {
-      // Without a state no step can run, so all queued steps fail.
+      // If the group is empty, the state could not be loaded. No step can run then, so all queued steps fail.
       const failed = group.length > 0 ? group.map(({ waiting }) => waiting) : this.#waiting.splice(0);
       for (const { reject } of failed) reject(error);
     }

@@ -65,7 +65,7 @@ export class NodeClaims {
         await this.#queue.run({ kind: "static released", claim: effect.claim });
       }
     } catch {
-      // The journal keeps it as `releasing`.
+      // The claim stays in the journal as `releasing`, so the release is tried again later.
     } finally {
       this.#releasing.delete(id);
     }

@@ -136,7 +136,7 @@ export function defineNetwork(spec: NetworkSpec, createdAtMs: number): NetworkRe
   return {
     name: spec.name,
     pools,
-    // Other machines on a link could use its direct paths.
+    // An internal network stays in the tunnel by default, because other machines on the link could use a direct path.
     backend: spec.backend ?? (spec.policy === "internal" ? "vxlan" : "auto"),
     ...(spec.mtu === undefined ? {} : { mtu: spec.mtu }),
     masquerade: spec.masquerade ?? true,

@@ -46,7 +46,10 @@ export interface ContainerProbeOptions {
 
 type Places = ReadonlySet<string | undefined>;
 
-/** A probe that left during a repair of the table has a conntrack entry, so the next one takes another port. */
+/**
+ * Number of source ports that probes use in turn. A probe that was sent while the table was being repaired leaves a
+ * conntrack entry behind, so the next probe after a miss takes another port.
+ */
 const sourcePorts = 256;
 /** No DNS message is this short, so the server would not answer it. */
 const payload = new Uint8Array(1);
@@ -61,7 +64,7 @@ export class ContainerProbes {
   /** The probes that have missed in consecutive turns, by `keyOf`. */
   #missed = new Map<string, { readonly turns: number; readonly probe: LostProbe }>();
   #portOffset = 0;
-  /** Counts the invitations that were not followed, per group of paths. It moves the probes to another node. */
+  /** Number of invitations after which no probe arrived, per group of paths. As it grows, other nodes are invited. */
   readonly #ignored = new Map<string, number>();
 
   constructor(options: ContainerProbeOptions) {
@@ -84,7 +87,10 @@ export class ContainerProbes {
     return missed.filter(({ turns }) => turns >= monitorLimits.containerMissesMax).map(({ probe }) => probe);
   }
 
-  /** Forgets the misses that are no loss yet, because the rules that log the probes may have been absent. */
+  /**
+   * Forgets the probes that have missed but do not count as lost yet, because the rules that log them may have been
+   * absent.
+   */
   forgive(): void {
     this.#sent = [];
     for (const [key, { turns }] of this.#missed)
@@ -127,7 +133,7 @@ export class ContainerProbes {
     return this.#sent.every((probe) => this.#send(probe));
   }
 
-  /** Nodes begin at different places, so that no node gets all invitations. */
+  /** Returns which path of a group to probe. Each node starts at another one, so that no node gets all invitations. */
   #choice(group: string): number {
     return (
       probeMarks(this.#options.node).window + Math.floor((this.#ignored.get(group) ?? 0) / ignoredTurnsMax)
@@ -186,7 +192,8 @@ export class ContainerProbes {
         return link.enter({ ...datagram, sourcePort, port: 53 });
       case "answer": {
         const port = containerProbeMarks.openingPort;
-        // A host may let only replies out. The query opens the flow, which the answers then keep alive.
+        // The host's firewall may let only replies out. After a miss, a query therefore opens a flow in conntrack, and
+        // later answers keep that flow alive.
         if (this.#missed.has(keyOf(probe)))
           link.enter({ ...datagram, source: destination, destination: source, sourcePort: port, port: 53 });
         link.send({ ...datagram, sourcePort: 53, port });
@@ -234,7 +241,8 @@ function groupOf({ ends, family, backend }: MonitoredPath): string {
 
 /** Returns undefined for a probe that has passed. */
 function causeOf({ kind }: ContainerProbe, places: Places): LostProbe["cause"] | undefined {
-  // DNS works without conntrack, and an answer in a tracked flow leaves by the link itself.
+  // A probe of DNS has passed wherever it was logged: DNS works without conntrack, and an answer in a tracked flow
+  // leaves by the probe link.
   if (kind === "query" || kind === "answer") return places.size > 0 ? undefined : "dropped";
   if (isAt(places, "delivered")) return undefined;
   if (isAt(places, "left")) return kind === "outbound" ? undefined : "diverted";

@@ -7,11 +7,14 @@
  */
 const lostScore = Math.log(0.5 / 0.2);
 const answeredScore = Math.log(0.5 / 0.8);
-/** A path that loses a fifth passes it in one of e^14 counts. One that loses half passes it after about 60 probes. */
+/**
+ * Score at which the alarm begins. A path that loses half of its packets reaches it after about 60 probes. A path that
+ * loses a fifth reaches it in only one of e^14 counts.
+ */
 const alarmScore = 14;
-/** An alarm needs three bursts. */
+/** Maximum score of one burst, so that an alarm needs at least three bursts. */
 const burstScoreMax = 6;
-/** Bounds the time from a repair to the end of the alarm. */
+/** Maximum of the sum, so that the alarm ends soon after the path is repaired. */
 const scoreMax = 20;
 
 export interface Loss {

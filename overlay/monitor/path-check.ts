@@ -12,7 +12,10 @@ export interface PathFault {
   readonly cause: "silent" | "size";
   /** For `size`: the largest packet that passes. */
   readonly sizeBytes?: number;
-  /** For `silent`, if only this share of the probes stays unanswered. Earlier servers know no third cause. */
+  /**
+   * Percentage of lost probes, if others are answered. The cause is then `silent`, as earlier servers know only two
+   * causes.
+   */
   readonly lossPercent?: number;
   /** Wall time of the first miss. */
   readonly sinceMs: number;
@@ -31,7 +34,7 @@ interface Doubt {
   silentTurns: number;
   /** Turns with an answer to a smaller probe, since the path was last silent. */
   narrowTurns: number;
-  /** The limit lies between these two sizes. */
+  /** The largest size that is known to pass, and the smallest that is known to fail. */
   passes: number;
   fails: number;
   /** Consecutive turns in which only sizes below `passes` were answered. */
@@ -71,7 +74,7 @@ export class PathCheck {
   begin(fullBytes: number): readonly number[] {
     const doubt = this.#doubt;
     const smaller = doubt ? new Set([smallProbeBytes, ...searchSizes(doubt)]) : [];
-    // A second probe of full size keeps random loss from looking like a limit.
+    // After a miss, two probes of full size are sent, so that a random loss is not mistaken for a limit on the size.
     this.#sent = [
       ...[...smaller].filter((bytes) => bytes < fullBytes),
       fullBytes,
@@ -102,7 +105,7 @@ export class PathCheck {
     doubt.silentTurns = largest > 0 ? 0 : doubt.silentTurns + 1;
     if (largest > 0) narrow(doubt, largest, this.#sent);
     if (doubt.silentTurns >= turnsMax) Object.assign(doubt, { cause: "silent", narrowTurns: 0, passes: 0 });
-    // The first turn had no small probe.
+    // The first missed turn sent no small probe, so it cannot be among the narrow turns.
     else if (doubt.narrowTurns >= turnsMax - 1) doubt.cause = "size";
   }
 }

@@ -60,7 +60,7 @@ export type PathObservation = { readonly path: MonitoredPath } & (
       readonly state: "unprobed";
       /** Undefined if the path has not had its turn yet. */
       readonly reason: string | undefined;
-      /** The fault that counts again as soon as the reason ends. */
+      /** The last fault of the path. It is reported again as soon as `reason` no longer applies. */
       readonly suspended?: PathFault;
     }
 );
@@ -68,11 +68,11 @@ export type PathObservation = { readonly path: MonitoredPath } & (
 interface Target {
   path: MonitoredPath;
   check: PathCheck;
-  /** Counts the answered turns. So probes move from block to block, and stay at one that fails. */
+  /** Selects the block to probe. It advances after each answered turn, so the probes stay at a block that fails. */
   block: number;
   /** Why Linux did not send the probes of the last turn. */
   errno?: string | undefined;
-  /** Why silence says nothing about the path. */
+  /** The reason why probes cannot be answered at present. While there is one, missed answers are no fault. */
   excuse: string | undefined;
   /**
    * The last fault of a path through WireGuard, until the next answer of full size. Unlike the check, it outlasts an
@@ -83,9 +83,9 @@ interface Target {
 
 type QueueName = "suspect" | "failing" | "busy" | "idle";
 
-/** One lost probe is too common to ask for an excuse. */
+/** Missed turns after which the monitor asks whether the other node can answer at all. A single miss is too common. */
 const excuseAfterTurns = 2;
-/** Containers' packets are forwarded, so they do not meet that filter. */
+/** A filter of the host's own packets stops probes, but not containers' packets, which are forwarded. It is no fault. */
 const outputFiltered = `this host's firewall drops outgoing probes, TCP ${probePorts.port}`;
 
 export class PathMonitor {
@@ -100,7 +100,7 @@ export class PathMonitor {
   };
   #remotes: MonitoredFabric["remotes"] = [];
   #busyNodes: ReadonlySet<string> = new Set();
-  /** The targets of the current turn, and those with an address by that address. */
+  /** The targets that were probed in the current turn. `#awaited` finds them by the address that will answer. */
   #probed: Target[] = [];
   readonly #awaited = new Map<Ip, Target>();
   #pinned: ReadonlyMap<Ip | undefined, PinnedNeighbour> = new Map();
@@ -202,7 +202,7 @@ export class PathMonitor {
     this.#probeFrom(idle, workingPathsMax - working);
   }
 
-  /** Returns the number of probes. The last path may exceed `probesMax` by its own. */
+  /** Returns the number of probes sent. It can exceed `probesMax`, because the last path still gets all its probes. */
   #probeFrom(queue: ReadonlySet<Target>, probesMax: number): number {
     let probes = 0;
     for (const target of queue) {
@@ -245,7 +245,7 @@ export class PathMonitor {
         if (target.errno === undefined) throw error;
       }
     }
-    // Linux reports the same error for a firewall of the host.
+    // EPERM can come from the host's firewall, or from our own table, which refuses an address that has no route.
     if (target.errno === "EPERM")
       void this.#options.isUnassigned(destination).then((isUnassigned) => {
         if (isUnassigned && target.errno === "EPERM") target.errno = "EHOSTUNREACH";
@@ -267,7 +267,7 @@ export class PathMonitor {
   }
 
   #excuseOf({ path, check, errno }: Target): string | undefined {
-    // A filter that lets some probes pass is no filter of probes.
+    // While losses are counted, some probes were answered, so the firewall does not block them all.
     if (errno === "EPERM" && !check.losses.isCounting) return outputFiltered;
     const ipv4 = this.#targets.get(path.ipv4Key ?? "")?.check;
     // A node whose kernel has no IPv6 may still have a block of that family.
@@ -275,7 +275,7 @@ export class PathMonitor {
     return this.#options.excuse(path) ?? (lacksIpv6 ? "IPv6 is off on one of the two nodes" : undefined);
   }
 
-  /** A target that stays in its queue keeps its place, unless it had its turn and is no suspect. */
+  /** Puts a target into the queue for its state. After its turn it goes to the end, but a suspect keeps its place. */
   #enqueue(target: Target, hadTurn = false): void {
     const name = this.#queueOf(target);
     for (const [each, queue] of Object.entries(this.#queues))
@@ -291,7 +291,7 @@ export class PathMonitor {
   }
 }
 
-/** Returns the number of turns without an answer after which the path fails. An excuse makes its check a new one. */
+/** Returns the number of unanswered turns after which the path fails. After an excuse, the path counts as a new one. */
 function turnsMaxOf({ path, check }: Target): number {
   // The mesh's probes stop while the other agent restarts, so their silence needs more time.
   return path.ends && check.hasWorked ? missedTurnsMax : monitorLimits.newPathTurnsMax;

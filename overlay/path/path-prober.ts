@@ -209,7 +209,10 @@ export class PathProber {
     }
   }
 
-  /** Pauses while this process is suspended or busy, because the silence is then its own. */
+  /**
+   * Returns a time that stands still while this process is suspended or busy, so that its own pause is not blamed on a
+   * path.
+   */
   #nowMs(): number {
     return this.#options.clock.monotonicMs() - this.#stalledMs;
   }

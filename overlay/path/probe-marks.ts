@@ -16,7 +16,7 @@ export const probeBytesMax = 0x3fff;
 /** The nflog group from which an agent reads the answers. */
 export const answerLogGroup = 7273;
 
-/** Acknowledged numbers above `ackBase` that are no size, because every probe is larger. */
+/** An answer normally acknowledges `ackBase` plus the size of the probe. These offsets are smaller than any probe. */
 export const specialAcks = {
   /** The probe is an invitation, and its answer is ignored. */
   invitation: 1,
@@ -26,7 +26,7 @@ export const specialAcks = {
 
 /** The marks of the container probes. */
 export const containerProbeMarks = {
-  /** Firewalls take it for the link of a container. */
+  /** Name of the probe link. It looks like that of a container's link, so firewalls treat both alike. */
   link: "hdprobe",
   logGroup: 7274,
   /** The priority by which the policies recognise a packet that the node's table is certain to drop. */
@@ -35,11 +35,11 @@ export const containerProbeMarks = {
   openingPort: 7271,
   /** A path probe of this size asks the other node for a probe to its source. */
   invitationBytes: 67,
-  /** The TCP window of that probe. No node has it as its mark. */
+  /** The TCP window of the probe that follows an invitation. It differs from the window of every node. */
   inboundWindow: 0x7072,
 } as const;
 
-/** The places at which a container probe is logged. It has `left` if it was routed to another link than a container's. */
+/** The places at which a container probe is logged. `left` means that it was routed to a link that leads to no container. */
 export type ProbePlaceName = "invited" | "arrived" | "untracked" | "delivered" | "left";
 
 export function probeMarks(node: string): ProbeMarks {

@@ -63,7 +63,7 @@ export class FailoverMemory {
     const { registry, records, log } = this.#context;
     try {
       for (const name of [...this.#dirty]) {
-        // A server that lags must not undo the record of another.
+        // This server catches up first. With an outdated catalog, it would undo what another server has recorded.
         await registry.barrier();
         await records.update(records.failovers, name, (stored) => this.#desired(name, stored));
         if (this.#isSaved(name)) this.#dirty.delete(name);

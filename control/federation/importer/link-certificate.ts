@@ -99,7 +99,7 @@ export class LinkCertificate {
   /** Whether the certificate is old, or the other datacenter is rotating its authority. */
   isDue(authorities: TrustSummary | undefined): boolean {
     const { dueMs, believed: trusted } = this.#facts;
-    // The authority that signs comes first in both lists.
+    // The signing authority comes first in both lists, so the lists also differ when only the signer has changed.
     return this.#context.clock.wallMs() >= dueMs || (authorities?.believed.join() ?? trusted) !== trusted;
   }
 

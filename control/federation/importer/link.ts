@@ -232,7 +232,7 @@ export class Link implements LinkedDatacenter {
     this.staleSinceMs = state === "stale" ? clock.wallMs() - ageMs : undefined;
     if (state === "connected") {
       this.#working = new AbortController();
-      // Each blocking query listens.
+      // Each blocking query adds a listener to this signal, so Node must not warn about their number.
       setMaxListeners(0, this.#working.signal);
     } else this.#working.abort();
     log({ kind: "linkChanged", link: this.name, state });

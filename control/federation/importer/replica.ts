@@ -106,7 +106,7 @@ export class Replica {
     for (const key of body.value.deletes) this.#stagedBytes += key.length;
     const { bytesMax: max } = this.#options;
     if (this.#stagedBytes + (body.case === "delta" ? this.#bytes : 0) <= max) return;
-    // A delta is counted as if it replaced nothing, so the snapshot may still fit.
+    // The sum overestimates a delta, because it does not subtract the replaced items. A full snapshot may still fit.
     this.#needsSnapshot = true;
     throw new FabricError("CONTROL_LIMIT", `copy exports: they exceed ${max} bytes; export fewer services`, {
       details: { limit: "linkCopyBytesMax", max },

@@ -20,7 +20,8 @@ export function serveCalls(grpc: GrpcServer, context: CallsContext): void {
     const answer = unary(
       (request: UnaryInput<Name>, { signal }) => works[name](request, signal),
       (error) => {
-        // The asking node reports a target that is away or older, and may ask every second.
+        // Failures of `askNode` are not logged: the asking node reports them itself, and may repeat its question every
+        // second.
         if (name !== "askNode") log(name, error);
       },
     );

@@ -78,7 +78,7 @@ export class Liveness {
     try {
       await this.#replaceLease();
     } catch (error) {
-      // The key may have been written.
+      // The key that marks the node as alive may have been written despite the error.
       this.#release();
       throw error;
     }

@@ -32,7 +32,7 @@ export async function keepReturningNodes({
   const { liveTtlMs, returnPerNodeMs, returnRateMin, returnMaxMs } = limits;
   const before = new Set(await leasesOf(store));
   const startMs = clock.monotonicMs();
-  // After the last renewal a lease lasts for its TTL.
+  // A lease outlives its last renewal by its TTL, so renewals stop that long before the grace period ends.
   const isWithin = (graceMs: number) => clock.monotonicMs() + liveTtlMs < startMs + graceMs;
   const turnMs = liveTtlMs / 4;
   const returnsPerTurnMin = (returnRateMin * turnMs) / 1000;

@@ -90,7 +90,7 @@ async function load(store: Store, sink: ViewSink): Promise<number> {
     const read = await readAll(store, [...prefixes, committedChangeKey]);
     const items = read.items.filter(({ key }) => key !== committedChangeKey);
     const isCommitted = items.length < read.items.length;
-    // Policies that never stop changing must not keep the routes from all nodes.
+    // The last attempt is used even if the policies are still changing, because otherwise no node would get its routes.
     if (attempt >= loadAttemptsMax || (!isCommitted && (await hasSettledPolicies(store, read)))) {
       sink.load(read.first, new Map(items.map((item) => [item.key, valueText(item)])));
       return read.first;

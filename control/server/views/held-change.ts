@@ -61,7 +61,7 @@ export class HeldChange {
   #armTakeover(): void {
     this.#takeover?.cancel();
     this.#takeover = this.#clock.setTimer(policyChangeTakeoverMs, () => {
-      // The status reports a store that fails.
+      // A failure is only retried here, because `heddle status` already reports a failing store.
       finishPolicyChange(this.#store).catch(() => this.#change && this.#armTakeover());
     });
   }

@@ -42,7 +42,8 @@ export async function openPeersView(
   };
   void follow(store, { prefix, clock, signal: ending.signal, load, apply, resumes: true }, await load());
   return {
-    // The watch of a prefix does not see the revisions of other keys.
+    // The requested revision may belong to a key outside of the prefix, which this watch never sees. The view therefore
+    // waits for the revision of its own item.
     async caughtUp(_revision, signal) {
       const [own] = await readKeys(store, [prefix + peerKeys.ownItem]);
       if (own && own.modRevision > applied) await waiters.add(own.modRevision, signal);

@@ -22,7 +22,8 @@ export function trustViewSource(trust: CertificateIssuer, store: Pick<Store, "ra
         sink.load(revision, new Map(summary && [[authoritiesItem, JSON.stringify(summary)]]));
       };
       await load();
-      // The next change repeats one that could not be read; at the latest the agent learns of it when it renews.
+      // If loading fails, the next change loads everything again. At the latest, an agent learns of the change when it
+      // renews its certificate.
       const stop = trust.authorities.onChange(() => void load().catch(() => undefined));
       return { caughtUp: async () => undefined, close: stop };
     },

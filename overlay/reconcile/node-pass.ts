@@ -48,7 +48,7 @@ import { type KernelFailure, problemOf } from "../problem.ts";
 import { servicesTableName } from "../service-addresses/script.ts";
 import type { Attachments } from "./attachments.ts";
 import { OwnTable, tableTopic } from "./own-table.ts";
-import { brokenEntries, isUndoneByRepair, type LastPass } from "./quick-repair.ts";
+import { brokenEntries, isLearned, isUndoneByRepair, type LastPass } from "./quick-repair.ts";
 import { UserChain } from "./user-chain.ts";
 
 export interface NodePlan {
@@ -150,6 +150,12 @@ export class NodePass {
       else if (topic === tableTopic(frameFamily)) this.#frameTable.isStale = true;
       else if (topic.startsWith("nft ")) this.#isUserChainStale = true;
       else if (topic !== "sysctl") this.#tables = undefined;
+  }
+
+  /** True if the changes need neither a repair nor a pass. */
+  areIrrelevant(changes: readonly EntryChange[]): boolean {
+    const last = this.#last;
+    return last !== undefined && changes.every((change) => isLearned(last, change));
   }
 
   /** Restores the entries that these changes removed or replaced. Returns the operations and the refused ones. */

@@ -1,7 +1,7 @@
 /**
  * Finds the entries that another program removed or replaced, from the kernel's notifications alone. With 10,000
  * remote nodes a pass takes 0.3 s, because it dumps and compares 30,000 entries; restoring the one that changed
- * takes milliseconds. A pass still follows each notification, but needs no dump if the repair has undone every change.
+ * takes milliseconds. A pass still follows, but needs no dump if the repair has undone every change.
  */
 import type { EntryChange, Link } from "../../kernel/index.ts";
 import { isHostEnd } from "../entry/ownership.ts";
@@ -52,6 +52,17 @@ export function isUndoneByRepair({ desired, links }: LastPass, change: EntryChan
   if (entry.kind === "neighbour") return desiredEntry !== undefined || !entry.neighbour.permanent;
   if (entry.kind === "fdb") return desiredEntry !== undefined || !entry.entry.permanent;
   return desiredEntry !== undefined && isSameEntry(entry, desiredEntry);
+}
+
+/**
+ * True for a neighbour or MAC that Linux has learned, confirmed or forgotten by itself, and that replaces no desired entry.
+ * Linux reports that about twice per minute for each host or container that this node talks to.
+ */
+export function isLearned({ desired, links }: LastPass, change: EntryChange): boolean {
+  const [entry] = entriesOf(change, links);
+  if (!entry || desired.get(entryKey(entry))) return false;
+  if (entry.kind === "neighbour") return !entry.neighbour.permanent;
+  return entry.kind === "fdb" && !entry.entry.permanent;
 }
 
 function entriesOf(change: EntryChange, links: readonly Link[]): Iterable<TableEntry> {

@@ -20,6 +20,13 @@ const desired: NodeDesired = {
   endpoints: [],
 };
 
+const learned = {
+  link: "heddle0",
+  ip: parseIp("192.0.2.2"),
+  mac: parseMac("02:00:00:00:09:09"),
+  permanent: false,
+};
+
 const specOf = (id: string) => endpointSpec(id, "10.1.0.5");
 
 interface Bench {
@@ -127,7 +134,26 @@ describe("Reconciler", () => {
     await reconciler.stop();
   });
 
+  test("runs no pass for neighbours that Linux learns and forgets by itself", async () => {
+    const { clock, kernel, reconciler } = await bench();
+    reconciler.start();
+    reconciler.setDesired(desired);
+    await clock.advance(1000);
+    const { passes } = reconciler.status;
+    for (const op of ["neighbour.put", "neighbour.delete"] as const) {
+      await kernel.apply([{ op, neighbour: { ...learned, link: "eth0" } }]);
+      await clock.advance(1000);
+    }
+    expect(reconciler.status.passes).toBe(passes);
+    await reconciler.stop();
+  });
+
   test.each<[string, KernelOperation]>([
+    ["neighbour that a learned one has replaced", { op: "neighbour.put", neighbour: learned }],
+    [
+      "state without a foreign permanent neighbour",
+      { op: "neighbour.put", neighbour: { ...learned, ip: parseIp("192.0.2.9"), permanent: true } },
+    ],
     ["route", routeOf(parseCidr("10.1.2.0/26"))],
     [
       "neighbour",
@@ -140,7 +166,7 @@ describe("Reconciler", () => {
     ["device", { op: "link.delete", link: "heddle0" }],
     ["device state", { op: "link.change", link: "heddle0", change: { up: false } }],
     ["gateway address", { op: "address.delete", link: "heddle0", ip: parseIp("169.254.1.1"), prefix: 32 }],
-  ])("repairs a lost %s within 100 ms", async (_what, loss) => {
+  ])("restores the %s within 100 ms", async (_what, loss) => {
     const { clock, kernel, reconciler } = await bench();
     reconciler.start();
     reconciler.setDesired(desired);

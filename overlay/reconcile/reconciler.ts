@@ -1,6 +1,6 @@
 /**
  * Keeps the node's kernel in the desired state. A pass runs when the desired state changes and when the kernel
- * notifies of a change. A thorough pass every `fullDumpMs` also repairs changes without a notification.
+ * notifies of a relevant change. A thorough pass every `fullDumpMs` also repairs changes without a notification.
  *
  * Passes run one at a time, at the pace of pace.ts. None runs before the first `setDesired`, because an empty
  * desired state would remove every container from the node. Errors never stop the reconciler: they remain in
@@ -277,6 +277,9 @@ export class Reconciler {
       if (event.kind === "overrun") this.#thoroughNext = true;
       else {
         this.#pass.changed(event.unlisted);
+        // A running pass may add desired entries, so the changes are judged after it.
+        const isIrrelevant = async () => this.#pass.areIrrelevant(event.entries);
+        if (event.unlisted.size === 0 && (await this.#inTurn(isIrrelevant))) continue;
         if (event.entries.length > 0) await this.#inTurn(() => this.#putBack(event));
       }
       this.#scheduleOnChange(

@@ -21,6 +21,9 @@ const groups = [
 /** An option that so many commands have is described once. */
 const commonUsesMin = 6;
 
+/** A command that shares so many options with an earlier one of its group refers to that command. */
+const sharedOptionsMin = 3;
+
 export function page(): string {
   const program = describeCommand(createProgram());
   const commands = program.subcommands.flatMap(withSubcommands);
@@ -40,7 +43,7 @@ export function page(): string {
     "## Common options",
     "A command has these options if its first line names them.",
     optionList(common),
-    ...commands.flatMap((command) => section(command, common)),
+    ...commands.flatMap((command) => section(command, common, commands)),
   ]);
 }
 
@@ -54,11 +57,20 @@ function commonOptions(commands: readonly DescribedCommand[]): readonly Describe
   return frequent.filter((option) => frequent.find(({ flag }) => flag === option.flag) === option);
 }
 
-function section(command: DescribedCommand, common: readonly DescribedOption[]): string[] {
+function section(
+  command: DescribedCommand,
+  common: readonly DescribedOption[],
+  commands: readonly DescribedCommand[],
+): string[] {
   const { name, usage, description, aliases, subcommands } = command;
   const options = ungroupedOptions(command);
   const own = options.filter((each) => isProcess(command) || !includes(common, each));
   const keys = isProcess(command) ? own.filter(({ flag }) => flag !== "--config") : [];
+  const sharedWith = (other: DescribedCommand) => own.filter((each) => includes(other.options, each));
+  const sibling = earlierSiblings(command, commands).find(
+    (other) => sharedWith(other).length >= sharedOptionsMin,
+  );
+  const shared = sibling ? sharedWith(sibling) : [];
   const choices = [
     ...(own.length > 0 ? ["options"] : []),
     ...groupsOf(command).map(({ title }) => title.toLowerCase()),
@@ -76,7 +88,12 @@ function section(command: DescribedCommand, common: readonly DescribedOption[]):
       ...command.arguments.map((each) =>
         item(each.name(), { description: each.description, defaultValue: each.defaultValue }),
       ),
-      ...own.filter((each) => !keys.includes(each)).map((each) => item(each.usage, each)),
+      ...(sibling
+        ? [
+            `- ${shared.map(({ flag }) => code(flag)).join(", ")}: as for ${link(code(sibling.name), sibling.name)}`,
+          ]
+        : []),
+      ...own.filter((each) => ![...keys, ...shared].includes(each)).map((each) => item(each.usage, each)),
     ].join("\n"),
     keys.length > 0
       ? `The other options are also [keys of the configuration file](configuration.md), and are described there: ${keys.map(({ flag }) => code(flag)).join(", ")}.`
@@ -85,13 +102,23 @@ function section(command: DescribedCommand, common: readonly DescribedOption[]):
   ];
 }
 
-/** Leaves out an example that is only the command's name, or that a subcommand has too. */
+/** Commands at the top level have no group, and so no siblings. */
+function earlierSiblings(
+  command: DescribedCommand,
+  commands: readonly DescribedCommand[],
+): readonly DescribedCommand[] {
+  const siblings = commands.find(({ subcommands }) => subcommands.includes(command))?.subcommands ?? [];
+  return siblings.slice(0, siblings.indexOf(command));
+}
+
+/** Leaves out examples that only put plain names into the usage line, or that a subcommand has too. */
 function epilogParagraph(text: string, { name, subcommands }: DescribedCommand): string {
   const [title = "", ...lines] = linesOf(text);
   if (!/^Examples?:$/.test(title)) return prose(text);
   const below = subcommands.flatMap(withSubcommands).flatMap(({ epilog }) => linesOf(epilog));
   const examples = lines.filter((line) => !below.includes(line));
-  return examples.every((line) => line === name) ? "" : ["```sh", ...examples, "```"].join("\n");
+  const isPlain = (line: string) => line.startsWith(name) && /^( \w[\w-]*)*$/.test(line.slice(name.length));
+  return examples.every(isPlain) ? "" : ["```sh", ...examples, "```"].join("\n");
 }
 
 function linesOf(text: string): string[] {

@@ -2,7 +2,7 @@
 
 export { everybody, type RightsSource, type ServerAcl, secretOfRequest } from "./access/access.ts";
 export { seesCheck } from "./access/guarded-reads.ts";
-export { withReadableSentences } from "./access/hidden-services.ts";
+export { hiddenName, withReadableSentences } from "./access/hidden-services.ts";
 export type { AgentBackend, SelfInfo } from "./agent/agent-backend.ts";
 export type { ApiOptions, ServerBackends } from "./api-options.ts";
 export { boundedWaitMs } from "./blocking/long-polls.ts";
@@ -16,19 +16,17 @@ export {
   parseApiAddress,
 } from "./client/client.ts";
 export type { ClientTls } from "./client/client-tls.ts";
+export { readCatalogService } from "./consul/body/catalog-body.ts";
 export { locatedError } from "./consul/body/definition-error.ts";
 export type { DefinitionFile, FileDefinition } from "./consul/body/definition-file.ts";
 export { filterDepthMax } from "./consul/filter/expression.ts";
+export { readQuery } from "./consul/json/query-json.ts";
 export type { MesosBackend } from "./consul/mesos-backend.ts";
 export type { AgentTokenBackend } from "./consul/routes/acl/agent-token.ts";
 export type { LogEntry } from "./consul/routes/monitor.ts";
 export { packSnapshot, unpackSnapshot } from "./consul/snapshot/archive.ts";
 export type { Snapshot } from "./consul/snapshot/snapshot.ts";
 export { createApi } from "./create-api.ts";
-export type { DeclarationHost } from "./declaration/kind.ts";
-export { setLimits } from "./declaration/limits.ts";
-export type { Change as SetChange, Member as SetMember, Planner } from "./declaration/planner.ts";
-export type { Declaration } from "./declaration/schema.ts";
 export type {
   AddressBackend,
   AddressHolder,
@@ -37,7 +35,8 @@ export type {
   NodeDetails,
 } from "./heddle/addresses.ts";
 export type { BackupBackend, BackupOutcome, RestoreRequest, RestoreResult } from "./heddle/backups.ts";
-export type { BgpBackend, BgpPeerShape } from "./heddle/bgp.ts";
+export { type BgpBackend, type BgpPeerShape, peerSpec } from "./heddle/bgp.ts";
+export { networkSpec } from "./heddle/fabric.ts";
 export type {
   AuthorityBackend,
   AuthorityStatus,
@@ -75,6 +74,7 @@ export {
 export type { KvVersionShape } from "./heddle/kv.ts";
 export { attachedContainers, type Container, type NamedLease } from "./heddle/lease-shapes.ts";
 export type { Leave, LeftNode } from "./heddle/leave.ts";
+export { wireguardPeerSpec } from "./heddle/peers.ts";
 export type { PolicyBackend } from "./heddle/policy.ts";
 export type { PublicAddressBackend, PublicAddressShape } from "./heddle/public-addresses.ts";
 export type { RightsAnswer } from "./heddle/rights.ts";
@@ -104,6 +104,7 @@ export {
   traceHopShape,
 } from "./heddle/trace.ts";
 export type { BarrierBackend, BarrierRequest, BarrierResult } from "./heddle/wait.ts";
+export { BodyFields } from "./http/body-fields.ts";
 export type { CertificateSource, ServingCertificate } from "./http/certificate-source.ts";
 export { guardHost, guardPosts } from "./http/host-guard.ts";
 export { HttpServer } from "./http/http-server.ts";
@@ -135,8 +136,6 @@ export { withPage } from "./ui/with-page.ts";
 
 /** Loads the reader of definition files, which an agent without such files does not need. */
 export const loadDefinitionReader = () => import("./consul/body/definition-file.ts");
-/** Loads the schema and the planner of sets, which a fabric without sets does not need. */
-export const loadDeclarations = () => import("./declaration/index.ts");
 export {
   type ComponentStatus,
   failedRow,

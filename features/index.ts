@@ -10,4 +10,9 @@ export { nodeNameInFabric } from "./kubernetes/cluster-access.ts";
 export type { PathsDetails, ProbedNode } from "./paths/paths-component.ts";
 export { planPurge, purge } from "./purge.ts";
 export { rollBack } from "./rollback.ts";
+export type { Declaration } from "./sets/declaration/schema.ts";
+export { setLimits } from "./sets/limits.ts";
 export { loadParts, startAgent, startServer, startUp } from "./start.ts";
+
+/** Loads the schema of declarations, which only the commands for sets need. */
+export const loadDeclarations = () => import("./sets/declaration/index.ts");

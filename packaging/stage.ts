@@ -15,11 +15,11 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
-import { declarationJsonSchema, declarationTypes } from "../api/declaration/index.ts";
 import { bundle } from "../cli/bundle/build.ts";
 import { commandInputsFolder, inputsFile } from "../cli/bundle/inputs.ts";
 import { pageSourcesFile } from "../cli/bundle/page.ts";
 import { createProgram } from "../cli/program.ts";
+import { declarationJsonSchema, declarationTypes } from "../features/sets/declaration/index.ts";
 import manifest from "../package.json" with { type: "json" };
 import { bashCompletion, fishCompletion, zshCompletion } from "./completion.ts";
 import { configurationFile } from "./configuration-file.ts";

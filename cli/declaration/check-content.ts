@@ -2,8 +2,9 @@
  * Checks the content of a declaration before its schema does, whether it comes from YAML, JSON or a module. A module can
  * export anything, so this walk stops at the size of a set, and what it returns is safe to walk again.
  */
-import { setLimits } from "../../api/index.ts";
+
 import { type YamlPath, yamlLimits } from "../../base/files/index.ts";
+import { setLimits } from "../../features/index.ts";
 
 /** The fields whose members the user names or words freely. */
 const freeFields: ReadonlySet<unknown> = new Set(["meta", "labels", "nodeMeta", "serviceMeta", "tags"]);

@@ -2,8 +2,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { declarationJsonSchema } from "../../api/declaration/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { declarationJsonSchema } from "../../features/sets/declaration/index.ts";
 import { planText } from "./plan-text.ts";
 import { readDeclaration } from "./read-declaration.ts";
 

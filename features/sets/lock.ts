@@ -2,13 +2,14 @@
  * Lets one apply or restoration run at a time in the whole fabric, because sets take members from each other. An embedded
  * store has one server, so a queue is enough, and a killed server leaves no lock behind.
  */
-import { setLimits } from "../../api/index.ts";
+
 import { type Clock, waitAtMost } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { KeyedQueue } from "../../base/queue/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
 import type { Log } from "../../daemon/process/index.ts";
 import { Election, type Store } from "../../store/index.ts";
+import { setLimits } from "./limits.ts";
 
 export interface LockOptions {
   readonly store: Store;

@@ -1,6 +1,9 @@
 /** Connects the planner, the lock and the restorer. Loaded with the first request, or when the store has a set. */
-import { type DeclarationHost, loadDeclarations, type ServerAcl } from "../../api/index.ts";
+
+import type { ServerAcl } from "../../api/index.ts";
 import { assertFabricOffers, assertNoServiceRange } from "../../daemon/server/index.ts";
+import type { DeclarationHost } from "./declaration/kind.ts";
+import { Planner } from "./declaration/planner.ts";
 import { type LockOptions, SetLock } from "./lock.ts";
 import { Restorer } from "./restorer.ts";
 import { Sets } from "./sets.ts";
@@ -9,8 +12,7 @@ export type SetBackends = Omit<DeclarationHost, "assertOffered" | "assertNoServi
   readonly acl?: ServerAcl;
 };
 
-export async function openSets(backends: SetBackends, context: LockOptions) {
-  const { Planner } = await loadDeclarations();
+export function openSets(backends: SetBackends, context: LockOptions) {
   const { registry, policies, acl } = backends;
   const planner = new Planner({
     ...backends,

@@ -2,14 +2,7 @@
  * The part for sets. While the fabric has no set, it only watches an empty prefix; all other code is loaded on
  * demand.
  */
-import {
-  type ComponentStatus,
-  problemRows,
-  type SetBackend,
-  type SetMember,
-  type SetRecords,
-  setLimits,
-} from "../../api/index.ts";
+import { type ComponentStatus, problemRows, type SetBackend, type SetRecords } from "../../api/index.ts";
 import { every } from "../../base/clock/index.ts";
 import { problemOfError } from "../../base/problems/index.ts";
 import { ago, count, someOf } from "../../base/text/index.ts";
@@ -18,6 +11,8 @@ import { declaredSetsPrefix, setsPrefix } from "../../registry/index.ts";
 import { PrefixMirror } from "../../store/index.ts";
 import { peersPart } from "../peers/server/part.ts";
 import { policyPart } from "../policy/server/part.ts";
+import type { SetMember } from "./declaration/planner.ts";
+import { setLimits } from "./limits.ts";
 import type { openSets } from "./open-sets.ts";
 import { currentReport, readSets } from "./records.ts";
 
@@ -27,7 +22,7 @@ export const setsPart = serverPart({
   async open({ options, clock, log, teardown }, { storage, api, policies, peers }) {
     const { store } = storage;
     const mirror = await PrefixMirror.open(store, setsPrefix, clock);
-    let opened: ReturnType<typeof openSets> | undefined;
+    let opened: Promise<ReturnType<typeof openSets>> | undefined;
     const load = () =>
       (opened ??= import("./open-sets.ts").then(async (module) =>
         module.openSets(

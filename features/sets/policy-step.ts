@@ -3,8 +3,9 @@
  * labels of networks. Nodes receive it as a whole.
  */
 import { isDeepStrictEqual } from "node:util";
-import type { PolicyBackend, SetChange } from "../../api/index.ts";
+import type { PolicyBackend } from "../../api/index.ts";
 import type { KubernetesPolicy, Labels } from "../../policy/index.ts";
+import type { SetChange } from "./declaration/planner.ts";
 
 type Network = { readonly labels?: Labels };
 

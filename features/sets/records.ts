@@ -4,9 +4,11 @@
  *   sets/declared/<name>    the members; part of snapshots
  *   sets/reports/<name>     what the servers restored or could not; apart, so that a report does not rewrite the members
  */
-import type { SetMember, SetSummary } from "../../api/index.ts";
+
+import type { SetSummary } from "../../api/index.ts";
 import { declaredSetsPrefix, setsPrefix } from "../../registry/index.ts";
 import type { Store, Write } from "../../store/index.ts";
+import type { SetMember } from "./declaration/planner.ts";
 
 export const reportsPrefix = `${setsPrefix}reports/`;
 

@@ -10,11 +10,13 @@
  *
  * Cost: nothing while the store does not change; otherwise one comparison of all members per `setCheckMs`.
  */
-import { type SetChange, setLimits } from "../../api/index.ts";
+
 import { FabricError, isFabricError, messageOf } from "../../base/errors/index.ts";
 import { count, someOf } from "../../base/text/index.ts";
 import { isGathering } from "../../ipam/index.ts";
 import { allRights, type Rights } from "../../registry/index.ts";
+import type { SetChange } from "./declaration/planner.ts";
+import { setLimits } from "./limits.ts";
 import type { Turn } from "./lock.ts";
 import { isNetworkChange, isPolicyChange, isRelabelling, putMember, writePolicies } from "./policy-step.ts";
 import { ownerAccessor, readSets, reportWrite, type StoredSet } from "./records.ts";

@@ -168,7 +168,7 @@ describe("apply()", () => {
   test("at two servers at once gives a member to one set", async () => {
     const fabric = await declaredFabric();
     const applies = ["a", "b"].map(async (set) =>
-      (await fabric.server()).sets.apply(request({ set, keys: { [set]: set, both: set } }), allRights),
+      fabric.server().sets.apply(request({ set, keys: { [set]: set, both: set } }), allRights),
     );
     const outcomes = await Promise.allSettled(applies);
     expect(outcomes.filter(({ status }) => status === "rejected")).toMatchObject([
@@ -310,7 +310,7 @@ describe("the restorer", () => {
     await fabric.writer.removeNode("external");
     await fabric.writer.deleteQuery(fabric.registry.queryNamed("near-db")?.id ?? "");
     await fabric.links.removeExports(["db"]);
-    await Promise.all([1, 2].map(async () => (await fabric.server()).restorer.check()));
+    await Promise.all([1, 2].map(() => fabric.server().restorer.check()));
     expect((await fabric.plan(shop)).steps).toEqual([]);
     expect(fabric.logged.filter((line) => line.startsWith("restored a member"))).toHaveLength(7);
     await expect
@@ -337,14 +337,14 @@ describe("the restorer", () => {
   test("does not undo an apply that runs at another server", async () => {
     const fabric = await declaredFabric();
     await fabric.apply(shop);
-    const { restorer } = await fabric.server();
+    const { restorer } = fabric.server();
     const { kvPut } = fabric.writer;
     const checks: Promise<void>[] = [];
     vi.spyOn(fabric.writer, "kvPut").mockImplementation((...input) => {
       checks.push(restorer.check());
       return kvPut.apply(fabric.writer, input);
     });
-    await (await fabric.server()).sets.apply(request(changed), allRights);
+    await fabric.server().sets.apply(request(changed), allRights);
     await Promise.all(checks);
     expect(checks).toHaveLength(2);
     expect(fabric.logged.filter((line) => /^restored|did not finish/.test(line))).toEqual([]);

@@ -9,24 +9,22 @@
  * 5. Stores the members alone.
  */
 import { isDeepStrictEqual } from "node:util";
-import {
-  type ImportedSet,
-  type Planner,
-  type PolicyBackend,
-  type ServerAcl,
-  type SetBackend,
-  type SetChange,
-  type SetMember,
-  type SetPlan,
-  type SetRequest,
-  type SetSummary,
-  setLimits,
+import type {
+  ImportedSet,
+  PolicyBackend,
+  ServerAcl,
+  SetBackend,
+  SetPlan,
+  SetRequest,
+  SetSummary,
 } from "../../api/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { Log } from "../../daemon/process/index.ts";
 import { allRights, type RegistryReads, type Rights } from "../../registry/index.ts";
 import type { Store } from "../../store/index.ts";
+import type { Planner, SetChange, SetMember } from "./declaration/planner.ts";
+import { setLimits } from "./limits.ts";
 import type { SetLock } from "./lock.ts";
 import { isNetworkChange, isPolicyChange, putMember, writePolicies } from "./policy-step.ts";
 import { ownerAccessor, readSets, type StoredSet, setWrites } from "./records.ts";

@@ -15,8 +15,8 @@ import { type LoadedCode, recordLoadedCode } from "../lab/loaded-code.ts";
 const lazy = [
   "api/consul/routes/",
   "api/create-api.ts",
-  "api/declaration/planner.ts",
-  "api/declaration/schema.ts",
+  "features/sets/declaration/planner.ts",
+  "features/sets/declaration/schema.ts",
   "api/http/pem-files.ts",
   "bgp/configuration.ts",
   "control/federation/importer/",

@@ -1,6 +1,6 @@
 /** `npm run docs [-- NAME…]`: writes the generated pages of docs/reference. */
 import { writeFileSync } from "node:fs";
-import { declarationJsonSchema } from "../../api/declaration/index.ts";
+import { declarationJsonSchema } from "../../features/sets/declaration/index.ts";
 import { generatePage, pageNames, pagePath } from "./generate.ts";
 
 const selected = process.argv.slice(2);

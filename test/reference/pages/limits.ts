@@ -16,7 +16,7 @@ interface Section {
 const sections: readonly Section[] = [
   {
     heading: "api",
-    folder: "api/",
+    folder: ["api/", "features/sets/"],
     names: [
       "defaultHttpLimits",
       "bodyDepthMax",

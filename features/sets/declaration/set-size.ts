@@ -2,12 +2,12 @@
  * Refuses a set that the store cannot hold, and explains its size by the entries of the file. The store holds a set as one
  * record, in which each member has its section, its name twice and its defaults.
  */
-import { FabricError } from "../../base/errors/index.ts";
-import { count, formatNumber } from "../../base/text/index.ts";
-import { bgpLimits } from "../../bgp/index.ts";
-import { ipamLimits } from "../../ipam/index.ts";
-import { registryLimits } from "../../registry/index.ts";
-import { setLimits } from "./limits.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import { count, formatNumber } from "../../../base/text/index.ts";
+import { bgpLimits } from "../../../bgp/index.ts";
+import { ipamLimits } from "../../../ipam/index.ts";
+import { registryLimits } from "../../../registry/index.ts";
+import { setLimits } from "../limits.ts";
 
 /** In the other order, the first apply would remove the entries from the fabric. */
 export const splitAdvice = "to a file with another set name, and apply that file first, with --adopt";

@@ -1,5 +1,4 @@
-/** Declarations: their schema and their planner. Loaded on demand, so that a fabric without sets does not pay for it. */
-export { Planner } from "./planner.ts";
+/** The schema of declarations, as commands need it. It is loaded on demand, because creating a schema takes time. */
 export { declarationJsonSchema, declarationTypes } from "./published-schema.ts";
 export { declarationShape, namedFiles } from "./schema.ts";
 export { keyAdvice, kibibytes, splitAdvice } from "./set-size.ts";

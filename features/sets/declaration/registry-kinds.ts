@@ -1,6 +1,7 @@
 /** The kinds of members with rights by name: keys, external services and prepared queries. */
 import { isUtf8 } from "node:buffer";
-import { FabricError } from "../../base/errors/index.ts";
+import { BodyFields, readCatalogService, readQuery } from "../../../api/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import {
   addressOfNode,
   assertKey,
@@ -15,10 +16,7 @@ import {
   type ServiceRecord,
   type TxnOperation,
   unknownAddress,
-} from "../../registry/index.ts";
-import { readCatalogService } from "../consul/body/catalog-body.ts";
-import { readQuery } from "../consul/json/query-json.ts";
-import { BodyFields } from "../http/body-fields.ts";
+} from "../../../registry/index.ts";
 import { byName, type DeclarationHost, type Kind, type ReadFile, secretOf, withoutEmpty } from "./kind.ts";
 import type { Entry, KeyValue } from "./schema.ts";
 

@@ -1,4 +1,4 @@
-/** Limits of sets. An idle server imports this file, and no other of this folder. */
+/** Limits of sets. */
 export const setLimits = {
   /** Sets. */
   setsMax: 64,

@@ -4,12 +4,13 @@
  *
  * A spec is the normal form of a member: JSON with all defaults, equal for an entry of a file and for what it creates.
  */
-import { decodeFile, oneValue } from "../../base/files/index.ts";
-import type { FabricUse } from "../../control/index.ts";
-import type { NetworkRecord } from "../../ipam/index.ts";
-import type { PeerDirectory } from "../../peers/index.ts";
-import type { Rights } from "../../registry/index.ts";
-import type { ServerBackends } from "../api-options.ts";
+
+import type { ServerBackends } from "../../../api/index.ts";
+import { decodeFile, oneValue } from "../../../base/files/index.ts";
+import type { FabricUse } from "../../../control/index.ts";
+import type { NetworkRecord } from "../../../ipam/index.ts";
+import type { PeerDirectory } from "../../../peers/index.ts";
+import type { Rights } from "../../../registry/index.ts";
 import type { Section } from "./schema.ts";
 
 /** The parts of a server that the single commands use too. */

@@ -10,28 +10,33 @@
  */
 import { hash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
-import { FabricError, isFabricError } from "../../base/errors/index.ts";
-import { checkBounded } from "../../base/files/index.ts";
-import type { Rights } from "../../registry/index.ts";
-import { hiddenName } from "../access/hidden-services.ts";
-import type { ImportedSet, PlanStep, SetPlan, SetRequest } from "../heddle/sets.ts";
+import {
+  hiddenName,
+  type ImportedSet,
+  type PlanStep,
+  type SetPlan,
+  type SetRequest,
+} from "../../../api/index.ts";
+import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { checkBounded } from "../../../base/files/index.ts";
+import type { Rights } from "../../../registry/index.ts";
+import { setLimits } from "../limits.ts";
 import type { DeclarationHost, Kind, Source } from "./kind.ts";
-import { setLimits } from "./limits.ts";
 import { bgpPeerKind, exportKind, networkKind, peerKind, policyKind } from "./network-kinds.ts";
 import { keyKind, queryKind, serviceKind } from "./registry-kinds.ts";
 import { declarationShape, type Section } from "./schema.ts";
 import { assertEntryCounts, assertSetSize, kibibytes, type SizedMember } from "./set-size.ts";
 
 /** Stored in the record of its set. */
-export interface Member {
+export interface SetMember {
   readonly section: Section;
   readonly name: string;
   readonly spec: object;
   readonly source?: Source;
 }
 
-export interface Change {
-  readonly member: Member;
+export interface SetChange {
+  readonly member: SetMember;
   readonly kind: Kind;
   /** The member's current state; absent if the fabric has no member of that name. */
   readonly before: object | undefined;
@@ -41,14 +46,14 @@ export interface Change {
 
 /** Returns the set that has a member, with its stored form. */
 export type OwnerOf = (
-  member: Pick<Member, "section" | "name">,
-) => { readonly set: string; readonly member: Member } | undefined;
+  member: Pick<SetMember, "section" | "name">,
+) => { readonly set: string; readonly member: SetMember } | undefined;
 
 export interface Declared {
   readonly set: string;
-  readonly members: readonly Member[];
+  readonly members: readonly SetMember[];
   /** The place of each member in the declaration. */
-  readonly places: ReadonlyMap<Member, readonly (string | number)[]>;
+  readonly places: ReadonlyMap<SetMember, readonly (string | number)[]>;
 }
 
 export class Planner {
@@ -81,7 +86,7 @@ export class Planner {
       if (content === undefined) throw invalid(`read ${path}: the request lacks it; add it to "files"`);
       return Buffer.from(content, "base64");
     };
-    const places = new Map<Member, readonly (string | number)[]>();
+    const places = new Map<SetMember, readonly (string | number)[]>();
     const sized: SizedMember[] = [];
     for (const [section, kind] of this.#sections()) {
       const names = new Set<string>();
@@ -108,9 +113,9 @@ export class Planner {
   }
 
   /** Returns one change per member, and per leaving member that still exists. */
-  async compare(members: readonly Member[], leaving: readonly Member[] = []): Promise<Change[]> {
+  async compare(members: readonly SetMember[], leaving: readonly SetMember[] = []): Promise<SetChange[]> {
     const read = this.#reader();
-    const changes: Change[] = [];
+    const changes: SetChange[] = [];
     for (const [index, member] of [...members, ...leaving].entries()) {
       const kind = this.#kinds[member.section];
       const before = asJson((await read(member.section)).get(member.name));
@@ -122,7 +127,7 @@ export class Planner {
   }
 
   /** @throws REGISTRY_PERMISSION_DENIED */
-  authorize({ member, kind, before, action }: Change, rights: Rights, access: "read" | "write"): void {
+  authorize({ member, kind, before, action }: SetChange, rights: Rights, access: "read" | "write"): void {
     // No route returns such a secret, and a plan shows whether it was guessed.
     const needed = kind.secret?.isAlways && member.source && action !== "remove" ? "write" : access;
     if (action !== "remove")
@@ -137,7 +142,7 @@ export class Planner {
   }
 
   /** Adds a refusal to each change that the fabric would not accept. */
-  async check(changes: readonly Change[]): Promise<void> {
+  async check(changes: readonly SetChange[]): Promise<void> {
     const read = this.#reader();
     const after = once(async (section: Section) => {
       const now = await read(section);
@@ -168,16 +173,16 @@ export class Planner {
   async plan(
     { set, members, places }: Declared,
     context: {
-      leaving: readonly Member[];
+      leaving: readonly SetMember[];
       ownerOf: OwnerOf;
       adopts: boolean;
       rights: Rights;
       access: "read" | "write";
     },
-  ): Promise<{ readonly plan: SetPlan; readonly changes: readonly Change[] }> {
+  ): Promise<{ readonly plan: SetPlan; readonly changes: readonly SetChange[] }> {
     const { leaving, ownerOf, adopts, rights, access } = context;
     const changes = await this.compare(members, leaving);
-    const taken = new Map<Change, string>();
+    const taken = new Map<SetChange, string>();
     for (const change of changes) {
       this.authorize(change, rights, access);
       const owner = ownerOf(change.member)?.set ?? (change.before && "");
@@ -262,11 +267,11 @@ export class Planner {
   }
 }
 
-function isWritten({ action }: Change): boolean {
+function isWritten({ action }: SetChange): boolean {
   return action === "create" || action === "change" || action === "replace";
 }
 
-function actionOf(kind: Kind, before: object | undefined, after: object): Change["action"] {
+function actionOf(kind: Kind, before: object | undefined, after: object): SetChange["action"] {
   if (!before) return "create";
   if (isDeepStrictEqual(shownOf(kind, before), shownOf(kind, after))) return "keep";
   return kind.replaces?.(before, after) ? "replace" : "change";
@@ -280,7 +285,7 @@ function shownOf(kind: Kind, spec: object, mask?: string): Record<string, unknow
 }
 
 function contentOf(
-  { kind, member, before }: Change,
+  { kind, member, before }: SetChange,
   isFromFile: boolean,
 ): Pick<PlanStep, "before" | "after"> {
   const { field = "", isAlways = false } = kind.secret ?? {};
@@ -309,11 +314,11 @@ function deniedUnnamed({ code, message, details }: FabricError, { title }: Kind)
   return new FabricError(code, text, { details });
 }
 
-function bytesOf(member: Member): number {
+function bytesOf(member: SetMember): number {
   return Buffer.byteLength(JSON.stringify(member));
 }
 
-function foreign({ kind, member }: Change, owner: string): FabricError {
+function foreign({ kind, member }: SetChange, owner: string): FabricError {
   const why = owner === "" ? "it exists and belongs to no set" : `it belongs to set "${owner}"`;
   return new FabricError(
     "SET_FOREIGN",

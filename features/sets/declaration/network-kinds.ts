@@ -1,13 +1,13 @@
 /** The kinds of members that only an operator may change: networks, policies, peers, BGP peers and exports. */
 import { isDeepStrictEqual } from "node:util";
-import { FabricError } from "../../base/errors/index.ts";
-import { count, someOf } from "../../base/text/index.ts";
-import { assertNoDuplicate, type BgpPeer, definePeer } from "../../bgp/index.ts";
-import { exportedName } from "../../control/index.ts";
-import { checkPlan, defineNetwork, type NetworkRecord } from "../../ipam/index.ts";
-import { assertFitsGateway, type PeerSpec } from "../../peers/index.ts";
-import { assertNetworksExist, type KubernetesPolicy, plainPolicy, policyOf } from "../../policy/index.ts";
-import { assertPolicySize, fabricNodeName } from "../../registry/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import { count, someOf } from "../../../base/text/index.ts";
+import { assertNoDuplicate, type BgpPeer, definePeer } from "../../../bgp/index.ts";
+import { exportedName } from "../../../control/index.ts";
+import { checkPlan, defineNetwork, type NetworkRecord } from "../../../ipam/index.ts";
+import { assertFitsGateway, type PeerSpec } from "../../../peers/index.ts";
+import { assertNetworksExist, type KubernetesPolicy, plainPolicy, policyOf } from "../../../policy/index.ts";
+import { assertPolicySize, fabricNodeName } from "../../../registry/index.ts";
 import { byName, type DeclarationHost, type Kind, secretOf } from "./kind.ts";
 import type { Entry } from "./schema.ts";
 

@@ -3,10 +3,8 @@
  * routes. Services and queries have the fields of Consul's bodies, and the readers of those routes check their content.
  */
 import * as z from "zod";
-import { policyShape } from "../../policy/index.ts";
-import { peerSpec } from "../heddle/bgp.ts";
-import { networkSpec } from "../heddle/fabric.ts";
-import { wireguardPeerSpec } from "../heddle/peers.ts";
+import { networkSpec, peerSpec, wireguardPeerSpec } from "../../../api/index.ts";
+import { policyShape } from "../../../policy/index.ts";
 
 const text = z.string();
 const freeText = z.string({

@@ -33,7 +33,7 @@ import {
   underlayPart,
 } from "../daemon/agent/index.ts";
 import { configurationPart, filesPart, httpsCertificatePart } from "../daemon/process/index.ts";
-import { bgpPart } from "./bgp/part.ts";
+import { bgpPart } from "./bgp/agent/part.ts";
 import { gapPart } from "./conntrack/gap-part.ts";
 import { flowsPart } from "./conntrack/part.ts";
 import { enginePart } from "./docker/engine-part.ts";

@@ -3,7 +3,7 @@
  * lists of parts are loaded on demand.
  */
 
-export type { WithdrawnPrefixes } from "./bgp/bgp-component.ts";
+export type { WithdrawnPrefixes } from "./bgp/agent/bgp-component.ts";
 export { KubernetesClient } from "./kubernetes/client/client.ts";
 export type { KubernetesObject } from "./kubernetes/client/objects/object.ts";
 export { nodeNameInFabric } from "./kubernetes/cluster-access.ts";

@@ -10,7 +10,7 @@ import { journalPath, type PurgeOptions } from "../daemon/index.ts";
 import { openKernel } from "../kernel/index.ts";
 import { type RollbackTarget, rollBackKernel } from "../overlay/index.ts";
 import { removeRouter } from "../peers/index.ts";
-import { purgeBgp } from "./bgp/purge-bgp.ts";
+import { purgeBgp } from "./bgp/agent/purge-bgp.ts";
 import { turnOffFastPath } from "./fast-path/turn-off.ts";
 import { wireguardFiles } from "./wireguard/purge-wireguard.ts";
 

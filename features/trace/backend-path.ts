@@ -13,7 +13,7 @@ import {
   mainTable,
   underlayMtu,
 } from "../../overlay/index.ts";
-import type { NodeBgp } from "../bgp/node-bgp.ts";
+import type { NodeBgp } from "../bgp/agent/node-bgp.ts";
 import type { PathFacts, TraceEnd } from "./facts.ts";
 import type { FoundInterface } from "./find-container.ts";
 import { type PathSources, readPath, type SourcedPath } from "./path.ts";

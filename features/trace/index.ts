@@ -9,7 +9,7 @@ import {
   rangesPart,
 } from "../../daemon/agent/index.ts";
 import { systemHost } from "../../host/index.ts";
-import { bgpPart } from "../bgp/part.ts";
+import { bgpPart } from "../bgp/agent/part.ts";
 import { enginePart } from "../docker/engine-part.ts";
 import { kubernetesPart } from "../kubernetes/agent/part.ts";
 import { peersPart } from "../peers/agent/part.ts";

@@ -6,7 +6,7 @@ import { parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { type BgpSession, birdPid, definePeer, type IgnoredRoute } from "../../bgp/index.ts";
 import { readFabricView } from "../../daemon/agent/dataplane/fabric-view.ts";
-import { NodeBgp } from "../../features/bgp/node-bgp.ts";
+import { NodeBgp } from "../../features/bgp/agent/node-bgp.ts";
 import { type Kernel, openKernel } from "../../kernel/index.ts";
 import { BgpRouter } from "../lab/bgp-router.ts";
 import { waitFor } from "../lab/command.ts";

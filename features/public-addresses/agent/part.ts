@@ -18,7 +18,7 @@ import {
 } from "../../../daemon/process/index.ts";
 import type { HostUses } from "../../../host/index.ts";
 import { removeFloatingAddresses } from "../../../overlay/index.ts";
-import { bgpPart } from "../../bgp/part.ts";
+import { bgpPart } from "../../bgp/agent/part.ts";
 import { type Offers, offersFile } from "./offers.ts";
 import type { PublicEntry } from "./plan.ts";
 import { PublicAddresses } from "./public-addresses.ts";

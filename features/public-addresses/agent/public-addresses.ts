@@ -35,7 +35,7 @@ import {
   readLans,
 } from "../../../overlay/index.ts";
 import { type AgentState, readPublicRecords } from "../../../registry/index.ts";
-import type { NodeBgp } from "../../bgp/node-bgp.ts";
+import type { NodeBgp } from "../../bgp/agent/node-bgp.ts";
 import { type Offers, readOffers, writeOffers } from "./offers.ts";
 import { type PublicEntry, planEntries, servedAddresses } from "./plan.ts";
 

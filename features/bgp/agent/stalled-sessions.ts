@@ -9,9 +9,9 @@
  * therefore read only for a family that has an established session, in the background, and less often if it is long.
  */
 import { open } from "node:fs/promises";
-import type { Clock } from "../../base/clock/index.ts";
-import { type BgpSession, bgpLimits, bgpPort } from "../../bgp/index.ts";
-import { peersOf } from "../../host/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
+import { type BgpSession, bgpLimits, bgpPort } from "../../../bgp/index.ts";
+import { peersOf } from "../../../host/index.ts";
 
 const listedPort = `:${bgpPort.toString(16).toUpperCase().padStart(4, "0")} `;
 /** BIRD rounds the start of a session down to whole seconds. */

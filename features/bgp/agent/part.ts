@@ -1,5 +1,5 @@
 /** The part that runs BIRD and adds the announced prefixes to the desired state. */
-import { agentPart, connectionPart } from "../../daemon/agent/index.ts";
+import { agentPart, connectionPart } from "../../../daemon/agent/index.ts";
 import { NodeBgp } from "./node-bgp.ts";
 import { purgeBgp } from "./purge-bgp.ts";
 

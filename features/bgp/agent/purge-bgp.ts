@@ -1,8 +1,8 @@
 /** Ends the BIRD of this node and deletes the routes that it learned. Another BIRD on the host is not affected. */
 
-import { systemClock } from "../../base/clock/index.ts";
-import { BirdProcess, deleteLearned, learnedRoutes } from "../../bgp/index.ts";
-import { applyAll, describeOperation, openKernel } from "../../kernel/index.ts";
+import { systemClock } from "../../../base/clock/index.ts";
+import { BirdProcess, deleteLearned, learnedRoutes } from "../../../bgp/index.ts";
+import { applyAll, describeOperation, openKernel } from "../../../kernel/index.ts";
 
 /** Returns the steps, one line per step; without `isDryRun` it also takes them. @throws KERNEL_REFUSED */
 export async function purgeBgp(runDir: string, isDryRun: boolean): Promise<readonly string[]> {

@@ -1,11 +1,11 @@
 /** Tests a node's BGP announcements, and its status without BIRD. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { parseCidr, parseIp } from "../../base/addr/index.ts";
-import { definePeer } from "../../bgp/index.ts";
-import { readFabricView } from "../../daemon/agent/dataplane/fabric-view.ts";
-import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
-import { ManualClock } from "../../test/fakes/manual-clock.ts";
-import { testDirectory } from "../../test/fixtures/directory.ts";
+import { parseCidr, parseIp } from "../../../base/addr/index.ts";
+import { definePeer } from "../../../bgp/index.ts";
+import { readFabricView } from "../../../daemon/agent/dataplane/fabric-view.ts";
+import { MemoryKernel } from "../../../test/fakes/kernel/memory-kernel.ts";
+import { ManualClock } from "../../../test/fakes/manual-clock.ts";
+import { testDirectory } from "../../../test/fixtures/directory.ts";
 import { type BgpSituation, NodeBgp } from "./node-bgp.ts";
 
 let runDir: string;

@@ -1,8 +1,8 @@
 /** Reads the routes of the host and of other programs, from which a route learned by BGP must take nothing. */
-import { cidrPrefix, type Family } from "../../base/addr/index.ts";
-import { isLearned, type Precedence } from "../../bgp/index.ts";
-import type { Kernel, Route, Rule } from "../../kernel/index.ts";
-import { localTable, mainTable, routeProtocol } from "../../overlay/index.ts";
+import { cidrPrefix, type Family } from "../../../base/addr/index.ts";
+import { isLearned, type Precedence } from "../../../bgp/index.ts";
+import type { Kernel, Route, Rule } from "../../../kernel/index.ts";
+import { localTable, mainTable, routeProtocol } from "../../../overlay/index.ts";
 
 export async function readHostRoutes(
   kernel: Kernel,

@@ -1,7 +1,7 @@
 /** The prefixes that count as announced, where a node has several sessions. test/long/frr.test.ts has a single router. */
 import { expect, test } from "vitest";
-import { type Family, parseCidr } from "../../base/addr/index.ts";
-import type { BgpSession } from "../../bgp/index.ts";
+import { type Family, parseCidr } from "../../../base/addr/index.ts";
+import type { BgpSession } from "../../../bgp/index.ts";
 import { bgpComponent } from "./bgp-component.ts";
 
 const block = parseCidr("fd20::/122");

@@ -6,7 +6,7 @@
  * for each change of the view and every `birdCheckMs`.
  */
 import { createHash } from "node:crypto";
-import type { ComponentStatus } from "../../api/index.ts";
+import type { ComponentStatus } from "../../../api/index.ts";
 import {
   type Cidr,
   cidrContains,
@@ -18,8 +18,8 @@ import {
   type Ip,
   type Ipv4,
   parseIpv4,
-} from "../../base/addr/index.ts";
-import type { Clock } from "../../base/clock/index.ts";
+} from "../../../base/addr/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
 import {
   BgpSpeaker,
   carries,
@@ -28,19 +28,19 @@ import {
   peeringsOf,
   type SpeakerDesired,
   type SpeakerEvent,
-} from "../../bgp/index.ts";
-import { type FabricView, ServerAddresses } from "../../daemon/agent/index.ts";
-import type { Log } from "../../daemon/process/index.ts";
-import { type BlockClaim, ipamKeys, type NetworkRecord, type StaticClaim } from "../../ipam/index.ts";
-import type { Kernel } from "../../kernel/index.ts";
+} from "../../../bgp/index.ts";
+import { type FabricView, ServerAddresses } from "../../../daemon/agent/index.ts";
+import type { Log } from "../../../daemon/process/index.ts";
+import { type BlockClaim, ipamKeys, type NetworkRecord, type StaticClaim } from "../../../ipam/index.ts";
+import type { Kernel } from "../../../kernel/index.ts";
 import {
   type AnnouncedPrefix,
   announcedTable,
   backendOf,
   kernelHasIpv6,
   routeProtocol,
-} from "../../overlay/index.ts";
-import { readPublicRecords } from "../../registry/index.ts";
+} from "../../../overlay/index.ts";
+import { readPublicRecords } from "../../../registry/index.ts";
 import { bgpComponent } from "./bgp-component.ts";
 import { readHostRoutes } from "./host-routes.ts";
 import { StalledSessions } from "./stalled-sessions.ts";

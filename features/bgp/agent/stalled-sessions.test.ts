@@ -1,8 +1,8 @@
 /** The reading of the kernel's lists, and its cost. test/long/frr.test.ts has a session that really stalls. */
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { type BgpSession, bgpLimits } from "../../bgp/index.ts";
-import { ManualClock } from "../../test/fakes/manual-clock.ts";
+import { type BgpSession, bgpLimits } from "../../../bgp/index.ts";
+import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { StalledSessions } from "./stalled-sessions.ts";
 
 const node = "0B00010A:A003";

@@ -1,11 +1,11 @@
 /** BGP in `heddle status`. Its details are the output of `heddle bgp status`. Pure. */
 
-import { type ComponentStatus, statusRow } from "../../api/index.ts";
-import { type Cidr, cidrFamily } from "../../base/addr/index.ts";
-import { describeProblem, type Problem, problemOfError } from "../../base/problems/index.ts";
-import { count } from "../../base/text/index.ts";
-import { bgpLimits, carries, familyProblem, type SpeakerStatus, sessionProblem } from "../../bgp/index.ts";
-import type { ShownSession } from "../../daemon/agent/index.ts";
+import { type ComponentStatus, statusRow } from "../../../api/index.ts";
+import { type Cidr, cidrFamily } from "../../../base/addr/index.ts";
+import { describeProblem, type Problem, problemOfError } from "../../../base/problems/index.ts";
+import { count } from "../../../base/text/index.ts";
+import { bgpLimits, carries, familyProblem, type SpeakerStatus, sessionProblem } from "../../../bgp/index.ts";
+import type { ShownSession } from "../../../daemon/agent/index.ts";
 
 /** The node's blocks in advertised networks, and its public addresses. */
 export interface OwnPrefixes {

@@ -1,7 +1,13 @@
 /** The parts of one process that its API uses. */
 import type { Clock } from "../base/clock/index.ts";
 import type { LinkStore } from "../control/index.ts";
-import type { AutopilotSettings, Datacenters, RegistryReads, RegistryWrites } from "../registry/index.ts";
+import type {
+  AutopilotSettings,
+  Datacenters,
+  RegistryReads,
+  RegistryWrites,
+  SnapshotRecord,
+} from "../registry/index.ts";
 import type { RightsSource, ServerAcl } from "./access/access.ts";
 import type { AgentBackend, SelfInfo } from "./agent/agent-backend.ts";
 import type { MesosBackend } from "./consul/mesos-backend.ts";
@@ -9,7 +15,6 @@ import type { AgentTokenBackend } from "./consul/routes/acl/agent-token.ts";
 import type { FollowLog } from "./consul/routes/monitor.ts";
 import type { AddressBackend } from "./heddle/addresses.ts";
 import type { BackupBackend } from "./heddle/backups.ts";
-import type { BgpBackend } from "./heddle/bgp.ts";
 import type {
   AuthorityBackend,
   FabricBackend,
@@ -17,12 +22,8 @@ import type {
   RecoveryBackend,
   TrustBackend,
 } from "./heddle/fabric-backend.ts";
-import type { FabricStatusBackend } from "./heddle/fabric-status-routes.ts";
-import type { PeerBackend } from "./heddle/peers.ts";
-import type { PolicyBackend } from "./heddle/policy.ts";
-import type { PublicAddressBackend } from "./heddle/public-addresses.ts";
+import type { Operation } from "./heddle/operation.ts";
 import type { ClusterBackend } from "./heddle/servers.ts";
-import type { SetBackend, SetRecords } from "./heddle/sets.ts";
 import type { BarrierBackend } from "./heddle/wait.ts";
 import type { ApiHandler, ApiRequest, ApiResponse } from "./http/request.ts";
 import type { Meter } from "./metrics/metric.ts";
@@ -33,6 +34,8 @@ export interface ApiOptions {
   readonly random?: () => number;
   /** Set on servers. */
   readonly server?: ServerBackends;
+  /** The operations that features add to those of `server`. */
+  readonly featureOperations?: readonly Operation[];
   /** Returns the rights of a request's token in this process; absent: the server decides. */
   readonly rightsOf?: RightsSource;
   /** Time without events after which an event stream sends a heartbeat. */
@@ -68,17 +71,14 @@ export interface ServerBackends {
   readonly barrier?: BarrierBackend;
   readonly authorities?: AuthorityBackend;
   readonly recovery?: RecoveryBackend;
-  readonly fabricStatus?: FabricStatusBackend;
   readonly cluster?: ClusterBackend;
-  readonly policies?: PolicyBackend;
   readonly autopilot?: AutopilotSettings;
-  readonly bgp?: BgpBackend;
-  readonly peers?: PeerBackend;
-  readonly publicAddresses?: PublicAddressBackend;
   readonly datacenters?: Datacenters;
   readonly links?: LinkStore;
-  readonly sets?: SetBackend;
-  readonly setRecords?: SetRecords;
+  /** Returns the stored sets, for a snapshot. */
+  readonly setRecords?: () => Promise<readonly SnapshotRecord[]>;
+  /** Loads the operations of the features. `lazyApi` calls it, and passes the result as `featureOperations`. */
+  readonly loadOperations?: () => Promise<readonly Operation[]>;
   /** Only for the socket of the server's own host. */
   readonly trust?: TrustBackend;
   /** Maximum number of open event streams. */

@@ -39,7 +39,7 @@ import { profileRoutes } from "./consul/routes/profile.ts";
 import { unsupportedRoutes } from "./consul/routes/unsupported.ts";
 import { Warnings } from "./consul/warnings.ts";
 import { heartbeatMs } from "./heddle/event-stream.ts";
-import { fabricStatusPath } from "./heddle/fabric-status-routes.ts";
+import { fabricStatusPath } from "./heddle/fabric-status.ts";
 import * as heddle from "./heddle/index.ts";
 import { documentOperation } from "./heddle/openapi.ts";
 import { type Operation, operationRoutes } from "./heddle/operation.ts";
@@ -186,12 +186,12 @@ export function heddleOperations(
   options: ApiOptions,
   context = options.server && contextOf(options, options.server),
 ): readonly Operation[] {
-  const { self, clock, server, local, heartbeatEveryMs = heartbeatMs } = options;
+  const { self, clock, server, local, featureOperations = [], heartbeatEveryMs = heartbeatMs } = options;
   const asLocal = (operation: Operation): Operation => ({ ...operation, isLocal: true });
   const ofProcess = heddle.onEveryProcess.flatMap((make) => make(local)).map(asLocal);
   if (!server || !context) return local ? ofProcess : [];
   const parts = { context, self, clock, backends: routeBackends(server), heartbeatMs: heartbeatEveryMs };
-  const operations = [...ofProcess, ...heddle.onServer.flatMap((make) => make(parts))];
+  const operations = [...ofProcess, ...heddle.onServer.flatMap((make) => make(parts)), ...featureOperations];
   return [...operations, asLocal(documentOperation(operations, self.version))];
 }
 

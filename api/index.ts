@@ -2,7 +2,7 @@
 
 export { everybody, type RightsSource, type ServerAcl, secretOfRequest } from "./access/access.ts";
 export { seesCheck } from "./access/guarded-reads.ts";
-export { hiddenName, withReadableSentences } from "./access/hidden-services.ts";
+export { hiddenName, readableEntries, withReadableSentences } from "./access/hidden-services.ts";
 export type { AgentBackend, SelfInfo } from "./agent/agent-backend.ts";
 export type { ApiOptions, ServerBackends } from "./api-options.ts";
 export { boundedWaitMs } from "./blocking/long-polls.ts";
@@ -35,7 +35,6 @@ export type {
   NodeDetails,
 } from "./heddle/addresses.ts";
 export type { BackupBackend, BackupOutcome, RestoreRequest, RestoreResult } from "./heddle/backups.ts";
-export { type BgpBackend, type BgpPeerShape, peerSpec } from "./heddle/bgp.ts";
 export { networkSpec } from "./heddle/fabric.ts";
 export type {
   AuthorityBackend,
@@ -51,12 +50,13 @@ export type {
   Relays,
   TrustBackend,
 } from "./heddle/fabric-backend.ts";
-export type {
-  FabricProblem,
-  FabricStatus,
-  ProblemKind,
+export {
+  type FabricProblem,
+  type FabricStatus,
+  fabricStatusPath,
+  fabricStatusShape,
+  type ProblemKind,
 } from "./heddle/fabric-status.ts";
-export type { FabricStatusBackend } from "./heddle/fabric-status-routes.ts";
 export {
   type Flow,
   type FlowEnd,
@@ -74,25 +74,15 @@ export {
 export type { KvVersionShape } from "./heddle/kv.ts";
 export { attachedContainers, type Container, type NamedLease } from "./heddle/lease-shapes.ts";
 export type { Leave, LeftNode } from "./heddle/leave.ts";
-export { wireguardPeerSpec } from "./heddle/peers.ts";
-export type { PolicyBackend } from "./heddle/policy.ts";
-export type { PublicAddressBackend, PublicAddressShape } from "./heddle/public-addresses.ts";
+export { type Operation, operation } from "./heddle/operation.ts";
 export type { RightsAnswer } from "./heddle/rights.ts";
 export type { ClusterBackend, ServerList } from "./heddle/servers.ts";
-export type {
-  ImportedSet,
-  PlanStep,
-  SetBackend,
-  SetPlan,
-  SetRecords,
-  SetRequest,
-  SetSummary,
-} from "./heddle/sets.ts";
 export {
   type CheckShape,
   type FabricNode,
   type InstanceShape,
   type KvShape,
+  models,
   nodeOf,
 } from "./heddle/shapes.ts";
 export {
@@ -116,10 +106,12 @@ export {
   type ApiRequest,
   type ApiResponse,
   changed,
+  empty,
   isByteStream,
   isStreamed,
   pathOf,
 } from "./http/request.ts";
+export { json } from "./http/route.ts";
 export { lazyApi } from "./lazy-api.ts";
 export {
   counter,

@@ -14,15 +14,21 @@ import {
 
 const attemptsMax = 3;
 
+interface PeerFabric {
+  /** Returns the name of a node that is given by its id or in another case. */
+  readonly nodeName: (nameOrId: string) => string;
+  /** @throws CONTROL_CAPABILITY_MISSING if the release of a node or server lacks a setting of the peer */
+  assertOffered(action: string, peer: BgpPeerChange): void;
+}
+
 export class PeerStore {
   readonly #store: Store;
   /** One at a time, so that each is checked against the previous one. */
   readonly #writes = new KeyedQueue();
-  readonly #nodeName: (nameOrId: string) => string;
+  readonly #fabric: PeerFabric;
 
-  /** `nodeName` returns the name of a node that is given by its id or in another case. */
-  constructor(store: Store, nodeName = (name: string) => name) {
-    this.#nodeName = nodeName;
+  constructor(store: Store, fabric: PeerFabric = { nodeName: (name) => name, assertOffered() {} }) {
+    this.#fabric = fabric;
     this.#store = store;
   }
 
@@ -32,7 +38,8 @@ export class PeerStore {
   }
 
   /** @throws BGP_PEER_INVALID, BGP_PEER_EXISTS, BGP_LIMIT */
-  add(spec: BgpPeerSpec): Promise<BgpPeer> {
+  async add(spec: BgpPeerSpec): Promise<BgpPeer> {
+    this.#fabric.assertOffered(`add BGP peer "${spec.name}"`, spec);
     return this.#write(spec.name, (current, others) => {
       const peer = this.#define(spec);
       assertNoDuplicate(peer, others);
@@ -46,7 +53,8 @@ export class PeerStore {
   }
 
   /** Changes a peer with one write, so no node is ever without it. @throws BGP_PEER_NOT_FOUND, BGP_PEER_INVALID, BGP_PEER_EXISTS */
-  update(name: string, change: BgpPeerChange): Promise<BgpPeer> {
+  async update(name: string, change: BgpPeerChange): Promise<BgpPeer> {
+    this.#fabric.assertOffered(`update BGP peer "${name}"`, change);
     return this.#write(name, (current, others) => {
       if (!current) throw notFound("update", name);
       const { password, ...rest } = { ...current, ...change };
@@ -60,7 +68,8 @@ export class PeerStore {
    * Creates or changes a peer of a declaration, whose plan has checked the final state for duplicates. On the way there,
    * a node may have two peers at one address; `peeringsOf` gives it one session. @throws BGP_PEER_INVALID, BGP_LIMIT
    */
-  put(spec: BgpPeerSpec): Promise<BgpPeer> {
+  async put(spec: BgpPeerSpec): Promise<BgpPeer> {
+    this.#fabric.assertOffered(`declare BGP peer "${spec.name}"`, spec);
     return this.#write(spec.name, () => this.#define(spec));
   }
 
@@ -75,7 +84,7 @@ export class PeerStore {
   }
 
   #define(spec: BgpPeerSpec): BgpPeer {
-    return definePeer({ ...spec, ...(spec.nodes && { nodes: spec.nodes.map(this.#nodeName) }) });
+    return definePeer({ ...spec, ...(spec.nodes && { nodes: spec.nodes.map(this.#fabric.nodeName) }) });
   }
 
   /** Calls `decide` again if another server has written the peer meanwhile. */

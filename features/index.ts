@@ -4,14 +4,17 @@
  */
 
 export type { WithdrawnPrefixes } from "./bgp/agent/bgp-component.ts";
+export type { BgpPeerShape } from "./bgp/server/routes.ts";
 export { KubernetesClient } from "./kubernetes/client/client.ts";
 export type { KubernetesObject } from "./kubernetes/client/objects/object.ts";
 export { nodeNameInFabric } from "./kubernetes/cluster-access.ts";
 export type { PathsDetails, ProbedNode } from "./paths/paths-component.ts";
+export type { PublicAddressShape } from "./public-addresses/server/routes.ts";
 export { planPurge, purge } from "./purge.ts";
 export { rollBack } from "./rollback.ts";
 export type { Declaration } from "./sets/declaration/schema.ts";
 export { setLimits } from "./sets/limits.ts";
+export type { ImportedSet, PlanStep, SetPlan, SetRequest, SetSummary } from "./sets/shapes.ts";
 export { loadParts, startAgent, startServer, startUp } from "./start.ts";
 
 /** Loads the schema of declarations, which only the commands for sets need. */

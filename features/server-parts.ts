@@ -31,6 +31,7 @@ import {
   singletonsPart,
   storePart,
 } from "../daemon/server/index.ts";
+import { bgpPart } from "./bgp/server/part.ts";
 import { fabricStatusPart } from "./fabric-status/part.ts";
 import { flowLogPart } from "./flow-log/server/part.ts";
 import { kubernetesPart } from "./kubernetes/server/part.ts";
@@ -66,9 +67,10 @@ export const serverParts: readonly ServerPart[] = [
   clusterPart,
   fabricStatusPart,
   policyPart,
+  bgpPart,
   peersPart,
   setsPart,
-  // Collects the hooks `backends` of the parts above.
+  // Collects the hooks `backends` and `operations` of the parts above.
   apiPart,
   kubernetesPart,
   controlPart,

@@ -2,6 +2,7 @@
 import { buffer } from "node:stream/consumers";
 import { expect, test, vi } from "vitest";
 import { Rights } from "../../registry/index.ts";
+import { declaredFabric } from "../../test/fixtures/declared-fabric.ts";
 import { coordinate, type GuardedApi, guardedApi } from "../../test/fixtures/guarded-api.ts";
 import { routeRights } from "../../test/reference/route-rights.ts";
 import { packSnapshot } from "../consul/snapshot/archive.ts";
@@ -179,6 +180,13 @@ test("every route has one row in the table of rights, and every row a route", as
   const fix = `Routes without a row in test/reference/route-rights.ts. Add these rows if the results are as intended; after 400 or 404, add a request to samples() first:\n${missing.join("\n")}\n`;
   expect(missing.length, fix).toBe(0);
   expect(listed.toSorted(), "remove repeated rows and rows without a route").toEqual([...routes].sort());
+});
+
+test("the tested API has the operations of every part of a server", async () => {
+  const { featureOperations = [] } = (await guardedApi()).options;
+  const ofParts = await (await declaredFabric()).loadOperations();
+  const fix = "add the feature to test/fixtures/feature-operations.ts";
+  expect(featureOperations.map(({ id }) => id).sort(), fix).toEqual(ofParts.map(({ id }) => id).sort());
 });
 
 test.each(rows)("%s %s needs the intended rights", async (method, path, intended) => {

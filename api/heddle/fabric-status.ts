@@ -5,6 +5,8 @@ import type { ProblemCode } from "../../base/problems/index.ts";
 import { models } from "./shapes.ts";
 import { problemKinds } from "./status-row.ts";
 
+export const fabricStatusPath = "/v1/heddle/status/fabric";
+
 const sinceMs = z.number().exactOptional().describe("Start of this state; absent if it was not observed.");
 
 export const problemCode = z

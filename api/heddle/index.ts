@@ -1,6 +1,7 @@
 /**
  * The table of Heddle's own operations. A new file with operations is one line: in `onServer`, or in `onEveryProcess`
- * if each process answers for itself. The OpenAPI document follows from this table.
+ * if each process answers for itself. The features of a server add theirs through the hook `operations` of their parts.
+ * The OpenAPI document follows from both.
  */
 import type { Clock } from "../../base/clock/index.ts";
 import type { RouteBackends } from "../access/route-backends.ts";
@@ -9,27 +10,21 @@ import type { ReadContext } from "../blocking/blocking.ts";
 import { SharedAnswers } from "../blocking/shared-answers.ts";
 import { addressOperations } from "./addresses.ts";
 import { backupOperations } from "./backups.ts";
-import { bgpOperations } from "./bgp.ts";
 import { checksOperation } from "./checks.ts";
 import { discoverOperation } from "./discover.ts";
 import { StreamCount } from "./event-stream.ts";
 import { explainOperation } from "./explain.ts";
 import { fabricOperations, localOperations } from "./fabric.ts";
 import type { LocalBackend } from "./fabric-backend.ts";
-import { fabricStatusOperations } from "./fabric-status-routes.ts";
 import { exportOperations, linkOperations } from "./federation.ts";
 import { flowsOperation } from "./flows.ts";
 import { kvOperations } from "./kv.ts";
 import { leaveOperation } from "./leave.ts";
 import type { Operation } from "./operation.ts";
-import { peerOperations } from "./peers.ts";
-import { policyOperations } from "./policy.ts";
-import { publicAddressesOperation, releaseClusterOperation } from "./public-addresses.ts";
 import { recoveryOperations } from "./recovery.ts";
 import { relayOperations } from "./relays.ts";
 import { rightsOperation } from "./rights.ts";
 import { serverOperations } from "./servers.ts";
-import { setOperations } from "./sets.ts";
 import { traceOperation } from "./trace.ts";
 import { trustOperations } from "./trust.ts";
 import { waitOperation } from "./wait.ts";
@@ -65,18 +60,9 @@ export const onServer: readonly ((parts: OperationParts) => readonly Operation[]
   ({ backends: { fabric } }) => (fabric ? fabricOperations(fabric) : []),
   ({ context, backends: { addresses } }) => (addresses ? addressOperations(context, addresses) : []),
   ({ backends: { recovery } }) => (recovery ? recoveryOperations(recovery) : []),
-  ({ backends: { fabricStatus } }) => (fabricStatus ? fabricStatusOperations(fabricStatus) : []),
   ({ backends: { cluster, trust } }) => (cluster ? serverOperations(cluster, trust !== undefined) : []),
   ({ backends: { barrier } }) => (barrier ? [waitOperation(barrier)] : []),
-  ({ backends: { policies } }) => (policies ? policyOperations(policies) : []),
-  ({ backends: { bgp } }) => (bgp ? bgpOperations(bgp) : []),
-  ({ backends: { peers } }) => (peers ? peerOperations(peers) : []),
-  ({ backends: { publicAddresses } }) =>
-    publicAddresses
-      ? [publicAddressesOperation(publicAddresses), releaseClusterOperation(publicAddresses)]
-      : [],
   ({ backends: { links } }) => (links ? [...linkOperations(links), ...exportOperations(links)] : []),
-  ({ backends: { sets } }) => (sets ? setOperations(sets) : []),
   ({ backends: { backups, trust }, self }) => (backups ? backupOperations(backups, trust, self.node) : []),
   ({ backends: { trust } }) => relayOperations(trust),
   ({ backends: { trust }, self, clock }) => trustOperations(trust, self.datacenter, () => clock.wallMs()),

@@ -1,9 +1,9 @@
 /** `heddle bgp peer add | update | ls | rm`, and `heddle bgp status`, which shows the sessions of this node. */
-import type { BgpPeerShape } from "../../api/index.ts";
+
 import { FabricError } from "../../base/errors/index.ts";
 import { readValue } from "../../base/files/index.ts";
 import type { BgpPeerChange, BgpPeerSpec, BgpSession, IgnoredRoute } from "../../bgp/index.ts";
-import type { PathsDetails, WithdrawnPrefixes } from "../../features/index.ts";
+import type { BgpPeerShape, PathsDetails, WithdrawnPrefixes } from "../../features/index.ts";
 import { connect } from "../connection.ts";
 import { duration, type RemoteOptions, wholeNumber } from "../options.ts";
 import { print } from "../print.ts";

@@ -1,10 +1,16 @@
 /** `heddle plan`, `heddle apply` and `heddle set ls | rm`. */
 import { writeFileSync } from "node:fs";
-import type { ImportedSet, SetPlan, SetRequest, SetSummary } from "../../api/index.ts";
 import { FabricError, isErrorCode, isFabricError } from "../../base/errors/index.ts";
 import { ago, count } from "../../base/text/index.ts";
 import { poolWarnings } from "../../daemon/index.ts";
-import { type Declaration, loadDeclarations } from "../../features/index.ts";
+import {
+  type Declaration,
+  type ImportedSet,
+  loadDeclarations,
+  type SetPlan,
+  type SetRequest,
+  type SetSummary,
+} from "../../features/index.ts";
 import { defineNetwork } from "../../ipam/index.ts";
 import type { ListedPolicy } from "../../policy/index.ts";
 import { cleanName, dnsNameWarning } from "../../registry/index.ts";

@@ -1,9 +1,10 @@
 /** `heddle service show NAME`: the instances of a service with their containers, and their checks with output and age. */
 import { isIP } from "node:net";
-import type { ApiClient, CheckShape, PublicAddressShape } from "../../api/index.ts";
+import type { ApiClient, CheckShape } from "../../api/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { count, someOf } from "../../base/text/index.ts";
+import type { PublicAddressShape } from "../../features/index.ts";
 import { registrarMeta } from "../../registry/index.ts";
 import { connect } from "../connection.ts";
 import { print } from "../print.ts";

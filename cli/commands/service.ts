@@ -1,7 +1,8 @@
 /** `heddle service ls`: lists every instance with the worst status of its checks. */
 
-import type { ApiClient, PublicAddressShape } from "../../api/index.ts";
+import type { ApiClient } from "../../api/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../base/errors/index.ts";
+import type { PublicAddressShape } from "../../features/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";

@@ -1,8 +1,8 @@
 /** A plan as text: one heading per step, and below it the member in YAML, with `-` and `+` before the lines that differ. */
 import { stringify } from "yaml";
-import type { PlanStep, SetPlan } from "../../api/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { formatNumber } from "../../base/text/index.ts";
+import type { PlanStep, SetPlan } from "../../features/index.ts";
 
 const actions: Readonly<Record<PlanStep["action"], { readonly mark: string; readonly done: string }>> = {
   create: { mark: "+", done: "created" },

@@ -5,10 +5,9 @@
 import { dirname, resolve } from "node:path";
 import * as yaml from "yaml";
 import type * as z from "zod";
-import type { SetRequest } from "../../api/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { checkBounded, parseYaml, readBytes } from "../../base/files/index.ts";
-import { type Declaration, loadDeclarations, setLimits } from "../../features/index.ts";
+import { type Declaration, loadDeclarations, type SetRequest, setLimits } from "../../features/index.ts";
 import { loadMistakeFinder } from "../../policy/index.ts";
 import { fileOrInput } from "../standard-input.ts";
 import { checkContent, isFreeText } from "./check-content.ts";

@@ -1,6 +1,7 @@
 /** For commands that end sets as a side effect, and warn of it. */
-import type { SetSummary } from "../../api/index.ts";
+
 import { isFabricError } from "../../base/errors/index.ts";
+import type { SetSummary } from "../../features/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 

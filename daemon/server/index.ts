@@ -26,6 +26,6 @@ export type { ServerWatch } from "./reports/server-watch.ts";
 export { isLost, isPair, type WatchedMember, type WatchedStore } from "./reports/watched-store.ts";
 export { addressPart } from "./server-address.ts";
 export { serverName } from "./server-identity.ts";
-export { type ServerHooks, type ServerPart, serverPart } from "./server-part.ts";
+export { type PolicyChange, type ServerHooks, type ServerPart, serverPart } from "./server-part.ts";
 export { assertNoServiceRange, chooseServiceRanges } from "./service-ranges.ts";
 export { listValue } from "./shared-settings.ts";

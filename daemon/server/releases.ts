@@ -1,8 +1,8 @@
 /** The server's checks of releases: refuses what some node or server cannot do, and reports those that fall behind. */
-import type { BgpBackend, ComponentStatus } from "../../api/index.ts";
+import type { ComponentStatus } from "../../api/index.ts";
 import { type Clock, waitAtMost } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import type { BgpPeerChange } from "../../bgp/index.ts";
+import { PeerStore } from "../../bgp/index.ts";
 import {
   assertOffered,
   capabilities,
@@ -24,9 +24,8 @@ export interface FabricParts {
   readonly registry: RegistryReads;
   readonly writer: Pick<RegistryWriter, "relayList">;
   readonly pools: Pick<PoolAuthority, "networks">;
-  readonly bgp: Pick<BgpBackend, "list">;
   readonly federation: Pick<Federation, "linked">;
-  readonly store: Pick<Store, "range">;
+  readonly store: Store;
   readonly clock: Clock;
 }
 
@@ -36,27 +35,6 @@ const storeWaitMs = 1000;
 /** @throws CONTROL_CAPABILITY_MISSING */
 export function assertFabricOffers(registry: RegistryReads, action: string, use: FabricUse): void {
   assertOffered(action, use, membersOf(registry.nodes(), registry.servers()));
-}
-
-export function guardedBgp(peers: BgpBackend, registry: RegistryReads): BgpBackend {
-  const assertOffers = (verb: string, name: string, peer: BgpPeerChange) =>
-    assertFabricOffers(registry, `${verb} BGP peer "${name}"`, { bgpPeers: [peer] });
-  return {
-    list: () => peers.list(),
-    async add(spec) {
-      assertOffers("add", spec.name, spec);
-      return peers.add(spec);
-    },
-    async update(name, change) {
-      assertOffers("update", name, change);
-      return peers.update(name, change);
-    },
-    async put(spec) {
-      assertOffers("declare", spec.name, spec);
-      return peers.put(spec);
-    },
-    remove: (name) => peers.remove(name),
-  };
 }
 
 /**
@@ -108,10 +86,10 @@ export async function serverReleaseComponents(parts: FabricParts): Promise<reado
   return [...components];
 }
 
-async function readUse({ registry, writer, pools, bgp, federation, store }: FabricParts): Promise<FabricUse> {
+async function readUse({ registry, writer, pools, federation, store }: FabricParts): Promise<FabricUse> {
   const [networks, peers, relays, gateways] = await Promise.all([
     pools.networks(),
-    bgp.list(),
+    new PeerStore(store).list(),
     writer.relayList(),
     store.range(peerKeys.gateways, { limit: 1, keysOnly: true }),
   ]);

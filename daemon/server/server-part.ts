@@ -1,8 +1,9 @@
 /** A part of the server; process/part.ts describes the life cycle. A server keeps nothing on its host that needs a purge. */
 
-import type { LocalBackend, Meter, ServerBackends } from "../../api/index.ts";
+import type { LocalBackend, Meter, Operation, ServerBackends } from "../../api/index.ts";
 import type { ControlServer, ControlServerOptions } from "../../control/index.ts";
 import type { EmptyBlocksRequest } from "../../ipam/index.ts";
+import type { KubernetesPolicy } from "../../policy/index.ts";
 import type { ServerOptions } from "../process/options.ts";
 import type { Needs, Part, PartDefinition, ProcessContext } from "../process/part.ts";
 import type { StoredSetting } from "./shared-settings.ts";
@@ -16,6 +17,14 @@ export interface ServerEvents {
 
 export interface ServerContext extends ProcessContext, ServerEvents {
   readonly options: ServerOptions;
+}
+
+/** Policies to write and to remove, and labels of networks to replace. All of it takes effect together. */
+export interface PolicyChange {
+  readonly put: readonly KubernetesPolicy[];
+  readonly remove: readonly KubernetesPolicy[];
+  /** By the name of the network. The caller has checked them. */
+  readonly labels: ReadonlyMap<string, Readonly<Record<string, string>>>;
 }
 
 export interface ServerHooks {
@@ -35,11 +44,15 @@ export interface ServerHooks {
   delist?(): Promise<void>;
   /** Called when this server has forgotten another one at a client's request. */
   serverForgotten?(): void;
+  /** Writes the policies of a backup. One part has this hook. */
+  changePolicies?(change: PolicyChange): Promise<void>;
   /** Sends the server's report to its agents. */
   reportToAgents?(json: string): void;
   /** A setting of the fabric that the part keeps in the store. Parts with this hook precede the part `settings`. */
   readonly setting?: StoredSetting;
-  /** Adds backends to the API. Parts with this hook precede the part `API`. */
+  /** Loads the routes of a feature, at the first request to the API. Parts with this hook precede the part `API`. */
+  readonly operations?: () => Promise<readonly Operation[]>;
+  /** Adds backends to the routes in `api`. Parts with this hook precede the part `API`. */
   readonly backends?: Partial<ServerBackends>;
   /** Adds backends to the routes about this process, on a server without an agent. */
   readonly localApi?: Partial<LocalBackend>;

@@ -1,5 +1,4 @@
 /** The part behind `heddle status --fabric`, and the metrics of the whole fabric. */
-import type { FabricStatusBackend } from "../../api/index.ts";
 import {
   backendsPart,
   backupsPart,
@@ -12,7 +11,7 @@ import {
   storePart,
 } from "../../daemon/server/index.ts";
 import { isGathering } from "../../ipam/index.ts";
-import { allRights } from "../../registry/index.ts";
+import { allRights, type Rights } from "../../registry/index.ts";
 import { fabricMetrics } from "./meter.ts";
 import type { FabricObserver, FabricObserverOptions } from "./observer.ts";
 
@@ -28,8 +27,8 @@ export const fabricStatusPart = serverPart({
     backups: backupsPart,
   },
   open({ clock }, { storage, plan: { pools }, federation, reports, watch, api, backups }) {
-    const { registry, writer, fabric, bgp, authorities } = api;
-    const fabricStatus = fabricStatusBackend({
+    const { registry, writer, fabric, authorities } = api;
+    const { read, invalidate } = lazyObserver({
       registry,
       watch,
       reports,
@@ -38,27 +37,27 @@ export const fabricStatusPart = serverPart({
       federation,
       backups,
       releases: () =>
-        serverReleaseComponents({ registry, writer, pools, bgp, federation, store: storage.store, clock }),
+        serverReleaseComponents({ registry, writer, pools, federation, store: storage.store, clock }),
       isRecovering: () => isGathering(storage.store),
       clock,
     });
     return {
-      backends: { fabricStatus },
-      serverForgotten: fabricStatus.invalidate,
-      overviewMetrics: async () => fabricMetrics(await fabricStatus.read(allRights)),
+      operations: async () => (await import("./routes.ts")).fabricStatusOperations(read),
+      serverForgotten: invalidate,
+      overviewMetrics: async () => fabricMetrics(await read(allRights)),
     };
   },
 });
 
-/** The backend of the fabric's status. Its code is loaded with the first request, which many servers never get. */
-function fabricStatusBackend(options: FabricObserverOptions): FabricStatusBackend & { invalidate(): void } {
+/** Loads the observer with the first request for the status, which many servers never get. */
+function lazyObserver(options: FabricObserverOptions) {
   let loading: Promise<FabricObserver> | undefined;
   const observer = () => {
     loading ??= import("./observer.ts").then((loaded) => new loaded.FabricObserver(options));
     return loading;
   };
   return {
-    read: async (rights) => (await observer()).read(rights),
+    read: async (rights: Rights) => (await observer()).read(rights),
     invalidate: () =>
       void loading?.then(
         (loaded) => loaded.invalidate(),

@@ -2,13 +2,14 @@
  * The part for sets. While the fabric has no set, it only watches an empty prefix; all other code is loaded on
  * demand.
  */
-import { type ComponentStatus, problemRows, type SetBackend, type SetRecords } from "../../api/index.ts";
+import { type ComponentStatus, problemRows } from "../../api/index.ts";
 import { every } from "../../base/clock/index.ts";
 import { problemOfError } from "../../base/problems/index.ts";
 import { ago, count, someOf } from "../../base/text/index.ts";
 import { backendsPart, serverPart, storePart } from "../../daemon/server/index.ts";
-import { declaredSetsPrefix, setsPrefix } from "../../registry/index.ts";
+import { setsPrefix } from "../../registry/index.ts";
 import { PrefixMirror } from "../../store/index.ts";
+import { bgpPart } from "../bgp/server/part.ts";
 import { peersPart } from "../peers/server/part.ts";
 import { policyPart } from "../policy/server/part.ts";
 import type { SetMember } from "./declaration/planner.ts";
@@ -18,15 +19,15 @@ import { currentReport, readSets } from "./records.ts";
 
 export const setsPart = serverPart({
   name: "sets",
-  needs: { storage: storePart, api: backendsPart, policies: policyPart, peers: peersPart },
-  async open({ options, clock, log, teardown }, { storage, api, policies, peers }) {
+  needs: { storage: storePart, api: backendsPart, policies: policyPart, bgp: bgpPart, peers: peersPart },
+  async open({ options, clock, log, teardown }, { storage, api, policies, bgp, peers }) {
     const { store } = storage;
     const mirror = await PrefixMirror.open(store, setsPrefix, clock);
     let opened: Promise<ReturnType<typeof openSets>> | undefined;
     const load = () =>
       (opened ??= import("./open-sets.ts").then(async (module) =>
         module.openSets(
-          { ...api, policies, peers: await peers(), networksMax: options.limits?.ipam?.networksMax },
+          { ...api, policies, bgp, peers: await peers(), networksMax: options.limits?.ipam?.networksMax },
           {
             store,
             get shared() {
@@ -43,19 +44,12 @@ export const setsPart = serverPart({
     });
     // An apply that began on the embedded store holds no lock that other servers see.
     storage.onShared(async () => (await opened)?.lock.earlierTasks());
-    const sets: SetBackend = {
-      list: async () => (await load()).sets.list(),
-      plan: async (...input) => (await load()).sets.plan(...input),
-      apply: async (...input) => (await load()).sets.apply(...input),
-      release: async (name) => (await load()).sets.release(name),
-      import: async (...input) => (await load()).sets.import(...input),
-    };
-    const setRecords: SetRecords = async () => (await store.range(declaredSetsPrefix)).items;
+    const sets = async () => (await load()).sets;
     const check = async () => {
       if (mirror.records.size > 0 && api.registry.contact().following) await (await load()).restorer.check();
     };
     return {
-      backends: { sets, setRecords },
+      operations: async () => (await import("./routes.ts")).setOperations(sets),
       async setOfPeer(peer) {
         const has = ({ section, name }: SetMember) => section === "peers" && name === peer;
         return [...(await readSets(store))].find(([, { members }]) => members.some(has))?.[0];

@@ -3,8 +3,8 @@
  * labels of networks. Nodes receive it as a whole.
  */
 import { isDeepStrictEqual } from "node:util";
-import type { PolicyBackend } from "../../api/index.ts";
 import type { KubernetesPolicy, Labels } from "../../policy/index.ts";
+import type { StoredPolicies } from "../policy/server/stored-policies.ts";
 import type { SetChange } from "./declaration/planner.ts";
 
 type Network = { readonly labels?: Labels };
@@ -44,7 +44,7 @@ export async function putMember(change: SetChange): Promise<void> {
  * @throws the errors of `changePolicies`
  */
 export async function writePolicies(
-  backend: Pick<PolicyBackend, "changePolicies">,
+  backend: Pick<StoredPolicies, "changePolicies">,
   changes: readonly SetChange[],
   equal: readonly SetChange["member"][] = [],
 ): Promise<void> {

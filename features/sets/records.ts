@@ -5,10 +5,10 @@
  *   sets/reports/<name>     what the servers restored or could not; apart, so that a report does not rewrite the members
  */
 
-import type { SetSummary } from "../../api/index.ts";
 import { declaredSetsPrefix, setsPrefix } from "../../registry/index.ts";
 import type { Store, Write } from "../../store/index.ts";
 import type { SetMember } from "./declaration/planner.ts";
+import type { SetSummary } from "./shapes.ts";
 
 export const reportsPrefix = `${setsPrefix}reports/`;
 

@@ -1,6 +1,5 @@
 import { buffer } from "node:stream/consumers";
 import { describe, expect, test, vi } from "vitest";
-import type { SetPlan } from "../../api/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { KubernetesPolicy } from "../../policy/index.ts";
 import { allRights } from "../../registry/index.ts";
@@ -13,6 +12,7 @@ import {
   secret,
   shop,
 } from "../../test/fixtures/declared-fabric.ts";
+import type { SetPlan } from "./shapes.ts";
 
 const bytes = (text: string) => Buffer.from(text);
 const stepsOf = ({ steps }: SetPlan) => steps.map(({ action, kind, name }) => `${action} ${kind} ${name}`);

@@ -9,38 +9,32 @@
  * 5. Stores the members alone.
  */
 import { isDeepStrictEqual } from "node:util";
-import type {
-  ImportedSet,
-  PolicyBackend,
-  ServerAcl,
-  SetBackend,
-  SetPlan,
-  SetRequest,
-  SetSummary,
-} from "../../api/index.ts";
+import type { ServerAcl } from "../../api/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { Log } from "../../daemon/process/index.ts";
 import { allRights, type RegistryReads, type Rights } from "../../registry/index.ts";
 import type { Store } from "../../store/index.ts";
+import type { StoredPolicies } from "../policy/server/stored-policies.ts";
 import type { Planner, SetChange, SetMember } from "./declaration/planner.ts";
 import { setLimits } from "./limits.ts";
 import type { SetLock } from "./lock.ts";
 import { isNetworkChange, isPolicyChange, putMember, writePolicies } from "./policy-step.ts";
 import { ownerAccessor, readSets, type StoredSet, setWrites } from "./records.ts";
+import type { ImportedSet, SetPlan, SetRequest, SetSummary } from "./shapes.ts";
 
 export interface SetsOptions {
   readonly store: Store;
   readonly registry: Pick<RegistryReads, "barrier" | "index">;
   readonly planner: Planner;
-  readonly policies: Pick<PolicyBackend, "changePolicies">;
+  readonly policies: Pick<StoredPolicies, "changePolicies">;
   readonly lock: SetLock;
   readonly acl: ServerAcl | undefined;
   readonly clock: Clock;
   readonly log: Log;
 }
 
-export class Sets implements SetBackend {
+export class Sets {
   readonly #options: SetsOptions;
   #requests = 0;
 
@@ -58,10 +52,12 @@ export class Sets implements SetBackend {
     );
   }
 
+  /** @throws SET_INVALID, SET_LIMIT, REGISTRY_PERMISSION_DENIED */
   plan(request: SetRequest, rights: Rights): Promise<SetPlan> {
     return this.#counted(async () => (await this.#plan(request, rights, "read")).plan);
   }
 
+  /** Returns the plan that it carried out. @throws SET_PLAN_OUTDATED, SET_BUSY, the first refusal, as `plan` */
   apply(request: SetRequest, rights: Rights): Promise<SetPlan> {
     const { lock, acl, clock, log } = this.#options;
     const accessor = acl && rights === allRights ? ownerAccessor : rights.spec.accessor;
@@ -121,6 +117,7 @@ export class Sets implements SetBackend {
     );
   }
 
+  /** Deletes the set and leaves its members. @throws SET_NOT_FOUND, SET_BUSY */
   release(name: string): Promise<void> {
     return this.#counted(() =>
       this.#options.lock.run(async ({ store }) => {
@@ -131,6 +128,7 @@ export class Sets implements SetBackend {
     );
   }
 
+  /** @throws SET_LIMIT */
   import(name: string, keyPrefix: string, rights: Rights): Promise<ImportedSet> {
     const { planner, store } = this.#options;
     return this.#counted(async () => {

@@ -8,8 +8,8 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { BgpPeerShape } from "../../api/index.ts";
 import type { BgpSession } from "../../bgp/index.ts";
+import type { BgpPeerShape } from "../../features/index.ts";
 import { BgpRouter } from "../lab/bgp-router.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";

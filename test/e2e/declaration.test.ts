@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { SetPlan } from "../../api/index.ts";
+import type { SetPlan } from "../../features/index.ts";
 import { allApplied } from "../lab/barrier.ts";
 import { tryRun, waitFor } from "../lab/command.ts";
 import { commandPoll } from "../lab/heddle.ts";

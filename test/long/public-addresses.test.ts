@@ -1,6 +1,7 @@
 /** Public addresses for a client on the nodes' LAN and one behind a real BIRD router. The tests run in order, on one lab. */
 import { afterAll, beforeAll, beforeEach, expect, onTestFailed, test } from "vitest";
-import type { FabricStatus, ProcessStatus, PublicAddressShape } from "../../api/index.ts";
+import type { FabricStatus, ProcessStatus } from "../../api/index.ts";
+import type { PublicAddressShape } from "../../features/index.ts";
 import { ready, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { askApi } from "../lab/local-api.ts";

@@ -2,7 +2,9 @@
 import { expect, test } from "vitest";
 import { productFiles } from "./source-files.ts";
 
-const routes = productFiles().filter(({ path }) => /^api\/(routes|heddle)\//.test(path));
+const routes = productFiles().filter(({ path }) =>
+  /^api\/(routes|heddle)\/|^features\/.*\/routes\.ts$/.test(path),
+);
 
 function using(pattern: RegExp): string[] {
   return routes.filter(({ text }) => pattern.test(text)).map(({ path }) => path);

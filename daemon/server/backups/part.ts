@@ -1,7 +1,7 @@
 /** The part that records backups, and restores user data from them. The code of the restore loads at its first use. */
-import type { BackupBackend, ServerBackends } from "../../../api/index.ts";
+import type { BackupBackend } from "../../../api/index.ts";
 import { poolsPart, registryPart, storePart } from "../parts/state.ts";
-import { serverPart } from "../server-part.ts";
+import { type PolicyChange, serverPart } from "../server-part.ts";
 import { BackupLog } from "./backup-log.ts";
 
 export const backupsPart = serverPart({
@@ -15,10 +15,10 @@ export const backupsPart = serverPart({
       unwatch: (server) => backupLog.unwatch(server),
       async restore(request) {
         const { restoreUserData } = await import("./restore.ts");
-        const { policies, setRecords }: Required<Pick<ServerBackends, "policies" | "setRecords">> =
-          Object.assign({}, ...parts.hooks.map(({ backends }) => backends));
+        const changePolicies = async (change: PolicyChange) =>
+          parts.hooks.find((hooks) => hooks.changePolicies)?.changePolicies?.(change);
         const kvValueBytesMax = options.limits?.registry?.kvValueBytesMax;
-        const target = { ...catalog, store, pools, policies, setRecords, kvValueBytesMax };
+        const target = { ...catalog, store, pools, changePolicies, kvValueBytesMax };
         const result = await restoreUserData(target, request);
         if (!request.isDryRun) log.info(result.counts, "restored user data from a backup");
         return result;

@@ -3,12 +3,12 @@
  *
  * Always holds:
  * - Everything is planned and checked before the first write.
- * - All policies are written as one change, and first, because their backend has checks of its own.
+ * - All policies are written as one change, and first, because their feature has checks of its own.
  * - The other entries go through the writers that clients use, so other writes continue and keys keep their history. A
  *   key is written only if it is as the plan saw it, so a lock that is acquired meanwhile is never overwritten.
  * - A restore that was interrupted can be repeated, and then writes only the rest.
  */
-import type { PolicyBackend, RestoreRequest, RestoreResult, SetRecords } from "../../../api/index.ts";
+import type { RestoreRequest, RestoreResult } from "../../../api/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { count } from "../../../base/text/index.ts";
 import type { PoolAuthority } from "../../../ipam/index.ts";
@@ -16,6 +16,7 @@ import { policyOf } from "../../../policy/index.ts";
 import {
   assertKey,
   assertValue,
+  declaredSetsPrefix,
   entriesIn,
   finishPolicyChange,
   isNamed,
@@ -32,6 +33,7 @@ import {
 } from "../../../registry/index.ts";
 import { again, inParts, retry, type Store } from "../../../store/index.ts";
 import { assertFabricOffers } from "../releases.ts";
+import type { PolicyChange } from "../server-part.ts";
 import { backupLimits } from "./limits.ts";
 
 export interface RestoreOptions {
@@ -39,8 +41,7 @@ export interface RestoreOptions {
   readonly registry: RegistryReads;
   readonly writer: RegistryWriter;
   readonly pools: Pick<PoolAuthority, "networks">;
-  readonly policies: Pick<PolicyBackend, "changePolicies">;
-  readonly setRecords: SetRecords;
+  readonly changePolicies: (change: PolicyChange) => Promise<void>;
   readonly kvValueBytesMax: number | undefined;
 }
 
@@ -51,13 +52,13 @@ export async function restoreUserData(
   options: RestoreOptions,
   { records, selection, prunes, isDryRun }: RestoreRequest,
 ): Promise<RestoreResult> {
-  const { store, registry, pools, setRecords } = options;
+  const { store, registry, pools } = options;
   const saved = entriesIn(selectRecords(records, selection));
   // The plan must not see half of a large change of policies.
   await finishPolicyChange(store);
   await registry.barrier();
   const networks = new Set((await pools.networks()).map(({ name }) => name));
-  const sets = entriesIn(await setRecords());
+  const sets = entriesIn((await store.range(declaredSetsPrefix)).items);
   const planner = new RestorePlanner({ registry, networks, sets, selection, prunes });
   const steps = planner.plan(saved);
   const blocked = steps.find(({ action, entry }) => action === "skip" && isNamed(selection, entry));
@@ -88,7 +89,7 @@ async function write(options: RestoreOptions, planner: RestorePlanner, work: rea
   const taken = work.filter(({ entry }) => entry.kind === "policy");
   const put = policiesOf(taken, "create", "change");
   const remove = policiesOf(taken, "delete");
-  if (taken.length > 0) await options.policies.changePolicies({ put, remove, labels: new Map() });
+  if (taken.length > 0) await options.changePolicies({ put, remove, labels: new Map() });
   const keys = work.filter(({ entry }) => entry.kind === "key");
   const others = work.filter(({ entry }) => entry.kind !== "policy" && entry.kind !== "key");
   const deletions = others.filter(({ action }) => action === "delete").toReversed();

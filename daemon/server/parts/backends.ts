@@ -1,18 +1,16 @@
 /** The parts behind the server's API: the certificate authority, the federation, and the backends of all routes. */
 import type { AddressBackend, MesosBackend, ServerBackends } from "../../../api/index.ts";
 import { parseFqdn } from "../../../base/addr/index.ts";
-import { PeerStore } from "../../../bgp/index.ts";
 import { CertificateIssuer, Federation } from "../../../control/index.ts";
 import { hostNetworks } from "../../../host/index.ts";
 import { isGathering, loadRecovery } from "../../../ipam/index.ts";
-import { AutopilotSettings, fabricNodeName, type Registry } from "../../../registry/index.ts";
+import { AutopilotSettings, declaredSetsPrefix, type Registry } from "../../../registry/index.ts";
 import { linksComponents } from "../../process/federation-component.ts";
 import type { ServerOptions } from "../../process/options.ts";
 import { createInitialToken, serverAcl } from "../acl.ts";
 import { logControl } from "../control-log.ts";
 import { fabricBackend } from "../fabric-backend.ts";
 import { recoveryBackend } from "../recovery.ts";
-import { guardedBgp } from "../releases.ts";
 import { serverPart } from "../server-part.ts";
 import { authorityBackend, trustBackend } from "../trust-backend.ts";
 import { questionsPart } from "./questions.ts";
@@ -78,7 +76,6 @@ export const backendsPart = serverPart({
     if (acl && options.aclInitialToken !== undefined)
       await createInitialToken(acl, options.aclInitialToken, log);
     const fabric = fabricBackend(pools, registry, writer, authority.issuer, reports);
-    const bgp = guardedBgp(new PeerStore(store, (node) => fabricNodeName(registry, node)), registry);
     const authorities = authorityBackend(authority.issuer);
     const loadAddresses = async () =>
       (await import("../addresses/address-backend.ts")).addressBackend({
@@ -98,7 +95,7 @@ export const backendsPart = serverPart({
         writer,
         addresses,
         fabric,
-        bgp,
+        setRecords: async () => (await store.range(declaredSetsPrefix)).items,
         autopilot: new AutopilotSettings(store),
         datacenters: federation,
         links: federation.linkStore,
@@ -112,13 +109,15 @@ export const backendsPart = serverPart({
   },
 });
 
-/** Its value has the backends of all routes: those above, and those of the features. */
+/** Its value has the backends above, those of later parts, and the routes of the features. */
 export const apiPart = serverPart({
   name: "API",
   needs: { own: backendsPart },
   open({ parts }, { own }) {
     const api: typeof own & ServerBackends = Object.assign({}, own, ...parts.earlier("backends"));
-    return { value: api };
+    const loaders = parts.earlier("operations");
+    const loadOperations = async () => (await Promise.all(loaders.map((load) => load()))).flat();
+    return { value: { ...api, loadOperations } };
   },
 });
 

@@ -42,11 +42,11 @@ export const overviewPart = serverPart({
 export const releasesPart = serverPart({
   name: "releases",
   needs: { storage: storePart, plan: poolsPart, federation: federationPart, api: backendsPart },
-  open: ({ clock }, { storage: { store }, plan: { pools }, federation, api: { registry, writer, bgp } }) => ({
+  open: ({ clock }, { storage: { store }, plan: { pools }, federation, api: { registry, writer } }) => ({
     // It reads the store, so the status of the fabric asks for it only on demand.
     status: (reason) =>
       reason === "report"
         ? []
-        : serverReleaseComponents({ registry, writer, pools, bgp, federation, store, clock }),
+        : serverReleaseComponents({ registry, writer, pools, federation, store, clock }),
   }),
 });

@@ -38,7 +38,7 @@ export const peersPart = serverPart({
       }));
     return {
       value: peers,
-      backends: { peers },
+      operations: async () => (await import("./routes.ts")).peerOperations(peers),
       status() {
         const down = [...gateways.records.keys()]
           .map(decodeURIComponent)

@@ -1,10 +1,11 @@
 /** Which nodes announce each public address, according to their reports, and the row `public addresses`. Pure. */
-import { type ComponentStatus, type PublicAddressShape, statusRow } from "../../../api/index.ts";
+import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import { compareIp, familyOf, type Ip } from "../../../base/addr/index.ts";
 import { problemOfError } from "../../../base/problems/index.ts";
 import { count } from "../../../base/text/index.ts";
 import { type Announced, publicAddressesRow } from "../../../daemon/process/index.ts";
 import { serviceOfOwner } from "../../../registry/index.ts";
+import type { PublicAddressShape } from "./routes.ts";
 
 export interface AnnouncementFacts {
   /** The owner of each address in use. */

@@ -1,6 +1,6 @@
 /** The parts that give out public addresses, and report which nodes announce them. */
 import { networkInterfaces } from "node:os";
-import { gauge, type PublicAddressBackend } from "../../../api/index.ts";
+import { gauge } from "../../../api/index.ts";
 import {
   cidrFirst,
   cidrFromIp,
@@ -79,12 +79,10 @@ export const announcementsPart = serverPart({
   name: "announcements",
   needs: { catalog: registryPart, reports: nodeReportsPart, book: publicAddressesPart },
   open({ clock }, { catalog: { registry }, reports, book }) {
-    const backend: PublicAddressBackend = {
-      list: () => announcementsOf(registry, reports),
-      async releaseCluster(cluster) {
-        await registry.barrier();
-        for (const owner of book.owners(`kubernetes/${cluster}/`)) await book.release(owner);
-      },
+    const list = () => announcementsOf(registry, reports);
+    const releaseCluster = async (cluster: string) => {
+      await registry.barrier();
+      for (const owner of book.owners(`kubernetes/${cluster}/`)) await book.release(owner);
     };
     let failingSinceMs = new Map<string, number>();
     const isUsed = () => book.families.length > 0 || book.owners("").length > 0;
@@ -97,11 +95,11 @@ export const announcementsPart = serverPart({
       });
     };
     return {
-      backends: { publicAddresses: backend },
+      operations: async () => (await import("./routes.ts")).publicAddressOperations(list, releaseCluster),
       status() {
         // Without the store, the reports of other servers' nodes are unknown.
         if (!isUsed() || !registry.contact().following) return [];
-        const addresses = backend.list();
+        const addresses = list();
         const nowMs = clock.monotonicMs();
         const failing = addresses.filter(({ problem }) => problem !== undefined);
         failingSinceMs = new Map(
@@ -113,7 +111,7 @@ export const announcementsPart = serverPart({
         return [publicAddressesComponent({ addresses, isLasting, refusals: book.refusals, exhausted })];
       },
       metrics() {
-        const addresses = backend.list();
+        const addresses = list();
         const silent = addresses.filter(({ announcers }) => announcers.length === 0);
         const free = isUsed() ? freeByFamily() : [];
         return [

@@ -7,18 +7,20 @@
 
 import type { ServerBackends } from "../../../api/index.ts";
 import { decodeFile, oneValue } from "../../../base/files/index.ts";
+import type { PeerStore } from "../../../bgp/index.ts";
 import type { FabricUse } from "../../../control/index.ts";
 import type { NetworkRecord } from "../../../ipam/index.ts";
 import type { PeerDirectory } from "../../../peers/index.ts";
 import type { Rights } from "../../../registry/index.ts";
+import type { StoredPolicies } from "../../policy/server/stored-policies.ts";
 import type { Section } from "./schema.ts";
 
 /** The parts of a server that the single commands use too. */
 export interface DeclarationHost
-  extends Required<
-      Pick<ServerBackends, "registry" | "writer" | "fabric" | "addresses" | "policies" | "bgp" | "links">
-    >,
+  extends Required<Pick<ServerBackends, "registry" | "writer" | "fabric" | "addresses" | "links">>,
     Pick<ServerBackends, "kvValueBytesMax"> {
+  readonly policies: StoredPolicies;
+  readonly bgp: PeerStore;
   readonly peers: PeerDirectory;
   /** The server's `limits.networks`, if it is set. */
   readonly networksMax?: number | undefined;

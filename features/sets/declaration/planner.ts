@@ -10,17 +10,12 @@
  */
 import { hash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
-import {
-  hiddenName,
-  type ImportedSet,
-  type PlanStep,
-  type SetPlan,
-  type SetRequest,
-} from "../../../api/index.ts";
+import { hiddenName } from "../../../api/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { checkBounded } from "../../../base/files/index.ts";
 import type { Rights } from "../../../registry/index.ts";
 import { setLimits } from "../limits.ts";
+import type { ImportedSet, PlanStep, SetPlan, SetRequest } from "../shapes.ts";
 import type { DeclarationHost, Kind, Source } from "./kind.ts";
 import { bgpPeerKind, exportKind, networkKind, peerKind, policyKind } from "./network-kinds.ts";
 import { keyKind, queryKind, serviceKind } from "./registry-kinds.ts";

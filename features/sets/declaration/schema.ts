@@ -3,8 +3,10 @@
  * routes. Services and queries have the fields of Consul's bodies, and the readers of those routes check their content.
  */
 import * as z from "zod";
-import { networkSpec, peerSpec, wireguardPeerSpec } from "../../../api/index.ts";
+import { networkSpec } from "../../../api/index.ts";
 import { policyShape } from "../../../policy/index.ts";
+import { peerSpec } from "../../bgp/server/routes.ts";
+import { wireguardPeerSpec } from "../../peers/server/routes.ts";
 
 const text = z.string();
 const freeText = z.string({

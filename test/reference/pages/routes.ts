@@ -1,5 +1,6 @@
 /** docs/reference/routes.md: the table of rights, with the summaries of Heddle's operations. */
 import { heddleOperations } from "../../../api/create-api.ts";
+import { featureOperations } from "../../fixtures/feature-operations.ts";
 import { code, document, prose, table } from "../markdown.ts";
 import { type RouteRights, routeRights } from "../route-rights.ts";
 
@@ -81,20 +82,20 @@ function noteOf({ path }: RouteRights): string {
 const placeholder: never = new Proxy({}, { get: () => placeholder }) as never;
 const server = {
   links: placeholder,
-  bgp: placeholder,
-  peers: placeholder,
-  publicAddresses: placeholder,
-  policies: placeholder,
   backups: placeholder,
   barrier: placeholder,
-  fabricStatus: placeholder,
   cluster: placeholder,
   recovery: placeholder,
   fabric: placeholder,
   addresses: placeholder,
-  sets: placeholder,
 } as never;
 const operations = heddleOperations(
-  { self: placeholder, clock: placeholder, local: placeholder, server },
+  {
+    self: placeholder,
+    clock: placeholder,
+    local: placeholder,
+    server,
+    featureOperations: featureOperations(() => placeholder),
+  },
   placeholder,
 );

@@ -1,31 +1,8 @@
 /** `/v1/heddle/policies`: network policies, in the form of Kubernetes' NetworkPolicy. */
 import * as z from "zod";
-import { type KubernetesPolicy, type ListedPolicy, listedPolicyShape } from "../../policy/index.ts";
-import { empty } from "../http/request.ts";
-import { json } from "../http/route.ts";
-import { type Operation, operation } from "./operation.ts";
-import { models } from "./shapes.ts";
-
-export interface PolicyBackend {
-  /** Those of Kubernetes clusters, then those of networks; each sorted by scope and name. */
-  policies(): Promise<readonly ListedPolicy[]>;
-  /** Creates or replaces policies. @throws IPAM_NETWORK_NOT_FOUND, POLICY_INVALID, POLICY_LIMIT, POLICY_READ_ONLY */
-  applyPolicies(policies: readonly KubernetesPolicy[]): Promise<void>;
-  /** @throws POLICY_NOT_FOUND, POLICY_READ_ONLY */
-  removePolicy(network: string, name: string): Promise<void>;
-  /**
-   * Writes and removes policies and replaces the labels of networks, so that all of it takes effect together. The caller has
-   * checked the labels. @throws as applyPolicies
-   */
-  changePolicies(change: {
-    readonly put: readonly KubernetesPolicy[];
-    readonly remove: readonly KubernetesPolicy[];
-    /** By the name of the network. */
-    readonly labels: ReadonlyMap<string, Readonly<Record<string, string>>>;
-  }): Promise<void>;
-  /** Removes the copies from a cluster that has left the fabric. @throws POLICY_NOT_FOUND, POLICY_READ_ONLY */
-  removeClusterPolicies(cluster: string): Promise<void>;
-}
+import { empty, json, models, type Operation, operation } from "../../../api/index.ts";
+import { listedPolicyShape } from "../../../policy/index.ts";
+import type { StoredPolicies } from "./stored-policies.ts";
 
 const policy = listedPolicyShape.register(models, {
   id: "NetworkPolicy",
@@ -33,7 +10,7 @@ const policy = listedPolicyShape.register(models, {
     "Kubernetes' NetworkPolicy; its namespace is a network, `default` when not named, or CLUSTER:NAMESPACE for a copy from Kubernetes.",
 });
 
-export function policyOperations(backend: PolicyBackend): readonly Operation[] {
+export function policyOperations(stored: StoredPolicies): readonly Operation[] {
   return [
     operation({
       id: "listPolicies",
@@ -42,7 +19,7 @@ export function policyOperations(backend: PolicyBackend): readonly Operation[] {
       path: "/v1/heddle/policies",
       summary: "All network policies, also those of Kubernetes clusters.",
       answers: { 200: { description: "Policies by scope and name.", schema: z.array(policy) } },
-      handle: async (call) => json(call, await backend.policies()),
+      handle: async (call) => json(call, await stored.policies()),
     }),
     operation({
       id: "applyPolicies",
@@ -61,7 +38,7 @@ export function policyOperations(backend: PolicyBackend): readonly Operation[] {
       body: z.array(policy).min(1),
       answers: { 204: { description: "The policies are stored; nodes apply them immediately." } },
       handle: async (_, { body }) => {
-        await backend.applyPolicies(body);
+        await stored.applyPolicies(body);
         return empty(204);
       },
     }),
@@ -78,8 +55,8 @@ export function policyOperations(backend: PolicyBackend): readonly Operation[] {
       answers: { 204: { description: "It is gone." } },
       handle: async ({ rest }) => {
         const slash = rest.lastIndexOf("/");
-        if (slash < 0 && rest.endsWith(":*")) await backend.removeClusterPolicies(rest.slice(0, -2));
-        else await backend.removePolicy(rest.slice(0, Math.max(slash, 0)), rest.slice(slash + 1));
+        if (slash < 0 && rest.endsWith(":*")) await stored.removeClusterPolicies(rest.slice(0, -2));
+        else await stored.removePolicy(rest.slice(0, Math.max(slash, 0)), rest.slice(slash + 1));
         return empty(204);
       },
     }),

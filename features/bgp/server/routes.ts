@@ -1,22 +1,7 @@
 /** `/v1/heddle/bgp/peers`: the BGP peers of the fabric's nodes. Passwords are accepted, but never returned. */
 import * as z from "zod";
-import type { BgpPeer, BgpPeerChange, BgpPeerSpec } from "../../bgp/index.ts";
-import { empty } from "../http/request.ts";
-import { json } from "../http/route.ts";
-import { type Operation, operation } from "./operation.ts";
-import { models } from "./shapes.ts";
-
-export interface BgpBackend {
-  list(): Promise<readonly BgpPeer[]>;
-  /** @throws BGP_PEER_INVALID, BGP_PEER_EXISTS, BGP_LIMIT */
-  add(spec: BgpPeerSpec): Promise<BgpPeer>;
-  /** @throws BGP_PEER_NOT_FOUND, BGP_PEER_INVALID, BGP_PEER_EXISTS */
-  update(name: string, change: BgpPeerChange): Promise<BgpPeer>;
-  /** Creates or changes a peer without comparing it with the others. @throws BGP_PEER_INVALID, BGP_LIMIT */
-  put(spec: BgpPeerSpec): Promise<BgpPeer>;
-  /** @throws BGP_PEER_NOT_FOUND */
-  remove(name: string): Promise<void>;
-}
+import { empty, json, models, type Operation, operation } from "../../../api/index.ts";
+import type { BgpPeer, PeerStore } from "../../../bgp/index.ts";
 
 const names = z.array(z.string().max(253)).max(1024);
 
@@ -49,7 +34,7 @@ export type BgpPeerShape = z.infer<typeof peer>;
 
 const path = "/v1/heddle/bgp/peers";
 
-export function bgpOperations(backend: BgpBackend): readonly Operation[] {
+export function bgpOperations(peers: PeerStore): readonly Operation[] {
   return [
     operation({
       id: "listBgpPeers",
@@ -58,7 +43,7 @@ export function bgpOperations(backend: BgpBackend): readonly Operation[] {
       path,
       summary: "All BGP peers, without their passwords.",
       answers: { 200: { description: "Peers by name.", schema: z.array(peer) } },
-      handle: async (call) => json(call, (await backend.list()).map(withoutPassword)),
+      handle: async (call) => json(call, (await peers.list()).map(withoutPassword)),
     }),
     operation({
       id: "addBgpPeer",
@@ -68,7 +53,7 @@ export function bgpOperations(backend: BgpBackend): readonly Operation[] {
       summary: "Adds a BGP peer.",
       body: peerSpec,
       answers: { 201: { description: "The peer.", schema: peer } },
-      handle: async (call, { body }) => json(call, withoutPassword(await backend.add(body)), {}, 201),
+      handle: async (call, { body }) => json(call, withoutPassword(await peers.add(body)), {}, 201),
     }),
     operation({
       id: "updateBgpPeer",
@@ -80,7 +65,7 @@ export function bgpOperations(backend: BgpBackend): readonly Operation[] {
       argument: { description: "Name of the peer." },
       body: peerChange,
       answers: { 200: { description: "The peer.", schema: peer } },
-      handle: async (call, { body }) => json(call, withoutPassword(await backend.update(call.rest, body))),
+      handle: async (call, { body }) => json(call, withoutPassword(await peers.update(call.rest, body))),
     }),
     operation({
       id: "removeBgpPeer",
@@ -91,7 +76,7 @@ export function bgpOperations(backend: BgpBackend): readonly Operation[] {
       argument: { description: "Name of the peer." },
       answers: { 204: { description: "Done." } },
       handle: async ({ rest }) => {
-        await backend.remove(rest);
+        await peers.remove(rest);
         return empty(204);
       },
     }),

@@ -1,12 +1,7 @@
 /** `/v1/heddle/peers`: machines that are endpoints of a network through a stock WireGuard client. No private key passes here. */
 import * as z from "zod";
-import type { PeerDirectory } from "../../peers/index.ts";
-import { json } from "../http/route.ts";
-import { type Operation, operation } from "./operation.ts";
-import { models } from "./shapes.ts";
-
-/** Loads the directory at the first request. */
-export type PeerBackend = () => Promise<PeerDirectory>;
+import { json, models, type Operation, operation } from "../../../api/index.ts";
+import type { PeerDirectory } from "../../../peers/index.ts";
 
 const text = z.string();
 const expires = text.describe("The time at which its traffic ends, as 2030-01-31 or 2030-01-31T18:00:00Z.");
@@ -65,7 +60,8 @@ const peer = wireguardPeerSpec
 const path = "/v1/heddle/peers";
 const argument = { description: "Name of the peer." };
 
-export function peerOperations(directory: PeerBackend): readonly Operation[] {
+/** `directory` loads its code at the first request about peers. */
+export function peerOperations(directory: () => Promise<PeerDirectory>): readonly Operation[] {
   return [
     operation({
       id: "listPeers",

@@ -1,18 +1,19 @@
 /** `/v1/heddle/status/fabric`: the problems of the whole fabric. */
+
+import {
+  type FabricStatus,
+  fabricStatusPath,
+  fabricStatusShape,
+  json,
+  type Operation,
+  operation,
+} from "../../api/index.ts";
 import type { Rights } from "../../registry/index.ts";
-import { json } from "../http/route.ts";
-import { type FabricStatus, fabricStatusShape } from "./fabric-status.ts";
-import { type Operation, operation } from "./operation.ts";
 
-export const fabricStatusPath = "/v1/heddle/status/fabric";
-
-/** Present on servers. */
-export interface FabricStatusBackend {
-  /** Returns the status without the checks that the rights hide. */
-  read(rights: Rights): Promise<FabricStatus>;
-}
-
-export function fabricStatusOperations(backend: FabricStatusBackend): readonly Operation[] {
+/** `read` returns the status without the checks that the rights hide. */
+export function fabricStatusOperations(
+  read: (rights: Rights) => Promise<FabricStatus>,
+): readonly Operation[] {
   return [
     operation({
       id: "fabricStatus",
@@ -25,7 +26,7 @@ export function fabricStatusOperations(backend: FabricStatusBackend): readonly O
         "Shows the problems of the whole fabric, and the state of its servers, store, nodes and pools.",
       answers: { 200: { description: "The status, also if it has problems.", schema: fabricStatusShape } },
       handle: async (call) => {
-        const status = await backend.read(call.rights());
+        const status = await read(call.rights());
         return json(
           call,
           status,

@@ -1,15 +1,14 @@
-/** The backend of the API's routes for network policies. Runs on servers. */
-import type { PolicyBackend } from "../../../api/index.ts";
+/** The network policies in the store, as routes, sets and restores read and change them. */
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { whenGroupsReported } from "../../../control/index.ts";
-import { assertFabricOffers } from "../../../daemon/server/index.ts";
+import { assertFabricOffers, type PolicyChange } from "../../../daemon/server/index.ts";
 import { ipamKeys, type PoolAuthority } from "../../../ipam/index.ts";
-import { assertNetworksExist, policyOf } from "../../../policy/index.ts";
+import { assertNetworksExist, type KubernetesPolicy, policyOf } from "../../../policy/index.ts";
 import { loadClusterPolicyWriter, NetworkPolicyWriter, type RegistryReads } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 
-export interface PolicyBackendOptions {
+interface StoredPoliciesOptions {
   readonly store: Store;
   readonly registry: RegistryReads;
   readonly pools: Pick<PoolAuthority, "networks">;
@@ -18,15 +17,12 @@ export interface PolicyBackendOptions {
   readonly clusters: readonly { readonly name: string }[] | undefined;
 }
 
-export function policyBackend({
-  store,
-  registry,
-  pools,
-  clock,
-  clusters,
-}: PolicyBackendOptions): PolicyBackend {
+export type StoredPolicies = ReturnType<typeof storedPolicies>;
+
+export function storedPolicies({ store, registry, pools, clock, clusters }: StoredPoliciesOptions) {
   const writer = new NetworkPolicyWriter({ store, registry, clock });
-  const changePolicies: PolicyBackend["changePolicies"] = async ({ put, remove, labels }) => {
+  /** @throws IPAM_NETWORK_NOT_FOUND, POLICY_INVALID, POLICY_LIMIT, POLICY_READ_ONLY */
+  const changePolicies = async ({ put, remove, labels }: PolicyChange) => {
     assertNetworksExist(put, await pools.networks(), registry.networkPolicies());
     assertFabricOffers(registry, "apply policies", { policies: put.map(policyOf) });
     const byKey = [...labels].map(([network, own]) => [ipamKeys.network(network), own] as const);
@@ -34,14 +30,19 @@ export function policyBackend({
     await whenGroupsReported(registry, clock);
   };
   return {
+    /** Returns those of Kubernetes clusters, then those of networks; each sorted by scope and name. */
     async policies() {
       await registry.barrier();
       return registry.networkPolicies();
     },
-    applyPolicies: (put) => changePolicies({ put, remove: [], labels: new Map() }),
+    /** Creates or replaces policies. @throws as changePolicies */
+    applyPolicies: (put: readonly KubernetesPolicy[]) =>
+      changePolicies({ put, remove: [], labels: new Map() }),
     changePolicies,
-    removePolicy: (network, name) => writer.delete(network, name),
-    async removeClusterPolicies(cluster) {
+    /** @throws POLICY_NOT_FOUND, POLICY_READ_ONLY */
+    removePolicy: (network: string, name: string) => writer.delete(network, name),
+    /** Removes the copies from a cluster that has left the fabric. @throws POLICY_NOT_FOUND, POLICY_READ_ONLY */
+    async removeClusterPolicies(cluster: string) {
       const action = `remove the policies of cluster ${JSON.stringify(cluster)}`;
       if (clusters?.some(({ name }) => name === cluster))
         throw new FabricError(

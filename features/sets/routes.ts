@@ -1,0 +1,65 @@
+/**
+ * `/v1/heddle/plan`, `apply`, `sets` and `declaration`: sets, whose members one file declares. Besides the operator's
+ * right, the planner checks the token's right on each member.
+ */
+import * as z from "zod";
+import { empty, json, type Operation, operation } from "../../api/index.ts";
+import type { Sets } from "./sets.ts";
+import { importedSetShape, setPlanShape, setRequestShape, setSummaryShape } from "./shapes.ts";
+
+/** `sets` loads the planner at the first request about sets. */
+export function setOperations(sets: () => Promise<Sets>): readonly Operation[] {
+  return [
+    operation({
+      id: "planSet",
+      needs: "operator:read",
+      method: "POST",
+      path: "/v1/heddle/plan",
+      summary: "Compares a declaration with the fabric, and changes nothing.",
+      body: setRequestShape.omit({ plan: true }),
+      answers: { 200: { description: "The steps of an apply, also refused ones.", schema: setPlanShape } },
+      handle: async (call, { body }) => json(call, await (await sets()).plan(body, call.rights())),
+    }),
+    operation({
+      id: "applySet",
+      needs: "operator:write",
+      method: "POST",
+      path: "/v1/heddle/apply",
+      summary: "Changes the fabric to match a declaration. One without members removes its set.",
+      body: setRequestShape,
+      answers: { 200: { description: "The steps that were taken.", schema: setPlanShape } },
+      handle: async (call, { body }) => json(call, await (await sets()).apply(body, call.rights())),
+    }),
+    operation({
+      id: "listSets",
+      needs: "operator:read",
+      method: "GET",
+      path: "/v1/heddle/sets",
+      summary: "Lists the sets.",
+      answers: { 200: { description: "Sets, sorted by name.", schema: z.array(setSummaryShape) } },
+      handle: async (call) => json(call, await (await sets()).list()),
+    }),
+    operation({
+      id: "releaseSet",
+      needs: "operator:write",
+      method: "DELETE",
+      path: "/v1/heddle/sets/{name}",
+      summary: "Deletes a set and leaves its members in the fabric.",
+      argument: { description: "Name of the set." },
+      answers: { 204: { description: "Done." } },
+      handle: async ({ rest }) => (await sets()).release(rest).then(() => empty(204)),
+    }),
+    operation({
+      id: "importSet",
+      needs: "operator:read",
+      method: "GET",
+      path: "/v1/heddle/declaration/{name}",
+      summary: "Returns what the token may read and no other set has, as the declaration of a set.",
+      argument: { description: "Name of the set, which need not exist." },
+      query: z.strictObject({ prefix: z.string().exactOptional().describe("Selects the keys.") }),
+      answers: { 200: { description: "The declaration, without secrets.", schema: importedSetShape } },
+      handle: async (call, { query }) =>
+        json(call, await (await sets()).import(call.rest, query.prefix ?? "", call.rights())),
+    }),
+  ];
+}

@@ -9,9 +9,9 @@ import { capabilitiesOfVersion } from "../control/index.ts";
 import { journalPath, type PurgeOptions } from "../daemon/index.ts";
 import { openKernel } from "../kernel/index.ts";
 import { type RollbackTarget, rollBackKernel } from "../overlay/index.ts";
-import { removeRouter } from "../peers/index.ts";
 import { purgeBgp } from "./bgp/agent/purge-bgp.ts";
 import { turnOffFastPath } from "./fast-path/turn-off.ts";
+import { removeRouter } from "./peers/agent/remove-router.ts";
 import { wireguardFiles } from "./wireguard/purge-wireguard.ts";
 
 /** Returns the steps, one line per step; without `isDryRun` it also takes them. @throws KERNEL_REFUSED */

@@ -32,7 +32,6 @@ export type { AttachRequest, Endpoint, EndpointRef } from "./endpoint/endpoint.t
 export { nameRecords } from "./endpoint/endpoint-names.ts";
 export { hasLeases } from "./endpoint/leases.ts";
 export type { EndpointLimits } from "./endpoint/options.ts";
-export { peerEndpoints } from "./endpoint/peer-endpoints.ts";
 export type { AddressSource, EndpointFlows, EndpointLinks, Lease, NetworkView } from "./endpoint/ports.ts";
 export { EndpointService } from "./endpoint/service.ts";
 export * from "./netavark/index.ts";

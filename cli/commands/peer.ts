@@ -3,7 +3,6 @@ import { fchmodSync, fstatSync, writeFileSync } from "node:fs";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { printableJson, printableLines, readText } from "../../base/files/index.ts";
 import { ago, someOf } from "../../base/text/index.ts";
-import { newKeyPair, publicKeyOf } from "../../overlay/index.ts";
 import {
   type Confirmed,
   type PeerChange,
@@ -11,7 +10,8 @@ import {
   type PeerRoutes,
   printPeerFile,
   type ShownPeer,
-} from "../../peers/index.ts";
+} from "../../features/index.ts";
+import { newKeyPair, publicKeyOf } from "../../overlay/index.ts";
 import { isWireguardKey } from "../../registry/index.ts";
 import { connect } from "../connection.ts";
 import { keyValues } from "../key-values.ts";

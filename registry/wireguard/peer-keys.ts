@@ -1,4 +1,4 @@
-/** The store keys of WireGuard peers (peers/). They are here because views and backups name them too. */
+/** The store keys of WireGuard peers (features/peers/). They are here because views and backups name them too. */
 
 const root = "peers/";
 

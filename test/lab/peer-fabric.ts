@@ -6,7 +6,7 @@
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { ShownPeer } from "../../peers/index.ts";
+import type { ShownPeer } from "../../features/peers/shown-peer.ts";
 import { Cloud } from "./clouds.ts";
 import { type Finished, tryRun, waitFor } from "./command.ts";
 import type { Container } from "./container.ts";

@@ -1,6 +1,6 @@
 /** Peers in a fabric of three servers on etcd, of which two are gateways. The tests build on each other. */
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest";
-import type { ShownPeer } from "../../peers/index.ts";
+import type { ShownPeer } from "../../features/peers/shown-peer.ts";
 import { allApplied } from "../lab/barrier.ts";
 import { waitFor } from "../lab/command.ts";
 import { GrownFabric, hasRecordedVoters } from "../lab/grown-fabric.ts";

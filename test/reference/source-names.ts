@@ -85,7 +85,7 @@ export function nftTables(): string[] {
 
 /** Returns whole names and prefixes alike. */
 export function interfaceNames(): string[] {
-  const overlay = [...below("overlay/"), ...below("peers/")];
+  const overlay = [...below("overlay/"), ...below("features/peers/")];
   return [
     ...find(overlay, /"(h[dp][a-z]*|heddle[a-z\d]+)"/g),
     ...find(overlay, /`\$\{hostPrefix\}([a-z]+)/g).map((suffix) => `hd${suffix}`),

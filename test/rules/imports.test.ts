@@ -11,7 +11,7 @@ const layers: readonly (readonly string[])[] = [
   ["features"],
   ["daemon", "render"],
   ["plugins", "api"],
-  ["control", "host", "peers"],
+  ["control", "host"],
   ["bgp", "dns", "overlay"],
   ["ipam", "registry"],
   ["store", "kernel", "health", "policy"],

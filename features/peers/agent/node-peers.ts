@@ -18,20 +18,15 @@ import {
   readMessage,
 } from "../../../daemon/agent/index.ts";
 import { peersLink } from "../../../overlay/index.ts";
-import {
-  changeQuestion,
-  describeGateway,
-  describePeer,
-  HostAddresses,
-  hostAddressRecords,
-  PeerGateway,
-  PeerRouter,
-  peerLimits,
-  readServed,
-  reserveQuestion,
-} from "../../../peers/index.ts";
-import { isNodeGateway, peerEndpoints } from "../../../plugins/index.ts";
+import { isNodeGateway } from "../../../plugins/index.ts";
 import { peerKeys, type ServiceRecord } from "../../../registry/index.ts";
+import { peerLimits } from "../limits.ts";
+import { changeQuestion, reserveQuestion } from "../messages.ts";
+import { PeerGateway, readServed } from "./gateway.ts";
+import { describeGateway, describePeer } from "./gateway-words.ts";
+import { HostAddresses, hostAddressRecords } from "./host-addresses.ts";
+import { peerEndpoints } from "./peer-endpoints.ts";
+import { PeerRouter } from "./router.ts";
 
 interface Sources extends AgentContext {
   readonly node: { readonly name: string; readonly id: string };

@@ -8,7 +8,6 @@ import {
   rangesPart,
 } from "../../../daemon/agent/index.ts";
 import { peersLink } from "../../../overlay/index.ts";
-import { removeRouter } from "../../../peers/index.ts";
 import { peerKeys } from "../../../registry/index.ts";
 import type { NodePeers } from "./node-peers.ts";
 
@@ -78,5 +77,7 @@ export const peersPart = agentPart({
       status: () => peers?.status() ?? [],
     };
   },
-  purge: ({ kernel, runDir }) => ({ undo: (isDryRun) => removeRouter(kernel, runDir, isDryRun) }),
+  purge: ({ kernel, runDir }) => ({
+    undo: async (isDryRun) => (await import("./remove-router.ts")).removeRouter(kernel, runDir, isDryRun),
+  }),
 });

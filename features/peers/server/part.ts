@@ -8,9 +8,9 @@ import {
   serverPart,
   storePart,
 } from "../../../daemon/server/index.ts";
-import { loadPeerDirectory, type PeerDirectory } from "../../../peers/index.ts";
 import { peerKeys } from "../../../registry/index.ts";
 import { PrefixMirror } from "../../../store/index.ts";
+import type { PeerDirectory } from "./directory.ts";
 
 declare module "../../../daemon/server/index.ts" {
   interface ServerHooks {
@@ -27,15 +27,18 @@ export const peersPart = serverPart({
     teardown.add("peers", () => gateways.close());
     let opened: Promise<PeerDirectory> | undefined;
     const peers = () =>
-      (opened ??= loadPeerDirectory({
-        store,
-        clock,
-        registry,
-        networks: () => fabric.networks(),
-        ask: (nodes, json) => questions.ask(nodes, json),
-        setOf: async (name) => parts.hooks.find((hooks) => hooks.setOfPeer)?.setOfPeer?.(name),
-        assertOffered: (action) => assertFabricOffers(registry, action, { hasPeers: true }),
-      }));
+      (opened ??= import("./directory.ts").then(
+        (loaded) =>
+          new loaded.PeerDirectory({
+            store,
+            clock,
+            registry,
+            networks: () => fabric.networks(),
+            ask: (nodes, json) => questions.ask(nodes, json),
+            setOf: async (name) => parts.hooks.find((hooks) => hooks.setOfPeer)?.setOfPeer?.(name),
+            assertOffered: (action) => assertFabricOffers(registry, action, { hasPeers: true }),
+          }),
+      ));
     return {
       value: peers,
       operations: async () => (await import("./routes.ts")).peerOperations(peers),

@@ -1,7 +1,7 @@
 /** `/v1/heddle/peers`: machines that are endpoints of a network through a stock WireGuard client. No private key passes here. */
 import * as z from "zod";
 import { json, models, type Operation, operation } from "../../../api/index.ts";
-import type { PeerDirectory } from "../../../peers/index.ts";
+import type { PeerDirectory } from "./directory.ts";
 
 const text = z.string();
 const expires = text.describe("The time at which its traffic ends, as 2030-01-31 or 2030-01-31T18:00:00Z.");

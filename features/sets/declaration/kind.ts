@@ -10,8 +10,8 @@ import { decodeFile, oneValue } from "../../../base/files/index.ts";
 import type { PeerStore } from "../../../bgp/index.ts";
 import type { FabricUse } from "../../../control/index.ts";
 import type { NetworkRecord } from "../../../ipam/index.ts";
-import type { PeerDirectory } from "../../../peers/index.ts";
 import type { Rights } from "../../../registry/index.ts";
+import type { PeerDirectory } from "../../peers/server/directory.ts";
 import type { StoredPolicies } from "../../policy/server/stored-policies.ts";
 import type { Section } from "./schema.ts";
 

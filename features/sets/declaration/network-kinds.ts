@@ -5,9 +5,10 @@ import { count, someOf } from "../../../base/text/index.ts";
 import { assertNoDuplicate, type BgpPeer, definePeer } from "../../../bgp/index.ts";
 import { exportedName } from "../../../control/index.ts";
 import { checkPlan, defineNetwork, type NetworkRecord } from "../../../ipam/index.ts";
-import { assertFitsGateway, type PeerSpec } from "../../../peers/index.ts";
 import { assertNetworksExist, type KubernetesPolicy, plainPolicy, policyOf } from "../../../policy/index.ts";
 import { assertPolicySize, fabricNodeName } from "../../../registry/index.ts";
+import type { PeerSpec } from "../../peers/peer.ts";
+import { assertFitsGateway } from "../../peers/server/peer-records.ts";
 import { byName, type DeclarationHost, type Kind, secretOf } from "./kind.ts";
 import type { Entry } from "./schema.ts";
 

@@ -45,7 +45,7 @@ const sections: readonly Section[] = [
     ],
   },
   { heading: "bgp", folder: "bgp/", names: ["bgpLimits"] },
-  { heading: "peers", folder: "peers/", names: ["peerLimits"] },
+  { heading: "peers", folder: "features/peers/", names: ["peerLimits"] },
   { heading: "cli", folder: "cli/", names: ["reloadTimeoutMs"] },
   { heading: "cli: policy suggest", folder: "cli/", names: ["suggestLimits"] },
   { heading: "cli: lock", folder: "cli/", names: ["lockLimits"] },

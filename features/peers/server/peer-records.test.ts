@@ -1,12 +1,12 @@
 /** The records of peers, and their pins in the address plan. */
 import { expect, test } from "vitest";
-import { parseCidr, parseIp } from "../base/addr/index.ts";
-import { PoolAuthority, pinOf } from "../ipam/index.ts";
-import { newKeyPair } from "../overlay/index.ts";
-import { peerKeys } from "../registry/index.ts";
-import { MemoryStore } from "../store/index.ts";
-import { ManualClock } from "../test/fakes/manual-clock.ts";
-import { peerLimits } from "./limits.ts";
+import { parseCidr, parseIp } from "../../../base/addr/index.ts";
+import { PoolAuthority, pinOf } from "../../../ipam/index.ts";
+import { newKeyPair } from "../../../overlay/index.ts";
+import { peerKeys } from "../../../registry/index.ts";
+import { MemoryStore } from "../../../store/index.ts";
+import { ManualClock } from "../../../test/fakes/manual-clock.ts";
+import { peerLimits } from "../limits.ts";
 import { PeerRecords } from "./peer-records.ts";
 
 const pool = parseCidr("10.9.0.0/26");

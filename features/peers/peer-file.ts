@@ -21,10 +21,10 @@ import {
   isIp,
   parseIp,
   subnets,
-} from "../base/addr/index.ts";
-import { someOf } from "../base/text/index.ts";
-import type { NetworkRecord } from "../ipam/index.ts";
-import type { NodeRecord, RegistryReads } from "../registry/index.ts";
+} from "../../base/addr/index.ts";
+import { someOf } from "../../base/text/index.ts";
+import type { NetworkRecord } from "../../ipam/index.ts";
+import type { NodeRecord, RegistryReads } from "../../registry/index.ts";
 import { peerLimits } from "./limits.ts";
 import {
   hostOf,

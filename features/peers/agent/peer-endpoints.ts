@@ -1,7 +1,7 @@
 /** The endpoints of WireGuard peers. They have only addresses, because the peers of a gateway share one interface. */
-import type { PeerEndpoints } from "../../peers/index.ts";
-import type { Endpoint } from "./endpoint.ts";
-import type { EndpointService } from "./service.ts";
+
+import type { Endpoint, EndpointService } from "../../../plugins/index.ts";
+import type { PeerEndpoints } from "./gateway.ts";
 
 /** The interface that they share, as the gateway's namespace calls it. */
 const ifname = "node";

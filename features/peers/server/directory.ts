@@ -7,17 +7,17 @@
 import { randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type * as z from "zod";
-import { cidrFamily, familyOf } from "../base/addr/index.ts";
-import type { Clock } from "../base/clock/index.ts";
-import { FabricError, messageOf } from "../base/errors/index.ts";
-import { KeyedQueue } from "../base/queue/index.ts";
-import { someOf } from "../base/text/index.ts";
-import { type LabelChanges, type NetworkRecord, pinOf } from "../ipam/index.ts";
-import { hasSegment } from "../overlay/index.ts";
-import { containerServiceName, type NodeRecord, type RegistryReads } from "../registry/index.ts";
-import type { Store } from "../store/index.ts";
-import { peerLimits } from "./limits.ts";
-import { changeAnswer, digestOf, type GatewayState, reserveAnswer, stateAnswer } from "./messages.ts";
+import { cidrFamily, familyOf } from "../../../base/addr/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
+import { FabricError, messageOf } from "../../../base/errors/index.ts";
+import { KeyedQueue } from "../../../base/queue/index.ts";
+import { someOf } from "../../../base/text/index.ts";
+import { type LabelChanges, type NetworkRecord, pinOf } from "../../../ipam/index.ts";
+import { hasSegment } from "../../../overlay/index.ts";
+import { containerServiceName, type NodeRecord, type RegistryReads } from "../../../registry/index.ts";
+import type { Store } from "../../../store/index.ts";
+import { peerLimits } from "../limits.ts";
+import { changeAnswer, digestOf, type GatewayState, reserveAnswer, stateAnswer } from "../messages.ts";
 import {
   addressesOf,
   definePeerSpec,
@@ -26,10 +26,10 @@ import {
   type PeerRecord,
   type PeerRoutes,
   type PeerSpec,
-} from "./peer.ts";
-import { currentRoute, defaultRoutes, type FabricRanges, fabricRanges } from "./peer-file.ts";
+} from "../peer.ts";
+import { currentRoute, defaultRoutes, type FabricRanges, fabricRanges } from "../peer-file.ts";
+import { fileOf, type ShownPeer, showPeer } from "../shown-peer.ts";
 import { batchPeersMax, firstOf, PeerRecords, peerNotFound, type StoredPeer } from "./peer-records.ts";
-import { fileOf, type ShownPeer, showPeer } from "./shown-peer.ts";
 
 export interface DirectoryOptions {
   readonly store: Store;

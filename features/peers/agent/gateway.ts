@@ -10,17 +10,17 @@
  * Cost: a pass is linear in the peers. It reads the kernel only every `gatewayCheckMs`.
  */
 import { isDeepStrictEqual } from "node:util";
-import { hostCidr, type Ip } from "../base/addr/index.ts";
-import { type Clock, Runner, waitAtMost } from "../base/clock/index.ts";
-import { FabricError, messageOf } from "../base/errors/index.ts";
-import { Listeners } from "../base/listeners/index.ts";
-import type { WireguardPeer } from "../kernel/index.ts";
-import type { AttachedEndpoint, EndpointSpec } from "../overlay/index.ts";
-import type { Labels } from "../policy/index.ts";
-import { peerKeys } from "../registry/index.ts";
-import { peerLimits } from "./limits.ts";
-import { digestOf, type GatewayState, type Reservation } from "./messages.ts";
-import { addressesOf, expiryMs, type GatewaySecret, type PeerRecord } from "./peer.ts";
+import { hostCidr, type Ip } from "../../../base/addr/index.ts";
+import { type Clock, Runner, waitAtMost } from "../../../base/clock/index.ts";
+import { FabricError, messageOf } from "../../../base/errors/index.ts";
+import { Listeners } from "../../../base/listeners/index.ts";
+import type { WireguardPeer } from "../../../kernel/index.ts";
+import type { AttachedEndpoint, EndpointSpec } from "../../../overlay/index.ts";
+import type { Labels } from "../../../policy/index.ts";
+import { peerKeys } from "../../../registry/index.ts";
+import { peerLimits } from "../limits.ts";
+import { digestOf, type GatewayState, type Reservation } from "../messages.ts";
+import { addressesOf, expiryMs, type GatewaySecret, type PeerRecord } from "../peer.ts";
 import type { PeerRouter, Tunnel } from "./router.ts";
 import type { Reach } from "./router-filter.ts";
 

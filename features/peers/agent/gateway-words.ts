@@ -1,9 +1,9 @@
 /** Describes a gateway for `heddle status`, and one of its peers for `heddle trace`. Pure. */
-import { ago, count, someOf } from "../base/text/index.ts";
+import { ago, count, someOf } from "../../../base/text/index.ts";
+import type { GatewayState } from "../messages.ts";
+import { expiryMs } from "../peer.ts";
+import { sessionMs } from "../shown-peer.ts";
 import type { Served } from "./gateway.ts";
-import type { GatewayState } from "./messages.ts";
-import { expiryMs } from "./peer.ts";
-import { sessionMs } from "./shown-peer.ts";
 
 /** Each problem reads `<cause>; <what to do>`. A peer that is switched off or has expired is none. */
 export function describeGateway(

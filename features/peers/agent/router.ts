@@ -12,9 +12,9 @@
  */
 import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { type Family, familyOf, type Ip, parseCidr, parseIp, parseMac } from "../base/addr/index.ts";
-import type { Clock } from "../base/clock/index.ts";
-import { FabricError, isFabricError } from "../base/errors/index.ts";
+import { type Family, familyOf, type Ip, parseCidr, parseIp, parseMac } from "../../../base/addr/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
+import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import {
   applyAll,
   createNetns,
@@ -22,7 +22,7 @@ import {
   type KernelOperation,
   type WireguardDevice,
   type WireguardPeer,
-} from "../kernel/index.ts";
+} from "../../../kernel/index.ts";
 import {
   type AttachedEndpoint,
   deviceOf,
@@ -33,8 +33,8 @@ import {
   mainTable,
   peersLink,
   routeProtocol as protocol,
-} from "../overlay/index.ts";
-import { peerMtu as mtu } from "./peer-file.ts";
+} from "../../../overlay/index.ts";
+import { peerMtu as mtu } from "../peer-file.ts";
 import { removeRouter, routerPath, tunnelPrefix } from "./remove-router.ts";
 import { type Reach, routerFilter } from "./router-filter.ts";
 

@@ -1,9 +1,9 @@
 /** A peer as `heddle peer ls` shows it: its definition, the settings of its file, and what its gateway knows. Pure. */
-import type { NodeRecord } from "../registry/index.ts";
+import type { NodeRecord } from "../../registry/index.ts";
 import type { GatewayState } from "./messages.ts";
 import { addressesOf, expiryMs, type PeerSpec, splitEndpoint } from "./peer.ts";
 import { currentRoute, type FabricRanges, nameServerOf, type PeerFile, whyOutdated } from "./peer-file.ts";
-import type { StoredPeer } from "./peer-records.ts";
+import type { StoredPeer } from "./server/peer-records.ts";
 
 /** WireGuard uses a session for at most this long, and a connected peer renews it before (REJECT_AFTER_TIME). */
 export const sessionMs = 180_000;

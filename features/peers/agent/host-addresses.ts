@@ -4,9 +4,9 @@
  *
  * A gateway fails closed: until it has the records of a node, it closes all blocks of that node.
  */
-import { type Cidr, hostCidr, type Ip, isIp, parseIp } from "../base/addr/index.ts";
-import type { RemotePrefix } from "../overlay/index.ts";
-import { containerNameKind, hostAddresses, isInternal, type ServiceRecord } from "../registry/index.ts";
+import { type Cidr, hostCidr, type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
+import type { RemotePrefix } from "../../../overlay/index.ts";
+import { containerNameKind, hostAddresses, isInternal, type ServiceRecord } from "../../../registry/index.ts";
 
 /** A record without an address says that the node has published the others, so it comes last. */
 export function hostAddressRecords(node: string, addresses: readonly Ip[]): readonly ServiceRecord[] {

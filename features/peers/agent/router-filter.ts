@@ -7,9 +7,9 @@
  *
  * A peer's device drops sources outside of its AllowedIPs. So connections of nodes get a source address of the peer's pool.
  */
-import { type Cidr, cidrFamily, outermostCidrs } from "../base/addr/index.ts";
-import { gateway4 } from "../overlay/index.ts";
-import { gatewayAddressIn } from "./peer-file.ts";
+import { type Cidr, cidrFamily, outermostCidrs } from "../../../base/addr/index.ts";
+import { gateway4 } from "../../../overlay/index.ts";
+import { gatewayAddressIn } from "../peer-file.ts";
 
 export interface Reach {
   readonly pools: readonly Cidr[];

@@ -1,9 +1,9 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { parseCidr, parseIp } from "../base/addr/index.ts";
-import { newKeyPair, publicKeyOf } from "../overlay/index.ts";
-import { nodeRecord } from "../test/fixtures/api.ts";
-import { HostAddresses, hostAddressRecords } from "./host-addresses.ts";
+import { parseCidr, parseIp } from "../../base/addr/index.ts";
+import { newKeyPair, publicKeyOf } from "../../overlay/index.ts";
+import { nodeRecord } from "../../test/fixtures/api.ts";
+import { HostAddresses, hostAddressRecords } from "./agent/host-addresses.ts";
 import { peerLimits } from "./limits.ts";
 import { definePeerSpec, splitEndpoint } from "./peer.ts";
 import { currentRoute, defaultRoutes, type FabricRanges, printPeerFile, whyOutdated } from "./peer-file.ts";

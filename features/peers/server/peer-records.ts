@@ -6,11 +6,11 @@
  * - Each change compares and writes the gateway's own record, so its count is exact.
  * - A gateway's key is created with its first peer and deleted with its last one, and never changes in between.
  */
-import { FabricError } from "../base/errors/index.ts";
-import { formatNumber } from "../base/text/index.ts";
-import { changePins } from "../ipam/index.ts";
-import { newKeyPair } from "../overlay/index.ts";
-import { peerKeys } from "../registry/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import { formatNumber } from "../../../base/text/index.ts";
+import { changePins } from "../../../ipam/index.ts";
+import { newKeyPair } from "../../../overlay/index.ts";
+import { peerKeys } from "../../../registry/index.ts";
 import {
   again,
   type Change,
@@ -20,9 +20,9 @@ import {
   retry,
   type Store,
   type StoreItem,
-} from "../store/index.ts";
-import { peerLimits } from "./limits.ts";
-import { type GatewaySecret, invalidPeer, type PeerRecord, type PeerSpec } from "./peer.ts";
+} from "../../../store/index.ts";
+import { peerLimits } from "../limits.ts";
+import { type GatewaySecret, invalidPeer, type PeerRecord, type PeerSpec } from "../peer.ts";
 
 export interface StoredPeer extends PeerRecord {
   readonly gatewayKey: string;

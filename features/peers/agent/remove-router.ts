@@ -1,8 +1,8 @@
 /** Removes the namespace of router.ts: when a gateway loses its last peer, in a purge, and for an earlier release. */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { isFabricError } from "../base/errors/index.ts";
-import { applyAll, deleteNetns, type Kernel, wireguardGoSocket } from "../kernel/index.ts";
+import { isFabricError } from "../../../base/errors/index.ts";
+import { applyAll, deleteNetns, type Kernel, wireguardGoSocket } from "../../../kernel/index.ts";
 
 /** The name of the WireGuard link begins with it. */
 export const tunnelPrefix = "heddlepr";

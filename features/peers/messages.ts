@@ -1,7 +1,7 @@
 /** The questions of servers to a gateway, and its answers. Released kinds and fields stay. */
 import { hash } from "node:crypto";
 import * as z from "zod";
-import { isIp, parseIp } from "../base/addr/index.ts";
+import { isIp, parseIp } from "../../base/addr/index.ts";
 import type { PeerSpec } from "./peer.ts";
 
 const id = z.string().regex(/^peer-[0-9a-f]{12}$/);

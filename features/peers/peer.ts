@@ -3,11 +3,11 @@
  * is stored, so that no text of a user reaches a peer's file as anything but a value.
  */
 import { createPublicKey, diffieHellman, generateKeyPairSync } from "node:crypto";
-import { type Cidr, familyOf, type Ip, isIp, parseIp } from "../base/addr/index.ts";
-import { FabricError } from "../base/errors/index.ts";
-import type { Pin } from "../ipam/index.ts";
-import { isLabelKey, isLabelValue, type Labels, labelSyntax } from "../policy/index.ts";
-import { isWireguardKey } from "../registry/index.ts";
+import { type Cidr, familyOf, type Ip, isIp, parseIp } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import type { Pin } from "../../ipam/index.ts";
+import { isLabelKey, isLabelValue, type Labels, labelSyntax } from "../../policy/index.ts";
+import { isWireguardKey } from "../../registry/index.ts";
 import { peerLimits } from "./limits.ts";
 
 export interface PeerSpec {

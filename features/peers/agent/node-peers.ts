@@ -4,13 +4,6 @@ import type { Cidr } from "../../../base/addr/index.ts";
 import { waitAtMost } from "../../../base/clock/index.ts";
 import { problemOfError } from "../../../base/problems/index.ts";
 import {
-  type ControlClient,
-  hostAddressesView,
-  peersView,
-  type ServiceViewItem,
-  type ViewHandle,
-} from "../../../control/index.ts";
-import {
   type AgentContext,
   type AgentHooks,
   type Dataplane,
@@ -19,22 +12,20 @@ import {
 } from "../../../daemon/agent/index.ts";
 import { peersLink } from "../../../overlay/index.ts";
 import { isNodeGateway } from "../../../plugins/index.ts";
-import { peerKeys, type ServiceRecord } from "../../../registry/index.ts";
+import type { ServiceRecord } from "../../../registry/index.ts";
 import { peerLimits } from "../limits.ts";
 import { changeQuestion, reserveQuestion } from "../messages.ts";
-import { PeerGateway, readServed } from "./gateway.ts";
+import { PeerGateway, type Served } from "./gateway.ts";
+import { type FabricConnection, GatewayViews } from "./gateway-views.ts";
 import { describeGateway, describePeer } from "./gateway-words.ts";
 import { HostAddresses, hostAddressRecords } from "./host-addresses.ts";
 import { peerEndpoints } from "./peer-endpoints.ts";
 import { PeerRouter } from "./router.ts";
+import type { Reach } from "./router-filter.ts";
 
 interface Sources extends AgentContext {
   readonly node: { readonly name: string; readonly id: string };
-  readonly connection: {
-    readonly client: ControlClient;
-    readonly fabric: ViewHandle;
-    recordsChanged(): void;
-  };
+  readonly connection: FabricConnection & { recordsChanged(): void };
   readonly dataplane: Dataplane;
   readonly ranges: RangeWatch;
   readonly serviceRanges: () => readonly Cidr[];
@@ -47,40 +38,77 @@ export type NodePeers = Awaited<ReturnType<typeof openNodePeers>>;
 const hostAddressesWaitMs = 1000;
 
 export async function openNodePeers(sources: Sources) {
-  const { options, kernel, clock, log, node, connection, dataplane, ranges, serviceRanges, hooks } = sources;
-  const { client, fabric } = connection;
-  const { peerPort: port, allowsWireguardGo } = options.wireguard;
-  const router = new PeerRouter({
-    kernel,
-    clock,
-    runDir: options.runDir,
-    nodeId: node.id,
-    port,
-    allowsWireguardGo,
-  });
+  const { clock, node, connection, dataplane, ranges } = sources;
   const hosts = new HostAddresses();
-  let views: { readonly own: ViewHandle; readonly hosts: ViewHandle } | undefined;
+  const views = new GatewayViews(connection, node.name, () => changed());
   let records: readonly ServiceRecord[] = [];
-  let hasGateways = false;
   let isStarted = false;
-
-  const served = () =>
-    fabric.ready && views?.own.ready !== false ? readServed(views?.own.items) : undefined;
-  const reach = () => {
-    const published = [...(views?.hosts.items.values() ?? [])] as ServiceViewItem[];
-    const others = published.flatMap(({ service }) => (service && service.node !== node.name ? service : []));
-    const own = hostAddressRecords(node.name, ownAddresses(dataplane));
-    const ofHosts = hosts.closed([...others, ...own], dataplane.view.prefixes, clock.monotonicMs());
-    const closed = [...ofHosts, ...ranges.kept.map(({ cidr }) => cidr)];
-    return { pools: dataplane.view.pools, serviceRanges: serviceRanges(), closed };
+  const { gateway, router } = await openGateway(
+    sources,
+    () => (isStarted ? views.served() : undefined),
+    () => reachOf(sources, hosts, views.otherHosts()),
+  );
+  const isActive = () => views.isGateway || gateway.link !== undefined;
+  const changed = (): void => {
+    const next = views.hasGateways ? hostAddressRecords(node.name, ownAddresses(dataplane)) : [];
+    if (next.map(({ id }) => id).join() !== records.map(({ id }) => id).join()) {
+      records = next;
+      connection.recordsChanged();
+    }
+    if (isActive()) gateway.update();
   };
+  const subscriptions = [
+    connection.fabric.onChange(() => views.follow()),
+    ...[dataplane.endpoints, dataplane.nodeAddress, ranges].map((each) => each.onChange(changed)),
+  ];
+  views.follow();
+
+  return {
+    changed,
+    link: () => gateway.link,
+    records: () => records,
+    isGateway: () => views.isGateway,
+    describe: (id: string) => describePeer(id, views.served(), gateway.state, clock.wallMs()),
+    start: async () => {
+      views.follow();
+      if (views.isGateway) await waitAtMost(clock, hostAddressesWaitMs, views.whenHostsReady());
+      isStarted = true;
+      gateway.update();
+    },
+    answers: answersOf(sources, gateway),
+    pending: () => (isActive() ? gateway.settled() : undefined),
+    status(): readonly ComponentStatus[] {
+      if (!views.isGateway) return [];
+      const silent = hosts.silentSince(clock.monotonicMs() - peerLimits.silentNodeMs);
+      const { summary, problems } = describeGateway(views.served(), gateway.state, silent, clock.wallMs());
+      const failing = problems.map((text) => problemOfError("peers-failing", text));
+      return [statusRow("peers", failing, { ok: summary })];
+    },
+    async close() {
+      for (const unsubscribe of subscriptions) unsubscribe();
+      await gateway.close();
+      router.close();
+      views.close();
+    },
+  };
+}
+
+/** Creates the gateway and its router on this node's kernel and endpoints. */
+async function openGateway(
+  { options, kernel, clock, log, node, dataplane, hooks }: Sources,
+  served: () => Served | undefined,
+  reach: () => Reach,
+) {
+  const { peerPort: port, allowsWireguardGo } = options.wireguard;
+  const { runDir } = options;
+  const router = new PeerRouter({ kernel, clock, runDir, nodeId: node.id, port, allowsWireguardGo });
   const gateway = new PeerGateway(
     {
       clock,
       port,
       router,
       endpoints: peerEndpoints(dataplane.endpoints),
-      served: () => (isStarted ? served() : undefined),
+      served,
       reach,
       admit: (endpoint) => Promise.all(hooks.map(async ({ admit }) => admit?.(endpoint))),
       onLink: (hasMore) => dataplane.apply(hasMore),
@@ -88,88 +116,35 @@ export async function openNodePeers(sources: Sources) {
     },
     (await kernel.link(peersLink)) !== undefined,
   );
-  const changed = () => {
-    const next = hasGateways ? hostAddressRecords(node.name, ownAddresses(dataplane)) : [];
-    if (next.map(({ id }) => id).join() !== records.map(({ id }) => id).join()) {
-      records = next;
-      connection.recordsChanged();
-    }
-    if (views || gateway.link) gateway.update();
-  };
-  const subscribe = (name: string) => {
-    const view = client.subscribe(name);
-    view.onChange(changed);
-    view.whenReady().then(changed, () => undefined);
-    return view;
-  };
-  const follow = () => {
-    hasGateways = fabric.items.keys().some((key) => key.startsWith(peerKeys.gateways));
-    if (fabric.items.has(peerKeys.gateway(node.name)))
-      views ??= {
-        own: subscribe(peersView(node.name)),
-        hosts: subscribe(hostAddressesView),
-      };
-    else {
-      for (const view of Object.values(views ?? {})) view.forget();
-      views = undefined;
-    }
-    changed();
-  };
-  const subscriptions = [
-    fabric.onChange(follow),
-    ...[dataplane.endpoints, dataplane.nodeAddress, ranges].map((each) => each.onChange(changed)),
-  ];
-  follow();
+  return { gateway, router };
+}
 
+/** Returns the ranges that peers may reach, and the addresses within them that are closed to peers. */
+function reachOf(
+  { clock, node, dataplane, ranges, serviceRanges }: Sources,
+  hosts: HostAddresses,
+  others: readonly ServiceRecord[],
+): Reach {
+  const own = hostAddressRecords(node.name, ownAddresses(dataplane));
+  const ofHosts = hosts.closed([...others, ...own], dataplane.view.prefixes, clock.monotonicMs());
+  const closed = [...ofHosts, ...ranges.kept.map(({ cidr }) => cidr)];
+  return { pools: dataplane.view.pools, serviceRanges: serviceRanges(), closed };
+}
+
+/** The gateway's answers to the questions of servers (messages.ts). */
+function answersOf({ options, dataplane }: Sources, gateway: PeerGateway) {
   return {
-    changed,
-    link: () => gateway.link,
-    records: () => records,
-    isGateway: () => views !== undefined,
-    describe: (id: string) => describePeer(id, served(), gateway.state, clock.wallMs()),
-    start: async () => {
-      follow();
-      if (views)
-        await waitAtMost(
-          clock,
-          hostAddressesWaitMs,
-          views.hosts.whenReady().catch(() => undefined),
-        );
-      isStarted = true;
-      gateway.update();
+    reserve: async (json: string) => ({
+      port: options.wireguard.peerPort,
+      addresses: await gateway.reserve(readMessage(reserveQuestion, json).peers),
+    }),
+    async change(json: string) {
+      const { id, digest } = readMessage(changeQuestion, json);
+      const problem = await gateway.applies(id, digest);
+      if (digest !== undefined) await dataplane.reconciler.settled();
+      return { problem };
     },
-    answers: {
-      reserve: async (json: string) => ({
-        port,
-        addresses: await gateway.reserve(readMessage(reserveQuestion, json).peers),
-      }),
-      async change(json: string) {
-        const { id, digest } = readMessage(changeQuestion, json);
-        const problem = await gateway.applies(id, digest);
-        if (digest !== undefined) await dataplane.reconciler.settled();
-        return { problem };
-      },
-      state: () => gateway.check(),
-    },
-    pending: () => (views || gateway.link ? gateway.settled() : undefined),
-    status(): readonly ComponentStatus[] {
-      if (!views) return [];
-      const silent = hosts.silentSince(clock.monotonicMs() - peerLimits.silentNodeMs);
-      const { summary, problems } = describeGateway(served(), gateway.state, silent, clock.wallMs());
-      return [
-        statusRow(
-          "peers",
-          problems.map((text) => problemOfError("peers-failing", text)),
-          { ok: summary },
-        ),
-      ];
-    },
-    async close() {
-      for (const unsubscribe of subscriptions) unsubscribe();
-      await gateway.close();
-      router.close();
-      for (const view of Object.values(views ?? {})) view.close();
-    },
+    state: () => gateway.check(),
   };
 }
 

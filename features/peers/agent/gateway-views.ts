@@ -1,0 +1,82 @@
+/** The views that only a gateway needs: its own peers, and the addresses that all hosts publish. */
+import {
+  type ControlClient,
+  hostAddressesView,
+  peersView,
+  type ServiceViewItem,
+  type ViewHandle,
+} from "../../../control/index.ts";
+import { peerKeys, type ServiceRecord } from "../../../registry/index.ts";
+import { readServed, type Served } from "./gateway.ts";
+
+export interface FabricConnection {
+  readonly client: ControlClient;
+  readonly fabric: ViewHandle;
+}
+
+export class GatewayViews {
+  readonly #connection: FabricConnection;
+  readonly #node: string;
+  readonly #onChange: () => void;
+  #views: { readonly own: ViewHandle; readonly hosts: ViewHandle } | undefined;
+  #hasGateways = false;
+
+  constructor(connection: FabricConnection, node: string, onChange: () => void) {
+    this.#connection = connection;
+    this.#node = node;
+    this.#onChange = onChange;
+  }
+
+  /** Whether any node of the fabric is a gateway. */
+  get hasGateways(): boolean {
+    return this.#hasGateways;
+  }
+
+  get isGateway(): boolean {
+    return this.#views !== undefined;
+  }
+
+  /** Subscribes if the view of the fabric names this node as a gateway, and otherwise forgets both views. */
+  follow(): void {
+    const { items } = this.#connection.fabric;
+    this.#hasGateways = items.keys().some((key) => key.startsWith(peerKeys.gateways));
+    if (items.has(peerKeys.gateway(this.#node)))
+      this.#views ??= {
+        own: this.#subscribe(peersView(this.#node)),
+        hosts: this.#subscribe(hostAddressesView),
+      };
+    else {
+      for (const view of Object.values(this.#views ?? {})) view.forget();
+      this.#views = undefined;
+    }
+    this.#onChange();
+  }
+
+  /** Returns the key and the peers of this node; undefined until the views are ready. */
+  served(): Served | undefined {
+    const own = this.#views?.own;
+    return this.#connection.fabric.ready && own?.ready !== false ? readServed(own?.items) : undefined;
+  }
+
+  /** Returns the records in which the other nodes publish their own addresses. */
+  otherHosts(): readonly ServiceRecord[] {
+    const published = [...(this.#views?.hosts.items.values() ?? [])] as ServiceViewItem[];
+    return published.flatMap(({ service }) => (service && service.node !== this.#node ? service : []));
+  }
+
+  /** Resolves when `otherHosts` is complete, or its view has ended. */
+  async whenHostsReady(): Promise<void> {
+    await this.#views?.hosts.whenReady().catch(() => undefined);
+  }
+
+  close(): void {
+    for (const view of Object.values(this.#views ?? {})) view.close();
+  }
+
+  #subscribe(name: string): ViewHandle {
+    const view = this.#connection.client.subscribe(name);
+    view.onChange(this.#onChange);
+    view.whenReady().then(this.#onChange, () => undefined);
+    return view;
+  }
+}

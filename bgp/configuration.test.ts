@@ -6,7 +6,7 @@ import { type Ip, parseCidr, parseIp, parseIpv4 } from "../base/addr/index.ts";
 import { suiteDirectory } from "../test/fixtures/directory.ts";
 import { tryRun } from "../test/lab/command.ts";
 import { birdConfiguration, type SpeakerDesired } from "./configuration.ts";
-import { type BgpPeerSpec, definePeer } from "./peer.ts";
+import { type BgpPeerSpec, defineBgpPeer } from "./peer.ts";
 import { peeringsOf } from "./peering.ts";
 import { keepSessionIds } from "./reload.ts";
 import { rejectServed } from "./route-marks.ts";
@@ -30,7 +30,7 @@ const precedence = {
 };
 
 function desired(specs: readonly BgpPeerSpec[], change: Partial<SpeakerDesired> = {}): SpeakerDesired {
-  const peerings = peeringsOf(specs.map(definePeer), self, others, isOnLink);
+  const peerings = peeringsOf(specs.map(defineBgpPeer), self, others, isOnLink);
   return {
     routerId: parseIpv4("10.1.0.2"),
     families: [4, 6],

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { parseIp } from "../base/addr/index.ts";
 import { readIgnoredRoutes } from "./ignored-routes.ts";
-import { definePeer } from "./peer.ts";
+import { defineBgpPeer } from "./peer.ts";
 import { peeringsOf } from "./peering.ts";
 
 test("readIgnoredRoutes() returns one entry per prefix and peer", () => {
@@ -11,8 +11,8 @@ test("readIgnoredRoutes() returns one entry per prefix and peer", () => {
                      unreachable [peer.rr 12:00:01.000 from 10.1.5.2] (100) [i]
 2001:db8:1234:5678::/64 unreachable [peer.rr 12:00:01.000 from 10.1.5.2] * (100) [i]`;
   const peers = [
-    definePeer({ name: "tor", address: "10.1.0.1" }),
-    definePeer({ name: "rr", address: "10.1.5.2" }),
+    defineBgpPeer({ name: "tor", address: "10.1.0.1" }),
+    defineBgpPeer({ name: "rr", address: "10.1.5.2" }),
   ];
   const peerings = peeringsOf(
     peers,

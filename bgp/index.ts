@@ -12,12 +12,12 @@ export {
   type BgpPeer,
   type BgpPeerChange,
   type BgpPeerSpec,
-  definePeer,
+  bgpPeersPrefix,
+  defineBgpPeer,
   hasSessionOptions,
-  isPeerOf,
-  peersPrefix,
+  isBgpPeerOf,
 } from "./peer.ts";
-export { assertNoDuplicate, PeerStore } from "./peer-store.ts";
+export { assertNoDuplicate, BgpPeerStore } from "./peer-store.ts";
 export { type PeeringNode, peeringsOf } from "./peering.ts";
 export type { Precedence } from "./precedence.ts";
 export { blocksRollback } from "./release-change.ts";

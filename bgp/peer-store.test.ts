@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
 import { MemoryStore } from "../store/index.ts";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
-import { peersPrefix } from "./peer.ts";
-import { PeerStore } from "./peer-store.ts";
+import { bgpPeersPrefix } from "./peer.ts";
+import { BgpPeerStore } from "./peer-store.ts";
 
 const tor = { name: "tor1", address: "10.1.0.1", as: 65_000 };
 
-function openStore(): PeerStore {
-  return new PeerStore(new MemoryStore({ clock: new ManualClock() }));
+function openStore(): BgpPeerStore {
+  return new BgpPeerStore(new MemoryStore({ clock: new ManualClock() }));
 }
 
 test("a peer is listed until it is removed", async () => {
@@ -29,9 +29,9 @@ test("a name, and an address on one node, belong to one peer", async () => {
 
 test("an update changes only the given settings, and never removes the peer meanwhile", async () => {
   const store = new MemoryStore({ clock: new ManualClock() });
-  const peers = new PeerStore(store);
+  const peers = new BgpPeerStore(store);
   const created = async () =>
-    (await store.range(peersPrefix)).items.map(({ createRevision }) => createRevision);
+    (await store.range(bgpPeersPrefix)).items.map(({ createRevision }) => createRevision);
   await peers.add({ ...tor, nodes: ["h1"], password: "secret", bfd: true });
   const before = await created();
   expect(await peers.update("tor1", { nodes: ["h1", "h2"], holdTimeSeconds: 30 })).toMatchObject({
@@ -58,8 +58,8 @@ test("an update is refused for an unknown peer, an invalid hold time, and the ad
 
 test("two servers that update one peer at once lose neither change", async () => {
   const store = new MemoryStore({ clock: new ManualClock() });
-  const one = new PeerStore(store);
-  const other = new PeerStore(store);
+  const one = new BgpPeerStore(store);
+  const other = new BgpPeerStore(store);
   await one.add(tor);
   await Promise.all([one.update("tor1", { bfd: true }), other.update("tor1", { ttlSecurity: true })]);
   expect(await one.list()).toMatchObject([{ bfd: true, ttlSecurity: true }]);

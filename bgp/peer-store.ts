@@ -7,9 +7,9 @@ import {
   type BgpPeer,
   type BgpPeerChange,
   type BgpPeerSpec,
+  bgpPeersPrefix,
   canMeet,
-  definePeer,
-  peersPrefix,
+  defineBgpPeer,
 } from "./peer.ts";
 
 const attemptsMax = 3;
@@ -21,7 +21,7 @@ interface PeerFabric {
   assertOffered(action: string, peer: BgpPeerChange): void;
 }
 
-export class PeerStore {
+export class BgpPeerStore {
   readonly #store: Store;
   /** One at a time, so that each is checked against the previous one. */
   readonly #writes = new KeyedQueue();
@@ -33,7 +33,7 @@ export class PeerStore {
   }
 
   async list(): Promise<readonly BgpPeer[]> {
-    const { items } = await this.#store.range(peersPrefix, { limit: bgpLimits.peersMax });
+    const { items } = await this.#store.range(bgpPeersPrefix, { limit: bgpLimits.peersMax });
     return items.map(decode);
   }
 
@@ -75,7 +75,7 @@ export class PeerStore {
 
   /** @throws BGP_PEER_NOT_FOUND */
   async remove(name: string): Promise<void> {
-    const key = `${peersPrefix}${name}`;
+    const key = `${bgpPeersPrefix}${name}`;
     const { succeeded } = await this.#store.txn({
       compare: [{ key, exists: true }],
       success: [{ op: "delete", key }],
@@ -84,7 +84,7 @@ export class PeerStore {
   }
 
   #define(spec: BgpPeerSpec): BgpPeer {
-    return definePeer({ ...spec, ...(spec.nodes && { nodes: spec.nodes.map(this.#fabric.nodeName) }) });
+    return defineBgpPeer({ ...spec, ...(spec.nodes && { nodes: spec.nodes.map(this.#fabric.nodeName) }) });
   }
 
   /** Calls `decide` again if another server has written the peer meanwhile. */
@@ -92,12 +92,12 @@ export class PeerStore {
     name: string,
     decide: (current: BgpPeer | undefined, others: readonly BgpPeer[]) => BgpPeer,
   ): Promise<BgpPeer> {
-    const key = `${peersPrefix}${name}`;
+    const key = `${bgpPeersPrefix}${name}`;
     const error = () =>
       new FabricError("BGP_PEER_EXISTS", `write BGP peer "${name}": another server keeps changing it; retry`);
     return this.#writes.run("", () =>
       retry({ attemptsMax, error }, async () => {
-        const { items } = await this.#store.range(peersPrefix, { limit: bgpLimits.peersMax });
+        const { items } = await this.#store.range(bgpPeersPrefix, { limit: bgpLimits.peersMax });
         const current = items.find((item) => item.key === key);
         const peer = decide(current && decode(current), items.map(decode));
         if (!current && items.length >= bgpLimits.peersMax) {

@@ -1,16 +1,18 @@
 import { describe, expect, test } from "vitest";
-import { canMeet, definePeer, isPeerOf } from "./peer.ts";
+import { canMeet, defineBgpPeer, isBgpPeerOf } from "./peer.ts";
 
 const tor = { name: "tor1", address: "10.1.0.1", as: 65_000 };
 
-describe("definePeer()", () => {
+describe("defineBgpPeer()", () => {
   test("fills in the AS number of the nodes", () => {
-    expect(definePeer(tor)).toEqual({ ...tor, localAs: 64_512 });
+    expect(defineBgpPeer(tor)).toEqual({ ...tor, localAs: 64_512 });
   });
 
   test("without an address makes a mesh of one AS number", () => {
-    expect(definePeer({ name: "mesh" })).toEqual({ name: "mesh", as: 64_512, localAs: 64_512 });
-    expect(() => definePeer({ name: "mesh", as: 65_000 })).toThrow("nodes of a mesh have the same AS number");
+    expect(defineBgpPeer({ name: "mesh" })).toEqual({ name: "mesh", as: 64_512, localAs: 64_512 });
+    expect(() => defineBgpPeer({ name: "mesh", as: 65_000 })).toThrow(
+      "nodes of a mesh have the same AS number",
+    );
   });
 
   test.each([
@@ -32,24 +34,24 @@ describe("definePeer()", () => {
       "more than the maximum of 1024",
     ],
   ])("refuses %s", (_, change, why) => {
-    expect(() => definePeer({ ...tor, ...change })).toThrow(why);
+    expect(() => defineBgpPeer({ ...tor, ...change })).toThrow(why);
   });
 });
 
-describe("isPeerOf()", () => {
+describe("isBgpPeerOf()", () => {
   test("selects nodes by name and zone", () => {
-    const peer = definePeer({ ...tor, nodes: ["a", "b"], zones: ["rack1"] });
-    expect(isPeerOf(peer, { name: "a", zone: "rack1" })).toBe(true);
-    expect(isPeerOf(peer, { name: "a", zone: "rack2" })).toBe(false);
-    expect(isPeerOf(peer, { name: "c", zone: "rack1" })).toBe(false);
+    const peer = defineBgpPeer({ ...tor, nodes: ["a", "b"], zones: ["rack1"] });
+    expect(isBgpPeerOf(peer, { name: "a", zone: "rack1" })).toBe(true);
+    expect(isBgpPeerOf(peer, { name: "a", zone: "rack2" })).toBe(false);
+    expect(isBgpPeerOf(peer, { name: "c", zone: "rack1" })).toBe(false);
   });
 });
 
 describe("canMeet()", () => {
   test("is false only for peers of different nodes or zones", () => {
-    const inZone = (zone: string) => definePeer({ ...tor, zones: [zone] });
+    const inZone = (zone: string) => defineBgpPeer({ ...tor, zones: [zone] });
     expect(canMeet(inZone("rack1"), inZone("rack2"))).toBe(false);
-    expect(canMeet(inZone("rack1"), definePeer({ ...tor, nodes: ["a"] }))).toBe(true);
-    expect(canMeet(definePeer(tor), inZone("rack1"))).toBe(true);
+    expect(canMeet(inZone("rack1"), defineBgpPeer({ ...tor, nodes: ["a"] }))).toBe(true);
+    expect(canMeet(defineBgpPeer(tor), inZone("rack1"))).toBe(true);
   });
 });

@@ -16,7 +16,7 @@ import {
 import { FabricError } from "../base/errors/index.ts";
 import { bgpLimits } from "./limits.ts";
 
-export const peersPrefix = "bgp/peers/";
+export const bgpPeersPrefix = "bgp/peers/";
 
 export interface BgpPeer {
   readonly name: string;
@@ -71,7 +71,7 @@ const multicast = [parseCidr("224.0.0.0/3"), parseCidr("ff00::/8"), parseCidr("0
 const containerGateway = parseIp("169.254.1.1");
 
 /** Checks the operator's definition and fills in defaults. @throws BGP_PEER_INVALID */
-export function definePeer(spec: BgpPeerSpec): BgpPeer {
+export function defineBgpPeer(spec: BgpPeerSpec): BgpPeer {
   const fail = (why: string, cause?: unknown) =>
     new FabricError("BGP_PEER_INVALID", `define BGP peer ${JSON.stringify(spec.name)}: ${why}`, { cause });
   if (!nameGrammar.test(spec.name))
@@ -140,7 +140,7 @@ export function hasSessionOptions({ holdTimeSeconds, ttlSecurity }: BgpPeerChang
 }
 
 /** Returns true if the node has this peer. */
-export function isPeerOf(peer: BgpPeer, node: { readonly name: string; readonly zone: string }): boolean {
+export function isBgpPeerOf(peer: BgpPeer, node: { readonly name: string; readonly zone: string }): boolean {
   return (peer.nodes?.includes(node.name) ?? true) && (peer.zones?.includes(node.zone) ?? true);
 }
 

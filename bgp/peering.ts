@@ -1,7 +1,7 @@
 /** The sessions that a node has: one per router, and one per other node of a mesh. Pure. */
 import type { Ip } from "../base/addr/index.ts";
 import { familyOf } from "../base/addr/index.ts";
-import { type BgpPeer, holdTimeDefaultSeconds, isPeerOf } from "./peer.ts";
+import { type BgpPeer, holdTimeDefaultSeconds, isBgpPeerOf } from "./peer.ts";
 
 export interface Peering {
   /** Name of the session in BIRD. */
@@ -55,12 +55,12 @@ export function peeringsOf(
       ...(password !== undefined && { password }),
     });
   };
-  const own = peers.filter((peer) => isPeerOf(peer, self)).toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  const own = peers.filter((peer) => isBgpPeerOf(peer, self)).toSorted((a, b) => (a.name < b.name ? -1 : 1));
   for (const peer of own) if (peer.address !== undefined) add(peer, peer.address);
   for (const peer of own) {
     if (peer.address !== undefined) continue;
     for (const node of others) {
-      const address = isPeerOf(peer, node) ? commonAddress(self, node) : undefined;
+      const address = isBgpPeerOf(peer, node) ? commonAddress(self, node) : undefined;
       if (address !== undefined) add(peer, address, node.name);
     }
   }

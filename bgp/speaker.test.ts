@@ -9,7 +9,7 @@ import { testDirectory } from "../test/fixtures/directory.ts";
 import { requireSandbox } from "../test/world.ts";
 import type { SpeakerDesired } from "./configuration.ts";
 import { bgpLimits } from "./limits.ts";
-import { definePeer } from "./peer.ts";
+import { defineBgpPeer } from "./peer.ts";
 import { peeringsOf } from "./peering.ts";
 import { BgpSpeaker } from "./speaker.ts";
 
@@ -43,7 +43,7 @@ afterEach(async () => {
 const self = { name: "a", zone: "", underlay: [parseIp("10.1.0.2")] };
 
 function withPeers(...names: readonly string[]): () => Promise<SpeakerDesired> {
-  const peers = names.map((name, i) => definePeer({ name, address: `10.1.0.${i + 10}`, as: 65_000 }));
+  const peers = names.map((name, i) => defineBgpPeer({ name, address: `10.1.0.${i + 10}`, as: 65_000 }));
   const peerings = peeringsOf(peers, self, [], () => true);
   const precedence = { hostRoutes: [], laterRoutes: [], ownBlocks: [], essential: [], pools: [] };
   return async () => ({

@@ -98,7 +98,6 @@ export {
   type NodeListItem,
   type NodeViewItem,
   overflowKey,
-  peersView,
   type QueryViewItem,
   type ReverseViewItem,
   type ServiceViewItem,
@@ -106,6 +105,7 @@ export {
   serviceAddressView,
   serviceRangesItem,
   trustView,
+  wireguardPeersView,
 } from "./view-items.ts";
 
 export const loadOtherServers = async () => (await import("./server/calls/other-servers.ts")).OtherServers;

@@ -123,18 +123,18 @@ export const fabricView = "fabric";
 export const trustView = "trust";
 export const authoritiesItem = "authorities";
 
-export function peersView(node: string): string {
+export function wireguardPeersView(node: string): string {
   return `peers/${node}`;
 }
 
 /** True for a view that holds a secret of its node. */
-export function isPeersView(view: string): boolean {
-  return view.startsWith(peersView(""));
+export function isWireguardPeersView(view: string): boolean {
+  return view.startsWith(wireguardPeersView(""));
 }
 
 export const hostAddressesView = `service/${hostAddresses.name}`;
 
 /** True for a view that an agent saves without delay, because it decides which packets pass after a loss of power. */
 export function isSavedAtOnce(view: string): boolean {
-  return view === fabricView || view === hostAddressesView || isPeersView(view);
+  return view === fabricView || view === hostAddressesView || isWireguardPeersView(view);
 }

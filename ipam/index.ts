@@ -42,8 +42,8 @@ export {
   isGathering,
   loadRecovery,
   type NodeInventory,
+  nodesAfter,
   otherStoreFix,
-  peersAfter,
   Recovery,
   type ReportedInventory,
 } from "./recovery/index.ts";

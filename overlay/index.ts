@@ -48,9 +48,9 @@ export {
   nftFamily,
   numberedGateway,
   peerInterfaceName,
-  peersLink,
   routeProtocol,
   vxlanDevice,
+  wireguardPeersLink,
 } from "./entry/ownership.ts";
 export {
   type FastPathStatus,

@@ -192,7 +192,7 @@ export { type Topic, topicKey } from "./wait/topic.ts";
 export type { Waiter } from "./wait/waiters.ts";
 export { waitersMax } from "./wait/waiters.ts";
 export { refusedWireguardKey } from "./wireguard/key-claims.ts";
-export { peerKeys } from "./wireguard/peer-keys.ts";
+export { wireguardPeerKeys } from "./wireguard/peer-keys.ts";
 export { readRelayList, relayListKey } from "./wireguard/relay-list.ts";
 export { isPublic, isWireguardKey, type WireguardIdentity } from "./wireguard-identity.ts";
 export type { KvPutOptions, NodeSync, RegistryWrites } from "./writes.ts";

@@ -2,15 +2,15 @@
  * Keeps what an earlier server cannot send in the `fabric` view, so that "not offered" never reads as "empty". Whole
  * views need no rule: a server refuses one that it does not know, and the agent's copy stays.
  */
-import { peersPrefix } from "../../bgp/index.ts";
+import { bgpPeersPrefix } from "../../bgp/index.ts";
 import {
   clusterPoliciesPrefix,
   type NodeRecord,
   networkPoliciesPrefix,
   nodesPrefix,
-  peerKeys,
   publicAddressPrefix,
   type Release,
+  wireguardPeerKeys,
 } from "../../registry/index.ts";
 import type { Retention } from "../agent/view-mirror.ts";
 import type { Capability } from "./capabilities.ts";
@@ -19,13 +19,13 @@ import { offers, releaseOfNode } from "./peer-release.ts";
 /** Key prefixes of the view, with the capability of the servers that send them. */
 const parts: readonly (readonly [prefix: string, capability: Capability])[] = [
   [networkPoliciesPrefix, "policies"],
-  [peersPrefix, "bgp"],
+  [bgpPeersPrefix, "bgp"],
 ];
 
 /** Most fabrics have no cluster, so the status names a server without this part only while it is in use. */
 const clusterPart = [clusterPoliciesPrefix, "cluster-policies"] as const;
 const publicPart = [publicAddressPrefix, "public-addresses"] as const;
-const gatewayPart = [peerKeys.gateways, "peers"] as const;
+const gatewayPart = [wireguardPeerKeys.gateways, "peers"] as const;
 
 /** Returns the features whose records the server leaves out of the view. */
 export function withheldBy(server: Pick<Release, "capabilities">): Capability[] {

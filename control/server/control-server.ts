@@ -15,7 +15,7 @@ import { GrpcServer } from "../grpc/grpc-server.ts";
 import type { HttpHandler } from "../http-exchange.ts";
 import { type ControlServerLimits, controlServerLimits } from "../limits.ts";
 import type { CertificateIssuer } from "../trust/certificate-issuer.ts";
-import { peersView } from "../view-items.ts";
+import { wireguardPeersView } from "../view-items.ts";
 import { CallCount } from "./calls/call-count.ts";
 import type { PoolService } from "./calls/pool-service.ts";
 import { serveCalls } from "./calls/serve-calls.ts";
@@ -129,9 +129,9 @@ export class ControlServer {
       fabricViewSource(store, clock),
       ...catalogViewSources(registry, clock, options.federation),
       {
-        prefix: peersView(""),
+        prefix: wireguardPeersView(""),
         open: async (node, sink) =>
-          (await import("./views/peers-view.ts")).openPeersView(store, clock, node, sink),
+          (await import("./views/peers-view.ts")).openWireguardPeersView(store, clock, node, sink),
       },
       keyViewSource(registry, limits),
       nodeListViewSource(registry, clock),

@@ -14,17 +14,17 @@
 
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import { peersPrefix } from "../../bgp/index.ts";
+import { bgpPeersPrefix } from "../../bgp/index.ts";
 import { federationPrefix } from "../../control/index.ts";
 import { gatheringMark, ipamKeys, isGathering } from "../../ipam/index.ts";
 import {
   declaredSetsPrefix,
   isSnapshotRecord,
-  peerKeys,
   type Registry,
   type SnapshotRecord,
   serviceAddressPrefix,
   snapshotRecords,
+  wireguardPeerKeys,
   withNames,
 } from "../../registry/index.ts";
 import { pages, type Store } from "../../store/index.ts";
@@ -35,8 +35,8 @@ const prefixes = [
   "acl/",
   "trust/",
   "ipam/",
-  peersPrefix,
-  peerKeys.root,
+  bgpPeersPrefix,
+  wireguardPeerKeys.root,
   serviceAddressPrefix,
   federationPrefix,
 ];

@@ -2,7 +2,7 @@
 import type { ComponentStatus } from "../../api/index.ts";
 import { type Clock, waitAtMost } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import { PeerStore } from "../../bgp/index.ts";
+import { BgpPeerStore } from "../../bgp/index.ts";
 import {
   assertOffered,
   capabilities,
@@ -16,7 +16,7 @@ import {
 } from "../../control/index.ts";
 import type { PoolAuthority } from "../../ipam/index.ts";
 import { policyOf } from "../../policy/index.ts";
-import { peerKeys, type RegistryReads, type RegistryWriter } from "../../registry/index.ts";
+import { type RegistryReads, type RegistryWriter, wireguardPeerKeys } from "../../registry/index.ts";
 import type { Store } from "../../store/index.ts";
 import { releaseComponent } from "../process/release-component.ts";
 
@@ -89,9 +89,9 @@ export async function serverReleaseComponents(parts: FabricParts): Promise<reado
 async function readUse({ registry, writer, pools, federation, store }: FabricParts): Promise<FabricUse> {
   const [networks, peers, relays, gateways] = await Promise.all([
     pools.networks(),
-    new PeerStore(store).list(),
+    new BgpPeerStore(store).list(),
     writer.relayList(),
-    store.range(peerKeys.gateways, { limit: 1, keysOnly: true }),
+    store.range(wireguardPeerKeys.gateways, { limit: 1, keysOnly: true }),
   ]);
   return {
     networks,

@@ -1,7 +1,7 @@
 /** Compares a container's interface with its state after the attachment. */
 import { isFabricError } from "../../base/errors/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
-import { peersLink, type Reconciler } from "../../overlay/index.ts";
+import { type Reconciler, wireguardPeersLink } from "../../overlay/index.ts";
 import type { InterfaceFacts } from "./facts.ts";
 import type { FoundInterface } from "./find-container.ts";
 
@@ -17,7 +17,7 @@ export async function readInterface(
   { link, netns, peerId }: FoundInterface,
 ): Promise<InterfaceFacts | undefined> {
   const peer = peerId === undefined ? undefined : peers?.describe(peerId);
-  if (peer) return { ifname: peersLink, isGone: false, missing: [], peer };
+  if (peer) return { ifname: wireguardPeersLink, isGone: false, missing: [], peer };
   if (!link) return undefined;
   const { ifname } = link;
   const mtu = (netns === undefined ? undefined : await mtuInside(kernel, ifname, netns)) ?? link.mtu;

@@ -1,6 +1,6 @@
 /** Recovers an address plan from the nodes: the mark in the store, the nodes' inventories, and the resulting plan. */
 
-export { encodeInventory, inventoryBytesMax, type NodeInventory, peersAfter, peersMax } from "./inventory.ts";
+export { encodeInventory, inventoryBytesMax, type NodeInventory, nodesAfter, peersMax } from "./inventory.ts";
 export { Recovery, type ReportedInventory } from "./recovery.ts";
 export { assertGivenUp, gatheringMark, isGathering, offsetOf, otherStoreFix } from "./recovery-mark.ts";
 

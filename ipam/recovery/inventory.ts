@@ -25,7 +25,7 @@ export interface NodeInventory extends Pick<NodeLease, "node" | "epoch" | "recla
 }
 
 /** Returns the names after `node` in sorted order, wrapping around at the end. */
-export function peersAfter(node: string, names: Iterable<string>): readonly string[] {
+export function nodesAfter(node: string, names: Iterable<string>): readonly string[] {
   const ordered = [...new Set(names)].filter((name) => name !== node).toSorted();
   const next = ordered.findIndex((name) => name > node);
   const ring = next < 0 ? ordered : [...ordered.slice(next), ...ordered.slice(0, next)];

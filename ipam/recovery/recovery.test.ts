@@ -13,8 +13,8 @@ import {
   type NetworkRecord,
   type NodeInventory,
   NodeIpam,
+  nodesAfter,
   PoolAuthority,
-  peersAfter,
   Recovery,
   storeLeaseJournal,
 } from "../index.ts";
@@ -103,7 +103,7 @@ class Node {
       epoch,
       hasLeft: false,
       networks,
-      peers: peersAfter(node, names),
+      peers: nodesAfter(node, names),
       ...this.ipam.holdings(),
     };
   }
@@ -438,9 +438,9 @@ describe("a recovery", () => {
 
   test("detects each missing node from another one's inventory, for any size of the fabric", () => {
     const names = Array.from({ length: 1000 }, (_, at) => `n${at}`);
-    const named = new Set(names.flatMap((name) => (name === "n7" ? [] : peersAfter(name, names))));
+    const named = new Set(names.flatMap((name) => (name === "n7" ? [] : nodesAfter(name, names))));
     expect(named.has("n7")).toBe(true);
-    expect(peersAfter("n7", names)).toHaveLength(peersMax);
-    expect(peersAfter("n7", ["n7"])).toEqual([]);
+    expect(nodesAfter("n7", names)).toHaveLength(peersMax);
+    expect(nodesAfter("n7", ["n7"])).toEqual([]);
   });
 });

@@ -37,7 +37,7 @@ export const hostMetricMax = 4999;
 export const vxlanDevice = "heddle0";
 export const hostPrefix = "hd";
 /** The host end that all WireGuard peers of a gateway share. */
-export const peersLink = `${hostPrefix}peers`;
+export const wireguardPeersLink = `${hostPrefix}peers`;
 const peerPrefix = "hp";
 export const aliasMark = "heddle:";
 export const nftFamily = "inet";

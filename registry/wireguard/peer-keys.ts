@@ -2,7 +2,7 @@
 
 const root = "peers/";
 
-export const peerKeys = {
+export const wireguardPeerKeys = {
   root,
   /** One public record per gateway. All nodes have these in the `fabric` view. */
   gateways: `${root}gateways/`,

@@ -4,7 +4,7 @@ import { parseFilter } from "../../api/consul/filter/parser.ts";
 import { httpStatusOf } from "../../api/http/error-status.ts";
 import { filterDepthMax } from "../../api/index.ts";
 import { systemClock as clock } from "../../base/clock/index.ts";
-import { bgpLimits, PeerStore } from "../../bgp/index.ts";
+import { BgpPeerStore, bgpLimits } from "../../bgp/index.ts";
 import { trustLimits } from "../../control/index.ts";
 import { JoinTokens } from "../../control/trust/join-tokens.ts";
 import { ipamLimits, PoolAuthority } from "../../ipam/index.ts";
@@ -110,7 +110,7 @@ test("concurrent creations of networks share transactions, and a refusal concern
 });
 
 test("BGP peers", { timeout }, async () => {
-  const book = new PeerStore(new MemoryStore());
+  const book = new BgpPeerStore(new MemoryStore());
   await expectRoomFor(bgpLimits.peersMax, (at) =>
     book.add({ name: `p${at}`, address: `10.${at >> 8}.${at & 255}.1` }),
   );

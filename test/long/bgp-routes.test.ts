@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
-import { type BgpSession, birdPid, definePeer, type IgnoredRoute } from "../../bgp/index.ts";
+import { type BgpSession, birdPid, defineBgpPeer, type IgnoredRoute } from "../../bgp/index.ts";
 import { readFabricView } from "../../daemon/agent/dataplane/fabric-view.ts";
 import { NodeBgp } from "../../features/bgp/agent/node-bgp.ts";
 import { type Kernel, openKernel } from "../../kernel/index.ts";
@@ -42,7 +42,7 @@ function follow(peer?: { readonly address: string; readonly as: number }): void 
     ["ipam/networks/flat", { name: "flat", backend: "bgp", pools: [{ cidr: "10.30.0.0/16" }] }],
     ["ipam/blocks/flat/7", { network: "flat", cidr: "10.30.7.0/24", node: "node", serial: 1 }],
   ]);
-  if (peer) items.set("bgp/peers/p", definePeer({ name: "p", ...peer }));
+  if (peer) items.set("bgp/peers/p", defineBgpPeer({ name: "p", ...peer }));
   const self = { name: "node", zone: "", underlay: [parseIp(node.address)] };
   bgp.follow({ view: readFabricView(items), items, self, isMember: true });
 }

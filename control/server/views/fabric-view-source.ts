@@ -8,7 +8,7 @@
  */
 
 import type { Clock } from "../../../base/clock/index.ts";
-import { peersPrefix } from "../../../bgp/index.ts";
+import { bgpPeersPrefix } from "../../../bgp/index.ts";
 import { ipamKeys } from "../../../ipam/index.ts";
 import {
   clusterPoliciesPrefix,
@@ -16,8 +16,8 @@ import {
   finishPolicyChange,
   networkPoliciesPrefix,
   nodesPrefix,
-  peerKeys,
   publicAddressPrefix,
+  wireguardPeerKeys,
 } from "../../../registry/index.ts";
 import {
   follow,
@@ -39,8 +39,8 @@ const prefixes: readonly string[] = [
   nodesPrefix,
   networkPoliciesPrefix,
   clusterPoliciesPrefix,
-  peersPrefix,
-  peerKeys.gateways,
+  bgpPeersPrefix,
+  wireguardPeerKeys.gateways,
   publicAddressPrefix,
 ];
 /** The entries that a change of policies writes. */

@@ -1,6 +1,6 @@
 /** The view `peers/<node>`: the private key and the peers of one gateway. Only that node may subscribe to it. */
 import type { Clock } from "../../../base/clock/index.ts";
-import { peerKeys } from "../../../registry/index.ts";
+import { wireguardPeerKeys } from "../../../registry/index.ts";
 import {
   follow,
   RevisionWaiters,
@@ -12,13 +12,13 @@ import {
 } from "../../../store/index.ts";
 import type { ViewFeed, ViewSink } from "./view-source.ts";
 
-export async function openPeersView(
+export async function openWireguardPeersView(
   store: Store,
   clock: Clock,
   node: string,
   sink: ViewSink,
 ): Promise<ViewFeed> {
-  const prefix = peerKeys.servedBy(node);
+  const prefix = wireguardPeerKeys.servedBy(node);
   const ending = new AbortController();
   const waiters = new RevisionWaiters();
   const entryOf = ({ key, value }: StoreItem) =>
@@ -45,7 +45,7 @@ export async function openPeersView(
     // The requested revision may belong to a key outside of the prefix, which this watch never sees. The view therefore
     // waits for the revision of its own item.
     async caughtUp(_revision, signal) {
-      const [own] = await readKeys(store, [prefix + peerKeys.ownItem]);
+      const [own] = await readKeys(store, [prefix + wireguardPeerKeys.ownItem]);
       if (own && own.modRevision > applied) await waiters.add(own.modRevision, signal);
     },
     close: () => ending.abort(),

@@ -9,7 +9,7 @@ import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import type { ControlServerLimits } from "../../limits.ts";
 import type { Subscribe } from "../../proto/gen/fabric_pb.ts";
-import { isPeersView, peersView } from "../../view-items.ts";
+import { isWireguardPeersView, wireguardPeersView } from "../../view-items.ts";
 import { asFabricError } from "../../wire-error.ts";
 import type { SendQueue } from "../session/send-queue.ts";
 import type { SharedView, ViewListener } from "./shared-view.ts";
@@ -46,7 +46,7 @@ export class Subscriptions {
       this.#refuse(name.slice(0, viewNameMax), limitReached(viewsPerAgentMax));
       return;
     }
-    if (isPeersView(name) && name !== peersView(node)) {
+    if (isWireguardPeersView(name) && name !== wireguardPeersView(node)) {
       const why = `subscribe to view "${name}": it has the key of another node; subscribe to this node's own`;
       this.#refuse(name, new FabricError("CONTROL_VIEW_UNKNOWN", why));
       return;

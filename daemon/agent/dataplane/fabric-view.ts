@@ -4,7 +4,7 @@
  * routes.
  */
 import { type Cidr, hostCidr } from "../../../base/addr/index.ts";
-import { type BgpPeer, peersPrefix } from "../../../bgp/index.ts";
+import { type BgpPeer, bgpPeersPrefix } from "../../../bgp/index.ts";
 import { offers, releaseOfNode, type ViewHandle } from "../../../control/index.ts";
 import type { BlockClaim, NetworkRecord, StaticClaim } from "../../../ipam/index.ts";
 import type { FabricSelf, NodeDesired, RemoteNode, RemotePrefix } from "../../../overlay/index.ts";
@@ -85,7 +85,7 @@ export function readFabricView(items: ReadonlyMap<string, unknown>): FabricView 
         hostCidr((record as StaticClaim).ip),
       );
     else if (key.startsWith(nodesPrefix)) nodes.set((record as NodeRecord).name, record as NodeRecord);
-    else if (key.startsWith(peersPrefix)) peers.push(record as BgpPeer);
+    else if (key.startsWith(bgpPeersPrefix)) peers.push(record as BgpPeer);
   }
   const pools = [...networks.values()].flatMap((network) => network.pools.map(({ cidr }) => cidr));
   return { networks, pools, prefixes, nodes, peers, damaged };

@@ -6,7 +6,7 @@
  * It also deletes host links without an endpoint.
  */
 import type { Kernel, Link } from "../../../kernel/index.ts";
-import { hostInterfaceName, isHostEnd, peersLink, routeProtocol } from "../../../overlay/index.ts";
+import { hostInterfaceName, isHostEnd, routeProtocol, wireguardPeersLink } from "../../../overlay/index.ts";
 import type { Endpoint, EndpointRef } from "../../../plugins/index.ts";
 import type { Log } from "../../process/log.ts";
 
@@ -69,5 +69,5 @@ export async function attachedLinks(kernel: Kernel): Promise<readonly Link[]> {
 
 /** The link of the peers is not in the journal. Their gateway deletes it. */
 function isOfContainer(link: Link): boolean {
-  return isHostEnd(link) && link.name !== peersLink;
+  return isHostEnd(link) && link.name !== wireguardPeersLink;
 }

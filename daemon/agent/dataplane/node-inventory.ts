@@ -1,5 +1,5 @@
 /** The report of a node's claims, from which servers rebuild a lost address plan. */
-import { encodeInventory, type NodeIpam, peersAfter } from "../../../ipam/index.ts";
+import { encodeInventory, type NodeIpam, nodesAfter } from "../../../ipam/index.ts";
 import type { NodeLeaseHolder } from "../node/node-lease-holder.ts";
 import type { FabricView } from "./fabric-view.ts";
 
@@ -21,6 +21,6 @@ export function nodeInventory(
     hasLeft,
     ...(hasLeft ? { blocks: [], statics: [] } : claims),
     networks: hasLeft ? [] : [...networks.values()],
-    peers: peersAfter(node, [...others, ...prefixes.keys()]),
+    peers: nodesAfter(node, [...others, ...prefixes.keys()]),
   });
 }

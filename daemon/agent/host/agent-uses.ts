@@ -1,7 +1,7 @@
 /** Derives the host resources that a running agent uses from its options and its view of the fabric. */
 
 import { type Ip, parseIp } from "../../../base/addr/index.ts";
-import { bgpPort, birdPid, isPeerOf } from "../../../bgp/index.ts";
+import { bgpPort, birdPid, isBgpPeerOf } from "../../../bgp/index.ts";
 import { isSocket } from "../../../control/index.ts";
 import type { SharedRange } from "../../../host/index.ts";
 import { containerDns, type HostUses, type ListenAddress } from "../../../host/index.ts";
@@ -31,7 +31,7 @@ export function agentUses(facts: AgentFacts): HostUses {
     fabric && name !== node ? fabric.underlay : [],
   );
   const isAlone = grpc === undefined && peers.length === 0 && servers.every(isSocket);
-  const speaksBgp = view.peers.some((peer) => isPeerOf(peer, { name: node, zone }));
+  const speaksBgp = view.peers.some((peer) => isBgpPeerOf(peer, { name: node, zone }));
   const bird = speaksBgp ? birdPid(runDir) : undefined;
   return {
     isRunning: true,

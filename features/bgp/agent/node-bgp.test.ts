@@ -1,7 +1,7 @@
 /** Tests a node's BGP announcements, and its status without BIRD. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { parseCidr, parseIp } from "../../../base/addr/index.ts";
-import { definePeer } from "../../../bgp/index.ts";
+import { defineBgpPeer } from "../../../bgp/index.ts";
 import { readFabricView } from "../../../daemon/agent/dataplane/fabric-view.ts";
 import { MemoryKernel } from "../../../test/fakes/kernel/memory-kernel.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
@@ -43,7 +43,7 @@ function situation(change: Partial<BgpSituation> = {}, peers = [{ name: "tor1", 
     ["ipam/blocks/fast/1", block("fast", "10.30.1.0/24", "a", 3)],
     ["ipam/blocks/inner/1", block("inner", "10.40.1.0/24", "a", 4)],
     ["ipam/statics/shop/10.20.2.9", { network: "shop", ip: "10.20.2.9", node: "a", serial: 5 }],
-    ...peers.map((spec) => [`bgp/peers/${spec.name}`, definePeer(spec)] as const),
+    ...peers.map((spec) => [`bgp/peers/${spec.name}`, defineBgpPeer(spec)] as const),
   ]);
   const self = { name: "a", zone: "", underlay: [parseIp("10.1.0.2")] };
   return { view: readFabricView(items), items, self, isMember: true, ...change };

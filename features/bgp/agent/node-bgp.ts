@@ -23,7 +23,7 @@ import type { Clock } from "../../../base/clock/index.ts";
 import {
   BgpSpeaker,
   carries,
-  isPeerOf,
+  isBgpPeerOf,
   type PeeringNode,
   peeringsOf,
   type SpeakerDesired,
@@ -163,7 +163,7 @@ export class NodeBgp {
   #configure(situation: BgpSituation): void {
     this.#last = situation;
     const { view, self, items, isMember } = situation;
-    const hasPeer = view.peers.some((peer) => isPeerOf(peer, self));
+    const hasPeer = view.peers.some((peer) => isBgpPeerOf(peer, self));
     this.#routers = routersOf(view, self);
     this.#claimed = hasPeer ? announcedBy(self.name, view, items) : nothing;
     this.#ownPrefixes = isMember ? this.#claimed : nothing;
@@ -206,7 +206,7 @@ export class NodeBgp {
 }
 
 function routersOf({ peers }: FabricView, self: PeeringNode): readonly Ip[] {
-  return peers.filter((peer) => isPeerOf(peer, self)).flatMap(({ address }) => address ?? []);
+  return peers.filter((peer) => isBgpPeerOf(peer, self)).flatMap(({ address }) => address ?? []);
 }
 
 /** Returns the node's claims in networks that are announced. A newer claim of the same prefix has a lower metric. */

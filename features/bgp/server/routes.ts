@@ -1,12 +1,12 @@
 /** `/v1/heddle/bgp/peers`: the BGP peers of the fabric's nodes. Passwords are accepted, but never returned. */
 import * as z from "zod";
 import { empty, json, models, type Operation, operation } from "../../../api/index.ts";
-import type { BgpPeer, PeerStore } from "../../../bgp/index.ts";
+import type { BgpPeer, BgpPeerStore } from "../../../bgp/index.ts";
 
 const names = z.array(z.string().max(253)).max(1024);
 
-/** Checks the format only; `definePeer` validates the content. */
-export const peerSpec = z
+/** Checks the format only; `defineBgpPeer` validates the content. */
+export const bgpPeerSpec = z
   .strictObject({
     name: z.string().max(64),
     address: z.string().max(64).exactOptional().describe("Absent: each node is a peer of all others."),
@@ -21,12 +21,12 @@ export const peerSpec = z
   })
   .register(models, { id: "BgpPeerSpec" });
 
-const { password: _, ...shown } = peerSpec.shape;
+const { password: _, ...shown } = bgpPeerSpec.shape;
 const peer = z
   .strictObject({ ...shown, as: z.int(), localAs: z.int(), hasPassword: z.boolean() })
   .register(models, { id: "BgpPeer" });
 
-const peerChange = peerSpec
+const peerChange = bgpPeerSpec
   .omit({ name: true })
   .extend({ password: z.string().max(80).nullable().exactOptional() });
 
@@ -34,7 +34,7 @@ export type BgpPeerShape = z.infer<typeof peer>;
 
 const path = "/v1/heddle/bgp/peers";
 
-export function bgpOperations(peers: PeerStore): readonly Operation[] {
+export function bgpOperations(peers: BgpPeerStore): readonly Operation[] {
   return [
     operation({
       id: "listBgpPeers",
@@ -51,7 +51,7 @@ export function bgpOperations(peers: PeerStore): readonly Operation[] {
       method: "POST",
       path,
       summary: "Adds a BGP peer.",
-      body: peerSpec,
+      body: bgpPeerSpec,
       answers: { 201: { description: "The peer.", schema: peer } },
       handle: async (call, { body }) => json(call, withoutPassword(await peers.add(body)), {}, 201),
     }),

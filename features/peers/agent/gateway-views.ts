@@ -2,11 +2,11 @@
 import {
   type ControlClient,
   hostAddressesView,
-  peersView,
   type ServiceViewItem,
   type ViewHandle,
+  wireguardPeersView,
 } from "../../../control/index.ts";
-import { peerKeys, type ServiceRecord } from "../../../registry/index.ts";
+import { type ServiceRecord, wireguardPeerKeys } from "../../../registry/index.ts";
 import { readServed, type Served } from "./gateway.ts";
 
 export interface FabricConnection {
@@ -39,10 +39,10 @@ export class GatewayViews {
   /** Subscribes if the view of the fabric names this node as a gateway, and otherwise forgets both views. */
   follow(): void {
     const { items } = this.#connection.fabric;
-    this.#hasGateways = items.keys().some((key) => key.startsWith(peerKeys.gateways));
-    if (items.has(peerKeys.gateway(this.#node)))
+    this.#hasGateways = items.keys().some((key) => key.startsWith(wireguardPeerKeys.gateways));
+    if (items.has(wireguardPeerKeys.gateway(this.#node)))
       this.#views ??= {
-        own: this.#subscribe(peersView(this.#node)),
+        own: this.#subscribe(wireguardPeersView(this.#node)),
         hosts: this.#subscribe(hostAddressesView),
       };
     else {

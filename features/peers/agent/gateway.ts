@@ -17,7 +17,7 @@ import { Listeners } from "../../../base/listeners/index.ts";
 import type { WireguardPeer } from "../../../kernel/index.ts";
 import type { AttachedEndpoint, EndpointSpec } from "../../../overlay/index.ts";
 import type { Labels } from "../../../policy/index.ts";
-import { peerKeys } from "../../../registry/index.ts";
+import { wireguardPeerKeys } from "../../../registry/index.ts";
 import { peerLimits } from "../limits.ts";
 import { digestOf, type GatewayState, type Reservation } from "../messages.ts";
 import { addressesOf, expiryMs, type GatewaySecret, type PeerRecord } from "../peer.ts";
@@ -40,7 +40,7 @@ export interface Served {
 
 /** `items` are those of the node's view of peers; a node that is no gateway has none. */
 export function readServed(items: ReadonlyMap<string, unknown> = new Map()): Served {
-  const own = items.get(peerKeys.ownItem) as GatewaySecret | undefined;
+  const own = items.get(wireguardPeerKeys.ownItem) as GatewaySecret | undefined;
   return {
     privateKey: own?.privateKey,
     peers: [...items.values()].filter((item) => item !== own) as PeerRecord[],

@@ -10,7 +10,7 @@ import {
   type RangeWatch,
   readMessage,
 } from "../../../daemon/agent/index.ts";
-import { peersLink } from "../../../overlay/index.ts";
+import { wireguardPeersLink } from "../../../overlay/index.ts";
 import { isNodeGateway } from "../../../plugins/index.ts";
 import type { ServiceRecord } from "../../../registry/index.ts";
 import { peerLimits } from "../limits.ts";
@@ -114,7 +114,7 @@ async function openGateway(
       onLink: (hasMore) => dataplane.apply(hasMore),
       onFailure: (error) => log.warn({ error }, "serve the peers of this node; retrying"),
     },
-    (await kernel.link(peersLink)) !== undefined,
+    (await kernel.link(wireguardPeersLink)) !== undefined,
   );
   return { gateway, router };
 }

@@ -7,8 +7,8 @@ import {
   nodePart,
   rangesPart,
 } from "../../../daemon/agent/index.ts";
-import { peersLink } from "../../../overlay/index.ts";
-import { peerKeys } from "../../../registry/index.ts";
+import { wireguardPeersLink } from "../../../overlay/index.ts";
+import { wireguardPeerKeys } from "../../../registry/index.ts";
 import type { NodePeers } from "./node-peers.ts";
 
 export const peersPart = agentPart({
@@ -38,7 +38,8 @@ export const peersPart = agentPart({
         void started.promise.then(peers.start);
         return peers;
       }));
-    const isNamed = (keys: MapIterator<string>) => keys.some((key) => key.startsWith(peerKeys.gateways));
+    const isNamed = (keys: MapIterator<string>) =>
+      keys.some((key) => key.startsWith(wireguardPeerKeys.gateways));
     const stop = fabric.onChange(({ puts }) => {
       if (isNamed(puts.keys())) load().catch((error: unknown) => context.log.error({ error }, "serve peers"));
     });
@@ -48,7 +49,7 @@ export const peersPart = agentPart({
     });
     const hasRemains =
       needs.dataplane.endpoints.list().some(({ request }) => request.origin.plugin === "peer") ||
-      (await context.kernel.link(peersLink));
+      (await context.kernel.link(wireguardPeersLink));
     if (hasRemains || isNamed(fabric.items.keys())) await load();
     const answer = (kind: keyof NodePeers["answers"]) => async (json: string) =>
       JSON.stringify(await (await load()).answers[kind](json));

@@ -31,8 +31,8 @@ import {
   gatewayOf,
   isHostEnd,
   mainTable,
-  peersLink,
   routeProtocol as protocol,
+  wireguardPeersLink,
 } from "../../../overlay/index.ts";
 import { peerMtu as mtu } from "../peer-file.ts";
 import { removeRouter, routerPath, tunnelPrefix } from "./remove-router.ts";
@@ -79,7 +79,7 @@ export class PeerRouter {
   /** Returns the endpoint for the node's desired state. Its reconciler keeps the host's end up, and adds the routes. */
   endpoint(addresses: readonly Ip[]): AttachedEndpoint {
     const gateways = [...new Set(addresses.map(familyOf))].map(gatewayOf);
-    const link = { ...uplink, ...macs, netns: this.#path, hostIfname: peersLink, mtu };
+    const link = { ...uplink, ...macs, netns: this.#path, hostIfname: wireguardPeersLink, mtu };
     return { ...link, addresses, gateways, nextHops: ownAddresses };
   }
 
@@ -169,14 +169,17 @@ export class PeerRouter {
   async #connect(inside: Kernel): Promise<void> {
     const { kernel } = this.#options;
     if (!(await inside.link(uplink.ifname))) {
-      const stale = await kernel.link(peersLink);
+      const stale = await kernel.link(wireguardPeersLink);
       const alias = endpointAlias(uplink.containerId, uplink.ifname);
       const peer = { name: uplink.ifname, mac: macs.mac, mtu, netns: this.#path };
       // A link without an alias was left by a process that was killed while it created it.
       if (stale && (isHostEnd(stale) || !stale.alias))
         await applyAll(kernel, [{ op: "link.delete", link: stale.index }]);
       await applyAll(kernel, [
-        { op: "link.create", link: { kind: "veth", name: peersLink, mac: macs.hostMac, mtu, alias, peer } },
+        {
+          op: "link.create",
+          link: { kind: "veth", name: wireguardPeersLink, mac: macs.hostMac, mtu, alias, peer },
+        },
       ]);
     }
     const hasIpv6 = (await inside.link("lo"))?.settings?.["ipv6/disable_ipv6"] !== undefined;

@@ -8,7 +8,7 @@ import {
   serverPart,
   storePart,
 } from "../../../daemon/server/index.ts";
-import { peerKeys } from "../../../registry/index.ts";
+import { wireguardPeerKeys } from "../../../registry/index.ts";
 import { PrefixMirror } from "../../../store/index.ts";
 import type { PeerDirectory } from "./directory.ts";
 
@@ -23,7 +23,7 @@ export const peersPart = serverPart({
   name: "peers",
   needs: { storage: storePart, api: backendsPart, questions: questionsPart },
   async open({ clock, teardown, parts }, { storage: { store }, api: { registry, fabric }, questions }) {
-    const gateways = await PrefixMirror.open(store, peerKeys.gateways, clock);
+    const gateways = await PrefixMirror.open(store, wireguardPeerKeys.gateways, clock);
     teardown.add("peers", () => gateways.close());
     let opened: Promise<PeerDirectory> | undefined;
     const peers = () =>

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../../base/addr/index.ts";
 import { PoolAuthority, pinOf } from "../../../ipam/index.ts";
 import { newKeyPair } from "../../../overlay/index.ts";
-import { peerKeys } from "../../../registry/index.ts";
+import { wireguardPeerKeys } from "../../../registry/index.ts";
 import { MemoryStore } from "../../../store/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { peerLimits } from "../limits.ts";
@@ -36,7 +36,7 @@ test("the peers of a gateway share its key, and the last one leaves no record", 
   ]);
   expect(second).toBe(gatewayKey);
   expect(await records.list()).toEqual(stored.map((each) => ({ ...each, gatewayKey })));
-  const [marker] = (await store.range(peerKeys.gateways)).items;
+  const [marker] = (await store.range(wireguardPeerKeys.gateways)).items;
   expect(Object.keys(JSON.parse(Buffer.from(marker?.value ?? []).toString()))).toEqual(["node", "publicKey"]);
   await Promise.all(stored.map((each) => records.remove(each)));
   expect(await keys()).toEqual(before);
@@ -64,7 +64,9 @@ test("a full gateway names its limit", async () => {
   const value = Buffer.from(
     JSON.stringify({ ...newKeyPair(), node: "h1", peerCount: peerLimits.gatewayPeersMax }),
   );
-  await store.txn({ success: [{ op: "put", key: peerKeys.servedBy("h1") + peerKeys.ownItem, value }] });
+  await store.txn({
+    success: [{ op: "put", key: wireguardPeerKeys.servedBy("h1") + wireguardPeerKeys.ownItem, value }],
+  });
   await expect(records.create([peer("late", 1)])).rejects.toThrow(
     "gateway h1 has the maximum of 2,000 peers",
   );

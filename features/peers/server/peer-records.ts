@@ -10,7 +10,7 @@ import { FabricError } from "../../../base/errors/index.ts";
 import { formatNumber } from "../../../base/text/index.ts";
 import { changePins } from "../../../ipam/index.ts";
 import { newKeyPair } from "../../../overlay/index.ts";
-import { peerKeys } from "../../../registry/index.ts";
+import { wireguardPeerKeys } from "../../../registry/index.ts";
 import {
   again,
   type Change,
@@ -50,7 +50,7 @@ export class PeerRecords {
 
   /** Sorted by name. */
   async list(): Promise<readonly StoredPeer[]> {
-    const { items } = await readAll(this.#store, [peerKeys.served]);
+    const { items } = await readAll(this.#store, [wireguardPeerKeys.served]);
     const records = items.map((item) => decode<PeerRecord | GatewaySecret>(item));
     const keys = new Map(records.flatMap((each) => ("node" in each ? [[each.node, each.publicKey]] : [])));
     return records
@@ -60,12 +60,12 @@ export class PeerRecords {
 
   /** Returns the nodes that have peers. */
   async gateways(): Promise<readonly string[]> {
-    const { items } = await readAll(this.#store, [peerKeys.gateways]);
+    const { items } = await readAll(this.#store, [wireguardPeerKeys.gateways]);
     return items.map((item) => decode<GatewaySecret>(item).node);
   }
 
   async get(name: string): Promise<PeerRecord | undefined> {
-    const [named] = await readKeys(this.#store, [peerKeys.name(name)]);
+    const [named] = await readKeys(this.#store, [wireguardPeerKeys.name(name)]);
     const [item] = named ? await readKeys(this.#store, [decode<string>(named)]) : [];
     return item && decode<PeerRecord>(item);
   }
@@ -88,10 +88,10 @@ export class PeerRecords {
         ...pins.writes,
         ...peers.flatMap((peer) => [
           put(keyOf(peer.spec), peer),
-          put(peerKeys.name(peer.spec.name), keyOf(peer.spec)),
+          put(wireguardPeerKeys.name(peer.spec.name), keyOf(peer.spec)),
         ]),
         put(ownKeyOf(first.spec), { ...gateway, peerCount: peerCount + peers.length }),
-        ...(place.gateway ? [] : [put(peerKeys.gateway(node), { node, publicKey })]),
+        ...(place.gateway ? [] : [put(wireguardPeerKeys.gateway(node), { node, publicKey })]),
       ];
       return { compare: pins.compare, writes, result: publicKey };
     });
@@ -116,8 +116,13 @@ export class PeerRecords {
       const ofGateway =
         peerCount > 0
           ? [put(ownKeyOf(spec), { ...gateway, peerCount })]
-          : [drop(ownKeyOf(spec)), drop(peerKeys.gateway(spec.via))];
-      const writes = [...pins.writes, drop(keyOf(spec)), drop(peerKeys.name(spec.name)), ...ofGateway];
+          : [drop(ownKeyOf(spec)), drop(wireguardPeerKeys.gateway(spec.via))];
+      const writes = [
+        ...pins.writes,
+        drop(keyOf(spec)),
+        drop(wireguardPeerKeys.name(spec.name)),
+        ...ofGateway,
+      ];
       return { compare: pins.compare, writes, result: undefined };
     });
   }
@@ -126,7 +131,7 @@ export class PeerRecords {
     const keys = [
       ownKeyOf(firstOf(specs)),
       ...specs.map(keyOf),
-      ...specs.map(({ name }) => peerKeys.name(name)),
+      ...specs.map(({ name }) => wireguardPeerKeys.name(name)),
     ];
     const items = await readKeys(this.#store, keys);
     const [gateway, ...others] = items;
@@ -203,11 +208,11 @@ export function peerNotFound(verb: string, name: string): FabricError {
 
 /** Named after the public key, which a device can have only once. */
 function keyOf({ via, publicKey }: PeerSpec): string {
-  return peerKeys.servedBy(via) + Buffer.from(publicKey, "base64").toString("hex");
+  return wireguardPeerKeys.servedBy(via) + Buffer.from(publicKey, "base64").toString("hex");
 }
 
 function ownKeyOf({ via }: PeerSpec): string {
-  return peerKeys.servedBy(via) + peerKeys.ownItem;
+  return wireguardPeerKeys.servedBy(via) + wireguardPeerKeys.ownItem;
 }
 
 function put(key: string, record: unknown): Operation {

@@ -7,7 +7,7 @@
 
 import type { ServerBackends } from "../../../api/index.ts";
 import { decodeFile, oneValue } from "../../../base/files/index.ts";
-import type { PeerStore } from "../../../bgp/index.ts";
+import type { BgpPeerStore } from "../../../bgp/index.ts";
 import type { FabricUse } from "../../../control/index.ts";
 import type { NetworkRecord } from "../../../ipam/index.ts";
 import type { Rights } from "../../../registry/index.ts";
@@ -20,7 +20,7 @@ export interface DeclarationHost
   extends Required<Pick<ServerBackends, "registry" | "writer" | "fabric" | "addresses" | "links">>,
     Pick<ServerBackends, "kvValueBytesMax"> {
   readonly policies: StoredPolicies;
-  readonly bgp: PeerStore;
+  readonly bgp: BgpPeerStore;
   readonly peers: PeerDirectory;
   /** The server's `limits.networks`, if it is set. */
   readonly networksMax?: number | undefined;

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { FabricError } from "../../../base/errors/index.ts";
 import { count, someOf } from "../../../base/text/index.ts";
-import { assertNoDuplicate, type BgpPeer, definePeer } from "../../../bgp/index.ts";
+import { assertNoDuplicate, type BgpPeer, defineBgpPeer } from "../../../bgp/index.ts";
 import { exportedName } from "../../../control/index.ts";
 import { checkPlan, defineNetwork, type NetworkRecord } from "../../../ipam/index.ts";
 import { assertNetworksExist, type KubernetesPolicy, plainPolicy, policyOf } from "../../../policy/index.ts";
@@ -125,7 +125,7 @@ export function bgpPeerKind(host: DeclarationHost): Kind<Entry<"bgpPeers">, BgpP
     title: "BGP peer",
     secret: { field: "password", isAlways: true },
     define({ passwordFile, nodes = [], ...entry }, read) {
-      const spec = definePeer({
+      const spec = defineBgpPeer({
         ...entry,
         nodes: nodes.map((node) => fabricNodeName(registry, node)),
         ...(passwordFile && { password: secretOf(passwordFile, read) }),

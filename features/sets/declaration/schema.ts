@@ -5,7 +5,7 @@
 import * as z from "zod";
 import { networkSpec } from "../../../api/index.ts";
 import { policyShape } from "../../../policy/index.ts";
-import { peerSpec } from "../../bgp/server/routes.ts";
+import { bgpPeerSpec } from "../../bgp/server/routes.ts";
 import { wireguardPeerSpec } from "../../peers/server/routes.ts";
 
 const text = z.string();
@@ -48,7 +48,7 @@ const pool = z.union(
 );
 const network = networkSpec.extend({ pools: z.array(pool).min(1).max(8) });
 
-const peer = peerSpec
+const peer = bgpPeerSpec
   .omit({ password: true })
   .extend({ passwordFile: path("File with the password of the sessions.").exactOptional() });
 

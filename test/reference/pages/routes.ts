@@ -33,20 +33,24 @@ export function page(): string {
   const unsupported = routeRights.filter(({ results }) => results[0] === "501");
   const served = routeRights.filter(({ results }) => !["400", "501"].includes(results[0] ?? ""));
   const isOwn = ({ path }: RouteRights) => path.startsWith("/v1/heddle/");
-  return document("Routes", "`api/heddle/` and the tested table `test/reference/route-rights.ts`", [
-    "With [ACLs](../guides/acl.md), a request without a **required** right gets status 403. Without a right under **filtered by**, the response leaves out the entries or fields that need it. `key:write` means a rule `key` or `key_prefix` with the policy `write` for the key of the request; `write` includes `read`. The rules `agent` and `session` name the node. A `*` stands for the rest of the path.",
-    "## Heddle's API",
-    "`/v1/heddle/openapi.json` describes the parameters and the responses.",
-    table(["route", "purpose", "required", "filtered by"], served.filter(isOwn).flatMap(operationRows)),
-    "## Consul's API",
-    "[compatibility.md](compatibility.md) lists the differences from Consul. `/v1/config`, `/v1/enumerate`, `/v1/hosts/*`, `/v1/services/*` and `/v1/version` are the routes of Mesos-DNS, which need `--naming mesos`.",
-    table(
-      ["paths", "methods", "required", "filtered by", "notes"],
-      consulRows(served.filter((route) => !isOwn(route))),
-    ),
-    "## Unsupported routes of Consul",
-    `These return status 501 with the reason, except for the more specific paths above: ${unsupported.map(({ path }) => code(path)).join(", ")}.`,
-  ]);
+  return document(
+    "Routes",
+    "`api/heddle/`, the `routes.ts` of features and the tested table `test/reference/route-rights.ts`",
+    [
+      "With [ACLs](../guides/acl.md), a request without a **required** right gets status 403. Without a right under **filtered by**, the response leaves out the entries or fields that need it. `key:write` means a rule `key` or `key_prefix` with the policy `write` for the key of the request; `write` includes `read`. The rules `agent` and `session` name the node. A `*` stands for the rest of the path.",
+      "## Heddle's API",
+      "`/v1/heddle/openapi.json` describes the parameters and the responses.",
+      table(["route", "purpose", "required", "filtered by"], served.filter(isOwn).flatMap(operationRows)),
+      "## Consul's API",
+      "[compatibility.md](compatibility.md) lists the differences from Consul. `/v1/config`, `/v1/enumerate`, `/v1/hosts/*`, `/v1/services/*` and `/v1/version` are the routes of Mesos-DNS, which need `--naming mesos`.",
+      table(
+        ["paths", "methods", "required", "filtered by", "notes"],
+        consulRows(served.filter((route) => !isOwn(route))),
+      ),
+      "## Unsupported routes of Consul",
+      `These return status 501 with the reason, except for the more specific paths above: ${unsupported.map(({ path }) => code(path)).join(", ")}.`,
+    ],
+  );
 }
 
 /** Paths of one family, such as `/v1/acl`, share a row if all other cells are equal. */

@@ -27,7 +27,13 @@ export const setsPart = serverPart({
     const load = () =>
       (opened ??= import("./open-sets.ts").then(async (module) =>
         module.openSets(
-          { ...api, policies, bgp, peers: await peers(), networksMax: options.limits?.ipam?.networksMax },
+          {
+            ...api,
+            policies: await policies(),
+            bgp,
+            peers: await peers(),
+            networksMax: options.limits?.ipam?.networksMax,
+          },
           {
             store,
             get shared() {

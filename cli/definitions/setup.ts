@@ -52,7 +52,7 @@ function setupOptions(command: Command): Command {
     .option("--node <name>", "name of this node (default: the host name)")
     .option(
       "--advertise <ip>",
-      "address of this host at which other nodes reach it (default: that of the interface with the default route)",
+      "address of this host at which other nodes reach it (default: for init, that of the interface with the default route; for join, the one that leads to the server)",
     )
     .option("--dry-run", "print the changes without making them")
     .option("--json", "print JSON")

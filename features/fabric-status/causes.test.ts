@@ -16,6 +16,7 @@ interface Trouble {
   readonly own?: readonly ProblemCode[];
   readonly losesPackets?: boolean;
   readonly isStoreLost?: boolean;
+  readonly member?: "silent" | "answering";
 }
 
 function problemsOf({
@@ -25,7 +26,8 @@ function problemsOf({
   own = [],
   losesPackets,
   isStoreLost,
-}: Trouble): string[] {
+  member = "silent",
+}: Trouble) {
   const rows = (codes: readonly ProblemCode[]) =>
     codes.map((code) => ({ name: "etcd", code, subject: "s3", summary: code, fix: "any" }));
   const machines = [1, 2, 3].map((n) => ({
@@ -37,6 +39,7 @@ function problemsOf({
   const servers = machines.map(({ isThird, ...machine }, at) => ({
     ...machine,
     id: machine.name,
+    address: `${machine.address}:8502`,
     isSelf: at === 0,
     state: isThird && isMissing ? ("missing" as const) : ("present" as const),
     rows: rows(isThird ? own : at === 0 ? seen : []),
@@ -50,14 +53,14 @@ function problemsOf({
     canReport: true,
     status: nodeStatusShape.parse({ rows: [], ...(losesPackets && !isThird && failingPaths(["s3"])) }),
   }));
-  const members = [{ address: "192.0.2.3:8504", state: "silent" as const }];
+  const members = [{ address: "192.0.2.3:8504", state: member }];
   const store = { engine: "etcd", isReplicated: true, state: isStoreLost ? "lost" : "ok", members } as const;
   const causes = new Causes(servers, nodes, store);
   return [
     examineServers({ servers, store, storeContactAtMs: 0 }, causes),
     examineNodes(nodes, true, causes),
     examinePaths(nodes, causes),
-  ].flatMap(({ problems }) => problems.map(({ code }) => code));
+  ].flatMap(({ problems }) => problems);
 }
 
 const seen = ["etcd-member-down"] as const;
@@ -72,7 +75,17 @@ test.each<[string, Trouble, ProblemCode[]]>([
   ["a full disk", { own: ["writes-refused", "cni-unavailable", "host-disk"] }, ["host-disk"]],
   ["a machine that is lost with the store", { isStoreLost: true, losesPackets: true }, ["store-lost"]],
 ])("%s is one problem", (_, trouble, codes) => {
-  expect(problemsOf(trouble)).toEqual(codes);
+  expect(problemsOf(trouble).map(({ code }) => code)).toEqual(codes);
+});
+
+test.each<[string, Trouble, string]>([
+  ["answers", { member: "answering" }, "Heddle has stopped or hangs on machine s3"],
+  ["is silent", { member: "silent" }, "is down or cut off"],
+  ["has answered, but is reported as down", { member: "answering", seen }, "is down or cut off"],
+])("a lost server whose etcd %s is described as such", (_, trouble, words) => {
+  expect(problemsOf({ isMissing: true, isDown: true, ...trouble })).toMatchObject([
+    { code: "machine-down", summary: expect.stringContaining(words) },
+  ]);
 });
 
 test.each([

@@ -5,7 +5,7 @@
 import { type FabricProblem, type FabricStatus, seesCheck } from "../../api/index.ts";
 import { count } from "../../base/text/index.ts";
 import { fabricStatusLimits, shortened } from "../../daemon/process/index.ts";
-import { type CheckEntry, isMaintenanceCheck, type Rights } from "../../registry/index.ts";
+import { type CheckEntry, isMaintenanceCheck, type Rights, syncCheckId } from "../../registry/index.ts";
 import type { Findings } from "./findings.ts";
 
 export interface CheckFacts {
@@ -75,7 +75,10 @@ function problemOf({ node, id, service, status, output, sinceMs }: FailingCheck)
       status === "critical"
         ? `check ${id} of ${owner} is critical, so DNS leaves out ${effect}`
         : `check ${id} of ${owner} has a warning`,
-    fix: `repair the ${service === undefined ? "node" : "instance"} or its check, or begin maintenance; see \`heddle check ls\``,
+    fix:
+      id === syncCheckId
+        ? "wait for the node to send its registrations; if this lasts, run `heddle status` there"
+        : `repair the ${service === undefined ? "node" : "instance"} or its check, or begin maintenance; see \`heddle check ls\``,
     ...(sinceMs !== undefined && { sinceMs }),
     ...(output !== "" && { output }),
   };

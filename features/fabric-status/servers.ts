@@ -1,6 +1,7 @@
 /** Examines the store and the servers. Pure. */
 import type { FabricProblem, FabricStatus } from "../../api/index.ts";
 import { count, someOf } from "../../base/text/index.ts";
+import { splitHostPort } from "../../control/index.ts";
 import { rowProblem } from "../../daemon/process/status/row-problem.ts";
 import {
   type ExpectedServer,
@@ -151,14 +152,18 @@ function absence(
   const isLeft = (other: ExpectedServer) => other.state === "present" && !isMachineDown(other, causes);
   const left = `${all.filter(isLeft).length} of ${count(all.length, "server")} left`;
   const common = { kind: "server", subject, ...earliest([server]) } as const;
-  if (isMachineDown(server, causes))
+  if (isMachineDown(server, causes)) {
+    const what = hasAnsweringMember(server, store, causes)
+      ? `Heddle has stopped or hangs on machine ${name} at ${address}, whose etcd still answers`
+      : `machine ${name} at ${address} is down or cut off, with its ${store.isReplicated ? "server, its etcd" : "server"} and its node`;
     return {
       ...common,
       code: "machine-down",
       node: name,
-      summary: `machine ${name} at ${address} is down or cut off, with its ${store.isReplicated ? "server, its etcd" : "server"} and its node, so DNS leaves out its services; ${left}`,
+      summary: `${what}, so DNS leaves out its services; ${left}`,
       fix: `start it, or run \`heddle status\` there; if it is lost for good, run \`heddle forget ${name}\``,
     };
+  }
   if (state !== "missing" || causes.explain("server-missing", name)) return undefined;
   return {
     ...common,
@@ -166,6 +171,15 @@ function absence(
     summary: `server ${name} at ${address} has stopped, or cannot reach the store; ${left}`,
     fix: `start it, or run \`heddle status\` on its host; if it is retired, run \`heddle server forget ${subject}\``,
   };
+}
+
+/** etcd outlives its server, so an answer shows that the machine and its network work. */
+function hasAnsweringMember({ name, address }: ExpectedServer, store: WatchedStore, causes: Causes): boolean {
+  if (!store.isReplicated || causes.has("etcd-member-down", name)) return false;
+  const { host } = splitHostPort(address);
+  return store.members.some(
+    (each) => each.state === "answering" && splitHostPort(each.address).host === host,
+  );
 }
 
 function isMachineDown(server: ExpectedServer, causes: Causes): boolean {

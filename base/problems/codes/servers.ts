@@ -68,7 +68,7 @@ export const serverProblems = {
   "etcd-restart-needed": { isForDoctor: true },
   /** A change of the cluster keeps failing. */
   "etcd-step-failing": { isForDoctor: true },
-  /** A machine is down with its server, its member of etcd and its node. */
+  /** The server and the node of a machine are both down. The summary says whether its member of etcd is down too. */
   "machine-down": {},
   /** An expected server has stopped, or cannot reach the store. */
   "server-missing": { explainedBy: ["machine-down"] },

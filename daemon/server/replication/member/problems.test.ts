@@ -33,3 +33,9 @@ test("a majority that answers late has not lost its quorum", () => {
   expect(clusterProblems(late, { id: "s1" }, recent)).toEqual([]);
   expect(clusterProblems(late, { id: "s1" }, lasting)).toMatchObject([{ code: "etcd-slow" }]);
 });
+
+test("a server whose own member is silent does not advise starting itself", () => {
+  const fixAt = (id: string) => clusterProblems(viewOf("s1 s2 s3!"), { id }, recent)[0]?.fix;
+  expect(fixAt("s1")).toContain("start that server");
+  expect(fixAt("s3")).toContain("if its process etcd hangs");
+});

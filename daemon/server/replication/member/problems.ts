@@ -55,7 +55,9 @@ export function clusterProblems(
   const voters = votersOf(view.members);
   if (!view.hasQuorum) problems.push(...quorumProblems(view, ownId, evidence));
   // Without a quorum, that problem names the members.
-  else problems.push(...view.members.filter(({ id }) => evidence.down.has(id)).flatMap(memberProblem));
+  else
+    for (const member of view.members)
+      if (evidence.down.has(member.id)) problems.push(...memberProblem(member, member.id === ownId));
   if (view.alarms.includes("NOSPACE"))
     add("etcd-full", "etcd's database is full and refuses writes", "if this lasts, delete keys");
   if (view.alarms.includes("CORRUPT")) problems.push(differentData);
@@ -172,7 +174,7 @@ function joinAgain(name: string, where: string): string {
   return `run ${token} on ${where}, and join ${name} again with that token`;
 }
 
-function memberProblem(view: MemberView): Problem[] {
+function memberProblem(view: MemberView, isOwn: boolean): Problem[] {
   const member = labelOf(view);
   // A member without a name is joining, or is removed in time.
   if (isUp(view) || view.name === "") return [];
@@ -182,6 +184,9 @@ function memberProblem(view: MemberView): Problem[] {
     return [{ code: "etcd-member-foreign", subject: member, summary, fix: forget }];
   }
   const what = view.state === "silent" ? "does not answer" : "does not reach the leader";
-  const fix = `start that server, or check its firewall; if it is lost for good, ${forget}`;
+  const fix =
+    isOwn && view.state === "silent"
+      ? `check the firewall of ${member}; if its process etcd hangs, end it with \`kill -9\`, and the server starts it again`
+      : `start that server, or check its firewall and its own status; if it is lost for good, ${forget}`;
   return [{ code: "etcd-member-down", subject: member, summary: `the etcd of ${member} ${what}`, fix }];
 }

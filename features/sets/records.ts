@@ -6,7 +6,7 @@
  */
 
 import { declaredSetsPrefix, setsPrefix } from "../../registry/index.ts";
-import type { Store, Write } from "../../store/index.ts";
+import { putRecord, type Store, type Write } from "../../store/index.ts";
 import type { SetMember } from "./declaration/planner.ts";
 import type { SetSummary } from "./shapes.ts";
 
@@ -66,13 +66,9 @@ export function setWrites(name: string, record?: SetRecord): readonly Write[] {
   if (!record || record.members.length + (record.leaving?.length ?? 0) === 0)
     return [{ op: "delete", key }, forget];
   const { members, leaving, accessor, appliedAtMs } = record;
-  return [put(key, { members, leaving, accessor, appliedAtMs }), forget];
+  return [putRecord(key, { members, leaving, accessor, appliedAtMs }), forget];
 }
 
 export function reportWrite(name: string, report: SetReport): Write {
-  return put(reportsPrefix + name, report);
-}
-
-function put(key: string, value: object): Write {
-  return { op: "put", key, value: Buffer.from(JSON.stringify(value)) };
+  return putRecord(reportsPrefix + name, report);
 }

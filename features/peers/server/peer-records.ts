@@ -15,11 +15,12 @@ import {
   again,
   type Change,
   type Operation,
+  parseRecord,
+  putRecord,
   readAll,
   readKeys,
   retry,
   type Store,
-  type StoreItem,
 } from "../../../store/index.ts";
 import { peerLimits } from "../limits.ts";
 import { type GatewaySecret, invalidPeer, type PeerRecord, type PeerSpec } from "../peer.ts";
@@ -51,7 +52,7 @@ export class PeerRecords {
   /** Sorted by name. */
   async list(): Promise<readonly StoredPeer[]> {
     const { items } = await readAll(this.#store, [wireguardPeerKeys.served]);
-    const records = items.map((item) => decode<PeerRecord | GatewaySecret>(item));
+    const records = items.map((item) => parseRecord<PeerRecord | GatewaySecret>(item));
     const keys = new Map(records.flatMap((each) => ("node" in each ? [[each.node, each.publicKey]] : [])));
     return records
       .flatMap((each) => ("spec" in each ? { ...each, gatewayKey: keys.get(each.spec.via) ?? "" } : []))
@@ -61,13 +62,13 @@ export class PeerRecords {
   /** Returns the nodes that have peers. */
   async gateways(): Promise<readonly string[]> {
     const { items } = await readAll(this.#store, [wireguardPeerKeys.gateways]);
-    return items.map((item) => decode<GatewaySecret>(item).node);
+    return items.map((item) => parseRecord<GatewaySecret>(item).node);
   }
 
   async get(name: string): Promise<PeerRecord | undefined> {
     const [named] = await readKeys(this.#store, [wireguardPeerKeys.name(name)]);
-    const [item] = named ? await readKeys(this.#store, [decode<string>(named)]) : [];
-    return item && decode<PeerRecord>(item);
+    const [item] = named ? await readKeys(this.#store, [parseRecord<string>(named)]) : [];
+    return item && parseRecord<PeerRecord>(item);
   }
 
   /** @throws PEER_EXISTS, PEER_LIMIT, PEER_INVALID */
@@ -87,11 +88,11 @@ export class PeerRecords {
       const writes = [
         ...pins.writes,
         ...peers.flatMap((peer) => [
-          put(keyOf(peer.spec), peer),
-          put(wireguardPeerKeys.name(peer.spec.name), keyOf(peer.spec)),
+          putRecord(keyOf(peer.spec), peer),
+          putRecord(wireguardPeerKeys.name(peer.spec.name), keyOf(peer.spec)),
         ]),
-        put(ownKeyOf(first.spec), { ...gateway, peerCount: peerCount + peers.length }),
-        ...(place.gateway ? [] : [put(wireguardPeerKeys.gateway(node), { node, publicKey })]),
+        putRecord(ownKeyOf(first.spec), { ...gateway, peerCount: peerCount + peers.length }),
+        ...(place.gateway ? [] : [putRecord(wireguardPeerKeys.gateway(node), { node, publicKey })]),
       ];
       return { compare: pins.compare, writes, result: publicKey };
     });
@@ -102,7 +103,7 @@ export class PeerRecords {
     return this.#write([spec], async ({ gateway, holders: [holder] }) => {
       if (!gateway || holder?.id !== id) throw peerNotFound("update", spec.name);
       const peer = change(holder);
-      const writes = [put(keyOf(spec), peer), put(ownKeyOf(spec), gateway)];
+      const writes = [putRecord(keyOf(spec), peer), putRecord(ownKeyOf(spec), gateway)];
       return { writes, result: { ...peer, gatewayKey: gateway.publicKey } };
     });
   }
@@ -115,7 +116,7 @@ export class PeerRecords {
       const peerCount = gateway.peerCount - 1;
       const ofGateway =
         peerCount > 0
-          ? [put(ownKeyOf(spec), { ...gateway, peerCount })]
+          ? [putRecord(ownKeyOf(spec), { ...gateway, peerCount })]
           : [drop(ownKeyOf(spec)), drop(wireguardPeerKeys.gateway(spec.via))];
       const writes = [
         ...pins.writes,
@@ -136,8 +137,8 @@ export class PeerRecords {
     const items = await readKeys(this.#store, keys);
     const [gateway, ...others] = items;
     return {
-      gateway: gateway && decode<GatewaySecret>(gateway),
-      holders: others.slice(0, specs.length).map((item) => item && decode<PeerRecord>(item)),
+      gateway: gateway && parseRecord<GatewaySecret>(gateway),
+      holders: others.slice(0, specs.length).map((item) => item && parseRecord<PeerRecord>(item)),
       areNamesTaken: others.slice(specs.length).map((item) => item !== undefined),
       compare: keys.map((key, index) => ({ key, modRevision: items[index]?.modRevision ?? 0 })),
     };
@@ -215,14 +216,6 @@ function ownKeyOf({ via }: PeerSpec): string {
   return wireguardPeerKeys.servedBy(via) + wireguardPeerKeys.ownItem;
 }
 
-function put(key: string, record: unknown): Operation {
-  return { op: "put", key, value: Buffer.from(JSON.stringify(record)) };
-}
-
 function drop(key: string): Operation {
   return { op: "delete", key };
-}
-
-function decode<T>({ value }: StoreItem): T {
-  return JSON.parse(Buffer.from(value).toString()) as T;
 }

@@ -10,7 +10,7 @@ export class StoreRefusals {
 
   note({ code, details }: FabricError): void {
     if (!code.startsWith("IPAM_RECOVER")) return;
-    // Each refusal sets this anew, because a recovery that begins later may still adopt the lease.
+    // The latest refusal decides, because a recovery that begins later may still adopt the lease.
     this.isLeaseForeign = code === "IPAM_RECOVERY_STATE";
     if (typeof details["storeId"] === "string") this.#see(details["storeId"]);
   }

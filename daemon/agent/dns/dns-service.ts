@@ -215,7 +215,7 @@ export class DnsService {
 }
 
 /**
- * Words the failures of upstream name servers for the row `upstream dns`.
+ * Describes the failures of upstream name servers for the row `upstream dns`.
  * A host without an uplink still has servers in /etc/resolv.conf, so those count only when they are missed. A server
  * that an operator has named always counts.
  *

@@ -20,7 +20,7 @@ export const podsPart = agentPart({
 });
 
 /**
- * Words the row `pods` of the status, for a node that has pods but no `--kubernetes`.
+ * Returns the row `pods` of the status, for a node that has pods but no `--kubernetes`.
  * Such a cluster may have no NetworkPolicy, or another program may enforce it. So the row is a fault only if the servers
  * copy policies from Kubernetes, which shows that the operator relies on Heddle for them.
  */

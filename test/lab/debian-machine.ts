@@ -13,6 +13,14 @@ import type { Host } from "./host.ts";
 /** systemd units that would change settings of the real machine. */
 const masked = ["systemd-sysctl.service", "systemd-binfmt.service", "proc-sys-fs-binfmt_misc.automount"];
 
+/** The settings of a stock machine after its boot. A new namespace would inherit those of the real machine. */
+const stockSettings = [
+  "net.ipv4.ip_forward=0",
+  "net.ipv6.conf.all.forwarding=0",
+  "net.ipv4.conf.all.rp_filter=2",
+  "net.ipv4.conf.default.rp_filter=2",
+];
+
 /** Generous: Docker alone takes more than a minute to start while a plugin is missing. */
 const bootMs = 240_000;
 
@@ -29,7 +37,9 @@ exec unshare --cgroup --pid --fork --kill-child --mount --uts --ipc sh -ec '
   mount -t sysfs -o ro sysfs $root/sys
   mount -t cgroup2 none $root/sys/fs/cgroup
   mount -t tmpfs -o mode=755 tmpfs $root/dev
-  for device in null zero full random urandom tty; do
+  mkdir $root/dev/net
+  ln -s pts/ptmx $root/dev/ptmx
+  for device in null zero full random urandom tty net/tun; do
     touch $root/dev/$device
     mount --bind /dev/$device $root/dev/$device
   done
@@ -71,8 +81,12 @@ export class DebianMachine {
     writeFileSync(join(timers, "never.conf"), "[Timer]\nOnCalendar=\nOnCalendar=2199-01-01\n");
   }
 
-  /** Resolves when systemd has finished all jobs of the boot. Each boot has a new boot id and an empty /run. */
+  /**
+   * Resolves when systemd has finished all jobs of the boot. Each boot has a new boot id and an empty /run.
+   * Before a further boot, `Lab.resetNetwork` must give the host a new namespace.
+   */
   async boot(): Promise<void> {
+    this.host.run(["sysctl", "-qw", ...stockSettings]);
     mkdirSync(this.#groups);
     this.#process = this.host.start(["sh", "-ec", boot, "sh", this.root, this.#groups]);
     await waitFor(

@@ -10,45 +10,52 @@ for list in /var/lib/apt/lists/*_Packages; do
 done
 rm /var/cache/apt/*.bin`;
 
-/** A minimal Debian with Heddle's dependencies in the apt cache. */
+/** A minimal Debian 12 with Heddle's dependencies in the apt cache. */
 export const minimalDebian = debian(
   "minimal",
+  "bookworm",
   [],
   `apt-get install -y --download-only --no-install-recommends nftables netbase
 ${shortenLists}`,
 );
 
-/** A host for containers. Docker, podman and etcd are installed, and their units are disabled. */
+const docker = ["docker.io", "docker-cli"];
+const podman = ["podman", "crun", "netavark", "aardvark-dns", "catatonit"];
+const firewalls = ["nftables", "iptables", "ufw", "firewalld"];
+
+/** A Debian 13 for containers. Docker, podman, etcd and the firewalls are installed, and their units are disabled. */
 export const containerDebian = debian(
   "containers",
-  ["nftables", "dbus", "docker.io", "podman", "crun", "etcd-server", "busybox-static"],
-  "rm -f /etc/systemd/system/*.wants/docker.* /etc/systemd/system/*.wants/containerd.* /etc/systemd/system/*.wants/podman* /etc/systemd/system/*.wants/etcd.*",
+  "trixie",
+  [...docker, ...podman, ...firewalls, "busybox-static", "dbus", "etcd-server", "iproute2"],
+  `systemctl disable docker.service docker.socket containerd etcd nftables ufw firewalld
+rm -f /etc/systemd/system/*.wants/podman* /etc/systemd/system/*.wants/netavark*`,
 );
 
 /**
- * The system on which the commands of the manual run: a server installation with Docker and sshd, whose units are disabled.
+ * The system on which the commands of the manual run: a Debian 13 server with Docker and sshd, whose units are disabled.
  * The packages that the pages install wait in apt's cache.
  */
 export const manualDebian = debian(
   "manual",
-  ["curl", "dbus", "docker.io", "iproute2", "openssh-server"],
+  "trixie",
+  [...docker, "curl", "dbus", "iproute2", "openssh-server"],
   `apt-get install -y --download-only nftables bind9-dnsutils busybox docker-compose etcd-client etcd-server haproxy jq openssl
 systemctl disable docker.service docker.socket containerd ssh
 ${shortenLists}`,
 );
 
-/** `lastStep` is a shell command that runs in the finished system. */
-function debian(name: string, packages: readonly string[], lastStep: string): CacheEntry {
-  return cacheEntry(`debian-${name}`, [import.meta.filename], (folder) =>
-    buildStep([
-      "mmdebstrap",
-      "--variant=apt",
-      "--mode=root",
-      "--skip=cleanup/apt,cleanup/reproducible",
-      `--include=${["systemd", "systemd-sysv", ...packages].join(",")}`,
-      `--customize-hook=chroot "$1" sh -ec '${lastStep}'`,
-      "bookworm",
-      folder,
-    ]),
-  );
+/** `lastStep` is a shell command that runs in the finished system. A system is rebuilt only if its own command changes. */
+function debian(name: string, suite: string, packages: readonly string[], lastStep: string): CacheEntry {
+  const command = [
+    "mmdebstrap",
+    "--variant=apt",
+    "--mode=root",
+    "--skip=cleanup/apt,cleanup/reproducible",
+    "--dpkgopt=force-unsafe-io",
+    `--include=${["systemd", "systemd-sysv", ...packages].join(",")}`,
+    `--customize-hook=chroot "$1" sh -ec '${lastStep}'`,
+    suite,
+  ];
+  return cacheEntry(`debian-${name}`, [], (folder) => buildStep([...command, folder]), command.join(" "));
 }

@@ -1,5 +1,5 @@
 /**
- * Debian machines with Heddle's package, Docker, podman and etcd, all run by systemd with the units of their packages.
+ * Debian 13 machines with Heddle's package, Docker, podman and etcd, all run by systemd with the units of their packages.
  * A machine that boots again has its files, and nothing else of its previous life.
  */
 import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
@@ -23,7 +23,7 @@ const engineSettings = {
   "etc/containers/storage.conf":
     '[storage]\ndriver = "vfs"\nrunroot = "/run/containers/storage"\ngraphroot = "/var/lib/containers/storage"\n',
   "etc/containers/containers.conf":
-    '[containers]\npids_limit = 0\ndefault_ulimits = []\n[engine]\nruntime = "runc"\n[network]\nnetwork_backend = "cni"\n',
+    '[containers]\npids_limit = 0\ndefault_ulimits = []\n[engine]\nruntime = "runc"\n',
 };
 
 export class PackagedHost extends DebianMachine {

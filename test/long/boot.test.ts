@@ -100,7 +100,8 @@ describe("a server over etcd with an agent beside it, and a second host", () => 
       docker stop stopped
       docker run -d --name sidecar --restart always --network container:web ${idler}
       docker run -d --name local --restart always ${idler}
-      heddle cni install
+      heddle netavark install
+      podman network create -d heddle -o network=default heddle
       podman import -q /srv/box.tar box
       podman run -d --name pod --restart always --network heddle ${idler.replace("box sh", "box /bin/sh")}
       systemctl enable --now podman-restart`);

@@ -20,7 +20,7 @@ import { pasted, type Step, showsOutput, stepsOf } from "./page.ts";
 const startDocker = `
 mkdir -p /srv/image/bin /srv/image/tmp
 dpkg-deb --extract /var/cache/apt/archives/busybox_*.deb /srv/busybox
-cp /srv/busybox/bin/busybox /srv/image/bin
+cp /srv/busybox/usr/bin/busybox /srv/image/bin
 cp --parents $(ldd /srv/image/bin/busybox | grep -o '/[^ ]*') /srv/image
 chroot /srv/image /bin/busybox --install -s /bin
 systemctl enable --now docker
@@ -48,7 +48,7 @@ export interface InterruptedPage {
 }
 
 /** `heddle token create` puts the secret into its advice only on a terminal. */
-const onTerminal = 'ln -sf pts/ptmx /dev/ptmx; script --quiet --return --command "$0" /dev/null';
+const onTerminal = 'script --quiet --return --command "$0" /dev/null';
 
 const commandMaxMs = 200_000;
 

@@ -21,7 +21,7 @@ import { removeFloatingAddresses } from "../public-addresses/index.ts";
 import { servicesTableName } from "../service-addresses/script.ts";
 
 /** The releases to which a node can return. */
-export type RollbackTarget = "0.1.0" | "0.2.0" | "0.3.0" | "0.4.0" | "0.5.0" | "0.6.0";
+export type RollbackTarget = "0.1.0" | "0.2.0" | "0.3.0" | "0.4.0" | "0.5.0" | "0.6.0" | "0.7.0";
 
 interface Unknown {
   readonly tables: readonly (readonly [family: string, name: string])[];
@@ -46,6 +46,7 @@ const unknownTo: Readonly<Record<RollbackTarget, Unknown>> = {
   "0.4.0": { tables: [], hasEntry: () => false, hasDevice: () => false },
   "0.5.0": { tables: [], hasEntry: () => false, hasDevice: () => false },
   "0.6.0": { tables: [], hasEntry: () => false, hasDevice: () => false },
+  "0.7.0": { tables: [], hasEntry: () => false, hasDevice: () => false },
 };
 
 /** Returns the steps, one line per step; without `isDryRun` it also takes them. @throws KERNEL_REFUSED */

@@ -136,7 +136,7 @@ function leadsToInstance(service: ServiceAddress | undefined, { original, reply 
 function takes(port: PublishedPort, { protocol, original }: Flow, { hostAddresses }: FlowFacts): boolean {
   const { destination, destinationPort } = original;
   if (port.protocol !== protocol || port.hostPort !== destinationPort) return false;
-  if (port.hostIp !== undefined) return port.hostIp === destination;
+  if (port.hostIp !== undefined && port.hostIp !== destination) return false;
   return (
     familyOf(port.ip) === familyOf(destination) && (hostAddresses.has(destination) || isLoopback(destination))
   );

@@ -2,6 +2,9 @@
  * Published ports: destination NAT for incoming packets and for the host's own, so that localhost works without
  * a proxy process. Two cases need the host's address as source: localhost, and a container that calls its own
  * published port. Without it, that container would reply to itself directly, past the host's NAT.
+ *
+ * NAT precedes the kernel's check for martian addresses, so a neighbour that routes 127.0.0.1 to this host would reach
+ * the ports on loopback (moby/moby#45610). Incoming packets for loopback are therefore never translated.
  */
 import { cidrContains, cidrFamily, type Family, familyOf, type Ip } from "../../base/addr/index.ts";
 import type { NodeDesired, PublishedPort } from "../desired.ts";
@@ -30,6 +33,9 @@ export function publishedChains(input: PublishedInput): NftObject[] {
     return [
       chain(name, "nat", hook, dstnatPriority),
       ownPorts,
+      ...(hook === "prerouting" ? loopbacks : []).map(([family, loopback]) =>
+        rule(name, match("==", field(protocolOf(family), "daddr"), loopback), accept),
+      ),
       ...gatewayDnsRules(name),
       ...publicAddressRules(name, input),
       ...published.map((port) => redirect(name, port)),
@@ -65,7 +71,7 @@ export function publishedSources(published: readonly PublishedPort[]): NftObject
   return [...ips.map(hairpin), ...local];
 }
 
-/** Source addresses that must not reach a container, because its reply would not leave it. */
+/** As sources, these must not reach a container, because its reply would not leave it. */
 const loopbacks = [
   [4, { prefix: { addr: "127.0.0.0", len: 8 } }],
   [6, "::1"],
@@ -85,12 +91,11 @@ function redirect(name: string, { protocol, hostIp, hostPort, ip, port }: Publis
   const family = protocolOf(familyOf(ip));
   const here =
     hostIp === undefined
-      ? [
-          match("==", { meta: { key: "nfproto" } }, familyOf(ip) === 4 ? "ipv4" : "ipv6"),
-          match("==", { fib: { result: "type", flags: ["daddr"] } }, "local"),
-        ]
-      : [match("==", field(family, "daddr"), hostIp)];
-  return rule(name, ...here, match("==", field(protocol, "dport"), hostPort), {
+      ? match("==", { meta: { key: "nfproto" } }, familyOf(ip) === 4 ? "ipv4" : "ipv6")
+      : match("==", field(family, "daddr"), hostIp);
+  // A named address may belong to another machine, whose traffic the port must not take.
+  const isLocal = match("==", { fib: { result: "type", flags: ["daddr"] } }, "local");
+  return rule(name, here, isLocal, match("==", field(protocol, "dport"), hostPort), {
     dnat: { family, addr: ip, port },
   });
 }

@@ -82,6 +82,15 @@ export type CniConfig = z.infer<typeof configSchema> & { readonly cniVersion: Cn
 /** Capabilities of other plugins. They are refused, because Heddle would otherwise ignore them silently. */
 const refusedCapabilities = ["bandwidth", "ipRanges"] as const;
 
+const portmapCure = "move it and the capability portMappings to a chained plugin portmap";
+/** Keys with which the reference plugins `portmap`, `bridge` and `firewall` restrict access, and their replacements. */
+const refusedRestrictions = {
+  conditionsV4: portmapCure,
+  conditionsV6: portmapCure,
+  portIsolation: "replace it with a network policy",
+  ingressPolicy: "replace it with an isolated network or a network policy",
+};
+
 /**
  * Keys that Heddle reads, or that tell runtimes what to pass. A key with a similar spelling is treated as a
  * mistake.
@@ -216,6 +225,10 @@ function refuseUnsupported(config: CniConfig): void {
       "CNI_FIELD_UNSUPPORTED",
       `read the network configuration: ipam.type ${JSON.stringify(ipam)} is not supported; omit it, because Heddle assigns the addresses`,
     );
+  }
+  for (const [key, cure] of Object.entries(refusedRestrictions)) {
+    const isOff = ["null", "false", "[]", '""', '"open"'].includes(JSON.stringify(config[key] ?? null));
+    if (!isOff) throw invalid(`key "${key}" restricts access, and Heddle cannot follow it; ${cure}`);
   }
   for (const name of refusedCapabilities) {
     const requested = config.runtimeConfig?.[name];

@@ -603,6 +603,14 @@ describe("bad input", () => {
       { ...config, runtimeConfig: { bandwidth: { ingressRate: 1 } } },
       /bandwidth is not supported/,
     ],
+    [
+      "a condition of portmap",
+      7,
+      {},
+      { ...config, conditionsV4: ["-s", "192.0.2.9"] },
+      /chained plugin portmap/,
+    ],
+    ["the port isolation of bridge", 7, {}, { ...config, portIsolation: true }, /network policy/],
     ["an address that is none", 7, {}, { ...config, runtimeConfig: { ips: ["10.1.0.300"] } }, /10.1.0.300/],
     ["a MAC that is none", 7, {}, { ...config, runtimeConfig: { mac: "zz" } }, /MAC/],
     ["a group MAC", 7, {}, { ...config, runtimeConfig: { mac: "01:00:5e:00:00:01" } }, /group address/],
@@ -625,6 +633,10 @@ describe("bad input", () => {
       msg: expect.stringMatching(says),
     });
     expect(await traces(rig)).toEqual([]);
+  });
+
+  test("restrictions of other plugins are accepted while they are off", async () => {
+    await add({ conditionsV6: [], portIsolation: false, ingressPolicy: "open" });
   });
 
   test("empty port mappings are ignored", async () => {

@@ -1,5 +1,6 @@
 /** The parts of `ipam` and `overlay` that endpoints use. */
 import type { Cidr, Family, Ip } from "../../base/addr/index.ts";
+import type { Isolation } from "../../ipam/index.ts";
 import type { AttachedEndpoint, DetachTarget, EndpointSpec } from "../../overlay/index.ts";
 import type { EndpointRef } from "./endpoint.ts";
 
@@ -32,6 +33,8 @@ export interface AddressSource {
 export interface NetworkView {
   readonly pools: readonly { readonly cidr: Cidr; readonly gateway?: Ip }[];
   readonly mtu?: number;
+  readonly policy?: Isolation;
+  readonly separate?: true;
 }
 
 export interface NetworkDirectory {

@@ -34,6 +34,8 @@ export const podmanNetwork = z.looseObject({
       isDefaultGateway: flag.optional(),
       /** Same meaning as in podman's own drivers. */
       no_default_route: flag.optional(),
+      isolate: z.string().optional(),
+      vrf: z.string().optional(),
     })
     .nullish(),
 });

@@ -79,6 +79,40 @@ describe("create", () => {
   });
 });
 
+describe("an option that restricts access", () => {
+  const useNetwork = (view: object) => {
+    plugin = new NetavarkPlugin({
+      ...rig,
+      version: "",
+      networks: { network: () => ({ pools: [], ...view }) },
+    });
+  };
+
+  test.each([
+    [{ internal: true }, { policy: "isolated" }, "--policy internal"],
+    [{ options: { isolate: "true" } }, { policy: "open" }, "--policy isolated"],
+    [{ options: { isolate: "strict" } }, { policy: "isolated" }, "--separate"],
+    [{ options: { vrf: "red" } }, { policy: "internal" }, "omit -o vrf"],
+  ])("%j is refused in the network %j, also if podman's network exists", async (option, view, cure) => {
+    useNetwork(view);
+    const refusal = { status: 1, answer: { error: expect.stringContaining(cure) } };
+    expect(await call(["create"], { ...network, ...option })).toEqual(refusal);
+    expect(await setup({ network: { ...network, ...option } })).toEqual(refusal);
+    expect(await traces(rig)).toEqual([]);
+  });
+
+  test.each([
+    [{ internal: true }, { policy: "internal" }, 0],
+    [{ options: { isolate: "strict" } }, { policy: "isolated", separate: true }, 1],
+    [{ options: { isolate: "false", metric: "5" } }, { policy: "open" }, 1],
+  ])("%j is accepted in the network %j, with %d published ports", async (option, view, count) => {
+    useNetwork(view);
+    const ports = [{ host_port: 8080, container_port: 80, protocol: "tcp" }];
+    expect((await setup({ network: { ...network, ...option }, port_mappings: ports })).status).toBe(0);
+    expect(rig.endpoints.published()).toHaveLength(count);
+  });
+});
+
 test("addresses, MAC, MTU and published ports match podman's request", async () => {
   await setup({
     network: { ...network, name: "shop", options: { network: "default", mtu: "1400" } },

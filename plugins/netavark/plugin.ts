@@ -88,6 +88,7 @@ export class NetavarkPlugin {
         `create podman network "${network.name}": Heddle has no network "${name}"; create it with \`heddle network create\`, or set another with -o network=NAME`,
       );
     }
+    this.#assertRestricted(network);
     return {
       ...network,
       options: { ...network.options, network: name },
@@ -97,10 +98,27 @@ export class NetavarkPlugin {
     };
   }
 
+  /** Isolation belongs to the fabric's network, so that must provide what the options of podman's bridge driver ask for. */
+  #assertRestricted(network: PodmanNetwork): void {
+    const name = fabricNetwork(network);
+    const view = this.#options.networks.network(name);
+    if (!view) return;
+    const { isolate = "false", vrf } = network.options ?? {};
+    const refusal = (option: string, flag: string) =>
+      invalid(
+        `Heddle's network "${name}" does not provide ${option}; use a network with ${flag}, or create podman's network without that option`,
+      );
+    if (vrf) throw invalid("Heddle cannot put containers into a VRF; omit -o vrf");
+    if (network.internal && view.policy !== "internal") throw refusal("--internal", "--policy internal");
+    if (isolate !== "false" && view.policy === "open") throw refusal("-o isolate", "--policy isolated");
+    if (isolate !== "false" && !view.separate) throw refusal("-o isolate", "--separate");
+  }
+
   async #setup(netns: string, container: PodmanContainer): Promise<StatusBlock> {
     const { container_id: containerId, network, network_options: requested } = container;
     const { mtu } = network.options ?? {};
-    const ports = portRequests(container);
+    this.#assertRestricted(network);
+    const ports = network.internal ? [] : portRequests(container);
     const defaultRoute = defaultRouteOf(network);
     const form: EndpointForm = {
       kind: "interface",

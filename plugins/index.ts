@@ -4,6 +4,7 @@ export { type InstallAction, installCni, uninstallCni } from "./cni/install.ts";
 export { listsBefore } from "./cni/list-names.ts";
 export { CniPlugin } from "./cni/plugin.ts";
 export { CniServer } from "./cni/server.ts";
+export { unfollowedOptions } from "./docker/driver/bridge-options.ts";
 export { DockerDriver, driverName } from "./docker/driver/docker-driver.ts";
 export type { FabricPlan } from "./docker/driver/fabric-plan.ts";
 export { installDocker, specPath, uninstallDocker } from "./docker/driver/install.ts";
@@ -14,6 +15,7 @@ export { EngineClient } from "./docker/engine/engine-client.ts";
 export type { EngineNetwork } from "./docker/engine/network.ts";
 export { EngineBridges } from "./docker/engine-dns/bridges.ts";
 export {
+  engineBridgeDefaults,
   engineConfigPath,
   engineResolver,
   engineSocket,
@@ -35,3 +37,5 @@ export type { EndpointLimits } from "./endpoint/options.ts";
 export type { AddressSource, EndpointFlows, EndpointLinks, Lease, NetworkView } from "./endpoint/ports.ts";
 export { EndpointService } from "./endpoint/service.ts";
 export * from "./netavark/index.ts";
+
+export const loadAccessReview = () => import("./docker/driver/access-review.ts");

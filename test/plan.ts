@@ -253,6 +253,7 @@ const plan: Plan = {
     [24, "test/long/npm-package.test.ts"],
     [58, "test/long/policy-changes.test.ts", "timed"],
     [402, "test/long/releases.test.ts", "timed"],
+    [55, "test/long/published-ports.test.ts"],
     [280, "test/long/status-faults.test.ts", "alone"],
     [9, "test/long/survive.test.ts", "timed"],
   ],

@@ -4,7 +4,7 @@
  * exactly that. Pure.
  */
 import type { ComponentStatus } from "../../api/index.ts";
-import type { Ip } from "../../base/addr/index.ts";
+import { familyOf, type Ip } from "../../base/addr/index.ts";
 import { someOf } from "../../base/text/index.ts";
 import { gateway4, type PublishedPort } from "../../overlay/index.ts";
 import type { ContainerFacts } from "../../plugins/index.ts";
@@ -35,11 +35,21 @@ export function differenceRows(
     return service && attachments.some(({ network }) => elsewhere(service, network, project).length > 0);
   };
   const portsAt = Map.groupBy(published(), ({ ip }) => ip);
-  const withPorts = containers.flatMap(({ name, attachments }) => {
-    const ports = attachments.flatMap(({ addresses }) => addresses).flatMap((ip) => portsAt.get(ip) ?? []);
-    const texts = new Set(ports.map(portText));
-    return texts.size > 0 ? `${name} (${someOf([...texts], 10)})` : [];
+  const portsOf = (container: ContainerFacts) =>
+    addressesOf(container).flatMap((ip) => portsAt.get(ip) ?? []);
+  const withPorts = containers.flatMap((container) => {
+    const texts = portTexts(portsOf(container), hasIpv6(container));
+    return texts.length > 0 ? `${container.name} (${someOf(texts, 10)})` : [];
   });
+  const missesIpv6 = (container: ContainerFacts) => {
+    const { portSettings = [] } = container;
+    const forIpv4 = new Set(portSettings.flatMap(({ port, hostIp }) => (hostIp === "0.0.0.0" ? port : [])));
+    const ports = portsOf(container);
+    return (
+      ports.every(({ ip }) => familyOf(ip) === 4) &&
+      ports.some(({ hostIp, port, protocol }) => hostIp === undefined && !forIpv4.has(`${port}/${protocol}`))
+    );
+  };
   const withMappedHostname = mapsHostnames.test(engine.dockerVersion)
     ? containers.filter(({ attachments }) => attachments.length > 0)
     : [];
@@ -69,10 +79,16 @@ export function differenceRows(
       named(({ hasHostGateway }) => hasHostGateway),
       "call the services of other hosts by their names",
     ),
+    note("`docker port` omits published ports", withPorts, "read them in the status"),
     note(
-      "`docker port` omits published ports",
-      withPorts,
-      "publish fixed host ports, or read them in the status",
+      "the published ports of containers without IPv6 do not answer at the host's IPv6 addresses",
+      containers.filter(missesIpv6).map(({ name }) => name),
+      "enable IPv6 in the network, or publish the port on `0.0.0.0` if IPv4 is enough",
+    ),
+    note(
+      "containers without IPv6 name an IPv6 address for a port, which is closed, and will not start again",
+      containers.filter(hasRefusedPort).map(({ name }) => name),
+      "enable IPv6 in the network, or remove that port",
     ),
   ].flat();
   if (notes.length === 0) return [];
@@ -87,8 +103,29 @@ function note(what: string, containers: readonly string[], cure: string) {
   return containers.length > 0 ? [{ what, containers: containers.toSorted(), cure }] : [];
 }
 
-/** As Compose writes it. */
-function portText({ hostIp, hostPort, port, protocol }: PublishedPort): string {
-  const address = hostIp?.includes(":") ? `[${hostIp}]` : hostIp;
-  return `${address ? `${address}:` : ""}${hostPort}:${port}/${protocol}`;
+function addressesOf({ attachments }: ContainerFacts): readonly Ip[] {
+  return attachments.flatMap(({ addresses }) => addresses);
+}
+
+function hasIpv6(container: ContainerFacts): boolean {
+  return addressesOf(container).some((ip) => familyOf(ip) === 6);
+}
+
+/** Releases up to 0.7.0 started such a container. The ports in `published` are those of one of Docker's bridges. */
+function hasRefusedPort(container: ContainerFacts): boolean {
+  const { portSettings, attachments, hasGateway, published } = container;
+  if (!portSettings?.some(({ hostIp }) => hostIp && familyOf(hostIp) === 6)) return false;
+  return hasGateway === true && attachments.length > 0 && published.length === 0 && !hasIpv6(container);
+}
+
+/** As Compose writes them. A wildcard is shown if it leaves out one of the container's families. */
+function portTexts(ports: readonly PublishedPort[], isDualStack: boolean): readonly string[] {
+  const byText = Map.groupBy(ports, ({ hostIp, hostPort, port, protocol }) => {
+    const address = hostIp?.includes(":") ? `[${hostIp}]` : hostIp;
+    return `${address ? `${address}:` : ""}${hostPort}:${port}/${protocol}`;
+  });
+  return [...byText].map(([text, [first, second]]) => {
+    if (!isDualStack || !first || second || first.hostIp) return text;
+    return `${familyOf(first.ip) === 4 ? "0.0.0.0" : "[::]"}:${text}`;
+  });
 }

@@ -15,7 +15,15 @@ import type { Dataplane } from "../../daemon/agent/index.ts";
 import { dockerSocket, type Log, type ProcessLimits, type Teardown } from "../../daemon/process/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
 import type { PublishedPort } from "../../overlay/index.ts";
-import { DockerDriver, type EngineClient, type FabricPlan, Restarter } from "../../plugins/index.ts";
+import {
+  DockerDriver,
+  driverName,
+  type EngineClient,
+  engineBridgeDefaults,
+  type FabricPlan,
+  loadAccessReview,
+  Restarter,
+} from "../../plugins/index.ts";
 import type { Store } from "../../store/index.ts";
 import { driverComponent } from "./driver-component.ts";
 import { PluginSocket } from "./plugin-socket.ts";
@@ -60,6 +68,7 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
     addresses: dataplane.ipam,
     endpoints: dataplane.endpoints,
     ...(engine && { engine }),
+    bridgeDefaults: engineBridgeDefaults,
     clock,
     limits: { ...options.limits, graceMs, intervalMs: graceMs / 3 },
     hasLink: async (name) => (await kernel.link(name)) !== undefined,
@@ -77,6 +86,20 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
         log.warn({ error }, "docker: remove leftovers that the engine does not list");
     },
   });
+  const reviews = driver.journal.networks.list().length > 0 ? await loadAccessReview() : undefined;
+  const review =
+    engine &&
+    reviews &&
+    new reviews.AccessReview({
+      journal: driver.journal,
+      engine,
+      driver: driverName,
+      bridgeDefaults: engineBridgeDefaults,
+      clock,
+      onPublished: () => dataplane.republish(),
+      onFailure: (error, failures) =>
+        log[failures === 1 ? "info" : "debug"]({ error }, "docker: read the options of networks"),
+    });
   const restarter =
     engine &&
     new Restarter({
@@ -102,7 +125,9 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
       teardown.add("Docker driver", () => driver.close());
       teardown.add("Docker plugin socket", () => pluginSocket.stop());
       teardown.add("Docker restarts", () => restarter?.stop());
+      teardown.add("Docker options", () => review?.stop());
       await driver.freeDeadPorts();
+      review?.start();
       await driver.listen(ownSocket);
       await pluginSocket.start();
       driver.collector.start();
@@ -115,6 +140,8 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
         pluginSocket,
         waiting: restarter?.status().waiting ?? [],
         canAllocate: canAllocate(),
+        fabricNetwork: (name) => dataplane.view.networks.get(name),
+        isReadingOptions: review?.isStarting ?? false,
       }),
   };
 }

@@ -1,10 +1,16 @@
-/** The Docker driver in `heddle status`: it is degraded while engines cannot find it or containers wait for it. */
+/** The Docker driver in `heddle status`: it is degraded while engines cannot find it, containers wait, or an option has no effect. */
 
 import { existsSync, statSync } from "node:fs";
 import { type ComponentStatus, statusRow } from "../../api/index.ts";
 import { type Problem, problemOfError } from "../../base/problems/index.ts";
 import { count } from "../../base/text/index.ts";
-import { type DockerJournal, type RestarterStatus, specPath } from "../../plugins/index.ts";
+import {
+  type DockerJournal,
+  type FabricPlan,
+  type RestarterStatus,
+  specPath,
+  unfollowedOptions,
+} from "../../plugins/index.ts";
 import type { PluginSocket } from "./plugin-socket.ts";
 
 /** The default directory of `heddle docker install`. */
@@ -16,6 +22,8 @@ export interface DriverFacts extends RestarterStatus {
   readonly ownSocket: string;
   readonly pluginSocket: Pick<PluginSocket, "path" | "state">;
   readonly canAllocate: boolean;
+  readonly fabricNetwork: FabricPlan["network"];
+  readonly isReadingOptions: boolean;
 }
 
 export function driverComponent(facts: DriverFacts): ComponentStatus {
@@ -24,9 +32,26 @@ export function driverComponent(facts: DriverFacts): ComponentStatus {
   const endpoints = journal.endpoints.list().length;
   const sockets = pluginSocket.state.kind === "listening" ? [ownSocket, pluginSocket.path] : [ownSocket];
   const problem = socketProblem(pluginSocket) ?? waitingProblem(facts);
-  return statusRow("docker-driver", problem ? [problem] : [], {
+  return statusRow("docker-driver", [...(problem ? [problem] : []), ...optionProblems(facts)], {
     ok: `${count(networks.length, "Docker network")}, ${count(endpoints, "endpoint")}; ${sockets.join(", ")}`,
     details: { sockets, networks, endpoints, ...(waiting.length > 0 && { waiting }) },
+  });
+}
+
+/** Releases up to 0.7.0 accepted every option of Docker's bridge driver, and followed none. */
+function optionProblems({ journal, fabricNetwork, isReadingOptions }: DriverFacts): readonly Problem[] {
+  const code = "configuration-ignored";
+  return journal.networks.list().flatMap(({ id, network, bridgeOptions }): Problem[] => {
+    const name = `the Docker network ${id.slice(0, 12)} in "${network}"`;
+    if (bridgeOptions)
+      return unfollowedOptions(bridgeOptions, fabricNetwork(network) ?? {}).map(({ option, cure }) => ({
+        code,
+        summary: `${name} has the option ${option}, which Heddle cannot follow`,
+        fix: `recreate that Docker network ${cure}`,
+      }));
+    if (isReadingOptions || !journal.endpoints.list().some(({ networkId }) => networkId === id)) return [];
+    const summary = `${name} may be more open than its options ask, because the agent cannot read them from the engine`;
+    return [{ code, summary, fix: "start the agent once with `--docker SOCKET` while Docker runs" }];
   });
 }
 

@@ -61,7 +61,15 @@ test("status names the cause and the fix when the socket cannot be created", asy
   mkdirSync(engineDir);
   const { socket } = await start(new MemoryStore(), () => Promise.reject(new Error("read-only file system")));
   const journal = await DockerJournal.open(new MemoryStore());
-  const facts = { journal, ownSocket: "docker.sock", pluginSocket: socket, waiting: [], canAllocate: true };
+  const facts = {
+    journal,
+    ownSocket: "docker.sock",
+    pluginSocket: socket,
+    waiting: [],
+    fabricNetwork: () => undefined,
+    isReadingOptions: false,
+    canAllocate: true,
+  };
   expect(driverComponent(facts)).toMatchObject({
     state: "degraded",
     summary: "Docker cannot find the plugin (read-only file system); run `heddle docker install`",

@@ -1,5 +1,6 @@
 /**
- * Host ports published for attached containers, in the form of the overlay's packet filter.
+ * Host ports published for attached containers, in the form of the overlay's packet filter. For all runtimes, this
+ * file decides what a wildcard means and which ports collide.
  *
  * If a container requests one port on several interfaces, the first interface gets it. A port of another
  * container is refused, unless that container's namespace is gone, because its runtime has not reported its end
@@ -8,7 +9,13 @@
 import { familyOf, type Ip, parseIp } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { PublishedPort } from "../../overlay/index.ts";
-import { type AttachRequest, type CompleteEndpoint, type Endpoint, showEndpoint } from "./endpoint.ts";
+import {
+  type AttachRequest,
+  type CompleteEndpoint,
+  type Endpoint,
+  type PortRequest,
+  showEndpoint,
+} from "./endpoint.ts";
 
 const everyAddress: readonly Ip[] = [parseIp("0.0.0.0"), parseIp("::")];
 
@@ -67,30 +74,27 @@ function claimedPorts(endpoint: Endpoint): readonly PublishedPort[] {
 }
 
 function requestedPorts({ form }: AttachRequest): readonly PublishedPort[] {
-  return form.kind === "interface" ? everyAddress.flatMap((ip) => resolve(form.ports ?? [], ip)) : [];
+  return form.kind === "interface" ? resolvePorts(form.ports ?? [], everyAddress) : [];
 }
 
 function portsOf({ request: { form }, addresses }: CompleteEndpoint): readonly PublishedPort[] {
   if (form.kind !== "interface" || !form.ports) return [];
-  const { ports } = form;
-  return addresses.flatMap(({ ip }) => resolve(ports, ip));
+  const ips = addresses.map(({ ip }) => ip);
+  return resolvePorts(form.ports, ips);
 }
 
-/** Returns the ports published for an address: those requested for its family. */
-function resolve(
-  ports: NonNullable<Extract<AttachRequest["form"], { kind: "interface" }>["ports"]>,
-  ip: Ip,
-): readonly PublishedPort[] {
-  return ports
-    .filter(({ hostIp }) => hostIp === undefined || familyOf(hostIp) === familyOf(ip))
-    .map(({ hostIp, ...port }) => {
-      return hostIp === undefined || everyAddress.includes(hostIp)
-        ? { ...port, ip }
-        : { ...port, hostIp, ip };
-    });
+/** Returns the ports published for each address of a container: those requested for its family. */
+export function resolvePorts(requests: readonly PortRequest[], ips: readonly Ip[]): readonly PublishedPort[] {
+  return ips.flatMap((ip) =>
+    requests
+      .filter(({ hostIp }) => hostIp === undefined || familyOf(hostIp) === familyOf(ip))
+      .map(({ hostIp, ...port }) =>
+        hostIp === undefined || everyAddress.includes(hostIp) ? { ...port, ip } : { ...port, hostIp, ip },
+      ),
+  );
 }
 
-function collides(a: PublishedPort, b: PublishedPort): boolean {
+export function collides(a: PublishedPort, b: PublishedPort): boolean {
   if (a.protocol !== b.protocol || a.hostPort !== b.hostPort || familyOf(a.ip) !== familyOf(b.ip))
     return false;
   return a.hostIp === undefined || b.hostIp === undefined || a.hostIp === b.hostIp;

@@ -9,6 +9,7 @@ import { hostInterfaceName, type PublishedPort } from "../../../overlay/index.ts
 import type { Store } from "../../../store/index.ts";
 import type { EndpointService } from "../../endpoint/service.ts";
 import { AddressDriver } from "./address-driver.ts";
+import type { BridgeOptions } from "./bridge-options.ts";
 import { Collector, type CollectorLimits, type CollectReport, type DockerEngine } from "./collector.ts";
 import { DockerPlugin, type DockerPluginLimits, type DockerPluginOptions } from "./docker-plugin.ts";
 import type { DockerAddresses, FabricPlan } from "./fabric-plan.ts";
@@ -16,7 +17,6 @@ import { DockerJournal, type DockerJournalLimits } from "./journal.ts";
 import { endpointRef, NetworkDriver } from "./network-driver.ts";
 import { PluginServer } from "./plugin-server.ts";
 import { PoolDriver } from "./pool-driver.ts";
-import { type PortProbe, probePort } from "./port-bindings.ts";
 import type { DockerEndpoint } from "./records.ts";
 
 /** The driver's name in Docker: the name of the socket or spec file. */
@@ -30,6 +30,8 @@ export interface DockerDriverOptions extends Pick<DockerPluginOptions, "afterFai
   readonly endpoints: EndpointService;
   /** Absent: the collector does not look for objects unknown to the engine. */
   readonly engine?: DockerEngine;
+  /** Returns the options that the engine gives to each new network of its own bridge driver. */
+  readonly bridgeDefaults?: () => BridgeOptions;
   readonly clock: Clock;
   readonly hasLink: (name: string) => Promise<boolean>;
   /** Resolves when the packet filter contains the current result of `published`. */
@@ -60,9 +62,15 @@ export class DockerDriver {
       const { containerId, ifname } = endpointRef(endpoint.id);
       return !(await hasLink(hostInterfaceName(containerId, ifname)));
     };
-    const probe: PortProbe = async (protocol, ip, port) =>
-      protocol === "udp" && options.isTunnelPort?.(port) ? undefined : probePort(protocol, ip, port);
-    const networks = new NetworkDriver({ ...parts, endpoints, isDead, probe, onPublished });
+    const { bridgeDefaults = () => ({}), isTunnelPort = () => false } = options;
+    const networks = new NetworkDriver({
+      ...parts,
+      endpoints,
+      isDead,
+      isTunnelPort,
+      bridgeDefaults,
+      onPublished,
+    });
     const addresses = new AddressDriver({
       ...parts,
       random: randomBytes,

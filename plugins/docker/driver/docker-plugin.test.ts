@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { parseIp } from "../../../base/addr/index.ts";
 import { type DockerRig, dockerNode, dockerRig } from "../../../test/lab/docker-rig.ts";
 
 const demo = { name: "demo", pools: [{ cidr: "10.1.0.0/24" }, { cidr: "fd01::/64" }] };
@@ -366,6 +367,73 @@ describe("a requested address", () => {
     await rig.node.kernel.apply([{ op: "link.delete", link: link?.hostIfname ?? "" }]);
     expect((await again())["Address"]).toBe("10.1.0.77/32");
   });
+});
+
+describe("an option of Docker's own drivers", () => {
+  const bridge = "com.docker.network.bridge";
+
+  test.each([
+    [`${bridge}.enable_icc`, "0"],
+    [`${bridge}.enable_icc`, "no"],
+    [`${bridge}.enable_ip_masquerade`, "no"],
+    [`${bridge}.inhibit_ipv4`, "true"],
+    [`${bridge}.gateway_mode_ipv4`, "isolated"],
+    [`${bridge}.gateway_mode_ipv6`, "routed"],
+    [`${bridge}.host_binding_ipv4`, "localhost"],
+    ["encrypted", ""],
+  ])("is refused before a network is created: %s=%s", async (key, value) => {
+    const rig = await dockerRig(await dockerNode());
+    const pool = await requestPool(rig, { Pool: "10.2.0.0/24" });
+    const answer = await rig.call(
+      "NetworkDriver.CreateNetwork",
+      networkMessage("n1", pool, { [key]: value }),
+    );
+    expect(answer["Err"]).toContain(`cannot follow ${key}`);
+    expect(rig.node.networks.size).toBe(0);
+  });
+
+  test("is accepted if it restricts nothing", async () => {
+    const options = {
+      [`${bridge}.name`]: "br-mail",
+      [`${bridge}.enable_icc`]: "true",
+      [`${bridge}.enable_ip_masquerade`]: "1",
+      [`${bridge}.inhibit_ipv4`]: "False",
+      [`${bridge}.gateway_mode_ipv4`]: "nat-unprotected",
+      [`${bridge}.trusted_host_interfaces`]: "eth1",
+    };
+    await createNetwork(await dockerRig(await dockerNode(demo)), "n1", { Pool: "10.1.0.0/24" }, options);
+  });
+
+  test("turns masquerading off in a new network, and is refused in one that masquerades", async () => {
+    const rig = await dockerRig(await dockerNode({ ...demo, masquerade: true }));
+    const off = { [`${bridge}.enable_ip_masquerade`]: "false" };
+    await createNetwork(rig, "n1", { Pool: "10.2.0.0/24" }, { ...off, "heddle.network": "routed" });
+    expect(rig.node.networks.get("routed")?.masquerade).toBe(false);
+    const pool = await requestPool(rig, { Pool: "10.1.0.0/24" });
+    const answer = await rig.call("NetworkDriver.CreateNetwork", networkMessage("n2", pool, off));
+    expect(answer["Err"]).toContain("DOCKER_OPTION_INVALID");
+  });
+});
+
+test("a port that a container of another runtime has published is refused", async () => {
+  const rig = await dockerRig(await dockerNode(demo));
+  await startContainer(rig, "n1", await createNetwork(rig, "n1", { Pool: "10.1.0.0/24" }), "e1");
+  rig.endpoints.published = () => [{ protocol: "sctp", hostPort: 8080, ip: parseIp("10.1.0.99"), port: 80 }];
+  const answer = await rig.call("NetworkDriver.ProgramExternalConnectivity", {
+    NetworkID: "n1",
+    EndpointID: "e1",
+    Options: {
+      "com.docker.network.portmap": [{ Proto: 132, Port: 80, HostIP: "127.0.0.1", HostPort: 8080 }],
+    },
+  });
+  expect(answer["Err"]).toContain("DOCKER_PORT_TAKEN");
+});
+
+test("an update of the journal does not restore a record that is being deleted", async () => {
+  const { retired } = (await dockerRig(await dockerNode())).driver.journal;
+  await retired.put({ id: "a" });
+  await Promise.all([retired.delete("a"), retired.update("a", (record) => ({ ...record }))]);
+  expect(retired.list()).toEqual([]);
 });
 
 describe("after a power cut, of which Docker reports nothing", () => {

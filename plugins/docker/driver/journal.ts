@@ -25,6 +25,7 @@ export class RecordTable<T extends { readonly id: string }> {
   readonly #max: number;
   readonly #quota: Quota;
   readonly #entries = new Map<string, T>();
+  readonly #writes = new Set<Promise<unknown>>();
 
   constructor(store: Store, kind: string, max: number) {
     this.#store = store;
@@ -63,22 +64,35 @@ export class RecordTable<T extends { readonly id: string }> {
         { details: { limit: this.#max } },
       );
     }
-    await this.#write(putRecord(this.#keyOf(record.id), record));
-    this.#entries.set(record.id, record);
+    await this.#write(putRecord(this.#keyOf(record.id), record), () => this.#entries.set(record.id, record));
+  }
+
+  /**
+   * Changes a record, if it exists, beside the calls of an engine: it never undoes a write that is under way. `change`
+   * returns its argument to write nothing. Resolves to true if it wrote.
+   */
+  async update(id: string, change: (record: T) => T): Promise<boolean> {
+    while (this.#writes.size > 0) await Promise.allSettled(this.#writes);
+    const current = this.#entries.get(id);
+    const next = current && change(current);
+    if (!next || next === current) return false;
+    await this.#put(next);
+    return true;
   }
 
   async delete(id: string): Promise<void> {
     if (!this.#entries.has(id)) return;
-    await this.#write({ op: "delete", key: this.#keyOf(id) });
-    this.#entries.delete(id);
+    await this.#write({ op: "delete", key: this.#keyOf(id) }, () => this.#entries.delete(id));
   }
 
   #keyOf(id: string): string {
     return `${prefix}${this.#kind}/${encodeURIComponent(id)}`;
   }
 
-  async #write(write: Write): Promise<void> {
-    await this.#store.txn({ success: [write] });
+  async #write(write: Write, onStored: () => void): Promise<void> {
+    const stored = this.#store.txn({ success: [write] }).then(onStored);
+    this.#writes.add(stored);
+    await stored.finally(() => this.#writes.delete(stored));
   }
 }
 

@@ -108,7 +108,6 @@ const portBinding = z.looseObject({
 
 export const portMap = z
   .array(portBinding)
-  .max(1024)
   .nullish()
   .transform((value) => value ?? []);
 export type PortBinding = z.infer<typeof portBinding>;

@@ -25,12 +25,12 @@ import {
 } from "../../../overlay/index.ts";
 import type { EndpointRef } from "../../endpoint/endpoint.ts";
 import type { EndpointService } from "../../endpoint/service.ts";
+import { type BridgeOptions, defaultHostIp } from "./bridge-options.ts";
 import type { DockerAddresses, FabricPlan } from "./fabric-plan.ts";
 import type { DockerJournal } from "./journal.ts";
 import type { NetworkMessage } from "./messages.ts";
 import { isMadeName, makeNetwork } from "./network-make.ts";
 import { isDockerOwner } from "./owners.ts";
-import { bindingsIn, type PortProbe, publish } from "./port-bindings.ts";
 import type { DockerEndpoint, DockerNetwork } from "./records.ts";
 
 export interface NetworkDriverOptions {
@@ -39,7 +39,8 @@ export interface NetworkDriverOptions {
   readonly addresses: DockerAddresses;
   readonly endpoints: EndpointService;
   readonly clock: Clock;
-  readonly probe: PortProbe;
+  readonly isTunnelPort: (port: number) => boolean;
+  readonly bridgeDefaults: () => BridgeOptions;
   /** True when the endpoint's interface is gone. */
   readonly isDead: (endpoint: DockerEndpoint) => Promise<boolean>;
   /** Resolves when the packet filter contains the current result of `published`. */
@@ -190,13 +191,20 @@ export class NetworkDriver {
    * DOCKER_PORT_INVALID
    */
   async publish(message: NetworkMessage<"ProgramExternalConnectivity">): Promise<object> {
-    const { journal, probe, onPublished } = this.#options;
+    const { journal, endpoints, isTunnelPort, onPublished } = this.#options;
+    const { bindingsIn, probePort, publish } = await import("./port-bindings.ts");
     const endpoint = this.#endpoint(message.EndpointID);
-    if (this.#network(message.NetworkID).internal) return {};
+    const { internal, bridgeOptions } = this.#network(message.NetworkID);
+    if (internal) return {};
     const bindings = bindingsIn(message.Options);
     if (bindings.length > 0) await this.freeDeadPorts();
-    const others = this.published((id) => id !== endpoint.id);
-    const ports = await publish(bindings, endpoint.addresses, others, probe);
+    const ports = await publish(bindings, {
+      addresses: endpoint.addresses,
+      defaultIp: defaultHostIp(bridgeOptions),
+      others: [...this.published((id) => id !== endpoint.id), ...endpoints.published()],
+      probe: async (port) =>
+        port.protocol === "udp" && isTunnelPort(port.hostPort) ? undefined : probePort(port),
+    });
     if (ports.length === 0 && endpoint.ports.length === 0) return {};
     await journal.endpoints.put({ ...endpoint, ports });
     await onPublished();

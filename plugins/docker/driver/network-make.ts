@@ -17,6 +17,12 @@ import {
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { shellLine } from "../../../host/index.ts";
+import {
+  allowsMasquerade,
+  type BridgeOptions,
+  bridgeOptionsIn,
+  unfollowedOptions,
+} from "./bridge-options.ts";
 import type { DockerAddresses, FabricPlan, PlannedNetwork, PlannedSpec } from "./fabric-plan.ts";
 import type { DockerJournal } from "./journal.ts";
 import type { IpamData, NetworkMessage } from "./messages.ts";
@@ -30,6 +36,7 @@ interface Parts {
   readonly plan: FabricPlan;
   readonly addresses: Pick<DockerAddresses, "assertCanAllocate">;
   readonly clock: Clock;
+  readonly bridgeDefaults: () => BridgeOptions;
 }
 
 const madePrefix = "docker-";
@@ -48,8 +55,18 @@ export async function makeNetwork(parts: Parts, message: NetworkMessage<"CreateN
   if (pools.length === 0) throw invalid(id, "it has no subnet; create it with --ipam-driver heddle");
   const name = nameOf(id, options, pools);
   const existing = plan.network(name);
+  const bridgeOptions = bridgeOptionsIn({ ...parts.bridgeDefaults(), ...options.bridgeOptions });
+  const spec = specOf(name, { ...options, bridgeOptions }, pools);
+  const [refused] = unfollowedOptions(bridgeOptions, existing ?? spec);
+  if (refused) {
+    const source = refused.key in options.bridgeOptions ? "" : " of the engine's default-network-opts";
+    throw new FabricError(
+      "DOCKER_OPTION_INVALID",
+      `create the Docker network: Heddle cannot follow ${refused.option}${source}; create the network ${refused.cure}`,
+    );
+  }
   if (existing) requireSuits(id, existing, options, pools);
-  else await create(plan, specOf(name, options, pools));
+  else await create(plan, spec);
   // A block of this node keeps the network when the Docker network for which it was created is removed.
   if (existing && isMadeName(name)) await addresses.assertCanAllocate(name);
   const reserved = existing ? auxiliary(message) : [];
@@ -58,6 +75,7 @@ export async function makeNetwork(parts: Parts, message: NetworkMessage<"CreateN
     network: name,
     internal: (existing ?? options).policy === "internal",
     ...(options.mtu !== undefined && { mtu: options.mtu }),
+    bridgeOptions,
     reserved,
     createdAtMs: clock.wallMs(),
   });
@@ -160,7 +178,7 @@ function specOf(name: string, options: NetworkOptions, pools: readonly DockerPoo
     })),
     ...(backend && { backend }),
     ...(mtu !== undefined && { mtu }),
-    masquerade: masquerade ?? policy !== "internal",
+    masquerade: masquerade ?? (policy !== "internal" && allowsMasquerade(options.bridgeOptions)),
     ...(policy && { policy }),
     ...(labels && { labels }),
   };

@@ -1,12 +1,13 @@
 /**
  * Options of `docker network create`: those given with `-o`, and the engine's own. An unknown option that
  * begins with `heddle.` is an error, because it would otherwise be ignored silently. Options of other programs
- * are ignored.
+ * are ignored, except those of bridge-options.ts.
  */
 import * as z from "zod";
 import { FabricError } from "../../../base/errors/index.ts";
 import type { Isolation } from "../../../ipam/index.ts";
 import { backendNames } from "../../../overlay/index.ts";
+import { type BridgeOptions, bridgeOptionsIn } from "./bridge-options.ts";
 
 /** `-o` and `--ipam-opt`: the fabric network to join; created if it does not exist. */
 export const networkOption = "heddle.network";
@@ -22,6 +23,7 @@ export interface NetworkOptions {
   /** `--internal` sets `internal`. */
   readonly policy?: Isolation;
   readonly labels?: Readonly<Record<string, string>>;
+  readonly bridgeOptions: BridgeOptions;
 }
 
 const size = z
@@ -71,6 +73,7 @@ export function networkOptions(options: Readonly<Record<string, unknown>>): Netw
     .filter(([key]) => key.startsWith(labelPrefix))
     .map(([key, value]) => [key.slice(labelPrefix.length), String(value)] as const);
   return {
+    bridgeOptions: bridgeOptionsIn(given),
     ...(labels.length > 0 && { labels: Object.fromEntries(labels) }),
     ...(network !== undefined && { network }),
     ...(given["heddle.backend"] && { backend: given["heddle.backend"] }),

@@ -4,12 +4,20 @@
  * listens is refused, because that program would silently lose its connections.
  */
 import { createSocket } from "node:dgram";
-import { createServer } from "node:net";
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
 import * as z from "zod";
 import { familyOf, type Ip, parseIp } from "../../../base/addr/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import type { PublishedPort } from "../../../overlay/index.ts";
+import type { PortRequest } from "../../endpoint/endpoint.ts";
+import { collides, resolvePorts } from "../../endpoint/published-ports.ts";
 import { type PortBinding, portMap } from "./messages.ts";
+
+export const dockerPortLimits = {
+  /** Published ports per container; each port of a range counts. */
+  publishedPortsMax: 1024,
+};
 
 const portMapKey = "com.docker.network.portmap";
 /** Names of the IP protocols that Docker publishes, by number. */
@@ -21,109 +29,134 @@ const dnsPort = 53;
 /** @throws DOCKER_PORT_INVALID */
 export function bindingsIn(options: Readonly<Record<string, unknown>>): readonly PortBinding[] {
   const parsed = portMap.safeParse(options[portMapKey]);
-  if (parsed.success) return parsed.data;
-  throw new FabricError(
-    "DOCKER_PORT_INVALID",
-    `publish ports of a container: the list from the engine is invalid: ${z.prettifyError(parsed.error)}`,
-  );
+  if (!parsed.success)
+    throw invalid(
+      "ports of a container",
+      `the list from the engine is invalid: ${z.prettifyError(parsed.error)}`,
+    );
+  const { publishedPortsMax } = dockerPortLimits;
+  if (parsed.data.length > publishedPortsMax)
+    throw invalid(
+      `${parsed.data.length} ports`,
+      `the limit is ${publishedPortsMax} per container; publish a shorter range, or use --network host`,
+    );
+  return parsed.data;
 }
 
-/** Checks whether a program of this host listens on a port. For `port` 0 it returns a free port. */
-export type PortProbe = (
-  protocol: PublishedPort["protocol"],
-  ip: Ip | undefined,
-  port: number,
-) => Promise<number | undefined>;
+/** Returns the host port, or undefined if a program of this host listens on it. For port 0 it returns a free one. */
+export type PortProbe = (port: PublishedPort) => Promise<number | undefined>;
 
-/**
- * Returns one entry per binding and family. @throws DOCKER_PORT_INVALID, DOCKER_PORT_TAKEN `others`: ports
- * already published on this node.
- */
+export interface PortSurroundings {
+  /** The container's addresses in the network. */
+  readonly addresses: readonly Ip[];
+  /** The host address for bindings that name none. */
+  readonly defaultIp: Ip | undefined;
+  /** Ports already published on this node. */
+  readonly others: readonly PublishedPort[];
+  readonly probe: PortProbe;
+}
+
+/** Returns one entry per binding and family. @throws DOCKER_PORT_INVALID, DOCKER_PORT_TAKEN */
 export async function publish(
   bindings: readonly PortBinding[],
-  addresses: readonly Ip[],
-  others: readonly PublishedPort[],
-  probe: PortProbe,
+  { addresses, defaultIp, others, probe }: PortSurroundings,
 ): Promise<readonly PublishedPort[]> {
-  const published: PublishedPort[] = [];
-  for (const binding of bindings) {
-    const protocol = protocols[binding.Proto];
-    if (!protocol)
-      throw new FabricError(
-        "DOCKER_PORT_INVALID",
-        `publish port ${binding.Port}: IP protocol ${binding.Proto} is not TCP, UDP or SCTP`,
+  const taken = [...others];
+  // Fixed ports come first, so that the search in a range does not take one of them.
+  for (const binding of bindings.toSorted((a, b) => triesOf(a) - triesOf(b))) {
+    const request = requestOf(binding, defaultIp);
+    const ports = resolvePorts([request], addresses);
+    const { hostIp } = request;
+    if (hostIp !== undefined && ports.length === 0)
+      throw invalid(
+        `port ${request.port} at ${hostIp}`,
+        `the container has no IPv${familyOf(hostIp)} address; enable IPv${familyOf(hostIp)} in its network, or remove this port`,
       );
-    const hostIp = specific(binding.HostIP);
-    const suitable = addresses.filter((ip) => hostIp === undefined || familyOf(ip) === familyOf(hostIp));
-    const requested = { protocol, ...(hostIp !== undefined && { hostIp }), port: binding.Port };
-    const hostPort = await choose(binding, requested, [...others, ...published], probe);
-    published.push(...suitable.map((ip) => ({ ...requested, hostPort, ip })));
+    const hostPort = await choose(binding, ports, taken, probe);
+    if (hostPort === undefined) throw portTaken(request);
+    taken.push(...ports.map((port) => ({ ...port, hostPort })));
   }
-  return published;
+  return taken.slice(others.length);
 }
 
+function requestOf({ Proto, HostIP, HostPort, Port }: PortBinding, defaultIp: Ip | undefined): PortRequest {
+  const protocol = protocols[Proto];
+  if (!protocol) throw invalid(`port ${Port}`, `IP protocol ${Proto} is not TCP, UDP or SCTP`);
+  const hostIp = HostIP === "" ? defaultIp : parseIp(HostIP);
+  return { protocol, ...(hostIp && { hostIp }), hostPort: HostPort, port: Port };
+}
+
+function triesOf({ HostPort, HostPortEnd }: PortBinding): number {
+  return HostPort === 0 ? anyPortTriesMax : Math.max(HostPortEnd - HostPort, 0) + 1;
+}
+
+/** Returns a host port that is free in the families of all `ports`. */
 async function choose(
-  { HostPort, HostPortEnd }: PortBinding,
-  requested: Pick<PublishedPort, "protocol" | "hostIp">,
-  others: readonly PublishedPort[],
+  binding: PortBinding,
+  ports: readonly PublishedPort[],
+  taken: readonly PublishedPort[],
   probe: PortProbe,
-): Promise<number> {
-  const isFree = (port: number) => !others.some((other) => collides(other, requested, port));
-  if (HostPort === 0) {
-    for (let tries = 0; tries < anyPortTriesMax; tries++) {
-      const port = await probe(requested.protocol, requested.hostIp, 0);
-      if (port !== undefined && isFree(port)) return port;
+): Promise<number | undefined> {
+  const tryPort = async (wanted: number) => {
+    let hostPort = wanted;
+    for (const port of ports) {
+      const bound = await probe({ ...port, hostPort });
+      if (bound === undefined) return undefined;
+      const found = { ...port, hostPort: bound };
+      if (taken.some((other) => collides(other, found))) return undefined;
+      hostPort = bound;
     }
+    return hostPort;
+  };
+  for (let tries = 0; tries < triesOf(binding); tries++) {
+    const hostPort = await tryPort(binding.HostPort === 0 ? 0 : binding.HostPort + tries);
+    if (hostPort !== undefined) return hostPort;
   }
-  for (let port = HostPort; port !== 0 && port <= Math.max(HostPort, HostPortEnd); port++) {
-    if (isFree(port) && (await probe(requested.protocol, requested.hostIp, port)) !== undefined) return port;
+  return undefined;
+}
+
+/**
+ * Checks a port by binding it briefly. Node does not support SCTP, so TCP checks only the address of such a port.
+ * @throws DOCKER_PORT_INVALID for an address that the host lacks
+ */
+export const probePort: PortProbe = async ({ protocol, hostIp, hostPort, ip, port: containerPort }) => {
+  const ipv6Only = familyOf(ip) === 6;
+  const host = hostIp ?? (ipv6Only ? "::" : "0.0.0.0");
+  const port = protocol === "sctp" ? 0 : hostPort;
+  const socket =
+    protocol === "udp"
+      ? createSocket({ type: ipv6Only ? "udp6" : "udp4", ipv6Only }).bind({
+          port,
+          address: host,
+          exclusive: true,
+        })
+      : createServer((client) => client.destroy()).listen({ port, host, ipv6Only, exclusive: true });
+  try {
+    await once(socket, "listening");
+    return hostPort || (socket.address() as AddressInfo).port;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "EADDRNOTAVAIL") return undefined;
+    throw invalid(
+      `port ${containerPort} at ${host}`,
+      "this host does not have that address; name one of its addresses",
+    );
+  } finally {
+    await new Promise<void>((resolve) => socket.close(() => resolve()));
   }
+};
+
+function portTaken({ protocol, hostIp = parseIp("0.0.0.0"), hostPort }: PortRequest): FabricError {
   const cause =
-    HostPort === dnsPort && requested.hostIp === undefined
+    hostPort === dnsPort && hostIp === "0.0.0.0"
       ? "Heddle's DNS has that port at 169.254.1.1; name an address of the host, as in HOST_ADDRESS:53:53"
       : "the port is already allocated by another container or program on this host; choose another";
-  throw new FabricError(
+  return new FabricError(
     "DOCKER_PORT_TAKEN",
-    `publish ${requested.protocol} port ${HostPort === 0 ? "of any number" : HostPort}: ${cause}`,
-    { details: { port: HostPort, protocol: requested.protocol } },
+    `publish ${protocol} port ${hostPort === 0 ? "of any number" : hostPort}: ${cause}`,
+    { details: { port: hostPort, protocol } },
   );
 }
 
-function collides(
-  other: PublishedPort,
-  { protocol, hostIp }: Pick<PublishedPort, "protocol" | "hostIp">,
-  port: number,
-): boolean {
-  if (other.protocol !== protocol || other.hostPort !== port) return false;
-  return other.hostIp === undefined || hostIp === undefined || other.hostIp === hostIp;
+function invalid(what: string, why: string): FabricError {
+  return new FabricError("DOCKER_PORT_INVALID", `publish ${what}: ${why}`);
 }
-
-/** Undefined for every address of the host. */
-function specific(text: string): Ip | undefined {
-  if (text === "" || text === "0.0.0.0" || text === "::") return undefined;
-  return parseIp(text);
-}
-
-/** Checks a port by binding it briefly. Node does not support SCTP, so its ports always count as free. */
-export const probePort: PortProbe = (protocol, ip, port) => {
-  if (protocol === "sctp") return Promise.resolve(port === 0 ? undefined : port);
-  return new Promise((resolve) => {
-    if (protocol === "tcp") {
-      const server = createServer();
-      server.once("error", () => resolve(undefined));
-      server.listen({ port, host: ip ?? "0.0.0.0", exclusive: true }, () => {
-        const address = server.address();
-        server.close(() =>
-          resolve(address !== null && typeof address === "object" ? address.port : undefined),
-        );
-      });
-      return;
-    }
-    const socket = createSocket(ip !== undefined && familyOf(ip) === 6 ? "udp6" : "udp4");
-    socket.once("error", () => resolve(undefined));
-    socket.bind({ port, address: ip ?? "0.0.0.0", exclusive: true }, () => {
-      const { port: bound } = socket.address();
-      socket.close(() => resolve(bound));
-    });
-  });
-};

@@ -8,6 +8,7 @@
  */
 import type { Cidr, Ip, Mac } from "../../../base/addr/index.ts";
 import type { PublishedPort } from "../../../overlay/index.ts";
+import type { BridgeOptions } from "./bridge-options.ts";
 
 /**
  * The result of one RequestPool. Several pools may have the same block: each Docker network of this host has
@@ -43,6 +44,8 @@ export interface DockerNetwork {
   /** True for a network without access to the outside. */
   readonly internal: boolean;
   readonly mtu?: number;
+  /** Absent in a record of 0.7.0 or earlier, until `AccessReview` has read them from the engine. */
+  readonly bridgeOptions?: BridgeOptions;
   /** `--aux-address` values, which no container gets. */
   readonly reserved: readonly Ip[];
   readonly createdAtMs: number;

@@ -11,6 +11,12 @@ import { parseJson } from "../../../base/text/index.ts";
 
 interface Settings {
   readonly dns?: readonly string[] | null;
+  readonly "default-network-opts"?: { readonly bridge?: Readonly<Record<string, string>> };
+}
+
+/** Returns the options that each new bridge network gets. @throws DOCKER_CONFIG_INVALID */
+export function bridgeDefaultsIn(text: string, path: string): Readonly<Record<string, string>> {
+  return settingsIn(text, path)["default-network-opts"]?.bridge ?? {};
 }
 
 /** Returns the name servers in their order. @throws DOCKER_CONFIG_INVALID */

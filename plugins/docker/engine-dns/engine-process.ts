@@ -1,15 +1,16 @@
 /**
- * Finds out which name server a Docker Engine gives to its containers. The API does not tell, so this reads the flags and
- * the configuration file of the process. A query from within a container would show it too, but would appear in the
- * container's flows and in suggested policies. Source: proc(5).
+ * Finds out which name server a Docker Engine gives to its containers, and which options to its bridges. The API does not
+ * tell, so this reads the flags and the configuration file of the process. A query from within a container would show the
+ * name server too, but would appear in the container's flows and in suggested policies. Source: proc(5).
  */
 import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { uptime } from "node:os";
 import { basename } from "node:path";
 import type { Clock } from "../../../base/clock/index.ts";
+import { isFabricError } from "../../../base/errors/index.ts";
 import { argumentsOf } from "../../../base/process/index.ts";
 import { gateway4 } from "../../../overlay/index.ts";
-import { serversIn } from "./daemon-json.ts";
+import { bridgeDefaultsIn, serversIn } from "./daemon-json.ts";
 
 export interface EngineProcess {
   readonly pid: number;
@@ -74,10 +75,8 @@ export function engineResolver(engine: EngineProcess): EngineResolver | undefine
 function dnsSettingOf(engine: EngineProcess): DnsSetting | undefined {
   const flags = valuesOf(engine, "--dns");
   if (flags.length > 0) return { resolver: flags[0] === gateway4 ? "heddle" : "flag", servers: flags };
-  // The engine may see other files than this process.
-  const path = `/proc/${engine.pid}/root${engineConfigPath(engine)}`;
   try {
-    const text = statSync(path, { throwIfNoEntry: false }) ? readFileSync(path, "utf8") : "";
+    const { text, path } = configOf(engine);
     const servers = serversIn(text, path);
     if (servers[0] !== gateway4) return { resolver: "other", servers };
     const installedMs = statSync(recordPath(path), { throwIfNoEntry: false })?.mtimeMs ?? 0;
@@ -85,6 +84,30 @@ function dnsSettingOf(engine: EngineProcess): DnsSetting | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** Returns the engine's `default-network-opts` for its bridge driver, as far as they can be read. @throws DOCKER_CONFIG_INVALID */
+export function engineBridgeDefaults(engine = findEngine()): Readonly<Record<string, string>> {
+  if (!engine) return {};
+  const flags = Object.fromEntries(
+    valuesOf(engine, "--default-network-opt").flatMap((word) => {
+      const [, key, value = ""] = /^bridge=([^=]+)=(.*)/.exec(word) ?? [];
+      return key ? [[key, value]] : [];
+    }),
+  );
+  try {
+    const { text, path } = configOf(engine);
+    return { ...bridgeDefaultsIn(text, path), ...flags };
+  } catch (error) {
+    if (isFabricError(error)) throw error;
+    return flags;
+  }
+}
+
+function configOf(engine: EngineProcess): { readonly text: string; readonly path: string } {
+  // The engine may see other files than this process.
+  const path = `/proc/${engine.pid}/root${engineConfigPath(engine)}`;
+  return { path, text: statSync(path, { throwIfNoEntry: false }) ? readFileSync(path, "utf8") : "" };
 }
 
 /** Returns a function that gives the engine's DNS setting, cheaply enough for every status. */

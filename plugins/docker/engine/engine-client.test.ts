@@ -131,6 +131,7 @@ describe("a reply", () => {
           driver: "heddle",
           ipamDriver: "heddle",
           endpoints: ["e1"],
+          containers: { e1: "c1" },
           addresses: ["10.1.0.1", "10.1.0.2", "10.1.0.5"],
         },
       ]);

@@ -11,7 +11,11 @@ export interface EngineNetwork {
   /** Set for a network of Docker's bridge driver whose interface has a chosen name. */
   readonly bridgeName?: string;
   readonly isDefaultBridge?: true;
+  /** The values of `-o`. */
+  readonly options?: Readonly<Record<string, string>>;
   readonly endpoints: readonly string[];
+  /** The id of each endpoint's container. */
+  readonly containers?: Readonly<Record<string, string>>;
   /** Addresses of containers, and those reserved by `--aux-address` and `--gateway`. */
   readonly addresses: readonly Ip[];
 }
@@ -55,6 +59,12 @@ export function parseNetwork(inspection: unknown): EngineNetwork | undefined {
     ...(bridgeName && { bridgeName }),
     ...(Options?.["com.docker.network.bridge.default_bridge"] === "true" && { isDefaultBridge: true }),
     ...(["macvlan", "ipvlan"].includes(driver) && { lanName: parsed.data.Name }),
+    ...(Options && { options: Options }),
+    ...(Containers && {
+      containers: Object.fromEntries(
+        Object.entries(Containers).map(([key, { EndpointID }]) => [EndpointID, key]),
+      ),
+    }),
     endpoints: members.map(({ EndpointID }) => EndpointID),
     addresses: [...aside, ...own].map(withoutPrefix).filter(isIp).map(parseIp),
   };

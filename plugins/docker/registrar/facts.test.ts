@@ -109,9 +109,19 @@ describe("an inspection", () => {
       inShop,
       limits,
     );
-    const marked = facts && (await markHostOnly(facts, async () => [parseIp("172.17.0.1")]));
+    const marked = facts && (await markHostOnly(facts, "192.0.2.1", async () => [parseIp("172.17.0.1")]));
     const shared = marked?.published.filter(({ isHostOnly }) => !isHostOnly);
     expect(shared?.map(({ hostAddress }) => hostAddress)).toEqual(["", "192.0.2.1"]);
+  });
+
+  test.each([
+    ["192.0.2.1", { hostAddress: "::", isHostOnly: true }],
+    ["2001:db8::1", { hostAddress: "" }],
+  ])("has a port on [::] at the node's address %s only if that is of IPv6", async (node, expected) => {
+    const Ports = { "80/tcp": [{ HostIp: "::", HostPort: "8080" }] };
+    const facts = readFacts({ ...inspection, NetworkSettings: { Ports } }, inShop, limits);
+    const marked = facts && (await markHostOnly(facts, node, async () => []));
+    expect(marked?.published).toEqual([{ number: 80, protocol: "tcp", hostPort: 8080, ...expected }]);
   });
 
   test("never causes an error, for any input", () => {

@@ -5,6 +5,7 @@
 import * as z from "zod";
 import { type Ip, isIp, isLinkLocal, isLoopback, parseIp } from "../../../base/addr/index.ts";
 import { composeName } from "../../../registry/index.ts";
+import { type PortSetting, portBindings, portSettingsIn } from "../engine/port-settings.ts";
 import type { RegistrarLimits } from "./limits.ts";
 import { signalNumber } from "./stop-signal.ts";
 
@@ -19,7 +20,7 @@ export interface PublishedPort extends Port {
   /** Empty when it is published on every address of the node. */
   readonly hostAddress: string;
   readonly hostPort: number;
-  /** On another host, `hostAddress` leads to that host itself. */
+  /** On another host, `hostAddress` leads to that host itself. It is `::` for a port of IPv6 on a node of IPv4. */
   readonly isHostOnly?: true;
 }
 
@@ -61,8 +62,8 @@ export interface ContainerFacts {
   readonly environment: Readonly<Record<string, string>>;
   readonly exposed: readonly Port[];
   readonly published: readonly PublishedPort[];
-  /** The fixed host ports of `--publish`. In the fabric's networks, Docker omits them from `published`. */
-  readonly fixedHostPorts?: readonly string[];
+  /** The ports of `--publish`. In the fabric's networks, Docker omits them from `published`. */
+  readonly portSettings?: readonly PortSetting[];
   readonly onHostNetwork: boolean;
   /** The ID or name of the container whose network it shares, as with `--network container:NAME`. */
   readonly sharesNetworkOf?: string;
@@ -90,10 +91,6 @@ export type FactLimits = Pick<RegistrarLimits, "namesMax" | "outputBytesMax">;
 const text = z.string().catch("");
 const texts = z.array(z.string()).nullish().catch(null);
 const record = z.record(z.string(), z.string()).nullish().catch(null);
-const portBindings = z
-  .record(z.string(), z.array(z.object({ HostIp: text, HostPort: text })).nullable())
-  .nullish()
-  .catch(null);
 
 const inspectionSchema = z.object({
   Id: z.string().min(1),
@@ -127,7 +124,6 @@ const inspectionSchema = z.object({
     Dns: texts,
     DnsOptions: texts,
     ExtraHosts: texts,
-    PortBindings: portBindings,
   }),
   NetworkSettings: z.object({
     Ports: portBindings,
@@ -166,9 +162,7 @@ export function readFacts(
   const networkIds = Object.values(NetworkSettings.Networks ?? {}).flatMap(
     ({ NetworkID }) => NetworkID || [],
   );
-  const fixedHostPorts = Object.values(HostConfig.PortBindings ?? {}).flatMap((bindings) =>
-    (bindings ?? []).flatMap(({ HostPort }) => HostPort || []),
-  );
+  const portSettings = portSettingsIn(inspection) ?? [];
   const status = State.Health?.Status;
   const output = State.Health?.Log?.at(-1)?.Output ?? "";
   const attachments = Object.entries(NetworkSettings.Networks ?? {}).flatMap(
@@ -215,7 +209,7 @@ export function readFacts(
     published: Object.entries(NetworkSettings.Ports ?? {}).flatMap(([spec, bindings]) =>
       portOf(spec).flatMap((port) => (bindings ?? []).flatMap((at) => publishedPort(port, at))),
     ),
-    ...(fixedHostPorts.length > 0 && { fixedHostPorts }),
+    ...(portSettings.length > 0 && { portSettings }),
     onHostNetwork: HostConfig.NetworkMode === "host",
     ...(sharesNetworkOf && { sharesNetworkOf }),
     ...(HostConfig.Dns?.length && { dns: HostConfig.Dns }),
@@ -236,16 +230,18 @@ export function readFacts(
  */
 export async function markHostOnly(
   facts: ContainerFacts,
+  nodeAddress: string,
   bridgeAddresses: () => Promise<readonly Ip[]>,
 ): Promise<ContainerFacts> {
-  if (facts.published.every(({ hostAddress }) => hostAddress === "")) return facts;
-  const bridges = await bridgeAddresses();
-  const isShared = (ip: Ip) => !isLoopback(ip) && !isLinkLocal(ip) && !bridges.includes(ip);
-  const published = facts.published.map((each) =>
-    each.hostAddress === "" || (isIp(each.hostAddress) && isShared(parseIp(each.hostAddress)))
+  const hasSingle = facts.published.some(({ hostAddress }) => hostAddress !== "" && hostAddress !== "::");
+  const bridges = hasSingle ? await bridgeAddresses() : [];
+  const isShared = (ip: Ip) => ip !== "::" && !isLoopback(ip) && !isLinkLocal(ip) && !bridges.includes(ip);
+  const published = facts.published.map((each) => {
+    if (each.hostAddress === "::" && nodeAddress.includes(":")) return { ...each, hostAddress: "" };
+    return each.hostAddress === "" || (isIp(each.hostAddress) && isShared(parseIp(each.hostAddress)))
       ? each
-      : { ...each, isHostOnly: true as const },
-  );
+      : { ...each, isHostOnly: true as const };
+  });
   return { ...facts, published };
 }
 
@@ -260,7 +256,7 @@ function publishedPort(
   port: Port,
   { HostIp, HostPort }: { readonly HostIp: string; readonly HostPort: string },
 ): PublishedPort[] {
-  const hostAddress = HostIp === "0.0.0.0" || HostIp === "::" ? "" : HostIp;
+  const hostAddress = HostIp === "0.0.0.0" ? "" : HostIp;
   return portOf(HostPort).map(({ number }) => ({ ...port, hostAddress, hostPort: number }));
 }
 

@@ -237,7 +237,7 @@ export class Registrar {
     if (facts?.attachments[0] && endpointsOf(facts).length > 1 && markProcess(facts.pid, facts.id))
       await this.#options.onSeveralNetworks?.(facts);
     if (!facts?.sharesNetworkOf || hops === 0)
-      return facts && markHostOnly(facts, () => bridgeAddresses(signal));
+      return facts && markHostOnly(facts, this.#options.nodeAddress, () => bridgeAddresses(signal));
     const next = await this.#read(facts.sharesNetworkOf, hops - 1);
     return next ? { ...facts, networkOwner: next.networkOwner ?? next } : facts;
   }

@@ -221,8 +221,12 @@ test("a service with a URL needs no port, and the container's own loopback is re
     services: [],
     problems: [expect.stringContaining("loopback")],
   });
-  expect(plan(labels("http://localhost:8123"), { fixedHostPorts: ["8123"] }).services).toEqual([]);
-  expect(plan(labels("http://localhost:8123"), { fixedHostPorts: ["8124"] }).problems).toEqual([]);
+  expect(
+    plan(labels("http://localhost:8123"), { portSettings: [{ port: "80/tcp", hostPorts: "8123" }] }).services,
+  ).toEqual([]);
+  expect(
+    plan(labels("http://localhost:8123"), { portSettings: [{ port: "80/tcp", hostPorts: "8124" }] }).problems,
+  ).toEqual([]);
 });
 
 test("a key that begins with a capital is not lost", () => {

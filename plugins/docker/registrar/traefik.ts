@@ -236,9 +236,11 @@ function rewritten(
 }
 
 /** Any other URL on loopback means a program beside Traefik, with both providers. */
-function isOwnLoopback({ onHostNetwork, fixedHostPorts = [] }: ContainerFacts, url: string): boolean {
+function isOwnLoopback({ onHostNetwork, portSettings = [] }: ContainerFacts, url: string): boolean {
   const [isLoopback, port = "80"] = loopbackUrl.exec(url) ?? [];
-  return isLoopback !== undefined && (onHostNetwork || fixedHostPorts.includes(port));
+  return (
+    isLoopback !== undefined && (onHostNetwork || portSettings.some(({ hostPorts }) => hostPorts === port))
+  );
 }
 
 function transportOf(protocol: string): "tcp" | "udp" {

@@ -140,6 +140,7 @@ const sections: readonly Section[] = [
     names: [
       "dockerPluginLimits",
       "dockerJournalLimits",
+      "dockerPortLimits",
       "pluginServerLimits",
       "collectorLimits",
       "restarterLimits",

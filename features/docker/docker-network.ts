@@ -21,6 +21,7 @@ import {
   type EngineClient,
   engineBridgeDefaults,
   type FabricPlan,
+  findEngine,
   loadAccessReview,
   Restarter,
 } from "../../plugins/index.ts";
@@ -62,13 +63,18 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
   const { dataplane, kernel, journal, clock, runDir, engine, graceMs, log } = options;
   const canAllocate = () => dataplane.ipam.fenceStatus().kind === "open";
   const failedCalls = new Listeners();
+  let dockerd: ReturnType<typeof findEngine>;
+  const bridgeDefaults = () => {
+    dockerd = findEngine(dockerd?.pid);
+    return engineBridgeDefaults(dockerd);
+  };
   const driver = await DockerDriver.open({
     store: journal,
     plan: fabricPlan(options),
     addresses: dataplane.ipam,
     endpoints: dataplane.endpoints,
     ...(engine && { engine }),
-    bridgeDefaults: engineBridgeDefaults,
+    bridgeDefaults,
     clock,
     limits: { ...options.limits, graceMs, intervalMs: graceMs / 3 },
     hasLink: async (name) => (await kernel.link(name)) !== undefined,
@@ -94,7 +100,7 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
       journal: driver.journal,
       engine,
       driver: driverName,
-      bridgeDefaults: engineBridgeDefaults,
+      bridgeDefaults,
       clock,
       onPublished: () => dataplane.republish(),
       onFailure: (error, failures) =>

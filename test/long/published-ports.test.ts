@@ -11,7 +11,7 @@ import { Engine, image } from "../lab/engine.ts";
 import { heddleCommand } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
-import { componentOf } from "../lab/local-api.ts";
+import { askApi, componentOf } from "../lab/local-api.ts";
 import { earlierRelease, programOf } from "../lab/releases.ts";
 
 /** The last release that ignored bridge options and the families of wildcards. */
@@ -59,6 +59,8 @@ async function startHeddle(
   ];
   agent = host.start([...program, "up", ...folders, ...docker, "--json"]);
   await ready(agent);
+  // The first request loads the API, which on a busy machine takes longer than a call of Docker may.
+  askApi(host, "networks");
 }
 
 function runArguments(name: string, network: string, ...ports: readonly string[]): string[] {

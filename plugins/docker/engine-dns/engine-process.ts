@@ -87,7 +87,7 @@ function dnsSettingOf(engine: EngineProcess): DnsSetting | undefined {
 }
 
 /** Returns the engine's `default-network-opts` for its bridge driver, as far as they can be read. @throws DOCKER_CONFIG_INVALID */
-export function engineBridgeDefaults(engine = findEngine()): Readonly<Record<string, string>> {
+export function engineBridgeDefaults(engine: EngineProcess | undefined): Readonly<Record<string, string>> {
   if (!engine) return {};
   const flags = Object.fromEntries(
     valuesOf(engine, "--default-network-opt").flatMap((word) => {

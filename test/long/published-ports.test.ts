@@ -110,6 +110,11 @@ beforeAll(async () => {
   await engine.start();
   engine.loadImage();
   await startHeddle([programOf(wide)]);
+  // Created in advance, because 0.7.0 allows itself only 1.7 s for that within a call of Docker.
+  for (const cidrs of [["10.53.0.0/16", "fd53::/64"], ["10.54.0.0/16", "fd54::/64"], ["10.60.0.0/16"]]) {
+    const pools = cidrs.map((cidr) => ({ cidr }));
+    askApi(host, "networks", { body: { name: `net${cidrs[0]?.split(".")[1]}`, pools } });
+  }
   let number = 50;
   for (const driver of ["docker", "heddle"] as const) {
     for (const [kind, { options, ports }] of Object.entries(networks)) {

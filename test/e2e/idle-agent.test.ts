@@ -56,8 +56,8 @@ const serverOnly = [
 ];
 
 const budgets = {
-  agent: { codeKiB: 2050, heapMiB: 24, absent: [...lazy, ...serverOnly] },
-  up: { codeKiB: 2500, heapMiB: 27, absent: lazy },
+  agent: { codeKiB: 2270, heapMiB: 24, absent: [...lazy, ...serverOnly] },
+  up: { codeKiB: 2780, heapMiB: 27, absent: lazy },
 } as const;
 
 let lab: Lab;

@@ -12,7 +12,7 @@ export {
   poolWarnings,
 } from "../host/index.ts";
 export type { NodePath } from "./agent/dataplane/node-paths.ts";
-export { journalPath } from "./agent/node/agent-journal.ts";
+export { forgetForwardingMark, journalPath } from "./agent/node/agent-journal.ts";
 export { type PurgeOptions, type PurgeRun, purgeParts } from "./agent/node/purge.ts";
 export { assertMayRollBack } from "./agent/node/rollback.ts";
 export { descriptorShortageIn } from "./process/descriptor-watch.ts";

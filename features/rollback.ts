@@ -6,7 +6,7 @@ import { existsSync, rmSync } from "node:fs";
 import { systemClock } from "../base/clock/index.ts";
 import { BirdProcess, blocksRollback } from "../bgp/index.ts";
 import { capabilitiesOfVersion } from "../control/index.ts";
-import { journalPath, type PurgeOptions } from "../daemon/index.ts";
+import { forgetForwardingMark, journalPath, type PurgeOptions } from "../daemon/index.ts";
 import { openKernel } from "../kernel/index.ts";
 import { type RollbackTarget, rollBackKernel } from "../overlay/index.ts";
 import { purgeBgp } from "./bgp/agent/purge-bgp.ts";
@@ -35,6 +35,7 @@ export async function rollBack(
     const ofPeers = offered.includes("peers") ? [] : await removeRouter(kernel, runDir, isDryRun);
     const ofKernel = await rollBackKernel(kernel, target, isDryRun);
     if (!isDryRun) for (const path of files) rmSync(path, { force: true });
+    if (!isDryRun) await forgetForwardingMark(dataDir, systemClock);
     return [...ofBgp, ...ofFastPath, ...ofPeers, ...ofKernel, ...files.map((path) => `rm ${path}`)];
   } finally {
     kernel.close();

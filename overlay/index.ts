@@ -33,6 +33,7 @@ export { prefixOf } from "./endpoint/entries.ts";
 export type { ContainerRouting, DefaultRoute } from "./endpoint/routing.ts";
 export type { AttachedEndpoint, DetachTarget, EndpointSpec, Segment } from "./endpoint/spec.ts";
 export {
+  acceptChain,
   aliasMark,
   announcedTable,
   containerMac,
@@ -47,6 +48,8 @@ export {
   isHostEnd,
   nftFamily,
   numberedGateway,
+  outsideMark,
+  ownForwarding,
   peerInterfaceName,
   routeProtocol,
   vxlanDevice,
@@ -68,6 +71,7 @@ export {
   type RemoteRelease,
 } from "./flows/index.ts";
 export type { HostState, HostStateJournal } from "./host/host-state.ts";
+export type { UnmarkedForwarding } from "./host/unmarked-forwarding.ts";
 export {
   type ContainerFindings,
   type ContainerWatch,

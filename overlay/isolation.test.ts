@@ -154,6 +154,9 @@ beforeAll(async () => {
   run("ip link set switch up");
   addEther("stranger", 9);
   for (const host of hostNumbers) addEther(`p${host}`, host);
+  // The engine of the guests would turn forwarding on.
+  for (const host of hostNumbers)
+    run(`ip netns exec p${host} sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1`);
   for (const host of hostNumbers) await openHost(host);
   for (const host of hostNumbers) addGuest(host);
   for (const { addresses, host } of containers)

@@ -128,7 +128,7 @@ const plan: Plan = {
     [7, "overlay/host/settings.test.ts"],
     [14, "overlay/isolation.test.ts"],
     [11, "overlay/nft/ruleset.test.ts"],
-    [1, "overlay/nft/user-chain.test.ts"],
+    [1, "overlay/nft/docker-filter.test.ts"],
     [1, "overlay/observed/path-lookup.test.ts"],
     [4, "overlay/policy/names-and-audit.test.ts"],
     [14, "overlay/policy/policy-filter.test.ts"],
@@ -165,6 +165,9 @@ const plan: Plan = {
     [0, "test/chaos/lab/faults/plan.test.ts"],
     [0, "test/chaos/linearizable.test.ts"],
     [0, "test/chaos/status/judge.test.ts"],
+    [25, "test/closed/offered.test.ts"],
+    [20, "test/closed/routing.test.ts"],
+    [70, "test/closed/stock.test.ts"],
     [3, "test/conformance/haproxy.test.ts"],
     [6, "test/conformance/host-resolvers.test.ts"],
     [3, "test/conformance/nginx.test.ts"],
@@ -239,6 +242,8 @@ const plan: Plan = {
     [0, "test/soak/level.test.ts"],
   ],
   share1: [
+    [60, "test/closed/upgrade.test.ts", "timed"],
+    [70, "test/closed/docker-user.test.ts"],
     [100, "cli/bundle/bundle.test.ts", "idle"],
     [194, "test/chaos/simulation/simulation.test.ts", "idle"],
     [14, "test/e2e/store-move.test.ts"],
@@ -258,6 +263,7 @@ const plan: Plan = {
     [9, "test/long/survive.test.ts", "timed"],
   ],
   share2: [
+    [70, "test/closed/ufw.test.ts"],
     [240, "test/compose/names.test.ts"],
     [40, "test/e2e/datacenters.test.ts"],
     [35, "test/hosts/managers.test.ts"],
@@ -287,6 +293,7 @@ const plan: Plan = {
     [160, "test/packages/debian.test.ts"],
   ],
   share3: [
+    [70, "test/closed/firewalld.test.ts"],
     [60, "test/long/etcd-upgrade.test.ts"],
     [135, "test/e2e/clouds.test.ts"],
     [7, "test/e2e/fast-path-older-kernel.test.ts"],
@@ -324,6 +331,7 @@ const plan: Plan = {
     [13, "test/long/wait.test.ts"],
   ],
   share4: [
+    [70, "test/closed/nftables.test.ts"],
     [100, "test/compose/traefik.test.ts"],
     [45, "overlay/policy/filter-under-load.test.ts", "timed"],
     [20, "store/movable-store.test.ts"],

@@ -30,7 +30,7 @@ test("finds the chain that drops the connection, with a command that accepts it"
     {
       table: "inet office",
       chain: "guard",
-      command: "nft insert rule inet office guard ip saddr 10.1.1.2 ip daddr 10.1.2.7 accept",
+      command: "nft insert rule inet office guard ip saddr 10.1.1.2 ip daddr 10.1.2.7 tcp dport 5432 accept",
     },
   ]);
 });

@@ -89,13 +89,14 @@ function packetOf({ from, to, inLink, outLink, port, isUdp = false }: FilteredPa
   };
 }
 
-function accepting({ by, table }: PacketFilter, chain: string, { from, to }: Packet): string {
+function accepting({ by, table }: PacketFilter, chain: string, { from, to, protocol, port }: Packet): string {
   const family = familyOf(to);
   if (by === "nft") {
     const ip = family === 4 ? "ip" : "ip6";
-    return `nft insert rule ${table} ${chain} ${ip} saddr ${from} ${ip} daddr ${to} accept`;
+    const service = port === 0 ? `meta l4proto ${protocol}` : `${protocol} dport ${port}`;
+    return `nft insert rule ${table} ${chain} ${ip} saddr ${from} ${ip} daddr ${to} ${service} accept`;
   }
   const program = family === 4 ? "iptables" : "ip6tables";
   const variant = by === "iptables-legacy" ? "-legacy" : "";
-  return `${program}${variant} -I ${chain} -s ${from} -d ${to} -j ACCEPT`;
+  return `${program}${variant} -I ${chain} -s ${from} -d ${to} -p ${protocol}${port === 0 ? "" : ` --dport ${port}`} -j ACCEPT`;
 }

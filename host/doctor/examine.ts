@@ -1,5 +1,6 @@
 /** Runs all checks on this host, with or without a running Heddle, and applies fixes on request. */
 import type { ProblemCode } from "../../base/problems/index.ts";
+import type { Finding } from "./check.ts";
 import { type AppliedFix, applyFixes } from "./fixes.ts";
 import { systemHost } from "./host-view.ts";
 import { inspect } from "./inspect.ts";
@@ -31,6 +32,9 @@ export interface Examination {
   readonly fixed: readonly AppliedFix[];
 }
 
+/** A fix can uncover a further problem, such as a second rule that drops the same packet. */
+const roundsMax = 3;
+
 export async function examineHost(options: ExamineOptions): Promise<Examination> {
   const { dataDir, uses = defaultUses(dataDir), pids, controlPort, runsEtcd, fix } = options;
   const host = systemHost();
@@ -41,13 +45,16 @@ export async function examineHost(options: ExamineOptions): Promise<Examination>
     ...(runsEtcd && { runsEtcd }),
   };
   let reports = await inspect(host, used);
-  const fixed = fix
-    ? applyFixes(
-        dataDir,
-        reports.flatMap((report) => report.problems),
-      )
-    : [];
-  if (fixed.length > 0) reports = await inspect(host, used);
+  const fixed: AppliedFix[] = [];
+  for (let round = 0; fix && round < roundsMax; round++) {
+    const isNew = ({ summary }: Finding) => !fixed.some((each) => each.summary === summary);
+    const applied = applyFixes(dataDir, reports.flatMap((report) => report.problems).filter(isNew));
+    if (applied.length === 0) break;
+    fixed.push(...applied);
+    // The agent sent its probes before the fixes.
+    const { probes: _, ...afterFixes } = used;
+    reports = await inspect(host, afterFixes);
+  }
   return {
     obstacles: reports.flatMap(({ name, problems }) =>
       problems.map(({ code, summary, fix: cure, safeFix }) => ({

@@ -1,6 +1,7 @@
 /** The host resources that Heddle uses. Checks compare them with the state of the host. */
 import { type Cidr, type Family, type Ip, parseIp } from "../../base/addr/index.ts";
 import type { NetworkRecord } from "../../ipam/index.ts";
+import type { UnmarkedForwarding } from "../../overlay/index.ts";
 import type { SharedRange } from "../ranges/shared-ranges.ts";
 
 export interface ListenAddress {
@@ -64,6 +65,8 @@ export interface HostUses {
   readonly dnsLinks?: readonly { readonly link: string; readonly subnet: Cidr }[];
   /** The findings of the agent's container probes. */
   readonly probes?: ProbeFindings;
+  /** Forwarding that an earlier release has turned on for all packets. */
+  readonly unmarkedForwarding?: readonly UnmarkedForwarding[];
   /** Port for agents of other hosts. */
   readonly controlPort?: number;
   /** True on a server with a member of the etcd that Heddle runs. */

@@ -1,19 +1,20 @@
 /** A program that manages a host's packet filter: how to recognize its tables, and how to make it accept packets. */
 
+import { hostPrefix } from "../../overlay/index.ts";
 import type { Command, Fix } from "../doctor/check.ts";
 import type { PacketFilter } from "./filter/packet-filter.ts";
+import type { Refusal } from "./filter/refusal.ts";
 import type { RequiredFlow } from "./filter/required-flows.ts";
 
-export interface Blocked {
+export interface Blocked extends Refusal {
   readonly flow: RequiredFlow;
   readonly filter: PacketFilter;
-  /** Chains up to the one that drops the packet. */
-  readonly trail: readonly string[];
 }
 
 export interface Firewall {
   readonly name: string;
-  owns(filter: PacketFilter): boolean;
+  /** Returns true if the commands of this program can lift the refusal. */
+  owns(blocked: Blocked): boolean;
   /** Returns the commands that accept the packets in `blocked`, all dropped by tables of this program. */
   open(blocked: readonly Blocked[]): Opening;
 }
@@ -21,6 +22,11 @@ export interface Firewall {
 export interface Opening extends Fix {
   /** False if an operator must run the commands; `--fix` then skips them. */
   readonly isSafe: boolean;
+}
+
+/** Returns the links to which a tunnel leads: those of containers, or on a relay the tunnel itself. */
+export function tunnelExit({ packet: { inLink, outLink } }: RequiredFlow, wildcard: "+" | "*"): string {
+  return inLink === outLink ? inLink : `${hostPrefix}${wildcard}`;
 }
 
 /** Removes duplicate commands. */

@@ -17,7 +17,7 @@ const links = [`${hostPrefix}+`, vxlanDevice];
 
 export const firewalld: Firewall = {
   name: "firewalld",
-  owns: ({ by, table }) => by === "nft" && table.endsWith(" firewalld"),
+  owns: ({ filter: { by, table } }) => by === "nft" && table.endsWith(" firewalld"),
   open: (blocked) => {
     const zones = new Map<string, Set<string>>();
     for (const { zone, items } of blocked.map(zoneItemsOf)) {

@@ -1,36 +1,44 @@
 /**
- * iptables rules or policies without a managing program, as in some cloud images. Accepting rules are inserted at the
- * front, because the last rule often rejects everything. They last until the next boot; the operator decides how to
- * persist them.
+ * iptables rules or policies without a managing program, as in some cloud images. An accepting rule goes directly before
+ * the rule that refuses the packet. It lasts until the next boot; the operator decides how to persist it.
  */
 import { hostPrefix } from "../../overlay/index.ts";
 import type { Command } from "../doctor/check.ts";
 import type { PacketFilter } from "./filter/packet-filter.ts";
 import type { RequiredFlow } from "./filter/required-flows.ts";
-import { distinct, type Firewall } from "./firewall.ts";
+import { type Firewall, tunnelExit } from "./firewall.ts";
 
 const containers = `${hostPrefix}+`;
-const end = ["-m", "comment", "--comment", "heddle", "-j", "ACCEPT"];
+export const replyWords = ["-o", containers, "-m", "conntrack", "--ctstate", "RELATED,ESTABLISHED"];
+export const acceptWords = ["-m", "comment", "--comment", "heddle", "-j", "ACCEPT"];
 
 export const iptables: Firewall = {
   name: "iptables",
-  owns: ({ by }) => by !== "nft",
+  owns: ({ filter }) => filter.by !== "nft",
   open: (blocked) => {
-    const each = (action: string) =>
-      distinct(
-        blocked.flatMap(({ flow, filter }) =>
-          matchesFor(flow).map((matches) => [
-            ...iptablesCommand(filter),
-            action,
-            flow.packet.hook.toUpperCase(),
-            ...matches,
-            ...end,
-          ]),
-        ),
-      );
-    return { commands: each("-I"), reverse: each("-D"), isSafe: true };
+    // An insertion changes the numbers of all later rules.
+    const lastFirst = blocked.toSorted((a, b) => (b.before ?? 0) - (a.before ?? 0));
+    const rules = lastFirst.flatMap(({ flow, filter, chain, before }) =>
+      iptablesRules(flow).map((words) => {
+        const command = (...action: Command) => [...iptablesCommand(filter), ...action, ...words];
+        return {
+          add: before ? command("-I", chain, `${before}`) : command("-A", chain),
+          remove: command("-D", chain),
+        };
+      }),
+    );
+    // Two flows may need the same rule, which then takes the earlier place.
+    const once = rules.filter(
+      ({ remove }, i) => !rules.slice(i + 1).some((later) => `${later.remove}` === `${remove}`),
+    );
+    return { commands: once.map(({ add }) => add), reverse: once.map(({ remove }) => remove), isSafe: true };
   },
 };
+
+/** Returns the rules that accept the flow, without their chain. */
+export function iptablesRules(flow: RequiredFlow): Command[] {
+  return matchesFor(flow).map((matches) => [...matches, ...acceptWords]);
+}
 
 /** Returns the program that changes the filter, with the option that chooses its table. */
 export function iptablesCommand({ by, family, table }: PacketFilter): Command {
@@ -39,18 +47,19 @@ export function iptablesCommand({ by, family, table }: PacketFilter): Command {
   return name === "filter" ? [program] : [program, "-t", name];
 }
 
-function matchesFor({ kind, linkPrefix, packet, pool, address }: RequiredFlow): readonly Command[] {
-  const { port, protocol, inLink, hook } = packet;
+function matchesFor(flow: RequiredFlow): readonly Command[] {
+  const { kind, linkPrefix, packet, pool, address } = flow;
+  const { port, protocol, inLink, hook, to } = packet;
   const toContainers = hook === "prerouting" ? [] : ["-o", containers];
   switch (kind) {
     case "containers":
     case "outside":
       // The second rule is for replies, if no rule accepts established connections.
-      return [["-i", containers], ...(hook === "forward" ? [toContainers] : [])];
+      return [["-i", containers], ...(hook === "forward" ? [replyWords] : [])];
     case "replies":
-      return [toContainers];
+      return [replyWords];
     case "tunnel":
-      return [["-i", inLink]];
+      return [["-i", inLink, ...(hook === "forward" ? ["-o", tunnelExit(flow, "+")] : [])]];
     case "direct":
       return [["-i", inLink, ...toContainers, "-s", `${pool}`]];
     case "public":
@@ -59,6 +68,7 @@ function matchesFor({ kind, linkPrefix, packet, pool, address }: RequiredFlow): 
       return ["udp", "tcp"].map((each) => [
         "-i",
         `${linkPrefix ?? hostPrefix}+`,
+        ...(linkPrefix === undefined ? [] : ["-d", to]),
         "-p",
         each,
         "--dport",

@@ -5,7 +5,7 @@
 import { familyOf } from "../../base/addr/index.ts";
 import { hostPrefix } from "../../overlay/index.ts";
 import type { Command } from "../doctor/check.ts";
-import { type Blocked, distinct, type Firewall } from "./firewall.ts";
+import { type Blocked, distinct, type Firewall, tunnelExit } from "./firewall.ts";
 
 export const nftables: Firewall = {
   name: "nftables",
@@ -19,8 +19,9 @@ export const nftables: Firewall = {
 
 const udpAndTcp = ["meta", "l4proto", "{ tcp, udp }", "th"];
 
-function ruleFor({ flow, filter, trail }: Blocked): Command {
-  const insert = ["nft", "insert", "rule", ...filter.table.split(" "), trail[0] ?? ""];
+function ruleFor({ flow, filter, chain, before }: Blocked): Command {
+  const place = ["rule", ...filter.table.split(" "), chain];
+  const insert = before ? ["nft", "insert", ...place, "position", `${before}`] : ["nft", "add", ...place];
   const { port, protocol, inLink, to, hook } = flow.packet;
   const ip = familyOf(to) === 4 ? "ip" : "ip6";
   const toContainers = ["oifname", `"${hostPrefix}*"`];
@@ -30,7 +31,12 @@ function ruleFor({ flow, filter, trail }: Blocked): Command {
     case "outside":
       return [...insert, ...from(`${hostPrefix}*`), "accept"];
     case "tunnel":
-      return [...insert, ...from(inLink), "accept"];
+      return [
+        ...insert,
+        ...from(inLink),
+        ...(hook === "forward" ? ["oifname", `"${tunnelExit(flow, "*")}"`] : []),
+        "accept",
+      ];
     case "replies":
       return [...insert, ...toContainers, "ct", "state", "established,related", "accept"];
     case "direct":
@@ -61,6 +67,7 @@ function ruleFor({ flow, filter, trail }: Blocked): Command {
       return [
         ...insert,
         ...from(`${flow.linkPrefix ?? hostPrefix}*`),
+        ...(flow.linkPrefix === undefined ? [] : [ip, "daddr", to]),
         ...udpAndTcp,
         "dport",
         `${port}`,

@@ -42,6 +42,12 @@ const peerPrefix = "hp";
 export const aliasMark = "heddle:";
 export const nftFamily = "inet";
 export const nftTableName = "heddle";
+/** The value with which Heddle turns forwarding on: see host/forwarding.ts. */
+export const ownForwarding = 72;
+/** Heddle's chain in the tables of iptables: see nft/docker-filter.ts. */
+export const acceptChain = "HEDDLE-FORWARD";
+/** The bit of the mark by which a packet skips that chain. kube-proxy, portmap, Calico and Tailscale use higher ones. */
+export const outsideMark = 0x1000;
 
 /** The gateway of every container, and the address of every node's DNS listener. */
 export const gateway4: Ipv4 = parseIpv4("169.254.1.1");

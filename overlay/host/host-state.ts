@@ -2,11 +2,20 @@
  * The host's state before Heddle, and the plan of a purge, which restores it. The state is saved before the change that
  * it describes, so a crash in between restores a value that is already in place.
  */
-import { hostCidr } from "../../base/addr/index.ts";
+import { type Family, hostCidr } from "../../base/addr/index.ts";
 import { type KernelOperation, localTable } from "../../kernel/index.ts";
 import { gateway4, isDevice, isHostEnd, routeProtocol } from "../entry/ownership.ts";
 import { entryOperation, type TableEntry } from "../entry/table-entry.ts";
 import type { NodeObserved } from "../observed/observed.ts";
+import {
+  families,
+  familyOfKey,
+  forwardingKeys,
+  hostForwarder,
+  linkForwarder,
+  type ObservedSettings,
+  switchForwarding,
+} from "./forwarding.ts";
 import { isOfForwarding, valuesBefore } from "./sysctls.ts";
 
 export interface HostState {
@@ -17,10 +26,14 @@ export interface HostState {
    * it is Heddle's. The field goes when that address is gone.
    */
   readonly hadGateway?: boolean;
+  /** The families of unmarked-forwarding.ts, and the boot for which that holds. Releases before 0.8.0 do not write it. */
+  readonly unmarked?: { readonly bootId: string; readonly families: readonly Family[] };
 }
 
 /** Persists across restarts; defined by the overlay, stored in the agent's journal. */
 export interface HostStateJournal {
+  /** Id of the current boot. */
+  readonly bootId?: string;
   load(): Promise<HostState | undefined>;
   save(state: HostState): Promise<void>;
 }
@@ -71,16 +84,22 @@ export function remember(
   return { ...(isGatewayGone ? {} : state), sysctls: [...remaining, ...added] };
 }
 
-/**
- * Removes Heddle's rules, routes and links (with their neighbour and FDB entries). Restores settings in reverse
- * order of their changes. Forwarding stays on where Docker relies on it:
- * an engine that started after Heddle found it on, and did not record that it had been off.
- */
-export function planPurge(
+/** Returns the families that the host forwards because Heddle turned that on without its mark. */
+export function unmarkedFamilies(
   state: HostState,
-  observed: Pick<NodeObserved, "links" | "addresses" | "entries">,
-  { keepsForwarding = false }: { readonly keepsForwarding?: boolean } = {},
-): readonly KernelOperation[] {
+  sysctls: NodeObserved["sysctls"],
+  bootId: string,
+): Family[] {
+  const { unmarked } = state;
+  const wasUnmarked = (family: Family) =>
+    unmarked
+      ? unmarked.bootId === bootId && unmarked.families.includes(family)
+      : state.sysctls.some(([key]) => key === forwardingKeys[family]);
+  return families.filter((family) => wasUnmarked(family) && hostForwarder(family, sysctls) === "others");
+}
+
+/** Removes Heddle's rules, routes and links (with their neighbour and FDB entries). */
+export function planRemoval(observed: Pick<NodeObserved, "links" | "entries">): readonly KernelOperation[] {
   const entries = [...observed.entries.values()];
   const rules = entries
     .filter((entry) => entry.kind === "rule")
@@ -90,11 +109,33 @@ export function planPurge(
   return [
     ...[...rules, ...routes].map((entry) => entryOperation("delete", entry)),
     ...links.map((link): KernelOperation => ({ op: "link.delete", link: link.index })),
-    ...planFormerGateway(state, observed),
+  ];
+}
+
+/**
+ * Restores the settings in reverse order of their changes. Forwarding stays on if another program has turned it on too.
+ * @param unneeded the families for which it goes off although it lacks Heddle's mark
+ */
+export function planOriginalSettings(
+  state: HostState,
+  { links, sysctls }: ObservedSettings,
+  unneeded: readonly Family[],
+): readonly KernelOperation[] {
+  const marked = families.filter((family) => hostForwarder(family, sysctls) === "heddle");
+  const isRestored = (key: string) => {
+    const family = familyOfKey(key);
+    if (!isOfForwarding(key) || unneeded.includes(family)) return true;
+    if (key === forwardingKeys[family]) return false;
+    const link = links.find(({ name }) => key === `ipv${family}/conf/${name}/forwarding`);
+    if (link) return !marked.includes(family) && linkForwarder(family, link) === "heddle";
+    return hostForwarder(family, sysctls) !== "others";
+  };
+  return [
+    ...marked.flatMap((family) => switchForwarding(family, 0, links)),
     ...state.sysctls
       .toReversed()
-      .filter(([path]) => hasSetting(path, observed.links) && !(keepsForwarding && isOfForwarding(path)))
-      .map(([path, value]): KernelOperation => ({ op: "sysctl.put", path: path.split("/"), value })),
+      .filter(([key]) => hasSetting(key, links) && isRestored(key))
+      .map(([key, value]): KernelOperation => ({ op: "sysctl.put", path: key.split("/"), value })),
   ];
 }
 

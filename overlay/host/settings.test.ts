@@ -192,7 +192,7 @@ describe("a host that joins the fabric", () => {
     host.run(prepare);
     const before = keys.map((key) => `${key} ${host.get(key)}`);
     const reconciler = await host.join();
-    expect(host.get("ipv4/ip_forward")).toBe("1");
+    expect(host.get("ipv4/ip_forward")).toBe("72");
     host.plugIn("up2");
     await expect.poll(() => host.get("ipv6/conf/up2/accept_ra"), { timeout: 120_000 }).toBe("2");
     host.run("ip link delete up2");

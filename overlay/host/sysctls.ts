@@ -3,7 +3,7 @@
  * to each new link, and network managers set their own values), so each pass compares them all. Those of links
  * come with the dump of links and cost nothing.
  *
- * - Forwarding, for the host and for each link that carries packets of the fabric.
+ * - Forwarding, for the host and for each link that carries packets of the fabric: see forwarding.ts.
  * - `accept_ra` 2 where it is 1. With forwarding on, Linux ignores router advertisements on every link with 1:
  *   it drops the default routes learned from them and learns no new ones. This applies only if Heddle enabled
  *   forwarding; a host that already forwarded has the routes it needs.
@@ -14,7 +14,6 @@
  *
  * Source: networking/ip-sysctl.rst in the kernel's documentation.
  */
-import { cidrFamily } from "../../base/addr/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import type { Kernel, KernelOperation, Link, LinkSettingName } from "../../kernel/index.ts";
 import type { NodeDesired } from "../desired.ts";
@@ -29,11 +28,12 @@ import {
 import { isDevice, isOurs } from "../entry/ownership.ts";
 import type { NodeObserved } from "../observed/observed.ts";
 import { underlayLinks } from "../underlay.ts";
+import { forwardedFamilies, forwardingKeys, hostForwarder, planForwarding } from "./forwarding.ts";
 
 type Path = readonly string[];
 
-const forward4: Path = ["ipv4", "ip_forward"];
-const forward6: Path = ["ipv6", "conf", "all", "forwarding"];
+const forward4: Path = forwardingKeys[4].split("/");
+const forward6: Path = forwardingKeys[6].split("/");
 const rpFilterOfAll: Path = ["ipv4", "conf", "all", "rp_filter"];
 /** Linux resets it whenever `ip_forward` changes. */
 const redirects: Path = ["ipv4", "conf", "all", "accept_redirects"];
@@ -52,12 +52,7 @@ export async function observeSysctls(kernel: Kernel): Promise<ReadonlyMap<string
 export function planSysctls(desired: NodeDesired, observed: NodeObserved): KernelOperation[] {
   const { sysctls } = observed;
   const at = (path: Path) => sysctls.get(sysctlKey(path));
-  const usesIpv6 = desired.networks.some(({ pools }) => pools.some((pool) => cidrFamily(pool) === 6));
-  const forwarding: readonly DesiredSetting[] = [
-    // Switching the host's forwarding on does it for every link.
-    ...(at(forward4) === "1" ? ([["ipv4/forwarding", 1]] as const) : []),
-    ...(at(forward6) === "1" && usesIpv6 ? ([["ipv6/forwarding", 1]] as const) : []),
-  ];
+  const forwarded = forwardedFamilies(desired);
   const isStrict = (link: Link) =>
     Math.max(Number(at(rpFilterOfAll) ?? 0), link.settings?.["ipv4/rp_filter"] ?? 0) === strict;
   const links = new Map(observed.links.map((link) => [link.name, link]));
@@ -69,18 +64,23 @@ export function planSysctls(desired: NodeDesired, observed: NodeObserved): Kerne
     }
   };
 
-  for (const link of carryingLinks(desired, observed))
-    desire(link, [...forwarding, ...(isStrict(link) ? ([["ipv4/rp_filter", loose]] as const) : [])]);
-  for (const device of observed.links.filter(isDevice))
-    desire(device, [...forwarding, ...deviceSettings(device.detail)]);
-  for (const endpoint of desired.endpoints)
-    desire(links.get(endpoint.hostIfname), [...forwarding, ...hostSettings(endpoint)]);
-  if (usesIpv6 && (at(forward6) !== "1" || observed.changed.has(sysctlKey(forward6))))
+  const ofHost = carryingLinks(desired, observed);
+  const devices = observed.links.filter(isDevice);
+  for (const link of ofHost.filter(isStrict)) desire(link, [["ipv4/rp_filter", loose]]);
+  for (const device of devices) desire(device, deviceSettings(device.detail));
+  for (const endpoint of desired.endpoints) desire(links.get(endpoint.hostIfname), hostSettings(endpoint));
+  if (
+    forwarded.includes(6) &&
+    (hostForwarder(6, sysctls) !== "others" || observed.changed.has(forwardingKeys[6]))
+  )
     for (const link of advertisedLinks(observed)) desire(link, [["ipv6/accept_ra", 2]]);
 
-  const ofHost = usesIpv6 ? [forward4, forward6] : [forward4];
-  const off = ofHost.filter((path) => at(path) !== undefined && at(path) !== "1");
-  return [...operations, ...off.map((path): KernelOperation => ({ op: "sysctl.put", path, value: "1" }))];
+  const carrying = [
+    ...ofHost,
+    ...devices,
+    ...desired.endpoints.flatMap(({ hostIfname }) => links.get(hostIfname) ?? []),
+  ];
+  return [...operations, ...forwarded.flatMap((family) => planForwarding(family, carrying, observed))];
 }
 
 /** Links of the host that carry packets of the fabric. */
@@ -119,10 +119,7 @@ export function valuesBefore(
   const key = sysctlKey(path);
   const [family = "", directory, name, setting] = path;
   if (key === sysctlKey(forward4) || key === sysctlKey(forward6)) {
-    const ofLink = `${family}/forwarding` as LinkSettingName;
-    const forwards = links.filter((link) => !isOurs(link) && link.settings?.[ofLink] === 1);
     const besides = [
-      ...forwards.map((link) => [sysctlKey([family, "conf", link.name, "forwarding"]), "1"] as const),
       ...(family === "ipv4" ? [[sysctlKey(redirects), sysctls.get(sysctlKey(redirects))] as const] : []),
       [key, sysctls.get(key)] as const,
     ];

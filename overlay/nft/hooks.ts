@@ -9,16 +9,20 @@ import { hostPrefix } from "../entry/ownership.ts";
 import type { PoolGuard } from "../pool-guard.ts";
 import { containerProbeRules, type ProbeInput, untrackedQueryRules } from "./container-probes.ts";
 import { invalidForwardRules, invalidOutputRules, isInvalid } from "./invalid-packets.ts";
-import { isolationInputRules, isolationRules } from "./isolation.ts";
+import { isolationInputRules, isolationRules, outsideQueryRules } from "./isolation.ts";
+import { type DockerInput, outsideClientRules } from "./outside-clients.ts";
 import { redirectRules } from "./segment.ts";
 import { separationInputRules, separationRules } from "./separation.ts";
 import { sourceRules } from "./source-rules.ts";
 import type { SourceInput } from "./source-scope.ts";
 import { branch, chain, link, type NftObject, opensConnection, plainChain, rule } from "./syntax.ts";
+import { type TransitLinks, transitRules } from "./transit.ts";
 import { guardedSets, unassignedRules } from "./unassigned.ts";
 import { wireguardForwardRules, wireguardOutputRules } from "./wireguard.ts";
 
-export type HookInput = SourceInput & ProbeInput & { readonly poolGuards?: readonly PoolGuard[] };
+export type HookInput = SourceInput &
+  ProbeInput &
+  DockerInput & { readonly poolGuards?: readonly PoolGuard[]; readonly transit?: TransitLinks };
 
 const priorities = {
   /** Before the filters of the host, which might answer an invalid segment with a reset of their own. */
@@ -53,6 +57,8 @@ function forwardChain(input: HookInput): NftObject[] {
     ...branch(opening, [], "sources_opening", openingSources.dispatch),
     ...branch(opening, [], "sources_forward", sources.dispatch),
     ...branch(opening, [isInvalid], "invalid_forward", invalidForwardRules),
+    ...transitRules(opening, input.transit),
+    ...outsideClientRules(opening, input),
     ...separationRules(opening, input),
     ...branch(opening, [], "isolation", (target) => isolationRules(target, networks, serviceRanges)),
     chain(name, "filter", name, priorities.forward),
@@ -77,6 +83,7 @@ function inputChain(input: HookInput): NftObject[] {
     ...untrackedQueryRules("sources_input_containers", input),
     chain(name, "filter", name, priorities.input),
     ...branch(name, opensFromContainer, "isolation_input", isolation),
+    ...outsideQueryRules(name, input.outerLinks ?? []),
     ...separationInputRules(name, input),
     ...sources.dispatch(name),
   ];

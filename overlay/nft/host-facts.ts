@@ -1,14 +1,15 @@
-/** The facts about the host's own links and routes that the rules of source-table.ts and separation.ts need. Pure. */
+/** The facts about the host's own links and routes that the rules of source-table.ts, isolation.ts and separation.ts need. Pure. */
 import {
   type Cidr,
   cidrContains,
   cidrContainsCidr,
   cidrFromIp,
   cidrPrefix,
+  familyOf,
   hostCidr,
 } from "../../base/addr/index.ts";
 import type { NodeDesired } from "../desired.ts";
-import { hostMetricMax, isOurs } from "../entry/ownership.ts";
+import { hostMetricMax, hostPrefix, isOurs } from "../entry/ownership.ts";
 import type { TablesObserved } from "../observed/observed.ts";
 
 export interface HostFacts {
@@ -18,6 +19,8 @@ export interface HostFacts {
   readonly routedPools: readonly Cidr[];
   /** Names of the links that lead to other machines. Empty without a `separate` network. */
   readonly uplinks: readonly string[];
+  /** Names of the uplinks, and of the links to further LANs and VPNs. */
+  readonly outerLinks: readonly string[];
 }
 
 /** A subnet on a bridge of another program that has only guests of this host, such as docker0 or virbr0. */
@@ -53,6 +56,7 @@ export function hostFacts(
       (pool) => delegatedPools.includes(pool) || routes.some((to) => cidrContainsCidr(pool, to)),
     ),
     uplinks: networks.some(({ separate }) => separate) ? uplinks(self, observed) : [],
+    outerLinks: outerLinks(self, observed),
   };
 }
 
@@ -79,6 +83,23 @@ function uplinks({ underlay }: NodeDesired["self"], observed: Observed): string[
     ),
   ]);
   return links.filter((link) => !isOurs(link) && indexes.has(link.index)).map(({ name }) => name);
+}
+
+/** Containers of other programs are behind a bridge, or behind a veth pair without a subnet. */
+function outerLinks(self: NodeDesired["self"], observed: Observed): string[] {
+  const prefixes = new Map(
+    observed.addresses.flatMap(({ ip, linkIndex, prefix }) =>
+      familyOf(ip) === 4 ? [[linkIndex, prefix]] : [],
+    ),
+  );
+  const further = observed.links.filter((link) => {
+    const prefix = prefixes.get(link.index);
+    const { kind } = link.detail;
+    return prefix !== undefined && !isOurs(link) && kind !== "bridge" && (kind !== "veth" || prefix < 32);
+  });
+  return [...uplinks(self, observed), ...further.map(({ name }) => name)].filter(
+    (name) => name !== "lo" && !name.startsWith(hostPrefix),
+  );
 }
 
 /** Linux answers ARP for an address on each link in its subnet, so packets of a neighbour may arrive on any of those. */

@@ -24,13 +24,17 @@ import { switchedFrames } from "./segment.ts";
 import {
   accept,
   addressSet,
+  branch,
   cidrElement,
   field,
+  isTranslated,
+  link,
   match,
   type NftObject,
   pass,
   place,
   plainChain,
+  plainSet,
   protocols,
   rule,
 } from "./syntax.ts";
@@ -55,6 +59,21 @@ export function gatewayDnsRules(inChain: string): NftObject[] {
   return dnsPorts.map(([protocol, port]) =>
     rule(inChain, toGateway, match("==", field(protocol, "dport"), port), pass),
   );
+}
+
+/** Keeps other machines from that server. Linux answers for a local address on every link, so a neighbour needs only a route. */
+export function outsideQueryRules(name: string, outerLinks: readonly string[]): NftObject[] {
+  const isOutside = [match("==", field("ip", "daddr"), gateway4), link("iifname", "==", "@outer_links")];
+  return [
+    plainSet("outer_links", "ifname", outerLinks),
+    ...branch(name, isOutside, "outside_queries", (target) => [
+      // A container whose interface another plugin has created may be on the LAN.
+      rule(target, match("==", field("ip", "saddr"), "@shared4"), pass),
+      ...dnsPorts.map(([protocol, port]) =>
+        rule(target, match("==", field(protocol, "dport"), port), ...refuse("outside-query")),
+      ),
+    ]),
+  ];
 }
 
 /** Rules for forwarded packets that open a connection, with their sets. Empty when all networks are open. */
@@ -107,8 +126,7 @@ export function publishedPorts(
   serviceRanges: readonly Cidr[],
   verdict: NftObject,
 ): NftObject[] {
-  const translated = match("in", { ct: { key: "status" } }, "dnat");
-  if (serviceRanges.length === 0) return [rule(name, translated, verdict)];
+  if (serviceRanges.length === 0) return [rule(name, isTranslated, verdict)];
   return protocols.map(([family, protocol]) => {
     const range = serviceRanges.find((each) => cidrFamily(each) === family);
     const destination = { ct: { key: `${protocol} daddr`, dir: "original" } };
@@ -116,7 +134,7 @@ export function publishedPorts(
       range === undefined
         ? match("==", { meta: { key: "nfproto" } }, family === 4 ? "ipv4" : "ipv6")
         : match("!=", destination, cidrElement(range));
-    return rule(name, translated, isOther, verdict);
+    return rule(name, isTranslated, isOther, verdict);
   });
 }
 

@@ -39,6 +39,8 @@ const reasons = {
   isolated: "one of the two networks is not open",
   internal: "the client's network is internal",
   separate: "the network is separate from the bridges of the host",
+  "not-router": "the host forwards only for containers",
+  "outside-query": "the name server of containers does not serve other machines",
   unencrypted: "no encrypted path",
   unlabelled: "the container's labels are not known yet",
   ended: "the flow was open while the rules were missing, and they refuse it",

@@ -1,20 +1,23 @@
 /**
  * The nftables table of a node, as the JSON of libnftables-json(5) in the form in which nft lists it, so that
  * desired and observed state compare after `canonical`. It changes with networks and published ports, not when
- * a container starts, and rarely when a node joins (source-scope.ts) or the host gets another gateway (unassigned.ts).
+ * a container starts. It may change when a node joins (source-scope.ts, outside-clients.ts), or when the host gets another
+ * link (transit.ts) or gateway (unassigned.ts).
  *
  * - `antispoof` and `sources…` drop packets that arrive by the wrong path: see source-table.ts.
  * - `forward`, `input` and `output` call the chains that follow routing: see hooks.ts.
  * - `source_nat` gives traffic that leaves the fabric the node's address, for networks that ask for it.
  * - `isolation` separates networks: see isolation.ts.
  * - `from_host_bridge` and `to_host_bridge` separate networks from the host's own bridges: see separation.ts.
+ * - `transit` keeps the host from becoming a router: see transit.ts.
+ * - `outside_clients` leaves other machines to the host's firewall: see outside-clients.ts.
  * - `invalid_…` drop segments that would end a translated connection: see invalid-packets.ts.
  * - `refuse` and `record` count and sample refused packets: see refusals.ts.
  * - Encrypted networks fail closed: see wireguard.ts.
  *
  * No name may be a keyword of nft(8), or a saved ruleset would not load.
  *
- * An accept in this table does not overrule a drop in another. For Docker's see user-chain.ts; a host whose
+ * An accept in this table does not overrule a drop in another. For Docker's see docker-filter.ts; a host whose
  * FORWARD policy is drop for another reason needs its own accept for the pools.
  */
 import type { NodeDesired } from "../desired.ts";

@@ -59,6 +59,8 @@ export const toGroup = match("!=", { meta: { key: "pkttype" } }, "host");
 /** Includes untracked packets, because hosts often exempt VXLAN from conntrack. */
 export const opensConnection = match("in", { ct: { key: "state" } }, ["invalid", "new", "untracked"]);
 
+export const isTranslated = match("in", { ct: { key: "status" } }, "dnat");
+
 export function field(protocol: string, name: string): NftObject {
   return { payload: { protocol, field: name } };
 }

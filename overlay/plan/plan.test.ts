@@ -116,8 +116,9 @@ describe("planNode", () => {
       "6 n2 web",
     ]);
     expect(await words(kernel, operations)).toEqual([
-      "sysctl -w net/ipv4/ip_forward=1",
-      "sysctl -w net/ipv6/conf/all/forwarding=1",
+      "sysctl -w net/ipv4/ip_forward=72",
+      "sysctl -w net/ipv6/conf/all/forwarding=72",
+      "sysctl -w net/ipv6/conf/lo/forwarding=0",
       "ip link add name heddle0 address 02:00:00:00:01:00 mtu 1450 alias heddle:vxlan type vxlan id 7272 dstport 4789 local 192.0.2.1 nolearning",
       "sysctl -w net/ipv6/conf/heddle0/disable_ipv6=0",
       "sysctl -w net/ipv4/conf/heddle0/rp_filter=2",
@@ -426,11 +427,12 @@ describe("planNode", () => {
       { op: "sysctl.put", path: ["ipv4", "conf", "all", "rp_filter"], value: "1" },
     ]);
     const lines = await words(kernel, await planOn(kernel, nodeWith({})));
-    expect(lines.slice(0, 4)).toEqual([
+    expect(lines.slice(0, 5)).toEqual([
       "sysctl -w net/ipv4/conf/eth0/rp_filter=2",
       "sysctl -w net/ipv6/conf/eth0/accept_ra=2",
-      "sysctl -w net/ipv4/ip_forward=1",
-      "sysctl -w net/ipv6/conf/all/forwarding=1",
+      "sysctl -w net/ipv4/ip_forward=72",
+      "sysctl -w net/ipv6/conf/all/forwarding=72",
+      "sysctl -w net/ipv6/conf/lo/forwarding=0",
     ]);
   });
 

@@ -20,20 +20,23 @@ import {
   type KernelTopic,
 } from "../../kernel/index.ts";
 import type { NodeDesired, PublishedPort } from "../desired.ts";
-import { nftFamily, nftTableName } from "../entry/ownership.ts";
+import { acceptChain, nftFamily, nftTableName } from "../entry/ownership.ts";
 import { type EntryTable, entryOperation } from "../entry/table-entry.ts";
+import { changesForwarding } from "../host/forwarding.ts";
 import {
   type HostState,
   type HostStateJournal,
   planFormerGateway,
-  planPurge,
-  remember,
+  planOriginalSettings,
+  planRemoval,
+  unmarkedFamilies,
 } from "../host/host-state.ts";
 import { observeSysctls } from "../host/sysctls.ts";
 import { type HostBridge, hostBridges, hostFacts } from "../nft/host-facts.ts";
 import { deleteTable, nodeTable } from "../nft/ruleset.ts";
 import { frameFamily, frameTable } from "../nft/segment.ts";
 import type { NftObject } from "../nft/syntax.ts";
+import { transitLinks } from "../nft/transit.ts";
 import { kernelHasIpv6 } from "../observed/kernel-entries.ts";
 import { type NodeObserved, observe, type TablesObserved } from "../observed/observed.ts";
 import { PathCache } from "../observed/path-cache.ts";
@@ -47,9 +50,10 @@ import type { PoolGuard } from "../pool-guard.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
 import { servicesTableName } from "../service-addresses/script.ts";
 import type { Attachments } from "./attachments.ts";
+import { DockerFilter } from "./docker-filter.ts";
+import { HostSettings } from "./host-settings.ts";
 import { OwnTable, tableTopic } from "./own-table.ts";
 import { brokenEntries, isLearned, isUndoneByRepair, type LastPass } from "./quick-repair.ts";
-import { UserChain } from "./user-chain.ts";
 
 export interface NodePlan {
   readonly operations: readonly KernelOperation[];
@@ -105,8 +109,6 @@ interface KnownTables {
   readonly desired: NodeDesired;
 }
 
-const emptyState: HostState = { sysctls: [] };
-
 export class NodePass {
   readonly #options: NodePassOptions;
   readonly #paths = new PathCache();
@@ -114,10 +116,10 @@ export class NodePass {
   readonly #orphanSinceMs = new Map<number, number>();
   readonly #packetTable: OwnTable;
   readonly #frameTable: OwnTable;
-  #isUserChainStale = true;
+  readonly settings: HostSettings;
   /** Number of attachments and detachments at the last pass. */
   #calls: number | undefined;
-  readonly #userChain: UserChain;
+  readonly #docker: DockerFilter;
   #last: LastPass | undefined;
   #poolGuards: readonly PoolGuard[] = [];
   /** The tables, as long as nothing has changed them since the last pass. */
@@ -127,7 +129,8 @@ export class NodePass {
     this.#options = options;
     this.#packetTable = new OwnTable(options.kernel, nftFamily);
     this.#frameTable = new OwnTable(options.kernel, frameFamily);
-    this.#userChain = new UserChain(options.kernel);
+    this.#docker = new DockerFilter(options.kernel);
+    this.settings = new HostSettings(options.kernel, options.journal);
   }
 
   get recordingProblem(): KernelFailure | undefined {
@@ -148,7 +151,7 @@ export class NodePass {
     for (const topic of topics)
       if (topic === tableTopic(nftFamily)) this.#packetTable.isStale = true;
       else if (topic === tableTopic(frameFamily)) this.#frameTable.isStale = true;
-      else if (topic.startsWith("nft ")) this.#isUserChainStale = true;
+      else if (topic.startsWith("nft ")) this.#docker.isStale = true;
       else if (topic !== "sysctl") this.#tables = undefined;
   }
 
@@ -175,7 +178,7 @@ export class NodePass {
   /** Observes and plans, without changing anything. */
   async dryRun(desired: NodeDesired): Promise<NodePlan> {
     const unread = await this.#refreshTables();
-    const state = (await this.#options.journal.load()) ?? emptyState;
+    const state = await this.settings.load();
     const observed = await this.#observe(desired, state);
     const { operations, ruleset, problems, usesVxlan } = this.#plan(desired, observed);
     const words = wordsOf(operations, observed);
@@ -189,7 +192,7 @@ export class NodePass {
 
   /** Reads the tables and changes nothing. */
   async compare(desired: NodeDesired): Promise<Comparison> {
-    const state = (await this.#options.journal.load()) ?? emptyState;
+    const state = await this.settings.load();
     const observed = await this.#observe(desired, state);
     const { desiredEntries, problems } = this.#plan(desired, observed);
     const { links, addresses, entries } = observed;
@@ -200,26 +203,29 @@ export class NodePass {
 
   /** A thorough pass always lists the nftables. */
   async run(desired: NodeDesired, thorough: boolean): Promise<PassResult> {
-    const { journal, attachments } = this.#options;
-    const state = (await journal.load()) ?? emptyState;
+    const { attachments } = this.#options;
+    const state = await this.settings.load();
     const unread = await this.#refreshTables(thorough);
     const known = !thorough && this.isLight(desired) ? this.#tables : undefined;
     this.#calls = attachments.calls;
     const observed = await this.#observe(desired, state, known);
     this.#tables = { read: observed, desired };
     let plan = this.#plan(desired, observed);
-    const next = remember(state, plan.operations, observed);
-    if (next !== state) {
-      await journal.save(next);
+    const saving = this.settings.save(state, plan.operations, observed);
+    if (saving) {
+      await saving;
       plan = this.#plan(desired, observed);
     }
     plan = { ...plan, operations: [...plan.operations, ...planFormerGateway(state, observed)] };
     if (plan.operations.some(({ op }) => op !== "sysctl.put")) this.#tables = undefined;
     const { early = [], late = [] } = Object.groupBy(plan.operations, (operation) =>
-      removesPoolEntry(operation) ? "late" : "early",
+      changesForwarding(operation) ? "forwarding" : removesPoolEntry(operation) ? "late" : "early",
     );
     const entries = await attachments.whileApplying(() => this.#apply(early, observed));
-    const unloaded = await this.#load(plan.ruleset, plan.desiredTable);
+    const unloaded = await this.#packetTable.load(plan.ruleset ?? [], plan.desiredTable);
+    // Without the table, forwarding would make the host a router.
+    const forwarding = this.#packetTable.exists ? plan.operations.filter(changesForwarding) : [];
+    entries.push(...(await this.settings.forward(forwarding, observed, (due) => this.#apply(due, observed))));
     // The rules of a pool go only after the packet filter has taken over from them.
     if (unread.length + unloaded.length === 0) entries.push(...(await this.#apply(late, observed)));
     const refused = [...entries, ...unread, ...unloaded, ...(await this.#loadFrameTable(desired))];
@@ -233,8 +239,8 @@ export class NodePass {
   async purge(): Promise<NodePlan> {
     const { observed, ...plan } = await this.#planPurge();
     const problems = await this.#apply(plan.operations, observed);
-    const left = [...plan.problems, ...problems, ...(await this.#load(plan.ruleset, []))];
-    if (left.length === 0) await this.#options.journal.save(emptyState);
+    const left = [...plan.problems, ...problems, ...(await this.#packetTable.load(plan.ruleset ?? [], []))];
+    if (left.length === 0) await this.settings.clear();
     return { ...plan, problems: left };
   }
 
@@ -245,10 +251,17 @@ export class NodePass {
   }
 
   async #planPurge(): Promise<NodePlan & { readonly observed: Pick<NodeObserved, "links"> }> {
-    const state = (await this.#options.journal.load()) ?? emptyState;
+    const state = await this.settings.load();
     const problems = await this.#refreshTables();
     const observed = await observe(this.#options.kernel, { remotes: [] }, this.#paths);
-    const operations = planPurge(state, observed, { keepsForwarding: this.#userChain.isThere });
+    const sysctls = await observeSysctls(this.#options.kernel);
+    // An engine that found forwarding on relies on it, and has left no sign of that.
+    const unneeded = this.#docker.isThere ? [] : unmarkedFamilies(state, sysctls, this.settings.bootId);
+    const operations = [
+      ...planRemoval(observed),
+      ...planFormerGateway(state, observed),
+      ...planOriginalSettings(state, { ...observed, sysctls }, unneeded),
+    ];
     const tables = [
       { family: nftFamily, name: nftTableName, exists: this.#packetTable.exists },
       { family: frameFamily, name: nftTableName, exists: this.#frameTable.exists },
@@ -269,11 +282,12 @@ export class NodePass {
       ...tables.flatMap(({ family, name }) => deleteTable(name, family)),
       // Also if nft could not list it.
       ...deleteTable(policyTableName),
-      ...this.#userChain.removal,
+      ...this.#docker.removal,
     ];
     const words = [
       ...wordsOf(operations, observed),
       ...tables.map(({ family, name }) => `nft delete table ${family} ${name}`),
+      ...(this.#docker.removal.length > 0 ? [`remove the chain ${acceptChain} from iptables`] : []),
     ];
     return { operations, words, ruleset, problems, usesVxlan: false, observed };
   }
@@ -296,8 +310,16 @@ export class NodePass {
     const design = this.#designs.design(now, observed);
     const operations = planDesign(design, now, observed, spared);
     const { problems, usesVxlan, candidates, poolGuards } = design;
-    const desiredTable = nodeTable({ ...desired, ...hostFacts(desired, observed), poolGuards });
-    const commands = [...this.#packetTable.commands(desiredTable), ...this.#userChain.missing];
+    const desiredTable = nodeTable({
+      ...desired,
+      ...hostFacts(desired, observed),
+      poolGuards,
+      transit: transitLinks(desired, observed),
+      ...(this.#docker.isThere && {
+        besideDocker: { nodes: desired.remotes.flatMap(({ underlay }) => underlay) },
+      }),
+    });
+    const commands = [...this.#packetTable.commands(desiredTable), ...this.#docker.commands(desired)];
     const ruleset = commands.length > 0 ? { ruleset: commands } : {};
     return {
       operations,
@@ -344,18 +366,6 @@ export class NodePass {
     return refused.map(({ error }, i) => problemOf(words[i] ?? "operation", error));
   }
 
-  /** Loads the table `inet heddle` and Docker's chain. */
-  async #load(
-    ruleset: readonly unknown[] | undefined,
-    makes: readonly NftObject[],
-  ): Promise<KernelFailure[]> {
-    if (!ruleset) return this.#packetTable.load([], makes);
-    this.#userChain.settled();
-    const problems = await this.#packetTable.load(ruleset, makes);
-    if (problems.length > 0) this.#isUserChainStale = true;
-    return problems;
-  }
-
   /** Has a transaction of its own, because a kernel may lack the family. */
   #loadFrameTable({ networks }: NodeDesired): Promise<KernelFailure[]> {
     const table = frameTable(networks);
@@ -372,15 +382,12 @@ export class NodePass {
 
   /** Lists the nftables that changed, or all. Each listing starts a process, so they run side by side. */
   async #refreshTables(all = true): Promise<KernelFailure[]> {
-    const refreshesDocker = all || this.#isUserChainStale;
-    this.#isUserChainStale = false;
-    const refresh = (table: OwnTable) => (all || table.isStale ? table.refresh() : []);
+    const refresh = (table: OwnTable | DockerFilter) => (all || table.isStale ? table.refresh() : []);
     const [packets, frames, docker] = await Promise.all([
       refresh(this.#packetTable),
       refresh(this.#frameTable),
-      refreshesDocker ? this.#userChain.refresh() : [],
+      refresh(this.#docker),
     ]);
-    if (packets.length > 0) this.#isUserChainStale = true;
     // A failure of nft itself concerns both own tables, and is reported once.
     return [...(packets.length > 0 ? packets : frames), ...docker];
   }

@@ -3,6 +3,7 @@ import { describe, expect, test, vi } from "vitest";
 import { type Cidr, hostCidr, parseCidr, parseIp, parseMac } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { type Kernel, type KernelOperation, spreadMetric } from "../../kernel/index.ts";
+import { refusal } from "../../kernel/refusal.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { endpointSpec, localNode, remoteNode, webNetwork } from "../../test/fixtures/overlay-nodes.ts";
@@ -271,7 +272,7 @@ describe("Reconciler", () => {
     await clock.advance(1000);
     await kernel.apply([{ op: "sysctl.put", path: ["ipv4", "ip_forward"], value: "0" }]);
     await clock.advance(100);
-    expect(await kernel.sysctl(["ipv4", "ip_forward"])).toBe("1");
+    expect(await kernel.sysctl(["ipv4", "ip_forward"])).toBe("72");
     await reconciler.stop();
   });
 
@@ -440,21 +441,54 @@ describe("Reconciler.purge", () => {
     expect(await kernel.sysctl(["ipv4", "ip_forward"])).toBe("0");
   });
 
-  test("leaves forwarding on where Docker's chain shows that an engine relies on it", async () => {
+  test.each([
+    ["DOCKER-USER", "1"],
+    ["OTHER", "0"],
+  ])("on a host with the chain %s, sets the forwarding of an earlier release to %s", async (name, value) => {
+    const { kernel, clock } = await bench();
+    await kernel.apply([{ op: "sysctl.put", path: ["ipv4", "ip_forward"], value: "1" }]);
+    const table = { family: "ip", name: "filter" };
+    await kernel.nftApply([{ add: { table } }, { add: { chain: { family: "ip", table: "filter", name } } }]);
+    const journal = {
+      load: async () => ({ sysctls: [["ipv4/ip_forward", "0"] as const] }),
+      save: async () => {},
+    };
+    expect((await new Reconciler({ kernel, journal, clock }).purge()).problems).toEqual([]);
+    expect(await kernel.sysctl(["ipv4", "ip_forward"])).toBe(value);
+  });
+
+  test("keeps forwarding that another program turned on during the first pass", async () => {
     const { kernel, reconciler } = await bench();
+    const load = kernel.nftApply.bind(kernel);
+    vi.spyOn(kernel, "nftApply").mockImplementationOnce(async (commands) => {
+      await kernel.apply([{ op: "sysctl.put", path: ["ipv4", "ip_forward"], value: "1" }]);
+      await load(commands);
+    });
     reconciler.setDesired(desired);
     await reconciler.reconcileNow();
-    const table = { family: "ip", name: "filter" };
-    const chain = { family: "ip", table: "filter", name: "DOCKER-USER" };
-    await kernel.nftApply([{ add: { table } }, { add: { chain } }]);
-    expect((await reconciler.purge()).problems).toEqual([]);
+    await reconciler.purge();
     expect(await kernel.sysctl(["ipv4", "ip_forward"])).toBe("1");
   });
 
+  test("turns off forwarding on a kernel that refused Heddle's value for it", async () => {
+    const { kernel, reconciler } = await bench();
+    const apply = kernel.apply.bind(kernel);
+    vi.spyOn(kernel, "apply").mockImplementation(async (operations) =>
+      operations.some((each) => each.op === "sysctl.put" && each.value === "72")
+        ? [refusal("write sysctl", "EINVAL")]
+        : apply(operations),
+    );
+    reconciler.setDesired(desired);
+    expect((await reconciler.reconcileNow()).problems).toEqual([]);
+    expect(await kernel.sysctl(["ipv4", "ip_forward"])).toBe("1");
+    await reconciler.purge();
+    expect(await kernel.sysctl(["ipv4", "ip_forward"])).toBe("0");
+  });
+
   test.each([
-    ["DOCKER-USER", { forwarding: "1", acceptRa: "2" }],
-    ["OTHER", { forwarding: "0", acceptRa: "1" }],
-  ])("leaves a host with the chain %s accepting router advertisements", async (name, expected) => {
+    ["1", { forwarding: "1", acceptRa: "2" }],
+    ["72", { forwarding: "0", acceptRa: "1" }],
+  ])("leaves a host whose forwarding is %s accepting router advertisements", async (value, expected) => {
     const { kernel, reconciler } = await bench();
     const acceptRa = ["ipv6", "conf", "eth0", "accept_ra"];
     const forwarding = ["ipv6", "conf", "all", "forwarding"];
@@ -468,8 +502,7 @@ describe("Reconciler.purge", () => {
     }));
     reconciler.setDesired({ ...desired, networks });
     await reconciler.reconcileNow();
-    const table = { family: "ip", name: "filter" };
-    await kernel.nftApply([{ add: { table } }, { add: { chain: { family: "ip", table: "filter", name } } }]);
+    await kernel.apply([{ op: "sysctl.put", path: forwarding, value }]);
     await reconciler.purge();
     expect({ forwarding: await kernel.sysctl(forwarding), acceptRa: await kernel.sysctl(acceptRa) }).toEqual(
       expected,

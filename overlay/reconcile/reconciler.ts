@@ -15,15 +15,16 @@ import { EndpointChurn } from "../endpoint/churn.ts";
 import type { AttachedEndpoint, DetachTarget, EndpointSpec } from "../endpoint/spec.ts";
 import { nftFamily } from "../entry/ownership.ts";
 import type { HostStateJournal } from "../host/host-state.ts";
+import type { UnmarkedForwarding } from "../host/unmarked-forwarding.ts";
 import { frameFamily } from "../nft/segment.ts";
 import { ownUdpPorts } from "../nft/source-scope.ts";
 import { type PathLimits, PathProber, type PathReport } from "../path/path-prober.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
 import { type AttachmentLimits, Attachments } from "./attachments.ts";
+import { dockerFilterTopics } from "./docker-filter.ts";
 import { type Comparison, NodePass, type NodePlan, type PassResult } from "./node-pass.ts";
 import { tableTopic } from "./own-table.ts";
 import { Pace, type PaceLimits } from "./pace.ts";
-import { userChainTopics } from "./user-chain.ts";
 
 export const reconcilerDefaults = {
   /** Interval between two full comparisons with the kernel. */
@@ -84,7 +85,7 @@ const topics: readonly KernelTopic[] = [
   "sysctl",
   tableTopic(nftFamily),
   tableTopic(frameFamily),
-  ...userChainTopics,
+  ...dockerFilterTopics,
 ];
 const emptyResult: PassResult = {
   operations: [],
@@ -168,6 +169,10 @@ export class Reconciler {
   /** Why refused packets are not recorded. They are refused anyway. */
   get recordingProblem(): KernelFailure | undefined {
     return this.#pass.recordingProblem;
+  }
+
+  get unmarkedForwarding(): readonly UnmarkedForwarding[] {
+    return this.#pass.settings.unmarked;
   }
 
   /** Starts to follow the kernel's notifications. */

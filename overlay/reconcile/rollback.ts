@@ -9,9 +9,10 @@ import {
   type KernelOperation,
   mainTable,
 } from "../../kernel/index.ts";
-import { isDevice, nftFamily, nftTableName, vxlanDevice } from "../entry/ownership.ts";
+import { acceptChain, isDevice, nftFamily, nftTableName, vxlanDevice } from "../entry/ownership.ts";
 import type { TableEntry } from "../entry/table-entry.ts";
-import { planPurge } from "../host/host-state.ts";
+import { planRemoval } from "../host/host-state.ts";
+import { filterRollback } from "../nft/docker-filter.ts";
 import { deleteTable } from "../nft/ruleset.ts";
 import { observe, type TablesObserved } from "../observed/observed.ts";
 import { PathCache } from "../observed/path-cache.ts";
@@ -19,6 +20,7 @@ import { policyTableName } from "../policy/filter-table.ts";
 import { endedTableName, segmentFamily } from "../policy/script.ts";
 import { removeFloatingAddresses } from "../public-addresses/index.ts";
 import { servicesTableName } from "../service-addresses/script.ts";
+import { listFilters } from "./docker-filter.ts";
 
 /** The releases to which a node can return. */
 export type RollbackTarget = "0.1.0" | "0.2.0" | "0.3.0" | "0.4.0" | "0.5.0" | "0.6.0" | "0.7.0";
@@ -64,7 +66,9 @@ export async function rollBackKernel(
   const tables = unknownTables.filter((_table, i) => listed[i] !== undefined);
   // Releases before 0.4.0 lack public addresses. Each removes their routes and rules itself.
   const addresses = target >= "0.4.0" ? [] : await removeFloatingAddresses(kernel, isDryRun);
+  const ofDocker = (await listFilters(kernel)).flatMap(filterRollback);
   if (!isDryRun) {
+    if (ofDocker.length > 0) await kernel.nftApply(ofDocker);
     await applyAll(kernel, operations);
     if (tables.length > 0)
       await kernel.nftApply(tables.flatMap(([family, name]) => deleteTable(name, family)));
@@ -73,6 +77,7 @@ export async function rollBackKernel(
   return [
     ...addresses,
     ...operations.map((operation) => describeOperation(operation, (index) => names.get(index))),
+    ...(ofDocker.length > 0 ? [`replace the chain ${acceptChain} of iptables by rules in DOCKER-USER`] : []),
     ...tables.map(([family, name]) => `nft delete table ${family} ${name}`),
   ];
 }
@@ -81,5 +86,5 @@ export async function rollBackKernel(
 function removals({ hasEntry, hasDevice }: Unknown, observed: TablesObserved): readonly KernelOperation[] {
   const entries = new Map(observed.entries.entries().filter(([, entry]) => hasEntry(entry)));
   const links = observed.links.filter((link) => isDevice(link) && hasDevice(link.name));
-  return planPurge({ sysctls: [] }, { entries, links, addresses: [] });
+  return planRemoval({ entries, links });
 }

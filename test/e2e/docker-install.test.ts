@@ -59,14 +59,14 @@ test("an engine that does not see the socket finds it by the file that install w
 });
 
 test("down --purge removes sockets, interfaces and rules, even after kill -9; uninstall removes the file", async () => {
-  const userChain = () => host.run(["iptables", "-S", "DOCKER-USER"]);
-  expect(userChain()).toContain("--comment heddle");
+  const rules = () => host.run(["iptables", "-S"]);
+  expect(rules()).toContain("-j HEDDLE-FORWARD");
   engine.docker("rm", "-f", "c1");
   await fabric.agent(host).killHard();
   expect(existsSync(join(otherDir, "heddle.sock"))).toBe(true);
   fabric.ask(host, "down", "--purge", "--data-dir", host.dataDir);
   fabric.ask(host, "docker", "uninstall", "--plugin-dir", engine.specDir);
-  expect(userChain()).not.toContain("heddle");
+  expect(rules()).not.toMatch(/heddle/i);
   expect(readdirSync(otherDir)).toEqual([]);
   expect(readdirSync(engine.specDir)).toEqual([]);
   expect(readdirSync(host.runDir).filter((name) => name.endsWith(".sock"))).toEqual([]);

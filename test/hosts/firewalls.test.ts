@@ -125,7 +125,43 @@ describe("a host with a firewall", () => {
       expect(found?.fix).toContain(cidr);
       own.run(["sh", "-ec", found?.fix ?? ""]);
       expect(await problems()).toEqual([]);
+      if (name !== "ufw") return;
+      own.run(["ufw", "reload"]);
+      expect(await problems()).toEqual([]);
+      for (const command of found?.safeFix?.reverse ?? []) own.run(command);
+      own.run(["ufw", "reload"]);
+      expect(await problems()).toEqual([found]);
     });
+
+  test("ufw: --fix leaves a denied port to the operator, whose command opens it", () => {
+    trial = new Trial();
+    const { own } = trial;
+    enableUfw(own);
+    own.run(["ufw", "deny", "4789/udp"]);
+    const { obstacles } = trial.doctor("--fix");
+    expect(obstacles).toMatchObject([
+      { summary: expect.stringContaining("an exception to your rules in chain ufw-user-input") },
+    ]);
+    for (const { cure } of obstacles) own.run(["sh", "-ec", cure]);
+    expect(trial.doctor()).toMatchObject({ status: 0, obstacles: [] });
+  });
+
+  test("ufw: --fix narrows the rules of 0.7.0, and keeps those of the operator", () => {
+    trial = new Trial();
+    const { own } = trial;
+    enableUfw(own);
+    const former = ["in on heddle0", "out on hd+", "out on hd+ to any port 80"].map(
+      (rule) => `${rule} comment heddle`,
+    );
+    for (const rule of [...former, "out on hd+ to any port 443"])
+      own.run(`ufw route allow ${rule}`.split(" "));
+    expect(trial.doctor("--fix")).toMatchObject({ status: 0, obstacles: [] });
+    expect(own.run(["ufw", "show", "added"]).match(/(?<=route allow ).*/g)).toEqual([
+      "out on hd+ to any port 443",
+      "in on heddle0 out on hd+ comment 'heddle'",
+      "in on hd+ comment 'heddle'",
+    ]);
+  });
 
   test("firewalld: the fix lasts when its rules are loaded again", async () => {
     trial = new Trial();

@@ -49,7 +49,7 @@ export class PackagedHost extends DebianMachine {
 }
 
 export class PackagedHosts {
-  readonly #lab = new Lab();
+  readonly lab = new Lab();
   readonly #hosts: PackagedHost[] = [];
   readonly #package: () => Promise<string>;
 
@@ -60,7 +60,7 @@ export class PackagedHosts {
 
   /** Returns a running machine with the package installed and nothing enabled. `/srv/box.tar` is an image to import. */
   async add(name: string): Promise<PackagedHost> {
-    const machine = new PackagedHost(this.#lab.addHost(name, 1), containerDebian);
+    const machine = new PackagedHost(this.lab.addHost(name, 1), containerDebian);
     this.#hosts.push(machine);
     for (const [path, text] of Object.entries(engineSettings)) machine.write(path, text);
     const [, file] = await Promise.all([machine.boot(), this.#package()]);
@@ -70,12 +70,12 @@ export class PackagedHosts {
   }
 
   async powerOn(machine: PackagedHost): Promise<void> {
-    this.#lab.resetNetwork(machine.host);
+    this.lab.resetNetwork(machine.host);
     await machine.boot();
   }
 
   async dispose(): Promise<void> {
     for (const machine of this.#hosts) await machine.dispose();
-    await this.#lab.dispose();
+    await this.lab.dispose();
   }
 }

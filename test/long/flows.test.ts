@@ -238,6 +238,7 @@ describe("a TCP segment outside of the window", () => {
   });
 
   test("is not mistaken for the segments of a connection whose replies take another route", async () => {
+    h1.run(["sysctl", "-qw", "net.ipv4.ip_forward=1"]);
     // h1 forwards to the link on which the packets arrived, and would redirect the client.
     outside.run([
       "sysctl",

@@ -72,7 +72,7 @@ describe("a user who follows README.md", () => {
   test("finds the machine as it was, after the last command", () => {
     expect(walk.end, walk.end.stderr).toMatchObject({ status: 0 });
     expect(walk.started, walk.started.stderr).toMatchObject({ status: 0 });
-    for (const mark of ["table inet heddle", "169.254.1.1", "ip_forward = 1"])
+    for (const mark of ["table inet heddle", "169.254.1.1", "ip_forward = 72"])
       expect(walk.kernelWhile).toContain(mark);
     expect(walk.kernelAfter).toBe(walk.kernelBefore);
   });

@@ -16,13 +16,13 @@ export const hostProblems = {
   "host-ipsec": {},
   /** A range of Heddle overlaps addresses that the host uses. */
   "host-address-range": {},
-  /** A firewall drops packets that Heddle needs, or exempts them from connection tracking. */
+  /** A firewall drops or untracks packets that Heddle needs, or has too wide a rule of an earlier release. */
   "host-firewall": {},
   /** A rule of another program takes the containers' DNS queries. */
   "host-dns-redirect": {},
   /** A rule of another program changes the source of traffic between containers. */
   "host-masquerade": {},
-  /** A file of `sysctl.d` turns forwarding off. */
+  /** An earlier release has made the host a router for other machines. */
   "host-forwarding": {},
   /** The MTU of the interface to the other nodes is too small. */
   "host-mtu": {},

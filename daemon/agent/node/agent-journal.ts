@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import type { Clock } from "../../../base/clock/index.ts";
-import { storeLeaseJournal } from "../../../ipam/index.ts";
+import { readBootId, storeLeaseJournal } from "../../../ipam/index.ts";
 import type { HostState, HostStateJournal } from "../../../overlay/index.ts";
 import { openStore, parseRecord, putRecord, readKeys, type Store } from "../../../store/index.ts";
 
@@ -27,9 +27,22 @@ export function openAgentJournal(dataDir: string, clock: Clock): Promise<Store> 
 
 export function hostStateJournal(store: Store): HostStateJournal {
   return {
+    bootId: readBootId(),
     load: () => readJson<HostState>(store, hostStateKey),
     save: (state) => writeJson(store, hostStateKey, state),
   };
+}
+
+/** A release before 0.8.0 removes the mark from forwarding, but would keep the record that it is there. */
+export async function forgetForwardingMark(dataDir: string, clock: Clock): Promise<void> {
+  const store = await openAgentJournal(dataDir, clock);
+  try {
+    const journal = hostStateJournal(store);
+    const { unmarked, ...earlier } = (await journal.load()) ?? { sysctls: [] };
+    if (unmarked) await journal.save(earlier);
+  } finally {
+    await store.close();
+  }
 }
 
 /** Returns the id of the store whose address plan the journal's leases belong to. */

@@ -148,14 +148,9 @@ describe("the checks", () => {
       /^address range: range 240\.72\.0\.0\/16 of service addresses overlaps the route to 240\.72\.8\.0\/24.* \| heddle server --service-range 240\.73\.0\.0\/16 fd72/,
     ],
     [
-      "forwarding disabled by a file",
-      {
-        files: {
-          "/etc/sysctl.d/10-net.conf": "net.ipv4.ip_forward = 1\n",
-          "/usr/lib/sysctl.d/50-hard.conf": "# hardening\nnet/ipv4/ip_forward=0\n",
-        },
-      },
-      /^forwarding: \/usr\/lib\/sysctl\.d\/50-hard\.conf switches forwarding off/,
+      "the file of an earlier fix that makes the host a router",
+      { files: { "/etc/sysctl.d/99-zz-heddle.conf": "net.ipv4.ip_forward = 1\n" } },
+      /^forwarding: .* makes this host a router .* \| rm \/etc\/sysctl\.d\/99-zz-heddle\.conf && systemctl reboot$/,
     ],
     [
       "a small MTU",

@@ -18,16 +18,59 @@ const onlyFabric = [
   "-A FORWARD -i h+ -j ACCEPT",
 ];
 
-function problems(table: string, lines: readonly string[], uses: Partial<HostUses> = {}): string[] {
+function findings(table: string, lines: readonly string[], uses: Partial<HostUses> = {}) {
   const filter = readIptables([`*${table}`, ...lines, "COMMIT"].join("\n"), 4, "iptables", table);
   const facts = { filters: filter ? [filter] : [], unread: [], uplink: "eth0" };
-  return firewall.judge(facts, { ...running, ...uses }).map(({ summary, fix }) => `${summary} | ${fix}`);
+  return firewall.judge(facts, { ...running, ...uses });
+}
+
+function problems(...input: Parameters<typeof findings>): string[] {
+  return findings(...input).map(({ summary, fix }) => `${summary} | ${fix}`);
 }
 
 test("packets without a tunnel need a rule only while a direct path is in use", () => {
   expect(problems("filter", onlyFabric)).toEqual([]);
   expect(problems("filter", onlyFabric, { directPools: [pool] })).toEqual([
-    "iptables blocks traffic from other nodes | iptables -I FORWARD -i eth0 -o hd+ -s 10.72.0.0/16 -m comment --comment heddle -j ACCEPT",
+    "iptables blocks traffic from other nodes | iptables -A FORWARD -i eth0 -o hd+ -s 10.72.0.0/16 -m comment --comment heddle -j ACCEPT",
+  ]);
+});
+
+test.each([
+  ["a policy", ["-A INPUT -s 203.0.113.9/32 -j DROP"], "-A INPUT", true],
+  ["a final reject", ["-A INPUT -s 203.0.113.9/32 -j DROP", "-A INPUT -j REJECT"], "-I INPUT 3", true],
+  [
+    "a chain of its own",
+    ["-A INPUT -j site", "-A site -s 203.0.113.9/32 -j DROP", "-A site -j DROP"],
+    "-I site 2",
+    true,
+  ],
+  [
+    "a shared chain",
+    ["-A INPUT -s 203.0.113.9/32 -j site", "-A INPUT -j site", "-A site -j DROP"],
+    "-I INPUT 3",
+    true,
+  ],
+  ["a rule for that port", ["-A INPUT -p udp --dport 4789 -j DROP"], "-I INPUT 2", false],
+  ["a list of permitted sources", ["-A INPUT ! -s 203.0.113.0/24 -j DROP"], "-I INPUT 2", false],
+])("the fix for %s overrules no other rule", (_, rules, place, isSafe) => {
+  const [found] = findings("filter", [
+    ":INPUT DROP [0:0]",
+    ":site - [0:0]",
+    "-A INPUT -i hd+ -j ACCEPT",
+    ...rules,
+  ]);
+  expect(found?.fix).toBe(`iptables ${place} -p udp --dport 4789 -m comment --comment heddle -j ACCEPT`);
+  expect([found?.safeFix !== undefined, found?.summary.includes("an exception to your rules")]).toEqual([
+    isSafe,
+    !isSafe,
+  ]);
+});
+
+test("a list of permitted clients in DOCKER-USER gets an exception only for replies, also beside ufw", () => {
+  const chains = [":FORWARD ACCEPT [0:0]", ":DOCKER-USER - [0:0]", ":ufw-user-forward - [0:0]"];
+  const rules = ["-A FORWARD -j DOCKER-USER", "-A DOCKER-USER ! -s 10.9.0.0/24 -i eth0 -j DROP"];
+  expect(findings("filter", [...chains, ...rules]).map(({ fix }) => fix)).toEqual([
+    "iptables -I DOCKER-USER 1 -o hd+ -m conntrack --ctstate RELATED,ESTABLISHED -m comment --comment heddle -j ACCEPT",
   ]);
 });
 
@@ -55,7 +98,7 @@ test("Docker's bridges need a rule for DNS while their containers ask Heddle", (
   const dnsLinks = [{ link: "br-0123456789ab", subnet: parseCidr("172.18.0.0/16") }];
   expect(problems("filter", closed)).toEqual([]);
   expect(problems("filter", closed, { dnsLinks }).join()).toMatch(
-    /Docker's bridges \| iptables -I INPUT -i br-\+ -p udp/,
+    /Docker's bridges; .* \| iptables -I INPUT 2 -i br-\+ -d 169\.254\.1\.1 -p udp/,
   );
   expect(
     problems("filter", ["-A INPUT -i br-+ -p udp --dport 53 -j ACCEPT", ...closed], { dnsLinks }),
@@ -64,7 +107,7 @@ test("Docker's bridges need a rule for DNS while their containers ask Heddle", (
 
 test("an output filter that lets replies pass is no problem", () => {
   const closed = [":OUTPUT DROP [0:0]"];
-  expect(problems("filter", closed).join()).toMatch(/blocks DNS of containers \| iptables -I OUTPUT -o hd\+/);
+  expect(problems("filter", closed).join()).toMatch(/blocks DNS of containers \| iptables -A OUTPUT -o hd\+/);
   expect(problems("filter", [...closed, "-A OUTPUT -m state --state ESTABLISHED -j ACCEPT"])).toEqual([]);
 });
 

@@ -1,6 +1,6 @@
 /**
  * A firewall that drops or untracks packets that Heddle needs, whichever program manages it. The first program that owns the table
- * provides the fix.
+ * provides the fix. `--fix` overrules only the firewall's default; the operator decides about a rule that names the packets.
  */
 
 import { cidrFamily, cidrFirst, cidrOverlaps, familyOf } from "../../../base/addr/index.ts";
@@ -11,9 +11,11 @@ import {
   untrackersOf,
 } from "../../firewalls/filter/packet-filter.ts";
 import { type ReadFilters, readFilters } from "../../firewalls/filter/read-filters.ts";
+import { refusalOf } from "../../firewalls/filter/refusal.ts";
 import { type RequiredFlow, requiredFlows } from "../../firewalls/filter/required-flows.ts";
 import { type Blocked, distinct, type Firewall } from "../../firewalls/firewall.ts";
 import { firewalld } from "../../firewalls/firewalld.ts";
+import { formerRules, ufwRulesFile } from "../../firewalls/former-rules.ts";
 import { iptables, iptablesCommand } from "../../firewalls/iptables.ts";
 import { nftables } from "../../firewalls/nftables.ts";
 import { ufw } from "../../firewalls/ufw.ts";
@@ -30,6 +32,7 @@ export interface FirewallFacts extends ReadFilters {
   readonly uplink: string | undefined;
   /** The link with the node's address. */
   readonly underlayLink?: string | undefined;
+  readonly ufwRules?: string | undefined;
 }
 
 export const firewall: Check<FirewallFacts> = {
@@ -38,32 +41,36 @@ export const firewall: Check<FirewallFacts> = {
   needsRoot: true,
   read: async (host, { underlay }) => ({
     ...(await readFilters(host)),
+    ufwRules: host.read(ufwRulesFile),
     uplink: uplinkOf(host),
     underlayLink: host.addresses().find(({ ip }) => ip === underlay[0])?.link,
   }),
   whyPartial: ({ unread }) => (unread.length > 0 ? `${unread.join(" and ")} could not be listed` : undefined),
-  judge: ({ filters, uplink, underlayLink }, uses) => {
+  judge: ({ filters, uplink, underlayLink, ufwRules }, uses) => {
+    // Their removal changes what is blocked, and the numbers of the rules.
+    const former = formerRules(filters, ufwRules);
+    if (former.length > 0) return former;
     const flows = requiredFlows(uses, uplink, underlayLink);
     const blocked = flows.flatMap((flow): Blocked[] =>
       filters.flatMap((filter) => {
-        const trail = isOpenedByHeddle(filter, flow.packet.hook, uses)
+        const refusal = isOpenedByHeddle(filter, flow.packet.hook, uses)
           ? undefined
-          : dropOf(filter, flow.packet);
-        return trail && !admitsSomeClients(filter, flow, uses) ? [{ flow, filter, trail }] : [];
+          : refusalOf(filter, flow.packet);
+        return refusal && !admitsSomeClients(filter, flow, uses) ? [{ flow, filter, ...refusal }] : [];
       }),
     );
     const byOwner = Map.groupBy(blocked, ownerOf);
     return [
-      ...firewalls.flatMap((each) => (byOwner.has(each) ? [problem(each, byOwner.get(each) ?? [])] : [])),
+      ...firewalls.flatMap((each) => problem(each, byOwner.get(each) ?? [])),
       ...untracking(filters, flows),
     ];
   },
 };
 
 /** firewalld and ufw have no commands for rules before routing. */
-function ownerOf({ filter, flow }: Blocked): Firewall | undefined {
-  return (flow.packet.hook === "prerouting" ? [iptables, nftables] : firewalls).find(({ owns }) =>
-    owns(filter),
+function ownerOf(blocked: Blocked): Firewall | undefined {
+  return (blocked.flow.packet.hook === "prerouting" ? [iptables, nftables] : firewalls).find(({ owns }) =>
+    owns(blocked),
   );
 }
 
@@ -115,9 +122,15 @@ function untracking(filters: readonly PacketFilter[], flows: readonly RequiredFl
   });
 }
 
-function problem(by: Firewall, blocked: readonly Blocked[]): Finding {
-  const purposes = [...new Set(blocked.map(({ flow }) => flow.purpose))];
-  const summary = `${by.name} blocks ${purposes.join(", ")}`;
-  const { isSafe, ...safeFix } = by.open(blocked);
-  return isSafe ? fixedBy(summary, safeFix) : { summary, fix: shellLine(safeFix.commands) };
+function problem(by: Firewall, blocked: readonly Blocked[]): Finding[] {
+  if (blocked.length === 0) return [];
+  const listed = (texts: readonly string[]) => [...new Set(texts)].join(", ");
+  const overruled = blocked.filter(({ isDeliberate }) => isDeliberate);
+  const chains = listed(overruled.map(({ chain }) => chain));
+  const warning = overruled.length > 0 ? `; the fix makes an exception to your rules in chain ${chains}` : "";
+  const summary = `${by.name} blocks ${listed(blocked.map(({ flow }) => flow.purpose))}${warning}`;
+  const { isSafe, ...fix } = by.open(blocked);
+  // A reply opens no connection.
+  const opensNothing = overruled.every(({ flow }) => flow.kind === "replies");
+  return [isSafe && opensNothing ? fixedBy(summary, fix) : { summary, fix: shellLine(fix.commands) }];
 }

@@ -1,5 +1,6 @@
 /** Parses a table as printed by iptables-save(8), in both variants. */
 import { cidrFromIp, type Family, parseIpWithPrefix } from "../../../base/addr/index.ts";
+import { outsideMark } from "../../../overlay/index.ts";
 import type {
   Condition,
   FilterChain,
@@ -83,7 +84,7 @@ function ruleOf(words: readonly string[], position: number): FilterRule {
     const value = words[at + 1] ?? "";
     if (word === "-j" || word === "-g") {
       verdict = translating.has(value)
-        ? { kind: "translate", action: value, position }
+        ? { kind: "translate", action: value }
         : verdictOf(value, word === "-g");
       // All further words are options of the target.
       break;
@@ -93,7 +94,7 @@ function ruleOf(words: readonly string[], position: number): FilterRule {
     isNegated = false;
     while (at + 1 < words.length && !/^(-|!$)/.test(words[at + 1] ?? "")) at++;
   }
-  return { matches, verdict };
+  return { position, words, matches, verdict };
 }
 
 function verdictOf(target: string, isGoto: boolean): Verdict {
@@ -108,6 +109,9 @@ function conditionOf(option: string, value: string): Condition | undefined {
       return value === "rpfilter" ? { kind: "unknown", isReversePath: true } : undefined;
     case "--comment":
       return undefined;
+    case "--mark":
+      // No packet of the fabric has this bit.
+      return value === `0x0/0x${outsideMark.toString(16)}` ? undefined : { kind: "unknown" };
     case "-i":
     case "-o":
       return { kind: "link", direction: option === "-i" ? "in" : "out", names: [value.replace(/\+$/, "*")] };

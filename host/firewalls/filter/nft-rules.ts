@@ -1,5 +1,6 @@
 /** Parses a table as printed by `nft -j list table` (libnftables-json(5)). */
 import { cidrFromIp, type Family, familyBits, familyOf, isIp, parseIp } from "../../../base/addr/index.ts";
+import { acceptChain } from "../../../overlay/index.ts";
 import type {
   Condition,
   FilterChain,
@@ -62,12 +63,14 @@ function ruleOf(statements: readonly Json[], position: number): FilterRule {
     else if (key === "reject") verdict = { kind: "drop" };
     else if (key === "vmap") verdict = { kind: "unknown" };
     else if (translating.includes(key))
-      verdict = isComputed(value) ? { kind: "unknown" } : { kind: "translate", action: key, position };
+      verdict = isComputed(value) ? { kind: "unknown" } : { kind: "translate", action: key };
     else if (key === "jump" || key === "goto")
       verdict = { kind: key, chain: String((value as { target?: unknown }).target) };
     else if (!neutral.includes(key)) matches.push({ condition: { kind: "unknown" }, isNegated: false });
   }
-  return { matches, verdict };
+  // Every packet of the fabric meets the condition of this call.
+  const isOwnCall = verdict.kind === "jump" && verdict.chain === acceptChain;
+  return { position, matches: isOwnCall ? [] : matches, verdict };
 }
 
 /** An address from a map or from the packet itself may be the one that the packet has already. */

@@ -69,11 +69,13 @@ export interface Translation {
   readonly kind: "translate";
   /** As the rule spells it, for example `masquerade` or `DNAT`. */
   readonly action: string;
-  /** The rule's handle in nft, or its number within its chain in iptables. */
-  readonly position: number;
 }
 
 export interface FilterRule {
+  /** The rule's handle in nft, or its number within its chain in iptables. */
+  readonly position: number;
+  /** A rule of iptables, as its commands spell it. */
+  readonly words?: readonly string[];
   readonly matches: readonly Match[];
   readonly verdict: Verdict;
   /** Present if the rule exempts packets from conntrack: its chain, and the words by which its program deletes it. */
@@ -99,23 +101,34 @@ export interface PacketFilter {
   readonly chains: ReadonlyMap<string, FilterChain>;
 }
 
-/** Returns the chains up to the rule or policy that drops the packet; undefined when it passes. */
-export function dropOf(filter: PacketFilter, packet: Packet): readonly string[] | undefined {
+/** The chains that a packet has entered, and the rule that it met in each. The rules are empty for a policy. */
+export interface FilterPath {
+  readonly trail: readonly string[];
+  readonly rules: readonly FilterRule[];
+}
+
+/** Returns the way to the rule or policy that drops the packet; undefined when it passes. */
+export function pathOfDrop(filter: PacketFilter, packet: Packet): FilterPath | undefined {
   for (const [name, { policy }] of baseChains(filter, packet)) {
-    const end = walk({ filter, packet, met: [] }, name, []);
-    if (end?.kind === "drop") return end.trail;
-    if (end === undefined && policy === "drop") return [name];
+    const end = walk({ filter, packet, met: [] }, name);
+    if (end?.kind === "drop") return end;
+    if (end === undefined && policy === "drop") return { trail: [name], rules: [] };
   }
   return undefined;
+}
+
+/** Returns only the chains of that way. */
+export function dropOf(filter: PacketFilter, packet: Packet): readonly string[] | undefined {
+  return pathOfDrop(filter, packet)?.trail;
 }
 
 /** Returns the NAT rule that translates the packet, with the chains that lead to it. */
 export function translationOf(
   filter: PacketFilter,
   packet: Packet,
-): (Translation & { readonly trail: readonly string[] }) | undefined {
+): (Translation & FilterPath & Pick<FilterRule, "position">) | undefined {
   for (const [name] of baseChains(filter, packet)) {
-    const end = walk({ filter, packet, met: [] }, name, []);
+    const end = walk({ filter, packet, met: [] }, name);
     if (end?.kind === "translate") return end;
   }
   return undefined;
@@ -124,7 +137,7 @@ export function translationOf(
 /** Returns `untracks` of the rules that exempt the packet from conntrack. */
 export function untrackersOf(filter: PacketFilter, packet: Packet): (readonly string[])[] {
   const met: FilterRule[] = [];
-  for (const [name] of baseChains(filter, packet)) walk({ filter, packet, met }, name, []);
+  for (const [name] of baseChains(filter, packet)) walk({ filter, packet, met }, name);
   return met.flatMap(({ untracks }) => (untracks ? [untracks] : []));
 }
 
@@ -159,15 +172,15 @@ interface Walk {
   readonly met: FilterRule[];
 }
 
-type End = ({ readonly kind: "accept" | "drop" } | Translation) & { readonly trail: readonly string[] };
+type End = ({ readonly kind: "accept" | "drop" } | Translation) & FilterPath & Pick<FilterRule, "position">;
 
 /** Linux refuses loops, and chains nested deeper than this. */
 const depthMax = 16;
 
 /** Evaluates a chain; returns undefined when it ends without a verdict. */
-function walk(state: Walk, name: string, above: readonly string[]): End | undefined {
+function walk(state: Walk, name: string, above: FilterPath = { trail: [], rules: [] }): End | undefined {
   const { filter, packet, met } = state;
-  const trail = [...above, name];
+  const trail = [...above.trail, name];
   if (trail.length > depthMax) return undefined;
   for (const rule of filter.chains.get(name)?.rules ?? []) {
     const { matches, verdict } = rule;
@@ -176,23 +189,24 @@ function walk(state: Walk, name: string, above: readonly string[]): End | undefi
     if (isDoubtful && (!packet.hasBenefitOfDoubt || harms)) continue;
     if (!matches.every((match) => isMet(match, packet))) continue;
     met.push(rule);
+    const path = { trail, rules: [...above.rules, rule], position: rule.position };
     switch (verdict.kind) {
       case "none":
         break;
       case "unknown":
-        if (packet.hasBenefitOfDoubt) return { kind: "accept", trail };
+        if (packet.hasBenefitOfDoubt) return { kind: "accept", ...path };
         break;
       case "return":
         return undefined;
       case "accept":
       case "drop":
-        return { kind: verdict.kind, trail };
+        return { kind: verdict.kind, ...path };
       case "translate":
-        return { ...verdict, trail };
+        return { ...verdict, ...path };
       case "jump":
       case "goto": {
         // A chain that the packet may never enter can only admit it.
-        const end = walk(isDoubtful ? { ...state, met: [] } : state, verdict.chain, trail);
+        const end = walk(isDoubtful ? { ...state, met: [] } : state, verdict.chain, path);
         if (isDoubtful ? end?.kind === "accept" : end || verdict.kind === "goto") return end;
         break;
       }

@@ -35,7 +35,10 @@ const another = `${hostPrefix}ba9876543210`;
 const port = 8080;
 const reply = { states: ["established"], hasBenefitOfDoubt: true } as const;
 /** Documentation addresses (RFC 5737, RFC 3849) that represent any external host. */
-const externalHosts: Readonly<Record<Family, Ip>> = { 4: parseIp("192.0.2.1"), 6: parseIp("2001:db8::1") };
+export const externalHosts: Readonly<Record<Family, Ip>> = {
+  4: parseIp("192.0.2.1"),
+  6: parseIp("2001:db8::1"),
+};
 
 /** Used while no pool is known; no rule refers to them. */
 const assumedPools = [parseCidr("10.72.0.0/16"), parseCidr("fd72::/64")];

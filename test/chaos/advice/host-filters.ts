@@ -161,7 +161,7 @@ export const hostFilters: readonly AdviceOutage[] = [
   chain(
     "a chain drops the host's packets to containers",
     `${base("output")}; oifname "hd*" drop`,
-    /^host on node h2: nftables blocks DNS of containers$/,
+    /^host on node h2: nftables blocks DNS of containers; the fix makes an exception to your rules in chain guard$/,
   ),
   chain(
     "a rule that the firewall check cannot read drops connections from the other node",

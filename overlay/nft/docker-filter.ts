@@ -1,0 +1,193 @@
+/**
+ * Docker sets the policy of iptables' chain FORWARD to drop, and an accept in Heddle's table does not overrule that. So
+ * FORWARD calls a chain of Heddle, which accepts the fabric's packets.
+ *
+ * Invariant: that call overrules only the default. It follows DOCKER-USER and every other rule that chooses among packets,
+ * and it skips the connections that outside-clients.ts has marked.
+ *
+ * iptables refuses a table with an expression that it cannot read, such as nft's `ct`. The rules here therefore match
+ * only links, addresses and the mark. They are known by their chain, because `iptables-restore` changes the form of comments.
+ *
+ * Source: https://docs.docker.com/engine/network/packet-filtering-firewalls/
+ */
+import { isDeepStrictEqual } from "node:util";
+import { type Cidr, cidrFamily } from "../../base/addr/index.ts";
+import type { NodeDesired } from "../desired.ts";
+import { acceptChain, hostPrefix, outsideMark } from "../entry/ownership.ts";
+import { wireguardPrefix } from "../wireguard/index.ts";
+import { accept, cidrElement, field, link, match, type NftObject, tunnelLinks } from "./syntax.ts";
+
+/** Tables of iptables-nft(8). */
+export const filterFamilies = ["ip", "ip6"] as const;
+export const filterTable = "filter";
+
+export interface ListedFilter {
+  readonly family: (typeof filterFamilies)[number];
+  readonly objects: readonly unknown[];
+}
+
+interface ListedRule {
+  readonly chain: string;
+  readonly handle: number;
+  readonly comment?: string;
+  readonly expr: readonly NftObject[];
+}
+
+const forwardChain = "FORWARD";
+const userChain = "DOCKER-USER";
+const formerComment = "heddle";
+const containerLinks = `${hostPrefix}*`;
+const call = [
+  match("==", { "&": [{ meta: { key: "mark" } }, outsideMark] }, 0),
+  { jump: { target: acceptChain } },
+];
+
+/** Returns the objects that this module reads. Other programs may keep thousands of rules in the table. */
+export function relevantPart({ family, objects }: ListedFilter): ListedFilter {
+  const names = [forwardChain, userChain, acceptChain];
+  const isRelevant = (object: unknown) => {
+    const { chain, rule } = object as { chain?: { name: string }; rule?: ListedRule };
+    return chain?.name === "DOCKER" || names.includes(chain?.name ?? rule?.chain ?? "");
+  };
+  return { family, objects: objects.filter(isRelevant) };
+}
+
+/** Docker creates the chain DOCKER before it sets the policy, and DOCKER-USER afterwards. */
+export function isDockers(filter: ListedFilter): boolean {
+  return hasChain(filter, "DOCKER") || hasChain(filter, userChain);
+}
+
+/** Returns the commands that bring the chain and its call up to date; none if they are. */
+export function filterCommands(
+  filter: ListedFilter,
+  desired: Pick<NodeDesired, "networks" | "publicRanges">,
+): unknown[] {
+  if (!isDockers(filter) || !hasChain(filter, forwardChain)) return filterRemoval(filter);
+  const wanted = acceptRules(filter, desired);
+  const isFilled = isDeepStrictEqual(rulesIn(filter, acceptChain).map(statementsOf), wanted);
+  const chain = { ...place(filter), name: acceptChain };
+  const fill = [
+    { add: { chain } },
+    { flush: { chain } },
+    ...wanted.map((expr) => addition(filter, { chain: acceptChain, expr })),
+  ];
+
+  const rules = rulesIn(filter, forwardChain);
+  const end = rules.find(isDefault);
+  const last = end ? rules[rules.indexOf(end) - 1] : rules.at(-1);
+  const kept = last && isDeepStrictEqual(statementsOf(last), call) ? last : undefined;
+  return [
+    ...(isFilled ? [] : fill),
+    ...(kept ? [] : [addition(filter, { chain: forwardChain, expr: call }, end)]),
+    ...deletions(filter, kept),
+  ];
+}
+
+/** Returns the commands that remove everything of Heddle. */
+export function filterRemoval(filter: ListedFilter): unknown[] {
+  const chain = { ...place(filter), name: acceptChain };
+  return [
+    ...deletions(filter),
+    ...(hasChain(filter, acceptChain) ? [{ flush: { chain } }, { delete: { chain } }] : []),
+  ];
+}
+
+/** Returns the commands that replace the chain by the rules of releases before 0.8.0, so that a rollback loses no packet. */
+export function filterRollback(filter: ListedFilter): unknown[] {
+  if (!hasChain(filter, acceptChain)) return [];
+  const end = rulesIn(filter, userChain).find((rule) =>
+    isDeepStrictEqual(statementsOf(rule), [{ return: null }]),
+  );
+  const relayed = (["iifname", "oifname"] as const).map((key) => link(key, "==", `${wireguardPrefix}*`));
+  const former = [
+    [link("iifname", "==", containerLinks)],
+    [link("oifname", "==", containerLinks)],
+    relayed,
+  ].map((matches) =>
+    addition(filter, { chain: userChain, comment: formerComment, expr: [...matches, accept] }, end),
+  );
+  return [...(hasChain(filter, userChain) ? former : []), ...filterRemoval(filter)];
+}
+
+/** A public address may lead to a container of another node, on a path that has none of Heddle's links. */
+export function passingPools({
+  networks,
+  publicRanges = [],
+}: Pick<NodeDesired, "networks" | "publicRanges">): Cidr[] {
+  return publicRanges.length === 0 ? [] : networks.flatMap(({ pools }) => pools);
+}
+
+function acceptRules(
+  { family }: ListedFilter,
+  desired: Pick<NodeDesired, "networks" | "publicRanges">,
+): NftObject[][] {
+  const byLink = [containerLinks, tunnelLinks].flatMap((name) => [
+    link("iifname", "==", name),
+    link("oifname", "==", name),
+  ]);
+  const byAddress = passingPools(desired)
+    .filter((pool) => cidrFamily(pool) === (family === "ip" ? 4 : 6))
+    .flatMap((pool) => ["saddr", "daddr"].map((side) => match("==", field(family, side), cidrElement(pool))));
+  return [...byLink, ...byAddress].map((each) => [each, accept]);
+}
+
+/** True for a rule that refuses all remaining packets, and for the chain in which ufw logs them as blocked. */
+function isDefault(rule: ListedRule): boolean {
+  const [first = {}] = statementsOf(rule);
+  return (
+    "drop" in first ||
+    "reject" in first ||
+    extensionOf(first) === "REJECT" ||
+    /^ufw6?-after-logging-forward$/.test(targetOf(first) ?? "")
+  );
+}
+
+/** Deletes the calls of Heddle's chain, and the rules that releases before 0.8.0 kept in DOCKER-USER. */
+function deletions(filter: ListedFilter, kept?: ListedRule): unknown[] {
+  const calls = rulesIn(filter, forwardChain).filter(
+    (rule) => rule !== kept && rule.expr.some((each) => targetOf(each) === acceptChain),
+  );
+  const former = rulesIn(filter, userChain).filter(
+    ({ comment, expr }) => comment === formerComment && !expr.some(isCounter),
+  );
+  return [...calls, ...former].map(({ chain, handle }) => ({
+    delete: { rule: { ...place(filter), chain, handle } },
+  }));
+}
+
+function addition(filter: ListedFilter, fields: Omit<ListedRule, "handle">, before?: ListedRule): unknown {
+  const rule = { ...place(filter), ...fields };
+  return before ? { insert: { rule: { ...rule, handle: before.handle } } } : { add: { rule } };
+}
+
+function place({ family }: ListedFilter): NftObject {
+  return { family, table: filterTable };
+}
+
+function hasChain({ objects }: ListedFilter, name: string): boolean {
+  return objects.some((object) => (object as { chain?: { name?: string } }).chain?.name === name);
+}
+
+function rulesIn({ objects }: ListedFilter, chain: string): ListedRule[] {
+  return objects.flatMap((object) => {
+    const { rule } = object as { rule?: ListedRule };
+    return rule?.chain === chain ? [rule] : [];
+  });
+}
+
+function statementsOf({ expr }: ListedRule): NftObject[] {
+  return expr.filter((each) => !isCounter(each) && extensionOf(each) !== "comment");
+}
+
+/** iptables gives every rule a counter, also those that `heddle doctor --fix` adds with the same comment. */
+function isCounter(statement: NftObject): boolean {
+  return "counter" in statement;
+}
+
+function extensionOf({ xt }: { readonly xt?: { readonly name?: string } | null }): string | undefined {
+  return xt?.name;
+}
+
+function targetOf({ jump }: { readonly jump?: { readonly target?: string } }): string | undefined {
+  return jump?.target;
+}

@@ -1,0 +1,32 @@
+/** Steps on the hosts of a lab that the tests of this folder share. */
+import { join } from "node:path";
+import { waitFor } from "../lab/command.ts";
+import type { Host } from "../lab/host.ts";
+
+/** The policy and the first rule that Docker gives the chain FORWARD, for tests that need no engine. */
+export const dockersChains = ["iptables", "ip6tables"]
+  .flatMap((program) =>
+    ["-N DOCKER-USER", "-I FORWARD -j DOCKER-USER", "-P FORWARD DROP"].map((words) => `${program} ${words}`),
+  )
+  .join("\n");
+
+export function addressesOf({ address }: Host): [ipv4: string, ipv6: string] {
+  const [, , segment, number] = address.split(".");
+  return [address, `fd77:0:0:${segment}::${number}`];
+}
+
+export function sh(host: Host, script: string): string {
+  return host.run(["sh", "-ec", script]).trim();
+}
+
+/** Starts a server on port 80. */
+export async function serve(where: Pick<Host, "start">): Promise<void> {
+  const server = where.start([
+    process.execPath,
+    join(import.meta.dirname, "../lab/who.ts"),
+    "serve",
+    "it",
+    "80",
+  ]);
+  await waitFor("the server", () => server.stdout.includes("ready"));
+}

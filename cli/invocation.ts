@@ -5,6 +5,7 @@
  */
 import { realpathSync } from "node:fs";
 import { delimiter, join, resolve } from "node:path";
+import { shellWord } from "../base/text/index.ts";
 
 /** Set by the launcher, `cli/heddle`. */
 const calledAs = "HEDDLE_CALLED_AS";
@@ -16,7 +17,7 @@ export function invocation(env: NodeJS.ProcessEnv = process.env): string {
   // npm adds its own folders to PATH; another terminal does not have them.
   const folders = (env["PATH"] ?? "").split(delimiter).filter((folder) => !folder.includes("node_modules"));
   const found = folders.map((folder) => targetOf(join(folder, "heddle"))).find((path) => path !== undefined);
-  return found !== undefined && found === program ? "heddle" : quoted(resolve(started));
+  return found !== undefined && found === program ? "heddle" : shellWord(resolve(started));
 }
 
 function targetOf(path: string): string | undefined {
@@ -25,8 +26,4 @@ function targetOf(path: string): string | undefined {
   } catch {
     return undefined;
   }
-}
-
-function quoted(path: string): string {
-  return /^[\w@%+=:,./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`;
 }

@@ -37,6 +37,7 @@ const plan: Plan = {
     [2, "control/node-questions.test.ts"],
     [2, "control/query-view.test.ts"],
     [4, "control/resume.test.ts"],
+    [0, "base/text/quoting.test.ts"],
     [2, "control/server/session/forgotten.test.ts"],
     [2, "control/server/session/report-sender.test.ts"],
     [2, "control/server/views/group-progress.test.ts"],

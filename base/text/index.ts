@@ -3,5 +3,6 @@ export { compareText, compareVersions } from "./compare.ts";
 export { editDistance } from "./edit-distance.ts";
 export { parseJson } from "./parse-json.ts";
 export { ago, count, formatAge, formatDuration, formatNumber } from "./quantities.ts";
+export { shellOperands, shellWord, shownName } from "./quoting.ts";
 export { someOf } from "./some-of.ts";
 export { linesOf, readAtMost } from "./streams.ts";

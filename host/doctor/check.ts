@@ -3,6 +3,7 @@
  * and changes nothing; `judge` is pure. To add a check, create one file in `checks/` and add one line to its list.
  */
 import type { Advice, ProblemCode } from "../../base/problems/index.ts";
+import { shellWord } from "../../base/text/index.ts";
 import type { HostView } from "./host-view.ts";
 import type { HostUses } from "./uses.ts";
 
@@ -42,9 +43,5 @@ export function fixedBy(summary: string, safeFix: Fix): Finding {
 
 /** Joins commands into one shell line that stops at the first failure. */
 export function shellLine(commands: readonly Command[]): string {
-  return commands.map((command) => command.map(quoted).join(" ")).join(" && ");
-}
-
-function quoted(word: string): string {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+  return commands.map((command) => command.map(shellWord).join(" ")).join(" && ");
 }

@@ -1,6 +1,7 @@
 /** The form for `heddle trace`. A link may fill it in, but only the user starts it, because it sends a probe. */
 import { useSignal } from "@preact/signals";
 import type { ContainerList, Trace, TraceHop } from "../../api/index.ts";
+import { shellOperands } from "../../base/text/index.ts";
 import { route, setQuery } from "../frame/route.ts";
 import { type Outcome, request } from "../live/request.ts";
 import { sources } from "../live/sources.ts";
@@ -71,7 +72,7 @@ export function TraceView() {
         <Notice tone="idle">
           <strong>A server cannot trace, because it is on no container network.</strong> Open this page on any
           node, or run there:{" "}
-          <code>{`heddle trace ${shellWord(from || "FROM")} ${shellWord(targetOf(to || "TO", port))}`}</code>
+          <code>{`heddle trace ${shellOperands(from || "FROM", targetOf(to || "TO", port))}`}</code>
         </Notice>
       ) : (
         found &&
@@ -97,11 +98,6 @@ const ipv4First = (a: string, b: string) => Number(a.includes(":")) - Number(b.i
 function targetOf(to: string, port: string): string {
   if (port === "") return to;
   return `${to.includes(":") ? `[${to}]` : to}:${port}`;
-}
-
-/** The text may come from a link, and is meant to be pasted into a shell. */
-function shellWord(text: string): string {
-  return /^[\w.:/-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
 const columns: readonly Column<TraceHop & { readonly at: number }>[] = [

@@ -6,6 +6,7 @@
  */
 import { resolve } from "node:path";
 import { type Clock, nextPassMs, Runner } from "../../../base/clock/index.ts";
+import { shellWord } from "../../../base/text/index.ts";
 import type { Store, StoreMember } from "../../../store/index.ts";
 import { fabricStatusLimits } from "../../process/limits.ts";
 import type { ServerOptions } from "../../process/options.ts";
@@ -104,8 +105,4 @@ function removalOf(
     user: user && "root",
   }).flatMap(([name, value]) => (value ? `--${name} ${shellWord(value)}` : []));
   return { removal: `etcdctl member remove ${voterId} ${flags.join(" ")}` };
-}
-
-function shellWord(text: string): string {
-  return /^[\w:/.@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

@@ -104,11 +104,10 @@ export class BirdProcess {
     const { status, output } = await runBird(this.#program, [...files, ...(recovers ? ["-R"] : [])]);
     const control = status === 0 ? await this.connect() : undefined;
     if (control) return control;
-    throw new FabricError(
-      "BGP_BIRD_START",
-      `start BIRD: ${output || `it ended with status ${status}`}; see ${this.logFile}`,
-      { details: { status, output } },
-    );
+    throw new FabricError("BGP_BIRD_START", `start BIRD: ${output || `it ended with status ${status}`}`, {
+      fix: `see ${this.logFile}`,
+      details: { status, output },
+    });
   }
 
   /** Ends BIRD, which withdraws its announcements. A process that does not respond is killed. */
@@ -184,9 +183,8 @@ function runBird(program: string, args: readonly string[]): Promise<Finished> {
 function missing(cause: NodeJS.ErrnoException): FabricError {
   const why =
     cause.code === "ENOENT" ? "BIRD 2 is not installed" : `BIRD cannot be started: ${cause.message}`;
-  return new FabricError(
-    "BGP_BIRD_MISSING",
-    `configure BGP: ${why}; install it, on Debian with apt install bird2. The package's own service is not needed`,
-    { cause },
-  );
+  return new FabricError("BGP_BIRD_MISSING", `configure BGP: ${why}`, {
+    fix: "install it, on Debian with apt install bird2. The package's own service is not needed",
+    cause,
+  });
 }

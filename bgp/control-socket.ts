@@ -113,7 +113,8 @@ export class ControlSocket {
     timer.cancel();
     const what = command === greeting ? "connect to BIRD" : `ask BIRD to ${command}`;
     reject(
-      new FabricError("BGP_BIRD_UNREACHABLE", `${what}: ${why}; see bird.log in the agent's run directory`, {
+      new FabricError("BGP_BIRD_UNREACHABLE", `${what}: ${why}`, {
+        fix: "see bird.log in the agent's run directory",
         details: { errno: why },
       }),
     );
@@ -121,11 +122,8 @@ export class ControlSocket {
 }
 
 function refused(command: string, why: string): FabricError {
-  return new FabricError(
-    "BGP_BIRD_REFUSED",
-    `ask BIRD to ${command}: ${why}; see bird.log in the agent's run directory`,
-    {
-      details: { command },
-    },
-  );
+  return new FabricError("BGP_BIRD_REFUSED", `ask BIRD to ${command}: ${why}`, {
+    fix: "see bird.log in the agent's run directory",
+    details: { command },
+  });
 }

@@ -52,6 +52,7 @@ export interface SpeakerStatus {
   readonly ignored: readonly IgnoredRoute[];
   /** Why BIRD is not in the desired state. */
   readonly problem?: string;
+  readonly fix?: string | undefined;
 }
 
 export class BgpSpeaker {
@@ -114,7 +115,12 @@ export class BgpSpeaker {
     );
     const routes = await Promise.all(this.#families.map((family) => this.#tryAsk(showIgnored(family))));
     const ignored = readIgnoredRoutes(routes.flat(), this.#peerings);
-    return { sessions, peerings, ignored, ...(this.#problem && { problem: this.#problem.message }) };
+    return {
+      sessions,
+      peerings,
+      ignored,
+      ...(this.#problem && { problem: this.#problem.message, fix: this.#problem.fix }),
+    };
   }
 
   /** Leaves BIRD running. */

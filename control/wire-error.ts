@@ -1,20 +1,22 @@
 /**
- * Encodes errors for the wire. A FabricError is sent completely (code, message, details) as JSON in the trailing
+ * Encodes errors for the wire. A FabricError is sent completely (code, message, fix, details) as JSON in the trailing
  * metadata, and becomes a FabricError with the same code on the other side. Any other error becomes CONTROL_INTERNAL,
  * and its text appears only in the server's log.
  */
-import { FabricError, isErrorCode, isFabricError } from "../base/errors/index.ts";
+import { FabricError, faultOfMessage, isErrorCode, isFabricError } from "../base/errors/index.ts";
 import { type CallStatus, errorKey, statusCode } from "../base/grpc/index.ts";
 
 /** HTTP/2 header blocks are small: beyond this size the message is truncated and details are omitted. */
 const errorMaxBytes = 4096;
 
 export function encodeError(error: FabricError): string {
-  const text = JSON.stringify(error);
+  const text = JSON.stringify({ ...error.toJSON(), fix: error.fix });
   if (Buffer.byteLength(text) <= errorMaxBytes) return text;
   return JSON.stringify({
     code: error.code,
     message: error.message.slice(0, errorMaxBytes / 4),
+    // Half a command could do harm.
+    ...(error.fix && error.fix.length <= errorMaxBytes / 8 && { fix: error.fix }),
     details: {},
   });
 }
@@ -22,11 +24,10 @@ export function encodeError(error: FabricError): string {
 /** Hides the cause of an unexpected error from the client. */
 export function asFabricError(error: unknown): FabricError {
   if (isFabricError(error)) return error;
-  return new FabricError(
-    "CONTROL_INTERNAL",
-    "serve a request: an internal error occurred; see the log of the server",
-    { cause: error },
-  );
+  return new FabricError("CONTROL_INTERNAL", "serve a request: an internal error occurred", {
+    fix: "see the log of the server",
+    cause: error,
+  });
 }
 
 export function toWireStatus(error: unknown): CallStatus {
@@ -44,10 +45,11 @@ export function decodeError(text: string, cause?: unknown): FabricError | undefi
   try {
     const value: unknown = JSON.parse(text);
     if (typeof value !== "object" || value === null) return undefined;
-    const { code, message, details } = value as Record<string, unknown>;
+    const { code, message, fix: sent, details } = value as Record<string, unknown>;
     if (!isErrorCode(code) || typeof message !== "string") return undefined;
     const known = typeof details === "object" && details !== null ? (details as Record<string, unknown>) : {};
-    return new FabricError(code, message, { details: known, cause });
+    const { summary, fix } = faultOfMessage({ message, fix: typeof sent === "string" ? sent : undefined });
+    return new FabricError(code, summary, { fix, details: known, cause });
   } catch {
     return undefined;
   }

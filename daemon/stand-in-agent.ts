@@ -4,8 +4,8 @@
  */
 import { failedRow } from "../api/index.ts";
 import { pause, systemClock } from "../base/clock/index.ts";
-import { messageOf } from "../base/errors/index.ts";
-import { problemOfError } from "../base/problems/index.ts";
+import { describeFault, type Fault, faultOf, messageOf } from "../base/errors/index.ts";
+import { problemOfFault } from "../base/problems/index.ts";
 import { type RunningAgent, startAgent } from "./agent/agent.ts";
 import { type AgentPart, agentPart } from "./agent/agent-part.ts";
 import type { AgentOptions } from "./process/options.ts";
@@ -19,11 +19,11 @@ export class StandInAgent {
   readonly #ending = new AbortController();
   readonly #first = Promise.withResolvers<RunningAgent>();
   #running: Promise<RunningAgent> | undefined;
-  #why = () => "";
+  #why = (): Fault => ({ summary: "" });
   #interrupt: (() => void) | undefined;
 
   constructor(parts: readonly AgentPart[], options: AgentOptions) {
-    const status = () => [failedRow("store", problemOfError("store-lost", this.#why()))];
+    const status = () => [failedRow("store", problemOfFault("store-lost", this.#why()))];
     this.#parts = [...parts, agentPart({ name: "store", open: () => ({ status }) })];
     // The certificate for HTTPS comes from the server.
     const { https: _, ...withoutHttps } = options;
@@ -36,12 +36,12 @@ export class StandInAgent {
   }
 
   /** Starts the agent unless it runs. `why` returns the current reason, for the status. */
-  begin(why: () => string): void {
+  begin(why: () => Fault): void {
     this.#why = why;
     this.#interrupt?.();
     if (this.#interrupt || this.#running || this.#ending.signal.aborted) return;
     const { log } = this.#options;
-    log.warn({ reason: why() }, "the server cannot start yet; the agent starts without it");
+    log.warn({ reason: describeFault(why()) }, "the server cannot start yet; the agent starts without it");
     this.#running = startAgent(this.#parts, this.#options);
     this.#first.resolve(this.#running);
     this.#running.catch((error: unknown) => {
@@ -90,7 +90,7 @@ export class StandInAgent {
         if (signal.aborted) return undefined;
         if (logged !== messageOf(error)) this.#options.log.error({ error }, "start the server; retrying");
         logged = messageOf(error);
-        this.begin(() => messageOf(error));
+        this.begin(() => faultOf(error));
       }
       await pause(systemClock, retryMs, signal);
       if (signal.aborted) return undefined;

@@ -8,7 +8,7 @@
 import { join } from "node:path";
 import type { Cidr } from "../base/addr/index.ts";
 import { systemClock } from "../base/clock/index.ts";
-import { isFabricError } from "../base/errors/index.ts";
+import { type Fault, isFabricError } from "../base/errors/index.ts";
 import { socketKeeper } from "../base/files/index.ts";
 import { type RunningAgent, startAgent } from "./agent/agent.ts";
 import type { AgentPart } from "./agent/agent-part.ts";
@@ -56,7 +56,7 @@ export async function startUp(
 ): Promise<RunningUp> {
   const servers = [`unix:${join(options.runDir, controlSocket)}`];
   const standIn = new StandInAgent(agentParts, { ...options, servers });
-  const events = { onRolledBack, onStoreMissing: (why: () => string) => standIn.begin(why) };
+  const events = { onRolledBack, onStoreMissing: (why: () => Fault) => standIn.begin(why) };
   // The server's rows include the configuration.
   const { configuration: _, ...ofAgent } = { ...options, servers };
   let both: RunningUp | undefined;
@@ -85,7 +85,7 @@ export async function startUp(
   const agent = await Promise.race([
     first.catch((error: unknown) => {
       // Only the operator can repair a member, and the containers need their agent meanwhile. A refused join ends the process.
-      if (isFabricError(error, "ETCD_MEMBER_STATE") && !options.join) standIn.begin(() => error.message);
+      if (isFabricError(error, "ETCD_MEMBER_STATE") && !options.join) standIn.begin(() => error);
       return standIn.instead(error);
     }),
     standIn.started,

@@ -8,11 +8,10 @@ import { probeTypeOf } from "./probes/probe-types.ts";
 export function assertRunnable(check: Check): void {
   const problem = check.id === "" ? "its id is empty" : problemOf(check);
   if (problem === undefined) return;
-  throw new FabricError(
-    "HEALTH_INVALID_CHECK",
-    `run check "${check.id}": ${problem}; correct its definition and register it again`,
-    { details: { check: check.id, kind: check.probe.kind } },
-  );
+  throw new FabricError("HEALTH_INVALID_CHECK", `run check "${check.id}": ${problem}`, {
+    fix: "correct its definition and register it again",
+    details: { check: check.id, kind: check.probe.kind },
+  });
 }
 
 function problemOf(check: Check): string | undefined {

@@ -73,8 +73,8 @@ export class HealthRunner {
     if (!this.#checks.has(check.id) && this.#checks.size >= checksMax) {
       throw new FabricError(
         "HEALTH_LIMIT",
-        `run check "${check.id}": the maximum of ${checksMax} checks is reached on this node; remove some or raise limits.checks`,
-        { details: { check: check.id, checksMax } },
+        `run check "${check.id}": the maximum of ${checksMax} checks is reached on this node`,
+        { fix: "remove some or raise limits.checks", details: { check: check.id, checksMax } },
       );
     }
   }

@@ -52,7 +52,8 @@ export function fencedError(action: string, why: "not joined" | "not renewed" | 
     "not renewed": "no server has confirmed the node lease since the restart or restore",
     expired: "the node lease has expired, so other nodes may get its blocks",
   }[why];
-  return new FabricError("IPAM_FENCED", `${action}: ${because}; restore the connection to a server`, {
+  return new FabricError("IPAM_FENCED", `${action}: ${because}`, {
+    fix: "restore the connection to a server",
     details: { why },
   });
 }

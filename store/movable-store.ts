@@ -220,7 +220,8 @@ export class MovableStore implements Store {
       return call();
     throw new FabricError(
       "STORE_UNAVAILABLE",
-      "write to store: the store is moving to etcd, which does not respond; check etcd, then try again",
+      "write to store: the store is moving to etcd, which does not respond",
+      { fix: "check etcd, then try again" },
     );
   }
 }

@@ -95,8 +95,9 @@ async function openEtcd(options: EtcdStoreOptions): Promise<Store> {
 
 async function openMoved(path: string, marker: MoveMarker, options: StoreOptions): Promise<Store> {
   const { spec, move } = marker;
-  const failure = (why: string, cause?: unknown) =>
+  const failure = (why: string, fix?: string, cause?: unknown) =>
     new FabricError("STORE_MOVED", `open store ${path}: it has moved to ${spec}, ${why}`, {
+      fix,
       cause,
       details: { path, spec },
     });
@@ -108,10 +109,11 @@ async function openMoved(path: string, marker: MoveMarker, options: StoreOptions
     return await openEtcd({ ...etcd, move });
   } catch (cause) {
     if (isFabricError(cause, "STORE_UNAVAILABLE"))
-      throw failure(`which is unavailable (${cause.message}); start that etcd`, cause);
+      throw failure(`which is unavailable (${cause.message})`, "start that etcd", cause);
     if (!isFabricError(cause, "STORE_MOVED")) throw cause;
     throw failure(
-      "which does not have it; start etcd on its data, or remove this file and restore a backup",
+      "which does not have it",
+      "start etcd on its data, or remove this file and restore a backup",
       cause,
     );
   }

@@ -1,5 +1,5 @@
 /** A row of `heddle status`. One that is degraded or has failed lists its problems, and its summary is made from them. Pure. */
-import { describeProblem, type Problem, problemOfError, traitsOf } from "../../base/problems/index.ts";
+import { describeProblem, type Problem, traitsOf } from "../../base/problems/index.ts";
 
 interface RowBase {
   /** `store`, `registry`, `control`, `dns`, `health`, `overlay`, `ipam`, `cni`, … */
@@ -55,7 +55,7 @@ export function problemsOfRow(
   row: Pick<ComponentStatus, "state" | "summary"> & { readonly problems?: readonly Problem[] | undefined },
 ): readonly Problem[] {
   if (row.state === "ok") return [];
-  return row.problems ?? [problemOfError("unclassified", row.summary, unknownFix)];
+  return row.problems ?? [{ code: "unclassified", summary: row.summary, fix: unknownFix }];
 }
 
 export const unknownFix = "run `heddle status` and `heddle doctor` there";

@@ -36,7 +36,8 @@ function failed(path: string, at: string, cause: unknown): FabricError {
   const why = reasons[code] ?? messageOf(cause);
   const fix =
     why === refused ? "run this as root, or name another path" : "name another path, or create it manually";
-  return new FabricError("FILES_DIRECTORY_FAILED", `make directory ${path}: ${at}: ${why}; ${fix}`, {
+  return new FabricError("FILES_DIRECTORY_FAILED", `make directory ${path}: ${at}: ${why}`, {
+    fix,
     cause,
     details: { path, at, code },
   });

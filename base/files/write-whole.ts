@@ -25,11 +25,11 @@ export function writeWhole(path: string, text: string, mode: number): void {
     replaceFile(path, text, mode);
   } catch (cause) {
     const code = (cause as NodeJS.ErrnoException).code ?? "";
-    throw new FabricError(
-      "FILES_WRITE_FAILED",
-      `write ${path}: ${messageOf(cause)}; free disk space or grant this user write access, then retry`,
-      { cause, details: { path, code } },
-    );
+    throw new FabricError("FILES_WRITE_FAILED", `write ${path}: ${messageOf(cause)}`, {
+      fix: "free disk space or grant this user write access, then retry",
+      cause,
+      details: { path, code },
+    });
   }
 }
 

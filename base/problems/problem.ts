@@ -20,25 +20,11 @@ export function describeProblem({ summary, fix }: Advice): string {
   return `${summary}; ${fix}`;
 }
 
-/** Errors read `<cause>; <what to do>`, and the second part begins with a verb. */
-const advice =
-  /^(?:add|allow|check|choose|close|connect|correct|delete|forget|free|give|grant|install|let|make|raise|recreate|register|remove|repair|repeat|replace|restart|restore|run|see|set|start|stop|upgrade|use) /;
-const furtherAdvice = /^(?:`|(?:if|for|or|otherwise|then|to) )/;
-/** A semicolon within backticks or parentheses belongs to a command or to a quoted error. */
-const clause = /(?:`[^`]*`|\([^()]*\)|[^;]|;(?! ))+/g;
-
-/**
- * Sorts the clauses of a text into statements and advice. Use it only for a text that quotes the message of an error, or that
- * an earlier release has written. `fallback` is the fix if the text has no advice.
- */
-export function problemOfError(code: ProblemCode, text: string, fallback = "see the log"): Problem {
-  const statements: string[] = [];
-  const fixes: string[] = [];
-  let isAdvice = false;
-  for (const each of text.match(clause) ?? []) {
-    const words = each.trimStart();
-    isAdvice = statements.length > 0 && (advice.test(words) || (isAdvice && furtherAdvice.test(words)));
-    (isAdvice ? fixes : statements).push(words);
-  }
-  return { code, summary: statements.join("; "), fix: fixes.join("; ") || fallback };
+/** Returns the problem for the words of an error. `fallback` is the fix if they have none. */
+export function problemOfFault(
+  code: ProblemCode,
+  { summary, fix }: { readonly summary: string; readonly fix?: string | undefined },
+  fallback = "see the log",
+): Problem {
+  return { code, summary, fix: fix ?? fallback };
 }

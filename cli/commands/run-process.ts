@@ -5,7 +5,7 @@
 
 import type { Cidr } from "../../base/addr/index.ts";
 import { systemClock, waitAtMost } from "../../base/clock/index.ts";
-import { messageOf } from "../../base/errors/index.ts";
+import { type Fault, messageOf } from "../../base/errors/index.ts";
 import { printable, socketKeeper } from "../../base/files/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
 import { claimRole, type ProcessLog, type Role } from "../../daemon/index.ts";
@@ -46,7 +46,7 @@ export interface ProcessPlan<Flags, Options> {
   readonly where: Readonly<Record<string, string>>;
   readonly hint?: string;
   /** Mistakes in the configuration with which the process runs all the same. */
-  readonly problems?: readonly string[];
+  readonly problems?: readonly Fault[];
 }
 
 export async function runProcess<Flags extends ProcessFlags, Options>(
@@ -160,7 +160,7 @@ function reloader<Flags extends ProcessFlags, Options>(
       const { refusal, needRestart } = result;
       if (refusal !== undefined)
         return {
-          problems: [...problems, `the last reload failed, and a restart would too: ${refusal}`],
+          problems: [...problems, { summary: `the last reload failed, and a restart would too: ${refusal}` }],
           notes: [],
         };
       return {

@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { FabricError } from "../../base/errors/index.ts";
+import { describeFault, FabricError, type Fault } from "../../base/errors/index.ts";
 import {
   type AgentOptions,
   cniSocket,
@@ -72,7 +72,7 @@ export async function up(
   const storeFile = join(flags.dataDir, "store.sqlite");
   const store = `sqlite:${storeFile}`;
   const ignored = await ignoredStore(storeFile, config);
-  if (ignored !== undefined) log.warn({}, ignored);
+  if (ignored !== undefined) log.warn({}, describeFault(ignored));
   await runProcess({
     role: "up",
     flags,
@@ -113,15 +113,18 @@ export async function up(
  * Checks the key `store` of the configuration file, which `up` cannot follow. A fabric that exists goes on, because its
  * nodes depend on it; the result then describes the problem. @throws CLI_USAGE instead of founding one in the wrong store
  */
-async function ignoredStore(storeFile: string, config: string | undefined): Promise<string | undefined> {
+async function ignoredStore(storeFile: string, config: string | undefined): Promise<Fault | undefined> {
   if (config === undefined && !existsSync(configPath)) return undefined;
   const { ConfigFile } = await import("../config/config-file.ts");
   const file = ConfigFile.read(config ?? configPath);
   const configuredStore = file.text("store");
   if (configuredStore === undefined || configuredStore === `sqlite:${storeFile}`) return undefined;
-  const problem = `${file.path} sets store, but heddle up has only its embedded store; remove the key, or run heddle-server and heddle-agent`;
+  const problem = {
+    summary: `${file.path} sets store, but heddle up has only its embedded store`,
+    fix: "remove the key, or run heddle-server and heddle-agent",
+  };
   if (existsSync(storeFile)) return problem;
-  throw new FabricError("CLI_USAGE", `found a fabric: ${problem}`);
+  throw new FabricError("CLI_USAGE", `found a fabric: ${describeFault(problem)}`);
 }
 
 /** Packages choose the default (packaging/first-installation), which the configuration file overrides. */

@@ -55,9 +55,9 @@ export function isAbsent(error: unknown): boolean {
 /** A server of an earlier release does not know the call. */
 function explained(error: unknown, target: string): unknown {
   if (!isFabricError(error) || error.details["grpcStatus"] !== statusCode.unimplemented) return error;
-  return new FabricError(
-    "CONTROL_NODE_UNREACHED",
-    `ask node "${target}": the server runs an older version; upgrade the server`,
-    { cause: error, details: { node: target, reason: "older" } },
-  );
+  return new FabricError("CONTROL_NODE_UNREACHED", `ask node "${target}": the server runs an older version`, {
+    fix: "upgrade the server",
+    cause: error,
+    details: { node: target, reason: "older" },
+  });
 }

@@ -215,10 +215,9 @@ export class RegistrationSync {
   #refused(text: string): void {
     const error =
       decodeError(text) ??
-      new FabricError(
-        "CONTROL_PROTOCOL",
-        "sync registrations: the server rejected the request; install the same release on agent and server",
-      );
+      new FabricError("CONTROL_PROTOCOL", "sync registrations: the server rejected the request", {
+        fix: "install the same release on agent and server",
+      });
     this.#failed(error);
   }
 
@@ -272,8 +271,11 @@ const framingBytes = 8;
 function tooLarge(bytes: number, { registrationsMaxBytes: max }: ControlClientLimits): FabricError {
   return new FabricError(
     "CONTROL_LIMIT",
-    `sync registrations: the services and checks of this node have ${bytes} bytes, the maximum is ${max}; register fewer, or shorten metadata and check outputs`,
-    { details: { limit: "registrationsMaxBytes", max, bytes } },
+    `sync registrations: the services and checks of this node have ${bytes} bytes, the maximum is ${max}`,
+    {
+      fix: "register fewer, or shorten metadata and check outputs",
+      details: { limit: "registrationsMaxBytes", max, bytes },
+    },
   );
 }
 

@@ -28,8 +28,8 @@ export function assertOwnNode({ certified }: Caller, message: unknown): void {
   if (named === self) return;
   throw new FabricError(
     "CONTROL_IDENTITY_REFUSED",
-    `serve node "${named}": the certificate belongs to node "${self}"; start the agent with that node name`,
-    { details: { node: named, certificate: self } },
+    `serve node "${named}": the certificate belongs to node "${self}"`,
+    { fix: "start the agent with that node name", details: { node: named, certificate: self } },
   );
 }
 

@@ -211,8 +211,12 @@ function settled(socket: Socket, whyClosed: string): Promise<ClientHttp2Session>
 function unknownAuthority(server: string, cause: unknown): FabricError {
   return new FabricError(
     "CONTROL_IDENTITY_REFUSED",
-    `reach server ${server}: its certificate is from an unknown authority; check the address; if the servers lost their store, restore its backup with \`heddle snapshot restore FILE\`; if no backup has the authority, join again with the token of \`heddle ca reset --force\` there`,
-    { cause, details: { server } },
+    `reach server ${server}: its certificate is from an unknown authority`,
+    {
+      fix: "check the address; if the servers lost their store, restore its backup with `heddle snapshot restore FILE`; if no backup has the authority, join again with the token of `heddle ca reset --force` there",
+      cause,
+      details: { server },
+    },
   );
 }
 

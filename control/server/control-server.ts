@@ -329,9 +329,8 @@ function stopping(): FabricError {
 }
 
 function full(sessionsMax: number): FabricError {
-  return new FabricError(
-    "CONTROL_LIMIT",
-    `open session: the server already has ${sessionsMax} agents; add a server or raise limits.agents`,
-    { details: { limit: "sessionsMax", max: sessionsMax } },
-  );
+  return new FabricError("CONTROL_LIMIT", `open session: the server already has ${sessionsMax} agents`, {
+    fix: "add a server or raise limits.agents",
+    details: { limit: "sessionsMax", max: sessionsMax },
+  });
 }

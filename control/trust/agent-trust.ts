@@ -371,16 +371,16 @@ function otherName(certificate: string, { node, directory }: AgentTrustOptions):
 function otherFabric(cluster: string, directory: string): FabricError {
   return new FabricError(
     "CONTROL_IDENTITY_REFUSED",
-    `join cluster ${cluster}: it belongs to another fabric than this node; restore the servers' store, or remove ${directory} and restart the agent`,
-    { details: { cluster } },
+    `join cluster ${cluster}: it belongs to another fabric than this node`,
+    { fix: `restore the servers' store, or remove ${directory} and restart the agent`, details: { cluster } },
   );
 }
 
 function wrongAuthority(server: string): FabricError {
   return new FabricError(
     "CONTROL_IDENTITY_REFUSED",
-    `join through server ${server}: its authority does not match the join token; check the network for interception, or use a token of this fabric`,
-    { details: { server } },
+    `join through server ${server}: its authority does not match the join token`,
+    { fix: "check the network for interception, or use a token of this fabric", details: { server } },
   );
 }
 

@@ -194,9 +194,8 @@ function rotationInProgress(): FabricError {
 }
 
 function lost(why: string, cause?: unknown): FabricError {
-  return new FabricError(
-    "CONTROL_AUTHORITY_LOST",
-    `use the fabric's authority: ${why}; restore the store from a backup, or run \`heddle ca reset\` and join the nodes again`,
-    { cause },
-  );
+  return new FabricError("CONTROL_AUTHORITY_LOST", `use the fabric's authority: ${why}`, {
+    fix: "restore the store from a backup, or run `heddle ca reset` and join the nodes again",
+    cause,
+  });
 }

@@ -101,9 +101,17 @@ export class CertificateIssuer {
       const isReadmitted = record.readmits === true && generation === (before?.generation ?? 0);
       const mayUseName = record.node !== undefined || isItself || isReadmitted;
       if ((known || isInCatalog) && !mayUseName)
-        throw refused(node, "a node of this name is in the catalog; create the token with `--node`");
+        throw refused(
+          node,
+          "a node of this name is in the catalog",
+          "create a token with `heddle token create --node NAME`",
+        );
       if (readRelayList(relays)?.includes(node) && !mayUseName)
-        throw refused(node, "this name is reserved for a relay; create the token with `--node`");
+        throw refused(
+          node,
+          "this name is reserved for a relay",
+          "create a token with `heddle token create --node NAME`",
+        );
       const left = { ...record, usesLeft: record.usesLeft - 1 };
       return {
         generation,

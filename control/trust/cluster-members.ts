@@ -50,25 +50,27 @@ export interface NameRecords {
  */
 export function admitMember(node: string, claim: ClusterNode, key: string, records: NameRecords): number {
   const { member, issued, generation, isListed, isLive } = records;
-  const refuse = (why: string) => clusterRefused(node, why);
+  const refuse = (why: string, fix?: string) => clusterRefused(node, why, fix);
   if (member?.isDeleted)
     throw refuse("its deleted predecessor is being forgotten; the agent retries automatically");
   if (member && member.generation !== generation)
     throw refuse(
-      "it was revoked; delete the node in Kubernetes, or use a token from `heddle token create --node`",
+      "it was revoked",
+      "delete the node in Kubernetes, or use a token from `heddle token create --node`",
     );
   if (issued?.generation === generation && issued.keys.includes(key)) return generation;
   if (!member && !issued && !isListed) return generation;
   if (member?.cluster !== claim.cluster || member.name !== claim.name)
     throw refuse(
-      `the name belongs to another node of the fabric; rename one, or forget the other with \`heddle node forget\``,
+      "the name belongs to another node of the fabric",
+      "rename one, or forget the other with `heddle node forget`",
     );
-  if (isLive) throw refuse("a live node has this name; stop it, and wait until its session expires");
+  if (isLive) throw refuse("a live node has this name", "stop it, and wait until its session expires");
   return generation + 1;
 }
 
-export function clusterRefused(node: string, why: string): FabricError {
-  return new FabricError("CONTROL_TOKEN_REFUSED", `admit node "${node}": ${why}`, { details: { node } });
+export function clusterRefused(node: string, why: string, fix?: string): FabricError {
+  return new FabricError("CONTROL_TOKEN_REFUSED", `admit node "${node}": ${why}`, { fix, details: { node } });
 }
 
 export class ClusterMembers {

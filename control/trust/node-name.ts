@@ -23,7 +23,7 @@ export function assertOwnName(registry: Pick<RegistryReads, "node">, node: strin
   if (!found?.fabric || found.name === node) return;
   throw new FabricError(
     "CONTROL_NODE_NAME_TAKEN",
-    `serve node "${node}": this name refers to node "${found.name}"; choose another name with --node`,
-    { details: { node, id: found.id } },
+    `serve node "${node}": this name refers to node "${found.name}"`,
+    { fix: "choose another name with --node", details: { node, id: found.id } },
   );
 }

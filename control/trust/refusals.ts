@@ -3,20 +3,19 @@ import { FabricError } from "../../base/errors/index.ts";
 import type { ReturnRefusal } from "./issued.ts";
 
 export function revoked(node: string): FabricError {
-  return new FabricError(
-    "CONTROL_IDENTITY_REFUSED",
-    `serve node "${node}": its certificate is revoked; admit it again with a token from \`heddle token create --node ${node}\``,
-    { details: { node } },
-  );
+  return new FabricError("CONTROL_IDENTITY_REFUSED", `serve node "${node}": its certificate is revoked`, {
+    fix: `admit it again with a token from \`heddle token create --node ${node}\``,
+    details: { node },
+  });
 }
 
 /** Uses the same text for every secret reason, so that an attacker learns nothing. */
-export function refused(node: string, why: string): FabricError {
-  return new FabricError(
-    "CONTROL_TOKEN_REFUSED",
-    `admit node "${node}": ${why}; create another token with \`heddle token create\``,
-    { details: { node } },
-  );
+export function refused(
+  node: string,
+  why: string,
+  fix = "create another token with `heddle token create`",
+): FabricError {
+  return new FabricError("CONTROL_TOKEN_REFUSED", `admit node "${node}": ${why}`, { fix, details: { node } });
 }
 
 export function returnRefused(node: string, refusal: ReturnRefusal, withinMs: number): FabricError {
@@ -26,9 +25,8 @@ export function returnRefused(node: string, refusal: ReturnRefusal, withinMs: nu
     refusal === "too late"
       ? `its certificate expired more than ${days} days ago`
       : "its certificate has expired, and the fabric does not know its key";
-  return new FabricError(
-    "CONTROL_IDENTITY_REFUSED",
-    `readmit node "${node}": ${why}; start its agent with a token from \`heddle token create --node ${node}\``,
-    { details: { node } },
-  );
+  return new FabricError("CONTROL_IDENTITY_REFUSED", `readmit node "${node}": ${why}`, {
+    fix: `start its agent with a token from \`heddle token create --node ${node}\``,
+    details: { node },
+  });
 }

@@ -38,7 +38,7 @@ export function unverifiedTls(): ServerTls {
 function notAServer(server: string): FabricError {
   return new FabricError(
     "CONTROL_IDENTITY_REFUSED",
-    `connect to ${server}: its certificate does not belong to a server of this fabric; check the address`,
-    { details: { server } },
+    `connect to ${server}: its certificate does not belong to a server of this fabric`,
+    { fix: "check the address", details: { server } },
   );
 }

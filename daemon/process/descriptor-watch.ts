@@ -9,8 +9,8 @@
 import { closeSync, openSync, readdirSync, readFileSync } from "node:fs";
 import { type ComponentStatus, problemRows } from "../../api/index.ts";
 import { type Clock, every, type Timer } from "../../base/clock/index.ts";
-import { FabricError } from "../../base/errors/index.ts";
-import { problemOfError } from "../../base/problems/index.ts";
+import { FabricError, prefixed } from "../../base/errors/index.ts";
+import { problemOfFault } from "../../base/problems/index.ts";
 import { ago } from "../../base/text/index.ts";
 import { openFilesLimit } from "../../host/index.ts";
 import { resourceLimits } from "./limits.ts";
@@ -41,8 +41,11 @@ class DescriptorWatch {
   /** Nothing unless there was a recent shortage. */
   components(): readonly ComponentStatus[] {
     if (!this.#shortage) return [];
-    const summary = `${ago(this.#clock.monotonicMs() - this.#shortage.seenMs)}: ${this.#shortage.error.message}`;
-    return problemRows("descriptors", [problemOfError("descriptors-exhausted", summary)]);
+    const fault = prefixed(
+      `${ago(this.#clock.monotonicMs() - this.#shortage.seenMs)}: `,
+      this.#shortage.error,
+    );
+    return problemRows("descriptors", [problemOfFault("descriptors-exhausted", fault)]);
   }
 
   close(): void {
@@ -95,7 +98,7 @@ function noDescriptors(pid: number, errno: "EMFILE" | "ENFILE"): FabricError {
   const limit = errno === "EMFILE" ? "its limit (LimitNOFILE, prlimit)" : "the sysctl fs.file-max";
   return new FabricError(
     "DAEMON_NO_DESCRIPTORS",
-    `accept connections: process ${pid} has too many open files (${errno}); close idle clients, or raise ${limit}`,
-    { details: { pid, errno } },
+    `accept connections: process ${pid} has too many open files (${errno})`,
+    { fix: `close idle clients, or raise ${limit}`, details: { pid, errno } },
   );
 }

@@ -1,6 +1,7 @@
 /** Parsed options of the processes, created by the command line and by tests. */
 
 import type { Cidr, IpRange } from "../../base/addr/index.ts";
+import type { Fault } from "../../base/errors/index.ts";
 import type { ForwardOptions, NameServer, NamingOptions, TlsOptions } from "../../dns/index.ts";
 import type { UdpEndpoint } from "../../kernel/index.ts";
 import type { EngineAccess } from "../../store/index.ts";
@@ -56,7 +57,7 @@ export interface ProcessOptions {
   /** The owner of the host's address, if a server and an agent share it. Otherwise each opens its own. */
   readonly underlay?: NodeUnderlay;
   /** Returns the differences between the running process and its configuration, for the status. */
-  readonly configuration?: () => { readonly problems: readonly string[]; readonly notes: readonly string[] };
+  readonly configuration?: () => { readonly problems: readonly Fault[]; readonly notes: readonly string[] };
 }
 
 export interface ServerOptions extends ProcessOptions, Pick<AgentOptions, "node" | "advertise"> {

@@ -21,8 +21,8 @@ import {
   statusRow,
 } from "../../api/index.ts";
 import { type Clock, failingRunners, waitInBackground } from "../../base/clock/index.ts";
-import { FabricError, messageOf } from "../../base/errors/index.ts";
-import { problemOfError } from "../../base/problems/index.ts";
+import { FabricError, faultOf, messageOf } from "../../base/errors/index.ts";
+import { problemOfFault } from "../../base/problems/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
 import { fabricStatusLimits } from "./limits.ts";
 import type { Log } from "./log.ts";
@@ -198,7 +198,7 @@ export class Parts<Context extends ProcessContext, Hooks> implements PartsView<H
 function backgroundWork(clock: Clock): readonly ComponentStatus[] {
   const problems = failingRunners(clock)
     .filter(({ error }) => !isOutage(error))
-    .map(({ action, error }) => problemOfError("work-failing", `${action}: ${messageOf(error)}`));
+    .map(({ action, error }) => problemOfFault("work-failing", faultOf(error, `${action}: `)));
   return problemRows("background work", problems);
 }
 

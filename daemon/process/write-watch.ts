@@ -10,7 +10,7 @@
 import { type ComponentStatus, problemRows } from "../../api/index.ts";
 import { type Clock, Runner } from "../../base/clock/index.ts";
 import { type FabricError, isFabricError } from "../../base/errors/index.ts";
-import { type Problem, problemOfError } from "../../base/problems/index.ts";
+import { type Problem, problemOfFault } from "../../base/problems/index.ts";
 import type { Store } from "../../store/index.ts";
 import { resourceLimits } from "./limits.ts";
 import type { Log } from "./log.ts";
@@ -80,7 +80,7 @@ export class WriteWatch {
   /** Nothing while the store accepts writes. */
   components(): readonly ComponentStatus[] {
     const { name } = this.#options;
-    if (this.#failure) return problemRows(name, [problemOfError("writes-refused", this.#failure.message)]);
+    if (this.#failure) return problemRows(name, [problemOfFault("writes-refused", this.#failure)]);
     const isRecent = this.#sinceIncidentMs() < resourceLimits.uncertainCalmMs;
     return problemRows(
       name,

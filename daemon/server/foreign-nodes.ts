@@ -47,7 +47,7 @@ export class ForeignNodes {
         if (!isFabricError(error) || !error.code.startsWith("IPAM_RECOVER")) throw error;
         // The agent must not go back to a store that this one has replaced.
         const details = { ...error.details, storeId: this.#storeId };
-        throw new FabricError(error.code, error.message, { details, cause: error });
+        throw new FabricError(error.code, error.summary, { fix: error.fix, details, cause: error });
       }
     };
     return { ...pools, joinNode };

@@ -1,6 +1,7 @@
 /** A part of the server; process/part.ts describes the life cycle. A server keeps nothing on its host that needs a purge. */
 
 import type { LocalBackend, Meter, Operation, ServerBackends } from "../../api/index.ts";
+import type { Fault } from "../../base/errors/index.ts";
 import type { ControlServer, ControlServerOptions } from "../../control/index.ts";
 import type { EmptyBlocksRequest } from "../../ipam/index.ts";
 import type { KubernetesPolicy } from "../../policy/index.ts";
@@ -12,7 +13,7 @@ export interface ServerEvents {
   /** Called when the store was restored to an earlier state, or for another reason. This server then stops working. */
   readonly onRolledBack?: ((reason?: string) => void) | undefined;
   /** Called when the start waits for a replicated store, or fails to open it. `why` returns the current reason. */
-  readonly onStoreMissing?: (why: () => string) => void;
+  readonly onStoreMissing?: (why: () => Fault) => void;
 }
 
 export interface ServerContext extends ProcessContext, ServerEvents {

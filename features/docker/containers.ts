@@ -7,7 +7,8 @@
 import { type AgentBackend, type ComponentStatus, statusRow } from "../../api/index.ts";
 import type { Ip } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
-import { problemOfError } from "../../base/problems/index.ts";
+import { faultOfMessage } from "../../base/errors/index.ts";
+import { problemOfFault } from "../../base/problems/index.ts";
 import { count, someOf } from "../../base/text/index.ts";
 import type { ContainerNames } from "../../daemon/agent/index.ts";
 import type { Log, Teardown } from "../../daemon/process/index.ts";
@@ -123,7 +124,13 @@ function containersComponent(registrar: Registrar): ComponentStatus {
   const code = "registration-unusable";
   const flaws = problems
     .slice(0, problemsInRowMax)
-    .map((each) => problemOfError(code, `${each.container}: ${each.problem}`, "correct that container"));
+    .map((each) =>
+      problemOfFault(
+        code,
+        faultOfMessage({ message: `${each.container}: ${each.problem}`, fix: each.fix }),
+        "correct that container",
+      ),
+    );
   if (problemCount > flaws.length)
     flaws.push({
       code,

@@ -2,7 +2,8 @@
 
 import { existsSync, statSync } from "node:fs";
 import { type ComponentStatus, statusRow } from "../../api/index.ts";
-import { type Problem, problemOfError } from "../../base/problems/index.ts";
+import { faultOfMessage } from "../../base/errors/index.ts";
+import { type Problem, problemOfFault } from "../../base/problems/index.ts";
 import { count } from "../../base/text/index.ts";
 import {
   type DockerJournal,
@@ -62,13 +63,27 @@ function socketProblem({ path, state }: DriverFacts["pluginSocket"]): Problem | 
   return { code: "docker-plugin-missing", summary, fix: "run `heddle docker install`" };
 }
 
+/** Docker returns the driver's error within a text of its own, so the error's code chooses the fix. */
+const startFixes = Object.entries({
+  IPAM_POOL_EXHAUSTED: "stop containers, or add a pool with `heddle network update NAME --pool CIDR`",
+  DOCKER_POOL_NOT_FOUND: "recreate the Docker network",
+  DOCKER_NETWORK_NOT_FOUND: "recreate the Docker network",
+});
+
 function waitingProblem({ waiting, canAllocate }: DriverFacts): Problem | undefined {
   const [first] = waiting;
   if (!first) return undefined;
   const names = waiting.length === 1 ? first.name : `${first.name} and ${waiting.length - 1} more`;
   const code = "docker-containers-waiting";
-  if (canAllocate)
-    return problemOfError(code, `containers cannot start (${names}), the agent retries: ${first.error}`);
+  if (canAllocate) {
+    const message = `containers cannot start (${names}), the agent retries: ${first.error}`;
+    const [, fix] = startFixes.find(([errorCode]) => first.error.includes(`${errorCode}: `)) ?? [];
+    return problemOfFault(
+      code,
+      faultOfMessage({ message, fix }),
+      "see the other rows of `heddle status`, and the log",
+    );
+  }
   const summary = `containers wait for an address (${names}); they start when the agent reaches a server`;
   return { code, summary, fix: "see the row `server`" };
 }

@@ -1,6 +1,7 @@
 /** The row `fast path` of `heddle status`, and its metrics. No state is `failed`, because the normal path remains. */
 import { type ComponentStatus, counter, gauge, type Metric, statusRow } from "../../api/index.ts";
-import { problemOfError } from "../../base/problems/index.ts";
+import { faultOfMessage } from "../../base/errors/index.ts";
+import { problemOfFault } from "../../base/problems/index.ts";
 import { count, formatNumber, someOf } from "../../base/text/index.ts";
 import type { FastPathStatus } from "../../overlay/index.ts";
 
@@ -13,8 +14,9 @@ export function fastPathComponent(status: FastPathStatus): ComponentStatus {
   const [problem] = problems;
   if (problem) {
     const extent = isActive ? `incomplete at ${problem.what}` : "not active";
-    const text = `${extent}: ${problem.message}; retrying every minute`;
-    return statusRow(name, [problemOfError(code, text)], { details });
+    const { summary, fix } = faultOfMessage(problem);
+    const fault = { summary: `${extent}: ${summary}; retrying every minute`, fix };
+    return statusRow(name, [problemOfFault(code, fault)], { details });
   }
   const clauses = [
     `active on ${someOf([count(containers, "container link"), ...uplinks])}`,

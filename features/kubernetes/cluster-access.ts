@@ -1,7 +1,8 @@
 /** The code for Kubernetes clusters that agents and servers share: names, the client, and the row of the status. */
 import { createHash } from "node:crypto";
 import { type ComponentStatus, statusRow } from "../../api/index.ts";
-import { problemOfError } from "../../base/problems/index.ts";
+import { describeFault, type Fault, faultOfMessage } from "../../base/errors/index.ts";
+import { problemOfFault } from "../../base/problems/index.ts";
 import { formatNumber } from "../../base/text/index.ts";
 import type { ClusterOptions, ProcessContext } from "../../daemon/process/index.ts";
 import type { KubernetesClient } from "./client/client.ts";
@@ -39,13 +40,16 @@ export async function openCluster(
 export function clusterRow(
   name: string,
   client: Pick<KubernetesClient, "name" | "watchStates">,
-  otherProblems: readonly string[] = [],
+  otherProblems: readonly Fault[] = [],
 ): ComponentStatus {
   const watches = client.watchStates();
-  const problems = [...watches.flatMap(({ problem }) => problem ?? []), ...otherProblems];
-  const details = { cluster: client.name, watches, problems };
+  const problems = [
+    ...watches.flatMap(({ problem, fix }) => (problem ? faultOfMessage({ message: problem, fix }) : [])),
+    ...otherProblems,
+  ];
+  const details = { cluster: client.name, watches, problems: problems.map(describeFault) };
   if (problems[0] !== undefined)
-    return statusRow(name, [problemOfError("kubernetes-failing", problems[0])], { details });
+    return statusRow(name, [problemOfFault("kubernetes-failing", problems[0])], { details });
   const row = (state: "ok" | "starting", summary: string) => ({ name, state, summary, details });
   const waiting = watches.filter(({ synced }) => !synced).map(({ resource }) => resource);
   if (waiting.length > 0) return row("starting", `listing ${waiting.join(", ")}`);

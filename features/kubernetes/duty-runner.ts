@@ -1,6 +1,6 @@
 /** Runs the passes of a duty: on request, again after a failure, and at an interval that heals a restored store. */
 import { type Clock, Runner } from "../../base/clock/index.ts";
-import { messageOf } from "../../base/errors/index.ts";
+import { type Fault, faultOf } from "../../base/errors/index.ts";
 import type { Log } from "../../daemon/process/index.ts";
 
 export const passLimits = {
@@ -39,7 +39,7 @@ export class DutyRunner extends Runner {
     else super.request();
   }
 
-  problems(): readonly string[] {
-    return this.failure ? [`${this.failure.action}: ${messageOf(this.failure.error)}`] : [];
+  problems(): readonly Fault[] {
+    return this.failure ? [faultOf(this.failure.error, `${this.failure.action}: `)] : [];
   }
 }

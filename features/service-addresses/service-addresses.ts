@@ -9,7 +9,8 @@
 
 import { type ComponentStatus, statusRow } from "../../api/index.ts";
 import type { Cidr } from "../../base/addr/index.ts";
-import { type Advice, problemOfError } from "../../base/problems/index.ts";
+import { faultOfMessage } from "../../base/errors/index.ts";
+import { type Advice, problemOfFault } from "../../base/problems/index.ts";
 import { count, someOf } from "../../base/text/index.ts";
 import {
   type BalancedInstanceItem,
@@ -113,7 +114,7 @@ export class ServiceAddresses {
     const [shared] = this.#shared;
     const code = "service-addresses-failing";
     const trouble: Advice | undefined = problem
-      ? problemOfError(code, problem.message)
+      ? problemOfFault(code, faultOfMessage(problem))
       : shared
         ? {
             summary: `this host uses ${shared.use}, so it does not balance ${shared.pool}`,

@@ -4,7 +4,6 @@
  */
 import { type ComponentStatus, problemRows } from "../../api/index.ts";
 import { every } from "../../base/clock/index.ts";
-import { problemOfError } from "../../base/problems/index.ts";
 import { ago, count, someOf } from "../../base/text/index.ts";
 import { backendsPart, serverPart, storePart } from "../../daemon/server/index.ts";
 import { setsPrefix } from "../../registry/index.ts";
@@ -83,7 +82,11 @@ function setsComponent(records: ReadonlyMap<string, string>, nowMs: number): rea
   const problems = sets.flatMap(({ name, problem }) => (problem ? `set ${name}: ${problem}` : []));
   if (problems.length > 0)
     return problemRows("sets", [
-      problemOfError("set-not-restored", someOf(problems, 1), "run `heddle apply` with its file again"),
+      {
+        code: "set-not-restored",
+        summary: someOf(problems, 1),
+        fix: "run `heddle apply` with its file again",
+      },
     ]);
   const [last] = sets
     .flatMap(({ name, restored }) => (restored ? { name, ...restored } : []))

@@ -261,7 +261,7 @@ export class Tracer {
       return await this.#options.ask(node, JSON.stringify(question));
     } catch (error) {
       if (!isFabricError(error) || !error.code.startsWith("CONTROL_")) throw error;
-      const [text = "", fix = "see `heddle status`"] = error.message.split("; ");
+      const { summary: text, fix = "see `heddle status`" } = error;
       return { node, hop: agentHop, ...unchecked(text, fix) };
     }
   }

@@ -5,7 +5,7 @@
 
 import type { ComponentStatus } from "../../api/index.ts";
 import type { Clock, Timer } from "../../base/clock/index.ts";
-import { messageOf } from "../../base/errors/index.ts";
+import { type Fault, faultOf, faultOfMessage } from "../../base/errors/index.ts";
 import type { FabricView } from "../../daemon/agent/index.ts";
 import type { Log, WireguardOptions } from "../../daemon/process/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
@@ -56,7 +56,7 @@ export class NodeWireguard {
   /** Another node with the published key, which a server of an earlier release has accepted. */
   #keySharedWith: string | undefined;
   #keyCheck: Timer | undefined;
-  #keyProblem: string | undefined;
+  #keyProblem: Fault | undefined;
 
   constructor(options: NodeWireguardOptions) {
     this.#options = options;
@@ -134,7 +134,7 @@ export class NodeWireguard {
       engine,
       link: this.#link,
       keyCreatedAtMs: this.#key.createdAtMs,
-      problem: problem?.message ?? this.#keyProblem ?? this.#publicationProblem,
+      problem: (problem && faultOfMessage(problem)) ?? this.#keyProblem ?? this.#publicationProblem,
     });
     return [...components, ...refusal];
   }
@@ -159,9 +159,10 @@ export class NodeWireguard {
     return this.#published?.isRelayRefused ? { ...this.identity, isRelay: false } : this.identity;
   }
 
-  get #publicationProblem(): string | undefined {
+  get #publicationProblem(): Fault | undefined {
     if (!this.#published) return unpublished;
-    return this.#keySharedWith && `node ${this.#keySharedWith} has the same key; this node replaces its own`;
+    if (!this.#keySharedWith) return undefined;
+    return { summary: `node ${this.#keySharedWith} has the same key; this node replaces its own` };
   }
 
   #follow(self: FabricSelf, view: FabricView, isMember: boolean): void {
@@ -229,12 +230,15 @@ export class NodeWireguard {
       change();
       this.#keyProblem = undefined;
     } catch (error) {
-      this.#keyProblem = messageOf(error);
+      this.#keyProblem = faultOf(error);
     }
   }
 }
 
-const unpublished = "no server has published this node's key; check the connection, and upgrade the servers";
+const unpublished = {
+  summary: "no server has published this node's key",
+  fix: "check the connection, and upgrade the servers",
+};
 
 function meshNodes(view: FabricView): MeshNode[] {
   return [...view.nodes.values()].flatMap(({ name, fabric }) => {

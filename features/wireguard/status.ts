@@ -1,6 +1,7 @@
 /** The WireGuard device in `heddle status`. The row `paths` covers the paths through it. */
 import { type ComponentStatus, problemRows, statusRow } from "../../api/index.ts";
-import { problemOfError } from "../../base/problems/index.ts";
+import type { Fault } from "../../base/errors/index.ts";
+import { problemOfFault } from "../../base/problems/index.ts";
 import { printEndpoint } from "../../kernel/index.ts";
 import type { WireguardIdentity } from "../../registry/index.ts";
 
@@ -10,7 +11,7 @@ export interface WireguardFacts {
   readonly keyCreatedAtMs: number;
   /** Undefined until the device works. */
   readonly engine: string | undefined;
-  readonly problem: string | undefined;
+  readonly problem: Fault | undefined;
 }
 
 export const silentPathFix =
@@ -20,7 +21,11 @@ export function wireguardComponents(facts: WireguardFacts): readonly ComponentSt
   const { identity, link, keyCreatedAtMs, engine, problem } = facts;
   const details = { ...identity, link, engine, keyCreatedAtMs };
   if (problem !== undefined || engine === undefined)
-    return problemRows("wireguard", [problemOfError("wireguard-failing", problem ?? "starting")], details);
+    return problemRows(
+      "wireguard",
+      [problemOfFault("wireguard-failing", problem ?? { summary: "starting" })],
+      details,
+    );
   const { port, publicAddress, isRelay } = identity;
   const summary = [
     `${link} (${engine}) on UDP port ${port}`,

@@ -222,8 +222,9 @@ function exhausted(request: ClaimBlockRequest, pool: PoolRecord, index: BlockInd
   }
   return new FabricError(
     "IPAM_POOL_EXHAUSTED",
-    `claim block of network "${request.network}": pool ${pool.cidr} is full (${count(size, "address")} in ${count(blocks, "block")} of /${pool.blockPrefix}, ${taken} taken, none free); stop containers, or add a pool with \`heddle network update ${request.network} --pool CIDR\``,
+    `claim block of network "${request.network}": pool ${pool.cidr} is full (${count(size, "address")} in ${count(blocks, "block")} of /${pool.blockPrefix}, ${taken} taken, none free)`,
     {
+      fix: `stop containers, or add a pool with \`heddle network update ${request.network} --pool CIDR\``,
       details: {
         network: request.network,
         pool: pool.cidr,

@@ -63,8 +63,11 @@ export async function joinNode(
         return { kind: "again" };
       throw new FabricError(
         "IPAM_LIMIT",
-        `join node "${node}": ${retired.length} earlier leases of it are not reclaimed yet; keep its data directory, or run \`heddle node forget --force ${node}\` if none of its containers runs`,
-        { details: { limit: "retiredTermsMax", value: retiredNodeLeasesMax, node } },
+        `join node "${node}": ${retired.length} earlier leases of it are not reclaimed yet`,
+        {
+          fix: `keep its data directory, or run \`heddle node forget --force ${node}\` if none of its containers runs`,
+          details: { limit: "retiredTermsMax", value: retiredNodeLeasesMax, node },
+        },
       );
     }
     const lastEpoch = Math.max(
@@ -165,8 +168,11 @@ export function checkNodeLease(nodeLease: NodeLease | undefined, node: string, e
   if (nodeLease?.epoch === epoch) return nodeLease;
   throw new FabricError(
     "IPAM_STALE_EPOCH",
-    `act for node "${node}" in epoch ${epoch}: that node lease has ended${nodeLease ? `, the node is in epoch ${nodeLease.epoch}` : ""}; give up its addresses and join again`,
-    { details: { node, epoch, ...(nodeLease ? { currentEpoch: nodeLease.epoch } : {}) } },
+    `act for node "${node}" in epoch ${epoch}: that node lease has ended${nodeLease ? `, the node is in epoch ${nodeLease.epoch}` : ""}`,
+    {
+      fix: "give up its addresses and join again",
+      details: { node, epoch, ...(nodeLease ? { currentEpoch: nodeLease.epoch } : {}) },
+    },
   );
 }
 

@@ -127,7 +127,7 @@ export class CommitQueue {
 function journalFailed(verb: string, cause: unknown): FabricError {
   return new FabricError(
     "IPAM_UNAVAILABLE",
-    `${verb} the journal of leases: the write failed, so no address was assigned; check the disk of the agent's data directory`,
-    { cause },
+    `${verb} the journal of leases: the write failed, so no address was assigned`,
+    { fix: "check the disk of the agent's data directory", cause },
   );
 }

@@ -110,8 +110,8 @@ export class NodeClaims {
       if (isFabricError(cause) && cause.code.startsWith("IPAM_")) throw cause;
       throw new FabricError(
         "IPAM_UNAVAILABLE",
-        `claim addresses of network "${network}": this node has no free address and no server responds; restore the connection to a server`,
-        { cause, details: { network } },
+        `claim addresses of network "${network}": this node has no free address and no server responds`,
+        { fix: "restore the connection to a server", cause, details: { network } },
       );
     }
   }

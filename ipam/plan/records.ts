@@ -45,10 +45,10 @@ export function decodeRecord<T>(item: Pick<StoreItem, "key" | "value">): T {
   try {
     return JSON.parse(decoder.decode(item.value)) as T;
   } catch (cause) {
-    throw new FabricError(
-      "IPAM_RECORD_INVALID",
-      `read ${item.key} in the store: the value is not JSON; restore it from a backup or delete the key`,
-      { cause, details: { key: item.key } },
-    );
+    throw new FabricError("IPAM_RECORD_INVALID", `read ${item.key} in the store: the value is not JSON`, {
+      fix: "restore it from a backup or delete the key",
+      cause,
+      details: { key: item.key },
+    });
   }
 }

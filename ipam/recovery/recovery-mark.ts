@@ -16,10 +16,9 @@ export type RecoveryMark =
 export function offsetOf(snapshot: Snapshot, action: string): number {
   const mark = snapshot.get<RecoveryMark>(ipamKeys.recovery);
   if (mark?.phase !== "gathering") return mark?.offset ?? 0;
-  throw new FabricError(
-    "IPAM_RECOVERING",
-    `${action}: a recovery of the address plan is in progress; run \`heddle recover status\` on a server's host for the next step`,
-  );
+  throw new FabricError("IPAM_RECOVERING", `${action}: a recovery of the address plan is in progress`, {
+    fix: "run `heddle recover status` on a server's host for the next step",
+  });
 }
 
 /** Confirms that a node may give up its addresses. It holds only for this store, not for a restored copy of it. */
@@ -36,8 +35,8 @@ export async function assertGivenUp(store: Store, node: string): Promise<void> {
   if ((await readTogether(store, [key])).get<GivenUp>(key)?.storeId === store.id) return;
   throw new FabricError(
     "IPAM_RECOVERY_STATE",
-    `join node "${node}": its addresses come from another store, so its containers would lose them; ${otherStoreFix([node])}`,
-    { details: { node } },
+    `join node "${node}": its addresses come from another store, so its containers would lose them`,
+    { fix: otherStoreFix([node]), details: { node } },
   );
 }
 

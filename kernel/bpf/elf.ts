@@ -100,5 +100,7 @@ function found<T>(part: T | undefined): T {
 }
 
 function damaged(cause: string): FabricError {
-  return new FabricError("KERNEL_BAD_MESSAGE", `read a BPF object: ${cause}; install Heddle again`);
+  return new FabricError("KERNEL_BAD_MESSAGE", `read a BPF object: ${cause}`, {
+    fix: "install Heddle again",
+  });
 }

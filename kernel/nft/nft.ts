@@ -81,8 +81,11 @@ interface NftResult {
 
 function refused(what: string, { error, status, signal }: NftResult): FabricError {
   if (signal && crashSignals.has(signal)) {
-    const message = `${what}: nft crashed with ${signal}; upgrade the package nftables`;
-    return new FabricError("KERNEL_NFT_REFUSED", message, { details: { signal } });
+    const message = `${what}: nft crashed with ${signal}`;
+    return new FabricError("KERNEL_NFT_REFUSED", message, {
+      fix: "upgrade the package nftables",
+      details: { signal },
+    });
   }
   const text = error.trim() || `it ended with ${signal ?? `status ${status}`}`;
   return new FabricError("KERNEL_NFT_REFUSED", `${what}: nft says: ${text}`, { details: { text, status } });
@@ -135,7 +138,7 @@ function runNft(args: readonly string[], input: string, options: NftOptions): Pr
 
 function cannotStart(program: string, cause: NodeJS.ErrnoException): FabricError {
   const advice = cause.code === "ENOENT" ? "install the package nftables" : "check that it may be executed";
-  return new FabricError("KERNEL_NFT_MISSING", `run ${program}: ${cause.code}; ${advice}`, { cause });
+  return new FabricError("KERNEL_NFT_MISSING", `run ${program}: ${cause.code}`, { fix: advice, cause });
 }
 
 function tooSlow(args: readonly string[], timeoutMs: number): FabricError {
@@ -148,6 +151,7 @@ function tooSlow(args: readonly string[], timeoutMs: number): FabricError {
 function tooMuch(args: readonly string[]): FabricError {
   return new FabricError(
     "KERNEL_NFT_REFUSED",
-    `run nft ${args.join(" ")}: it wrote more than ${nftOutputMaxBytes} bytes; make the table smaller`,
+    `run nft ${args.join(" ")}: it wrote more than ${nftOutputMaxBytes} bytes`,
+    { fix: "make the table smaller" },
   );
 }

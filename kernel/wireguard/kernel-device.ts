@@ -46,8 +46,8 @@ export class KernelDevice implements WireguardDevice {
       if (refusedErrno(cause) !== "EOPNOTSUPP") throw cause;
       throw new FabricError(
         "KERNEL_WIREGUARD_MISSING",
-        "create a WireGuard device: this kernel has no WireGuard; install its module, or start the agent with --wireguard-go",
-        { cause },
+        "create a WireGuard device: this kernel has no WireGuard",
+        { fix: "install its module, or start the agent with --wireguard-go", cause },
       );
     }
   }

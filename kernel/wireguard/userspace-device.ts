@@ -46,17 +46,17 @@ export class UserspaceDevice implements WireguardDevice {
     });
     const [[status], output] = await Promise.all([once(child, "close"), text(child.stdout)]).catch(
       (cause: Error) => {
-        throw new FabricError(
-          "KERNEL_WIREGUARD_MISSING",
-          `start wireguard-go: ${cause.message}; install it, on Debian with apt install wireguard-go`,
-          { cause },
-        );
+        throw new FabricError("KERNEL_WIREGUARD_MISSING", `start wireguard-go: ${cause.message}`, {
+          fix: "install it, on Debian with apt install wireguard-go",
+          cause,
+        });
       },
     );
     if (status === 0) return;
     throw new FabricError(
       "KERNEL_WIREGUARD_GO_FAILED",
-      `start wireguard-go: ${output.trim() || "the program failed"}; check that /dev/net/tun exists`,
+      `start wireguard-go: ${output.trim() || "the program failed"}`,
+      { fix: "check that /dev/net/tun exists" },
     );
   }
 

@@ -11,6 +11,7 @@
  * reported as a problem, so that two reconciliations never fight. Endpoints come before remotes.
  */
 
+import { withFix } from "../../base/errors/index.ts";
 import { mainTable } from "../../kernel/index.ts";
 import type { NodeDesired } from "../desired.ts";
 import { hostEntries } from "../endpoint/entries.ts";
@@ -92,7 +93,10 @@ function conflict(what: string, entry: TableEntry, other?: TableEntry): KernelFa
   return {
     what,
     code: "OVERLAY_ROW_CONFLICT",
-    message: `program "${entryText(entry)}" for ${what}: it conflicts with ${rival}; remove one of the two`,
+    ...withFix(
+      `program "${entryText(entry)}" for ${what}: it conflicts with ${rival}`,
+      "remove one of the two",
+    ),
   };
 }
 
@@ -100,7 +104,10 @@ function underlayMissing({ self }: NodeDesired): KernelFailure {
   return {
     what: `node ${self.name}`,
     code: "OVERLAY_UNDERLAY_MISSING",
-    message: `find the underlay of node ${self.name}: no link has ${self.underlay.join(" or ")}; correct the node's underlay addresses`,
+    ...withFix(
+      `find the underlay of node ${self.name}: no link has ${self.underlay.join(" or ")}`,
+      "correct the node's underlay addresses",
+    ),
   };
 }
 
@@ -109,6 +116,9 @@ function endpointLost(endpoint: AttachedEndpoint): KernelFailure {
   return {
     what: `endpoint ${hostIfname}`,
     code: "OVERLAY_ENDPOINT_LOST",
-    message: `program ${ifname} of container ${containerId}: link ${hostIfname} is gone; detach the endpoint or restart the container`,
+    ...withFix(
+      `program ${ifname} of container ${containerId}: link ${hostIfname} is gone`,
+      "detach the endpoint or restart the container",
+    ),
   };
 }

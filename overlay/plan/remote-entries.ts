@@ -6,6 +6,7 @@
  */
 
 import { cidrFamily } from "../../base/addr/index.ts";
+import { withFix } from "../../base/errors/index.ts";
 import {
   type BackendContext,
   backendOf,
@@ -128,7 +129,7 @@ function unreachable(
   return {
     what: `node ${remote.name}`,
     code: "OVERLAY_REMOTE_UNREACHABLE",
-    message: `route ${prefix.cidr} of network ${prefix.network} to node ${remote.name}: ${why}; ${fix}`,
+    ...withFix(`route ${prefix.cidr} of network ${prefix.network} to node ${remote.name}: ${why}`, fix),
   };
 }
 
@@ -136,6 +137,9 @@ function foreignDevice({ kind, name }: DeviceLink): KernelFailure {
   return {
     what: `link ${name}`,
     code: "OVERLAY_NAME_TAKEN",
-    message: `create ${kind} device ${name}: the name belongs to a link of another program; rename or delete it`,
+    ...withFix(
+      `create ${kind} device ${name}: the name belongs to a link of another program`,
+      "rename or delete it",
+    ),
   };
 }

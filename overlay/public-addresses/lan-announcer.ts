@@ -11,7 +11,7 @@
  */
 import { cidrFamily, familyBits, familyOf, type Ip, type Mac } from "../../base/addr/index.ts";
 import { type Clock, every, type Timer } from "../../base/clock/index.ts";
-import { messageOf } from "../../base/errors/index.ts";
+import { type Fault, faultOf } from "../../base/errors/index.ts";
 import {
   type Address,
   applyAll,
@@ -38,7 +38,7 @@ export interface LanCandidacy {
   /** Another host that answers for the address. */
   readonly rival: Mac | undefined;
   /** A lost carrier, or the latest refusal of the kernel until an action succeeds. */
-  readonly failure: string | undefined;
+  readonly failure: Fault | undefined;
 }
 
 interface Candidate {
@@ -46,7 +46,7 @@ interface Candidate {
   readonly election: Election;
   lan: Lan;
   isHeld: boolean;
-  failure: string | undefined;
+  failure: Fault | undefined;
 }
 
 interface OpenPort {
@@ -60,7 +60,10 @@ interface OpenPort {
 /** Interval at which a node reads ARP and neighbour discovery while it can serve a public address of a LAN. */
 const lanPollMs = 50;
 const carrierPollMs = 250;
-const noCarrier = "it is down or has no carrier; check its cable and its port on the switch";
+const noCarrier = {
+  summary: "it is down or has no carrier",
+  fix: "check its cable and its port on the switch",
+};
 
 export class LanAnnouncer {
   readonly #options: LanAnnouncerOptions;
@@ -188,7 +191,7 @@ export class LanAnnouncer {
           carrierReadAtMs: never,
         });
     } catch (error) {
-      candidate.failure = messageOf(error);
+      candidate.failure = faultOf(error);
     }
     return this.#ports.get(portKey(lan));
   }
@@ -199,7 +202,7 @@ export class LanAnnouncer {
       for (const action of actions) await this.#take(candidate, action);
       if (actions.length > 0) candidate.failure = undefined;
     } catch (error) {
-      candidate.failure = messageOf(error);
+      candidate.failure = faultOf(error);
     }
   }
 

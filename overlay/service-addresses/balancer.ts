@@ -10,6 +10,7 @@
 
 import type { Cidr } from "../../base/addr/index.ts";
 import { Backoff, type Clock, Runner, type Timer } from "../../base/clock/index.ts";
+import { withFix } from "../../base/errors/index.ts";
 import type { Kernel, NftTopic } from "../../kernel/index.ts";
 import { nftFamily } from "../entry/ownership.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
@@ -228,7 +229,9 @@ function explained(problem: KernelFailure): KernelFailure {
   if (!problem.message.includes("datatype mismatch, expected concatenation")) return problem;
   return {
     ...problem,
-    message:
-      "balance service addresses: this host's nft is too old for them; install nftables 1.0.6 or later",
+    ...withFix(
+      "balance service addresses: this host's nft is too old for them",
+      "install nftables 1.0.6 or later",
+    ),
   };
 }

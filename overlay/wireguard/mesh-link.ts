@@ -50,8 +50,8 @@ export async function ensureLink(kernel: Kernel, settings: LinkSettings): Promis
     if (refusedErrno(cause) !== "EADDRINUSE") throw cause;
     throw new FabricError(
       "OVERLAY_WIREGUARD_PORT_TAKEN",
-      `listen for WireGuard: another program has UDP port ${port}; choose another one with --wireguard-port`,
-      { cause },
+      `listen for WireGuard: another program has UDP port ${port}`,
+      { fix: "choose another one with --wireguard-port", cause },
     );
   }
 }

@@ -41,7 +41,8 @@ export class EndpointJournal {
     if (!this.#entries.has(keyOf(ref)) && this.#entries.size >= this.#endpointsMax) {
       throw new FabricError(
         "ENDPOINT_LIMIT",
-        `attach ${showEndpoint(ref)}: the maximum of ${this.#endpointsMax} endpoints is reached on this node; remove containers or raise limits.endpoints`,
+        `attach ${showEndpoint(ref)}: the maximum of ${this.#endpointsMax} endpoints is reached on this node`,
+        { fix: "remove containers or raise limits.endpoints" },
       );
     }
   }

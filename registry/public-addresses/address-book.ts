@@ -6,7 +6,7 @@
  */
 import { type Family, familyOf, type Ip, type IpRange } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
-import { FabricError } from "../../base/errors/index.ts";
+import { FabricError, type Fault } from "../../base/errors/index.ts";
 import { again, putRecord, retry, type Store, type Write } from "../../store/index.ts";
 import { publicAddressPrefix } from "../keys.ts";
 import type { RegistryReads } from "../reads.ts";
@@ -22,7 +22,7 @@ export interface PublicAddressBookOptions {
 
 export class PublicAddressBook {
   readonly #options: PublicAddressBookOptions;
-  readonly #refusals = new Map<string, string>();
+  readonly #refusals = new Map<string, Fault>();
 
   constructor(options: PublicAddressBookOptions) {
     this.#options = options;
@@ -35,7 +35,7 @@ export class PublicAddressBook {
   }
 
   /** Why the latest claim of an owner on this server was refused, by owner. */
-  get refusals(): ReadonlyMap<string, string> {
+  get refusals(): ReadonlyMap<string, Fault> {
     return this.#refusals;
   }
 
@@ -80,9 +80,11 @@ export class PublicAddressBook {
   }
 
   /** Records for the status that the owner gets no address, and returns the error. */
-  refuse(owner: string, reason: string): FabricError {
+  refuse(owner: string, reason: Fault): FabricError {
     this.#refusals.set(owner, reason);
-    return new FabricError("REGISTRY_PUBLIC_ADDRESS", `give ${owner} a public address: ${reason}`);
+    return new FabricError("REGISTRY_PUBLIC_ADDRESS", `give ${owner} a public address: ${reason.summary}`, {
+      fix: reason.fix,
+    });
   }
 
   /** Call it when another server takes over the owners with this prefix. */

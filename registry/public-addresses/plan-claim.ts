@@ -16,6 +16,8 @@ import {
   rangeContains,
   rangeSize,
 } from "../../base/addr/index.ts";
+import type { Fault } from "../../base/errors/index.ts";
+import { shownName } from "../../base/text/index.ts";
 import type { PublicRecord } from "./public-record.ts";
 
 /** Maximum number of public addresses of a fabric, in both families together. */
@@ -40,17 +42,17 @@ export interface ClaimPlan {
   /** Undefined deletes the record. */
   readonly writes: ReadonlyMap<Ip, PublicRecord | undefined>;
   /** Why a family lacks its address: `<cause>; <what to do>`. */
-  readonly refusal: string | undefined;
+  readonly refusal: Fault | undefined;
 }
 
-type Choice = { readonly ip: Ip } | { readonly refusal: string };
+type Choice = { readonly ip: Ip } | { readonly refusal: Fault };
 
 export function planClaim(owner: string, wish: PublicWish, facts: PublicFacts, nowMs: number): ClaimPlan {
   const records = new Map(facts.records);
   const current = { ...facts, records };
   const held = [...records.keys()].filter((ip) => isHeldBy(records.get(ip), owner));
   const addresses: Ip[] = [];
-  let refusal: string | undefined;
+  let refusal: Fault | undefined;
   for (const family of new Set(wish.families)) {
     const wished = wish.wished?.find((ip) => familyOf(ip) === family);
     const choice = wished ? chooseWished(owner, wished, current) : choose(owner, family, current);
@@ -80,12 +82,18 @@ export function usableAddresses(family: Family, { ranges, nodes }: Omit<PublicFa
 function chooseWished(owner: string, ip: Ip, facts: PublicFacts): Choice {
   const record = facts.records.get(ip);
   const node = facts.nodes.get(ip);
-  if (node !== undefined) return { refusal: `${ip} is the address of node ${node}; choose another one` };
+  if (node !== undefined)
+    return { refusal: { summary: `${ip} is the address of node ${node}`, fix: "choose another one" } };
   if (!isUsable(ip, facts))
-    return { refusal: `${ip} is in no public range; choose another one, or add it to --public-range` };
+    return {
+      refusal: {
+        summary: `${ip} is in no public range`,
+        fix: "choose another one, or add it to --public-range",
+      },
+    };
   if (isHeldBy(record, owner)) return { ip };
   if (record && record.releasedAtMs === undefined)
-    return { refusal: `${ip} belongs to ${record.owner}; choose another one` };
+    return { refusal: { summary: `${ip} belongs to ${shownName(record.owner)}`, fix: "choose another one" } };
   return limitOf(facts) ?? { ip };
 }
 
@@ -96,13 +104,20 @@ function choose(owner: string, family: Family, facts: PublicFacts): Choice {
   if (held) return { ip: held };
   const ranges = facts.ranges.filter(({ first }) => familyOf(first) === family);
   if (ranges.length === 0)
-    return { refusal: `there is no public IPv${family} range; start the servers with --public-range` };
+    return {
+      refusal: {
+        summary: `there is no public IPv${family} range`,
+        fix: "start the servers with --public-range",
+      },
+    };
   const free = released(records).filter(fits);
   const ip =
     free.findLast((each) => records.get(each)?.owner === owner) ?? unused(owner, ranges, facts) ?? free[0];
   if (ip) return limitOf(facts) ?? { ip };
   const names = ranges.map(printIpRange).join(", ");
-  return { refusal: `the public range ${names} is exhausted; add a range to --public-range` };
+  return {
+    refusal: { summary: `the public range ${names} is exhausted`, fix: "add a range to --public-range" },
+  };
 }
 
 /** The search ends after one more attempt than there are records and nodes. */
@@ -129,7 +144,10 @@ function nth(ranges: readonly IpRange[], index: bigint): Ip | undefined {
 function limitOf({ records }: PublicFacts): Choice | undefined {
   if (records.size - released(records).length < publicAddressesMax) return undefined;
   return {
-    refusal: `the fabric has the maximum of ${publicAddressesMax} public addresses; remove unused ones`,
+    refusal: {
+      summary: `the fabric has the maximum of ${publicAddressesMax} public addresses`,
+      fix: "remove unused ones",
+    },
   };
 }
 

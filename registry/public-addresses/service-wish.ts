@@ -5,6 +5,7 @@
  *   heddle-virtual-advertise-address   the wished addresses, separated by commas or blanks
  */
 import { familyOf, type IpRange, isIp, parseIp } from "../../base/addr/index.ts";
+import type { Fault } from "../../base/errors/index.ts";
 import type { ServiceInstance } from "../model.ts";
 import { asksForPublicAddress, balancedService, metaKeys } from "../service-addresses/balanced-service.ts";
 import type { PublicWish } from "./plan-claim.ts";
@@ -13,17 +14,24 @@ import type { PublicWish } from "./plan-claim.ts";
 export function wishOf(
   instances: readonly ServiceInstance[],
   ranges: readonly IpRange[],
-): PublicWish | string | undefined {
+): PublicWish | Fault | undefined {
   if (!instances.some(({ service }) => asksForPublicAddress(service))) return undefined;
   const texts = instances.flatMap(({ service }) => service.meta[metaKeys.wished]?.split(/[\s,]+/) ?? []);
   const invalid = texts.find((text) => text !== "" && !isIp(text));
   if (invalid !== undefined)
-    return `${metaKeys.wished} has ${JSON.stringify(invalid.slice(0, 64))}, which is no IP address; correct it`;
+    return {
+      summary: `${metaKeys.wished} has ${JSON.stringify(invalid.slice(0, 64))}, which is no IP address`,
+      fix: "correct it",
+    };
   const wished = [...new Set(texts.filter((text) => text !== "").map((text) => parseIp(text)))];
   if (new Set(wished.map(familyOf)).size < wished.length)
-    return `${metaKeys.wished} names several addresses of one family; give all instances the same one`;
+    return {
+      summary: `${metaKeys.wished} names several addresses of one family`,
+      fix: "give all instances the same one",
+    };
   const own = balancedService(instances)?.families ?? [];
-  if (own.length === 0) return "no instance has an IP address; register one that is not a loopback address";
+  if (own.length === 0)
+    return { summary: "no instance has an IP address", fix: "register one that is not a loopback address" };
   const offered = own.filter((family) => ranges.some(({ first }) => familyOf(first) === family));
   const families = new Set([...(offered.length > 0 ? offered : own), ...wished.map(familyOf)]);
   return { families: [...families].toSorted(), wished };

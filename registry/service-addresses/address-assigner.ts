@@ -190,8 +190,8 @@ export class AddressAssigner {
     this.#options.onFailure(
       new FabricError(
         "REGISTRY_LIMIT",
-        `give service "${name}" an address: all ${max} addresses are in use; set a larger --service-range`,
-        { details: { limit: "serviceAddressesMax", max } },
+        `give service "${name}" an address: all ${max} addresses are in use`,
+        { fix: "set a larger --service-range", details: { limit: "serviceAddressesMax", max } },
       ),
     );
   }

@@ -53,8 +53,8 @@ export class Appender {
     if (Buffer.byteLength(text) > limits.entryBytesMax) {
       throw new FabricError(
         "STORE_LIMIT",
-        `store transaction: it needs ${text.length} bytes in Consul's log, more than entryBytesMax ${limits.entryBytesMax}; split it`,
-        { details: { limit: "entryBytesMax", max: limits.entryBytesMax } },
+        `store transaction: it needs ${text.length} bytes in Consul's log, more than entryBytesMax ${limits.entryBytesMax}`,
+        { fix: "split it", details: { limit: "entryBytesMax", max: limits.entryBytesMax } },
       );
     }
     if (this.#queue.length >= pendingMax) {
@@ -121,7 +121,9 @@ export class Appender {
     if (queued >= 0) {
       this.#queue.splice(queued, 1);
       reject(
-        new FabricError("STORE_UNAVAILABLE", "write to Consul: the write timed out; check the Consul agents"),
+        new FabricError("STORE_UNAVAILABLE", "write to Consul: the write timed out", {
+          fix: "check the Consul agents",
+        }),
       );
     } else {
       reject(ambiguous());

@@ -284,11 +284,10 @@ export class ConsulApi {
         if (this.#first === at) this.#first = (at + 1) % this.agents.length;
       }
     }
-    throw new FabricError(
-      "STORE_UNAVAILABLE",
-      `${action} of Consul: ${last?.message ?? "no response"}; check its agents and the network`,
-      { cause: last },
-    );
+    throw new FabricError("STORE_UNAVAILABLE", `${action} of Consul: ${last?.message ?? "no response"}`, {
+      fix: "check its agents and the network",
+      cause: last,
+    });
   }
 
   /** Repeats a request that timed out with more time, if the agent responds to a small one: the path is only slow. */
@@ -314,11 +313,10 @@ function checkOf({ key, index }: Guard): object {
 }
 
 function denied(action: string, why: unknown, cause: Error): FabricError {
-  return new FabricError(
-    "STORE_DENIED",
-    `${action} of Consul: ${String(why)}; grant the token of --store-secret the prefix`,
-    { cause },
-  );
+  return new FabricError("STORE_DENIED", `${action} of Consul: ${String(why)}`, {
+    fix: "grant the token of --store-secret the prefix",
+    cause,
+  });
 }
 
 function encodeValue(value: string): string {
@@ -336,7 +334,8 @@ function errorsOf(body: unknown): NonNullable<Results["Errors"]> {
 function notApplied(action: string): FabricError {
   return new FabricError(
     "STORE_UNAVAILABLE",
-    `${action} of Consul: the request was refused without a reason; check Consul's log`,
+    `${action} of Consul: the request was refused without a reason`,
+    { fix: "check Consul's log" },
   );
 }
 

@@ -106,8 +106,11 @@ function assertRoom(state: StoreState, next: StoreState, limits: StoreLimits): v
   if (next.bytes > limits.totalBytesMax && next.bytes > state.bytes) {
     throw new FabricError(
       "STORE_LIMIT",
-      `store transaction: the store would have ${next.bytes} bytes, more than totalBytesMax ${limits.totalBytesMax}; delete keys`,
-      { details: { limit: "totalBytesMax", value: next.bytes, max: limits.totalBytesMax } },
+      `store transaction: the store would have ${next.bytes} bytes, more than totalBytesMax ${limits.totalBytesMax}`,
+      {
+        fix: "delete keys",
+        details: { limit: "totalBytesMax", value: next.bytes, max: limits.totalBytesMax },
+      },
     );
   }
 }

@@ -35,8 +35,8 @@ export function decodeStoreRecord(value: Uint8Array, prefix: string): StoreRecor
   if (typeof version === "number" && version > formats.moved) {
     throw new FabricError(
       "STORE_SCHEMA_NEWER",
-      `open store "${prefix}": its format ${version} is newer than the supported format ${formats.moved}; install a newer release`,
-      { details: { prefix, version, known: formats.moved } },
+      `open store "${prefix}": its format ${version} is newer than the supported format ${formats.moved}`,
+      { fix: "install a newer release", details: { prefix, version, known: formats.moved } },
     );
   }
   const format = typeof move === "string" ? formats.moved : formats.plain;
@@ -49,18 +49,17 @@ export function decodeStoreRecord(value: Uint8Array, prefix: string): StoreRecor
       ...(typeof move === "string" && { move }),
       ...(isCopy === true && { isCopy }),
     };
-  throw new FabricError(
-    "STORE_CORRUPT",
-    `open store "${prefix}": its record ${prefix}store is damaged; restore it, or use another --store-prefix`,
-    { details: { prefix } },
-  );
+  throw new FabricError("STORE_CORRUPT", `open store "${prefix}": its record ${prefix}store is damaged`, {
+    fix: "restore it, or use another --store-prefix",
+    details: { prefix },
+  });
 }
 
 export function foreignKeys(prefix: string): FabricError {
   return new FabricError(
     "STORE_CORRUPT",
-    `open store "${prefix}": the keys under this prefix are not a Heddle store; use another --store-prefix, or delete unused keys`,
-    { details: { prefix } },
+    `open store "${prefix}": the keys under this prefix are not a Heddle store`,
+    { fix: "use another --store-prefix, or delete unused keys", details: { prefix } },
   );
 }
 

@@ -20,6 +20,7 @@ export function hasReplaced(id: string, other: string): boolean {
 export function storeReplaced(server: string): FabricError {
   return new FabricError(
     "STORE_REPLACED",
-    `join ${server}: the quorum was recovered without it, so its store is outdated; run \`heddle status\` on its host`,
+    `join ${server}: the quorum was recovered without it, so its store is outdated`,
+    { fix: "run `heddle status` on its host" },
   );
 }

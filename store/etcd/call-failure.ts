@@ -51,7 +51,7 @@ export function classify(error: CallFailure, action: string): FailureClass {
     advice: string,
   ): FailureClass => ({
     kind: "refused",
-    error: new FabricError(code, `${action}: ${text}; ${advice}`, { cause: error }),
+    error: new FabricError(code, `${action}: ${text}`, { fix: advice, cause: error }),
   });
   // An error of etcd's gRPC library, which refuses a large request before etcd sees it, or of a proxy.
   if (!text.startsWith("etcdserver:") && error.code === statusCode.resourceExhausted) {
@@ -105,13 +105,16 @@ export function ambiguous(action: string, member: string, cause: CallFailure): F
   );
 }
 
-const networkAdvice = "; check the members of the store and the network";
-const tlsAdvice = "; check --store-ca, --store-cert and --store-key";
+const networkAdvice = "check the members of the store and the network";
+const tlsAdvice = "check --store-ca, --store-cert and --store-key";
 
 /** @param why may quote another error of this module, whose advice then moves to the end */
 export function unavailable(action: string, why: string, cause?: unknown): FabricError {
   const advice = why.includes(tlsAdvice) ? tlsAdvice : networkAdvice;
-  return new FabricError("STORE_UNAVAILABLE", `${action}: ${why.replaceAll(advice, "")}${advice}`, { cause });
+  return new FabricError("STORE_UNAVAILABLE", `${action}: ${why.replaceAll(`; ${advice}`, "")}`, {
+    fix: advice,
+    cause,
+  });
 }
 
 /** @param last why the last attempt to connect failed; empty if it has not ended */
@@ -119,7 +122,7 @@ export function unreachable(address: string, last: string): FabricError {
   // OpenSSL surrounds the reason with codes and source files, and Node appends advice for programmers.
   const reason = /:SSL routines:[^:]*:([^:]+)/.exec(last)?.[1] ?? last.split(";", 1)[0] ?? "";
   const why = /certificate|SSL routines/i.test(last)
-    ? `TLS failed: ${reason}${tlsAdvice}`
+    ? `TLS failed: ${reason}; ${tlsAdvice}`
     : `no connection could be made${reason === "" ? "" : `: ${reason}`}`;
   return unavailable(`reach etcd at ${address}`, why);
 }

@@ -249,8 +249,8 @@ export class Cluster {
     if (clusterId !== this.#clusterId) {
       throw new FabricError(
         "STORE_CORRUPT",
-        `${action}: the member belongs to cluster ${clusterId.toString(16)}, not ${this.clusterId}; use members of one cluster`,
-        { details: { member: member.address } },
+        `${action}: the member belongs to cluster ${clusterId.toString(16)}, not ${this.clusterId}`,
+        { fix: "use members of one cluster", details: { member: member.address } },
       );
     }
     await this.#history?.record(answer.kvs[0], answer.header, async () => {
@@ -381,9 +381,8 @@ export class Cluster {
 }
 
 function denied(action: string, cause: CallFailure): FabricError {
-  return new FabricError(
-    "STORE_DENIED",
-    `${action}: ${cause.details}; check --store-user and --store-secret`,
-    { cause },
-  );
+  return new FabricError("STORE_DENIED", `${action}: ${cause.details}`, {
+    fix: "check --store-user and --store-secret",
+    cause,
+  });
 }

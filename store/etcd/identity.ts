@@ -211,7 +211,8 @@ function assertMove(stored: StoreRecord | undefined, move: string | undefined, a
   if (move === undefined && stored?.isCopy)
     throw new FabricError(
       "STORE_UNAVAILABLE",
-      `${action}: the move of an embedded store to this etcd has not finished; start the first server, and repeat the move`,
+      `${action}: the move of an embedded store to this etcd has not finished`,
+      { fix: "start the first server, and repeat the move" },
     );
 }
 

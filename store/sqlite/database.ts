@@ -159,8 +159,8 @@ function assertOurs(db: DatabaseSync, path: string): boolean {
   if (version > schemaVersion) {
     throw new FabricError(
       "STORE_SCHEMA_NEWER",
-      `open store ${path}: its schema ${version} is newer than the supported schema ${schemaVersion}; install a newer release`,
-      { details: { path, version, known: schemaVersion } },
+      `open store ${path}: its schema ${version} is newer than the supported schema ${schemaVersion}`,
+      { fix: "install a newer release", details: { path, version, known: schemaVersion } },
     );
   }
   return false;
@@ -181,8 +181,8 @@ function assertDurable(durability: Durability, path: string): void {
   if (journalMode === "wal" && synchronous === 2 && lockingMode === "exclusive") return;
   throw new FabricError(
     "STORE_UNAVAILABLE",
-    `open store ${path}: SQLite runs with ${JSON.stringify(durability)} instead of wal, 2, exclusive; use a local file system`,
-    { details: { path, ...durability } },
+    `open store ${path}: SQLite runs with ${JSON.stringify(durability)} instead of wal, 2, exclusive`,
+    { fix: "use a local file system", details: { path, ...durability } },
   );
 }
 
@@ -196,7 +196,8 @@ export const restoreAdvice =
   "stop Heddle, move the file and its -wal file away, then restore a backup or start empty";
 
 function corrupt(path: string, reason: string, advice: string): FabricError {
-  return new FabricError("STORE_CORRUPT", `open store ${path}: ${reason}; ${advice}`, {
+  return new FabricError("STORE_CORRUPT", `open store ${path}: ${reason}`, {
+    fix: advice,
     details: { path, reason },
   });
 }

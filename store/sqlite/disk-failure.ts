@@ -1,5 +1,5 @@
 /** Converts errors of SQLite and the file system into errors that tell the operator what to do. */
-import { isFabricError } from "../../base/errors/index.ts";
+import { isFabricError, withFix } from "../../base/errors/index.ts";
 import { restoreAdvice } from "./database.ts";
 import type { Failure } from "./protocol.ts";
 
@@ -7,29 +7,32 @@ import type { Failure } from "./protocol.ts";
 const result = { busy: 5, corrupt: 11, full: 13, notADatabase: 26 } as const;
 
 export function describeFailure(error: unknown, action: string, path: string): Failure {
-  if (isFabricError(error)) return error.toJSON();
+  if (isFabricError(error)) return { ...error.toJSON(), fix: error.fix };
   const { errcode = 0, code, message } = error as Error & { errcode?: number; code?: string };
   const details = { path, reason: message, ...(errcode === 0 ? { code } : { errcode }) };
   switch (errcode & 0xff) {
     case result.busy:
       return {
         code: "STORE_LOCKED",
-        message: `${action} ${path}: another process holds the file; stop it or choose another path`,
+        ...withFix(`${action} ${path}: another process holds the file`, "stop it or choose another path"),
         details,
       };
     case result.corrupt:
     case result.notADatabase:
-      return { code: "STORE_CORRUPT", message: `${action} ${path}: ${message}; ${restoreAdvice}`, details };
+      return { code: "STORE_CORRUPT", ...withFix(`${action} ${path}: ${message}`, restoreAdvice), details };
     case result.full:
       return {
         code: "STORE_UNAVAILABLE",
-        message: `${action} ${path}: the disk or the limit fileBytesMax is full, nothing was written; free some space and try again`,
+        ...withFix(
+          `${action} ${path}: the disk or the limit fileBytesMax is full, nothing was written`,
+          "free some space and try again",
+        ),
         details,
       };
     default:
       return {
         code: "STORE_UNAVAILABLE",
-        message: `${action} ${path}: ${message}; check the disk and the permissions`,
+        ...withFix(`${action} ${path}: ${message}`, "check the disk and the permissions"),
         details,
       };
   }

@@ -6,7 +6,7 @@
  */
 import { extname } from "node:path";
 import { Worker } from "node:worker_threads";
-import { FabricError } from "../../base/errors/index.ts";
+import { FabricError, faultOfMessage } from "../../base/errors/index.ts";
 import { announceRestoration } from "../../base/files/index.ts";
 import type { CommitOutcome, Disk } from "./group-commit.ts";
 import type { MoveMarker } from "./move-marker.ts";
@@ -140,16 +140,16 @@ export class WorkerDisk implements Disk {
   #died(cause: unknown): void {
     this.#dead ??= new FabricError(
       "STORE_UNAVAILABLE",
-      `write to store ${this.#path}: its disk thread has stopped; restart Heddle`,
-      { cause, details: { path: this.#path } },
+      `write to store ${this.#path}: its disk thread has stopped`,
+      { fix: "restart Heddle", cause, details: { path: this.#path } },
     );
     this.#reject?.(this.#dead);
   }
 
   #failure(reply: DiskReply): FabricError {
     if (reply.kind === "failed") {
-      const { code, message, details } = reply.failure;
-      return new FabricError(code, message, { details });
+      const { code, fix, details } = reply.failure;
+      return new FabricError(code, faultOfMessage(reply.failure).summary, { fix, details });
     }
     return new FabricError(
       "STORE_UNAVAILABLE",

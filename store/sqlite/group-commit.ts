@@ -101,9 +101,11 @@ export class GroupCommit {
     this.#queueBytes = 0;
     let error = outcome.error;
     if (outcome.kind === "unknown") {
-      const why = `a write failed and its outcome is unknown (${error.message}); check the disk and restart`;
-      error = new FabricError("STORE_AMBIGUOUS", `write to store: ${why}`, { cause: outcome.error });
+      const why = `a write failed and its outcome is unknown (${error.message})`;
+      const fix = "check the disk and restart";
+      error = new FabricError("STORE_AMBIGUOUS", `write to store: ${why}`, { fix, cause: outcome.error });
       this.#broken = new FabricError("STORE_UNAVAILABLE", `write to store: earlier ${why}`, {
+        fix,
         cause: outcome.error,
       });
     }

@@ -113,17 +113,16 @@ function inodesAt(path: string) {
 }
 
 function replaced(path: string): FabricError {
-  return new FabricError(
-    "STORE_UNAVAILABLE",
-    `write to store ${path}: another file has replaced it; remove that file from the directory, and this process writes its own again`,
-    { details: { path } },
-  );
+  return new FabricError("STORE_UNAVAILABLE", `write to store ${path}: another file has replaced it`, {
+    fix: "remove that file from the directory, and this process writes its own again",
+    details: { path },
+  });
 }
 
 function gone(path: string, cause: unknown): FabricError {
   return new FabricError(
     "STORE_UNAVAILABLE",
-    `write to store ${path}: the file is gone, and only this process still has its data (${messageOf(cause)}); make the directory writable before any restart`,
-    { cause, details: { path } },
+    `write to store ${path}: the file is gone, and only this process still has its data (${messageOf(cause)})`,
+    { fix: "make the directory writable before any restart", cause, details: { path } },
   );
 }

@@ -44,6 +44,7 @@ export interface Opened {
 export interface Failure {
   readonly code: ErrorCode;
   readonly message: string;
+  readonly fix?: string | undefined;
   readonly details: Readonly<Record<string, unknown>>;
 }
 

@@ -83,8 +83,8 @@ export class SqliteStore extends StateStore {
     if (outcome.kind === "committed") return;
     throw new FabricError(
       "STORE_AMBIGUOUS",
-      `switch to etcd: the outcome is unknown (${outcome.error.message}); check the disk and restart`,
-      { cause: outcome.error },
+      `switch to etcd: the outcome is unknown (${outcome.error.message})`,
+      { fix: "check the disk and restart", cause: outcome.error },
     );
   }
 
@@ -110,10 +110,9 @@ export class SqliteStore extends StateStore {
     lease: LeaseChange = {},
   ): Promise<Result> {
     if (this.#isHeld)
-      throw new FabricError(
-        "STORE_UNAVAILABLE",
-        "write to store: its move to etcd has not finished; check the disk and restart",
-      );
+      throw new FabricError("STORE_UNAVAILABLE", "write to store: its move to etcd has not finished", {
+        fix: "check the disk and restart",
+      });
     this.#group.assertRoom();
     const { state, events, result } = apply(this.#head);
     // The step wrote nothing, and the state that it was computed on is on disk.

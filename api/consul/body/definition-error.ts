@@ -7,12 +7,19 @@ export function locatedError(
   { path, line }: { readonly path: string; readonly line: number },
 ): unknown {
   if (!(error instanceof FabricError) || error.details["path"] === path) return error;
-  const why = error.message.replace(/^Request decode failed: (?:json: )?/, "");
-  return definitionError(path, line, why, error);
+  const why = error.summary.replace(/^Request decode failed: (?:json: )?/, "");
+  return definitionError(path, line, why, error, error.fix);
 }
 
-export function definitionError(path: string, line: number, why: string, cause?: unknown): FabricError {
+export function definitionError(
+  path: string,
+  line: number,
+  why: string,
+  cause?: unknown,
+  fix?: string,
+): FabricError {
   return new FabricError("FILES_READ_FAILED", `read ${path}, line ${line}: ${why}`, {
+    fix,
     cause,
     details: { path, line },
   });

@@ -138,7 +138,8 @@ function serveEnrollment(grpc: GrpcServer, { trust, clusters, registry, log }: S
     if (review) return { cluster, name: await review.nodeOf(node, token) };
     throw clusterRefused(
       node,
-      "the server does not know its cluster; use the same name in --kubernetes on both",
+      "the server does not know its cluster",
+      "use the same name in --kubernetes on both",
     );
   };
   const enroll = unary(async ({ node, tokenId, cluster, secret, request }: EnrollRequest) => {

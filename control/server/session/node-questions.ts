@@ -51,7 +51,9 @@ export class NodeQuestions {
       const timer = this.#clock.setTimer(questionTimeoutMs, () => {
         this.#pending.delete(number);
         reject(
-          new FabricError("CONTROL_TIMEOUT", `ask node "${this.#node}": no answer in time; check its agent`),
+          new FabricError("CONTROL_TIMEOUT", `ask node "${this.#node}": no answer in time`, {
+            fix: "check its agent",
+          }),
         );
       });
       this.#pending.set(number, { resolve, reject, timer });
@@ -80,11 +82,10 @@ export class NodeQuestions {
   }
 
   #tooMuch(limit: keyof Limits, advice: string): FabricError {
-    return new FabricError(
-      "CONTROL_LIMIT",
-      `ask node "${this.#node}": the limit ${limit} is reached; ${advice}`,
-      { details: { limit, max: this.#limits[limit] } },
-    );
+    return new FabricError("CONTROL_LIMIT", `ask node "${this.#node}": the limit ${limit} is reached`, {
+      fix: advice,
+      details: { limit, max: this.#limits[limit] },
+    });
   }
 }
 
@@ -108,9 +109,10 @@ export async function askNode(
 export function nodeUnreachable(node: string, reason: "absent" | "disconnected" | "older"): FabricError {
   const why =
     reason === "older"
-      ? "its agent runs an older version; upgrade the agent"
-      : "its agent is not connected; start the agent";
-  return new FabricError("CONTROL_NODE_UNREACHED", `ask node "${node.slice(0, 80)}": ${why}`, {
+      ? { summary: "its agent runs an older version", fix: "upgrade the agent" }
+      : { summary: "its agent is not connected", fix: "start the agent" };
+  return new FabricError("CONTROL_NODE_UNREACHED", `ask node "${node.slice(0, 80)}": ${why.summary}`, {
+    fix: why.fix,
     details: { node: node.slice(0, 80), reason },
   });
 }

@@ -29,8 +29,11 @@ export function readHello(hello: Hello): HelloNode {
   if (hello.protocol !== protocolVersion) {
     throw new FabricError(
       "CONTROL_PROTOCOL",
-      `join node: the agent speaks protocol ${hello.protocol}, this server ${protocolVersion}; install the same release on both`,
-      { details: { agent: hello.protocol, server: protocolVersion } },
+      `join node: the agent speaks protocol ${hello.protocol}, this server ${protocolVersion}`,
+      {
+        fix: "install the same release on both",
+        details: { agent: hello.protocol, server: protocolVersion },
+      },
     );
   }
   const name = readNodeName(hello.node);
@@ -108,11 +111,8 @@ function readTexts(node: string, texts: Record<string, string>): Record<string, 
 
 function refuse(name: string, reason: string): never {
   const shown = name.slice(0, 80);
-  throw new FabricError(
-    "CONTROL_INVALID_NODE",
-    `join node ${JSON.stringify(shown)}: ${reason}; correct the agent's configuration`,
-    {
-      details: { node: shown },
-    },
-  );
+  throw new FabricError("CONTROL_INVALID_NODE", `join node ${JSON.stringify(shown)}: ${reason}`, {
+    fix: "correct the agent's configuration",
+    details: { node: shown },
+  });
 }

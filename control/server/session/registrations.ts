@@ -109,11 +109,8 @@ function parse<Record extends object>(json: string, texts: readonly (keyof Recor
 }
 
 function malformed(reason: string, cause?: unknown): FabricError {
-  return new FabricError(
-    "CONTROL_PROTOCOL",
-    `sync registrations: ${reason}; install the same release on agent and server`,
-    {
-      cause,
-    },
-  );
+  return new FabricError("CONTROL_PROTOCOL", `sync registrations: ${reason}`, {
+    fix: "install the same release on agent and server",
+    cause,
+  });
 }

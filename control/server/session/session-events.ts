@@ -22,8 +22,7 @@ export function silent(what: string): FabricError {
 }
 
 export function broken(what: string): FabricError {
-  return new FabricError(
-    "CONTROL_PROTOCOL",
-    `read session: the agent sent ${what}; install the same release on agent and server`,
-  );
+  return new FabricError("CONTROL_PROTOCOL", `read session: the agent sent ${what}`, {
+    fix: "install the same release on agent and server",
+  });
 }

@@ -2,6 +2,8 @@
  * The hooks by which parts take part in the session with a server. Only `identity` and `joinProof` are used before the
  * phase `start`.
  */
+
+import type { Fault } from "../../../base/errors/index.ts";
 import type { AgentTrust, ClusterProof, ControlClientOptions, ControlEvent } from "../../../control/index.ts";
 import type { ServiceRecord, WireguardIdentity } from "../../../registry/index.ts";
 import type { Answers } from "./questions.ts";
@@ -38,7 +40,7 @@ export interface JoinProof {
   /** Receives every event of the session, and may join again. */
   follow(event: ControlEvent, trust: AgentTrust): void;
   /** Returns the reason why a server that rejects the node's certificate gave it no new one. */
-  refusalOf(server: string): string | undefined;
+  refusalOf(server: string): Fault | undefined;
 }
 
 interface LeaseHooks

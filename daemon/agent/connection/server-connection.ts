@@ -2,7 +2,8 @@
 
 import { type AgentBackend, type ComponentStatus, problemRows, statusRow } from "../../../api/index.ts";
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
-import { type Problem, problemOfError } from "../../../base/problems/index.ts";
+import { type Fault, prefixed } from "../../../base/errors/index.ts";
+import { type Problem, problemOfFault } from "../../../base/problems/index.ts";
 import { ago, formatNumber } from "../../../base/text/index.ts";
 import {
   type AgentTrust,
@@ -82,14 +83,14 @@ export async function whenConnected(client: Pick<ControlClient, "state" | "onSta
 }
 
 /** @param refusal explains a rejected certificate better than the error of the connection */
-export function serverComponent({ state }: ControlClient, refusal?: string): ComponentStatus {
+export function serverComponent({ state }: ControlClient, refusal?: Fault): ComponentStatus {
   const { connected, address, lastContactMs, storeSilentMs, welcome, error, views } = state;
   const contact = lastContactMs === undefined ? "never heard" : `last contact ${ago(lastContactMs)}`;
   const connection = `connected to ${welcome?.server} at ${address}`;
   const problems: Problem[] = [];
   if (!connected) {
-    const why = `not connected (${contact}): ${refusal ?? error?.message ?? address}`;
-    problems.push(problemOfError("not-connected", why, "see `heddle status --fabric`"));
+    const why = prefixed(`not connected (${contact}): `, refusal ?? error ?? { summary: address });
+    problems.push(problemOfFault("not-connected", why, "see `heddle status --fabric`"));
   } else if (storeSilentMs !== undefined) {
     const summary = `${connection}, which lost its store ${ago(storeSilentMs)}`;
     problems.push({ code: "server-without-store", summary, fix: "run `heddle server ls` on that server" });

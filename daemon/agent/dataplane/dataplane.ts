@@ -10,8 +10,9 @@ import { existsSync } from "node:fs";
 import { type ComponentStatus, problemRows, statusRow } from "../../../api/index.ts";
 import type { Cidr } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
+import { faultOfMessage, prefixed } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
-import { problemOfError } from "../../../base/problems/index.ts";
+import { problemOfFault } from "../../../base/problems/index.ts";
 import { count, someOf } from "../../../base/text/index.ts";
 import type { JoinedNodeLease, ServerWelcome, ViewHandle } from "../../../control/index.ts";
 import {
@@ -333,8 +334,11 @@ function overlayComponent(
 ): ComponentStatus {
   const first = problems
     .slice(0, 1)
-    .map(({ message }) =>
-      problemOfError("overlay-failing", `${count(problemCount, "problem")}, first: ${message}`),
+    .map((failure) =>
+      problemOfFault(
+        "overlay-failing",
+        prefixed(`${count(problemCount, "problem")}, first: `, faultOfMessage(failure)),
+      ),
     );
   const families = hasIpv6 ? "" : "; IPv4 only, as this kernel has no IPv6";
   return statusRow("overlay", first, {

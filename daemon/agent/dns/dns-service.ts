@@ -3,11 +3,12 @@
  * every node, and exists once the overlay has added it to loopback. The second listener may fail at first, because the
  * address is missing or port 53 is in use. It is then retried, and never prevents the node from working.
  */
+
 import { type ComponentStatus, type Metric, problemRows, statusRow } from "../../../api/index.ts";
 import { type Cidr, cidrContains, hostCidr, type Ip, isLoopback } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
-import { isFabricError, messageOf } from "../../../base/errors/index.ts";
-import { type Problem, problemOfError } from "../../../base/problems/index.ts";
+import { faultOf, isFabricError, prefixed } from "../../../base/errors/index.ts";
+import { type Problem, problemOfFault } from "../../../base/problems/index.ts";
 import { someOf } from "../../../base/text/index.ts";
 import {
   type CatalogReader,
@@ -32,6 +33,7 @@ import type { Log } from "../../process/log.ts";
 import type { AnswerOptions } from "../../process/options.ts";
 import type { Teardown } from "../../process/teardown.ts";
 import { dnsMetrics } from "./dns-meter.ts";
+import { faultOfHidden } from "./guarded-catalog.ts";
 import type { GuestClients } from "./hooks.ts";
 
 type Failing = NonNullable<DnsStats["forward"]["failing"]>[number];
@@ -78,7 +80,7 @@ export class DnsService {
   readonly #watch = new LoopWatch();
   readonly #host: DnsServer;
   #gateway: DnsServer | undefined;
-  #gatewayProblem = untilJoined;
+  #gatewayProblem: unknown = untilJoined;
   #retry: Timer | undefined;
   #stopped = false;
 
@@ -109,9 +111,9 @@ export class DnsService {
     const problems: Problem[] = [];
     if (!this.#gateway)
       problems.push(
-        problemOfError(
+        problemOfFault(
           "dns-not-for-containers",
-          `not for containers: ${this.#gatewayProblem}`,
+          faultOf(this.#gatewayProblem, "not for containers: "),
           "see the rows `server` and `overlay`",
         ),
       );
@@ -132,7 +134,9 @@ export class DnsService {
       ...problemRows("upstream dns", upstreamFindings(failing, this.#options.upstream !== undefined)),
       ...problemRows(
         "names",
-        hidden ? [problemOfError("names-hidden", `DNS returns no service: ${hidden}`)] : [],
+        hidden
+          ? [problemOfFault("names-hidden", prefixed("DNS returns no service: ", faultOfHidden(hidden)))]
+          : [],
       ),
     ];
   }
@@ -202,7 +206,7 @@ export class DnsService {
     } catch (error) {
       // The agent adds this address itself, so the error's advice to add it would mislead.
       const isMissing = isFabricError(error) && error.details["errno"] === "EADDRNOTAVAIL";
-      this.#gatewayProblem = isMissing ? untilJoined : messageOf(error);
+      this.#gatewayProblem = isMissing ? untilJoined : error;
       this.#retry = this.#options.clock.setTimer(retryMs, () => void this.serveContainers());
     }
   }

@@ -7,6 +7,7 @@
  * server must not return NXDOMAIN, because clients would cache it.
  */
 import { type Ip, parseIp } from "../../../base/addr/index.ts";
+import { type Fault, faultOfMessage } from "../../../base/errors/index.ts";
 import type {
   CatalogChange,
   CatalogReader,
@@ -147,8 +148,15 @@ export function whyAllHidden({ spec }: Rights): string | undefined {
   return unreadable && mayNotRead(`any ${unreadable}`);
 }
 
+const hiddenFix = "give --acl-token-file a token with the templated policy builtin/dns";
+
 function mayNotRead(what: string): string {
-  return `the agent's token may not read ${what}; give --acl-token-file a token with the templated policy builtin/dns`;
+  return `the agent's token may not read ${what}; ${hiddenFix}`;
+}
+
+/** Returns the words of a result of `whyHidden` or `whyAllHidden`. */
+export function faultOfHidden(message: string): Fault {
+  return faultOfMessage({ message, fix: hiddenFix });
 }
 
 /** The rules of this datacenter apply to the names of all others. */

@@ -9,8 +9,8 @@
 
 import { type AgentBackend, type ComponentStatus, locatedError, statusRow } from "../../../api/index.ts";
 import { type Clock, every, type Timer } from "../../../base/clock/index.ts";
-import { FabricError, messageOf } from "../../../base/errors/index.ts";
-import { problemOfError } from "../../../base/problems/index.ts";
+import { FabricError, faultOf, messageOf } from "../../../base/errors/index.ts";
+import { problemOfFault } from "../../../base/problems/index.ts";
 import { KeyedQueue } from "../../../base/queue/index.ts";
 import { count } from "../../../base/text/index.ts";
 import type { Store } from "../../../store/index.ts";
@@ -100,12 +100,12 @@ export class DefinitionFolder {
     const checks = this.#origins.size - services;
     const counted = `${count(services, "service")} and ${count(checks, "check")} from ${this.#options.folder}`;
     const problems = this.#problems.map(messageOf);
-    const flaws = problems
+    const flaws = this.#problems
       .slice(0, 1)
-      .map((text) =>
-        problemOfError(
+      .map((error) =>
+        problemOfFault(
           "registration-unusable",
-          `${count(problems.length, "problem")}, first: ${text}`,
+          faultOf(error, `${count(problems.length, "problem")}, first: `),
           "correct that file",
         ),
       );

@@ -130,6 +130,8 @@ function digestOf(definition: FileDefinition): string {
 function refused(definition: FileDefinition, subject: Subject, why: string): unknown {
   const [kind = "", ...id] = subject.split(" ");
   const named = `${kind} ${JSON.stringify(id.join(" "))}`;
-  const error = new FabricError("REGISTRY_INVALID", `${named} is taken: ${why}; choose another ID`);
+  const error = new FabricError("REGISTRY_INVALID", `${named} is taken: ${why}`, {
+    fix: "choose another ID",
+  });
   return locatedError(error, definition);
 }

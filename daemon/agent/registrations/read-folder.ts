@@ -44,11 +44,11 @@ export async function readFolder(
 async function readFile(path: string, room: DefinitionFile["room"]): Promise<DefinitionFile> {
   try {
     // Opening a pipe would wait for its writer.
-    if (!(await stat(path)).isFile()) throw unreadable(path, "it is not a file; remove it from the folder");
+    if (!(await stat(path)).isFile()) throw unreadable(path, "it is not a file", "remove it from the folder");
     const { readDefinitions } = await loadDefinitionReader();
     return readDefinitions(path, readText("", path), room);
   } catch (cause) {
-    const error = isFabricError(cause) ? cause : unreadable(path, `${systemReason(cause)}`, cause);
+    const error = isFabricError(cause) ? cause : unreadable(path, `${systemReason(cause)}`, undefined, cause);
     return { definitions: [], errors: [error], settings: [], room };
   }
 }
@@ -59,14 +59,14 @@ async function pathsIn(folder: string): Promise<readonly string[]> {
     names = await readdir(folder);
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).code === "ENOENT") return [];
-    throw unreadable(folder, `${systemReason(cause)}; check --services-dir`, cause);
+    throw unreadable(folder, `${systemReason(cause)}`, "check --services-dir", cause);
   }
   const chosen = names.filter((name) => /^[^.].*\.(?:json|hcl)$/.test(name)).toSorted();
   if (chosen.length > definitionFilesMax)
-    throw unreadable(folder, `it has more than ${definitionFilesMax} definition files; merge some of them`);
+    throw unreadable(folder, `it has more than ${definitionFilesMax} definition files`, "merge some of them");
   return chosen.map((name) => join(folder, name));
 }
 
-function unreadable(path: string, why: string, cause?: unknown): FabricError {
-  return new FabricError("FILES_READ_FAILED", `read ${path}: ${why}`, { cause, details: { path } });
+function unreadable(path: string, why: string, fix?: string, cause?: unknown): FabricError {
+  return new FabricError("FILES_READ_FAILED", `read ${path}: ${why}`, { fix, cause, details: { path } });
 }

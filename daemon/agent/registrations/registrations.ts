@@ -6,8 +6,8 @@
 
 import { type AgentBackend, type ApiHandler, type ComponentStatus, problemRows } from "../../../api/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
-import { FabricError } from "../../../base/errors/index.ts";
-import { problemOfError } from "../../../base/problems/index.ts";
+import { FabricError, prefixed } from "../../../base/errors/index.ts";
+import { problemOfFault } from "../../../base/problems/index.ts";
 import {
   type CheckDefinition,
   type ContainerExec,
@@ -171,8 +171,11 @@ function unusableComponents({ unusable }: AgentState): readonly ComponentStatus[
 /** Nothing unless the last attempt to send the registrations to a server has failed. */
 function syncComponents(failure: FabricError | undefined): readonly ComponentStatus[] {
   if (!failure) return [];
-  const summary = `changes to this node's services and checks have not reached the servers: ${failure.message}`;
-  return problemRows("catalog-sync", [problemOfError("catalog-not-synced", summary)], { code: failure.code });
+  const fault = prefixed(
+    "changes to this node's services and checks have not reached the servers: ",
+    failure,
+  );
+  return problemRows("catalog-sync", [problemOfFault("catalog-not-synced", fault)], { code: failure.code });
 }
 
 function agentBackend(state: AgentState, runner: HealthRunner): AgentBackend {

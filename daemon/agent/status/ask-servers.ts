@@ -15,8 +15,8 @@ import {
   withReadableSentences,
 } from "../../../api/index.ts";
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
-import { isFabricError } from "../../../base/errors/index.ts";
-import { type Problem, problemOfError, traitsOf } from "../../../base/problems/index.ts";
+import { faultOf, isFabricError } from "../../../base/errors/index.ts";
+import { type Problem, problemOfFault, traitsOf } from "../../../base/problems/index.ts";
 import {
   type AgentTrust,
   type ControlClient,
@@ -105,10 +105,10 @@ function noServer(node: AskingNode): FabricProblem {
 
 function noSession(node: AskingNode): FabricProblem {
   const { name } = node.client.node;
-  const why = `not connected: ${node.client.state.error?.message ?? "still joining"}`;
+  const why = faultOf(node.client.state.error ?? "still joining", "not connected: ");
   const row = {
     name: "server",
-    ...problemOfError("not-connected", why, unknownFix),
+    ...problemOfFault("not-connected", why, unknownFix),
     ...disconnectedSince(node),
   };
   const problem = rowProblem(row, `node ${name}`, name);

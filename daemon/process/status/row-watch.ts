@@ -5,7 +5,7 @@
 
 import * as z from "zod";
 import { type ComponentStatus, unknownFix } from "../../../api/index.ts";
-import { type Problem, type ProblemCode, problemOfError } from "../../../base/problems/index.ts";
+import type { Problem, ProblemCode } from "../../../base/problems/index.ts";
 import { reportLimits } from "../limits.ts";
 
 export const problemShape = z.object({
@@ -23,12 +23,7 @@ export type FailingRow = Problem & { readonly name: string; readonly sinceMs?: n
 export const failingRowShape = problemShape
   .partial({ code: true, fix: true })
   .extend({ name: z.string(), sinceMs: z.number().exactOptional() })
-  .transform(
-    ({ code = "unclassified", fix, ...row }): FailingRow => ({
-      ...row,
-      ...(fix === undefined ? problemOfError(code, row.summary, unknownFix) : { code, fix }),
-    }),
-  );
+  .transform(({ code = "unclassified", fix = unknownFix, ...row }): FailingRow => ({ ...row, code, fix }));
 
 /** A row that starts has no problems, so it becomes one after this time. */
 const startingMaxMs = 8000;

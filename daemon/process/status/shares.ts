@@ -94,7 +94,14 @@ export const announcedShape = z.object({
   standby: z.array(z.string()),
   bgp: z.array(z.string()),
   /** `reason` completes "node h1 …". In a conflict, another host answers for the address. */
-  obstacles: z.array(z.object({ address: z.string(), reason: z.string(), isConflict: z.boolean() })),
+  obstacles: z.array(
+    z.object({
+      address: z.string(),
+      reason: z.string(),
+      fix: z.string().optional(),
+      isConflict: z.boolean(),
+    }),
+  ),
 });
 
 export type Announced = z.infer<typeof announcedShape>;

@@ -66,7 +66,8 @@ export async function openMember(
     return undefined;
   throw new FabricError(
     "ETCD_MEMBER_STATE",
-    `start the server: ${existsSync(file) ? directory : file} is missing; run \`heddle server forget ${own.name}\` on another server, and join with a new token`,
+    `start the server: ${existsSync(file) ? directory : file} is missing`,
+    { fix: `run \`heddle server forget ${own.name}\` on another server, and join with a new token` },
   );
 }
 

@@ -5,9 +5,8 @@
 import { existsSync } from "node:fs";
 import type { Ip } from "../../../base/addr/index.ts";
 import { every } from "../../../base/clock/index.ts";
-import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
+import { FabricError, faultOf, isFabricError } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
-import { describeProblem } from "../../../base/problems/index.ts";
 import type { StoreLocation } from "../../../store/index.ts";
 import type { ServerOptions } from "../../process/options.ts";
 import type { ServerAddress } from "../server-address.ts";
@@ -82,11 +81,11 @@ export class Replication {
     if (!member) return open();
     const { clock, onStoreMissing } = this.#context;
     const why = () =>
-      member.problems().map(describeProblem)[0] ?? "etcd has no quorum; start the other servers";
+      member.problems()[0] ?? { summary: "etcd has no quorum", fix: "start the other servers" };
     const refuseIfRemoved = () => {
       if (!member.isRemoved) return;
       onStoreMissing?.(why);
-      throw new FabricError("ETCD_MEMBER_STATE", `start the server: ${why()}`);
+      throw new FabricError("ETCD_MEMBER_STATE", `start the server: ${why().summary}`, { fix: why().fix });
     };
     const watch = every(patienceMs, clock, () => {
       if (!member.lastView?.hasQuorum) onStoreMissing?.(why);
@@ -102,9 +101,12 @@ export class Replication {
           const cause = isFabricError(error, "STORE_MOVED") ? error.cause : undefined;
           const isUnavailable = isFabricError(cause, "STORE_UNAVAILABLE");
           if (isUnavailable && clock.monotonicMs() < endMs) continue;
-          onStoreMissing?.(isUnavailable ? why : () => messageOf(error));
+          onStoreMissing?.(isUnavailable ? why : () => faultOf(error));
           if (!isUnavailable) throw error;
-          throw new FabricError("STORE_UNAVAILABLE", `open the store: ${why()}`, { cause: error });
+          throw new FabricError("STORE_UNAVAILABLE", `open the store: ${why().summary}`, {
+            fix: why().fix,
+            cause: error,
+          });
         }
       }
     } finally {
@@ -132,9 +134,10 @@ export class Replication {
     const endMs = clock.monotonicMs() + quorumWaitMs;
     for (; !address.isPresent; await clock.sleep(retryMs)) {
       const { missingAddress } = await import("./member/address-problems.ts");
-      const why = describeProblem(missingAddress(address.ip, address.fixedBy));
+      const why = missingAddress(address.ip, address.fixedBy);
       onStoreMissing?.(() => why);
-      if (clock.monotonicMs() > endMs) throw new FabricError("ETCD_CANNOT_LISTEN", `start etcd: ${why}`);
+      if (clock.monotonicMs() > endMs)
+        throw new FabricError("ETCD_CANNOT_LISTEN", `start etcd: ${why.summary}`, { fix: why.fix });
     }
   }
 }

@@ -2,7 +2,8 @@
 
 import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import { type Cidr, cidrFamily } from "../../../base/addr/index.ts";
-import { describeProblem, type Problem, problemOfError } from "../../../base/problems/index.ts";
+import { faultOfMessage } from "../../../base/errors/index.ts";
+import { describeProblem, type Problem, problemOfFault } from "../../../base/problems/index.ts";
 import { count } from "../../../base/text/index.ts";
 import { bgpLimits, carries, familyProblem, type SpeakerStatus, sessionProblem } from "../../../bgp/index.ts";
 import type { ShownSession } from "../../../daemon/agent/index.ts";
@@ -22,7 +23,7 @@ export interface WithdrawnPrefixes {
 }
 
 export function bgpComponent(status: SpeakerStatus, own: OwnPrefixes): ComponentStatus {
-  const { sessions, peerings, ignored, problem } = status;
+  const { sessions, peerings, ignored, problem, fix } = status;
   const { withdrawn } = own;
   const { announced, unannounced, familyFaults } = coverageOf(sessions, own);
   const established = sessions.filter(({ isEstablished }) => isEstablished);
@@ -53,7 +54,10 @@ export function bgpComponent(status: SpeakerStatus, own: OwnPrefixes): Component
   ];
   const [fault] = faults;
   const listed = [...unresolved, ...ignored.filter(({ reason }) => reason !== "unresolved")];
-  const problems = problem === undefined ? faults.slice(0, 1) : [problemOfError("bgp-failing", problem)];
+  const problems =
+    problem === undefined
+      ? faults.slice(0, 1)
+      : [problemOfFault("bgp-failing", faultOfMessage({ message: problem, fix }))];
   return statusRow("bgp", problems, {
     ...(problem === undefined && { lead: counts }),
     details: {

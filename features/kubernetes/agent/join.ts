@@ -1,6 +1,6 @@
 /** Lets a node join with the token of its pod, and join again when the servers no longer accept its certificate. */
 import * as z from "zod";
-import { FabricError, messageOf } from "../../../base/errors/index.ts";
+import { FabricError, type Fault, faultOf } from "../../../base/errors/index.ts";
 import { readValue } from "../../../base/files/index.ts";
 import { parseJson } from "../../../base/text/index.ts";
 import { type AgentTrust, type ClusterProof, type ControlEvent, isSocket } from "../../../control/index.ts";
@@ -17,7 +17,7 @@ export class ClusterJoin {
   readonly #log: Log;
   /** The servers with an attempt in progress. Each has its own, because only some may know the cluster. */
   readonly #asked = new Set<string>();
-  readonly #refusals = new Map<string, string>();
+  readonly #refusals = new Map<string, Fault>();
 
   constructor(client: Pick<KubernetesClient, "name" | "request">, tokenFile: string, log: Log) {
     this.#client = client;
@@ -26,7 +26,7 @@ export class ClusterJoin {
   }
 
   /** Returns the reason why a server that rejects the node's certificate gave it no new one. */
-  refusalOf(server: string): string | undefined {
+  refusalOf(server: string): Fault | undefined {
     return this.#refusals.get(server);
   }
 
@@ -40,7 +40,8 @@ export class ClusterJoin {
     if (!claims)
       throw new FabricError(
         "CONTROL_TOKEN_INVALID",
-        `read ${this.#tokenFile}: it is not the token of a ServiceAccount; use a projected token`,
+        `read ${this.#tokenFile}: it is not the token of a ServiceAccount`,
+        { fix: "use a projected token" },
       );
     const { namespace } = claims["kubernetes.io"];
     const map = await this.#client.request(
@@ -52,7 +53,8 @@ export class ClusterJoin {
     if (authority !== undefined) return { cluster, token, authority };
     throw new FabricError(
       "CONTROL_NO_IDENTITY",
-      `join cluster ${cluster}: no server has filled the ConfigMap ${namespace}/${authorityMap.name} yet; start one with --kubernetes ${cluster}`,
+      `join cluster ${cluster}: no server has filled the ConfigMap ${namespace}/${authorityMap.name} yet`,
+      { fix: `start one with --kubernetes ${cluster}` },
     );
   }
 
@@ -75,9 +77,9 @@ export class ClusterJoin {
       await trust.joinCluster(server);
       this.#refusals.clear();
     } catch (error) {
-      if (messageOf(error) !== this.#refusals.get(server))
+      if (faultOf(error).summary !== this.#refusals.get(server)?.summary)
         this.#log.warn({ error, address: server }, "join as a member of the Kubernetes cluster");
-      this.#refusals.set(server, messageOf(error));
+      this.#refusals.set(server, faultOf(error));
     } finally {
       this.#asked.delete(server);
     }

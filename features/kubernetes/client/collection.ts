@@ -119,9 +119,8 @@ export function collectionOf(
 }
 
 export function tooMany(action: string, { watchedObjectsMax }: KubernetesLimits): FabricError {
-  return new FabricError(
-    "KUBERNETES_REQUEST_FAILED",
-    `${action}: there are more than ${watchedObjectsMax}; remove some`,
-    { details: { limit: "watchedObjectsMax", max: watchedObjectsMax } },
-  );
+  return new FabricError("KUBERNETES_REQUEST_FAILED", `${action}: there are more than ${watchedObjectsMax}`, {
+    fix: "remove some",
+    details: { limit: "watchedObjectsMax", max: watchedObjectsMax },
+  });
 }

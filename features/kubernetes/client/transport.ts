@@ -8,7 +8,7 @@
 import type { IncomingMessage } from "node:http";
 import { Agent as HttpsAgent, request as requestHttps } from "node:https";
 import { setTimeout as sleep } from "node:timers/promises";
-import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
+import { FabricError, type Fault, isFabricError, messageOf } from "../../../base/errors/index.ts";
 import { printable, tlsTrust } from "../../../base/files/index.ts";
 import { formatDuration, linesOf, parseJson, readAtMost } from "../../../base/text/index.ts";
 import type { CredentialSource } from "./credentials.ts";
@@ -111,9 +111,12 @@ export class Transport {
     } catch (cause) {
       if (isFabricError(cause)) throw cause;
       const why = timeout.aborted
-        ? `did not respond within ${formatDuration(timeoutMs)}; ${checkServer}`
+        ? { summary: `did not respond within ${formatDuration(timeoutMs)}`, fix: checkServer }
         : connectionFailure(cause);
-      throw new FabricError("KUBERNETES_UNAVAILABLE", `${action}: ${server} ${why}`, { cause });
+      throw new FabricError("KUBERNETES_UNAVAILABLE", `${action}: ${server} ${why.summary}`, {
+        fix: why.fix,
+        cause,
+      });
     }
   }
 
@@ -138,13 +141,13 @@ function pathOf({ path }: ApiRequest): string {
   return path.replace(/\?.*/s, "");
 }
 
-function connectionFailure(cause: unknown): string {
+function connectionFailure(cause: unknown): Fault {
   const { code = "" } = cause as NodeJS.ErrnoException;
   // The failures of a name's several addresses come without a message.
   const reason = printable(messageOf(cause) || code);
   return /CERT|SIGNATURE/.test(code)
-    ? `is not trusted (${reason}); check the address and the certificate authority`
-    : `is unreachable (${reason}); ${checkServer}`;
+    ? { summary: `is not trusted (${reason})`, fix: "check the address and the certificate authority" }
+    : { summary: `is unreachable (${reason})`, fix: checkServer };
 }
 
 function documentOf({ action }: ApiRequest, bytes: Buffer): unknown {
@@ -154,24 +157,23 @@ function documentOf({ action }: ApiRequest, bytes: Buffer): unknown {
 }
 
 export function unexpected(action: string, what: string): FabricError {
-  return new FabricError(
-    "KUBERNETES_REQUEST_FAILED",
-    `${action}: the response has ${what}; check that the address is that of an API server`,
-  );
+  return new FabricError("KUBERNETES_REQUEST_FAILED", `${action}: the response has ${what}`, {
+    fix: "check that the address is that of an API server",
+  });
 }
 
 /** Returns the error for an HTTP status, or for the code of an ERROR event. `body` is a Status object, if any. */
 export function refusal(action: string, status: number, body: unknown): FabricError {
   const { message } = (body ?? {}) as { readonly message?: unknown };
   const reason = typeof message === "string" && message ? printable(message) : `status ${status}`;
-  const error = (code: FabricError["code"], text: string) =>
-    new FabricError(code, `${action}: ${text}`, { details: { status } });
+  const error = (code: FabricError["code"], text: string, fix?: string) =>
+    new FabricError(code, `${action}: ${text}`, { fix, details: { status } });
   if (status === 401)
-    return error("KUBERNETES_FORBIDDEN", "the API server rejects the token or certificate; replace it");
-  if (status === 403) return error("KUBERNETES_FORBIDDEN", `${reason}; grant this permission`);
+    return error("KUBERNETES_FORBIDDEN", "the API server rejects the token or certificate", "replace it");
+  if (status === 403) return error("KUBERNETES_FORBIDDEN", reason, "grant this permission");
   if (status === 404) return error("KUBERNETES_NOT_FOUND", reason);
   if (status === 409) return error("KUBERNETES_CONFLICT", reason);
   if (status === 429 || status >= 500)
-    return error("KUBERNETES_UNAVAILABLE", `${reason}; check the API server and its etcd`);
+    return error("KUBERNETES_UNAVAILABLE", reason, "check the API server and its etcd");
   return error("KUBERNETES_REQUEST_FAILED", reason);
 }

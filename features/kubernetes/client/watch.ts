@@ -13,7 +13,14 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { Backoff, type Clock, pause, type Timer } from "../../../base/clock/index.ts";
-import { isFabricError, messageOf } from "../../../base/errors/index.ts";
+import {
+  describeFault,
+  type Fault,
+  faultOf,
+  isFabricError,
+  messageOf,
+  prefixed,
+} from "../../../base/errors/index.ts";
 import { printable } from "../../../base/files/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import { formatDuration, someOf } from "../../../base/text/index.ts";
@@ -57,6 +64,7 @@ export interface WatchState {
   readonly synced: boolean;
   /** Reads `<cause>; <what to do>`. Absent during a short interruption. */
   readonly problem?: string;
+  readonly fix?: string | undefined;
 }
 
 export interface WatchContext {
@@ -121,29 +129,43 @@ export class ListWatch<T> implements Watch<T> {
   state(): WatchState {
     const resource = resourceOf(this.#options);
     const problem = this.#problem(resource);
-    return { resource, objects: this.items.size, synced: this.synced, ...(problem && { problem }) };
+    return {
+      resource,
+      objects: this.items.size,
+      synced: this.synced,
+      ...(problem && { problem: describeFault(problem), fix: problem.fix }),
+    };
   }
 
-  #problem(resource: string): string | undefined {
+  #problem(resource: string): Fault | undefined {
     const { clock, limits } = this.#context;
     const outageMs = clock.monotonicMs() - (this.#outage?.sinceMs ?? Number.POSITIVE_INFINITY);
     const { error } = this.#outage ?? {};
     // An API server that has just started refuses requests until it has read its roles.
     const isRefused = !this.synced && isFabricError(error, "KUBERNETES_FORBIDDEN");
     if (isRefused || outageMs > limits.watchStaleAfterMs) {
-      const cause = error ? messageOf(error) : `watch ${resource}: no response yet; check the API server`;
-      return this.synced ? `not updated for ${formatDuration(outageMs)}: ${cause}` : cause;
+      const cause = error
+        ? faultOf(error)
+        : { summary: `watch ${resource}: no response yet`, fix: "check the API server" };
+      return this.synced ? prefixed(`not updated for ${formatDuration(outageMs)}: `, cause) : cause;
     }
     const silentMs = clock.monotonicMs() - (this.#silentSinceMs() ?? Number.POSITIVE_INFINITY);
     if (silentMs > limits.watchStaleAfterMs)
-      return `not updated for ${formatDuration(silentMs)}: watch ${resource}: the API server did not respond in time; check it, and any proxy before it`;
+      return {
+        summary: `not updated for ${formatDuration(silentMs)}: watch ${resource}: the API server did not respond in time`,
+        fix: "check it, and any proxy before it",
+      };
     if (this.#frozenAt !== undefined)
-      return `changes of ${resource} arrive late, because etcd was restored under a running API server; stop and start all API servers`;
+      return {
+        summary: `changes of ${resource} arrive late, because etcd was restored under a running API server`,
+        fix: "stop and start all API servers",
+      };
     const [reason] = this.unreadable.values();
-    return (
-      reason &&
-      `cannot read ${resource} ${someOf([...this.unreadable.keys()])} (${reason}); correct or delete them`
-    );
+    if (!reason) return undefined;
+    return {
+      summary: `cannot read ${resource} ${someOf([...this.unreadable.keys()])} (${reason})`,
+      fix: "correct or delete them",
+    };
   }
 
   /** Returns the time of the last contact if the next one is overdue. */

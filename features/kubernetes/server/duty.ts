@@ -1,5 +1,6 @@
 /** A duty: work for one Kubernetes cluster that the elected server performs for all. */
 import type { Clock } from "../../../base/clock/index.ts";
+import type { Fault } from "../../../base/errors/index.ts";
 import type { CertificateIssuer } from "../../../control/index.ts";
 import type { Log, ServiceAccount } from "../../../daemon/process/index.ts";
 import type { PoolAuthority } from "../../../ipam/index.ts";
@@ -28,7 +29,7 @@ export interface DutyContext {
 
 export interface Duty {
   /** Returns problems for the status, each as `<cause>; <what to do>`. Watches report their own. */
-  problems?(): readonly string[];
+  problems?(): readonly Fault[];
   /** Stops its watches and its work. */
   close(): void | Promise<void>;
 }

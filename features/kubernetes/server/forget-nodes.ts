@@ -59,7 +59,12 @@ export function forgetNodes(context: DutyContext): Duty {
       const late = [...remaining].filter(([, sinceMs]) => clock.monotonicMs() - sinceMs > deletedNodeAliveMs);
       if (late.length === 0) return passes.problems();
       const names = someOf(late.map(([node]) => node));
-      return [`agents still run on deleted nodes (${names}); stop them, or run \`heddle node revoke\``];
+      return [
+        {
+          summary: `agents still run on deleted nodes (${names})`,
+          fix: "stop them, or run `heddle node revoke`",
+        },
+      ];
     },
     close() {
       nodes.stop();

@@ -10,7 +10,8 @@
  */
 import * as z from "zod";
 import type { Clock } from "../../../base/clock/index.ts";
-import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
+import { FabricError, type Fault, faultOf, isFabricError } from "../../../base/errors/index.ts";
+import { shellWord } from "../../../base/text/index.ts";
 import { clusterRefused } from "../../../control/index.ts";
 import type { ServiceAccount } from "../../../daemon/process/index.ts";
 import type { KubernetesClient } from "../client/client.ts";
@@ -55,7 +56,7 @@ export class NodeReview {
   readonly #account: ServiceAccount;
   readonly #clock: Clock;
   #pending = 0;
-  #failure: { readonly text: string; readonly atMs: number } | undefined;
+  #failure: { readonly error: unknown; readonly atMs: number } | undefined;
 
   constructor(client: KubernetesClient, account: ServiceAccount, clock: Clock) {
     this.#client = client;
@@ -65,10 +66,14 @@ export class NodeReview {
 
   /** Returns the name in Kubernetes of the node that joins as `node`. @throws CONTROL_TOKEN_REFUSED, CONTROL_UNAVAILABLE */
   async nodeOf(node: string, token: string): Promise<string> {
-    const unavailable = (why: string, cause?: unknown) =>
-      new FabricError("CONTROL_UNAVAILABLE", `admit node "${node}": ${why}`, { cause });
+    const unavailable = (why: string, fix?: string, cause?: unknown) =>
+      new FabricError("CONTROL_UNAVAILABLE", `admit node "${node}": ${why}`, { fix, cause });
     if (token === "" || token.length > nodeReviewLimits.accountTokenCharsMax)
-      throw clusterRefused(node, "the token is not that of a ServiceAccount; check --kubernetes-join-token");
+      throw clusterRefused(
+        node,
+        "the token is not that of a ServiceAccount",
+        "check --kubernetes-join-token",
+      );
     if (this.#pending >= nodeReviewLimits.tokenReviewsMax)
       throw unavailable("too many nodes are joining; the agent retries automatically");
     this.#pending += 1;
@@ -78,9 +83,10 @@ export class NodeReview {
       return name;
     } catch (error) {
       if (isFabricError(error, "CONTROL_TOKEN_REFUSED")) throw error;
-      this.#failure = { text: messageOf(error), atMs: this.#clock.monotonicMs() };
+      this.#failure = { error, atMs: this.#clock.monotonicMs() };
       throw unavailable(
-        `the server cannot ask cluster ${this.#client.name}; run \`heddle status\` there`,
+        `the server cannot ask cluster ${this.#client.name}`,
+        "run `heddle status` there",
         error,
       );
     } finally {
@@ -88,15 +94,15 @@ export class NodeReview {
     }
   }
 
-  problems(): readonly string[] {
-    const { text, atMs = Number.NEGATIVE_INFINITY } = this.#failure ?? {};
+  problems(): readonly Fault[] {
+    const { error, atMs = Number.NEGATIVE_INFINITY } = this.#failure ?? {};
     const isRecent = this.#clock.monotonicMs() - atMs < nodeReviewLimits.reviewFailureShownMs;
-    return isRecent ? [`nodes cannot join: ${text}`] : [];
+    return isRecent ? [faultOf(error, "nodes cannot join: ")] : [];
   }
 
   async #review(node: string, token: string): Promise<string> {
     const cluster = this.#client.name;
-    const refuse = (why: string) => clusterRefused(node, why);
+    const refuse = (why: string, fix: string) => clusterRefused(node, why, fix);
     const spec = { token, audiences: [joinAudience] };
     const review = await this.#client.request("POST", "/apis/authentication.k8s.io/v1/tokenreviews", {
       spec,
@@ -105,21 +111,25 @@ export class NodeReview {
     // An authenticator that knows no audiences accepts the token without naming one.
     if (!authenticated || !audiences.includes(joinAudience))
       throw refuse(
-        `cluster ${cluster} does not accept the token; use a projected one for the audience ${joinAudience}`,
+        `cluster ${cluster} does not accept the token`,
+        `use a projected one for the audience ${joinAudience}`,
       );
     if (user.username !== `system:serviceaccount:${this.#account.namespace}:${this.#account.name}`)
       throw refuse(
-        `${user.username} is not the account of the agents; set --kubernetes-account on the servers`,
+        `${user.username} is not the account of the agents`,
+        "set --kubernetes-account on the servers",
       );
     const [pod] = user.extra["authentication.kubernetes.io/pod-name"] ?? [];
     const [name] = user.extra["authentication.kubernetes.io/node-name"] ?? [];
     if (!pod || !name)
       throw refuse(
-        "the token names no pod and node; use the projected token of a pod, with Kubernetes 1.30 or later",
+        "the token names no pod and node",
+        "use the projected token of a pod, with Kubernetes 1.30 or later",
       );
-    if (nodeNameInFabric(name) !== node) throw refuse(`the token is for node ${name}; set --node ${name}`);
+    if (nodeNameInFabric(name) !== node)
+      throw refuse(`the token is for node ${name}`, `set --node ${shellWord(name)}`);
     if (!(await hasNode(this.#client, name)))
-      throw refuse(`cluster ${cluster} has no node ${name}; restart its kubelet, which registers it`);
+      throw refuse(`cluster ${cluster} has no node ${name}`, "restart its kubelet, which registers it");
     return name;
   }
 }

@@ -6,8 +6,8 @@
  */
 import { problemRows } from "../../../api/index.ts";
 import { type Cidr, cidrContainsCidr, cidrFirst, cidrFromIp, cidrPrefix } from "../../../base/addr/index.ts";
-import { isFabricError } from "../../../base/errors/index.ts";
-import { problemOfError } from "../../../base/problems/index.ts";
+import { describeFault, type Fault, isFabricError } from "../../../base/errors/index.ts";
+import { problemOfFault } from "../../../base/problems/index.ts";
 import type { Log, PodNetwork } from "../../../daemon/process/index.ts";
 import { poolsPart, serverPart, storePart } from "../../../daemon/server/index.ts";
 import { usedRanges } from "../../../host/index.ts";
@@ -36,10 +36,10 @@ export const podNetworkPart = serverPart({
   name: "pod network",
   needs: { storage: storePart, plan: poolsPart },
   async open({ options: { podNetwork: desired }, log }, { storage: { store }, plan: { pools } }) {
-    const summary = desired && (await ensurePodNetwork({ store, pools, desired, log }));
-    if (summary === undefined) return {};
-    log.warn({}, summary);
-    return { status: () => problemRows("pod network", [problemOfError("pod-network-refused", summary)]) };
+    const fault = desired && (await ensurePodNetwork({ store, pools, desired, log }));
+    if (fault === undefined) return {};
+    log.warn({}, describeFault(fault));
+    return { status: () => problemRows("pod network", [problemOfFault("pod-network-refused", fault)]) };
   },
 });
 
@@ -47,7 +47,7 @@ export const podNetworkPart = serverPart({
  * Creates the network, or adds the pools that it lacks. Returns a description of the settings that cannot be applied.
  * @throws IPAM_NETWORK_INVALID
  */
-export async function ensurePodNetwork(options: PodNetworkOptions): Promise<string | undefined> {
+export async function ensurePodNetwork(options: PodNetworkOptions): Promise<Fault | undefined> {
   const { store, pools, desired, log, used = usedRanges } = options;
   // A recovery restores the network from the reports of the nodes.
   if (await isGathering(store)) return undefined;
@@ -76,12 +76,18 @@ export async function ensurePodNetwork(options: PodNetworkOptions): Promise<stri
 }
 
 /** A pool cannot be removed, so a replaced one is reported and adds nothing. */
-function differenceOf(current: NetworkRecord, { pools, backend }: PodNetwork): string | undefined {
+function differenceOf(current: NetworkRecord, { pools, backend }: PodNetwork): Fault | undefined {
   const missing = current.pools.map(({ cidr }) => cidr).filter((cidr) => !pools.includes(cidr));
   if (missing.length > 0)
-    return `--pod-pool lacks ${missing.join(" and ")} of network "${name}"; a pool cannot be removed, so list it again`;
+    return {
+      summary: `--pod-pool lacks ${missing.join(" and ")} of network "${name}"; a pool cannot be removed`,
+      fix: "list it again",
+    };
   if (backend !== undefined && backend !== current.backend)
-    return `network "${name}" has the backend ${current.backend}, which cannot change; set --pod-backend ${current.backend}`;
+    return {
+      summary: `network "${name}" has the backend ${current.backend}, which cannot change`,
+      fix: `set --pod-backend ${current.backend}`,
+    };
   return undefined;
 }
 

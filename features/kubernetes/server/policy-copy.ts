@@ -73,9 +73,10 @@ export function copyWatchedPolicies(
   return {
     problems: () => [
       ...passes.problems(),
-      ...ignored
-        .slice(0, 1)
-        .map((first) => `${count(ignored.length, "annotation")} of NetworkPolicies without effect: ${first}`),
+      ...ignored.slice(0, 1).map((first) => ({
+        summary: `${count(ignored.length, "annotation")} of NetworkPolicies without effect: ${first}`,
+        fix: "correct that NetworkPolicy with kubectl",
+      })),
     ],
     close() {
       policies.stop();

@@ -6,6 +6,7 @@
  * otherwise take the new nodes, and give them addresses that the old ones use.
  */
 import * as z from "zod";
+import type { Fault } from "../../../base/errors/index.ts";
 import { fabricOfAuthorities, trustedAuthorities } from "../../../control/index.ts";
 import { readShape } from "../client/objects/object.ts";
 import { authorityMap } from "../cluster-access.ts";
@@ -19,7 +20,7 @@ export function publishAuthorities(context: DutyContext): Duty {
   const { name, key } = authorityMap;
   const path = `/api/v1/namespaces/${account.namespace}/configmaps`;
   const title = `${account.namespace}/${name}`;
-  let problem: string | undefined;
+  let problem: Fault | undefined;
   const maps = client.watch({
     path,
     fieldSelector: `metadata.name=${name}`,
@@ -32,9 +33,16 @@ export function publishAuthorities(context: DutyContext): Duty {
     const map = maps.items.get(title);
     const pem = trustedAuthorities(state).join("\n");
     problem = undefined;
-    if (!map) problem = `nodes cannot join without the ConfigMap ${title}; install Heddle's manifest`;
+    if (!map)
+      problem = {
+        summary: `nodes cannot join without the ConfigMap ${title}`,
+        fix: "install Heddle's manifest",
+      };
     else if ((fabricOfAuthorities(map.pem) ?? state.fabric) !== state.fabric)
-      problem = `the cluster belongs to another fabric; restore the store of that fabric, or remove ${key} from the ConfigMap ${title}`;
+      problem = {
+        summary: "the cluster belongs to another fabric",
+        fix: `restore the store of that fabric, or remove ${key} from the ConfigMap ${title}`,
+      };
     else if (map.pem !== pem)
       await client.request("PATCH", `${path}/${name}`, {
         metadata: { resourceVersion: map.version },

@@ -39,6 +39,7 @@ export interface Notice {
   readonly type: "Normal" | "Warning";
   readonly reason: string;
   readonly message: string;
+  readonly fix?: string | undefined;
 }
 
 export interface CatalogPlan {

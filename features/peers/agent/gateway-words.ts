@@ -1,4 +1,6 @@
 /** Describes a gateway for `heddle status`, and one of its peers for `heddle trace`. Pure. */
+
+import { type Fault, faultOfMessage } from "../../../base/errors/index.ts";
 import { ago, count, someOf } from "../../../base/text/index.ts";
 import type { GatewayState } from "../messages.ts";
 import { expiryMs } from "../peer.ts";
@@ -11,7 +13,8 @@ export function describeGateway(
   { port, problem, handshakes, failures }: GatewayState,
   silentNodes: readonly string[],
   nowMs: number,
-): { readonly summary: string; readonly problems: readonly string[] } {
+  fixOf?: (id?: string) => string | undefined,
+): { readonly summary: string; readonly problems: readonly Fault[] } {
   if (!served)
     return { summary: "this node is a gateway, and waits for a server to send its peers", problems: [] };
   const { peers } = served;
@@ -28,12 +31,18 @@ export function describeGateway(
   const failed = peers.filter(({ id }) => failures[id] !== undefined);
   const [first] = failed;
   const problems = [
-    problem && `no peer can connect: ${problem}`,
-    first && `${someOf(failed.map(({ spec }) => `peer ${spec.name}`))} cannot connect: ${failures[first.id]}`,
-    silentNodes.length > 0 &&
-      `peers cannot reach the containers of ${someOf(silentNodes)}, whose agent has not published the node's own addresses; start or upgrade that agent`,
+    problem && faultOfMessage({ message: `no peer can connect: ${problem}`, fix: fixOf?.() }),
+    first &&
+      faultOfMessage({
+        message: `${someOf(failed.map(({ spec }) => `peer ${spec.name}`))} cannot connect: ${failures[first.id]}`,
+        fix: fixOf?.(first.id),
+      }),
+    silentNodes.length > 0 && {
+      summary: `peers cannot reach the containers of ${someOf(silentNodes)}, whose agent has not published the node's own addresses`,
+      fix: "start or upgrade that agent",
+    },
   ];
-  return { summary, problems: problems.filter((each) => typeof each === "string") };
+  return { summary, problems: problems.filter((each) => typeof each === "object") };
 }
 
 /** `fix` is present if the peer cannot exchange packets now. */

@@ -12,7 +12,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { hostCidr, type Ip } from "../../../base/addr/index.ts";
 import { type Clock, Runner, waitAtMost } from "../../../base/clock/index.ts";
-import { FabricError, messageOf } from "../../../base/errors/index.ts";
+import { FabricError, faultOf, messageOf } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import type { WireguardPeer } from "../../../kernel/index.ts";
 import type { AttachedEndpoint, EndpointSpec } from "../../../overlay/index.ts";
@@ -75,7 +75,10 @@ export class PeerGateway {
   /** Ids of new peers that the servers have yet to store, with the monotonic time at which they are given up. */
   readonly #reserved = new Map<string, number>();
   /** By id: why the endpoint could not be attached or detached, and the time of the next attempt. */
-  readonly #failures = new Map<string, { readonly why: string; readonly retryAtMs: number }>();
+  readonly #failures = new Map<
+    string,
+    { readonly why: string; readonly fix: string | undefined; readonly retryAtMs: number }
+  >();
   #link: AttachedEndpoint | undefined;
   #tunnel: Omit<Tunnel, "peers"> | undefined;
   /** The device's peers by public key. */
@@ -84,6 +87,7 @@ export class PeerGateway {
   /** The peers of the last complete pass, by id. */
   #applied: ReadonlyMap<string, PeerRecord> | undefined;
   #problem: string | undefined;
+  #fix: string | undefined;
 
   /** `hasLink`: the kernel has the router's link from an earlier run, whose routes must stay. */
   constructor(options: GatewayOptions, hasLink: boolean) {
@@ -100,6 +104,7 @@ export class PeerGateway {
       onFailure: (error) => {
         if (this.#problem !== messageOf(error)) options.onFailure(error);
         this.#problem = messageOf(error);
+        this.#fix = faultOf(error).fix;
         this.#tunnel = undefined;
         this.#passed.notify();
       },
@@ -110,6 +115,9 @@ export class PeerGateway {
   get link(): AttachedEndpoint | undefined {
     return this.#link;
   }
+
+  /** Returns the fix for the failure of a peer in `state`, or without an id for its problem. */
+  readonly fixOf = (id?: string) => (id === undefined ? this.#fix : this.#failures.get(id)?.fix);
 
   /** As of the last check. */
   get state(): GatewayState {
@@ -292,6 +300,7 @@ export class PeerGateway {
         (error) =>
           this.#failures.set(id, {
             why: messageOf(error),
+            fix: faultOf(error).fix,
             retryAtMs: clock.monotonicMs() + peerLimits.gatewayCheckMs,
           }),
       ),

@@ -2,7 +2,7 @@
 import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import type { Cidr } from "../../../base/addr/index.ts";
 import { waitAtMost } from "../../../base/clock/index.ts";
-import { problemOfError } from "../../../base/problems/index.ts";
+import { problemOfFault } from "../../../base/problems/index.ts";
 import {
   type AgentContext,
   type AgentHooks,
@@ -80,8 +80,14 @@ export async function openNodePeers(sources: Sources) {
     status(): readonly ComponentStatus[] {
       if (!views.isGateway) return [];
       const silent = hosts.silentSince(clock.monotonicMs() - peerLimits.silentNodeMs);
-      const { summary, problems } = describeGateway(views.served(), gateway.state, silent, clock.wallMs());
-      const failing = problems.map((text) => problemOfError("peers-failing", text));
+      const { summary, problems } = describeGateway(
+        views.served(),
+        gateway.state,
+        silent,
+        clock.wallMs(),
+        gateway.fixOf,
+      );
+      const failing = problems.map((fault) => problemOfFault("peers-failing", fault));
       return [statusRow("peers", failing, { ok: summary })];
     },
     async close() {

@@ -197,10 +197,9 @@ export class PeerRouter {
   }
 
   #portClosed(cause: string): FabricError {
-    return new FabricError(
-      "PEER_PORT_CLOSED",
-      `listen for peers: ${cause} UDP port ${this.#options.port}; free it, or choose another one with --peer-port`,
-    );
+    return new FabricError("PEER_PORT_CLOSED", `listen for peers: ${cause} UDP port ${this.#options.port}`, {
+      fix: "free it, or choose another one with --peer-port",
+    });
   }
 }
 

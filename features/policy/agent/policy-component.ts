@@ -1,7 +1,8 @@
 /** Words the row `policies` of the status. Pure. */
 
 import { type ComponentStatus, statusRow } from "../../../api/index.ts";
-import { type Advice, describeProblem, type Problem, problemOfError } from "../../../base/problems/index.ts";
+import { faultOfMessage, prefixed } from "../../../base/errors/index.ts";
+import { type Advice, describeProblem, type Problem, problemOfFault } from "../../../base/problems/index.ts";
 import { count, formatDuration, someOf } from "../../../base/text/index.ts";
 import type { KernelFailure } from "../../../overlay/index.ts";
 import { parseScope } from "../../../policy/index.ts";
@@ -59,7 +60,12 @@ export function policyComponents(facts: PolicyFacts): readonly ComponentStatus[]
   if (policies.all.length === 0 && !problem && !cluster && !members?.isWaiting) return [];
   const findings = [
     ...(problem
-      ? [problemOfError("policies-outdated", `the packet filter is not up to date: ${problem.message}`)]
+      ? [
+          problemOfFault(
+            "policies-outdated",
+            prefixed("the packet filter is not up to date: ", faultOfMessage(problem)),
+          ),
+        ]
       : []),
     ...unreadableFindings(policies, cluster?.name),
     ...(members ? memberFindings(members) : []),

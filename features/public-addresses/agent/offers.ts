@@ -13,6 +13,7 @@ export interface Offer {
   readonly ports: readonly number[];
   /** The reason why this node must not announce the address. It completes "node h1 …". */
   readonly obstacle?: string;
+  readonly fix?: string | undefined;
 }
 
 /** By owner. */
@@ -21,7 +22,11 @@ export type Offers = ReadonlyMap<string, Offer>;
 const stored = z.array(
   z.tuple([
     z.string(),
-    z.object({ ports: z.array(z.int().min(1).max(65_535)), obstacle: z.string().exactOptional() }),
+    z.object({
+      ports: z.array(z.int().min(1).max(65_535)),
+      obstacle: z.string().exactOptional(),
+      fix: z.string().optional(),
+    }),
   ]),
 );
 

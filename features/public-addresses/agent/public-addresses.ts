@@ -18,6 +18,7 @@ import {
   rangeContains,
 } from "../../../base/addr/index.ts";
 import { type Clock, every, type Timer } from "../../../base/clock/index.ts";
+import { describeFault, type Fault, faultOfMessage, prefixed } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import { servedMetric } from "../../../bgp/index.ts";
 import type { ViewHandle } from "../../../control/index.ts";
@@ -171,24 +172,36 @@ export class PublicAddresses {
 
   /** Returns undefined if this node has no instance for a public address. */
   report(): Announced | undefined {
+    const obstacle = (address: Ip, fault: Fault, isConflict = false) => ({
+      address,
+      reason: describeFault(fault),
+      fix: fault.fix,
+      isConflict,
+    });
     const excluded = [...this.#entries.values()].flatMap((entry) => {
-      const reason = entry.kind === "offer" ? entry.obstacle : undefined;
-      return reason ? entry.addresses.map((address) => ({ address, reason, isConflict: false })) : [];
+      const reason =
+        entry.kind === "offer" &&
+        entry.obstacle &&
+        faultOfMessage({ message: entry.obstacle, fix: entry.fix });
+      return reason ? entry.addresses.map((address) => obstacle(address, reason)) : [];
     });
     if (this.#served.length + excluded.length === 0) return undefined;
     const { bgp } = this.#options;
     const candidacies = this.#announcer?.candidacies() ?? [];
     const ofLans = candidacies.flatMap(({ address, link, rival, failure }) => {
-      if (failure) return [{ address, reason: `cannot use ${link}: ${failure}`, isConflict: false }];
-      const reason = `sees ${rival} use it on ${link}; start the agent of that host if it is a node, or else free the address there`;
-      return rival ? [{ address, reason, isConflict: true }] : [];
+      if (failure) return [obstacle(address, prefixed(`cannot use ${link}: `, failure))];
+      const reason = {
+        summary: `sees ${rival} use it on ${link}`,
+        fix: "start the agent of that host if it is a node, or else free the address there",
+      };
+      return rival ? [obstacle(address, reason, true)] : [];
     });
     const isReached = (ip: Ip) => bgp.reachesRouter(familyOf(ip));
     const others = this.#served
       .filter((ip) => !candidacies.some(({ address }) => address === ip))
       .flatMap((address) => {
         const reason = this.#obstacleOf(address);
-        return reason ? [{ address, reason, isConflict: false }] : [];
+        return reason ? [obstacle(address, reason)] : [];
       });
     return {
       lan: candidacies.flatMap(({ address, isHeld, failure }) => (isHeld && !failure ? [address] : [])),
@@ -198,13 +211,20 @@ export class PublicAddresses {
     };
   }
 
-  #obstacleOf(address: Ip): string | undefined {
+  #obstacleOf(address: Ip): Fault | undefined {
     const { bgp } = this.#options;
-    if (!this.#balanced.has(address)) return "cannot balance it; see `heddle status` there";
+    if (!this.#balanced.has(address))
+      return { summary: "cannot balance it", fix: "see `heddle status` there" };
     if (!bgp.hasRouter)
-      return "is not on its LAN and has no BGP router; add one with `heddle bgp peer add`, or use a range of that LAN";
+      return {
+        summary: "is not on its LAN and has no BGP router",
+        fix: "add one with `heddle bgp peer add`, or use a range of that LAN",
+      };
     if (bgp.reachesRouter(familyOf(address))) return undefined;
-    return `has no BGP session for IPv${familyOf(address)} with a router; see \`heddle bgp status\` there`;
+    return {
+      summary: `has no BGP session for IPv${familyOf(address)} with a router`,
+      fix: "see `heddle bgp status` there",
+    };
   }
 
   #readRecords({ view }: NodeFacts): void {

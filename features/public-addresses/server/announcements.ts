@@ -1,8 +1,9 @@
 /** Which nodes announce each public address, according to their reports, and the row `public addresses`. Pure. */
 import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import { compareIp, familyOf, type Ip } from "../../../base/addr/index.ts";
-import { problemOfError } from "../../../base/problems/index.ts";
-import { count } from "../../../base/text/index.ts";
+import { describeFault, type Fault, faultOfMessage, prefixed } from "../../../base/errors/index.ts";
+import { problemOfFault } from "../../../base/problems/index.ts";
+import { count, shownName } from "../../../base/text/index.ts";
 import { type Announced, publicAddressesRow } from "../../../daemon/process/index.ts";
 import { serviceOfOwner } from "../../../registry/index.ts";
 import type { PublicAddressShape } from "./routes.ts";
@@ -16,7 +17,10 @@ export interface AnnouncementFacts {
   readonly healthyNodes: (owner: string, address: Ip) => readonly string[];
 }
 
-const unknownHolder = "a node without contact to the servers answers for it; see `heddle node ls`";
+const unknownHolder = {
+  summary: "a node without contact to the servers answers for it",
+  fix: "see `heddle node ls`",
+};
 
 export function listAnnouncements({
   owners,
@@ -26,17 +30,20 @@ export function listAnnouncements({
   const announcers = new Map<string, PublicAddressShape["announcers"]>(
     [...owners.keys()].map((ip) => [ip, []]),
   );
-  const obstacles = new Map<string, string>();
-  const conflicts = new Map<string, string>();
+  const obstacles = new Map<string, Fault>();
+  const conflicts = new Map<string, Fault>();
   const held = new Set([...reports.values()].flatMap(({ lan }) => lan));
   for (const [node, report] of reports) {
     for (const ip of report.lan) announcers.get(ip)?.push({ node, by: ip.includes(":") ? "ndp" : "arp" });
     for (const ip of report.bgp) announcers.get(ip)?.push({ node, by: "bgp" });
     for (const ip of report.standby) if (!obstacles.has(ip)) obstacles.set(ip, unknownHolder);
-    for (const { address, reason, isConflict } of report.obstacles) {
+    for (const { address, reason, fix, isConflict } of report.obstacles) {
       // A standby node also sees a rival in a holder whose heartbeat is late.
       const isRival = isConflict && (report.lan.includes(address) || !held.has(address));
-      (isRival ? conflicts : obstacles).set(address, `node ${node} ${reason}`);
+      (isRival ? conflicts : obstacles).set(
+        address,
+        faultOfMessage({ message: `node ${node} ${reason}`, fix }),
+      );
     }
   }
   return [...owners]
@@ -51,16 +58,23 @@ export function listAnnouncements({
         owner,
         ...(service !== undefined && { service }),
         announcers: own,
-        ...(problem && { problem }),
+        ...(problem && { problem: describeFault(problem) }),
+        ...(problem?.fix && { fix: problem.fix }),
       };
     });
 }
 
-function withoutOffer(address: Ip, nodes: readonly string[]): string {
+function withoutOffer(address: Ip, nodes: readonly string[]): Fault {
   const [node] = nodes;
   return node === undefined
-    ? `no node has a healthy IPv${familyOf(address)} instance; start one, or see why its checks fail`
-    : `node ${node} has a healthy instance, but does not offer it; run an agent of 0.4.0 or later there`;
+    ? {
+        summary: `no node has a healthy IPv${familyOf(address)} instance`,
+        fix: "start one, or see why its checks fail",
+      }
+    : {
+        summary: `node ${node} has a healthy instance, but does not offer it`,
+        fix: "run an agent of 0.4.0 or later there",
+      };
 }
 
 export interface RowFacts {
@@ -68,7 +82,7 @@ export interface RowFacts {
   /** False for a problem that is too young to count, as during a failover. */
   readonly isLasting: (address: string) => boolean;
   /** By owner. */
-  readonly refusals: ReadonlyMap<string, string>;
+  readonly refusals: ReadonlyMap<string, Fault>;
   /** Families without a free address. */
   readonly exhausted: readonly number[];
 }
@@ -80,11 +94,15 @@ export function publicAddressesComponent({
   exhausted,
 }: RowFacts): ComponentStatus {
   const [first, ...more] = [
-    ...addresses.flatMap(({ address, owner, announcers, problem }) => {
+    ...addresses.flatMap(({ address, owner, announcers, problem, fix }) => {
       const state = announcers.length === 0 ? "is not announced" : "is in conflict";
-      return problem && isLasting(address) ? [`${address} of ${owner} ${state}: ${problem}`] : [];
+      return problem && isLasting(address)
+        ? [faultOfMessage({ message: `${address} of ${shownName(owner)} ${state}: ${problem}`, fix })]
+        : [];
     }),
-    ...[...refusals].map(([owner, reason]) => `${owner} is refused an address: ${reason}`),
+    ...[...refusals].map(([owner, reason]) =>
+      prefixed(`${shownName(owner)} is refused an address: `, reason),
+    ),
   ];
   const announced = addresses.filter(({ announcers }) => announcers.length > 0).length;
   const counts = [
@@ -93,6 +111,12 @@ export function publicAddressesComponent({
   ].join("; ");
   const others = more.length > 0 ? `first of ${more.length + 1} problems: ` : "";
   if (first === undefined) return statusRow(publicAddressesRow, [], { ok: counts });
-  const problem = problemOfError("public-address-failing", others + first, "see `heddle service ls`");
-  return statusRow(publicAddressesRow, [problem], { details: { problems: [first, ...more] } });
+  const problem = problemOfFault(
+    "public-address-failing",
+    prefixed(others, first),
+    "see `heddle service ls`",
+  );
+  return statusRow(publicAddressesRow, [problem], {
+    details: { problems: [first, ...more].map(describeFault) },
+  });
 }

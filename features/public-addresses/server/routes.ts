@@ -12,6 +12,7 @@ const publicAddress = z
       .describe("The owner's name in lower case, if it is a service of the catalog."),
     announcers: z.array(z.strictObject({ node: z.string(), by: z.enum(["arp", "ndp", "bgp"]) })),
     problem: z.string().exactOptional().describe("Why no node announces it, or which other host uses it."),
+    fix: z.string().exactOptional().describe("The advice with which `problem` ends."),
   })
   .register(models, { id: "PublicAddress" });
 

@@ -109,7 +109,7 @@ export class ServiceClaims {
     const textOf = (addresses: readonly string[]) => JSON.stringify([wish, addresses]);
     if (this.#granted.get(name) === textOf(registry.publicAddresses.ofService(name))) return;
     this.#granted.delete(name);
-    if (typeof wish === "string") throw book.refuse(owner, wish);
+    if (wish && "summary" in wish) throw book.refuse(owner, wish);
     if (wish) this.#granted.set(name, textOf(await book.claim(owner, wish)));
     else if (this.#isKnown(name)) await book.release(owner);
   }

@@ -1,6 +1,8 @@
 /** Hops at the ends of a connection: the container's interface, its name, the health behind the name, the policies. */
+
 import type { TraceHop } from "../../../api/index.ts";
 import { count } from "../../../base/text/index.ts";
+import { faultOfHidden } from "../../../daemon/agent/index.ts";
 import type { ExplainedInstance } from "../../../dns/index.ts";
 import type { NameFacts, TraceEnd } from "../facts.ts";
 import { failed, type HopKind, passed, unchecked, warning } from "../hop.ts";
@@ -73,7 +75,7 @@ export const name: HopKind = {
     if (!facts) return undefined;
     const { name: dnsName, addresses, instances, meaning, hidden: [hidden] = [] } = facts;
     if (hidden !== undefined) {
-      const [cause, fix = "see `heddle explain`"] = hidden.split(/; (?=[^;]*$)/);
+      const { summary: cause, fix = "see `heddle explain`" } = faultOfHidden(hidden);
       return addresses.length > 0
         ? unchecked(`${dnsName} is ${addresses.join(", ")}, but ${cause}`, fix)
         : failed(`ACLs hide ${dnsName}, if it exists: ${cause}`, fix);

@@ -54,8 +54,8 @@ export function dockerCheckId(serviceId: string): string {
 export function invalid(field: string, value: string, why: string): FabricError {
   return new FabricError(
     "REGISTRAR_LABEL_INVALID",
-    `read ${field}=${JSON.stringify(value.slice(0, 100))}: ${why}; correct the container's label or variable`,
-    { details: { field } },
+    `read ${field}=${JSON.stringify(value.slice(0, 100))}: ${why}`,
+    { fix: "correct the container's label or variable", details: { field } },
   );
 }
 

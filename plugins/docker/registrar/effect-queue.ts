@@ -2,7 +2,7 @@
  * Performs the core's effects, one after the other. A newer effect for a service replaces a queued one, so the
  * queue never has more entries than there are services and checks.
  */
-import { isFabricError, messageOf } from "../../../base/errors/index.ts";
+import { type Fault, faultOf, isFabricError } from "../../../base/errors/index.ts";
 import { KeyedQueue } from "../../../base/queue/index.ts";
 import { registrationWarnings } from "../../../registry/index.ts";
 import { isOwned } from "./owned.ts";
@@ -15,7 +15,7 @@ type Queued = Extract<RegistrarEffect, { kind: "register" | "deregister" | "stat
 export class EffectQueue {
   readonly #registry: ServiceRegistry;
   readonly #log: RegistrarLog;
-  readonly #onRefused: (registration: Registration, why: string) => void;
+  readonly #onRefused: (registration: Registration, why: Fault) => void;
   readonly #waiting = new Map<string, Queued>();
   /** One task per waiting effect; all have the same key. */
   readonly #queue = new KeyedQueue();
@@ -23,7 +23,7 @@ export class EffectQueue {
   constructor(
     registry: ServiceRegistry,
     log: RegistrarLog,
-    onRefused: (registration: Registration, why: string) => void,
+    onRefused: (registration: Registration, why: Fault) => void,
   ) {
     this.#registry = registry;
     this.#log = log;
@@ -52,7 +52,7 @@ export class EffectQueue {
       await this.#carryOut(effect);
     } catch (error) {
       if (effect.kind === "register") {
-        this.#onRefused(effect.registration, messageOf(error));
+        this.#onRefused(effect.registration, faultOf(error));
       } else if (!isGone(error)) {
         this.#log("error", `${effect.kind} for a container`, { error, key });
       }
@@ -65,7 +65,7 @@ export class EffectQueue {
         const { serviceId, definition } = effect.registration;
         const registered = this.#registered(serviceId);
         if (registered && !isOwned(registered)) {
-          const why = "another program on this node registered the ID; choose another ID";
+          const why = { summary: "another program on this node registered the ID", fix: "choose another ID" };
           this.#onRefused(effect.registration, why);
           return;
         }

@@ -37,7 +37,8 @@ export function placeOf(facts: ContainerFacts, fields: Fields, port: Port | unde
   const what = port ? `port ${showPort(port)} is ${how}` : "it publishes no port";
   throw new FabricError(
     "REGISTRAR_LABEL_INVALID",
-    `register container ${facts.name}: it has no address in the fabric and ${what}; ${reachFix(facts)}`,
+    `register container ${facts.name}: it has no address in the fabric and ${what}`,
+    { fix: reachFix(facts) },
   );
 }
 
@@ -75,7 +76,8 @@ export function assertHasNetwork({ name, startedMs, sharesNetworkOf, networkOwne
   if (sharesNetworkOf === undefined || (networkOwner && networkOwner.startedMs <= startedMs)) return;
   throw new FabricError(
     "REGISTRAR_LABEL_INVALID",
-    `register container ${name}: the container whose network it shares has stopped since; restart it after that container`,
+    `register container ${name}: the container whose network it shares has stopped since`,
+    { fix: "restart it after that container" },
   );
 }
 

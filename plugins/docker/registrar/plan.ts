@@ -4,7 +4,8 @@
  */
 import { createHash } from "node:crypto";
 import { familyOf, type Ip } from "../../../base/addr/index.ts";
-import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { FabricError, type Fault, faultOf, isFabricError } from "../../../base/errors/index.ts";
+import { shownName } from "../../../base/text/index.ts";
 import {
   composeLabels,
   containerNameKind,
@@ -51,21 +52,27 @@ export interface Registration {
 
 export interface Plan {
   readonly registrations: readonly Registration[];
-  readonly problems: readonly string[];
+  readonly problems: readonly Fault[];
 }
 
 export function planContainer(container: ContainerFacts, options: PlanOptions): Plan {
   const facts = inSharedNetwork(container);
   const given = readFields(facts.labels, facts.environment);
-  const problems = given.unknown.map((name) => `${name} is unknown and ignored`);
+  const problems = given.unknown.map(
+    (name): Fault => ({ summary: `${shownName(name)} is unknown and ignored` }),
+  );
   for (const { network, omittedNames, hasLinkLocalIp } of container.attachments) {
     // The kernel prefers that address as the source, because the gateway is link-local too, and the node drops it.
     if (hasLinkLocalIp)
-      problems.push(`it cannot open connections in network ${network}; remove link_local_ips`);
+      problems.push({
+        summary: `it cannot open connections in network ${network}`,
+        fix: "remove link_local_ips",
+      });
     if (omittedNames)
-      problems.push(
-        `it has ${omittedNames} more names in network ${network} than other hosts can know; remove aliases`,
-      );
+      problems.push({
+        summary: `it has ${omittedNames} more names in network ${network} than other hosts can know`,
+        fix: "remove aliases",
+      });
   }
   const services: Registration[] = [];
   const isForTraefik = options.copiesTraefikLabels === true && isRouted(facts);
@@ -77,7 +84,7 @@ export function planContainer(container: ContainerFacts, options: PlanOptions): 
       act();
     } catch (error) {
       if (!isFabricError(error)) throw error;
-      problems.push(error.message);
+      problems.push(faultOf(error));
     }
   };
   attempt(() => {
@@ -91,7 +98,8 @@ export function planContainer(container: ContainerFacts, options: PlanOptions): 
         if (services.length >= options.servicesMax)
           throw new FabricError(
             "REGISTRAR_LIMIT",
-            `register the services of ${facts.name}: the maximum is ${options.servicesMax}; split the container`,
+            `register the services of ${facts.name}: the maximum is ${options.servicesMax}`,
+            { fix: "split the container" },
           );
         const planned =
           isForTraefik && services.length === 0
@@ -104,7 +112,8 @@ export function planContainer(container: ContainerFacts, options: PlanOptions): 
           if (services.some((each) => each.serviceId === serviceId))
             throw new FabricError(
               "REGISTRAR_ID_TAKEN",
-              `register service "${serviceId}": another port of the container has this ID; set one ID per port`,
+              `register service ${JSON.stringify(serviceId)}: another port of the container has this ID`,
+              { fix: "set one ID per port" },
             );
         services.push(...planned.registrations);
         problems.push(...planned.problems);
@@ -209,7 +218,8 @@ function planService(
   const serviceId = fields.get("id") || made;
   // Refused here, because the container's end would otherwise deregister the record that has this ID.
   const reserved = reservedUse({ id: serviceId, name, kind: "" });
-  if (reserved) throw new FabricError("REGISTRAR_LABEL_INVALID", `register service "${name}": ${reserved}`);
+  if (reserved)
+    throw new FabricError("REGISTRAR_LABEL_INVALID", `register service ${JSON.stringify(name)}: ${reserved}`);
   truth(fields, "check.docker");
   const requested = checksOf(
     serviceId,

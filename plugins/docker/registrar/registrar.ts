@@ -12,7 +12,7 @@
 
 import { type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 import { Backoff, type Clock, pause, type Timer, waitAtMost } from "../../../base/clock/index.ts";
-import { FabricError, messageOf } from "../../../base/errors/index.ts";
+import { describeFault, FabricError, messageOf } from "../../../base/errors/index.ts";
 import type { Advice } from "../../../base/problems/index.ts";
 import type { EngineClient } from "../engine/engine-client.ts";
 import { unroutedContainers } from "./docker-provider.ts";
@@ -60,7 +60,11 @@ export interface RegistrarStatus {
   readonly leftOut: number;
   readonly registrations: number;
   /** The first problems with registrations of containers. */
-  readonly problems: readonly { readonly container: string; readonly problem: string }[];
+  readonly problems: readonly {
+    readonly container: string;
+    readonly problem: string;
+    readonly fix?: string | undefined;
+  }[];
   readonly problemCount: number;
   /** Containers of fabric networks whose labels no Traefik can use. */
   readonly unrouted: Advice | undefined;
@@ -140,7 +144,11 @@ export class Registrar {
 
   status(): RegistrarStatus {
     const all = [...this.#state.containers].flatMap(([id, { facts, problems }]) =>
-      problems.map((problem) => ({ container: facts?.name ?? id.slice(0, 12), problem })),
+      problems.map((fault) => ({
+        container: facts?.name ?? id.slice(0, 12),
+        problem: describeFault(fault),
+        fix: fault.fix,
+      })),
     );
     return {
       socketPath: this.#options.engine.socketPath,
@@ -329,7 +337,7 @@ export class Registrar {
   #report(): void {
     const now = new Set<string>();
     for (const [id, { facts, problems }] of this.#state.containers)
-      for (const problem of problems) {
+      for (const problem of problems.map(describeFault)) {
         const key = `${id} ${problem}`;
         now.add(key);
         if (this.#reported.has(key)) continue;

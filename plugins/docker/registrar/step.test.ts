@@ -232,7 +232,7 @@ describe("a service id that two containers request", () => {
     const { effects } = step(initialState, inspected("a", web("a", { labels })), options);
     const [first] = effects;
     if (first?.kind !== "register") throw new Error("expected a registration");
-    agent.take({ kind: "refused", registration: first.registration, why: "no" });
+    agent.take({ kind: "refused", registration: first.registration, why: { summary: "no" } });
     expect(agent.state.registered.has("w")).toBe(false);
     expect(agent.state.containers.get("a")?.problems).toEqual(["web: no"]);
   });

@@ -11,6 +11,9 @@
  *
  * A container's registrations always match its plan, and a service id belongs to one container.
  */
+
+import { type Fault, prefixed } from "../../../base/errors/index.ts";
+import { shownName } from "../../../base/text/index.ts";
 import type { CheckStatus } from "../../../registry/index.ts";
 import type { EngineEvent } from "../engine/event.ts";
 import type { ContainerFacts, Health } from "./facts.ts";
@@ -34,7 +37,7 @@ interface Tracked {
   readonly stoppingMs: number;
   /** Time of its last end. */
   readonly endedMs: number;
-  readonly problems: readonly string[];
+  readonly problems: readonly Fault[];
 }
 
 export interface RegistrarState {
@@ -61,7 +64,7 @@ export type RegistrarEvent =
   /** The time after its stop signal has expired. */
   | { readonly kind: "overdue"; readonly id: string }
   /** The agent refused a registration. */
-  | { readonly kind: "refused"; readonly registration: Registration; readonly why: string };
+  | { readonly kind: "refused"; readonly registration: Registration; readonly why: Fault };
 
 export type RegistrarEffect =
   | { readonly kind: "deregister"; readonly serviceId: string }
@@ -111,7 +114,7 @@ export function step(state: RegistrarState, event: RegistrarEvent, options: Step
   return draft.finish();
 }
 
-const cutOff = "its interface was removed; recreate the container";
+const cutOff = { summary: "its interface was removed", fix: "recreate the container" };
 const never = Number.NEGATIVE_INFINITY;
 const unknown: Tracked = { facts: undefined, stoppingMs: never, endedMs: never, problems: [] };
 
@@ -212,15 +215,15 @@ class Draft {
     this.#effects.push({ kind: "inspect", id });
   }
 
-  refuse({ serviceId, definition }: Registration, why: string): void {
+  refuse({ serviceId, definition }: Registration, why: Fault): void {
     const owner = this.#registered.get(serviceId);
     this.#registered.delete(serviceId);
     const known = owner && this.#containers.get(owner.containerId);
     if (!known) return;
-    const problem = `${definition.name}: ${why}`;
+    const problem = prefixed(`${shownName(definition.name)}: `, why);
     this.#containers.set(owner.containerId, {
       ...known,
-      problems: [...known.problems.filter((each) => each !== problem), problem],
+      problems: [...known.problems.filter((each) => each.summary !== problem.summary), problem],
     });
   }
 
@@ -236,7 +239,9 @@ class Draft {
       const { serviceId, digest } = registration;
       const owner = this.#registered.get(serviceId);
       if (owner && owner.containerId !== id)
-        found.push(`service ID "${serviceId}" belongs to container ${owner.containerId.slice(0, 12)}`);
+        found.push({
+          summary: `service ID ${JSON.stringify(serviceId)} belongs to container ${owner.containerId.slice(0, 12)}`,
+        });
       else if (owner?.digest !== digest) {
         this.#registered.set(serviceId, { serviceId, containerId: id, digest });
         this.#effects.push({ kind: "register", registration });

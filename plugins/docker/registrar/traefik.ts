@@ -8,7 +8,8 @@
  *
  * Sources: https://doc.traefik.io/traefik/providers/docker/ and …/consul-catalog/
  */
-import { FabricError } from "../../../base/errors/index.ts";
+import { FabricError, type Fault } from "../../../base/errors/index.ts";
+import { shownName } from "../../../base/text/index.ts";
 import {
   type CheckDefinition,
   composeLabels,
@@ -52,7 +53,7 @@ export interface Route {
   readonly tags: readonly string[];
   /** A further instance, if a router has the default rule, which Traefik derives from the name of the instance. */
   readonly twin?: { readonly name: string; readonly tags: readonly string[] };
-  readonly problems: readonly string[];
+  readonly problems: readonly Fault[];
 }
 
 type Labels = Map<string, string>;
@@ -89,10 +90,11 @@ export function assertRoutable(facts: ContainerFacts, hasPort: boolean, isInInte
   if (!hasPort)
     throw refused(
       facts,
-      "it exposes no port; add the label traefik.http.services.NAME.loadbalancer.server.port",
+      "it exposes no port",
+      "add the label traefik.http.services.NAME.loadbalancer.server.port",
     );
   if (isInInternalNetwork)
-    throw refused(facts, "no node can reach an internal network; add a network that is not internal");
+    throw refused(facts, "no node can reach an internal network", "add a network that is not internal");
 }
 
 /**
@@ -109,16 +111,21 @@ export function runningCheck(serviceId: string, place: string): CheckDefinition 
 }
 
 /** The Docker provider routes such a container by default. Heddle cannot know whether Traefik had that setting. */
-export function unenabledProblems(facts: ContainerFacts): readonly string[] {
+export function unenabledProblems(facts: ContainerFacts): readonly Fault[] {
   const hasRoute = traefikLabels(facts).some(([key]) => /^traefik\.(http|tcp|udp)\./i.test(key));
   return hasRoute && traefikLabel(facts, "enable") === undefined
-    ? ["its labels for Traefik are not published; add the label traefik.enable=true, or traefik.enable=false"]
+    ? [
+        {
+          summary: "its labels for Traefik are not published",
+          fix: "add the label traefik.enable=true, or traefik.enable=false",
+        },
+      ]
     : [];
 }
 
 /** @throws REGISTRAR_LABEL_INVALID */
 export function planRoute(facts: ContainerFacts, instance: RoutedInstance): Route {
-  const problems = new Set<string>();
+  const problems: Fault[] = [];
   const sections = instance.hasRoutingTags ? [] : sectionsOf(facts);
   const names = { own: normalize(instance.name), docker: defaultName(facts) };
   const tagsOf = (isTwin: boolean) => {
@@ -142,17 +149,19 @@ export function planRoute(facts: ContainerFacts, instance: RoutedInstance): Rout
   if (tags.length > tagsMax || tags.some((tag) => Buffer.byteLength(tag) > tagBytesMax))
     throw refused(
       facts,
-      `it exceeds ${tagsMax} labels, or ${tagBytesMax} bytes in one; use a file of Traefik for long settings`,
+      `it exceeds ${tagsMax} labels, or ${tagBytesMax} bytes in one`,
+      "use a file of Traefik for long settings",
     );
   if (isTrue(traefikLabel(facts, "docker.allownonrunning")))
-    problems.add(
-      "allownonrunning has no effect in the catalog; remove the label, and define the routers in a file of Traefik",
-    );
+    problems.push({
+      summary: "allownonrunning has no effect in the catalog",
+      fix: "remove the label, and define the routers in a file of Traefik",
+    });
   const needsTwin = names.own !== names.docker && sections.some(usesDefaultRule);
   return {
     tags,
     ...(needsTwin && { twin: { name: names.docker, tags: tagsOf(true) } }),
-    problems: [...problems],
+    problems: [...new Map(problems.map((each) => [each.summary, each])).values()],
   };
 }
 
@@ -207,14 +216,18 @@ function rewritten(
   { attachment, outerPort }: RoutedInstance,
   key: string,
   value: string,
-  problems: Set<string>,
+  problems: Fault[],
 ): string {
   // Objects that labels define now belong to another provider.
   if (referenceLabel.test(key)) return value.replace(/@docker(?=\s*(,|$))/g, "@consulcatalog");
   const [, protocol] = portLabel.exec(key) ?? [];
   if (protocol && value !== "") {
     const port = outerPort(Number(value), transportOf(protocol));
-    if (port === undefined) problems.add(`other hosts cannot reach its port ${value}; ${reachFix(facts)}`);
+    if (port === undefined)
+      problems.push({
+        summary: `other hosts cannot reach its port ${shownName(value)}`,
+        fix: reachFix(facts),
+      });
     // The same port of the host would belong to another program.
     return `${port ?? 0}`;
   }
@@ -222,15 +235,17 @@ function rewritten(
   if (/url$/i.test(key) && isOwnLoopback(facts, value))
     throw refused(
       facts,
-      "server.url is on loopback, which is another host's for Traefik; replace it by server.port",
+      "server.url is on loopback, which is another host's for Traefik",
+      "replace it by server.port",
     );
   return value.replace(shortHost, (host) => {
     // Only the container's own names are certain to be names of containers.
     if (attachment?.names.includes(host.toLowerCase()))
       return `${containerServiceName(host, attachment.network)}.heddle`;
-    problems.add(
-      `Traefik cannot look up a container by the name ${host} in ${key}; use the full name, such as NAME.NETWORK.docker.heddle`,
-    );
+    problems.push({
+      summary: `Traefik cannot look up a container by the name ${host} in ${shownName(key)}`,
+      fix: "use the full name, such as NAME.NETWORK.docker.heddle",
+    });
     return host;
   });
 }
@@ -247,6 +262,8 @@ function transportOf(protocol: string): "tcp" | "udp" {
   return /udp/i.test(protocol) ? "udp" : "tcp";
 }
 
-function refused({ name }: ContainerFacts, why: string): FabricError {
-  return new FabricError("REGISTRAR_LABEL_INVALID", `register container ${name} for Traefik: ${why}`);
+function refused({ name }: ContainerFacts, why: string, fix: string): FabricError {
+  return new FabricError("REGISTRAR_LABEL_INVALID", `register container ${name} for Traefik: ${why}`, {
+    fix,
+  });
 }

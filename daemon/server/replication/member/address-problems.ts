@@ -46,6 +46,7 @@ export function runsElsewhere(
   if (!own || process.pid !== undefined) return undefined;
   return new FabricError(
     "DAEMON_MACHINE_COPIED",
-    `this machine is a copy of server ${name}, which runs at ${own.address}; run \`heddle recover machine --new\`, and join with a token`,
+    `this machine is a copy of server ${name}, which runs at ${own.address}`,
+    { fix: "run `heddle recover machine --new`, and join with a token" },
   );
 }

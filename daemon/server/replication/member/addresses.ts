@@ -24,8 +24,18 @@ export async function assertPortsFree(address: Ip): Promise<void> {
     if (!cause) continue;
     const why =
       cause.code === "EADDRINUSE"
-        ? `TCP port ${port} of ${address} is taken; end the program that \`ss -ltnp sport = :${port}\` shows`
-        : `cannot listen on ${address} (${cause.code}); give the server an address of this host`;
-    throw new FabricError("ETCD_CANNOT_LISTEN", `start etcd: ${why}`, { cause, details: { address, port } });
+        ? {
+            summary: `TCP port ${port} of ${address} is taken`,
+            fix: `end the program that \`ss -ltnp sport = :${port}\` shows`,
+          }
+        : {
+            summary: `cannot listen on ${address} (${cause.code})`,
+            fix: "give the server an address of this host",
+          };
+    throw new FabricError("ETCD_CANNOT_LISTEN", `start etcd: ${why.summary}`, {
+      fix: why.fix,
+      cause,
+      details: { address, port },
+    });
   }
 }

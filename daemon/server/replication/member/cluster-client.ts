@@ -223,8 +223,8 @@ export class ClusterClient {
   }
 }
 
-export function refused(action: string, why: string): FabricError {
-  return new FabricError("ETCD_CHANGE_REFUSED", `${action}: ${why}`);
+export function refused(action: string, why: string, fix?: string): FabricError {
+  return new FabricError("ETCD_CHANGE_REFUSED", `${action}: ${why}`, { fix });
 }
 
 /** Returns the members of a view that are kept on disk. */
@@ -244,6 +244,6 @@ function fromList({ id, name, isLearner, clientUrl, peerUrl: url }: ListedMember
 function via({ members }: ClusterView, except?: MemberView): string {
   const voters = votersOf(members).filter((member) => isUp(member) && member.id !== except?.id);
   const chosen = voters.find(({ isLeader }) => isLeader) ?? voters[0];
-  if (!chosen) throw refused("reach etcd", "no voter answers; start the other servers");
+  if (!chosen) throw refused("reach etcd", "no voter answers", "start the other servers");
   return clientAddress(chosen.address);
 }

@@ -48,7 +48,7 @@ export type Step =
   | { readonly kind: "update"; readonly member: MemberView; readonly address: Ip }
   | { readonly kind: "add" | "reclaim" | "none" }
   /** `wait` may end by itself soon, and `refuse` does not. */
-  | { readonly kind: "wait" | "refuse"; readonly why: string };
+  | { readonly kind: "wait" | "refuse"; readonly why: string; readonly fix?: string | undefined };
 
 const none: Step = { kind: "none" };
 const learnerOf = ({ members }: ClusterView) => members.find(({ isLearner }) => isLearner);
@@ -114,9 +114,12 @@ export function addressStep(view: ClusterView, own: MemberView, self: Self): Ste
   const holder = view.members.find(({ peerAddress }) => peerAddress === due.address);
   if (!holder) return { kind: "update", ...due };
   if (isUp(holder) && holder.address === due.address)
-    return refuse(`${labelOf(holder)} has the address ${due.address} too; choose another with --advertise`);
+    return refuse(`${labelOf(holder)} has the address ${due.address} too`, "choose another with --advertise");
   if (holder.isLearner)
-    return wait(`the learner ${labelOf(holder)} had ${due.address}; start it, or ${forget(labelOf(holder))}`);
+    return wait(
+      `the learner ${labelOf(holder)} had ${due.address}`,
+      `start it, or ${forget(labelOf(holder))}`,
+    );
   // etcd gives an address to one member, so after a swap the other must give way. Its own server then moves it on.
   return { kind: "update", member: holder, address: parkingAddress(view) };
 }
@@ -145,19 +148,23 @@ export function joinStep(
     const label = labelOf(other);
     const ifLost = isUp(other) ? "" : `, or ${forget(label)}`;
     return refuse(
-      `${label} at ${other.address} is a member already; choose another name and address${ifLost}`,
+      `${label} at ${other.address} is a member already`,
+      `choose another name and address${ifLost}`,
     );
   }
   if (clashes[0]) return { kind: "remove", member: clashes[0] };
   if (view.members.length >= limits.membersMax)
-    return refuse(`the cluster has the maximum of ${limits.membersMax} members; let one leave first`);
+    return refuse(`the cluster has the maximum of ${limits.membersMax} members`, "let one leave first");
   const down = votersOf(view.members).find((member) => !isUp(member));
-  if (down) return wait(`no answer from ${labelOf(down)}; start that server, or ${forget(labelOf(down))}`);
+  if (down) return wait(`no answer from ${labelOf(down)}`, `start that server, or ${forget(labelOf(down))}`);
   const learner = learnerOf(view);
   if (!learner) return { kind: "add" };
   if (overdue.learner) return { kind: "remove", member: learner };
   if (isReady(learner)) return { kind: "promote", member: learner };
-  return wait(`the learner ${labelOf(learner)} has not caught up; start it, or ${forget(labelOf(learner))}`);
+  return wait(
+    `the learner ${labelOf(learner)} has not caught up`,
+    `start it, or ${forget(labelOf(learner))}`,
+  );
 }
 
 /** The step towards a cluster without a member; `none` when it is gone. */
@@ -168,11 +175,12 @@ export function removalStep(view: ClusterView, isTarget: (member: MemberView) =>
   const rest = view.members.filter((each) => each !== member);
   if (spareVoters(rest) >= 0) return { kind: "remove", member };
   if (votersOf(rest).length > 0)
-    return refuse(`the other voters would have no quorum; first start or forget ${votersDown(rest)}`);
+    return refuse("the other voters would have no quorum", `first start or forget ${votersDown(rest)}`);
   const learner = learnerOf(view);
   if (learner && isReady(learner)) return { kind: "promote", member: learner };
   return refuse(
-    `${labelOf(member)} has the only working copy of the store; first start or join another server`,
+    `${labelOf(member)} has the only working copy of the store`,
+    "first start or join another server",
   );
 }
 
@@ -180,10 +188,10 @@ function noQuorum({ members }: ClusterView): Step {
   const silent = votersDown(members.filter(({ state }) => state !== "leaderless"));
   // Without any answer, nothing is known about the quorum.
   if (silent !== "" && members.every(({ state }) => state === "silent"))
-    return wait(`no member of etcd answers; check the firewall of ${silent}, and that Heddle runs there`);
-  return wait(`etcd has no quorum; start ${silent || "the other servers"}, or check the firewall`);
+    return wait("no member of etcd answers", `check the firewall of ${silent}, and that Heddle runs there`);
+  return wait("etcd has no quorum", `start ${silent || "the other servers"}, or check the firewall`);
 }
 
 const forget = (name: string) => `run \`heddle server forget ${name}\``;
-const wait = (why: string): Step => ({ kind: "wait", why });
-const refuse = (why: string): Step => ({ kind: "refuse", why });
+const wait = (why: string, fix: string): Step => ({ kind: "wait", why, fix });
+const refuse = (why: string, fix: string): Step => ({ kind: "refuse", why, fix });

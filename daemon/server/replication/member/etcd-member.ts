@@ -5,9 +5,9 @@
 
 import type { Ip } from "../../../../base/addr/index.ts";
 import { Runner } from "../../../../base/clock/index.ts";
-import { messageOf } from "../../../../base/errors/index.ts";
+import { type Fault, faultOf, prefixed } from "../../../../base/errors/index.ts";
 import { Listeners } from "../../../../base/listeners/index.ts";
-import { type Problem, type ProblemCode, problemOfError } from "../../../../base/problems/index.ts";
+import { type Problem, type ProblemCode, problemOfFault } from "../../../../base/problems/index.ts";
 import { KeyedQueue } from "../../../../base/queue/index.ts";
 import type { EngineAccess } from "../../../../store/index.ts";
 import { missingAddress, movedAway, runsElsewhere } from "./address-problems.ts";
@@ -44,7 +44,7 @@ export class EtcdMember {
   readonly #fixedBy: string | undefined;
   #spec: string;
   /** Why the last pass has not done its work, and since when passes have not. */
-  #blocked: { readonly why: string; readonly sinceMs: number } | undefined;
+  #blocked: { readonly why: Fault; readonly sinceMs: number } | undefined;
 
   private constructor(options: MemberOptions, record: MemberRecord) {
     const { address, currentAddress, clock, programs, onStep = () => {} } = options;
@@ -189,8 +189,8 @@ export class EtcdMember {
   problems(lastView = this.lastView): readonly Problem[] {
     const { record, options, failure, failedStarts, isDataLost } = this.#local;
     const { path } = options.directory;
-    const own = (code: ProblemCode, text: string) => [
-      { ...problemOfError(code, text), subject: record.name },
+    const own = (code: ProblemCode, fault: Fault) => [
+      { ...problemOfFault(code, fault), subject: record.name },
     ];
     const final = recordProblem(record, isDataLost);
     if (final) return [final];
@@ -200,7 +200,8 @@ export class EtcdMember {
       ? missingAddress(address, this.#fixedBy)
       : lastView && movedAway(lastView, record.id, address);
     if (adrift && (isAddressMissing || failure === undefined)) return [{ ...adrift, subject: record.name }];
-    const { why = "it waits for its turn", sinceMs = Number.POSITIVE_INFINITY } = this.#blocked ?? {};
+    const { why = { summary: "it waits for its turn" }, sinceMs = Number.POSITIVE_INFINITY } =
+      this.#blocked ?? {};
     const isFailing = options.clock.monotonicMs() - sinceMs > options.limits.changeMs;
     const evidence = this.#steward.evidence.current;
     const cluster = lastView ? clusterProblems(lastView, record, evidence, this.#steward.installed) : [];
@@ -210,14 +211,14 @@ export class EtcdMember {
     if (failure !== undefined)
       return [startProblem(record, failure, failedStarts >= failedStartsMax, path), ...others];
     if (record.phase === "joining")
-      return [...own("etcd-joining", `this server is joining etcd: ${why}`), ...others];
+      return [...own("etcd-joining", prefixed("this server is joining etcd: ", why)), ...others];
     const { programProblem } = this.#steward;
     return [
       ...diskProblems(record, evidence, path),
       ...(isFailing ? own("etcd-step-failing", why) : []),
       ...cluster,
       ...(programProblem
-        ? own("etcd-no-program", `etcd runs, but a restart would fail to ${programProblem}`)
+        ? own("etcd-no-program", prefixed("etcd runs, but a restart would fail to ", programProblem))
         : []),
     ];
   }
@@ -228,7 +229,7 @@ export class EtcdMember {
     const step = joinStep(view, { name, address }, { learner: false }, this.#local.options.limits);
     const isDegraded = !view.hasQuorum || votersDown(view.members) !== "";
     if (step.kind === "refuse" || (step.kind === "wait" && isDegraded))
-      throw refused(`admit ${name}`, step.why);
+      throw refused(`admit ${name}`, step.why, step.fix);
     const { authority } = this.#local.record;
     return { authority, members: view.members.map(known), version: oldestVersion(view.members) };
   }
@@ -325,7 +326,7 @@ export class EtcdMember {
       .catch(waitAfter);
     const nowMs = clock.monotonicMs();
     const sinceMs = this.#blocked?.sinceMs ?? nowMs;
-    this.#blocked = "why" in step ? { why: step.why, sinceMs } : undefined;
+    this.#blocked = "why" in step ? { why: { summary: step.why, fix: step.fix }, sinceMs } : undefined;
     if (step.kind !== "none" && nowMs - sinceMs < limits.changeMs) this.#runner.requestIn(limits.retryMs);
   }
 
@@ -342,8 +343,8 @@ export class EtcdMember {
       const isLate = nowMs - startMs > limits.joinMs || nowMs - quorumAtMs > limits.changeMs;
       const hasFailed = local.failedStarts >= failedStartsMax;
       if (step.kind === "refuse" || isLate || hasFailed) {
-        const why = "why" in step ? step.why : "the time is over; try again";
-        const error = hasFailed ? local.failure : refused("join etcd", why);
+        const { why, fix } = "why" in step ? step : { why: "the time is over", fix: "try again" };
+        const error = hasFailed ? local.failure : refused("join etcd", why, fix);
         void this.#runner.close();
         const isOwn = (member: MemberView) => member.isLearner && member.peerAddress === local.address;
         // Otherwise the other servers remove the learner when it has stalled.
@@ -375,12 +376,13 @@ export class EtcdMember {
       // A member that has removed itself needs no confirmation by the others, which it may not reach.
       if (step.kind === "none" || (wasMember && this.isRemoved)) return wasListed;
       if ("why" in step && (step.kind === "refuse" || clock.monotonicMs() > endMs))
-        throw refused(action, step.why);
+        throw refused(action, step.why, step.fix);
     }
   }
 }
 
 /** etcd refuses many changes for 5 s after the previous one, so a failed step is repeated. */
 function waitAfter(error: unknown): Step {
-  return { kind: "wait", why: messageOf(error) };
+  const { summary: why, fix } = faultOf(error);
+  return { kind: "wait", why, fix };
 }

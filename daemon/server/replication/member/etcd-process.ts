@@ -140,7 +140,8 @@ export class EtcdProcess {
     const { msg = line, error } = Object(parseJson(line)) as { msg?: string; error?: string };
     const reason = (error ?? msg).slice(0, 200);
     const details = { reason, fault: this.#isDiskFull() ? "full" : faultIn(last ?? "") };
-    return new FabricError("ETCD_START", `run etcd: ${what}${reason && ` (${reason})`}; see ${log}`, {
+    return new FabricError("ETCD_START", `run etcd: ${what}${reason && ` (${reason})`}`, {
+      fix: `see ${log}`,
       details,
     });
   }

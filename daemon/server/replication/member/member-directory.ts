@@ -203,8 +203,8 @@ export class MemberDirectory {
     why: string,
     fix = "run `heddle server forget NAME` and `heddle token create --role server` on another server; then run `heddle down --purge --delete-etcd-data --force` here, and join with that token",
   ) {
-    const options = { details: { path: this.path } };
-    return new FabricError("ETCD_MEMBER_STATE", `${action} in ${this.path}: ${why}; ${fix}`, options);
+    const options = { fix, details: { path: this.path } };
+    return new FabricError("ETCD_MEMBER_STATE", `${action} in ${this.path}: ${why}`, options);
   }
 }
 

@@ -1,6 +1,6 @@
 /** The problems of the cluster as data, from which a server makes the rows of its status. */
-import { isFabricError, messageOf } from "../../../../base/errors/index.ts";
-import { type Problem, type ProblemCode, problemOfError } from "../../../../base/problems/index.ts";
+import { faultOf, isFabricError } from "../../../../base/errors/index.ts";
+import { type Problem, type ProblemCode, problemOfFault } from "../../../../base/problems/index.ts";
 import {
   type ClusterView,
   hasLostMajority,
@@ -157,7 +157,7 @@ export function startProblem(
     };
   }
   if (fault !== "damaged" || !isLasting)
-    return { ...problemOfError("etcd-not-running", messageOf(failure)), subject };
+    return { ...problemOfFault("etcd-not-running", faultOf(failure)), subject };
   const summary = `the etcd of ${subject} cannot start, because its data is damaged (${reason})`;
   const hasCopy = members.some((member) => member.id !== id && !member.isLearner);
   const fix = hasCopy

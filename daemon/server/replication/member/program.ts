@@ -8,7 +8,7 @@ import { execFile } from "node:child_process";
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { FabricError } from "../../../../base/errors/index.ts";
+import { FabricError, type Fault, prefixed } from "../../../../base/errors/index.ts";
 import { compareVersions } from "../../../../base/text/index.ts";
 
 export const packagedEtcd = "/usr/lib/heddle/etcd";
@@ -33,15 +33,26 @@ const lastStepTo36 = "3.5.26";
 const versions = new Map<string, { readonly stamp: string; readonly version: string }>();
 
 /** Returns why a program cannot run in a cluster whose oldest member has the version `inUse`. */
-export function versionProblem(version: string, inUse?: string): string | undefined {
-  if (compareVersions(version, "3.4") < 0) return "is too old; install etcd 3.4 or later";
+export function versionProblem(version: string, inUse?: string): Fault | undefined {
+  if (compareVersions(version, "3.4") < 0) return { summary: "is too old", fix: "install etcd 3.4 or later" };
   if (inUse === undefined) return undefined;
   const minor = minorOf(inUse);
   const step = minorOf(version) - minor;
-  if (step < 0) return `is older than the cluster's ${inUse}; install etcd 3.${minor} or 3.${minor + 1}`;
-  if (step > 1) return `cannot follow the cluster's ${inUse}; run etcd 3.${minor + 1} on all servers first`;
+  if (step < 0)
+    return {
+      summary: `is older than the cluster's ${inUse}`,
+      fix: `install etcd 3.${minor} or 3.${minor + 1}`,
+    };
+  if (step > 1)
+    return {
+      summary: `cannot follow the cluster's ${inUse}`,
+      fix: `run etcd 3.${minor + 1} on all servers first`,
+    };
   if (step === 1 && minor === 5 && compareVersions(inUse, lastStepTo36) < 0)
-    return `cannot follow the cluster's ${inUse}; run etcd ${lastStepTo36} or a later 3.5 on all servers first`;
+    return {
+      summary: `cannot follow the cluster's ${inUse}`,
+      fix: `run etcd ${lastStepTo36} or a later 3.5 on all servers first`,
+    };
   return undefined;
 }
 
@@ -50,17 +61,19 @@ export async function findEtcd(
   inUse?: string,
   paths: readonly string[] = usualPaths(),
 ): Promise<EtcdProgram> {
-  let why: string | undefined;
+  let why: Fault | undefined;
   for (const path of paths) {
     const version = await versionAt(path);
     if (version === undefined) continue;
     const problem =
-      version === "" ? "does not print a version; reinstall it" : versionProblem(version, inUse);
+      version === ""
+        ? { summary: "does not print a version", fix: "reinstall it" }
+        : versionProblem(version, inUse);
     if (problem === undefined) return { path, version };
-    why ??= `${path}${version && ` (${version})`} ${problem}`;
+    why ??= prefixed(`${path}${version && ` (${version})`} `, problem);
   }
-  why ??= `etcd is not installed; ${installAdvice(osRelease())}`;
-  throw new FabricError("ETCD_PROGRAM_UNFIT", `find etcd: ${why}`);
+  why ??= { summary: "etcd is not installed", fix: installAdvice(osRelease()) };
+  throw new FabricError("ETCD_PROGRAM_UNFIT", `find etcd: ${why.summary}`, { fix: why.fix });
 }
 
 /**

@@ -3,7 +3,7 @@
  * Every server runs it, so the cluster needs no particular one. The caller runs one method at a time.
  */
 
-import { FabricError, isFabricError, messageOf } from "../../../../base/errors/index.ts";
+import { FabricError, type Fault, faultOf, isFabricError, messageOf } from "../../../../base/errors/index.ts";
 import { refused } from "./cluster-client.ts";
 import { type ClusterView, isUp, labelOf, seemDiverged } from "./cluster-view.ts";
 import { Conditions } from "./conditions.ts";
@@ -21,7 +21,7 @@ export class Steward {
   /** True if the members have had different data in every view for `divergedMs`. */
   isDiverged = false;
   /** Why a restart would find no program. */
-  programProblem: string | undefined;
+  programProblem: Fault | undefined;
   readonly evidence: EvidenceLog;
   readonly #local: LocalMember;
   readonly #onStep: (step: string) => void;
@@ -64,9 +64,9 @@ export class Steward {
     }
     if (phase === "joining") return this.#join(view);
     if (phase !== "member" || local.isDataLost) return { kind: "none" };
-    const program = await local.program().catch(messageOf);
-    this.installed = typeof program === "string" ? undefined : program.version;
-    this.programProblem = typeof program === "string" ? program : undefined;
+    const program = await local.program().catch(faultOf);
+    this.installed = "summary" in program ? undefined : program.version;
+    this.programProblem = "summary" in program ? program : undefined;
     const { address } = local;
     const { directory, limits } = local.options;
     // A removal that has not happened by now has failed, and a later one is not this member's own.
@@ -112,8 +112,9 @@ export class Steward {
       });
     } catch (cause) {
       if (isFabricError(cause)) throw cause;
-      const message = `${describe(planned)}: ${messageOf(cause)}; check that all servers reach each other, and try again`;
-      throw new FabricError("ETCD_CHANGE_REFUSED", message, { cause });
+      const message = `${describe(planned)}: ${messageOf(cause)}`;
+      const fix = "check that all servers reach each other, and try again";
+      throw new FabricError("ETCD_CHANGE_REFUSED", message, { fix, cause });
     }
   }
 
@@ -127,7 +128,8 @@ export class Steward {
       if (!own || own.name === "" || !isUp(own))
         return {
           kind: "wait",
-          why: `etcd has not caught up; check the firewalls of the servers, and ${directory.log}`,
+          why: "etcd has not caught up",
+          fix: `check the firewalls of the servers, and ${directory.log}`,
         };
       local.save({ phase: "member" });
       return { kind: "none" };
@@ -191,7 +193,8 @@ export class Steward {
     if (others.length === 0 || answers.some(Boolean)) return;
     throw refused(
       `announce etcd at ${local.address}`,
-      "no other server accepts a connection from that address; check the firewalls and the MTU between the servers, or choose an address without NAT with --advertise",
+      "no other server accepts a connection from that address",
+      "check the firewalls and the MTU between the servers, or choose an address without NAT with --advertise",
     );
   }
 

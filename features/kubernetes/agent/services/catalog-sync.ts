@@ -7,7 +7,7 @@
 import { type ComponentStatus, statusRow } from "../../../../api/index.ts";
 import { type Ip, isIp, parseIp } from "../../../../base/addr/index.ts";
 import type { Clock } from "../../../../base/clock/index.ts";
-import { type Problem, problemOfError } from "../../../../base/problems/index.ts";
+import { type Problem, problemOfFault } from "../../../../base/problems/index.ts";
 import { ago, count } from "../../../../base/text/index.ts";
 import { type RightsNow, readJson, writeJson } from "../../../../daemon/agent/index.ts";
 import type { Log } from "../../../../daemon/process/index.ts";
@@ -86,7 +86,7 @@ export class CatalogSync {
     const code = "kubernetes-failing";
     const stale: Problem[] = isStale ? [{ code, summary: kept, fix: "see the row kubernetes" }] : [];
     return [
-      statusRow("kubernetes services", failure === undefined ? stale : [problemOfError(code, failure)], {
+      statusRow("kubernetes services", failure === undefined ? stale : [problemOfFault(code, failure)], {
         ok: isCurrent ? counted : kept,
         details: { instances: records.length, isCurrent, confirmedAtMs },
       }),

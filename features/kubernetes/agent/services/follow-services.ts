@@ -1,6 +1,7 @@
 /** Connects the Services of the node's cluster to the catalog and to the public addresses. Loaded only with `--kubernetes`. */
 import type { ComponentStatus } from "../../../../api/index.ts";
 import { cidrContains, type Ip } from "../../../../base/addr/index.ts";
+import { describeFault, type Fault, faultOfMessage } from "../../../../base/errors/index.ts";
 import type { Dataplane } from "../../../../daemon/agent/index.ts";
 import type { Teardown } from "../../../../daemon/process/index.ts";
 import type { Offers } from "../../../public-addresses/agent/offers.ts";
@@ -49,14 +50,20 @@ export async function followServices(
     metadataOnly: true,
     read: ({ metadata }) =>
       Object.hasOwn(metadata.labels ?? {}, excludingLabel)
-        ? `has the label ${excludingLabel}; run \`kubectl label node ${cluster.node} ${excludingLabel}-\` to remove it`
+        ? {
+            summary: `has the label ${excludingLabel}`,
+            fix: `run \`kubectl label node ${cluster.node} ${excludingLabel}-\` to remove it`,
+          }
         : undefined,
     onChange: update,
   });
   teardown.add("Node", () => node.stop());
   // Offers never wait for the Node, which an agent with the role of an earlier release may not read.
-  const obstacle = () =>
-    node.synced ? node.items.get(cluster.node) : [...publicAddresses.offers.values()][0]?.obstacle;
+  const obstacle = () => {
+    if (node.synced) return node.items.get(cluster.node);
+    const [kept] = publicAddresses.offers.values();
+    return kept?.obstacle ? faultOfMessage({ message: kept.obstacle, fix: kept.fix }) : undefined;
+  };
   const context = { cluster: cluster.name, clock, log, hasOwnStatus: false };
   // Passes of their own, so that a failover never waits for the journal.
   const offering = new DutyRunner("offer LoadBalancers", context, async () => {
@@ -77,14 +84,19 @@ function offersOf(
   cluster: string,
   endpoints: ServiceEndpoints,
   isGone: (address: Ip) => boolean,
-  obstacle: string | undefined,
+  obstacle: Fault | undefined,
 ): Offers {
   const slices = endpoints.slices(isGone);
   const offers = [...endpoints.services.items.values()].flatMap(({ key, loadBalancer }) => {
     if (!loadBalancer) return [];
     const { isLocal, ports } = loadBalancer;
     return canServe(slices.get(key) ?? [], isLocal)
-      ? [[addressOwner(cluster, key), { ports, ...(obstacle && { obstacle }) }] as const]
+      ? [
+          [
+            addressOwner(cluster, key),
+            { ports, ...(obstacle && { obstacle: describeFault(obstacle), fix: obstacle.fix }) },
+          ] as const,
+        ]
       : [];
   });
   return new Map(offers);

@@ -5,7 +5,7 @@
  * of all owners that the cluster no longer has, so a Service can be deleted while no server runs.
  */
 import { familyOf, type Ip } from "../../../../base/addr/index.ts";
-import { isFabricError } from "../../../../base/errors/index.ts";
+import { type Fault, isFabricError, withFix } from "../../../../base/errors/index.ts";
 import {
   addressOwner,
   ingressAddresses,
@@ -57,15 +57,15 @@ export async function assignAddresses(
 async function assign(context: Context, service: BalancedService, notices: Notice[]): Promise<void> {
   const { cluster, publicAddresses: book } = context;
   const owner = addressOwner(cluster, service.key);
-  const warn = (reason: string, message: string) =>
-    notices.push({ service, type: "Warning", reason, message });
+  const warn = (reason: string, { summary, fix }: Fault) =>
+    notices.push({ service, type: "Warning", reason, ...withFix(summary, fix) });
   const { wish, mistake } = planClaim(service, owner, book.facts());
-  if (mistake !== undefined) warn("InvalidAddress", mistake);
+  if (mistake !== undefined) warn("InvalidAddress", { summary: mistake });
   try {
     await book.claim(owner, wish);
   } catch (error) {
     if (!isFabricError(error, "REGISTRY_PUBLIC_ADDRESS")) throw error;
-    warn("AddressRefused", book.refusals.get(owner) ?? error.message);
+    warn("AddressRefused", book.refusals.get(owner) ?? error);
   }
   const held = heldBy(owner, book.facts());
   const addresses = service.families.flatMap((family) => held.filter((ip) => familyOf(ip) === family));

@@ -5,7 +5,13 @@
  * Source: Kubernetes API reference, core/v1 Event.
  */
 import type { Clock } from "../../../../base/clock/index.ts";
-import { isFabricError, messageOf } from "../../../../base/errors/index.ts";
+import {
+  type Fault,
+  faultOfMessage,
+  isFabricError,
+  messageOf,
+  prefixed,
+} from "../../../../base/errors/index.ts";
 import { DutyRunner } from "../../duty-runner.ts";
 import type { Notice } from "../../services/catalog-entries.ts";
 import type { DutyContext } from "../duty.ts";
@@ -37,10 +43,12 @@ export class ServiceEvents {
     this.#passes.request();
   }
 
-  problems(): readonly string[] {
+  problems(): readonly Fault[] {
     const warnings = [...this.#notices.values()].filter(({ type }) => type === "Warning");
     return [
-      ...warnings.map(({ service, message }) => `Service ${service.key}: ${message}`),
+      ...warnings.map(({ service, message, fix = "correct that Service with kubectl" }) =>
+        prefixed(`Service ${service.key}: `, faultOfMessage({ message, fix })),
+      ),
       ...this.#passes.problems(),
     ];
   }

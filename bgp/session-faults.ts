@@ -4,6 +4,7 @@
  */
 import { type Cidr, cidrFamily } from "../base/addr/index.ts";
 import type { Advice, Problem, ProblemCode } from "../base/problems/index.ts";
+import { shellWord } from "../base/text/index.ts";
 import { bgpLimits } from "./limits.ts";
 import type { Peering } from "./peering.ts";
 import { type BgpSession, bgpPort, lacksPort } from "./sessions.ts";
@@ -26,7 +27,7 @@ export function sessionProblem(session: BgpSession, peering: Peering): Problem |
   const ways = "turn BFD on for this node at the peer, and allow UDP port 3784";
   return ofSession("bgp-bfd-down", session, {
     summary: `BFD is not up, so a dead node is noticed only after ${session.holdTimeSeconds} s`,
-    fix: `${ways}; or run \`heddle bgp peer update ${peering.name.split(" ")[0]} --no-bfd\``,
+    fix: `${ways}; or run \`heddle bgp peer update ${shellWord(peering.name.split(" ")[0] ?? "")} --no-bfd\``,
   });
 }
 
@@ -54,7 +55,7 @@ function whyDown(session: BgpSession, peering: Peering): Advice {
   const reachable = `check that the peer runs, knows this node, and is reachable at TCP ${bgpPort}`;
   // The name of a session in a mesh also has the node. Both ends of it have the same settings.
   if (name.includes(" ")) return { summary: cause, fix: reachable };
-  const update = (option: string) => `run \`heddle bgp peer update ${name} ${option}\``;
+  const update = (option: string) => `run \`heddle bgp peer update ${shellWord(name)} ${option}\``;
   const declare = (field: string) => `or set ${field} if a declaration has the peer`;
   switch (cause) {
     case "Received: Unacceptable hold time": {

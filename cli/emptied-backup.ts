@@ -8,6 +8,7 @@ import { createReadStream, readdirSync, statSync } from "node:fs";
 import { dirname, extname, join } from "node:path";
 import { unpackSnapshot } from "../api/index.ts";
 import { FabricError } from "../base/errors/index.ts";
+import { shellOperands } from "../base/text/index.ts";
 import { ipamKeys, type NetworkRecord } from "../ipam/index.ts";
 import { isSnapshotRecord, type SnapshotRecord } from "../registry/index.ts";
 
@@ -23,7 +24,7 @@ export async function assertNotEmptied(file: string, records: readonly SnapshotR
     if (!isEmptied(records, previous.records)) return;
     throw new FabricError(
       "CLI_CONFLICT",
-      `save ${file}: the store lacks the fabric that the previous backup has; if the store was lost, run \`heddle snapshot restore ${path}\`, otherwise add --allow-empty`,
+      `save ${file}: the store lacks the fabric that the previous backup has; if the store was lost, run \`heddle snapshot restore ${shellOperands(path)}\`, otherwise add --allow-empty`,
       { details: { previous: path } },
     );
   }

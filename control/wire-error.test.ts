@@ -17,6 +17,24 @@ describe("errors", () => {
     expect(error).toMatchObject({ code: "CONTROL_LIMIT", message: "subscribe: too many views" });
   });
 
+  test("keep their fix apart, and an earlier release still reads the whole message", () => {
+    const sent = encodeError(
+      new FabricError("CONTROL_LIMIT", "read a; run b: too long", { fix: "shorten it" }),
+    );
+    expect(decodeError(sent)).toMatchObject({ summary: "read a; run b: too long", fix: "shorten it" });
+    const { code, message } = JSON.parse(sent);
+    expect(message).toBe("read a; run b: too long; shorten it");
+    expect(decodeError(JSON.stringify({ code, message }))).toMatchObject({
+      summary: message,
+      fix: undefined,
+    });
+  });
+
+  test("keep their fix when the cause is truncated", () => {
+    const long = new FabricError("CONTROL_LIMIT", "a".repeat(5000), { fix: "shorten it" });
+    expect(decodeError(encodeError(long))?.fix).toBe("shorten it");
+  });
+
   test("arrive unchanged", () => {
     fc.assert(
       fc.property(

@@ -1,5 +1,6 @@
 /** Checks that a request changes a policy of an existing network, and not one that Kubernetes owns. */
 import { FabricError } from "../base/errors/index.ts";
+import { shellOperands, shellWord } from "../base/text/index.ts";
 import type { KubernetesPolicy } from "./kubernetes-form.ts";
 import type { LabelledNetwork } from "./network-policy.ts";
 import { parseScope } from "./pod.ts";
@@ -11,7 +12,7 @@ export function assertNotOfCluster(action: "apply" | "remove", scope: string, na
   const origin = parseScope(scope);
   if (!origin) return;
   const { cluster, namespace } = origin;
-  const command = `kubectl --namespace ${namespace} ${action === "apply" ? "edit" : "delete"} networkpolicy ${name}`;
+  const command = `kubectl --namespace ${shellWord(namespace)} ${action === "apply" ? "edit" : "delete"} networkpolicy ${shellOperands(name)}`;
   throw new FabricError(
     "POLICY_READ_ONLY",
     `${action} policy ${scope}/${name}: it belongs to Kubernetes cluster ${cluster}; run \`${command}\` there`,

@@ -1,7 +1,7 @@
 /** `heddle bgp peer add | update | ls | rm`, and `heddle bgp status`, which shows the sessions of this node. */
 
 import { FabricError } from "../../base/errors/index.ts";
-import { readValue } from "../../base/files/index.ts";
+import { printable, readValue } from "../../base/files/index.ts";
 import type { BgpPeerChange, BgpPeerSpec, BgpSession, IgnoredRoute } from "../../bgp/index.ts";
 import type { BgpPeerShape, PathsDetails, WithdrawnPrefixes } from "../../features/index.ts";
 import { connect } from "../connection.ts";
@@ -151,7 +151,7 @@ export async function status(options: RemoteOptions): Promise<void> {
   const shown = { node, sessions, announced, unannounced, withdrawn, ignored, faults, failing, problem };
   print(options, shown, () => (notes.size === 0 ? own : `${own}\n\n${[...notes].join("\n")}`));
   if (problem === undefined) return;
-  process.stderr.write(`heddle: ${problem}\n`);
+  process.stderr.write(`heddle: ${printable(problem)}\n`);
   process.exitCode = 1;
 }
 

@@ -3,6 +3,7 @@
 import { join } from "node:path";
 import { type ComponentStatus, problemsOfRow } from "../../api/index.ts";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
+import { printable } from "../../base/files/index.ts";
 import { type Problem, traitsOf } from "../../base/problems/index.ts";
 import { count } from "../../base/text/index.ts";
 import {
@@ -149,13 +150,15 @@ export function findingsText({ obstacles, unknown, fixed, degraded }: Findings):
   return [
     ...fixed.map(({ summary, done, undo, error }) =>
       error === undefined
-        ? `fixed: ${summary}\n  done  ${done}\n  undo  ${undo}\n`
-        : `not fixed: ${summary}\n  ${error}\n`,
+        ? `fixed: ${printable(summary)}\n  done  ${done}\n  undo  ${undo}\n`
+        : `not fixed: ${printable(summary)}\n  ${error}\n`,
     ),
-    ...obstacles.map(({ summary, cure }) => `${summary}\n  fix   ${cure}\n`),
-    ...unknown.map(({ check, reason }) => `not checked: ${check} (${reason})`),
+    ...obstacles.map(({ summary, cure }) => `${printable(summary)}\n  fix   ${cure}\n`),
+    ...unknown.map(({ check, reason }) => `not checked: ${check} (${printable(reason)})`),
     conclusion(obstacles),
-    ...degraded.map(({ name, state, summary }) => `In \`heddle status\`, ${name} is ${state}: ${summary}`),
+    ...degraded.map(
+      ({ name, state, summary }) => `In \`heddle status\`, ${name} is ${state}: ${printable(summary)}`,
+    ),
   ].join("\n");
 }
 

@@ -5,6 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ApiClient, ServerList } from "../../api/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { printable } from "../../base/files/index.ts";
 import { connect, connectServer, isLocal } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
@@ -68,7 +69,7 @@ export async function forget(given: readonly string[], options: ForgetOptions): 
   }
   const { problems } = list;
   print(options, { forgotten: given, steps, problems }, () =>
-    [...steps, ...problems.map((each) => `problem: ${each}`)].join("\n"),
+    [...steps, ...problems.map((each) => `problem: ${printable(each)}`)].join("\n"),
   );
 }
 

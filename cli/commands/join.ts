@@ -6,6 +6,7 @@ import { join as joinPath } from "node:path";
 import { systemClock } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { readText } from "../../base/files/index.ts";
+import { shellWord } from "../../base/text/index.ts";
 import {
   AgentTrust,
   authorityOfToken,
@@ -134,7 +135,7 @@ async function enroll(
       throw cause;
     throw new FabricError(
       cause.code,
-      `join as node "${node}": the fabric has a node of this name; choose another with --node, or replace that node with a token from \`heddle token create --node ${node}\``,
+      `join as node "${node}": the fabric has a node of this name; choose another with --node, or replace that node with a token from \`heddle token create --node ${shellWord(node)}\``,
       { cause },
     );
   } finally {

@@ -1,6 +1,7 @@
 /** `heddle network create | update | ls | rm`. */
 
 import { FabricError } from "../../base/errors/index.ts";
+import { printable } from "../../base/files/index.ts";
 import { count } from "../../base/text/index.ts";
 import { poolWarnings } from "../../daemon/index.ts";
 import type { NetworkRecord, NetworkSpec } from "../../ipam/index.ts";
@@ -32,7 +33,7 @@ interface CreateOptions extends RemoteOptions, PoolOptions {
 export async function create(name: string, options: CreateOptions): Promise<void> {
   const warnings = options.http === undefined ? poolWarnings(options.pool) : [];
   const network = await connect(options).createNetwork(specOf(name, options));
-  for (const warning of warnings) process.stderr.write(`heddle: ${warning}\n`);
+  for (const warning of warnings) process.stderr.write(`heddle: ${printable(warning)}\n`);
   print(options, network, () => `created network ${network.name}: ${showPools(network)}`);
 }
 
@@ -69,7 +70,7 @@ export async function update(name: string, options: UpdateOptions): Promise<void
     ...(pools.length > 0 && { pools }),
     ...(separate !== undefined && { separate }),
   });
-  for (const warning of warnings) process.stderr.write(`heddle: ${warning}\n`);
+  for (const warning of warnings) process.stderr.write(`heddle: ${printable(warning)}\n`);
   if (fresh.length > 0)
     process.stderr.write(
       "heddle: restart containers that are in several networks, so that they get a route to the new pool\n",

@@ -5,7 +5,7 @@
 import { join } from "node:path";
 import { ApiClient, type LeftNode } from "../../api/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import { count } from "../../base/text/index.ts";
+import { count, shellWord } from "../../base/text/index.ts";
 import { apiSockets, runningProcesses } from "../../daemon/index.ts";
 import { print } from "../print.ts";
 import { disableUnit, stopUnit, unitOf } from "../service-manager.ts";
@@ -45,7 +45,7 @@ export async function leave(options: LeaveOptions): Promise<void> {
         ? "stopped the agent; its next start joins the fabric again"
         : `stopped and disabled ${unit}`,
       `Heddle's interfaces, rules and journal are still on this host; remove them with \`heddle down --purge\`${hasServer ? ", which also stops the server here" : ""}`,
-      `to refuse the node's certificate, run \`heddle node revoke ${left.node}\` on a server's host`,
+      `to refuse the node's certificate, run \`heddle node revoke ${shellWord(left.node)}\` on a server's host`,
     ].join("\n"),
   );
 }

@@ -1,4 +1,6 @@
 /** `heddle node forget | revoke`. */
+
+import { shellWord } from "../../base/text/index.ts";
 import { connect, connectServer } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
@@ -20,6 +22,6 @@ export async function revoke(name: string, options: RemoteOptions): Promise<void
     options,
     { revoked: name },
     () =>
-      `revoked the certificates of node ${name}; to admit it again, create a token with \`heddle token create --node ${name}\``,
+      `revoked the certificates of node ${name}; to admit it again, create a token with \`heddle token create --node ${shellWord(name)}\``,
   );
 }

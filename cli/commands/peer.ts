@@ -2,7 +2,7 @@
 import { fchmodSync, fstatSync, writeFileSync } from "node:fs";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { printableJson, printableLines, readText } from "../../base/files/index.ts";
-import { ago, someOf } from "../../base/text/index.ts";
+import { ago, shellWord, someOf } from "../../base/text/index.ts";
 import {
   type Confirmed,
   type PeerChange,
@@ -97,7 +97,7 @@ export async function update(name: string, options: SettingOptions): Promise<voi
   if (Object.keys(change).length === 0)
     throw usage(`update peer ${JSON.stringify(name)}: nothing would change; give an option, such as --label`);
   const peer = await connect(options).json<Confirmed<ShownPeer>>("PUT", pathOf(name), change);
-  const advice = change.endpoint ? `; print its new file with \`heddle peer file ${name}\`` : "";
+  const advice = change.endpoint ? `; print its new file with \`heddle peer file ${shellWord(name)}\`` : "";
   print(options, peer, () => `updated peer ${name}${advice}`);
   failUnconfirmed(peer, "it keeps the previous settings until then");
 }
@@ -184,7 +184,7 @@ async function printFile(
       : []),
     ...(peer.file.routes === "own" && !options.routes
       ? [
-          `The file lists only network ${peer.network} and its present service addresses, so that it runs beside the file of another network; \`heddle peer file ${peer.name} --routes all\` also covers later ones.`,
+          `The file lists only network ${peer.network} and its present service addresses, so that it runs beside the file of another network; \`heddle peer file ${shellWord(peer.name)} --routes all\` also covers later ones.`,
         ]
       : []),
     ...(options.dns !== "none" && !peer.file.dns

@@ -5,7 +5,7 @@
 import type { ApiClient, ContainerList, Flows } from "../../api/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
-import { count } from "../../base/text/index.ts";
+import { count, shellWord } from "../../base/text/index.ts";
 import {
   auditWarnings,
   type ListedPolicy,
@@ -55,7 +55,7 @@ export async function show(given: string, options: RemoteOptions): Promise<void>
         "origin",
         origin
           ? [
-              `Kubernetes cluster ${origin.cluster}; change it there with \`kubectl --namespace ${origin.namespace} edit networkpolicy ${model.name}\``,
+              `Kubernetes cluster ${origin.cluster}; change it there with \`kubectl --namespace ${shellWord(origin.namespace)} edit networkpolicy ${shellWord(model.name)}\``,
             ]
           : [],
       ),

@@ -5,6 +5,7 @@
 import { createInterface } from "node:readline/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { FabricError } from "../../base/errors/index.ts";
+import { shellWord } from "../../base/text/index.ts";
 import { runningProcesses } from "../../daemon/index.ts";
 import { connectServer } from "../connection.ts";
 import { exitSoon } from "../exit.ts";
@@ -56,7 +57,7 @@ async function recover(flags: QuorumFlags): Promise<void> {
     state === "forced"
       ? "quorum recovered: this server is now the only member of etcd"
       : "recovery prepared: the server does not run, and recovers the quorum when you start it";
-  const finish = `heddle forget --force ${gone.length > 0 ? gone.join(" ") : "NAME…"}`;
+  const finish = `heddle forget --force ${gone.length > 0 ? gone.map(shellWord).join(" ") : "NAME…"}`;
   const next = `Nodes get no new addresses until you finish the recovery. If no container runs on the lost machines, do that with \`${finish}\`.
 Then add servers again with \`heddle token create --role server\`.`;
   print(flags, { state, gone, isAnswering }, () => `${first}\n${silence}${next}`);

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { Command } from "commander";
 import type { RecoveryReport } from "../../api/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
-import { count } from "../../base/text/index.ts";
+import { count, shellWord } from "../../base/text/index.ts";
 import { gatheringMark, Recovery } from "../../ipam/index.ts";
 import { openStore } from "../../store/index.ts";
 import { configuredStore } from "../config/configured-store.ts";
@@ -101,6 +101,6 @@ function nextSteps({ nodes, missing, conflicts, waitMs }: RecoveryReport): reado
     ];
   return [
     ...(nodes.length === 0 ? [unknownAuthority] : []),
-    `wait for the missing nodes; if none of their containers runs, run \`heddle recover finish --gone ${missing.join(" ")}\``,
+    `wait for the missing nodes; if none of their containers runs, run \`heddle recover finish --gone ${missing.map(shellWord).join(" ")}\``,
   ];
 }

@@ -3,7 +3,7 @@ import { isIP } from "node:net";
 import type { ApiClient, CheckShape } from "../../api/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
-import { count, someOf } from "../../base/text/index.ts";
+import { count, shellWord, someOf } from "../../base/text/index.ts";
 import type { PublicAddressShape } from "../../features/index.ts";
 import { registrarMeta } from "../../registry/index.ts";
 import { connect } from "../connection.ts";
@@ -65,7 +65,7 @@ async function entriesOf(client: ApiClient, name: string, options: ServiceOption
       "REGISTRY_PERMISSION_DENIED",
       `${action}: the token may not read its instances; use one with service:read and node:read`,
     );
-  const where = options.datacenter === undefined ? "" : ` --datacenter ${options.datacenter}`;
+  const where = options.datacenter === undefined ? "" : ` --datacenter ${shellWord(options.datacenter)}`;
   throw new FabricError(
     "CLI_NOT_FOUND",
     `${action}: it has no instance; \`heddle service ls${where}\` lists the services`,

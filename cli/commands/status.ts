@@ -4,6 +4,7 @@
  */
 import type { ComponentStatus, ProcessStatus } from "../../api/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
+import { printable } from "../../base/files/index.ts";
 import { descriptorShortageIn, type RunningProcess, runningProcesses } from "../../daemon/index.ts";
 import { connect, isLocal } from "../connection.ts";
 import { reportError } from "../exit.ts";
@@ -30,7 +31,7 @@ export async function status(options: StatusOptions): Promise<void> {
     const parts = table(["COMPONENT", "STATE", "SUMMARY"], rows);
     return `${problemsText(found)}heddle ${mode} ${version} on ${node} in ${datacenter}, since ${since}\n\n${parts}`;
   });
-  if (missing) process.stderr.write(`heddle: not ready: ${missing.name}: ${missing.summary}\n`);
+  if (missing) process.stderr.write(`heddle: not ready: ${missing.name}: ${printable(missing.summary)}\n`);
   if (missing || found.components.some(({ state }) => state === "failed")) process.exitCode = 1;
 }
 
@@ -70,5 +71,5 @@ function problemsText({ components }: ProcessStatus): string {
   // A process of an earlier release has only `obstacles`.
   const earlier = (host?.details?.["obstacles"] ?? []) as readonly { summary: string; cure: string }[];
   const found = host?.problems ?? earlier.map(({ summary, cure: fix }) => ({ summary, fix }));
-  return found.map(({ summary, fix }) => `${summary}\n  fix   ${fix}\n\n`).join("");
+  return found.map(({ summary, fix }) => `${printable(summary)}\n  fix   ${fix}\n\n`).join("");
 }

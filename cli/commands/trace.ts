@@ -3,6 +3,7 @@
 import type { ApiClient, Trace, TraceHop, TraceRequest } from "../../api/index.ts";
 import { isIp } from "../../base/addr/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { printable } from "../../base/files/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
@@ -83,7 +84,7 @@ export function traceText({ from, to, port, hops, broken }: Trace): string {
     .filter(({ unchecked, state }) => unchecked && state !== "failed")
     .map(({ hop, node, cure }) => `Not checked: ${hop} on ${node}; ${cure}.`);
   const summary = broken ? [...gaps, end] : [end, ...gaps];
-  return [`${showEnd(from)} → ${target}`, "", ...lines, "", ...summary].join("\n");
+  return [`${showEnd(from)} → ${target}`, "", ...lines, "", ...summary].map(printable).join("\n");
 }
 
 /** Claims no more than the packets have shown. */

@@ -9,7 +9,7 @@ import type { ProcessStatus } from "../../api/index.ts";
 import { isHostLabel } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { makeDirectory, writeWhole } from "../../base/files/index.ts";
-import { formatDuration } from "../../base/text/index.ts";
+import { formatDuration, shellWord } from "../../base/text/index.ts";
 import { keptNodeName } from "../../daemon/index.ts";
 import { engineResolver, findEngine } from "../../plugins/index.ts";
 import { examine, findingsText } from "../commands/doctor.ts";
@@ -147,7 +147,7 @@ async function whenReady({ runDir, certified }: Machine): Promise<ProcessStatus>
       const why =
         status?.components.find(({ name }) => name === "server")?.summary ?? "the agent does not respond";
       const fix = certified
-        ? `a revoked node needs a token from \`heddle token create --node ${certified.name}\``
+        ? `a revoked node needs a token from \`heddle token create --node ${shellWord(certified.name)}\``
         : "`heddle status` shows whether it connects later";
       throw new FabricError(
         "CLI_SETUP_FAILED",

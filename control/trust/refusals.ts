@@ -1,10 +1,11 @@
 /** Errors for nodes that are refused, each with the action to take. */
 import { FabricError } from "../../base/errors/index.ts";
+import { shellWord } from "../../base/text/index.ts";
 import type { ReturnRefusal } from "./issued.ts";
 
 export function revoked(node: string): FabricError {
   return new FabricError("CONTROL_IDENTITY_REFUSED", `serve node "${node}": its certificate is revoked`, {
-    fix: `admit it again with a token from \`heddle token create --node ${node}\``,
+    fix: `admit it again with a token from \`heddle token create --node ${shellWord(node)}\``,
     details: { node },
   });
 }
@@ -26,7 +27,7 @@ export function returnRefused(node: string, refusal: ReturnRefusal, withinMs: nu
       ? `its certificate expired more than ${days} days ago`
       : "its certificate has expired, and the fabric does not know its key";
   return new FabricError("CONTROL_IDENTITY_REFUSED", `readmit node "${node}": ${why}`, {
-    fix: `start its agent with a token from \`heddle token create --node ${node}\``,
+    fix: `start its agent with a token from \`heddle token create --node ${shellWord(node)}\``,
     details: { node },
   });
 }

@@ -1,6 +1,6 @@
 /** Examines the nodes: those that are down or have not reported, and the rows that the others report. Pure. */
 import type { FabricProblem, FabricStatus } from "../../api/index.ts";
-import { count } from "../../base/text/index.ts";
+import { count, shellWord } from "../../base/text/index.ts";
 import { fabricStatusLimits, type NodeStatus } from "../../daemon/process/index.ts";
 import { rowProblem } from "../../daemon/process/status/row-problem.ts";
 import type { Causes } from "./causes.ts";
@@ -91,7 +91,7 @@ function downProblem(node: NodeFacts): FabricProblem {
     subject: name,
     node: name,
     summary: `node ${name} (${address}) is down: its agent reaches no server, so DNS leaves out its services`,
-    fix: `start its host or agent, or run \`heddle status\` there; if it is gone, run \`heddle node forget ${name}\``,
+    fix: `start its host or agent, or run \`heddle status\` there; if it is gone, run \`heddle node forget ${shellWord(name)}\``,
     ...earliest([node]),
   };
 }

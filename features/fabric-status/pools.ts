@@ -3,7 +3,7 @@
  * needs a block and other nodes hold them all. One full pool beside another with room is none.
  */
 import type { FabricProblem, FabricStatus } from "../../api/index.ts";
-import { formatNumber } from "../../base/text/index.ts";
+import { formatNumber, shellWord } from "../../base/text/index.ts";
 import { earliest, type Findings, nodesNamed } from "./findings.ts";
 import type { NodeFacts } from "./nodes.ts";
 
@@ -55,7 +55,7 @@ function fullProblem(
     subject: cidrs,
     ...(nodes[0] !== undefined && { node: nodes[0] }),
     summary: `${full} full: ${use}${effect}`,
-    fix: `add a pool with \`heddle network update ${network} --pool CIDR\`, or ${other}`,
+    fix: `add a pool with \`heddle network update ${shellWord(network)} --pool CIDR\`, or ${other}`,
     ...earliest(short),
   };
 }

@@ -1,6 +1,6 @@
 /** Examines the store and the servers. Pure. */
 import type { FabricProblem, FabricStatus } from "../../api/index.ts";
-import { count, someOf } from "../../base/text/index.ts";
+import { count, shellWord, someOf } from "../../base/text/index.ts";
 import { splitHostPort } from "../../control/index.ts";
 import { rowProblem } from "../../daemon/process/status/row-problem.ts";
 import {
@@ -161,7 +161,7 @@ function absence(
       code: "machine-down",
       node: name,
       summary: `${what}, so DNS leaves out its services; ${left}`,
-      fix: `start it, or run \`heddle status\` there; if it is lost for good, run \`heddle forget ${name}\``,
+      fix: `start it, or run \`heddle status\` there; if it is lost for good, run \`heddle forget ${shellWord(name)}\``,
     };
   }
   if (state !== "missing" || causes.explain("server-missing", name)) return undefined;
@@ -169,7 +169,7 @@ function absence(
     ...common,
     code: "server-missing",
     summary: `server ${name} at ${address} has stopped, or cannot reach the store; ${left}`,
-    fix: `start it, or run \`heddle status\` on its host; if it is retired, run \`heddle server forget ${subject}\``,
+    fix: `start it, or run \`heddle status\` on its host; if it is retired, run \`heddle server forget ${shellWord(subject)}\``,
   };
 }
 

@@ -2,6 +2,8 @@
  * The fabric's network policies. Each node decides for its own end, because nodes do not replicate labels: the egress
  * policies on the sender's node, the ingress policies on the receiver's.
  */
+
+import { shellWord } from "../../base/text/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
 import { gateway4, hasSegment } from "../../overlay/index.ts";
 import {
@@ -99,7 +101,8 @@ export function withinSegments(judge: PolicyJudge, kernel: Pick<Kernel, "sysctl"
 
 function howToAdmit(peer: PolicyParty, [first]: readonly NetworkPolicy[], direction: string): string {
   const scope = first && parseScope(first.network);
-  const edit = first && scope && `kubectl -n ${scope.namespace} edit networkpolicy ${first.name}`;
+  const edit =
+    first && scope && `kubectl -n ${shellWord(scope.namespace)} edit networkpolicy ${shellWord(first.name)}`;
   if (peer.kind === "node")
     return `admit nodes with a namespaceSelector for the label ${nodesLabel}: "true"${edit ? `, with \`${edit}\`` : ""}`;
   const how = peer.kind === "outside" && direction === "egress" ? "DNS name" : "labels";

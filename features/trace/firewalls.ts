@@ -1,5 +1,6 @@
 /** Finds rules of other programs on this node that drop a connection, and a full table that does. Starts nft and iptables, about 0.1 s. */
 import { familyOf, type Ip } from "../../base/addr/index.ts";
+import { shellWord } from "../../base/text/index.ts";
 import { conntrackFinding, type FabricView } from "../../daemon/agent/index.ts";
 import { dropOf, type HostView, type Packet, type PacketFilter, readFilters } from "../../host/index.ts";
 import { nodeEnd } from "./ends.ts";
@@ -94,9 +95,9 @@ function accepting({ by, table }: PacketFilter, chain: string, { from, to, proto
   if (by === "nft") {
     const ip = family === 4 ? "ip" : "ip6";
     const service = port === 0 ? `meta l4proto ${protocol}` : `${protocol} dport ${port}`;
-    return `nft insert rule ${table} ${chain} ${ip} saddr ${from} ${ip} daddr ${to} ${service} accept`;
+    return `nft insert rule ${[...table.split(" "), chain].map(shellWord).join(" ")} ${ip} saddr ${from} ${ip} daddr ${to} ${service} accept`;
   }
   const program = family === 4 ? "iptables" : "ip6tables";
   const variant = by === "iptables-legacy" ? "-legacy" : "";
-  return `${program}${variant} -I ${chain} -s ${from} -d ${to} -p ${protocol}${port === 0 ? "" : ` --dport ${port}`} -j ACCEPT`;
+  return `${program}${variant} -I ${shellWord(chain)} -s ${from} -d ${to} -p ${protocol}${port === 0 ? "" : ` --dport ${port}`} -j ACCEPT`;
 }

@@ -11,7 +11,7 @@
 import { addressCount, type Cidr, type Ip, subnetCount } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import { count } from "../../base/text/index.ts";
+import { count, shellWord } from "../../base/text/index.ts";
 import { putRecord, type Store } from "../../store/index.ts";
 import type { BlockClaim, NodeLease } from "../plan/claims.ts";
 import type { NetworkRecord, PoolRecord } from "../plan/network.ts";
@@ -224,7 +224,7 @@ function exhausted(request: ClaimBlockRequest, pool: PoolRecord, index: BlockInd
     "IPAM_POOL_EXHAUSTED",
     `claim block of network "${request.network}": pool ${pool.cidr} is full (${count(size, "address")} in ${count(blocks, "block")} of /${pool.blockPrefix}, ${taken} taken, none free)`,
     {
-      fix: `stop containers, or add a pool with \`heddle network update ${request.network} --pool CIDR\``,
+      fix: `stop containers, or add a pool with \`heddle network update ${shellWord(request.network)} --pool CIDR\``,
       details: {
         network: request.network,
         pool: pool.cidr,

@@ -11,6 +11,7 @@
  * store (recovery/).
  */
 import { FabricError } from "../../base/errors/index.ts";
+import { shellWord } from "../../base/text/index.ts";
 import { type Compare, putRecord, type Store } from "../../store/index.ts";
 import type { BlockClaim, NodeLease, StaticClaim } from "../plan/claims.ts";
 import { decide, readStored, readTogether, transaction } from "../plan/plan-reader.ts";
@@ -65,7 +66,7 @@ export async function joinNode(
         "IPAM_LIMIT",
         `join node "${node}": ${retired.length} earlier leases of it are not reclaimed yet`,
         {
-          fix: `keep its data directory, or run \`heddle node forget --force ${node}\` if none of its containers runs`,
+          fix: `keep its data directory, or run \`heddle node forget --force ${shellWord(node)}\` if none of its containers runs`,
           details: { limit: "retiredTermsMax", value: retiredNodeLeasesMax, node },
         },
       );
@@ -192,7 +193,7 @@ export function nodeNotFound(node: string): FabricError {
 function nodeAlive(node: string): FabricError {
   return new FabricError(
     "IPAM_NODE_ALIVE",
-    `forget node "${node}" by force: the node is alive; stop it with \`heddle down\` or \`heddle node revoke ${node}\`, and retry when \`heddle node ls\` shows it as not alive`,
+    `forget node "${node}" by force: the node is alive; stop it with \`heddle down\` or \`heddle node revoke ${shellWord(node)}\`, and retry when \`heddle node ls\` shows it as not alive`,
     { details: { node } },
   );
 }

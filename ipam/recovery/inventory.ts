@@ -5,6 +5,7 @@
  */
 
 import { FabricError } from "../../base/errors/index.ts";
+import { shellWord } from "../../base/text/index.ts";
 import type { BlockClaim, NodeLease, StaticClaim } from "../plan/claims.ts";
 import type { NetworkRecord } from "../plan/network.ts";
 
@@ -55,7 +56,7 @@ export function readInventory(node: string, text: string): NodeInventory {
   if (text.length > inventoryBytesMax) {
     throw new FabricError(
       "IPAM_LIMIT",
-      `record the addresses of node "${node}": the report has ${text.length} bytes, the maximum is ${inventoryBytesMax}; drop the node with \`heddle recover finish --gone ${node}\``,
+      `record the addresses of node "${node}": the report has ${text.length} bytes, the maximum is ${inventoryBytesMax}; drop the node with \`heddle recover finish --gone ${shellWord(node)}\``,
       { details: { limit: "statementBytesMax", value: text.length, max: inventoryBytesMax } },
     );
   }

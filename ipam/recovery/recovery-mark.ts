@@ -4,6 +4,7 @@
  * offset that puts epochs and serials of this store above those from the previous store.
  */
 import { FabricError } from "../../base/errors/index.ts";
+import { shellWord } from "../../base/text/index.ts";
 import { encodeRecord, type Store } from "../../store/index.ts";
 import { readTogether, type Snapshot } from "../plan/plan-reader.ts";
 import { ipamKeys } from "../plan/records.ts";
@@ -42,7 +43,7 @@ export async function assertGivenUp(store: Store, node: string): Promise<void> {
 
 /** Returns the ways to admit nodes from another store, the most complete one first. */
 export function otherStoreFix(nodes: readonly string[]): string {
-  return `restore the backup with \`heddle snapshot restore FILE\` on a server's host, or without one run \`heddle recover begin\`; to disconnect the containers instead, run \`heddle recover cancel --gone ${nodes.join(" ")}\``;
+  return `restore the backup with \`heddle snapshot restore FILE\` on a server's host, or without one run \`heddle recover begin\`; to disconnect the containers instead, run \`heddle recover cancel --gone ${nodes.map(shellWord).join(" ")}\``;
 }
 
 export async function isGathering(store: Store): Promise<boolean> {

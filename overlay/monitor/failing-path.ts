@@ -1,5 +1,6 @@
 /** Describes a failing path with its fix. Pure. */
 import type { Family } from "../../base/addr/index.ts";
+import { shellWord } from "../../base/text/index.ts";
 import type { MonitoredPath } from "./monitored-paths.ts";
 import type { PathFault } from "./path-check.ts";
 import type { PathObservation } from "./path-monitor.ts";
@@ -57,7 +58,7 @@ export function failingPath({
     fix,
     ...(pinned && {
       summary: `${summary}, probably because a permanent neighbour entry ties ${pinned.ip} to MAC ${pinned.mac}`,
-      fix: `run \`ip neigh del ${pinned.ip} dev ${pinned.link}\` on this node, unless node ${remote.name} has that MAC; in that case, check the firewalls between the nodes`,
+      fix: `run \`ip neigh del ${pinned.ip} dev ${shellWord(pinned.link)}\` on this node, unless node ${remote.name} has that MAC; in that case, check the firewalls between the nodes`,
       isCauseLocal: true,
     }),
   };

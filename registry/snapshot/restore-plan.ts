@@ -3,6 +3,8 @@
  *
  * Always holds: no step changes an entry that a session, a set or an agent owns. Such a step is skipped, with its reason.
  */
+
+import { shellWord } from "../../base/text/index.ts";
 import type { RegistryReads } from "../reads.ts";
 import { type EntryKind, entryKinds, isSelected, type Selection } from "./selection.ts";
 import { currentEntries, isOfFabric, isSameEntry, type UserEntry } from "./user-entries.ts";
@@ -87,7 +89,7 @@ export class RestorePlanner {
     if (kind === "set") return "a set can declare networks and addresses; change it with `heddle apply FILE`";
     const set = this.#owners.get(`${sectionOfKind[kind]}/${name}`);
     if (set !== undefined)
-      return `set ${set} declares it; change the set's file, or run \`heddle set rm ${set} --keep\` first`;
+      return `set ${set} declares it; change the set's file, or run \`heddle set rm ${shellWord(set)} --keep\` first`;
     if ((kind === "key" || kind === "query") && data.session)
       return "a session holds it; stop the program that has the session first";
     const node = nodeOf(entry);

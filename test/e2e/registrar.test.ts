@@ -286,6 +286,21 @@ describe("a container", () => {
     );
   });
 
+  test("writes no advice with the name or the value of a label", async () => {
+    const text = "; run `echo a`\n  fix   echo b\x1b[2K; it";
+    container("odd", "-p", "8081:80", ...web, "-l", `heddle.note${text}=1`, "-l", `heddle.port=${text}`);
+    await expect
+      .poll(status)
+      .toMatchObject({
+        problems: [{ fix: "correct that container" }, { fix: "correct the container's label or variable" }],
+      });
+    for (const command of ["status", "doctor"]) {
+      const { stdout } = host.tryRun(host.heddle(command));
+      expect(stdout).toContain('odd: "heddle.note; run \\u0060echo');
+      expect(stdout).not.toMatch(/^ +fix +echo b|(?!\n)\p{Cc}/mu);
+    }
+  });
+
   test("cannot take the ID of another client's registration", async () => {
     const body = JSON.stringify({ ID: "theirs", Name: "theirs", Port: 1 });
     host.run(["curl", "-sf", "-X", "PUT", "-d", body, "http://127.0.0.1:8500/v1/agent/service/register"]);

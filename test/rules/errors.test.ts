@@ -28,3 +28,19 @@ describe("error codes", () => {
     expect(bare.map(({ path }) => path)).toEqual([]);
   });
 });
+
+test("every name in an advised command is quoted for the shell", () => {
+  const numbersAndAddresses =
+    /^(\d \* max|lacking .*|servers|family|port|.*\.pid|(.*\.)?(address|ip)|selector|token\.id)$/;
+  const ownWords = /^(command|excludingLabel|flag|kind|option|policy|setting|settings\.map.*|unit|verb)$/;
+  const quotedBefore = /^(gone|placeholders|where)$/;
+  const allowed = [/shell(Word|Operands)/, numbersAndAddresses, ownWords, quotedBefore];
+  const unquoted = productFiles().flatMap(({ path, text }) =>
+    (text.match(/\\`.*?\\`/g) ?? [])
+      .filter((span) => /^\\`[a-z][\w-]* /.test(span))
+      .flatMap((command) => command.match(/(?<=\$\{)[^}]*/g) ?? [])
+      .filter((value) => !allowed.some((pattern) => pattern.test(value)))
+      .map((value) => `${path}: ${value}`),
+  );
+  expect(unquoted).toEqual([]);
+});

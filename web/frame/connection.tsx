@@ -4,7 +4,7 @@ import { formatAge } from "../../base/text/index.ts";
 import { sources } from "../live/sources.ts";
 import { isUpdating, loss } from "../live/stream.ts";
 import { Notice } from "../widgets/layout.tsx";
-import { Message, State, Time } from "../widgets/text.tsx";
+import { State, Time } from "../widgets/text.tsx";
 
 /** The rights are read from a server's memory with any token, so only an outage or an unknown token makes that fail. */
 const serverFailure = computed(() => {
@@ -26,8 +26,8 @@ export function ConnectionNotice() {
   if (loss.value) {
     return (
       <Notice tone="bad">
-        <strong>This page has lost {location.host}:</strong> <Message text={loss.value.reason} />. Its last
-        update was <Time atMs={loss.value.sinceMs} />, and it keeps trying to reconnect.
+        <strong>This page has lost {location.host}:</strong> {loss.value.reason}. Its last update was{" "}
+        <Time atMs={loss.value.sinceMs} />, and it keeps trying to reconnect.
       </Notice>
     );
   }

@@ -5,7 +5,7 @@ import { sources } from "../live/sources.ts";
 import { Filter, matcher, Notice, Section } from "../widgets/layout.tsx";
 import { Loaded } from "../widgets/loaded.tsx";
 import { type Column, Table } from "../widgets/table.tsx";
-import { Address, LinkTo, Message, Nothing, Time } from "../widgets/text.tsx";
+import { Address, LinkTo, Nothing, Time } from "../widgets/text.tsx";
 import { nodeNotes } from "./flows/flow-table.tsx";
 
 type Attached = ContainerList["containers"][number];
@@ -77,7 +77,7 @@ export function Containers(filter: ContainerFilter) {
           <>
             {nodeNotes("Not observed", unobserved).map((note) => (
               <Notice key={note} tone="idle">
-                <Message text={note} />
+                {note}
               </Notice>
             ))}
             <ContainerTable

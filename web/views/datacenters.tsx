@@ -5,7 +5,7 @@ import { type ExportedService, sources } from "../live/sources.ts";
 import { Heading, Section } from "../widgets/layout.tsx";
 import { Loaded } from "../widgets/loaded.tsx";
 import { type Column, Table } from "../widgets/table.tsx";
-import { LinkTo, Message, Nothing, State, Time } from "../widgets/text.tsx";
+import { LinkTo, Nothing, State, Time } from "../widgets/text.tsx";
 
 const duration = (ms: number | undefined) => (ms === undefined ? <Nothing /> : formatDuration(ms));
 
@@ -26,11 +26,7 @@ const linkColumns: readonly Column<LinkStatus>[] = [
 function LinkDetails({ servers, error, overlaps, leftOut, leftOutCount }: LinkStatus) {
   return (
     <>
-      {error && (
-        <div>
-          <Message text={error} />
-        </div>
-      )}
+      {error && <div>{error}</div>}
       {overlaps.length > 0 && <div>Pools that overlap local ranges: {overlaps.join(", ")}</div>}
       {leftOutCount > 0 && (
         <details>

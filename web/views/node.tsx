@@ -5,7 +5,7 @@ import { keyOnNode, sources } from "../live/sources.ts";
 import { Facts, Heading, Section } from "../widgets/layout.tsx";
 import { hiddenKinds, Loaded, RightsNote } from "../widgets/loaded.tsx";
 import { type Column, Table } from "../widgets/table.tsx";
-import { Address, LinkTo, Message, Nothing, Output, pairsOf, State, Tags } from "../widgets/text.tsx";
+import { Address, LinkTo, Nothing, Output, pairsOf, State, Tags } from "../widgets/text.tsx";
 import { Containers } from "./containers.tsx";
 import { nodeRows, PathTable, StateSince } from "./nodes.tsx";
 import { Problems } from "./now/problems.tsx";
@@ -46,7 +46,7 @@ export function CheckTable({ checks, empty }: { checks: readonly CheckShape[]; e
 const componentColumns: readonly Column<ComponentStatus>[] = [
   { title: "Component", cell: ({ name }) => name },
   { title: "State", cell: ({ state }) => <State is={state} /> },
-  { title: "Summary", cell: ({ summary }) => <Message text={summary} />, class: "wide" },
+  { title: "Summary", cell: ({ summary }) => summary, class: "wide" },
 ];
 
 export function NodeView({ name }: { name: string }) {

@@ -8,7 +8,7 @@ import { sources } from "../live/sources.ts";
 import { Heading, Notice, Section } from "../widgets/layout.tsx";
 import { Failure } from "../widgets/loaded.tsx";
 import { type Column, Table } from "../widgets/table.tsx";
-import { LinkTo, Message, State } from "../widgets/text.tsx";
+import { Fix, LinkTo, State } from "../widgets/text.tsx";
 import { readAddress } from "./search/read-address.ts";
 
 export function TraceView() {
@@ -111,10 +111,10 @@ const columns: readonly Column<TraceHop & { readonly at: number }>[] = [
     title: "Finding",
     cell: ({ text, cure }) => (
       <>
-        <Message text={text} />
+        {text}
         {cure && (
           <div class="muted">
-            <Message text={cure} />
+            <Fix text={cure} />
           </div>
         )}
       </>
@@ -134,7 +134,8 @@ function Hops({ from, to, port, hops, broken }: Trace) {
           <strong>
             Broken at {broken.hop} on {broken.node}.
           </strong>{" "}
-          <Message text={broken.cure ? `${broken.text}; ${broken.cure}` : broken.text} />
+          {broken.text}
+          {broken.cure && <Fix text={`; ${broken.cure}`} />}
         </Notice>
       ) : (
         <Notice tone={isComplete ? "good" : "idle"}>

@@ -8,7 +8,6 @@ import { sources } from "../live/sources.ts";
 import { loss, useFeed } from "../live/stream.ts";
 import { token } from "../live/token.ts";
 import { Notice } from "./layout.tsx";
-import { Message } from "./text.tsx";
 
 interface LoadedProps<T> {
   readonly feed: Feed<T>;
@@ -41,7 +40,7 @@ export function Failure({ failure, action }: { failure: SourceFailure; action: s
   if (status === 403 && !message.includes("--http-host")) {
     return (
       <Notice tone="warn">
-        <strong>No permission to {action}.</strong> <Message text={message} /> <TokenButton />{" "}
+        <strong>No permission to {action}.</strong> {message} <TokenButton />{" "}
         {token.value === "" && <FirstTokenHint />}
       </Notice>
     );
@@ -50,7 +49,7 @@ export function Failure({ failure, action }: { failure: SourceFailure; action: s
   return (
     <Notice tone="warn">
       <strong>Cannot {action}.</strong>{" "}
-      <Message text={isOlder ? "The server runs an earlier release; upgrade it." : message} />
+      {isOlder ? "The server runs an earlier release; upgrade it." : message}
     </Notice>
   );
 }

@@ -106,8 +106,8 @@ export function Output({ text }: { text: string | undefined }) {
   return text?.trim() ? <pre class="output">{text.trimEnd()}</pre> : null;
 }
 
-/** A message of Heddle, whose commands stand between backticks. */
-export function Message({ text }: { text: string }) {
+/** A fix, whose commands stand between backticks. Any other text may quote users, and is never shown as a command. */
+export function Fix({ text }: { text: string }) {
   const parts = text.split(/`([^`]+)`/);
   return <>{parts.map((part, at) => (at % 2 === 1 ? <code key={part}>{part}</code> : part))}</>;
 }

@@ -7,7 +7,7 @@
 import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import { type Cidr, cidrContains } from "../../../base/addr/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
-import { count } from "../../../base/text/index.ts";
+import { count, shellWord } from "../../../base/text/index.ts";
 import type { NodeIpam, Shortage } from "../../../ipam/index.ts";
 
 export type IpamFacts = Pick<NodeIpam, "epoch" | "fenceStatus" | "leases" | "shortages" | "status">;
@@ -42,7 +42,7 @@ function shortageProblem({ network, pools }: Shortage): Problem {
   return {
     code: "pool-full",
     summary: `no container can join network "${network}" on this node: ${full}`,
-    fix: `stop containers, or add a pool with \`heddle network update ${network} --pool CIDR\``,
+    fix: `stop containers, or add a pool with \`heddle network update ${shellWord(network)} --pool CIDR\``,
   };
 }
 

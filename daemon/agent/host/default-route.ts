@@ -10,6 +10,7 @@
 import { cidrFamily, cidrPrefix, type Family, familyOf, type Ip, parseIp } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
+import { shellWord } from "../../../base/text/index.ts";
 import { isLearned } from "../../../bgp/index.ts";
 import { isDefaultRoute } from "../../../ipam/index.ts";
 import { chosenRoute, type Kernel, mainTable, type Route, scopeUniverse } from "../../../kernel/index.ts";
@@ -83,7 +84,7 @@ export class DefaultRoute {
     // The row `underlay` reports a host without its address. A host may also move to a network without IPv6.
     if (!addresses.some(({ ip }) => underlay().includes(ip)) || (family === 6 && !hasAddress)) return [];
     const gateway = via && `via ${familyOf(via) > family ? "inet6 " : ""}${via}`;
-    const hop = [gateway, link && `dev ${link.name}`].filter(Boolean).join(" ");
+    const hop = [gateway, link && `dev ${shellWord(link.name)}`].filter(Boolean).join(" ");
     const summary = `the host has lost its IPv${family} default route${hop && ` (${hop})`}, so its containers reach nothing outside of the fabric and the host's own networks`;
     const code = "default-route-lost";
     const dismissal = "if the host is meant to have none, restart the agent";

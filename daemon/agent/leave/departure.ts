@@ -10,7 +10,7 @@
  */
 import { attachedContainers, type LeftNode } from "../../../api/index.ts";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
-import { count } from "../../../base/text/index.ts";
+import { count, shellWord } from "../../../base/text/index.ts";
 import { type AgentTrust, type ControlClient, reportDeparture } from "../../../control/index.ts";
 import type { Log } from "../../process/log.ts";
 import type { KnownServers } from "../connection/known-servers.ts";
@@ -73,7 +73,7 @@ export class Departure {
     const node = client.node.name;
     const { connected, storeSilentMs, welcome } = client.state;
     const refused = (why: string) => new FabricError("DAEMON_LEAVE_REFUSED", `leave the fabric: ${why}`);
-    const instead = `run \`heddle down --purge\` here, then \`heddle node forget --force ${node}\` on another host`;
+    const instead = `run \`heddle down --purge\` here, then \`heddle node forget --force ${shellWord(node)}\` on another host`;
     const advice = serverAdvice();
     if (advice) throw refused(`this process is also a server; ${advice}`);
     if (!connected || !welcome || storeSilentMs !== undefined)

@@ -23,6 +23,7 @@ import { join } from "node:path";
 import { familyOf, type Ip, isHostLabel, type Mac, parseMac, privateMac } from "../../../base/addr/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
 import { makeDirectory, writeWhole } from "../../../base/files/index.ts";
+import { shellWord } from "../../../base/text/index.ts";
 import { certifiedNode } from "../../../control/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
 import { isHostEnd } from "../../../overlay/index.ts";
@@ -101,7 +102,7 @@ export async function nodeIdentity(options: IdentityOptions): Promise<NodeIdenti
   else if (isRenamed)
     log.warn(
       { node: name, before: known },
-      `the new name creates a new node; \`heddle node forget ${known}\` frees the addresses of the old one`,
+      `the new name creates a new node; \`heddle node forget ${shellWord(known)}\` frees the addresses of the old one`,
     );
   else if (options.node === undefined && name !== host.name.toLowerCase())
     log.info(

@@ -7,7 +7,7 @@ import type * as z from "zod";
 import { type AddressBackend, type AddressHolder, type ContainerFilter, nodeOf } from "../../../api/index.ts";
 import { cidrContains, hostCidr, type Ip } from "../../../base/addr/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
-import { count } from "../../../base/text/index.ts";
+import { count, shellWord } from "../../../base/text/index.ts";
 import type { CertificateIssuer } from "../../../control/index.ts";
 import { isUsable, type NetworkRecord, type PoolAuthority } from "../../../ipam/index.ts";
 import { isGateway } from "../../../overlay/index.ts";
@@ -70,7 +70,7 @@ async function inPool(
   const { node, epoch, cidr } = claim;
   const held = { ...place, node, block: cidr };
   if (epoch !== undefined && sources.registry.node(node)?.fabric?.epoch !== epoch) {
-    const reason = `the block belongs to a node lease that has ended; \`heddle node forget --force ${node}\` frees it`;
+    const reason = `the block belongs to a node lease that has ended; \`heddle node forget --force ${shellWord(node)}\` frees it`;
     return { kind: "unobserved", ...held, reason };
   }
   const [outcome] = await askNodes(sources, [node], { kind: "address", ip }, addressAnswer);

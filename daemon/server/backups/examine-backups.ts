@@ -1,6 +1,6 @@
 /** Examines the records of backups for the status of the fabric. Pure. */
 import type { FabricProblem, FabricStatus } from "../../../api/index.ts";
-import { ago, formatAge, formatDuration } from "../../../base/text/index.ts";
+import { ago, formatAge, formatDuration, shellWord } from "../../../base/text/index.ts";
 import type { BackupRecord } from "./backup-log.ts";
 import { backupLimits } from "./limits.ts";
 
@@ -40,7 +40,7 @@ function problemOf(record: BackupRecord, isExpected: boolean, nowMs: number): Fa
   const { failure, everyMs, ranAtMs } = schedule;
   const last = good ? `its last good backup was ${ago(nowMs - good.atMs)}` : "it has made no good backup";
   const host = isExpected ? server : "a server's host";
-  const ended = `if you have ended these backups, run \`heddle snapshot unwatch ${server}\``;
+  const ended = `if you have ended these backups, run \`heddle snapshot unwatch ${shellWord(server)}\``;
   const about = { kind: "backup", subject: server } as const;
   if (failure?.isSaved && state === "failed")
     return {

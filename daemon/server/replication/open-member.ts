@@ -6,6 +6,7 @@
  */
 import { existsSync } from "node:fs";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { shellWord } from "../../../base/text/index.ts";
 import { placeMarker, readMarker } from "../../../store/index.ts";
 import type { ServerContext } from "../server-part.ts";
 import { enlist, enlistLimits } from "./enlist.ts";
@@ -67,7 +68,9 @@ export async function openMember(
   throw new FabricError(
     "ETCD_MEMBER_STATE",
     `start the server: ${existsSync(file) ? directory : file} is missing`,
-    { fix: `run \`heddle server forget ${own.name}\` on another server, and join with a new token` },
+    {
+      fix: `run \`heddle server forget ${shellWord(own.name)}\` on another server, and join with a new token`,
+    },
   );
 }
 

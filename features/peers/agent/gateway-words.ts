@@ -1,7 +1,7 @@
 /** Describes a gateway for `heddle status`, and one of its peers for `heddle trace`. Pure. */
 
 import { type Fault, faultOfMessage } from "../../../base/errors/index.ts";
-import { ago, count, someOf } from "../../../base/text/index.ts";
+import { ago, count, shellWord, someOf } from "../../../base/text/index.ts";
 import type { GatewayState } from "../messages.ts";
 import { expiryMs } from "../peer.ts";
 import { sessionMs } from "../shown-peer.ts";
@@ -58,7 +58,7 @@ export function describePeer(
   if (expiryMs(spec) <= nowMs)
     return {
       summary: `${peer} has expired`,
-      fix: `run \`heddle peer update ${spec.name} --expires 30d\``,
+      fix: `run \`heddle peer update ${shellWord(spec.name)} --expires 30d\``,
     };
   const atMs = handshakes[id];
   if (problem !== undefined || atMs === undefined)

@@ -7,7 +7,7 @@
  * - A gateway's key is created with its first peer and deleted with its last one, and never changes in between.
  */
 import { FabricError } from "../../../base/errors/index.ts";
-import { formatNumber } from "../../../base/text/index.ts";
+import { formatNumber, shellWord } from "../../../base/text/index.ts";
 import { changePins } from "../../../ipam/index.ts";
 import { newKeyPair } from "../../../overlay/index.ts";
 import { wireguardPeerKeys } from "../../../registry/index.ts";
@@ -162,7 +162,7 @@ export class PeerRecords {
 function assertFree(specs: readonly PeerSpec[], { gateway, holders, areNamesTaken }: Place): void {
   for (const [index, { name, via, publicKey }] of specs.entries()) {
     if (areNamesTaken[index])
-      throw exists(name, `the name is in use; choose another, or run \`heddle peer rm ${name}\``);
+      throw exists(name, `the name is in use; choose another, or run \`heddle peer rm ${shellWord(name)}\``);
     const holder = holders[index];
     if (holder) throw keyTaken(name, holder.spec);
     if (gateway?.publicKey === publicKey)

@@ -19,7 +19,7 @@ function rowOf(report: Partial<Announced>, { healthy = ["h1"], isLasting = true 
   });
 }
 
-const obstacle = { address, reason: "has no router; add one", isConflict: false };
+const obstacle = { address, reason: "has no router; add one", fix: "add one", isConflict: false };
 
 test("an address that one node announces is ok, whatever keeps others from it", () => {
   expect(rowOf({ lan: [address], obstacles: [obstacle] })).toMatchObject({
@@ -45,4 +45,15 @@ test.each([
     summary: expect.stringContaining(cause),
     fix: expect.not.stringContaining("see the log"),
   });
+});
+
+test("the name of a service is quoted, and writes no fix", () => {
+  const refusals = new Map([["service/a; run `b`\n", { summary: "it is taken", fix: "choose another one" }]]);
+  const row = publicAddressesComponent({ addresses: [], isLasting: () => true, refusals, exhausted: [] });
+  expect(row.problems).toMatchObject([
+    {
+      summary: String.raw`"service/a; run \u0060b\u0060\n" is refused an address: it is taken`,
+      fix: "choose another one",
+    },
+  ]);
 });

@@ -1,7 +1,7 @@
 /** Hops at the ends of a connection: the container's interface, its name, the health behind the name, the policies. */
 
 import type { TraceHop } from "../../../api/index.ts";
-import { count } from "../../../base/text/index.ts";
+import { count, shellWord } from "../../../base/text/index.ts";
 import { faultOfHidden } from "../../../daemon/agent/index.ts";
 import type { ExplainedInstance } from "../../../dns/index.ts";
 import type { NameFacts, TraceEnd } from "../facts.ts";
@@ -66,7 +66,10 @@ export function beyondPeer(ofSender: readonly TraceHop[], to: TraceEnd | undefin
 
 /** Policies and proximity make the answer depend on the client. */
 function seeExplain({ name: dnsName, client }: NameFacts): string {
-  return `see \`heddle explain ${dnsName}${client === undefined ? "" : ` --client ${client}`}\``;
+  const option = client === undefined ? [] : ["--client", client];
+  // No option may follow the end of the options.
+  const words = dnsName.startsWith("-") ? [...option, "--", dnsName] : [dnsName, ...option];
+  return `see \`heddle explain ${words.map(shellWord).join(" ")}\``;
 }
 
 export const name: HopKind = {

@@ -1,4 +1,6 @@
 /** Hops of a service. The other hops follow the connection to one of its instances. */
+
+import { shellOperands, shellWord, shownName } from "../../../base/text/index.ts";
 import { traceLimits } from "../admission.ts";
 import type { InstanceFacts, ServiceFacts } from "../facts.ts";
 import { failed, type HopKind, passed, probeHop, unchecked } from "../hop.ts";
@@ -16,14 +18,15 @@ export const service: HopKind = {
     const { name, address, port, ports, instances, balanced } = facts;
     if (name === undefined)
       return failed(`no service has the address ${address}`, "look it up with `heddle service ls`");
+    const dnsName = `${name}.service.consul`;
     if (ports.length === 0)
       return failed(
-        `service ${name} has no healthy instance for ${address}`,
-        `see \`heddle explain ${name}.service.consul\``,
+        `service ${shownName(name)} has no healthy instance for ${address}`,
+        `see \`heddle explain ${shellOperands(dnsName)}\``,
       );
     if (instances.length === 0)
       return failed(
-        `service ${name} has no port ${port}`,
+        `service ${shownName(name)} has no port ${port}`,
         `use port ${ports.join(" or ")}, or add it to the metadata heddle-virtual-ports`,
       );
     const stale = balanced.find((ip) => !instances.some((instance) => instance.ip === ip));
@@ -37,11 +40,11 @@ export const service: HopKind = {
 };
 
 function judgeClusterService(
-  { namespace, name, address, port, ports, instances }: ServiceFacts,
+  { namespace = "", name = "", address, port, ports, instances }: ServiceFacts,
   following: string,
 ) {
   const title = `the Service ${namespace}/${name}`;
-  const describe = `\`kubectl -n ${namespace} describe service ${name}\``;
+  const describe = `\`kubectl -n ${shellWord(namespace)} describe service ${shellWord(name)}\``;
   if (port === undefined)
     return unchecked(`${title} has no TCP port`, `trace to one of the endpoints in ${describe}`);
   if (!ports.includes(port))

@@ -5,6 +5,7 @@
  */
 import { hash } from "node:crypto";
 import { type Cidr, cidrFamily, cidrPrefix } from "../../../base/addr/index.ts";
+import { shellWord } from "../../../base/text/index.ts";
 import {
   defaultBlockPrefix,
   drawPool,
@@ -53,7 +54,7 @@ export const addressRange: Check<readonly UsedRange[]> = {
 
 /** Returns commands only if they can repeat every setting, because an omitted one may weaken the network. */
 function recreation(name: string, pools: readonly Cidr[], record: NetworkRecord | undefined): string {
-  const byHand = `recreate the network in ${pools.join(" and ")}, with all other settings that \`heddle network show ${name}\` lists`;
+  const byHand = `recreate the network in ${pools.join(" and ")}, with all other settings that \`heddle network show ${shellWord(name)}\` lists`;
   if (!record || record.pools.some(({ gateway, exclude }) => gateway !== undefined || exclude?.length))
     return byHand;
   const line = shellLine([

@@ -3,6 +3,7 @@
  * asks Heddle again. This happens with a drop-in that sets Heddle's port while no link has its own server.
  */
 import { type Ip, isIp, isLoopback, parseIp } from "../../../base/addr/index.ts";
+import { shellWord } from "../../../base/text/index.ts";
 import type { Check } from "../check.ts";
 
 /** Lists the servers of systemd-resolved, without those on loopback if it has others. */
@@ -31,7 +32,7 @@ export const nameLoop: Check<ResolverFacts> = {
     return [
       {
         summary: "systemd-resolved has no name server but this host itself, so external names time out",
-        fix: `resolvectl dns ${uplink} ADDRESS-OF-A-NAME-SERVER`,
+        fix: `resolvectl dns ${shellWord(uplink)} ADDRESS-OF-A-NAME-SERVER`,
       },
     ];
   },

@@ -1,5 +1,6 @@
 /** A port on which Heddle listens is used by another program. ss(8) shows which one, but only to root. */
 import { isIp, parseIp } from "../../../base/addr/index.ts";
+import { shellOperands, shownName } from "../../../base/text/index.ts";
 import type { Check, Finding } from "../check.ts";
 import { installCommand } from "../packages.ts";
 import { containerDns, type HostUses, type ListenAddress } from "../uses.ts";
@@ -60,7 +61,7 @@ function conflicts({ protocol, address, port, program }: Listener, required: Lis
 }
 
 function portProblem({ ip, port, option }: ListenAddress, { program, pid, address }: Listener): Finding {
-  const who = program === undefined ? "another program" : `${program} (process ${pid})`;
+  const who = program === undefined ? "another program" : `${shownName(program)} (process ${pid})`;
   if (ip === containerDns.ip && port === containerDns.port)
     return {
       summary: `${who} listens on port 53 of all addresses, and containers have no DNS`,
@@ -83,7 +84,7 @@ function listenElsewhere(program: string): string {
     return "printf 'bind-interfaces\\nlisten-address=127.0.0.1\\n' > /etc/dnsmasq.d/heddle.conf && systemctl restart dnsmasq";
   if (program === "unbound")
     return "printf 'server:\\n  interface: 127.0.0.1\\n' > /etc/unbound/unbound.conf.d/heddle.conf && systemctl restart unbound";
-  return `systemctl stop ${program || "PROGRAM"}`;
+  return `systemctl stop ${shellOperands(program || "PROGRAM")}`;
 }
 
 /** Parses a line such as `udp UNCONN 0 0 127.0.0.53%lo:53 0.0.0.0:* users:(("systemd-resolve",pid=7,fd=12))`. */

@@ -2,6 +2,8 @@
  * Packets between nodes are encapsulated, which reduces the MTU. IPv6 in containers needs 1280 bytes (RFC 8200 section
  * 5) of the rest.
  */
+
+import { shellWord } from "../../../base/text/index.ts";
 import type { Check, Finding } from "../check.ts";
 
 /** 1280 bytes and the 50 bytes of VXLAN over IPv4. */
@@ -32,7 +34,7 @@ export const underlayMtu: Check<readonly LinkMtu[]> = {
           .map(
             ({ link, mtu }): Finding => ({
               summary: `${link} carries packets of at most ${mtu} bytes; containers of two nodes need ${mtuMin}`,
-              fix: `ip link set dev ${link} mtu ${usualMtu}`,
+              fix: `ip link set dev ${shellWord(link)} mtu ${usualMtu}`,
             }),
           ),
 };

@@ -4,7 +4,7 @@ import { count, formatNumber } from "../../../base/text/index.ts";
 import { href } from "../../frame/route.ts";
 import { Notice } from "../../widgets/layout.tsx";
 import { type Column, Table } from "../../widgets/table.tsx";
-import { Message, State, Time } from "../../widgets/text.tsx";
+import { State, Time } from "../../widgets/text.tsx";
 import {
   type Conversation,
   destinationOf,
@@ -62,7 +62,7 @@ function Decision(flow: Flow) {
           <a href={href("networks", policies[0].split("/")[0])}>{policies.join(", ")}</a>:{" "}
         </strong>
       )}
-      <Message text={reason ?? ""} />
+      {reason ?? ""}
       {query === undefined && (
         <>
           {" · "}
@@ -132,9 +132,7 @@ export function FlowGaps({ unobserved, incomplete, unaskedNodes, omitted }: Flow
   return (
     <Notice tone="idle">
       {gaps.map((gap) => (
-        <div key={gap}>
-          <Message text={gap} />
-        </div>
+        <div key={gap}>{gap}</div>
       ))}
     </Notice>
   );

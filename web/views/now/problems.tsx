@@ -4,7 +4,7 @@ import type { FabricProblem, ProblemKind } from "../../../api/index.ts";
 import { count } from "../../../base/text/index.ts";
 import { href } from "../../frame/route.ts";
 import { sources } from "../../live/sources.ts";
-import { Message, Output, State, Time } from "../../widgets/text.tsx";
+import { Fix, Output, State, Time } from "../../widgets/text.tsx";
 
 /** `view` shows the subject if `isNamed`, and otherwise a list that contains it. */
 const kinds: Readonly<Record<ProblemKind, { title: string; view?: string; isNamed?: true }>> = {
@@ -76,14 +76,12 @@ function Problem({ kind, subject, node, summary, fix, sinceMs, output }: FabricP
         )}
       </div>
       <div class="cause">
-        <strong>
-          <Message text={summary} />
-        </strong>
+        <strong>{summary}</strong>
         <Output text={output} />
         {fix && (
           <p>
             <span class="muted">Fix: </span>
-            <Message text={fix} />
+            <Fix text={fix} />
           </p>
         )}
       </div>

@@ -5,7 +5,7 @@ import { keyOnNode, sources } from "../../live/sources.ts";
 import { Facts, Section } from "../../widgets/layout.tsx";
 import { Loaded } from "../../widgets/loaded.tsx";
 import { Table } from "../../widgets/table.tsx";
-import { LinkTo, Message, Time } from "../../widgets/text.tsx";
+import { LinkTo, Time } from "../../widgets/text.tsx";
 import { instanceColumns } from "../node.tsx";
 
 const kinds: Readonly<Record<AddressHolder["kind"], string>> = {
@@ -35,7 +35,7 @@ export function Holder({ ip }: { ip: string }) {
               Pool: pool,
               Block: block,
               Assigned: sinceMs !== undefined && <Time atMs={sinceMs} />,
-              Reason: reason && <Message text={reason} />,
+              Reason: reason,
             }}
           />
           <span class="list">

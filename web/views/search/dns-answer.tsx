@@ -7,7 +7,7 @@ import { useAnswer } from "../../live/use-answer.ts";
 import { Choices, Notice, Section } from "../../widgets/layout.tsx";
 import { Failure } from "../../widgets/loaded.tsx";
 import { type Column, Table } from "../../widgets/table.tsx";
-import { Address, LinkTo, Message, Output, State, type Tone } from "../../widgets/text.tsx";
+import { Address, LinkTo, Output, State, type Tone } from "../../widgets/text.tsx";
 
 const verdicts: Readonly<Record<ExplainedInstance["verdict"], readonly [Tone, string]>> = {
   named: ["good", "in the answer"],
@@ -71,7 +71,7 @@ function Answer({ reply, choices, ttl, staleForMs, hidden = [] }: Explanation) {
   return (
     <>
       <Notice tone={reply.outcome === "answer" ? "good" : "warn"}>
-        <strong>{reply.rcode}:</strong> <Message text={[reply.meaning, ...hidden].join("; ")} />
+        <strong>{reply.rcode}:</strong> {[reply.meaning, ...hidden].join("; ")}
         <div class="muted">
           TTL {ttl.seconds} s: {ttl.reason}
           {staleForMs !== undefined && `. No contact with a server for ${formatDuration(staleForMs)}`}

@@ -8,6 +8,7 @@
  * - A second voter exists only during a change: a third member joins, or one of the two is about to be removed.
  */
 import { type Ip, parseIp } from "../../../../base/addr/index.ts";
+import { shellWord } from "../../../../base/text/index.ts";
 import {
   type ClusterView,
   isUp,
@@ -192,6 +193,6 @@ function noQuorum({ members }: ClusterView): Step {
   return wait("etcd has no quorum", `start ${silent || "the other servers"}, or check the firewall`);
 }
 
-const forget = (name: string) => `run \`heddle server forget ${name}\``;
+const forget = (name: string) => `run \`heddle server forget ${shellWord(name)}\``;
 const wait = (why: string, fix: string): Step => ({ kind: "wait", why, fix });
 const refuse = (why: string, fix: string): Step => ({ kind: "refuse", why, fix });

@@ -1,6 +1,7 @@
 /** The problems of the cluster as data, from which a server makes the rows of its status. */
 import { faultOf, isFabricError } from "../../../../base/errors/index.ts";
 import { type Problem, type ProblemCode, problemOfFault } from "../../../../base/problems/index.ts";
+import { shellWord } from "../../../../base/text/index.ts";
 import {
   type ClusterView,
   hasLostMajority,
@@ -37,7 +38,7 @@ export function recordProblem(
     return own(
       "etcd-removed",
       `${name} is no longer a member of etcd`,
-      `${joinAgain(name, "a server")}; to keep the machine only as a node, take a token from \`heddle token create --node ${name}\` instead`,
+      `${joinAgain(name, "a server")}; to keep the machine only as a node, take a token from \`heddle token create --node ${shellWord(name)}\` instead`,
     );
   if (!isDataLost) return undefined;
   return own("etcd-data-lost", `${name} has lost etcd's data`, replacement(name));
@@ -83,7 +84,7 @@ export function stalledJoin({ hasQuorum, members }: ClusterView): Problem[] {
   if (!hasQuorum || voters.length !== 2 || !learner) return [];
   const subject = labelOf(learner);
   const summary = `the join of ${subject} has stalled, so the loss of ${voters.join(" or ")} stops all writes`;
-  const fix = `repeat the join there, or run \`heddle server forget ${subject}\``;
+  const fix = `repeat the join there, or run \`heddle server forget ${shellWord(subject)}\``;
   return [{ code: "etcd-join-stalled", subject, summary, fix }];
 }
 
@@ -93,7 +94,7 @@ export function lostMembers({ members }: ClusterView, ownId: string | undefined)
 }
 
 export function recoveryCommand(lost: readonly MemberView[]): string {
-  return `heddle recover quorum --force --gone ${lost.map(labelOf).join(" ")}`;
+  return `heddle recover quorum --force --gone ${lost.map(labelOf).map(shellWord).join(" ")}`;
 }
 
 function quorumProblems(view: ClusterView, ownId: string | undefined, evidence: Evidence): Problem[] {
@@ -167,7 +168,7 @@ export function startProblem(
 }
 
 function replacement(name: string): string {
-  return `run \`heddle server forget ${name}\` on another server, then ${joinAgain(name, "it")}`;
+  return `run \`heddle server forget ${shellWord(name)}\` on another server, then ${joinAgain(name, "it")}`;
 }
 
 function joinAgain(name: string, where: string): string {
@@ -178,7 +179,7 @@ function memberProblem(view: MemberView, isOwn: boolean): Problem[] {
   const member = labelOf(view);
   // A member without a name is joining, or is removed in time.
   if (isUp(view) || view.name === "") return [];
-  const forget = `run \`heddle forget ${member}\``;
+  const forget = `run \`heddle forget ${shellWord(member)}\``;
   if (view.state === "foreign") {
     const summary = `the etcd at the address of ${member} belongs to another cluster`;
     return [{ code: "etcd-member-foreign", subject: member, summary, fix: forget }];

@@ -2,6 +2,7 @@
 import type { ComponentStatus } from "../../../../api/index.ts";
 import { cidrContains, type Ip } from "../../../../base/addr/index.ts";
 import { describeFault, type Fault, faultOfMessage } from "../../../../base/errors/index.ts";
+import { shellWord } from "../../../../base/text/index.ts";
 import type { Dataplane } from "../../../../daemon/agent/index.ts";
 import type { Teardown } from "../../../../daemon/process/index.ts";
 import type { Offers } from "../../../public-addresses/agent/offers.ts";
@@ -52,7 +53,7 @@ export async function followServices(
       Object.hasOwn(metadata.labels ?? {}, excludingLabel)
         ? {
             summary: `has the label ${excludingLabel}`,
-            fix: `run \`kubectl label node ${cluster.node} ${excludingLabel}-\` to remove it`,
+            fix: `run \`kubectl label node ${shellWord(cluster.node)} ${excludingLabel}-\` to remove it`,
           }
         : undefined,
     onChange: update,

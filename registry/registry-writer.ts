@@ -109,6 +109,10 @@ export class RegistryWriter implements RegistryWrites {
     return this.#seen(await this.#catalog.removeNode(node));
   }
 
+  async voidWireguardKey(node: string): Promise<WriteResult> {
+    return this.#seen(await this.#catalog.voidWireguardKey(node));
+  }
+
   relayList(): Promise<RelayList> {
     return this.#catalog.relayList();
   }

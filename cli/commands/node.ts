@@ -13,7 +13,12 @@ export async function forget(
   const when = options.force
     ? "its addresses are free"
     : "any addresses that it still has are freed when its lease expires";
-  print(options, { forgotten: name }, () => `removed node ${name}: ${when}`);
+  print(
+    options,
+    { forgotten: name },
+    () =>
+      `removed node ${name}: ${when}\nIts certificate stays valid; to keep the machine out, run \`heddle node revoke ${shellWord(name)}\` on a server's host.`,
+  );
 }
 
 export async function revoke(name: string, options: RemoteOptions): Promise<void> {
@@ -22,6 +27,7 @@ export async function revoke(name: string, options: RemoteOptions): Promise<void
     options,
     { revoked: name },
     () =>
-      `revoked the certificates of node ${name}; to admit it again, create a token with \`heddle token create --node ${shellWord(name)}\``,
+      `revoked the certificates of node ${name}; to admit it again, create a token with \`heddle token create --node ${shellWord(name)}\`
+Its machine can still use unencrypted networks until your firewalls block it, and any ACL token or general join token that it has.`,
   );
 }

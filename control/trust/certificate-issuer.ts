@@ -27,7 +27,14 @@ import { contention } from "./contention.ts";
 import { checkReturn, type IssuedRecord } from "./issued.ts";
 import { fingerprintOf, isSecret } from "./join-token.ts";
 import { JoinTokens, type TokenRecord, type TokenSpec } from "./join-tokens.ts";
-import { authorityKey, generationsPrefix, issuedPrefix, membersPrefix, tokensPrefix } from "./keys.ts";
+import {
+  authorityKey,
+  forgottenPrefix,
+  generationsPrefix,
+  issuedPrefix,
+  membersPrefix,
+  tokensPrefix,
+} from "./keys.ts";
 import { type TrustLimits, trustLimits } from "./limits.ts";
 import { linkOfHolder } from "./link-holder.ts";
 import { assertCanonical } from "./node-name.ts";
@@ -238,9 +245,13 @@ export class CertificateIssuer {
     return serverTls(authority, { key, chain });
   }
 
-  /** Revokes all certificates of the node, including those that earlier releases issued in another case. */
+  /** Revokes all certificates of the node, including those that earlier releases issued in another case, and the tokens for its name. */
   async revoke(node: string): Promise<void> {
     const canonical = canonicalNodeName(node);
+    // First, because such a token would get a certificate of the next generation.
+    for (const token of await this.tokens.list())
+      if (token.node !== undefined && canonicalNodeName(token.node) === canonical)
+        await this.tokens.remove(token.id);
     const { items } = await this.#store.range(issuedPrefix);
     const spellings = items
       .map(({ key }) => key.slice(issuedPrefix.length))
@@ -255,8 +266,8 @@ export class CertificateIssuer {
 
   /** Whether a certificate of the node is on record. */
   async hasIssued(node: string): Promise<boolean> {
-    const [item] = await readKeys(this.#store, [issuedPrefix + node]);
-    return item !== undefined;
+    const items = await readKeys(this.#store, [issuedPrefix + node, forgottenPrefix + node]);
+    return items.some((item) => item !== undefined);
   }
 
   /** Returns the end of the node's last certificate; undefined if none is on record. */
@@ -265,16 +276,23 @@ export class CertificateIssuer {
     return item && parseRecord<IssuedRecord>(item).untilMs;
   }
 
-  /** Forgets the node's key, so that the node needs a join token to return. */
+  /** Forgets the node's key, so that the node needs a join token once its certificate has expired. That can still be revoked. */
   async forget(node: string): Promise<void> {
-    await this.#store.txn({ success: [{ op: "delete", key: issuedPrefix + node }] });
+    const [item] = await readKeys(this.#store, [issuedPrefix + node]);
+    if (!item) return;
+    await this.#store.txn({
+      success: [
+        { op: "delete", key: item.key },
+        { op: "put", key: forgottenPrefix + node, value: item.value },
+      ],
+    });
   }
 
   /** Deletes the records of nodes that may not return with their old key any more. */
   async dropEnded(): Promise<void> {
     const nowMs = this.#clock.wallMs();
-    const { items } = await this.#store.range(issuedPrefix);
-    for (const item of items) {
+    const ranges = await Promise.all([issuedPrefix, forgottenPrefix].map((each) => this.#store.range(each)));
+    for (const item of ranges.flatMap(({ items }) => items)) {
       const { key, modRevision } = item;
       if (parseRecord<IssuedRecord>(item).untilMs + this.#limits.returnWithinMs > nowMs) continue;
       await this.#store.txn({ compare: [{ key, modRevision }], success: [{ op: "delete", key }] });

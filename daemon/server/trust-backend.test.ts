@@ -25,6 +25,7 @@ async function start(stored: Record<string, unknown> = {}) {
     issuer,
     registry: server.registry,
     writer: server.writer,
+    servers: () => [{ name: "S1" }],
     nowMs: () => clock.wallMs(),
     isGathering: async () => false,
     assertMayGrow: async () => {},
@@ -124,4 +125,28 @@ test("a reset of the authority revokes all earlier tokens", async () => {
   await backend.createToken({ role: "server" });
   const { id: ofReset } = await backend.resetAuthority();
   expect(await issuer.tokens.list()).toMatchObject([{ id: ofReset }]);
+});
+
+test("a forgotten node can be revoked, because its certificate is still valid", async () => {
+  const { server, issuer, backend, web1, generations } = await start();
+  await web1.close();
+  await server.writer.removeNode("web1");
+  await issuer.forget("web1");
+  await backend.revokeNode("web1");
+  expect(await generations()).toEqual({ "trust/nodes/web1": 1 });
+});
+
+test("a revocation ends the tokens for that node, and no others", async () => {
+  const { backend, agent } = await start();
+  const { token } = await backend.createToken({ node: "web1" });
+  await backend.createToken({ node: "web2" });
+  await backend.revokeNode("web1");
+  expect((await agent("web1", token)).refusal).toBe("CONTROL_TOKEN_REFUSED");
+  expect(await backend.tokens()).toMatchObject([{ node: "web2" }]);
+});
+
+test("the machine of a server is not revoked", async () => {
+  const { backend, generations } = await start();
+  await expect(backend.revokeNode("s1")).rejects.toMatchObject({ code: "DAEMON_NODE_IS_SERVER" });
+  expect(await generations()).toEqual({});
 });

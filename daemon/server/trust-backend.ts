@@ -12,6 +12,7 @@ import type {
 } from "../../api/index.ts";
 import { isHostLabel } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { shellWord } from "../../base/text/index.ts";
 import {
   assertOffered,
   type CertificateIssuer,
@@ -45,7 +46,9 @@ export function authorityBackend(issuer: CertificateIssuer): AuthorityBackend {
 export interface TrustBackendOptions {
   readonly issuer: CertificateIssuer;
   readonly registry: Pick<RegistryReads, "node" | "nodes" | "servers">;
-  readonly writer: Pick<RegistryWriter, "relayList" | "setRelayList">;
+  readonly writer: Pick<RegistryWriter, "relayList" | "setRelayList" | "voidWireguardKey">;
+  /** Returns the servers, including the missing ones. */
+  readonly servers: () => readonly { readonly name: string }[];
   readonly nowMs: () => number;
   /** Returns true while the address plan is recovered, because the store was lost or is an older copy. */
   readonly isGathering: () => Promise<boolean>;
@@ -83,6 +86,8 @@ export function trustBackend(options: TrustBackendOptions): TrustBackend {
     },
     async revokeNode(nameOrId) {
       const node = fabricNodeName(registry, nameOrId);
+      const server = options.servers().find(({ name }) => name.toLowerCase() === node.toLowerCase());
+      if (server) throw isServer(server.name);
       // A node that was removed from the catalog, or has not connected yet, can still have a valid certificate.
       if (!registry.node(node)?.fabric && !(await issuer.hasIssued(node))) {
         throw new FabricError(
@@ -91,6 +96,7 @@ export function trustBackend(options: TrustBackendOptions): TrustBackend {
         );
       }
       await issuer.revoke(node);
+      await writer.voidWireguardKey(node);
     },
     relays: () => relaysOf(options),
     async allowRelays(nodes) {
@@ -117,6 +123,16 @@ export function trustBackend(options: TrustBackendOptions): TrustBackend {
       return { ...infoOf(record), token: text };
     },
   };
+}
+
+function isServer(name: string): FabricError {
+  return new FabricError(
+    "DAEMON_NODE_IS_SERVER",
+    `revoke node "${name}": its machine is a server, which needs no certificate of a node`,
+    {
+      fix: `run \`heddle server leave\` there, or switch it off and run \`heddle server forget ${shellWord(name)}\`; then repeat this command, and purge its disk, which has the keys of the store`,
+    },
+  );
 }
 
 /** The node need not have joined yet. @throws CONTROL_INVALID_NODE */

@@ -5,6 +5,7 @@
  * Entries that already match the registry in memory are not written again. The registry may briefly lag behind other
  * servers; the next full sync, which reads from the store, corrects that.
  */
+import { randomBytes } from "node:crypto";
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import {
@@ -81,6 +82,18 @@ export class CatalogWriter {
   /** Writes the stored record again, with the role that the current list of relays allows. */
   applyRelayList(node: string): Promise<WriteResult> {
     return this.#writeNode(node, (stored) => stored);
+  }
+
+  /**
+   * Replaces the node's WireGuard key with one whose private key nobody has, until the node joins again. Agents of every
+   * release then treat the node as silent. Without any key, they would plan other paths to it.
+   */
+  voidWireguardKey(node: string): Promise<WriteResult> {
+    return this.#writeNode(node, (stored) => {
+      if (!stored?.fabric?.wireguard) return undefined;
+      const wireguard = { ...stored.fabric.wireguard, publicKey: randomBytes(32).toString("base64") };
+      return { ...stored, fabric: { ...stored.fabric, wireguard } };
+    });
   }
 
   async relayList(): Promise<RelayList> {

@@ -269,6 +269,16 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     await sniffer.stop();
   });
 
+  test("takes a revoked node off WireGuard, although its agent runs", async () => {
+    const key = wg(b2, "public-key");
+    await allPairsTalk([on(b2), on(c1)]);
+    a1.run(a1.heddle("node", "revoke", b2.name));
+    await waitFor("the key to go", () => [a1, b1, c1].every((host) => !wg(host, "peers").includes(key)));
+    expect(await pings(on(b2), on(c1).ipv4)).toBe(false);
+    expect(fabric.component(c1, "overlay")?.state).toBe("ok");
+    await allPairsTalk([on(b1), on(c1)]);
+  });
+
   test("doctor names the closed port, and down --purge leaves nothing", async () => {
     c2.run([
       "nft",

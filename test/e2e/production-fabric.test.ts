@@ -168,3 +168,17 @@ test("a pause of all members costs no node its health or its lock, and a machine
   // The regular backup has waited for the store.
   await expect.poll(() => backup.stdout, { timeout: 30_000 }).toContain("saved");
 });
+
+test("the machine of a server is revoked only after the advised removal, and then writes nothing", async () => {
+  const revoke = (name: string) => s2.tryRun(s2.heddle("node", "revoke", name));
+  expect(revoke("s3")).toMatchObject({ status: 1, stderr: expect.stringContaining("DAEMON_NODE_IS_SERVER") });
+  const [, advised = ""] = /switch it off and run `heddle (.*?)`/.exec(revoke("s1").stderr) ?? [];
+  expect(advised).toBe("server forget s1");
+  await expect
+    .poll(() => s2.tryRun(s2.heddle(...advised.split(" "))), { interval: 500 })
+    .toMatchObject({ status: 0 });
+  await expect.poll(() => revoke("s1"), { interval: 500 }).toMatchObject({ status: 0 });
+  await cluster.startAgent(s1);
+  expect(s1.tryRun(s1.heddle("kv", "put", "revoked", "1")).status).not.toBe(0);
+  expect(await cluster.http(s2, "GET", "/v1/kv/revoked")).toMatchObject({ status: 404 });
+});

@@ -105,6 +105,11 @@ export const daemonCodes = [
    */
   "DAEMON_SERVER_RUNNING",
   /**
+   * `heddle node revoke` refuses the machine of a server, running or missing, because a server reaches the store without the certificate of a node.
+   * Fix: Run `heddle server leave` on that machine, or switch it off and run `heddle server forget NAME`. Then repeat the command, and purge or destroy the machine's disk.
+   */
+  "DAEMON_NODE_IS_SERVER",
+  /**
    * A running process refused its changed configuration, or did not answer. It keeps its previous settings.
    * Fix: Correct the file as the message says, and reload again. A restart with this file would fail.
    */

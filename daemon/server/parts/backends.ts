@@ -16,17 +16,19 @@ import { authorityBackend, trustBackend } from "../trust-backend.ts";
 import { questionsPart } from "./questions.ts";
 import { settingsPart } from "./settings.ts";
 import { nodeReportsPart, poolsPart, registryPart, storePart } from "./state.ts";
+import { serverWatchPart } from "./watch.ts";
 
 export const issuerPart = serverPart({
   name: "certificate authority",
-  needs: { storage: storePart, catalog: registryPart },
-  open({ clock, parts }, { storage: { store }, catalog: { registry, writer } }) {
+  needs: { storage: storePart, catalog: registryPart, watch: serverWatchPart },
+  open({ clock, parts }, { storage: { store }, catalog: { registry, writer }, watch }) {
     const issuer = new CertificateIssuer({ store, clock });
     const trust = trustBackend({
       issuer,
       registry,
       writer,
       nowMs: () => clock.wallMs(),
+      servers: () => watch.roster.list(),
       isGathering: () => isGathering(store),
       assertMayGrow: () => Promise.all(parts.hooks.map(async (hooks) => hooks.assertMayGrow?.())),
       backup: async () => (await import("../full-backup.ts")).fullBackup(store, registry),

@@ -124,7 +124,9 @@ test.each([
 
 test("a runner that keeps failing has a row until it succeeds, unless the store is the cause", async () => {
   const { run, clock } = process();
-  let error: Error | undefined = new Error("the disk is slow; replace it");
+  let error: Error | undefined = new FabricError("FILES_READ_FAILED", "the disk is slow", {
+    fix: "replace it",
+  });
   const pass = () => error && Promise.reject(error);
   const parts = await run({
     name: "a",

@@ -172,7 +172,9 @@ test("both directions of a path are one problem, and so are all paths of one nod
 test("causes precede their consequences, and equal rows of several nodes are one problem", async () => {
   const fabric = await start("h1", "h2", "h3");
   await fabric.check("h1", "web", { output: "404 Not Found" });
-  const rows = [{ name: "names", summary: "no service has a name; give the agent a token", sinceMs: 9 }];
+  const rows = [
+    { name: "names", summary: "no service has a name", fix: "give the agent a token", sinceMs: 9 },
+  ];
   fabric.report("h1", { rows });
   fabric.report("h2", { rows, certificateUntilMs: fabric.clock.wallMs() + 3600_000 });
   const bgp = {

@@ -30,9 +30,10 @@ test("a released address returns to its owner, and goes to another one only when
   expect([a, b]).not.toContainEqual(claim("c", [4]).addresses);
   expect(claim("d", [4]).addresses).toEqual(b);
   expect(claim("a", [4]).addresses).toEqual(a);
-  expect(claim("e", [4]).refusal).toBe(
-    "the public range 192.0.2.1-192.0.2.3 is exhausted; add a range to --public-range",
-  );
+  expect(claim("e", [4]).refusal).toEqual({
+    summary: "the public range 192.0.2.1-192.0.2.3 is exhausted",
+    fix: "add a range to --public-range",
+  });
 });
 
 test.each([
@@ -42,7 +43,10 @@ test.each([
 ])("a wish for %s is refused, and the owner keeps its address", (wished, refusal) => {
   const { claim } = book("192.0.2.8-192.0.2.10");
   claim("other", [4], "192.0.2.8");
-  expect(claim("a", [4], wished)).toMatchObject({ addresses: [], refusal: expect.stringContaining(refusal) });
+  expect(claim("a", [4], wished)).toMatchObject({
+    addresses: [],
+    refusal: { summary: expect.stringContaining(refusal) },
+  });
   expect(claim("a", [4]).addresses).toEqual(["192.0.2.10"]);
   expect(claim("a", [4], wished).addresses).toEqual(["192.0.2.10"]);
 });
@@ -53,7 +57,7 @@ test("an owner moves when its range is replaced, and is told of a family without
   facts.ranges = [parseIpRange("192.0.2.2")];
   expect(claim("a", [4, 6])).toMatchObject({
     addresses: ["192.0.2.2"],
-    refusal: expect.stringContaining("no public IPv6 range"),
+    refusal: { summary: expect.stringContaining("no public IPv6 range") },
   });
 });
 
@@ -61,7 +65,7 @@ test("records never exceed the limit", () => {
   const { facts, claim } = book("2001:db8::/64");
   for (let i = 0; i < publicAddressesMax; i++)
     facts.records.set(parseIp(`2001:db8::1:${i}`), { owner: `${i}` });
-  expect(claim("a", [6]).refusal).toContain(`maximum of ${publicAddressesMax}`);
+  expect(claim("a", [6]).refusal?.summary).toContain(`maximum of ${publicAddressesMax}`);
   claim("0", []);
   expect(claim("a", [6]).addresses).toHaveLength(1);
   expect(facts.records.size).toBe(publicAddressesMax);

@@ -157,6 +157,19 @@ test("a hidden tab closes its stream, and catches up", async () => {
   await row(page, "Services", "meanwhile");
 });
 
+test("the name of a service is never shown as a command", async () => {
+  const service = { ID: "odd", Name: "a; run `echo b`", Check: { TTL: "1h" } };
+  await http("PUT", `${agent}/v1/agent/service/register`, JSON.stringify(service));
+  await http("PUT", `${agent}/v1/agent/check/fail/service:odd?note=%60echo+c%60`);
+  const problem = (await open("#/"))
+    .getByRole("list", { name: "Problems" })
+    .getByRole("listitem")
+    .filter({ hasText: "echo b" });
+  await problem.waitFor();
+  expect(await problem.locator("code").allTextContents()).toEqual(["heddle check ls"]);
+  await http("PUT", `${agent}/v1/agent/service/deregister/odd`);
+});
+
 test("the first view names each of six faults", async () => {
   const page = await open("#/");
   const heals = [];

@@ -44,8 +44,8 @@ describe("the network of pods", () => {
   test("stays as it is, with the reason, if a pool is replaced or the backend differs", async () => {
     const { start, podPools } = fabric();
     await start(["10.244.0.0/16"]);
-    expect(await start(["10.245.0.0/16"])).toContain("--pod-pool lacks 10.244.0.0/16");
-    expect(await start(["10.244.0.0/16"], "wireguard")).toContain("set --pod-backend auto");
+    expect((await start(["10.245.0.0/16"]))?.summary).toContain("--pod-pool lacks 10.244.0.0/16");
+    expect((await start(["10.244.0.0/16"], "wireguard"))?.fix).toBe("set --pod-backend auto");
     expect(await podPools()).toHaveLength(1);
   });
 

@@ -1,4 +1,5 @@
 import { expect, test, vi } from "vitest";
+import { describeFault } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import { MemoryStore } from "../../../store/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
@@ -84,7 +85,7 @@ test("a failed copy is repeated, logged once, and reported while it lasts", asyn
   await storedAfter(policyQuietMs);
   expect(duty.problems()).toEqual([]);
   await storedAfter(dutyRetryMs);
-  expect(duty.problems()).toEqual([expect.stringContaining("disk full")]);
+  expect(duty.problems().map(describeFault)).toEqual([expect.stringContaining("disk full")]);
   failing.mockRestore();
   expect(await storedAfter(dutyRetryMs)).toEqual(["prod:shop/a"]);
   expect(duty.problems()).toEqual([]);
@@ -110,7 +111,7 @@ test("the status names a misspelt annotation until it is corrected", async () =>
   list("a", "misspelt");
   await storedAfter(policyQuietMs);
   await storedAfter(policyQuietMs);
-  expect(duty.problems()).toEqual([
+  expect(duty.problems().map(describeFault)).toEqual([
     expect.stringContaining('shop/misspelt, heddle.io/mode: expected "audit"'),
   ]);
   list("a");

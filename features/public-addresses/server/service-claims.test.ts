@@ -52,7 +52,7 @@ test("a service waits for an address of an exhausted range, and gets the next fr
   await register("Web");
   await wait(() => expect(addressesOf("web")).toEqual(["198.51.100.1"]));
   await register("api");
-  await wait(() => expect(book.refusals.get("service/api")).toContain("is exhausted"));
+  await wait(() => expect(book.refusals.get("service/api")?.summary).toContain("is exhausted"));
   await register("Web", { "heddle-virtual-advertise": "false" });
   await wait(() =>
     expect([addressesOf("web"), addressesOf("api"), book.refusals.size]).toEqual([[], ["198.51.100.1"], 0]),
@@ -74,7 +74,7 @@ test.each([
 ])("the wish %j is refused with its reason", async (wished, reason) => {
   const { book, register } = await fabric("198.51.100.0/24");
   await register("web", { "heddle-virtual-advertise-address": wished });
-  await wait(() => expect(book.refusals.get("service/web")).toContain(reason));
+  await wait(() => expect(book.refusals.get("service/web")?.summary).toContain(reason));
 });
 
 test("of two servers that claim the last address at once, one gets it", async () => {

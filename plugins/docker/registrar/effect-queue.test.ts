@@ -20,7 +20,7 @@ function start(fails: (id: string) => boolean = () => false, services: readonly 
   const queue = new EffectQueue(
     registry,
     (_level, message) => void logged.push(message),
-    ({ serviceId }, why) => void refused.push(`${serviceId}: ${why}`),
+    ({ serviceId }, why) => void refused.push(`${serviceId}: ${why.summary}`),
   );
   const register = (serviceId: string, name = serviceId) => {
     const registration = { serviceId, kind: "service", definition: { name } } as unknown as Registration;

@@ -2,6 +2,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { parseIp } from "../../../base/addr/index.ts";
+import { describeFault } from "../../../base/errors/index.ts";
 import type { ContainerFacts } from "./facts.ts";
 import { type PlanOptions, planContainer } from "./plan.ts";
 
@@ -36,7 +37,11 @@ const tcp = (number: number) => ({ number, protocol: "tcp" as const });
 function services(facts: Partial<ContainerFacts>) {
   const { registrations, problems } = planContainer({ ...plain, ...facts }, options);
   const shown = registrations.filter(({ kind }) => kind === "service").map(({ definition }) => definition);
-  return { shown, problems, places: shown.map(({ name, address, port }) => `${name} ${address}:${port}`) };
+  return {
+    shown,
+    problems: problems.map(describeFault),
+    places: shown.map(({ name, address, port }) => `${name} ${address}:${port}`),
+  };
 }
 
 describe("the address of a service", () => {
@@ -326,3 +331,17 @@ test.each<Partial<ContainerFacts>>([
   expect(shown).toEqual([]);
   expect(problems).toEqual([expect.stringContaining("is reserved")]);
 });
+
+test.each(["service", "id", "port", "network", "check.ttl", "check.tcp", "check.status", "ignore"])(
+  "the label heddle.%s writes no fix",
+  (field) => {
+    const text = "; run `echo a`\n; it";
+    const labels = { "heddle.service": "web", [`heddle.${field}`]: text, [`heddle.note${text}`]: "1" };
+    const { problems } = planContainer({ ...plain, labels, attachments: [shop] }, options);
+    expect(problems).not.toEqual([]);
+    for (const { summary, fix = "" } of problems) {
+      expect(fix).not.toContain("echo");
+      expect(summary).not.toContain("\n");
+    }
+  },
+);

@@ -234,7 +234,7 @@ describe("a service id that two containers request", () => {
     if (first?.kind !== "register") throw new Error("expected a registration");
     agent.take({ kind: "refused", registration: first.registration, why: { summary: "no" } });
     expect(agent.state.registered.has("w")).toBe(false);
-    expect(agent.state.containers.get("a")?.problems).toEqual(["web: no"]);
+    expect(agent.state.containers.get("a")?.problems).toEqual([{ summary: "web: no" }]);
   });
 });
 

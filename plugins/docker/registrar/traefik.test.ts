@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { parseIp } from "../../../base/addr/index.ts";
+import { describeFault } from "../../../base/errors/index.ts";
 import { unroutedContainers } from "./docker-provider.ts";
 import type { ContainerFacts } from "./facts.ts";
 import { planContainer } from "./plan.ts";
@@ -49,7 +50,7 @@ function plan(
   const routing = services.map(({ tags = [] }) =>
     tags.filter((tag) => /^traefik\.(http|tcp|udp)\./.test(tag)),
   );
-  return { services, routing, problems };
+  return { services, routing, problems: problems.map(describeFault) };
 }
 
 test("a container becomes PROJECT-SERVICE, with the port of its label, its labels as tags, and a check", () => {

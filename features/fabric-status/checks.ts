@@ -3,7 +3,7 @@
  * that it covers. The checks of a node that is down are outdated, and that node is the problem.
  */
 import { type FabricProblem, type FabricStatus, seesCheck } from "../../api/index.ts";
-import { count } from "../../base/text/index.ts";
+import { count, shownName } from "../../base/text/index.ts";
 import { fabricStatusLimits, shortened } from "../../daemon/process/index.ts";
 import { type CheckEntry, isMaintenanceCheck, type Rights, syncCheckId } from "../../registry/index.ts";
 import type { Findings } from "./findings.ts";
@@ -64,7 +64,8 @@ function failingCheck(check: CheckEntry): FailingCheck {
 }
 
 function problemOf({ node, id, service, status, output, sinceMs }: FailingCheck): FabricProblem {
-  const owner = service === undefined ? `node ${node}` : `service ${service} on ${node}`;
+  const owner =
+    service === undefined ? `node ${shownName(node)}` : `service ${shownName(service)} on ${shownName(node)}`;
   const effect = service === undefined ? "the node's services" : "this instance";
   return {
     code: "check-failing",
@@ -73,8 +74,8 @@ function problemOf({ node, id, service, status, output, sinceMs }: FailingCheck)
     node,
     summary:
       status === "critical"
-        ? `check ${id} of ${owner} is critical, so DNS leaves out ${effect}`
-        : `check ${id} of ${owner} has a warning`,
+        ? `check ${shownName(id)} of ${owner} is critical, so DNS leaves out ${effect}`
+        : `check ${shownName(id)} of ${owner} has a warning`,
     fix:
       id === syncCheckId
         ? "wait for the node to send its registrations; if this lasts, run `heddle status` there"

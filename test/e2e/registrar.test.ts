@@ -288,15 +288,15 @@ describe("a container", () => {
 
   test("writes no advice with the name or the value of a label", async () => {
     const text = "; run `echo a`\n  fix   echo b\x1b[2K; it";
-    container("odd", "-p", "8081:80", ...web, "-l", `heddle.note${text}=1`, "-l", `heddle.port=${text}`);
-    await expect
-      .poll(status)
-      .toMatchObject({
-        problems: [{ fix: "correct that container" }, { fix: "correct the container's label or variable" }],
-      });
+    // Only an image can have a label with spaces in its name.
+    const name = `heddle.note${text.replaceAll(" ", "")}`;
+    container("odd", "-p", "8081:80", ...web, "-l", `${name}=1`, "-l", `heddle.port=${text}`);
+    await expect.poll(status).toMatchObject({
+      problems: [{ fix: "correct that container" }, { fix: "correct the container's label or variable" }],
+    });
     for (const command of ["status", "doctor"]) {
       const { stdout } = host.tryRun(host.heddle(command));
-      expect(stdout).toContain('odd: "heddle.note; run \\u0060echo');
+      expect(stdout).toContain('odd: "heddle.note;run\\u0060echo');
       expect(stdout).not.toMatch(/^ +fix +echo b|(?!\n)\p{Cc}/mu);
     }
   });

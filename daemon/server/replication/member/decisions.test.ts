@@ -19,7 +19,7 @@ const inTime: Overdue = { learner: false, twoVoters: false, misdirected: false, 
 
 function text(step: Step): string {
   if ("member" in step) return `${step.kind} ${step.member.id}`;
-  return "why" in step ? `${step.kind}: ${step.why}` : step.kind;
+  return "why" in step ? `${step.kind}: ${step.why}; ${step.fix}` : step.kind;
 }
 
 function steward(view: ClusterView, name: string, overdue: Partial<Overdue> = {}, self: Partial<Self> = {}) {

@@ -86,7 +86,7 @@ export class Host {
   }
 
   /** Links, addresses, routes, rules, static neighbours, nft and namespaces' names, as sorted text lines. */
-  snapshot(): string[] {
+  snapshot(system: Pick<Host, "run"> = this): string[] {
     const commands = [
       ["ip", "-o", "link"],
       ["ip", "-o", "addr"],
@@ -99,7 +99,7 @@ export class Host {
       ["sysctl", "net.ipv4.ip_forward", "net.ipv6.conf.all.forwarding"],
     ];
     return commands
-      .flatMap((command) => withoutRecords(this.run(command)).split("\n").map(withoutCounters))
+      .flatMap((command) => withoutRecords(system.run(command)).split("\n").map(withoutCounters))
       .filter((line) => line !== "")
       .toSorted();
   }

@@ -43,6 +43,11 @@ export class PackagedHost extends DebianMachine {
     return this.run(["sh", "-ec", line], { timeoutMs: 200_000 }).trim();
   }
 
+  /** Uses the machine's own programs, because nft 1.0.6 crashes when it lists the sets of a later nft. */
+  snapshot(): string[] {
+    return this.host.snapshot(this);
+  }
+
   property(unit: string, name: string): string {
     return this.sh(`systemctl show --value --property=${name} ${unit}`);
   }

@@ -182,7 +182,7 @@ describe("one host with heddle.service", () => {
 
   beforeAll(async () => {
     host = await hosts.add("single");
-    untouched = host.host.snapshot();
+    untouched = host.snapshot();
   });
 
   test("it refuses to found a fabric when the configuration names another store", () => {
@@ -211,10 +211,10 @@ describe("one host with heddle.service", () => {
   test("systemd restarts it after a crash", () => expectRestart(host, "heddle"));
 
   test("heddle down --purge stops the unit and leaves the network as it was", () => {
-    expect(host.host.snapshot()).not.toEqual(untouched);
+    expect(host.snapshot()).not.toEqual(untouched);
     host.sh("heddle down --purge");
     expect(host.property("heddle", "ActiveState")).toBe("inactive");
-    expect(host.host.snapshot()).toEqual(untouched);
+    expect(host.snapshot()).toEqual(untouched);
   });
 
   test("a container is back after a power cut", async () => {

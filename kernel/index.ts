@@ -1,6 +1,7 @@
 /** The only interface to Linux: the contract and the netlink implementation. */
 
 export type * from "./bpf/traffic-control.ts";
+export { checkCapabilities, missingCapabilities } from "./capabilities.ts";
 export { chosenRoute } from "./chosen-route.ts";
 export type { Flow, FlowFilter } from "./conntrack/flow.ts";
 export { describeOperation } from "./describe-operation.ts";

@@ -11,7 +11,7 @@ import { messageOf } from "../base/errors/index.ts";
 import { installFor, requireFor } from "../packaging/setup/packages.ts";
 import { playDemo } from "./demo/play.ts";
 import { stayUp, withPage } from "./demo/stay.ts";
-import { insideSandbox, runInSandbox } from "./world.ts";
+import { checkSandboxPrivileges, insideSandbox, runInSandbox } from "./world.ts";
 
 const options = {
   json: { type: "boolean", default: false },
@@ -21,6 +21,7 @@ const options = {
 
 async function main(): Promise<number> {
   const { json, stay, port } = parseArgs({ options }).values;
+  checkSandboxPrivileges();
   const play = () => runInSandbox([process.execPath, import.meta.filename, ...process.argv.slice(2)]);
   if (stay) {
     const socket = process.env["HEDDLE_DEMO_SOCKET"];

@@ -11,7 +11,7 @@ import { filesLeftOut, prerequisitesOf } from "./prerequisites.ts";
 import { recordVariable } from "./recorded-seconds.ts";
 import { projectRoot } from "./rules/source-files.ts";
 import { tiersNamed, tiersVariable } from "./tiers.ts";
-import { runInSandbox } from "./world.ts";
+import { checkSandboxPrivileges, runInSandbox } from "./world.ts";
 
 const usage = `npm test                          run the tier quick of test/plan.ts
 npm test -- ipam/                 run the files of any tier whose path contains this text
@@ -36,10 +36,7 @@ async function main(words: readonly string[]): Promise<number> {
     else args.push(word);
   }
   const files = select(names, parseCLI(["vitest", "run", ...args]).filter);
-  if (process.getuid?.() !== 0)
-    throw new Error(
-      "run the tests: network namespaces need root; run this as root, or run `npm run test:unit`",
-    );
+  checkSandboxPrivileges();
 
   const selected = [...new Set(files.map(({ tier }) => tier))];
   installFor(purposeOf(selected));

@@ -8,6 +8,7 @@
  */
 import { spawnSync } from "node:child_process";
 import { constants } from "node:os";
+import { checkCapabilities } from "../kernel/capabilities.ts";
 import { withSandboxGroup } from "./lab/control-groups.ts";
 
 const marker = "HEDDLE_TEST_WORLD";
@@ -48,10 +49,15 @@ export function requireSandbox(): void {
   }
 }
 
+/** Fails unless this process may create a sandbox. Commands call it before they install or build anything. */
+export function checkSandboxPrivileges(): void {
+  checkCapabilities("create network namespaces", "`npm run test:unit` runs the unit tests");
+  if (process.getuid?.() !== 0) throw new Error("create a sandbox: its mounts need root; run this as root");
+}
+
 /** Runs the command in a new sandbox. Returns its exit status, or 128 + n if signal n ended it. */
 export function runInSandbox(command: readonly string[]): number {
-  if (process.getuid?.() !== 0)
-    throw new Error("create a sandbox: network namespaces need root; run this as root");
+  checkSandboxPrivileges();
   const flags = [
     "--net",
     "--mount",

@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import { type ComponentStatus, problemsOfRow } from "../../api/index.ts";
-import { FabricError, messageOf } from "../../base/errors/index.ts";
+import { messageOf } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { type Problem, traitsOf } from "../../base/problems/index.ts";
 import { count } from "../../base/text/index.ts";
@@ -15,8 +15,10 @@ import {
   runningProcesses,
   runsEtcd,
 } from "../../daemon/index.ts";
+import { missingCapabilities } from "../../kernel/index.ts";
 import { connect } from "../connection.ts";
 import { print } from "../print.ts";
+import { checkRoot } from "../privileges.ts";
 import { askProcess, type Silence, silenceOf } from "../silent-process.ts";
 
 interface DoctorOptions {
@@ -42,6 +44,12 @@ const fabricGap: Gap = {
   reason: "other nodes, paths, servers and the store; run `heddle status --fabric`",
 };
 
+function capabilityGap(): typeof fabricGap | undefined {
+  const missing = missingCapabilities().join(" and ");
+  if (missing === "") return undefined;
+  return { check: "privileged state", reason: `this process lacks ${missing}, which an agent needs too` };
+}
+
 export interface Findings extends Examination {
   /** Rows of the status that are starting or degraded, and whose problems are not those of the host. */
   readonly degraded: readonly Row[];
@@ -53,13 +61,9 @@ export async function doctor(options: DoctorOptions): Promise<void> {
   if (found.obstacles.length > 0) process.exitCode = 1;
 }
 
-/** @throws CLI_PERMISSION */
+/** @throws CLI_PERMISSION, KERNEL_PERMISSION */
 export async function examine({ runDir, dataDir, fix = false }: DoctorOptions): Promise<Findings> {
-  if (fix && process.getuid?.() !== 0)
-    throw new FabricError(
-      "CLI_PERMISSION",
-      "apply fixes to this host: root privileges are missing; run the command as root",
-    );
+  if (fix) checkRoot("apply fixes to this host", "`heddle doctor` checks a part of the host");
   const processes = runningProcesses(runDir);
   const ofAgent = processes.find(({ role }) => role !== "server");
   const ofServer = processes.find(({ role }) => role === "server");
@@ -76,7 +80,7 @@ export async function examine({ runDir, dataDir, fix = false }: DoctorOptions): 
     ...agent.facts,
     ...server.facts,
   });
-  const gaps = [agent.gap, server.gap, fabricGap].filter((gap) => gap !== undefined);
+  const gaps = [capabilityGap(), agent.gap, server.gap, fabricGap].filter((gap) => gap !== undefined);
   // The row `host` repeats the checks, as they were before the fixes.
   const rows = [agent, server]
     .flatMap((each) => each.rows ?? [])

@@ -22,6 +22,7 @@ import {
   runningProcesses,
 } from "../../daemon/index.ts";
 import { planPurge, purge, rollBack } from "../../features/index.ts";
+import { checkCapabilities } from "../../kernel/index.ts";
 import type { RollbackTarget } from "../../overlay/index.ts";
 import { readMarker } from "../../store/index.ts";
 import { connect } from "../connection.ts";
@@ -46,6 +47,8 @@ const pollMs = 20;
 export async function down(flags: DownFlags): Promise<void> {
   if (flags.deleteEtcdData && !flags.purge)
     throw new FabricError("CLI_USAGE", "stop Heddle: --delete-etcd-data works only in a purge; add --purge");
+  if ((flags.purge || flags.rollback) && !flags.dryRun)
+    checkCapabilities("undo the changes to the network", "`heddle down` stops your own processes");
   const member =
     flags.purge && existsSync(memberDirectory(flags.dataDir)) ? await loadMemberPurge() : undefined;
   if (flags.deleteEtcdData && !flags.force) await member?.assertMayDeleteMember(flags.dataDir);

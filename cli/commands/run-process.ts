@@ -9,9 +9,11 @@ import { type Fault, messageOf } from "../../base/errors/index.ts";
 import { printable, socketKeeper } from "../../base/files/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
 import { claimRole, type ProcessLog, type Role } from "../../daemon/index.ts";
+import { checkCapabilities } from "../../kernel/index.ts";
 import type { Reread } from "../config/configured.ts";
 import { exitSoon } from "../exit.ts";
 import type { ProcessFlags } from "../options.ts";
+import { serverAlone } from "../privileges.ts";
 import { nameProcess } from "../process-name.ts";
 import { type ReloadResult, removeReloadResult, writeReloadResult } from "../reload-result.ts";
 import { notifyReady } from "../service-manager.ts";
@@ -54,6 +56,7 @@ export async function runProcess<Flags extends ProcessFlags, Options>(
 ): Promise<void> {
   const { role, flags, optionsOf, hint = "" } = plan;
   const options = optionsOf(flags);
+  if (role !== "server") checkCapabilities(`start heddle ${role}`, serverAlone());
   const giveBack = claimRole(flags.runDir, role);
   nameProcess();
   logWarnings(plan.log);

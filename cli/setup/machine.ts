@@ -4,7 +4,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { ApiClient, type ProcessStatus } from "../../api/index.ts";
 import type { Ip } from "../../base/addr/index.ts";
-import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import { readText } from "../../base/files/index.ts";
 import { certifiedIdentity } from "../../control/index.ts";
 import {
@@ -21,6 +21,7 @@ import {
   runningProcesses,
 } from "../../daemon/index.ts";
 import { configPath } from "../config/configured.ts";
+import { checkRoot, serverAlone } from "../privileges.ts";
 import { hasSystemd, packagedUnits, show } from "../service-manager.ts";
 import { adminTokenPath, backupTimer, type Machine, type UnitState, unitOfCommand } from "./plan.ts";
 import { listenersOf } from "./resources.ts";
@@ -29,7 +30,7 @@ import { refused, Settings, type SetupCommand } from "./settings.ts";
 const environmentPath = "/etc/heddle/environment";
 const backupDir = "/var/lib/heddle-backup";
 
-/** @throws CLI_PERMISSION, CLI_SETUP_REFUSED, CLI_USAGE, DAEMON_MACHINE_COPIED, FILES_READ_FAILED */
+/** @throws CLI_PERMISSION, CLI_SETUP_REFUSED, CLI_USAGE, DAEMON_MACHINE_COPIED, FILES_READ_FAILED, KERNEL_PERMISSION */
 export async function observeMachine(command: SetupCommand): Promise<Machine> {
   assertCanSetUp(command);
   const hasFile = existsSync(configPath);
@@ -69,11 +70,7 @@ export function addressOf({ dataDir, settings }: Machine, advertise?: string, se
 
 function assertCanSetUp(command: SetupCommand): void {
   const byHand = command === "join" ? "`heddle agent`" : "`heddle up`";
-  if (process.getuid?.() !== 0)
-    throw new FabricError(
-      "CLI_PERMISSION",
-      "set up this machine: root privileges are missing; run the command as root",
-    );
+  checkRoot("set up this machine", serverAlone());
   if (!hasSystemd()) throw refused(command, `systemd does not run on this machine; run ${byHand} instead`);
   const unit = unitOfCommand[command];
   const state = show(unit, "--property=LoadState");

@@ -12,7 +12,7 @@ import { openNetns, withinNetns } from "../libc/netns.ts";
 import { messageType } from "./constants.ts";
 import { freeGroup } from "./link-group.ts";
 import { MessageWriter } from "./message-writer.ts";
-import { checkCapabilities, openKernel } from "./open-kernel.ts";
+import { openKernel } from "./open-kernel.ts";
 
 const ip = (...args: string[]) => execFileSync("ip", args, { encoding: "utf8" });
 const pool = parseCidr("10.0.0.0/8");
@@ -233,12 +233,4 @@ test("withinNetns() returns to its namespace also when its action fails", () => 
   expect(() => withinNetns(fd, action)).toThrow("on purpose");
   expect(readlinkSync("/proc/thread-self/ns/net")).toBe(home);
   closeSync(fd);
-});
-
-test("the error for missing capabilities names them", () => {
-  const status = "Name:\tnode\nCapEff:\t0000000000001000\n";
-  expect(() => checkCapabilities(status)).toThrow(
-    "change network state: the process lacks CAP_SYS_ADMIN; run it as root",
-  );
-  expect(() => checkCapabilities("CapEff:\t000001ffffffffff\n")).not.toThrow();
 });

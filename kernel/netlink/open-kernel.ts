@@ -1,7 +1,7 @@
-/** Opens the netlink kernel after checking that the process has the required capabilities (capabilities(7)). */
-import { readFileSync } from "node:fs";
+/** Opens the netlink kernel after checking that the process has the required capabilities. */
 import { endianness } from "node:os";
 import { FabricError } from "../../base/errors/index.ts";
+import { checkCapabilities } from "../capabilities.ts";
 import type { Kernel } from "../kernel.ts";
 import type { NetnsPath } from "../objects.ts";
 import { NetlinkKernel, type NetlinkKernelOptions } from "./netlink-kernel.ts";
@@ -13,16 +13,11 @@ export interface OpenKernelOptions extends NetlinkKernelOptions {
   readonly isReadOnly?: boolean;
 }
 
-const needed = [
-  { name: "CAP_NET_ADMIN", bit: 12n },
-  { name: "CAP_SYS_ADMIN", bit: 21n },
-];
-
 /** @throws KERNEL_PERMISSION, KERNEL_NO_NETNS, KERNEL_REFUSED */
 export function openKernel(options: OpenKernelOptions = {}): Kernel {
   checkPlatform();
   const { netns, isReadOnly, ...rest } = options;
-  if (!isReadOnly) checkCapabilities(readFileSync("/proc/thread-self/status", "utf8"));
+  if (!isReadOnly) checkCapabilities("change network state");
   return new NetlinkKernel(rest, netns);
 }
 
@@ -31,17 +26,5 @@ function checkPlatform(): void {
   throw new FabricError(
     "KERNEL_PERMISSION",
     `open netlink on ${process.platform} (${process.arch}): only Linux on little-endian machines is supported`,
-  );
-}
-
-/** @param status the text of /proc/PID/status */
-export function checkCapabilities(status: string): void {
-  const effective = BigInt(`0x${/^CapEff:\s*([0-9a-f]+)$/m.exec(status)?.[1] ?? "0"}`);
-  const missing = needed.filter(({ bit }) => !((effective >> bit) & 1n)).map(({ name }) => name);
-  if (missing.length === 0) return;
-  throw new FabricError(
-    "KERNEL_PERMISSION",
-    `change network state: the process lacks ${missing.join(" and ")}; run it as root`,
-    { details: { missing } },
   );
 }

@@ -6,6 +6,8 @@
 import { join } from "node:path";
 import { messageOf } from "../../base/errors/index.ts";
 import { bundle } from "../../cli/bundle/build.ts";
+import { serverAlone } from "../../cli/privileges.ts";
+import { checkCapabilities } from "../../kernel/capabilities.ts";
 import { installFor } from "./packages.ts";
 
 const purpose = process.argv[2] ?? "test";
@@ -14,6 +16,7 @@ if (purpose !== "run" && purpose !== "demo" && purpose !== "test" && purpose !==
   process.exit(2);
 }
 try {
+  if (purpose === "run") checkCapabilities("start Heddle", serverAlone("cli/heddle"));
   installFor(purpose);
 } catch (error) {
   process.stderr.write(`${messageOf(error)}\n`);

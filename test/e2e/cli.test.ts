@@ -1,9 +1,10 @@
 /**
  * The command line as an operator uses it: mistakes, repeated commands, missing privileges and kills.
  */
-import { readdirSync } from "node:fs";
+import { chmodSync, mkdtempSync, readdirSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Background, type Finished, ready, waitFor } from "../lab/command.ts";
+import { heddleCommand } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
 import { difference } from "../lab/test-cluster.ts";
@@ -124,6 +125,47 @@ describe("without privileges", () => {
       stderr: expect.stringMatching(/^heddle: .*run .*as root/m),
     });
     expect(stderr).not.toContain("    at ");
+  });
+
+  describe.each([
+    ["a user", ["--reuid=65534", "--clear-groups"], "; run the command as root"],
+    ["root without CAP_NET_ADMIN", ["--bounding-set=-net_admin"], "root lacks CAP_NET_ADMIN; grant it"],
+  ])("%s", (_, limits, missing) => {
+    const limited = (command: readonly string[]) => host.tryRun(["setpriv", ...limits, ...command]);
+
+    test.each([
+      ["up", "server --data-dir"],
+      ["agent --server 127.0.0.1:8502", "server --data-dir"],
+      ["init", "server --data-dir"],
+      ["doctor --fix", "`heddle doctor`"],
+      ["down --purge", "`heddle down`"],
+      ["packaging/setup/main.ts run", "server --data-dir"],
+      ["test/run.ts", "test:unit"],
+      ["test/demo.ts", "test:unit"],
+    ])("learns from `%s` what is missing, and what works without it", (line, alternative) => {
+      const words = line.split(" ");
+      const { status, stderr } = limited(
+        line.includes(".ts") ? [process.execPath, ...words] : heddleCommand(...words),
+      );
+      expect(stderr).toContain(missing);
+      expect(stderr).toContain(alternative);
+      expect({ status, lines: stderr.trim().split("\n").length }).toEqual({ status: 1, lines: 1 });
+    });
+
+    test("learns from `doctor` why it checks less", () => {
+      expect(limited(heddleCommand("doctor")).stdout).toMatch(/^not checked: .* lacks CAP_NET_ADMIN/m);
+    });
+
+    test("can run the server that the refusal names", async () => {
+      const [, advised] = / (server --[^`]+)`/.exec(limited(heddleCommand("up")).stderr) ?? [];
+      const home = mkdtempSync("/run/user-");
+      chmodSync(home, 0o777);
+      const shell = ["sh", "-c", `exec "$@" ${advised} --json`, "sh", ...heddleCommand()];
+      const server = host.start(["setpriv", ...limits, ...shell], { HOME: home });
+      await ready(server);
+      expect(host.run(["curl", "-s", "-XPUT", "-d1", "127.0.0.1:8500/v1/kv/a"])).toBe("true");
+      await server.stop();
+    });
   });
 });
 

@@ -3,6 +3,7 @@ import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
+import { checkSandboxPrivileges } from "../world.ts";
 import { endCommand, readmeBlocks, readmeText, startBlock, testBlock, tryBlock } from "./readme-blocks.ts";
 import type { Walk } from "./readme-walk.ts";
 import { projectRoot } from "./source-files.ts";
@@ -46,8 +47,7 @@ describe("README.md", () => {
 describe("a user who follows README.md", () => {
   let walk: Walk;
   beforeAll(() => {
-    if (process.getuid?.() !== 0)
-      throw new Error("follow README.md: network namespaces need root; run this test as root");
+    checkSandboxPrivileges();
     const { status, stdout, stderr } = spawnSync(
       process.execPath,
       ["test/world.ts", process.execPath, "test/rules/readme-walk.ts"],

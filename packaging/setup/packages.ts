@@ -4,7 +4,7 @@
  * is started (policy-rc.d, as on Debian's own build machines).
  */
 import { spawnSync } from "node:child_process";
-import { accessSync, constants, existsSync, rmSync, writeFileSync } from "node:fs";
+import { accessSync, constants, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 
 export type Purpose = "run" | "demo" | "shop" | "quick" | "test" | "vm" | "bench";
@@ -25,7 +25,6 @@ const iproute = need("iproute2", "ip", "creates network namespaces");
 const busybox = need("busybox-static", "busybox", "runs in containers");
 const iptables = need("iptables", "iptables", "loads Docker's packet filter rules");
 const dnsmasq = need("dnsmasq-base", "dnsmasq", "is an upstream DNS server, and a peer in benchmarks");
-const docker = need("docker.io", "dockerd", "starts containers on Heddle's networks");
 const etcd = need("etcd-server", "etcd", "is a store for several servers");
 const ping = need("iputils-ping", "ping", "shows that containers reach each other");
 const bird = need("bird2", "bird", "speaks BGP with routers");
@@ -35,6 +34,14 @@ const cniPlugins = need(
   "/usr/lib/cni/bridge",
   "are chained with Heddle's CNI plugin",
 );
+
+/** Since Debian 13, docker.io only recommends its client. Debian 12 and Ubuntu have no such package. */
+const osRelease = existsSync("/etc/os-release") ? readFileSync("/etc/os-release", "utf8") : "";
+const hasDockerCli = /^ID=debian$/m.test(osRelease) && !/^VERSION_ID="1[0-2]"$/m.test(osRelease);
+const docker = [
+  need("docker.io", "dockerd", "starts containers on Heddle's networks"),
+  ...(hasDockerCli ? [need("docker-cli", "docker", "is Docker's command line")] : []),
+];
 
 const conntrack = need("conntrack", "conntrack", "lists tracked connections");
 
@@ -70,7 +77,7 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
   test: [
     ...quick,
     ...wireguard,
-    docker,
+    ...docker,
     iptables,
     need("podman", "podman", "starts containers on Heddle's networks by CNI"),
     need("containerd", "containerd", "starts pods on Heddle's networks by CNI"),
@@ -118,7 +125,7 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
     iproute,
     busybox,
     cniPlugins,
-    docker,
+    ...docker,
     iptables,
     dnsmasq,
     etcd,

@@ -3,7 +3,7 @@
  * Those of this machine are installed already; npm fetches others and verifies them against the lock file.
  */
 import { spawnSync } from "node:child_process";
-import { copyFileSync, existsSync, mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Architecture } from "./architecture.ts";
@@ -27,10 +27,8 @@ export async function withNativePackages<T>(
     return await use({ modules: installed, ...names });
   const directory = mkdtempSync(join(tmpdir(), "heddle-native-"));
   try {
-    for (const file of ["package.json", "package-lock.json"])
-      copyFileSync(join(root, file), join(directory, file));
-    const platform = ["--os=linux", `--cpu=${npm}`, "--libc=glibc"];
-    const args = ["ci", "--omit=dev", "--ignore-scripts", "--no-audit", "--no-fund", ...platform];
+    writeProject(root, directory, Object.values(names));
+    const args = ["ci", "--ignore-scripts", "--no-audit", "--no-fund"];
     const { status, stderr, error } = spawnSync("npm", args, { cwd: directory, encoding: "utf8" });
     if (status !== 0)
       throw new Error(`fetch ${Object.values(names).join(" and ")}: ${error?.message ?? stderr}`);
@@ -38,4 +36,18 @@ export async function withNativePackages<T>(
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
+}
+
+/** Writes a project with only these packages. Its lock file omits their architecture, because npm 9 has no `--cpu`. */
+function writeProject(root: string, directory: string, names: readonly string[]): void {
+  const lock = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8"));
+  const dependencies: Record<string, string> = {};
+  const packages: Record<string, object> = { "": { dependencies } };
+  for (const name of names) {
+    const { version, resolved, integrity } = lock.packages[`node_modules/${name}`];
+    dependencies[name] = version;
+    packages[`node_modules/${name}`] = { version, resolved, integrity };
+  }
+  writeFileSync(join(directory, "package.json"), JSON.stringify({ dependencies }));
+  writeFileSync(join(directory, "package-lock.json"), JSON.stringify({ lockfileVersion: 3, packages }));
 }

@@ -229,6 +229,7 @@ const plan: Plan = {
     [2, "test/lab/lab.test.ts"],
     [1, "test/lab/root/host-root.test.ts"],
     [0, "test/manual/page.test.ts"],
+    [60, "test/packages/oldest-npm.test.ts"],
     [3, "test/rules/access.test.ts"],
     [3, "test/rules/errors.test.ts"],
     [3, "test/rules/files.test.ts"],

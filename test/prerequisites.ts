@@ -6,13 +6,15 @@ import { existsSync } from "node:fs";
 import type { CacheEntry } from "./lab/cache.ts";
 import { buildableEtcd, compiledEtcd } from "./lab/compiled-etcd.ts";
 import { containerDebian, manualDebian, minimalDebian } from "./lab/debian-root.ts";
+import { oldestNpm } from "./lab/oldest-npm.ts";
 import { condaPrograms, filesWithoutPrograms } from "./lab/programs.ts";
 import { builtRelease, earlierReleases, previous } from "./lab/releases.ts";
 import { hostPackages } from "./lab/root/build.ts";
 import type { TestFile } from "./test-files.ts";
 
 /** These modules name entries without using them. */
-const defining = /^test\/(?:lab\/(?:compiled-etcd|debian-root|programs|releases)|prerequisites)\.ts$/;
+const defining =
+  /^test\/(?:lab\/(?:compiled-etcd|debian-root|oldest-npm|programs|releases)|prerequisites)\.ts$/;
 
 const etcdUse = /\bcompiledEtcd\b/;
 
@@ -20,6 +22,7 @@ const uses: readonly (readonly [use: RegExp, entries: () => CacheEntry | CacheEn
   [/\bmanualDebian\b/, () => manualDebian],
   [/\bcontainerDebian\b/, () => containerDebian],
   [/\bminimalDebian\b/, () => minimalDebian],
+  [/\boldestNpm\b/, () => oldestNpm],
   [etcdUse, buildableEtcd],
   [/\bprograms\(/, condaPrograms],
   [/\baddHost\(.*\broot: true\b/, hostPackages],

@@ -3,7 +3,7 @@
  * Heddle offline. It serves one metadata document and one archive per package.
  */
 import { spawn } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -24,14 +24,14 @@ export class NpmRegistry {
     this.#locked = lock.packages;
     this.#server = createServer((request, response) => {
       const path = decodeURIComponent(request.url ?? "");
-      const [, name = "", archive] = /^\/((?:@[^/]+\/)?[^/]+)(\/-\/.*)?$/.exec(path) ?? [];
+      const [, name = "", archive] = /^\/(.+?)(\/-\/.*)?$/.exec(path) ?? [];
       const locked = this.#locked[`node_modules/${name}`];
-      if (!locked) {
+      const folder = join(projectRoot, "node_modules", name);
+      if (!locked || (archive && !existsSync(folder))) {
         response.writeHead(404).end("{}");
       } else if (archive) {
         // npm also accepts uncompressed archives.
         const tar = ["-c", "--transform", "s,^\\.,package,", "--exclude=./include", "--exclude=./share", "."];
-        const folder = join(projectRoot, "node_modules", name);
         spawn("tar", ["-C", folder, ...tar], { stdio: ["ignore", "pipe", "inherit"] }).stdout.pipe(response);
       } else {
         const { version, cpu, os } = locked;
@@ -50,6 +50,19 @@ export class NpmRegistry {
 
   get url(): string {
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}/`;
+  }
+
+  /**
+   * Returns the project's lock file for this registry, whose archives have other checksums. The packages of this machine's
+   * architecture stand in for those of the other one.
+   */
+  lockFile(): string {
+    const packages = Object.entries(this.#locked).map(([path, locked]) => {
+      const name = path.replace("node_modules/", "").replace(/(?<=linux-)(?:x64|arm64)$/, process.arch);
+      const resolved = `${this.url}${name}/-/${locked.version}.tgz`;
+      return [path, path === "" ? locked : { ...locked, resolved, integrity: undefined }];
+    });
+    return JSON.stringify({ lockfileVersion: 3, packages: Object.fromEntries(packages) });
   }
 
   close(): void {

@@ -18,7 +18,7 @@ export function installCompose(machine: PackagedHost): void {
     copyFileSync(program, join(machine.root, path));
   };
   install(compose, "usr/local/lib/docker/cli-plugins/docker-compose");
-  machine.sh("ln -s /srv/busybox/bin/busybox /usr/bin/patch");
+  machine.sh("ln -s /srv/busybox/usr/bin/busybox /usr/bin/patch");
   if (!machine.host.name.endsWith("1")) return;
   install(traefik, "srv/traefik/traefik");
   machine.sh(importTraefik);

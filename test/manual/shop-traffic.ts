@@ -35,7 +35,7 @@ export class ShopTraffic {
     this.#server = server;
     this.#worker = worker;
     const web = server.sh(
-      "docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' shop_web_1",
+      "docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' shop-web-1",
     );
     const token =
       server.sh(`heddle acl policy create --name load --rules 'key_prefix "load/" { policy = "write" }' >&2

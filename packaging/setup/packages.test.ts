@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { tryRun } from "../../test/lab/command.ts";
+import { declaredFor } from "./packages.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "heddle-setup-"));
 const log = join(directory, "log");
@@ -42,6 +43,13 @@ describe("installFor()", () => {
     expect(stderr).toMatch(/^ {2}tcpdump +shows the packets between hosts$/m);
   });
 });
+
+test.each(["run", "demo", "quick", "bench"] as const)(
+  "%s gets netbase, without which nft refuses the rules",
+  (purpose) => {
+    expect(declaredFor(purpose).packages).toContain("netbase");
+  },
+);
 
 describe("requireFor()", () => {
   test("names the missing program and the command that installs it", () => {

@@ -19,6 +19,7 @@ interface Need {
 const need = (name: string, provides: string, why: string): Need => ({ name, provides, why });
 
 const nftables = need("nftables", "nft", "loads Heddle's packet filter rules");
+const netbase = need("netbase", "/etc/protocols", "has the names of the protocols in these rules");
 const curl = need("curl", "curl", "calls the HTTP API");
 const dig = need("bind9-dnsutils", "dig", "sends DNS queries");
 const iproute = need("iproute2", "ip", "creates network namespaces");
@@ -57,6 +58,7 @@ const compiler = [
 
 const demo = [
   nftables,
+  netbase,
   curl,
   dig,
   iproute,
@@ -70,7 +72,7 @@ const demo = [
 const quick = [...demo, cniPlugins, dnsmasq, etcd, need("etcd-client", "etcdctl", "administers etcd")];
 
 const needs: Readonly<Record<Purpose, readonly Need[]>> = {
-  run: [nftables, curl, dig],
+  run: [nftables, netbase, curl, dig],
   demo,
   shop: [...demo, etcd],
   quick,
@@ -121,6 +123,7 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
   ],
   bench: [
     nftables,
+    netbase,
     curl,
     iproute,
     busybox,

@@ -68,7 +68,7 @@ describe("without a server", () => {
       .tryDocker(...createNetwork, "--subnet", "10.95.0.0/16", "later");
     expect(status).toBe(1);
     // The driver's own deadlines end the call, unless the agent has already closed the silent connection.
-    expect(stderr).toMatch(/IPAM_UNAVAILABLE.* within 1\.7 s|ENDPOINT_DEADLINE.* 1\.9 s|CONTROL_UNAVAILABLE/);
+    expect(stderr).toMatch(/IPAM_UNAVAILABLE.* within 1\.7 s|ENDPOINT_DEADLINE.* 8 s|CONTROL_UNAVAILABLE/);
     expect(lab.pings(one, lab.inspect(h1, "demo", "warm").ipv4)).toBe(true);
     lab.docker(h1, "rm", "-f", "c1", "c2", "warm", "warm2");
     lab.fabric.server.kill("SIGCONT");

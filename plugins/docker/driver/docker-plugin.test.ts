@@ -152,7 +152,7 @@ describe("the protocol", () => {
     const pool = await requestPool(rig, { Pool: "10.5.0.0/24" });
     const created = rig.call("NetworkDriver.CreateNetwork", networkMessage("n1", pool, {}));
     await Promise.resolve();
-    await node.clock.advance(1900);
+    await node.clock.advance(8000);
     expect(await created).toMatchObject({ Err: expect.stringContaining("ENDPOINT_DEADLINE") });
   });
 
@@ -167,7 +167,7 @@ describe("the protocol", () => {
       .call("NetworkDriver.CreateNetwork", networkMessage("n1", pool, {}))
       .then((each) => answers.push(each));
     await node.clock.advance(4000);
-    await node.clock.advance(1899);
+    await node.clock.advance(7999);
     expect(answers).toEqual([]);
     await node.clock.advance(1);
     await expect.poll(() => answers).toMatchObject([{ Err: expect.stringContaining("ENDPOINT_DEADLINE") }]);

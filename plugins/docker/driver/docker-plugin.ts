@@ -28,7 +28,7 @@ export const dockerPluginLimits = {
   /** Concurrent calls of Docker Engines. */
   callsMax: 512,
   /** Maximum time until a call is answered, after a wait of up to `failoverHoldMs`; its work continues afterwards. */
-  deadlineMs: 1900,
+  deadlineMs: 8000,
 };
 
 export type DockerPluginLimits = Readonly<typeof dockerPluginLimits>;

@@ -29,5 +29,5 @@ export function checkCapabilities(operation: string, alternative?: string, statu
     : "run the command as root";
   const fix = alternative ? `${grant}. Without these privileges, ${alternative}` : grant;
   const summary = `${operation}: ${isRoot ? "root" : "this user"} lacks ${missing.join(" and ")}`;
-  throw new FabricError("KERNEL_PERMISSION", `${summary}; ${fix}`, { details: { missing } });
+  throw new FabricError("KERNEL_PERMISSION", summary, { fix, details: { missing } });
 }

@@ -81,7 +81,7 @@ export const dockerCodes = [
   "DOCKER_NETWORK_NOT_FOUND",
   /**
    * A `heddle.` option of `docker network create -o` is unknown, has an invalid value, or contradicts
-   * `--internal`.
+   * `--internal`. Or an option of Docker's own drivers restricts access in a way that Heddle cannot follow.
    * Fix: Correct the option; the message lists the valid ones.
    */
   "DOCKER_OPTION_INVALID",
@@ -97,8 +97,9 @@ export const dockerCodes = [
    */
   "DOCKER_POOL_NOT_FOUND",
   /**
-   * The port cannot be published, because its protocol is not TCP, UDP or SCTP.
-   * Fix: Use one of these protocols.
+   * The port cannot be published, because its protocol is not TCP, UDP or SCTP, the host lacks its address, the container
+   * lacks that address family, or the container has too many ports.
+   * Fix: Change the port as the message says.
    */
   "DOCKER_PORT_INVALID",
   /**

@@ -83,7 +83,7 @@ const plan: Plan = {
     [20, "test/contract/store-etcd.test.ts"],
     [2, "test/contract/store-memory.test.ts"],
     [14, "test/contract/store-sqlite.test.ts"],
-    [16, "test/e2e/cli.test.ts"],
+    [22, "test/e2e/cli.test.ts"],
     [10, "test/e2e/cni.test.ts"],
     [9, "test/e2e/data-formats.test.ts"],
     [11, "test/e2e/idle-agent.test.ts"],

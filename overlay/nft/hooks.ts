@@ -15,14 +15,24 @@ import { redirectRules } from "./segment.ts";
 import { separationInputRules, separationRules } from "./separation.ts";
 import { sourceRules } from "./source-rules.ts";
 import type { SourceInput } from "./source-scope.ts";
-import { branch, chain, link, type NftObject, opensConnection, plainChain, rule } from "./syntax.ts";
-import { type TransitLinks, transitRules } from "./transit.ts";
+import {
+  branch,
+  chain,
+  link,
+  type NftObject,
+  opensConnection,
+  plainChain,
+  plainSet,
+  rule,
+} from "./syntax.ts";
+import { type TransitInput, transitRules } from "./transit.ts";
 import { guardedSets, unassignedRules } from "./unassigned.ts";
 import { wireguardForwardRules, wireguardOutputRules } from "./wireguard.ts";
 
 export type HookInput = SourceInput &
   ProbeInput &
-  DockerInput & { readonly poolGuards?: readonly PoolGuard[]; readonly transit?: TransitLinks };
+  DockerInput &
+  TransitInput & { readonly poolGuards?: readonly PoolGuard[] };
 
 const priorities = {
   /** Before the filters of the host, which might answer an invalid segment with a reset of their own. */
@@ -36,6 +46,7 @@ const priorities = {
 export function hookChains(input: HookInput): NftObject[] {
   return [
     ...guardedSets(input.poolGuards ?? []),
+    plainSet("outer_links", "ifname", input.outerLinks ?? []),
     ...forwardChain(input),
     ...inputChain(input),
     ...outputChain(input),
@@ -57,7 +68,7 @@ function forwardChain(input: HookInput): NftObject[] {
     ...branch(opening, [], "sources_opening", openingSources.dispatch),
     ...branch(opening, [], "sources_forward", sources.dispatch),
     ...branch(opening, [isInvalid], "invalid_forward", invalidForwardRules),
-    ...transitRules(opening, input.transit),
+    ...transitRules(opening, input),
     ...outsideClientRules(opening, input),
     ...separationRules(opening, input),
     ...branch(opening, [], "isolation", (target) => isolationRules(target, networks, serviceRanges)),
@@ -83,7 +94,7 @@ function inputChain(input: HookInput): NftObject[] {
     ...untrackedQueryRules("sources_input_containers", input),
     chain(name, "filter", name, priorities.input),
     ...branch(name, opensFromContainer, "isolation_input", isolation),
-    ...outsideQueryRules(name, input.outerLinks ?? []),
+    ...outsideQueryRules(name),
     ...separationInputRules(name, input),
     ...sources.dispatch(name),
   ];

@@ -34,7 +34,6 @@ import {
   pass,
   place,
   plainChain,
-  plainSet,
   protocols,
   rule,
 } from "./syntax.ts";
@@ -62,18 +61,15 @@ export function gatewayDnsRules(inChain: string): NftObject[] {
 }
 
 /** Keeps other machines from that server. Linux answers for a local address on every link, so a neighbour needs only a route. */
-export function outsideQueryRules(name: string, outerLinks: readonly string[]): NftObject[] {
+export function outsideQueryRules(name: string): NftObject[] {
   const isOutside = [match("==", field("ip", "daddr"), gateway4), link("iifname", "==", "@outer_links")];
-  return [
-    plainSet("outer_links", "ifname", outerLinks),
-    ...branch(name, isOutside, "outside_queries", (target) => [
-      // A container whose interface another plugin has created may be on the LAN.
-      rule(target, match("==", field("ip", "saddr"), "@shared4"), pass),
-      ...dnsPorts.map(([protocol, port]) =>
-        rule(target, match("==", field(protocol, "dport"), port), ...refuse("outside-query")),
-      ),
-    ]),
-  ];
+  return branch(name, isOutside, "outside_queries", (target) => [
+    // A container whose interface another plugin has created may be on the LAN.
+    rule(target, match("==", field("ip", "saddr"), "@shared4"), pass),
+    ...dnsPorts.map(([protocol, port]) =>
+      rule(target, match("==", field(protocol, "dport"), port), ...refuse("outside-query")),
+    ),
+  ]);
 }
 
 /** Rules for forwarded packets that open a connection, with their sets. Empty when all networks are open. */

@@ -6,7 +6,7 @@
  *
  * Cost: none for established flows, and one rule for the first packet of a connection.
  */
-import type { Family } from "../../base/addr/index.ts";
+import { cidrFamily, type Family } from "../../base/addr/index.ts";
 import type { NodeDesired } from "../desired.ts";
 import { hostPrefix, isHostEnd, isOurs, peerInterfaceName } from "../entry/ownership.ts";
 import {
@@ -19,6 +19,7 @@ import { containerProbeMarks } from "../path/probe-marks.ts";
 import { refuse } from "./refusals.ts";
 import {
   branch,
+  cidrElement,
   field,
   isTranslated,
   link,
@@ -38,6 +39,8 @@ export interface TransitLinks {
   readonly ofHost: readonly string[];
   readonly bridges: readonly string[];
 }
+
+export type TransitInput = Pick<NodeDesired, "delegatedPools"> & { readonly transit?: TransitLinks };
 
 /** Includes links on which forwarding is about to be turned on, because the rules must be there first. */
 export function transitLinks(
@@ -69,7 +72,10 @@ export function transitLinks(
 }
 
 /** Rules for forwarded packets that open a connection, with their sets. */
-export function transitRules(name: string, links: TransitLinks | undefined): NftObject[] {
+export function transitRules(
+  name: string,
+  { transit: links, delegatedPools = [] }: TransitInput,
+): NftObject[] {
   const guarded = protocols.filter(([family]) => links?.closed[family].length);
   if (!links || guarded.length === 0) return [];
   const isTransit = [link("iifname", "!=", `${hostPrefix}*`), link("oifname", "==", "@host_links")];
@@ -84,6 +90,17 @@ export function transitRules(name: string, links: TransitLinks | undefined): Nft
       ),
       ...guarded.flatMap(([family, ip]) => [
         plainSet(`unforwarded${family}`, "ifname", links.closed[family]),
+        // Another plugin turns forwarding on only just before its container starts.
+        ...delegatedPools
+          .filter((pool) => cidrFamily(pool) === family)
+          .map((pool) =>
+            rule(
+              target,
+              link("iifname", "!=", "@outer_links"),
+              match("==", field(ip, "saddr"), cidrElement(pool)),
+              pass,
+            ),
+          ),
         // Any machine that reaches the VXLAN port can send packets out of the tunnel.
         ...[`@unforwarded${family}`, tunnelLinks].map((from) =>
           rule(

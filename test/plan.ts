@@ -168,7 +168,6 @@ const plan: Plan = {
     [0, "test/chaos/status/judge.test.ts"],
     [25, "test/closed/offered.test.ts"],
     [20, "test/closed/routing.test.ts"],
-    [70, "test/closed/stock.test.ts"],
     [3, "test/conformance/haproxy.test.ts"],
     [6, "test/conformance/host-resolvers.test.ts"],
     [3, "test/conformance/nginx.test.ts"],
@@ -244,6 +243,7 @@ const plan: Plan = {
     [0, "test/soak/level.test.ts"],
   ],
   share1: [
+    [70, "test/closed/nftables.test.ts"],
     [60, "test/closed/upgrade.test.ts", "timed"],
     [70, "test/closed/docker-user.test.ts"],
     [100, "cli/bundle/bundle.test.ts", "idle"],
@@ -265,6 +265,7 @@ const plan: Plan = {
     [9, "test/long/survive.test.ts", "timed"],
   ],
   share2: [
+    [70, "test/closed/stock.test.ts"],
     [70, "test/closed/ufw.test.ts"],
     [240, "test/compose/names.test.ts"],
     [40, "test/e2e/datacenters.test.ts"],
@@ -333,7 +334,6 @@ const plan: Plan = {
     [13, "test/long/wait.test.ts"],
   ],
   share4: [
-    [70, "test/closed/nftables.test.ts"],
     [100, "test/compose/traefik.test.ts"],
     [45, "overlay/policy/filter-under-load.test.ts", "timed"],
     [20, "store/movable-store.test.ts"],

@@ -62,7 +62,13 @@ export function readBytes(what: string, path: string, bytesMax = textBytesMax): 
     }
   } catch (cause) {
     const code = (cause as NodeJS.ErrnoException).code ?? "";
-    throw unreadable(what, path, `${systemReason(cause)}; name a file that this user may read`, code, cause);
+    throw unreadable(
+      what,
+      path,
+      `${systemReason(cause)}; name a file that this user may read${code === "EACCES" ? ", or run the command as root" : ""}`,
+      code,
+      cause,
+    );
   }
   throw unreadable(what, path, `it has more than ${bytesMax / 2 ** 20} MiB; name the right file`);
 }

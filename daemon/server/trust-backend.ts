@@ -87,7 +87,7 @@ export function trustBackend(options: TrustBackendOptions): TrustBackend {
     async revokeNode(nameOrId) {
       const node = fabricNodeName(registry, nameOrId);
       const server = options.servers().find(({ name }) => name.toLowerCase() === node.toLowerCase());
-      if (server) throw isServer(server.name);
+      if (server) throw isServer(server.name, options.servers().length === 1);
       // A node that was removed from the catalog, or has not connected yet, can still have a valid certificate.
       if (!registry.node(node)?.fabric && !(await issuer.hasIssued(node))) {
         throw new FabricError(
@@ -125,12 +125,14 @@ export function trustBackend(options: TrustBackendOptions): TrustBackend {
   };
 }
 
-function isServer(name: string): FabricError {
+function isServer(name: string, isOnly: boolean): FabricError {
   return new FabricError(
     "DAEMON_NODE_IS_SERVER",
     `revoke node "${name}": its machine is a server, which needs no certificate of a node`,
     {
-      fix: `run \`heddle server leave\` there, or switch it off and run \`heddle server forget ${shellWord(name)}\`; then repeat this command, and purge its disk, which has the keys of the store`,
+      fix: isOnly
+        ? "first join another server, because this one has the only copy of the store"
+        : `run \`heddle server leave\` there, or switch it off and run \`heddle server forget ${shellWord(name)}\`; then repeat this command, and purge its disk, which has the keys of the store`,
     },
   );
 }

@@ -43,7 +43,7 @@ export function driverComponent(facts: DriverFacts): ComponentStatus {
 function optionProblems({ journal, fabricNetwork, isReadingOptions }: DriverFacts): readonly Problem[] {
   const code = "configuration-ignored";
   return journal.networks.list().flatMap(({ id, network, bridgeOptions }): Problem[] => {
-    const name = `the Docker network ${id.slice(0, 12)} in "${network}"`;
+    const name = `the Docker network ${id.slice(0, 12)} in Heddle's network "${network}"`;
     if (bridgeOptions)
       return unfollowedOptions(bridgeOptions, fabricNetwork(network) ?? {}).map(({ option, cure }) => ({
         code,

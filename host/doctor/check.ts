@@ -15,7 +15,7 @@ export interface Fix {
   readonly reverse: readonly Command[];
 }
 
-/** The words of a problem of the host. `summary` is a sentence without a full stop, and `fix` is one shell command line. */
+/** The words of a problem of the host. `summary` is a sentence without a full stop, and `fix` is one shell command line, if one is safe to paste. */
 export interface Finding extends Advice {
   /** Present if `heddle doctor --fix` may apply it: it can be undone and does not affect other programs. */
   readonly safeFix?: Fix;

@@ -150,7 +150,7 @@ describe("the checks", () => {
     [
       "the file of an earlier fix that makes the host a router",
       { files: { "/etc/sysctl.d/99-zz-heddle.conf": "net.ipv4.ip_forward = 1\n" } },
-      /^forwarding: .* makes this host a router .* \| rm \/etc\/sysctl\.d\/99-zz-heddle\.conf && systemctl reboot$/,
+      /^forwarding: .* makes this host a router .* \| delete the file, and reboot /,
     ],
     [
       "a small MTU",

@@ -8,7 +8,7 @@ import { dropOf, type PacketFilter } from "../../firewalls/filter/packet-filter.
 import { readFilters } from "../../firewalls/filter/read-filters.ts";
 import { externalHosts } from "../../firewalls/filter/required-flows.ts";
 import { iptablesCommand } from "../../firewalls/iptables.ts";
-import { type Check, type Command, type Finding, shellLine } from "../check.ts";
+import { type Check, type Finding, shellLine } from "../check.ts";
 import type { HostView } from "../host-view.ts";
 
 /** A file in an earlier folder hides files with the same name in later ones (sysctl.d(5)). */
@@ -48,15 +48,16 @@ export const forwarding: Check<ForwardingFacts> = {
     if (!hasFormerFile) return unmarked.flatMap((each) => openRoute(each, filters) ?? []);
     return [
       {
-        summary: `${formerFile} of an earlier fix makes this host a router for other machines at each boot; if it should be one, rename the file instead`,
-        fix: shellLine([["rm", formerFile], reboot]),
+        summary: `${formerFile} of an earlier fix makes this host a router for other machines at each boot`,
+        fix: `delete the file, and ${reboot}; to keep the host a router, rename the file`,
       },
     ];
   },
 };
 
-/** At a boot, each program that needs forwarding turns it on again. */
-const reboot: Command = ["systemctl", "reboot"];
+/** No command, because an operator might paste it without a plan for the host's containers. */
+const reboot =
+  "reboot the host when it suits you, so that only the programs that need forwarding turn it on again";
 
 function openRoute(
   { family, links }: UnmarkedForwarding,
@@ -81,8 +82,8 @@ function openRoute(
     ? [...iptablesCommand(docker), "-P", "FORWARD", "DROP"]
     : ["sysctl", "-w", `${settings[family]}=${ownForwarding}`];
   return {
-    summary: `an earlier release turned on IPv${family} forwarding for all packets, so this host routes from ${open.inLink} to ${open.outLink} for other machines; if it should, set ${settings[family]} = 1 in /etc/sysctl.d instead`,
-    fix: shellLine([guests.length > 0 ? reboot : close]),
+    summary: `an earlier release turned on IPv${family} forwarding for all packets, so this host routes from ${open.inLink} to ${open.outLink} for other machines, although no file in /etc/sysctl.d sets ${settings[family]} = 1`,
+    fix: guests.length > 0 ? reboot : shellLine([close]),
   };
 }
 

@@ -69,7 +69,7 @@ export async function publish(
     const { hostIp } = request;
     if (hostIp !== undefined && ports.length === 0)
       throw invalid(
-        `port ${request.port} at ${hostIp}`,
+        `port ${request.port} at ${familyOf(hostIp) === 6 ? `[${hostIp}]` : hostIp}`,
         `the container has no IPv${familyOf(hostIp)} address; enable IPv${familyOf(hostIp)} in its network, or remove this port`,
       );
     const hostPort = await choose(binding, ports, taken, probe);

@@ -110,9 +110,12 @@ test("an upgrade restarts it without losing a container's packet", async () => {
 
 test("a removal and a purge are refused while a container is connected", () => {
   for (const action of ["remove", "purge"]) {
-    const { status, stderr } = debian.tryRun(["apt-get", "-y", action, "heddle"]);
+    const { status, stdout, stderr } = debian.tryRun(["apt-get", "-y", action, "heddle"]);
     expect(status).not.toBe(0);
-    expect(stderr).toContain("containers would lose their network (interfaces: 1); stop these containers");
+    // apt gives dpkg a terminal, which joins both streams.
+    expect(stdout + stderr).toContain(
+      "containers would lose their network (interfaces: 1); stop these containers",
+    );
     expect(answers(container.address)).toBe(true);
     expect(heddle("kv", "get", "shop/motto")).toBe("woven before");
   }

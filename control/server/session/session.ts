@@ -275,6 +275,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
       : pools.joinNode(agent.name, previousEpoch, storeId));
     const isTakenOver =
       storeId !== store.id && nodeLease.epoch === previousEpoch && nodeLease.madeIn === storeId;
+    if (this.#isClosed()) return; // A later session may have written a newer record.
     await writer.upsertNode(nodeRecordOf(agent, registry.datacenter, nodeLease.epoch));
     const onFailure = (error: unknown) => {
       if (isFabricError(error, "IPAM_STALE_EPOCH")) this.end(error);

@@ -2,6 +2,7 @@
  * The maps and programs of an object file, loaded with bpf(2) alone: a host needs no libbpf, BTF or bpffs. Linux keeps
  * them while a descriptor is open or a program is attached.
  */
+import { constants } from "node:os";
 import { bpf, fixedBytes } from "../libc/bpf.ts";
 import { closeDescriptor } from "../libc/libc.ts";
 import { refusal } from "../refusal.ts";
@@ -18,6 +19,7 @@ const loadsMap = 0x10;
 const licence = "Apache-2.0\0";
 /** Linux keeps the end of a longer log of the verifier. */
 const logBytes = 4096;
+const loadTriesMax = 20;
 /** The largest NR_CPUS. Linux writes one value per possible CPU, and does not ask for the buffer's size. */
 const cpusMax = 8192;
 
@@ -85,7 +87,10 @@ export class BpfObject implements LoadedObject {
         flags: 0,
         name,
       });
-    const result = attempt();
+    let result = attempt();
+    // The verifier gives up whenever a signal arrives, such as that of a child process that has ended.
+    for (let tries = 1; result === -constants.errno.EAGAIN && tries < loadTriesMax; tries++)
+      result = attempt();
     if (result >= 0) return result;
     // The log slows the verifier down, so only a second attempt asks for it.
     const log = fixedBytes(logBytes);

@@ -10,6 +10,7 @@
 import { chmodSync, closeSync, fsyncSync, openSync } from "node:fs";
 import { dirname } from "node:path";
 import { DatabaseSync, type StatementSync } from "node:sqlite";
+import { pathToFileURL } from "node:url";
 import { FabricError } from "../../base/errors/index.ts";
 import { makeDirectory } from "../../base/files/index.ts";
 import { compact, createItems } from "./layout.ts";
@@ -47,9 +48,19 @@ export class Database {
    * STORE_UNAVAILABLE, FILES_DIRECTORY_FAILED.
    */
   static open(options: DiskOptions): Database {
+    createFile(options.path);
+    return Database.#open(options);
+  }
+
+  /** Opens a copy of the running store. Throws as `open` does, and if the file does not exist. */
+  static reopen(options: DiskOptions): Database {
+    return Database.#open({ ...options, isEarlierCopy: false });
+  }
+
+  static #open(options: DiskOptions): Database {
     const { path } = options;
-    createFile(path);
-    const db = new DatabaseSync(path, { timeout: 0 });
+    // In this mode, SQLite creates no file.
+    const db = new DatabaseSync(`${pathToFileURL(path)}?mode=rw`, { timeout: 0 });
     try {
       // Set before the first access, so that the log's index is in private memory and the lock is never released.
       db.exec("PRAGMA locking_mode = EXCLUSIVE; BEGIN EXCLUSIVE");
@@ -119,6 +130,12 @@ export class Database {
   /** Moves all changes from the log into the file. */
   checkpoint(): void {
     this.#db.exec("PRAGMA wal_checkpoint(TRUNCATE)");
+  }
+
+  /** Moves all changes into the file and creates a new log, without releasing the lock. */
+  renewLog(): void {
+    this.#db.exec("PRAGMA journal_mode = DELETE; PRAGMA journal_mode = WAL; BEGIN IMMEDIATE; COMMIT");
+    assertDurable(this.durability(), this.#db.location() ?? "");
   }
 
   /** @param path an empty file, which is not flushed */

@@ -1,4 +1,5 @@
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { access, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { testDirectory } from "../../test/fixtures/directory.ts";
@@ -44,6 +45,32 @@ test("a removed store is written again without a write, and at the latest when i
   rmSync(dirname(path), { recursive: true, maxRetries: 5 });
   await store.close();
   expect(await afterCrash(path)).toEqual({ id: store.id, keys: ["before"] });
+});
+
+test.each([
+  ["directory", (path: string) => dirname(path)],
+  ["log", (path: string) => `${path}-wal`],
+])("the store survives if its %s is removed again at any moment of the repair", async (_, removed) => {
+  const { path, store, put } = await start();
+  const keys = ["before"];
+  const remove = () => rm(removed(path), { recursive: true, force: true, maxRetries: 20, retryDelay: 1 });
+  for (let turns = 0; turns < 200; turns += 5) {
+    await remove();
+    const key = `key ${1000 + turns}`;
+    const writing = put(key).then(
+      () => keys.push(key),
+      () => {},
+    );
+    for (let turn = 0; turn < turns; turn++) await access(".");
+    await remove();
+    await writing;
+  }
+  await put("later");
+  expect(await afterCrash(path)).toEqual({
+    id: store.id,
+    keys: expect.arrayContaining([...keys, "later"]),
+  });
+  await store.close();
 });
 
 test("writes are refused while another file has the store's path, and the advice ends that", async () => {

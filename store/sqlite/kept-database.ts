@@ -3,16 +3,21 @@
  * descriptors, and the next start finds nothing. The open database still has all data, so it is written to the path again.
  *
  * Always holds: `commit` returns only if the files at the path contain its changes. A file that another program has put at
- * the path is never overwritten. Cost: four calls of stat(2) per commit. Runs in the disk thread.
+ * the path is never overwritten. The files may vanish again at any moment of a repair, so the database that has the data
+ * stays open until its copy is. Cost: four calls of stat(2) per commit. Runs in the disk thread.
  * Source: sqlite.org/howtocorrupt.html#_unlinking_or_renaming_a_database_file_while_in_use.
  */
 import { linkSync, realpathSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { FabricError, messageOf } from "../../base/errors/index.ts";
+import { FabricError, isFabricError, messageOf } from "../../base/errors/index.ts";
 import { makeDirectory } from "../../base/files/index.ts";
 import { Database } from "./database.ts";
+import { isUndone } from "./disk-failure.ts";
 import { type MoveMarker, syncPath, writeMarker } from "./move-marker.ts";
 import type { Changes, DiskOptions } from "./protocol.ts";
+
+/** Maximum number of repairs in one call. A full disk ends them sooner. */
+const repairsMax = 5;
 
 export class KeptDatabase {
   readonly #options: DiskOptions;
@@ -41,20 +46,19 @@ export class KeptDatabase {
   /** Writes the files again if they are gone. @throws STORE_UNAVAILABLE */
   ensurePresent(): void {
     if (this.#isRetired) return;
-    const { path } = this.#options;
-    try {
-      const { file, log } = inodesAt(path);
-      if (file === this.#inodes.file && log === this.#inodes.log) return;
-      if (file === this.#inodes.file) this.#database.checkpoint();
-      else if (file === undefined) this.#copyToPath();
-      else throw replaced(path);
-      this.#database.close();
-      this.#database = Database.open({ ...this.#options, isEarlierCopy: false });
-      this.#inodes = inodesAt(path);
-    } catch (cause) {
-      throw cause instanceof FabricError && cause.code === "STORE_UNAVAILABLE" ? cause : gone(path, cause);
+    // `rm -r` may still be at work, and then undoes a repair or makes it fail.
+    let cause: unknown = "a program keeps removing it";
+    for (let repairs = 0; repairs < repairsMax && !isUndone(cause); repairs++) {
+      try {
+        if (this.#repair()) continue;
+        if (repairs > 0) this.#onRestored();
+        return;
+      } catch (error) {
+        if (isFabricError(error, "STORE_UNAVAILABLE")) throw error;
+        cause = error;
+      }
     }
-    this.#onRestored();
+    throw gone(this.#options.path, cause);
   }
 
   /** Call `ensurePresent` first, whose failure leaves no doubt about the changes. */
@@ -86,6 +90,26 @@ export class KeptDatabase {
 
   close(): void {
     if (!this.#isRetired) this.#database.close();
+  }
+
+  /** Returns false if both files are in place. */
+  #repair(): boolean {
+    const { path } = this.#options;
+    const { file, log } = inodesAt(path);
+    if (file === undefined) {
+      this.#copyToPath();
+      const removed = this.#database;
+      this.#database = Database.reopen(this.#options);
+      this.#inodes = inodesAt(path);
+      // SQLite sees that its file is gone, and leaves the new log alone.
+      removed.close();
+      return true;
+    }
+    if (file !== this.#inodes.file) throw replaced(path);
+    if (log !== undefined && log === this.#inodes.log) return false;
+    this.#database.renewLog();
+    this.#inodes = { file, log: inodesAt(path).log };
+    return true;
   }
 
   /** The copy appears at the path as a whole, and without the log of the removed file. */

@@ -16,6 +16,8 @@ import {
   type ObservedSettings,
 } from "../host/forwarding.ts";
 import { containerProbeMarks } from "../path/probe-marks.ts";
+import { wireguardPrefix } from "../wireguard/index.ts";
+import type { HostFacts } from "./host-facts.ts";
 import { refuse } from "./refusals.ts";
 import {
   branch,
@@ -40,7 +42,8 @@ export interface TransitLinks {
   readonly bridges: readonly string[];
 }
 
-export type TransitInput = Pick<NodeDesired, "delegatedPools"> & { readonly transit?: TransitLinks };
+export type TransitInput = Pick<NodeDesired, "delegatedPools"> &
+  Partial<Pick<HostFacts, "sharedLinks">> & { readonly transit?: TransitLinks };
 
 /** Includes links on which forwarding is about to be turned on, because the rules must be there first. */
 export function transitLinks(
@@ -74,7 +77,7 @@ export function transitLinks(
 /** Rules for forwarded packets that open a connection, with their sets. */
 export function transitRules(
   name: string,
-  { transit: links, delegatedPools = [] }: TransitInput,
+  { transit: links, delegatedPools = [], sharedLinks = [] }: TransitInput,
 ): NftObject[] {
   const guarded = protocols.filter(([family]) => links?.closed[family].length);
   if (!links || guarded.length === 0) return [];
@@ -82,7 +85,7 @@ export function transitRules(
   return [
     plainSet("host_links", "ifname", links.ofHost),
     ...branch(name, isTransit, "transit", (target) => [
-      // A service address may lead to a program of another host.
+      // A service address may lead to a program of another host, and so may a rule of kube-proxy.
       rule(target, isTranslated, pass),
       // With br_netfilter, the frames that a bridge switches pass this hook too.
       ...links.bridges.map((bridge) =>
@@ -101,12 +104,24 @@ export function transitRules(
               pass,
             ),
           ),
+        // A shared pool also contains machines of the host's LANs. Only its direct paths are the fabric's.
+        ...sharedLinks.flatMap((shared) =>
+          [shared, `${wireguardPrefix}*`].map((from) =>
+            rule(
+              target,
+              link("iifname", "==", from),
+              link("oifname", "==", shared),
+              match("==", field(ip, "daddr"), `@direct${family}`),
+              pass,
+            ),
+          ),
+        ),
         // Any machine that reaches the VXLAN port can send packets out of the tunnel.
         ...[`@unforwarded${family}`, tunnelLinks].map((from) =>
           rule(
             target,
             link("iifname", "==", from),
-            match("!=", field(ip, "daddr"), `@pools${family}`),
+            match("!=", field(ip, "daddr"), `@unshared${family}`),
             ...refuse("not-router"),
           ),
         ),

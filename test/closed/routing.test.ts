@@ -34,6 +34,7 @@ function openHost() {
   };
   return {
     host,
+    neighbour,
     plug,
     async behind(net: number) {
       sh(
@@ -82,6 +83,19 @@ test("a host becomes a router only when another program turns forwarding on, and
   await expect.poll(() => lan(), { timeout: 20_000 }).toEqual(open);
   await down("--purge");
   expect(await lan()).toEqual(open);
+});
+
+test("a LAN stays closed although it lies in a pool, and the host's own translations apply", async () => {
+  const { host, behind, neighbour, up } = openHost();
+  await up();
+  host.run(host.heddle("network", "create", "wide", "--pool", "10.8.0.0/16", "fd08:1::/64"));
+  const lan = await behind(1);
+  host.run(host.heddle("wait"));
+  expect(await lan()).toEqual(closed);
+
+  const rule = "tcp dport 8080 dnat to 10.8.1.2:80";
+  host.run(["nft", `table ip own { chain pre { type nat hook prerouting priority -100; ${rule}; }; }`]);
+  await expect.poll(() => connects(neighbour.netns, host.address, 8080), commandPoll).toBe(true);
 });
 
 test("a bridge that is set up while no agent runs works at once", async () => {

@@ -41,6 +41,21 @@ async function carryOut(cause: RegExp): Promise<void> {
   await expect.poll(() => JSON.parse(doctor("--json").stdout).obstacles, commandPoll).toEqual([]);
 }
 
+/** Puts a server with the address 10.8.0.2 behind the host. */
+async function addLan(name: string): Promise<void> {
+  const server = host.addContainer(name);
+  sh(
+    host,
+    `ip link add eth1 up type veth peer name eth0 netns ${server.netns}; ip address add 10.8.0.1/24 dev eth1`,
+  );
+  server.run([
+    "sh",
+    "-ec",
+    "ip link set eth0 up; ip address add 10.8.0.2/24 dev eth0; ip route add default via 10.8.0.1",
+  ]);
+  await serve(server);
+}
+
 test("the rules in DOCKER-USER go at the upgrade and return at a rollback, without a lost packet", async () => {
   sh(host, dockersChains);
   await expect.poll(() => isOpen(), commandPoll).toBe(true);
@@ -79,18 +94,29 @@ test.each([
   expect(traffic.lost).toBe(lost);
 });
 
+test("a fix of 0.7.0 that precedes a list of blocked addresses moves behind it", async () => {
+  const stranger = fabric.lab.addHost("stranger", 1);
+  const list = `-s ${stranger.address} -j DROP`;
+  sh(host, `iptables -A INPUT -m state --state ESTABLISHED -j ACCEPT; iptables -A INPUT -i lo -j ACCEPT`);
+  sh(host, `iptables -A INPUT ${list}; iptables -A INPUT -j REJECT`);
+  doctor("--fix");
+  const blockedDatagrams = () => {
+    sh(host, "iptables -Z INPUT");
+    sh(stranger, `dig +tries=1 +timeout=1 -p 4789 @${host.address} . || true`);
+    return Number(/-c (\d+) \d+ -j DROP/.exec(sh(host, "iptables -v -S INPUT"))?.[1]);
+  };
+  expect(blockedDatagrams()).toBe(0);
+  await traffic.flows();
+  const { lost } = traffic;
+  await fabric.install("h1", current);
+  await carryOut(/admit addresses that your later rules block/);
+  expect(blockedDatagrams()).toBe(1);
+  await traffic.flows();
+  expect(traffic.lost).toBe(lost);
+});
+
 test("a host that 0.7.0 has made a router is named, also after a rollback", async () => {
-  const server = host.addContainer("lan");
-  sh(
-    host,
-    `ip link add eth1 up type veth peer name eth0 netns ${server.netns}; ip address add 10.8.0.1/24 dev eth1`,
-  );
-  server.run([
-    "sh",
-    "-ec",
-    "ip link set eth0 up; ip address add 10.8.0.2/24 dev eth0; ip route add default via 10.8.0.1",
-  ]);
-  await serve(server);
+  await addLan("lan");
   const upgradeAndFix = async () => {
     await fabric.install("h1", current);
     await expect.poll(() => isOpen("10.8.0.2"), commandPoll).toBe(true);
@@ -102,4 +128,23 @@ test("a host that 0.7.0 has made a router is named, also after a rollback", asyn
   await fabric.install("h1", open, "--rollback", open.version);
   sh(host, `${dockersChains}; iptables -P FORWARD ACCEPT`);
   await upgradeAndFix();
+});
+
+test("beside a bridge that may need forwarding, the advice is a reboot, which closes the host", async () => {
+  await addLan("before");
+  sh(host, "ip link add virbr0 up type bridge; ip address add 192.168.122.1/24 dev virbr0");
+  await fabric.install("h1", current);
+  await expect.poll(() => isOpen("10.8.0.2"), commandPoll).toBe(true);
+  await expect
+    .poll(() => fabric.component("h1", "host")?.problems?.[0]?.fix, commandPoll)
+    .toMatch(/^reboot the host/);
+
+  await fabric.kill("h1");
+  fabric.lab.resetNetwork(host);
+  sh(host, "sysctl -qw net.ipv4.ip_forward=0");
+  await addLan("after");
+  await fabric.start("h1");
+  await expect.poll(() => sh(host, "sysctl -n net.ipv4.ip_forward"), commandPoll).not.toBe("0");
+  await expect.poll(() => JSON.parse(doctor("--json").stdout).obstacles, commandPoll).toEqual([]);
+  expect([await connects(host.netns, "10.8.0.2", 80), await isOpen("10.8.0.2")]).toEqual([true, false]);
 });

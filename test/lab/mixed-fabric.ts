@@ -35,7 +35,7 @@ interface Machine {
 export class MixedFabric {
   readonly servers: readonly HostName[];
   readonly agents: readonly HostName[] = ["h1", "h2"];
-  readonly #lab = new Lab();
+  readonly lab = new Lab();
   readonly #machines = new Map<HostName, Machine>();
   readonly #logs: string[] = [];
   #store: readonly string[] = [];
@@ -45,7 +45,7 @@ export class MixedFabric {
   constructor(release: Release, store: "sqlite" | "etcd" = "sqlite") {
     this.servers = store === "etcd" ? ["s1", "s2"] : ["s1"];
     for (const name of [...this.servers, ...this.agents]) {
-      const host = this.#lab.addHost(name, 1);
+      const host = this.lab.addHost(name, 1);
       this.#machines.set(name, { host, before: host.snapshot(), release });
     }
   }
@@ -153,7 +153,7 @@ export class MixedFabric {
       machine.release = current;
       this.tryHeddle(name, "down", "--purge", "--data-dir", machine.host.dataDir);
     }
-    await this.#lab.dispose();
+    await this.lab.dispose();
   }
 
   #agentArgs(name: HostName): string[] {

@@ -66,6 +66,34 @@ test.each([
   ]);
 });
 
+const vxlanFix = "-p udp --dport 4789 -m comment --comment heddle -j ACCEPT";
+const blocklist = "-s 203.0.113.9/32 -j DROP";
+
+test.each([
+  ["a list", [`-A INPUT ${blocklist}`], "-A INPUT"],
+  ["a set", ["-A INPUT -m set --match-set blocked src -j DROP", "-A INPUT -j REJECT"], "-I INPUT 5"],
+  ["a list in a chain", ["-A INPUT -j site", `-A site ${blocklist}`, "-A site -j DROP"], "-I site 2"],
+  [
+    "a list in a shared chain",
+    ["-A INPUT -j site", "-A FORWARD -i eth9 -j site", `-A site ${blocklist}`, "-A site -j DROP"],
+  ],
+  ["a list for another port", [`-A INPUT -p tcp --dport 22 ${blocklist}`]],
+  ["a rule for invalid packets", ["-A INPUT -m state --state INVALID -j DROP", "-A INPUT -j REJECT"]],
+  ["the rule to which it is an exception", ["-A INPUT ! -s 203.0.113.0/24 -j DROP"]],
+])("a fix that precedes %s is moved only if that closes something", (_, rules, place?: string) => {
+  const front = ["-A INPUT -i hd+ -j ACCEPT", "-A INPUT -s 203.0.113.8/32 -j DROP", `-A INPUT ${vxlanFix}`];
+  const found = findings("filter", [
+    ":INPUT DROP [0:0]",
+    ":FORWARD ACCEPT [0:0]",
+    ":site - [0:0]",
+    ...front,
+    ...rules,
+  ]);
+  expect(found.map(({ fix, safeFix }) => safeFix ?? fix)).toEqual(
+    place ? [`iptables ${place} ${vxlanFix} && iptables -D INPUT ${vxlanFix}`] : [],
+  );
+});
+
 test("a list of permitted clients in DOCKER-USER gets an exception only for replies, also beside ufw", () => {
   const chains = [":FORWARD ACCEPT [0:0]", ":DOCKER-USER - [0:0]", ":ufw-user-forward - [0:0]"];
   const rules = ["-A FORWARD -j DOCKER-USER", "-A DOCKER-USER ! -s 10.9.0.0/24 -i eth0 -j DROP"];

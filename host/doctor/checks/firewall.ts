@@ -4,6 +4,7 @@
  */
 
 import { cidrFamily, cidrFirst, cidrOverlaps, familyOf } from "../../../base/addr/index.ts";
+import { earlyRules } from "../../firewalls/early-rules.ts";
 import {
   dropOf,
   type Packet,
@@ -60,8 +61,11 @@ export const firewall: Check<FirewallFacts> = {
       }),
     );
     const byOwner = Map.groupBy(blocked, ownerOf);
+    const packets = flows.map(({ packet }) => packet);
     return [
       ...firewalls.flatMap((each) => problem(each, byOwner.get(each) ?? [])),
+      // Both fixes count the rules of a chain, so they come one after the other.
+      ...(blocked.length === 0 ? filters.flatMap((filter) => earlyRules(filter, packets)) : []),
       ...untracking(filters, flows),
     ];
   },

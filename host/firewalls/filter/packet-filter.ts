@@ -187,7 +187,7 @@ function walk(state: Walk, name: string, above: FilterPath = { trail: [], rules:
     const isDoubtful = matches.some(({ condition }) => condition.kind === "unknown");
     const harms = verdict.kind === "drop" || verdict.kind === "translate" || rule.untracks;
     if (isDoubtful && (!packet.hasBenefitOfDoubt || harms)) continue;
-    if (!matches.every((match) => isMet(match, packet))) continue;
+    if (!appliesTo(rule, packet)) continue;
     met.push(rule);
     const path = { trail, rules: [...above.rules, rule], position: rule.position };
     switch (verdict.kind) {
@@ -217,8 +217,11 @@ function walk(state: Walk, name: string, above: FilterPath = { trail: [], rules:
   return undefined;
 }
 
-function isMet({ condition, isNegated }: Match, packet: Packet): boolean {
-  return condition.kind === "unknown" || holds(condition, packet) !== isNegated;
+/** Returns true if the packet meets all known matches of the rule. */
+export function appliesTo({ matches }: FilterRule, packet: Packet): boolean {
+  return matches.every(
+    ({ condition, isNegated }) => condition.kind === "unknown" || holds(condition, packet) !== isNegated,
+  );
 }
 
 /** In the range from which Linux chooses the ports of clients. */

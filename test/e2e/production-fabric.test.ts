@@ -181,4 +181,13 @@ test("the machine of a server is revoked only after the advised removal, and the
   await cluster.startAgent(s1);
   expect(s1.tryRun(s1.heddle("kv", "put", "revoked", "1")).status).not.toBe(0);
   expect(await cluster.http(s2, "GET", "/v1/kv/revoked")).toMatchObject({ status: 404 });
+
+  const s3 = cluster.host("s3");
+  const [, leave = ""] = /run `heddle (.*?)` there/.exec(revoke("s3").stderr) ?? [];
+  await expect
+    .poll(() => s3.tryRun(s3.heddle(...leave.split(" "))), { interval: 500 })
+    .toMatchObject({ status: 0 });
+  await expect.poll(() => revoke("s3"), { interval: 500 }).toMatchObject({ status: 0 });
+  expect(s3.tryRun(s3.heddle("kv", "put", "revoked", "1")).status).not.toBe(0);
+  expect(await cluster.http(s2, "GET", "/v1/kv/revoked")).toMatchObject({ status: 404 });
 });

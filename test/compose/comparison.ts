@@ -31,6 +31,8 @@ export interface Outcome {
 
 /** Time for both deployments to settle after a step. A case that fails takes that long. */
 const settleMs = 20_000;
+/** On a busy machine, the first comparison alone may take that time. */
+const roundsMin = 3;
 
 /** The engines take nothing from the machine's resolv.conf. musl waits out its timeout after a SERVFAIL. */
 const engineFlags = (dns: string) => [`--dns=${dns}`, "--dns-search=.", "--dns-opt=timeout:3"];
@@ -121,11 +123,11 @@ export class Comparison {
   /** Repeats the comparison until it has no complaint, because names and routes follow a start with a delay. */
   async #settled(given: ComposeCase, [plain, heddle]: readonly [Deployment, Deployment]) {
     const endMs = performance.now() + settleMs;
-    for (;;) {
+    for (let rounds = 1; ; rounds++) {
       const expected = await this.#observe(given, plain);
       const found = await this.#observe(given, heddle);
       const round = judge(given, expected, found, this.#status());
-      if (round.complaints.length === 0 || performance.now() > endMs) return round;
+      if (round.complaints.length === 0 || (rounds >= roundsMin && performance.now() > endMs)) return round;
     }
   }
 

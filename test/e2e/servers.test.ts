@@ -233,6 +233,10 @@ describe("two servers over one etcd", () => {
 
   test("are abandoned when they hang: a frozen server closes nothing, and the agent fails over", async () => {
     await waitFor("web at the second server", async () => (await passing(second, "web")) === 1 || undefined);
+    // The agent has dropped that server at its orderly stop, and learns of its return only from the first one.
+    await waitFor("the agent to know the second server again", async () =>
+      (await (await fetch(`${agentHttp}/v1/heddle/status`)).text()).includes(`learned: ${second.grpc}`),
+    );
     first.process.kill("SIGSTOP");
     const startMs = performance.now();
     try {

@@ -93,6 +93,8 @@ describe("an option that restricts access", () => {
     [{ options: { isolate: "true" } }, { policy: "open" }, "--policy isolated"],
     [{ options: { isolate: "strict" } }, { policy: "isolated" }, "--separate"],
     [{ options: { vrf: "red" } }, { policy: "internal" }, "omit -o vrf"],
+    [{ options: { "com.docker.network.bridge.enable_icc": "false" } }, {}, "without that option"],
+    [{ options: { "com.docker.network.bridge.host_binding_ipv4": "127.0.0.1" } }, {}, "in each -p"],
   ])("%j is refused in the network %j, also if podman's network exists", async (option, view, cure) => {
     useNetwork(view);
     const refusal = { status: 1, answer: { error: expect.stringContaining(cure) } };

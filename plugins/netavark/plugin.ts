@@ -12,6 +12,7 @@ import { familyOf } from "../../base/addr/index.ts";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { type AttachedEndpoint, prefixOf } from "../../overlay/index.ts";
 import type { CniAnswer } from "../cni/answer.ts";
+import { bridgeOptionsIn, defaultHostIp, unfollowedOptions } from "../docker/driver/bridge-options.ts";
 import type { AttachRequest, EndpointForm, PortRequest } from "../endpoint/endpoint.ts";
 import type { NetworkDirectory } from "../endpoint/ports.ts";
 import type { EndpointService } from "../endpoint/service.ts";
@@ -109,6 +110,13 @@ export class NetavarkPlugin {
         `Heddle's network "${name}" does not provide ${option}; use a network with ${flag}, or create podman's network without that option`,
       );
     if (vrf) throw invalid("Heddle cannot put containers into a VRF; omit -o vrf");
+    // podman's bridge driver refuses these options of Docker too.
+    const ofDocker = bridgeOptionsIn(network.options ?? {});
+    const [unfollowed] = unfollowedOptions(ofDocker, view);
+    if (unfollowed)
+      throw invalid(`Heddle cannot follow ${unfollowed.option}; create podman's network without that option`);
+    if (defaultHostIp(ofDocker))
+      throw invalid("host_binding_ipv4 works only with Docker; omit it, and name the address in each -p");
     if (network.internal && view.policy !== "internal") throw refusal("--internal", "--policy internal");
     if (isolate !== "false" && view.policy === "open") throw refusal("-o isolate", "--policy isolated");
     if (isolate !== "false" && !view.separate) throw refusal("-o isolate", "--separate");

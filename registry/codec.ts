@@ -60,6 +60,7 @@ export const nodeSchema = z.object({
       vxlanPort: port,
       wireguard: wireguardSchema.exactOptional(),
       release: z.object({ version: z.string(), capabilities: texts }).exactOptional(),
+      isRevoked: z.literal(true).exactOptional(),
       epoch: z.int(),
     })
     .exactOptional(),
@@ -190,6 +191,7 @@ export function encodeNode(node: NodeRecord): Uint8Array {
         vxlanPort: fabric.vxlanPort,
         ...(fabric.wireguard && { wireguard: fabric.wireguard }),
         ...(fabric.release && { release: fabric.release }),
+        ...(fabric.isRevoked && { isRevoked: true }),
         epoch: fabric.epoch,
       },
     }),

@@ -29,6 +29,8 @@ export interface FabricIdentity {
   readonly wireguard?: WireguardIdentity;
   /** Release of the agent. Absent if the node joined through a server of release 0.2.0 or earlier. */
   readonly release?: Release;
+  /** Present from a revocation until the node joins again. It only informs; the certificates decide about access. */
+  readonly isRevoked?: true;
   /** Epoch of the node lease; a writer with a lower epoch is an outdated process of the same node. */
   readonly epoch: number;
 }

@@ -109,8 +109,8 @@ export class RegistryWriter implements RegistryWrites {
     return this.#seen(await this.#catalog.removeNode(node));
   }
 
-  async voidWireguardKey(node: string): Promise<WriteResult> {
-    return this.#seen(await this.#catalog.voidWireguardKey(node));
+  async markRevoked(node: string): Promise<WriteResult> {
+    return this.#seen(await this.#catalog.markRevoked(node));
   }
 
   relayList(): Promise<RelayList> {

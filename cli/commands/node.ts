@@ -17,7 +17,7 @@ export async function forget(
     options,
     { forgotten: name },
     () =>
-      `removed node ${name}: ${when}\nIts certificate stays valid; to keep the machine out, run \`heddle node revoke ${shellWord(name)}\` on a server's host.`,
+      `removed node ${name}: ${when}\nThis ends no certificate; to keep the machine out, run \`heddle node revoke ${shellWord(name)}\` on a server's host, unless you have done so.`,
   );
 }
 

@@ -46,7 +46,7 @@ export function authorityBackend(issuer: CertificateIssuer): AuthorityBackend {
 export interface TrustBackendOptions {
   readonly issuer: CertificateIssuer;
   readonly registry: Pick<RegistryReads, "node" | "nodes" | "servers">;
-  readonly writer: Pick<RegistryWriter, "relayList" | "setRelayList" | "voidWireguardKey">;
+  readonly writer: Pick<RegistryWriter, "relayList" | "setRelayList" | "markRevoked">;
   /** Returns the servers, including the missing ones. */
   readonly servers: () => readonly { readonly name: string }[];
   readonly nowMs: () => number;
@@ -96,7 +96,7 @@ export function trustBackend(options: TrustBackendOptions): TrustBackend {
         );
       }
       await issuer.revoke(node);
-      await writer.voidWireguardKey(node);
+      await writer.markRevoked(node);
     },
     relays: () => relaysOf(options),
     async allowRelays(nodes) {

@@ -15,6 +15,7 @@ export interface NodeFacts {
   readonly isInMaintenance: boolean;
   /** It is live, but its first report is overdue (node-absences.ts). */
   readonly isOverdue: boolean;
+  readonly isRevoked?: boolean;
   /** False if its release sends no reports. */
   readonly canReport: boolean;
   /** The time at which it stopped serving. */
@@ -92,6 +93,10 @@ function downProblem(node: NodeFacts): FabricProblem {
     node: name,
     summary: `node ${name} (${address}) is down: its agent reaches no server, so DNS leaves out its services`,
     fix: `start its host or agent, or run \`heddle status\` there; if it is gone, run \`heddle node forget ${shellWord(name)}\``,
+    ...(node.isRevoked && {
+      summary: `node ${name} (${address}) is revoked, and the other nodes still have routes to it`,
+      fix: `run \`heddle node forget ${shellWord(name)}\`, or admit it again with a token from \`heddle token create --node ${shellWord(name)}\``,
+    }),
     ...earliest([node]),
   };
 }

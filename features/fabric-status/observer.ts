@@ -233,6 +233,7 @@ export class FabricObserver {
         isLive,
         isInMaintenance: registry.checkOfNode(name, nodeMaintenanceCheck) !== undefined,
         isOverdue: overdue.has(name),
+        isRevoked: fabric.isRevoked === true,
         canReport: offers(release, "reports"),
         ...(!status && watch.absences.since(name)),
         status,

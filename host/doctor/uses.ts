@@ -47,6 +47,8 @@ export interface HostUses {
   readonly underlay: readonly Ip[];
   /** Underlay addresses of other nodes. */
   readonly peers: readonly Ip[];
+  /** Those of revoked nodes, which `peers` leaves out. */
+  readonly revokedPeers?: readonly Ip[];
   /** Port for VXLAN packets from other nodes; absent if there can be no other nodes. */
   readonly vxlanPort?: number;
   /** Absent while the fabric needs no WireGuard. */

@@ -13,6 +13,7 @@ import {
   pathOfDrop,
 } from "./filter/packet-filter.ts";
 import { refusalOf } from "./filter/refusal.ts";
+import { distinct } from "./firewall.ts";
 import { acceptWords, iptablesCommand } from "./iptables.ts";
 
 interface Move {
@@ -34,12 +35,14 @@ export function earlyRules(filter: PacketFilter, packets: readonly Packet[]): Fi
   const program = iptablesCommand(filter);
   // An insertion changes the numbers of all later rules, and a deletion takes the first rule with these words.
   const commands = [
-    ...moves
-      .toSorted((a, b) => (b.before ?? 0) - (a.before ?? 0))
-      .map(({ chain, before, words }) => [
-        ...(before ? ["-I", chain, `${before}`] : ["-A", chain]),
-        ...words,
-      ]),
+    ...distinct(
+      moves
+        .toSorted((a, b) => (b.before ?? 0) - (a.before ?? 0))
+        .map(({ chain, before, words }) => [
+          ...(before ? ["-I", chain, `${before}`] : ["-A", chain]),
+          ...words,
+        ]),
+    ),
     ...moves.map(({ from, words }) => ["-D", from, ...words]),
   ];
   const chains = [...new Set(moves.map(({ from }) => from))].join(", ");
@@ -58,7 +61,7 @@ function moveOf(
   rule: FilterRule,
   packets: readonly Packet[],
 ): Move | undefined {
-  const without = mapRules(filter, (each) => (each === rule ? [] : [each]));
+  const without = mapRules(filter, (each) => (isOfFix(each) ? [] : [each]));
   const listing = mapRules(without, (each, chain) =>
     chain === from && each.position < rule.position ? [] : [listsEveryAddress(each)],
   );

@@ -9,6 +9,8 @@ import type { RequiredFlow } from "./filter/required-flows.ts";
 export interface Blocked extends Refusal {
   readonly flow: RequiredFlow;
   readonly filter: PacketFilter;
+  /** A reason for which the operator decides about the fix. It completes "the fix …". */
+  readonly caution?: string | undefined;
 }
 
 export interface Firewall {

@@ -85,14 +85,17 @@ export class CatalogWriter {
   }
 
   /**
-   * Replaces the node's WireGuard key with one whose private key nobody has, until the node joins again. Agents of every
-   * release then treat the node as silent. Without any key, they would plan other paths to it.
+   * Marks the node until it joins again, and replaces its WireGuard key with one whose private key nobody has. Agents of
+   * every release then treat the node as silent. Without any key, they would plan other paths to it.
    */
-  voidWireguardKey(node: string): Promise<WriteResult> {
+  markRevoked(node: string): Promise<WriteResult> {
     return this.#writeNode(node, (stored) => {
-      if (!stored?.fabric?.wireguard) return undefined;
-      const wireguard = { ...stored.fabric.wireguard, publicKey: randomBytes(32).toString("base64") };
-      return { ...stored, fabric: { ...stored.fabric, wireguard } };
+      if (!stored?.fabric) return undefined;
+      const { wireguard } = stored.fabric;
+      const voided = wireguard && {
+        wireguard: { ...wireguard, publicKey: randomBytes(32).toString("base64") },
+      };
+      return { ...stored, fabric: { ...stored.fabric, ...voided, isRevoked: true } };
     });
   }
 

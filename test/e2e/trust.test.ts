@@ -50,6 +50,15 @@ test("token create names the server's address, and keeps the secret out of stand
 test("a revoked node loses access immediately, and rejoins with its own token", async () => {
   cluster.fabric.ask(h1, "node", "revoke", "h2");
   await waitFor("h2 to be out", () => serverOf(h2)?.state === "degraded" || undefined);
+  // An operator blocks the machine, as the command advises, and the doctor must not undo that.
+  const findings = () => h1.tryRun(h1.heddle("doctor", "--data-dir", h1.dataDir)).stdout;
+  const problems = () => h1.tryRun(h1.heddle("status", "--fabric")).stdout;
+  h1.run([
+    "nft",
+    `table ip own { chain in { type filter hook input priority 0; ip saddr ${h2.address} udp dport 4789 drop; }; }`,
+  ]);
+  await expect.poll(problems, { interval: 500 }).toContain(`node h2 (${h2.address}) is revoked`);
+  expect(findings()).not.toContain("blocks VXLAN");
   await cluster.fabric.agent(h2).killHard();
   rmSync(join(h2.dataDir, "identity"), { recursive: true });
   // The fabric's token is for new names.
@@ -59,6 +68,8 @@ test("a revoked node loses access immediately, and rejoins with its own token", 
   const { token } = cluster.fabric.ask(h1, "token", "create", "--node", "h2") as { token: string };
   await cluster.fabric.startAgent(h2, "--join-token", token);
   await waitFor("h2 to be in", () => serverOf(h2)?.state === "ok" || undefined);
+  await expect.poll(findings, { interval: 500 }).toContain("blocks VXLAN");
+  h1.run(["nft", "delete table ip own"]);
 });
 
 test("a malformed token is refused before anything starts", () => {

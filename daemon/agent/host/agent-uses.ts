@@ -27,9 +27,11 @@ const bgpListener: ListenAddress = { ip: parseIp("0.0.0.0"), port: bgpPort, prot
 export function agentUses(facts: AgentFacts): HostUses {
   const { options, node, underlay, view, sharedRanges, grpc } = facts;
   const { servers, http, dns, vxlanPort, dataDir, runDir, zone } = options;
-  const peers = [...view.nodes.values()].flatMap(({ name, fabric }) =>
-    fabric && name !== node ? fabric.underlay : [],
+  const others = [...view.nodes.values()].flatMap(({ name, fabric }) =>
+    fabric && name !== node ? fabric : [],
   );
+  const peers = others.flatMap(({ underlay, isRevoked }) => (isRevoked ? [] : underlay));
+  const revokedPeers = others.flatMap(({ underlay, isRevoked }) => (isRevoked ? underlay : []));
   const isAlone = grpc === undefined && peers.length === 0 && servers.every(isSocket);
   const speaksBgp = view.peers.some((peer) => isBgpPeerOf(peer, { name: node, zone }));
   const bird = speaksBgp ? birdPid(runDir) : undefined;
@@ -44,6 +46,7 @@ export function agentUses(facts: AgentFacts): HostUses {
     ),
     underlay,
     peers,
+    ...(revokedPeers.length > 0 && { revokedPeers }),
     ...(!isAlone && { vxlanPort }),
     ...(grpc && { controlPort: grpc.port }),
     listens: [

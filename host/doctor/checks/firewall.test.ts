@@ -94,6 +94,53 @@ test.each([
   );
 });
 
+test("copies of a fix move as one rule, and never behind the final reject", () => {
+  const copies = ["-A INPUT -i hd+ -j ACCEPT", `-A INPUT ${vxlanFix}`, `-A INPUT ${vxlanFix}`];
+  const judged = (...rules: string[]) =>
+    findings("filter", [":INPUT ACCEPT [0:0]", ...copies, ...rules, "-A INPUT -j REJECT"]).map(
+      ({ fix }) => fix,
+    );
+  expect(judged()).toEqual([]);
+  const removal = `iptables -D INPUT ${vxlanFix}`;
+  expect(judged(`-A INPUT -i eth0 ${blocklist}`)).toEqual([
+    `iptables -I INPUT 5 ${vxlanFix} && ${removal} && ${removal}`,
+  ]);
+});
+
+const first = parseIp("192.0.2.11");
+const second = parseIp("192.0.2.12");
+const both = { peers: [first, second] };
+const port = "-p udp --dport 4789 -j ACCEPT";
+const set = "-m set --match-set nodes src";
+
+test.each([
+  ["the second of two nodes", `-s ${second}/32 -j ACCEPT`, both, "no problem"],
+  ["a set", `${set} ${port}`, both, "no problem"],
+  ["the range of future nodes", `-s 203.0.113.0/24 ${port}`, {}, "no problem"],
+  [
+    "nobody, after the revocation of the only node",
+    "-i lo -j ACCEPT",
+    { revokedPeers: [first] },
+    "no problem",
+  ],
+  [
+    "nobody, beside a revoked node",
+    "-i lo -j ACCEPT",
+    { peers: [first], revokedPeers: [second] },
+    `the revoked node at ${second}`,
+  ],
+  ["a range without the nodes", `-s 203.0.113.0/24 ${port}`, both, "not only those of your list"],
+  ["a set that may reach all ports", `${set} -j ACCEPT`, both, "not only those of your list"],
+  ["a machine that may reach all ports", "-s 203.0.113.9/32 -j ACCEPT", both, "--fix opens it"],
+])("the port of VXLAN admits %s", (_, rule, uses, outcome) => {
+  const [found] = findings(
+    "filter",
+    [":INPUT DROP [0:0]", "-A INPUT -i hd+ -j ACCEPT", `-A INPUT ${rule}`],
+    uses,
+  );
+  expect(found?.safeFix ? "--fix opens it" : (found?.summary ?? "no problem")).toContain(outcome);
+});
+
 test("a list of permitted clients in DOCKER-USER gets an exception only for replies, also beside ufw", () => {
   const chains = [":FORWARD ACCEPT [0:0]", ":DOCKER-USER - [0:0]", ":ufw-user-forward - [0:0]"];
   const rules = ["-A FORWARD -j DOCKER-USER", "-A DOCKER-USER ! -s 10.9.0.0/24 -i eth0 -j DROP"];

@@ -5,6 +5,7 @@
 
 import { cidrFamily, cidrFirst, cidrOverlaps, familyOf } from "../../../base/addr/index.ts";
 import { earlyRules } from "../../firewalls/early-rules.ts";
+import { portVerdict } from "../../firewalls/filter/node-ports.ts";
 import {
   dropOf,
   type Packet,
@@ -57,11 +58,16 @@ export const firewall: Check<FirewallFacts> = {
         const refusal = isOpenedByHeddle(filter, flow.packet.hook, uses)
           ? undefined
           : refusalOf(filter, flow.packet);
-        return refusal && !admitsSomeClients(filter, flow, uses) ? [{ flow, filter, ...refusal }] : [];
+        if (!refusal || admitsSomeClients(filter, flow, uses)) return [];
+        const verdict = portVerdict(filter, flow, uses);
+        return verdict.kind === "limited" ? [] : [{ flow, filter, ...refusal, caution: verdict.caution }];
       }),
     );
     const byOwner = Map.groupBy(blocked, ownerOf);
-    const packets = flows.map(({ packet }) => packet);
+    // The flows of DNS use UDP, and its fixes admit TCP too.
+    const packets = flows.flatMap(({ kind, packet }): Packet[] =>
+      kind === "names" || kind === "answers" ? [packet, { ...packet, protocol: "tcp" }] : [packet],
+    );
     return [
       ...firewalls.flatMap((each) => problem(each, byOwner.get(each) ?? [])),
       // Both fixes count the rules of a chain, so they come one after the other.
@@ -131,10 +137,12 @@ function problem(by: Firewall, blocked: readonly Blocked[]): Finding[] {
   const listed = (texts: readonly string[]) => [...new Set(texts)].join(", ");
   const overruled = blocked.filter(({ isDeliberate }) => isDeliberate);
   const chains = listed(overruled.map(({ chain }) => chain));
-  const warning = overruled.length > 0 ? `; the fix makes an exception to your rules in chain ${chains}` : "";
+  const cautions = [...new Set(blocked.flatMap(({ caution }) => caution ?? []))];
+  const effects = [...(chains ? [`makes an exception to your rules in chain ${chains}`] : []), ...cautions];
+  const warning = effects.length > 0 ? `; the fix ${effects.join(", and ")}` : "";
   const summary = `${by.name} blocks ${listed(blocked.map(({ flow }) => flow.purpose))}${warning}`;
   const { isSafe, ...fix } = by.open(blocked);
   // A reply opens no connection.
-  const opensNothing = overruled.every(({ flow }) => flow.kind === "replies");
+  const opensNothing = cautions.length === 0 && overruled.every(({ flow }) => flow.kind === "replies");
   return [isSafe && opensNothing ? fixedBy(summary, fix) : { summary, fix: shellLine(fix.commands) }];
 }

@@ -109,6 +109,8 @@ function conditionOf(option: string, value: string): Condition | undefined {
       return value === "rpfilter" ? { kind: "unknown", isReversePath: true } : undefined;
     case "--comment":
       return undefined;
+    case "--match-set":
+      return { kind: "unknown", isAddressSet: true };
     case "--mark":
       // No packet of the fabric has this bit.
       return value === `0x0/0x${outsideMark.toString(16)}` ? undefined : { kind: "unknown" };

@@ -102,7 +102,8 @@ function conditionOf(left: Json, values: readonly unknown[]): Condition {
   };
   const names = values.map(String);
   // The elements of a named set are not read.
-  if (names[0]?.startsWith("@")) return { kind: "unknown" };
+  if (names[0]?.startsWith("@"))
+    return { kind: "unknown", ...(payload?.field === "saddr" && { isAddressSet: true }) };
   if (meta?.key === "iifname" || meta?.key === "iif") return { kind: "link", direction: "in", names };
   if (meta?.key === "oifname" || meta?.key === "oif") return { kind: "link", direction: "out", names };
   if (meta?.key === "l4proto") return { kind: "protocol", names };

@@ -48,8 +48,8 @@ export type Condition =
   | { readonly kind: "state"; readonly names: readonly string[] }
   /** The destination is an address of this host. */
   | { readonly kind: "local" }
-  /** `isReversePath`: it asks whether the source is routed to the link on which the packet arrived. */
-  | { readonly kind: "unknown"; readonly isReversePath?: true };
+  /** `isReversePath`: it asks whether the source is routed to the link on which the packet arrived. `isAddressSet`: it looks the source up in a named set. */
+  | { readonly kind: "unknown"; readonly isReversePath?: true; readonly isAddressSet?: true };
 
 export type PortRange = readonly [first: number, last: number];
 

@@ -83,6 +83,11 @@ export class Database {
     }
   }
 
+  /** The path of the file, without symbolic links. The log is beside it. */
+  get location(): string {
+    return this.#db.location() ?? "";
+  }
+
   durability(): Durability {
     return {
       journalMode: pragma(this.#db, "journal_mode") as string,
@@ -135,7 +140,7 @@ export class Database {
   /** Moves all changes into the file and creates a new log, without releasing the lock. */
   renewLog(): void {
     this.#db.exec("PRAGMA journal_mode = DELETE; PRAGMA journal_mode = WAL; BEGIN IMMEDIATE; COMMIT");
-    assertDurable(this.durability(), this.#db.location() ?? "");
+    assertDurable(this.durability(), this.location);
   }
 
   /** @param path an empty file, which is not flushed */

@@ -31,7 +31,7 @@ export class KeptDatabase {
     this.#options = options;
     this.#onRestored = onRestored;
     this.#database = Database.open(options);
-    this.#inodes = inodesAt(options.path);
+    this.#inodes = inodesAt(options.path, this.#database);
   }
 
   get database(): Database {
@@ -95,12 +95,12 @@ export class KeptDatabase {
   /** Returns false if both files are in place. */
   #repair(): boolean {
     const { path } = this.#options;
-    const { file, log } = inodesAt(path);
+    const { file, log } = inodesAt(path, this.#database);
     if (file === undefined) {
       this.#copyToPath();
       const removed = this.#database;
       this.#database = Database.reopen(this.#options);
-      this.#inodes = inodesAt(path);
+      this.#inodes = inodesAt(path, this.#database);
       // SQLite sees that its file is gone, and leaves the new log alone.
       removed.close();
       return true;
@@ -108,7 +108,7 @@ export class KeptDatabase {
     if (file !== this.#inodes.file) throw replaced(path);
     if (log !== undefined && log === this.#inodes.log) return false;
     this.#database.renewLog();
-    this.#inodes = { file, log: inodesAt(path).log };
+    this.#inodes = { file, log: inodesAt(path, this.#database).log };
     return true;
   }
 
@@ -131,9 +131,9 @@ export class KeptDatabase {
 }
 
 /** Linux does not reuse the inode of a file that is still open. */
-function inodesAt(path: string) {
+function inodesAt(path: string, { location }: Database) {
   const inodeOf = (name: string) => statSync(name, { bigint: true, throwIfNoEntry: false })?.ino;
-  return { file: inodeOf(path), log: inodeOf(`${path}-wal`) };
+  return { file: inodeOf(path), log: inodeOf(`${location}-wal`) };
 }
 
 function replaced(path: string): FabricError {

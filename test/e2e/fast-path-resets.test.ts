@@ -51,6 +51,10 @@ test("an idle connection to a service address keeps its entries, also after stra
   const connection = client.container.start([...tcpFlows, "idle", serviceAddress, `${ports.idle}`]);
   const lasting = { state: "ESTABLISHED", timeoutSeconds: expect.toSatisfy((left) => left > daySeconds) };
   await waitFor("the first exchanges", () => connection.stdout === "idle\n");
+  // The rules below would take a delayed ACK and those of its retransmissions, whose number is the right one.
+  await waitFor("the last ACK", () =>
+    /^0 +0 /.test(server.container.run(["ss", "-Htn", "state", "established", `sport = ${ports.idle}`])),
+  );
   expect(tracked(ports.idle)).toEqual([lasting, lasting]);
 
   // Three keepalives become resets: two that are half the range apart, and one that is one below the right number.

@@ -19,7 +19,7 @@ import type { NodeObserved } from "../observed/observed.ts";
 export type ObservedSettings = Pick<NodeObserved, "links" | "sysctls">;
 export type SettingPut = Extract<KernelOperation, { op: "sysctl.put" }>;
 
-/** Who has turned forwarding on. */
+/** The program that has turned forwarding on. */
 export type Forwarder = "nobody" | "heddle" | "others";
 
 export const families = [4, 6] as const;

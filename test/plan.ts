@@ -243,7 +243,6 @@ const plan: Plan = {
     [0, "test/soak/level.test.ts"],
   ],
   share1: [
-    [70, "test/closed/nftables.test.ts"],
     [60, "test/closed/upgrade.test.ts", "timed"],
     [70, "test/closed/docker-user.test.ts"],
     [100, "cli/bundle/bundle.test.ts", "idle"],
@@ -265,8 +264,6 @@ const plan: Plan = {
     [9, "test/long/survive.test.ts", "timed"],
   ],
   share2: [
-    [70, "test/closed/stock.test.ts"],
-    [70, "test/closed/ufw.test.ts"],
     [240, "test/compose/names.test.ts"],
     [40, "test/e2e/datacenters.test.ts"],
     [35, "test/hosts/managers.test.ts"],
@@ -300,7 +297,6 @@ const plan: Plan = {
     [60, "test/long/etcd-upgrade.test.ts"],
     [135, "test/e2e/clouds.test.ts"],
     [7, "test/e2e/fast-path-older-kernel.test.ts"],
-    [154, "test/e2e/recovery.test.ts", "timed"],
     [67, "test/long/addresses.test.ts"],
     [89, "test/long/advice-filters.test.ts", "timed"],
     [9, "test/long/advice-host.test.ts", "timed"],
@@ -364,6 +360,17 @@ const plan: Plan = {
     [11, "test/long/rpm-package.test.ts"],
     [330, "test/long/server-days.test.ts", "timed"],
     [70, "test/long/web.test.ts"],
+  ],
+  share5: [
+    [10, "test/lab/distant-lab.test.ts"],
+
+    [154, "test/e2e/recovery.test.ts", "timed"],
+
+    [70, "test/closed/stock.test.ts"],
+
+    [70, "test/closed/nftables.test.ts"],
+
+    [70, "test/closed/ufw.test.ts"],
   ],
 };
 

@@ -51,6 +51,11 @@ const wireguard = [
   need("wireguard-tools", "wg", "reads and configures WireGuard devices"),
 ];
 
+const distance = [
+  need("vde-switch", "vde_switch", "connects a simulated site to its long link"),
+  need("vde-wirefilter", "wirefilter", "delays the packets of that link"),
+];
+
 const compiler = [
   need("gcc", "gcc", "builds small programs that tests start"),
   need("libc6-dev", "/usr/include/stdio.h", "has the C headers for these programs"),
@@ -79,6 +84,7 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
   test: [
     ...quick,
     ...wireguard,
+    ...distance,
     ...docker,
     iptables,
     need("podman", "podman", "starts containers on Heddle's networks by CNI"),
@@ -139,6 +145,7 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
     ...compiler,
     need("iperf3", "iperf3", "measures TCP throughput"),
     ...wireguard,
+    ...distance,
     need("knot", "knotd", "is a DNS server to compare with"),
     need("unbound", "unbound", "is a resolver to compare with"),
     need("dnsperf", "dnsperf", "generates DNS load"),

@@ -23,6 +23,8 @@ export class Host {
   readonly netns: string;
   /** Only `Lab.renumber` changes it. */
   address: string;
+  /** The address at which other sites reach the host, in the laboratory with distance. */
+  publicAddress: string | undefined;
   readonly dataDir: string;
   readonly runDir: string;
   readonly binDir: string;

@@ -194,6 +194,14 @@ export class Lab {
     rmSync(this.directory, { recursive: true, force: true });
   }
 
+  /** Creates a host without any link, for a laboratory that brings its own cables. */
+  protected addUnconnected(name: string, address: string): Host {
+    this.#netns(name);
+    const host = this.#host(name, address);
+    this.#hosts.push(host);
+    return host;
+  }
+
   #host(name: string, address: string, root?: HostRoot): Host {
     const directory = join(this.directory, name);
     const prefix = `${this.#prefix}${name}-`;

@@ -54,18 +54,19 @@ export class PackagedHost extends DebianMachine {
 }
 
 export class PackagedHosts {
-  readonly lab = new Lab();
+  readonly lab: Lab;
   readonly #hosts: PackagedHost[] = [];
   readonly #package: () => Promise<string>;
 
   /** A benchmark brings its own package, because the default belongs to a run of the tests. */
-  constructor(packageFile = debianPackage) {
+  constructor(packageFile = debianPackage, lab = new Lab()) {
+    this.lab = lab;
     this.#package = packageFile;
   }
 
   /** Returns a running machine with the package installed and nothing enabled. `/srv/box.tar` is an image to import. */
-  async add(name: string): Promise<PackagedHost> {
-    const machine = new PackagedHost(this.lab.addHost(name, 1), containerDebian);
+  async add(name: string, segment = 1): Promise<PackagedHost> {
+    const machine = new PackagedHost(this.lab.addHost(name, segment), containerDebian);
     this.#hosts.push(machine);
     for (const [path, text] of Object.entries(engineSettings)) machine.write(path, text);
     const [, file] = await Promise.all([machine.boot(), this.#package()]);

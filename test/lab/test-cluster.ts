@@ -17,6 +17,8 @@ import { askApi } from "./local-api.ts";
 export interface ClusterSpec {
   /** Name of each host → its segment. The first one has the server too. */
   readonly hosts: Readonly<Record<string, number>>;
+  /** The laboratory that gets the hosts, such as a `DistantLab`. The cluster disposes of it. Default: a new `Lab`. */
+  readonly lab?: Lab;
   /** Pools of the network `demo`. */
   readonly pools?: readonly string[];
   /** Additional server options. */
@@ -84,8 +86,11 @@ export class TestCluster<F extends LabFabric = Fabric> {
     }
   }
 
-  private constructor({ hosts, agent = () => [] }: ClusterSpec, fabricAt: (first: Host) => F) {
-    this.lab = new Lab();
+  private constructor(
+    { hosts, lab = new Lab(), agent = () => [] }: ClusterSpec,
+    fabricAt: (first: Host) => F,
+  ) {
+    this.lab = lab;
     this.#agentOptions = agent;
     for (const [name, segment] of Object.entries(hosts))
       this.#hosts.set(name, this.lab.addHost(name, segment));

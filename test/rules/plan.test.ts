@@ -70,8 +70,8 @@ describe("the table of tiers", () => {
   });
 });
 
-test("four commits in a row run all shares", () => {
-  expect([8, 9, 10, 11].map(shareOf)).toEqual(["share1", "share2", "share3", "share4"]);
+test("five commits in a row run all shares", () => {
+  expect([10, 11, 12, 13, 14].map(shareOf)).toEqual(["share1", "share2", "share3", "share4", "share5"]);
 });
 
 test("the previous release is the changelog's latest before this version, and a node can return to it", () => {

@@ -62,6 +62,7 @@ export interface ServerFlags extends ListeningFlags, KubernetesFlags, NamingFlag
   readonly storeSecret?: string;
   readonly grpc: string;
   readonly grpcAdvertise?: string;
+  readonly publicAddress?: string;
 }
 
 /** Flags of commands that open the store themselves. */

@@ -1,6 +1,14 @@
-/** Parses the agent's options for WireGuard. */
+/** Parses the machine's public address, and the agent's options for WireGuard. */
 
-import { cidrContains, isIp, isLinkLocal, isLoopback, parseCidr, parseIp } from "../base/addr/index.ts";
+import {
+  cidrContains,
+  type Ip,
+  isIp,
+  isLinkLocal,
+  isLoopback,
+  parseCidr,
+  parseIp,
+} from "../base/addr/index.ts";
 import { FabricError } from "../base/errors/index.ts";
 import type { HostPort, WireguardOptions } from "../daemon/index.ts";
 import { duration, type WireguardFlags, wholeNumber } from "./options.ts";
@@ -33,6 +41,15 @@ export function wireguardOptions(flags: WireguardFlags): WireguardOptions {
   };
 }
 
+/** The port in `--public-address` is that of WireGuard, so a server takes only the address. @throws CLI_USAGE */
+export function publicIpOption({ publicAddress }: Pick<WireguardFlags, "publicAddress">): {
+  readonly publicIp?: Ip;
+} {
+  return publicAddress === undefined
+    ? {}
+    : { publicIp: parsePublicAddress(publicAddress, defaultPort.public).ip };
+}
+
 function parsePublicAddress(text: string, portDefault: number): HostPort {
   const [, host = text, digits] = /^\[(.*)\](?::(\d+))?$/.exec(text) ?? /^([^:]*):(\d+)$/.exec(text) ?? [];
   const port = Number(digits ?? portDefault);
@@ -42,6 +59,6 @@ function parsePublicAddress(text: string, portDefault: number): HostPort {
     throw invalid(`expected IP or IP:PORT, for example 203.0.113.7 or [2001:db8::7]:${defaultPort.public}`);
   const ip = parseIp(host);
   if (isLoopback(ip) || isLinkLocal(ip) || notUnicast.some((range) => cidrContains(parseCidr(range), ip)))
-    throw invalid("other networks cannot reach this address; give the address that leads to this node");
+    throw invalid("other networks cannot reach this address; give the address that leads to this machine");
   return { ip, port };
 }

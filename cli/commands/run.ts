@@ -45,7 +45,7 @@ import {
 } from "../options.ts";
 import { type JoinFlags, serverJoinOption, withoutJoin } from "../server-join.ts";
 import { sharedSettingsOption } from "../shared-settings.ts";
-import { wireguardOptions } from "../wireguard-options.ts";
+import { publicIpOption, wireguardOptions } from "../wireguard-options.ts";
 import { runProcess } from "./run-process.ts";
 
 type UpFlags = AgentFlags &
@@ -54,6 +54,7 @@ type UpFlags = AgentFlags &
     "acl" | "aclInitialTokenFile" | "defaultPool" | "podPool" | "podBackend" | "serviceRange" | "publicRange"
   > & {
     readonly grpc?: string;
+    readonly grpcAdvertise?: string;
   };
 type SharingServerFlags = ServerFlags &
   JoinFlags & { readonly serverHttp?: string; readonly serverHttps?: string };
@@ -91,7 +92,7 @@ export async function up(
       ...sharedSettingsOption(now),
       store,
       ...joining,
-      ...(now.grpc !== undefined && { grpc: parseHostPort("--grpc", now.grpc) }),
+      ...(now.grpc !== undefined && grpcOptions({ ...now, grpc: now.grpc })),
     }),
     start: (options) => withDiskThreads(2, () => startUp(options)),
     problems: ignored === undefined ? [] : [ignored],
@@ -173,8 +174,7 @@ export async function server(
       http: parseHostPort("--http", now.http),
       ...httpsOption(now),
       ...(now.httpHost && { httpHosts: now.httpHost }),
-      grpc: parseHostPort("--grpc", now.grpc),
-      ...grpcAdvertiseOption(now, parseHostPort("--grpc", now.grpc).port),
+      ...grpcOptions(now),
       log,
     }),
     start: startServer,
@@ -186,6 +186,14 @@ export async function server(
       store: shownStore(storeOf(flags), flags.dataDir, joining),
     },
   });
+}
+
+/** Returns where a server listens for other machines, and how they reach it. */
+function grpcOptions(
+  flags: Pick<ServerFlags, "grpc" | "grpcAdvertise" | "publicAddress">,
+): Pick<ServerOptions, "grpc" | "grpcAdvertise" | "publicIp"> {
+  const grpc = parseHostPort("--grpc", flags.grpc);
+  return { grpc, ...grpcAdvertiseOption(flags, grpc.port), ...publicIpOption(flags) };
 }
 
 /** The file of an embedded store only names the etcd to which it has moved. */

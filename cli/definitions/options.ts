@@ -109,6 +109,11 @@ export function listening(command: Command): Command {
     );
 }
 
+export const publicAddress = [
+  "--public-address <ip[:port]>",
+  "address at which other sites reach this machine; the port is that of WireGuard (default port: that of --wireguard-port, or 51872)",
+] as const;
+
 export function agentOptions(command: Command): Command {
   return listening(command)
     .option("--node <name>", "name of this node (default: the host name at the first start)")
@@ -173,10 +178,7 @@ export function agentOptions(command: Command): Command {
       ).env("HEDDLE_FAST_PATH"),
     )
     .hook("preAction", readFastPathVariable)
-    .option(
-      "--public-address <ip[:port]>",
-      "address at which nodes at other sites reach this node by WireGuard (UDP; default port: that of --wireguard-port, or 51872)",
-    )
+    .option(...publicAddress)
     .option("--relay", "forward WireGuard traffic between nodes that cannot reach each other")
     .option(
       "--wireguard-port <port>",

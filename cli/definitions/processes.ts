@@ -3,7 +3,16 @@ import { type Command, Option } from "commander";
 import { backendNames } from "../../overlay/index.ts";
 import { configured } from "../config/configured.ts";
 import type { AgentFlags, ServerFlags } from "../options.ts";
-import { agentOptions, configurable, define, listening, runDirOption, running, stored } from "./options.ts";
+import {
+  agentOptions,
+  configurable,
+  define,
+  listening,
+  publicAddress,
+  runDirOption,
+  running,
+  stored,
+} from "./options.ts";
 
 const aclPolicy = [
   "--acl <policy>",
@@ -57,6 +66,11 @@ const serverToken = () =>
     "token for the first start of a further server, printed by `heddle token create --role server`, or @FILE",
   ).env("HEDDLE_JOIN_TOKEN");
 
+const grpcAdvertise = [
+  "--grpc-advertise <host:port>",
+  "address of this server that agents learn, for example that of a load balancer (default: that of --grpc; for a wildcard, that of the interface with the default route)",
+] as const;
+
 /** Flags on the command line are meant for this process. The same keys in a file may be meant for an agent. */
 function asksToJoin(command: Command): boolean {
   return ["server", "joinToken"].some((name) => command.getOptionValueSource(name) === "cli");
@@ -80,6 +94,7 @@ export function defineProcesses(program: Command): void {
     .option(...noDefaultLoadBalancer)
     .option("--no-kubernetes-node", "do not treat this host as a node of the first cluster in --kubernetes")
     .option("--grpc <host:port>", "listen address for agents on other hosts (default: none)")
+    .option(...grpcAdvertise)
     .option(...fabricServers)
     .addOption(serverToken())
     .option(...defaultPool)
@@ -117,10 +132,8 @@ export function defineProcesses(program: Command): void {
     .option("--grpc <host:port>", "listen address for agents", "127.0.0.1:8502")
     .option(...fabricServers)
     .addOption(serverToken())
-    .option(
-      "--grpc-advertise <host:port>",
-      "address of this server that agents learn, for example its address outside a NAT (default: that of --grpc; for a wildcard, that of the interface with the default route)",
-    )
+    .option(...grpcAdvertise)
+    .option(...publicAddress)
     .option(...defaultPool)
     .option(...podPool)
     .addOption(podBackend())

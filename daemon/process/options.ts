@@ -1,6 +1,6 @@
 /** Parsed options of the processes, created by the command line and by tests. */
 
-import type { Cidr, IpRange } from "../../base/addr/index.ts";
+import type { Cidr, Ip, IpRange } from "../../base/addr/index.ts";
 import type { Fault } from "../../base/errors/index.ts";
 import type { ForwardOptions, NameServer, NamingOptions, TlsOptions } from "../../dns/index.ts";
 import type { UdpEndpoint } from "../../kernel/index.ts";
@@ -86,6 +86,8 @@ export interface ServerOptions extends ProcessOptions, Pick<AgentOptions, "node"
   readonly grpc?: HostPort;
   /** `HOST:PORT` that agents learn for this server; default: that of `grpc`, with the host's address for a wildcard. */
   readonly grpcAdvertise?: string;
+  /** The address at which other sites reach this machine. It need not be on an interface. */
+  readonly publicIp?: Ip;
   /** Kubernetes clusters, each with the account of its agents. */
   readonly clusters?: readonly (ClusterOptions & {
     readonly account: ServiceAccount;

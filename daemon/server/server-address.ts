@@ -9,7 +9,7 @@ import { isWildcard } from "../process/host-port.ts";
 import type { ServerOptions } from "../process/options.ts";
 import { serverPart } from "./server-part.ts";
 
-type Listening = Pick<ServerOptions, "grpc" | "http" | "grpcAdvertise" | "advertise">;
+type Listening = Pick<ServerOptions, "grpc" | "http" | "grpcAdvertise" | "advertise" | "publicIp">;
 
 export class ServerAddress {
   readonly #options: Listening;
@@ -29,6 +29,11 @@ export class ServerAddress {
   /** The address in the service `consul`. A server that listens only on loopback has that of its agent. */
   get advertised(): Ip {
     return isLoopback(this.ip) ? (this.#host?.addresses[0] ?? this.ip) : this.ip;
+  }
+
+  /** The address at which other sites reach the server and its member, if the operator has set one. */
+  get publicIp(): Ip | undefined {
+    return this.#options.publicIp;
   }
 
   get isPresent(): boolean {

@@ -64,6 +64,17 @@ export {
 export type { ReceivedReport } from "./server/session/session-events.ts";
 export { whenGroupsReported } from "./server/views/group-progress.ts";
 export {
+  advertisedAddressShape,
+  firstRoute,
+  keyOfServer,
+  onlyServer,
+  placeAmong,
+  placeOfServer,
+  routesTo,
+  type ServerPlace,
+  serverPlaceShape,
+} from "./server-routes.ts";
+export {
   AgentTrust,
   type AgentTrustEvent,
   authorityOfToken,

@@ -36,9 +36,9 @@ test("a server passes a question on once, and a dead server does not delay the a
   const dead = fabric.socketAddress();
   await node("h3", [third.address], { onQuestion: async () => "here" });
   await expect.poll(() => second.registry.isLive("h3")).toBe(true);
-  await expect(others.ask([dead, second.address, third.address], "h3", "")).resolves.toBe("here");
-  await expect(others.ask([dead, second.address], "h3", "")).resolves.toBeUndefined();
-  await expect(others.ask([second.address], "h3", "")).rejects.toEqual(nodeUnreachable("disconnected"));
+  await expect(others.ask([[dead], [second.address], [dead, third.address]], "h3", "")).resolves.toBe("here");
+  await expect(others.ask([[dead], [second.address]], "h3", "")).resolves.toBeUndefined();
+  await expect(others.ask([[second.address]], "h3", "")).rejects.toEqual(nodeUnreachable("disconnected"));
   expect(passedOn).not.toHaveBeenCalled();
 });
 

@@ -22,6 +22,12 @@ const link = z
     name: z.string(),
     state: z.enum(["connected", "stale", "unreachable", "refused"]),
     servers: texts,
+    learnedServers: texts.exactOptional().describe("Further servers that the link has learned and reached."),
+    unreachedServers: texts
+      .exactOptional()
+      .describe(
+        "Servers that do not answer, with the reason; present if the link depends on one of several.",
+      ),
     roundTripMs: z.number().exactOptional(),
     ageMs: z.int().exactOptional().describe("Maximum age of the copy; absent before the first contact."),
     services: z.int(),

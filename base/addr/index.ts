@@ -44,6 +44,7 @@ export {
   parseIpv4,
   parseIpv6,
   parseZonedIp,
+  sharesPrefix,
 } from "./ip.ts";
 export {
   type IpRange,
@@ -55,4 +56,5 @@ export {
 } from "./ip-range.ts";
 export { linkLocalFromMac, type Mac, macFromBytes, macToBytes, parseMac, privateMac } from "./mac.ts";
 export { outermostCidrs } from "./outermost.ts";
+export { isPublicIp } from "./public-ip.ts";
 export { parseVni, type Vni, vniMax } from "./vni.ts";

@@ -28,13 +28,13 @@ export async function add(name: string, options: AddOptions): Promise<void> {
 
 export async function list(options: RemoteOptions): Promise<void> {
   const found = await connect(options).json<readonly LinkStatus[]>("GET", links);
-  const rows = found.map(({ name, state, roundTripMs, ageMs, services, servers }) => [
+  const rows = found.map(({ name, state, roundTripMs, ageMs, services, servers, learnedServers = [] }) => [
     name,
     state,
     roundTripMs === undefined ? undefined : `${roundTripMs.toFixed(1)} ms`,
     ageMs === undefined ? undefined : formatDuration(ageMs),
     services,
-    servers.join(" "),
+    [...servers, ...learnedServers].join(" "),
   ]);
   const heading = ["NAME", "STATE", "ROUND TRIP", "AGE", "SERVICES", "SERVERS"];
   print(options, found, () => [table(heading, rows), "", ...found.flatMap(notes)].join("\n").trimEnd());
@@ -59,9 +59,17 @@ export async function revoke(name: string, options: RemoteOptions): Promise<void
   print(options, { revoked: name }, () => `revoked datacenter ${name}; it needs a new token to link again`);
 }
 
-function notes({ name, error, overlaps, leftOut, leftOutCount }: LinkStatus): readonly string[] {
+function notes({
+  name,
+  error,
+  unreachedServers = [],
+  overlaps,
+  leftOut,
+  leftOutCount,
+}: LinkStatus): readonly string[] {
   return [
     ...(error === undefined ? [] : [error]),
+    ...unreachedServers.map((server) => `no failover to the server at ${server}`),
     ...overlaps.map(
       (pool) => `its pool ${pool} overlaps a local range; instances there need a wan or IPv6 address`,
     ),

@@ -21,12 +21,15 @@ import {
   update,
   type WatchBatch,
 } from "../../store/index.ts";
+import { serverPlaceShape } from "../server-routes.ts";
 import { contention } from "../trust/contention.ts";
 
 export const federationPrefix = "federation/";
 
 const linkSchema = z.object({
   servers: z.array(z.string()).readonly(),
+  /** The servers that the other datacenter has listed. Earlier releases drop the field, and it is learned again. */
+  learned: z.array(serverPlaceShape).readonly().exactOptional(),
   key: z.string(),
   chain: z.string(),
   authority: z.string(),

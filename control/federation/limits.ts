@@ -2,7 +2,7 @@
 export const linkLimits = {
   /** Links to other datacenters. */
   linksMax: 64,
-  /** Server addresses per link. */
+  /** Server addresses that the operator gives a link, and servers that it learns. */
   linkServersMax: 8,
   /** Exported names; `*` counts as one. */
   exportsMax: 1000,
@@ -24,6 +24,10 @@ export const linkLimits = {
   linkRetryMs: 500,
   /** Minimum interval between renewals, and between attempts of a refused link. */
   linkRenewRetryMs: 10_000,
+  /** Interval at which a server checks that it reaches the other datacenter's servers. */
+  linkProbeMs: 60_000,
+  /** Consecutive failed checks after which the status counts such a server as out of reach. */
+  linkProbeMissesMax: 3,
   /** Interval at which local ranges are read, to find collisions. */
   linkRangesMs: 5000,
   /** Left-out instances per link, and invalid failover targets, that are named. */

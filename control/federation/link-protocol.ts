@@ -7,6 +7,7 @@
  */
 import type { CheckRecord, NodeRecord, ServiceRecord } from "../../registry/index.ts";
 import { controlService, enrollmentService } from "../control-service.ts";
+import type { ServerPlace } from "../server-routes.ts";
 import type { TrustSummary } from "../trust/trust-summary.ts";
 
 export const linkService = {
@@ -24,6 +25,8 @@ export const aboutItem = "about";
 export interface ExporterInfo extends TrustSummary {
   /** Address pools, for a warning about overlaps. */
   readonly pools: readonly string[];
+  /** The running servers. Releases before 0.8.0 send none. */
+  readonly servers?: readonly ServerPlace[];
 }
 
 export interface ExportedInstance {

@@ -14,6 +14,10 @@ export interface LinkSummary {
 
 export interface LinkStatus extends LinkSummary {
   readonly servers: readonly string[];
+  /** Further addresses at which this server reaches servers of the other datacenter. */
+  readonly learnedServers?: readonly string[];
+  /** The servers that do not answer, each with its reason, if the link depends on only one of several. */
+  readonly unreachedServers?: readonly string[];
   readonly roundTripMs?: number;
   readonly ageMs?: number;
   readonly services: number;

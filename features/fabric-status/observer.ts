@@ -16,7 +16,7 @@ import type {
   FabricStatus,
 } from "../../api/index.ts";
 import { type Clock, waitAtMost } from "../../base/clock/index.ts";
-import { type Federation, offers, releaseOfNode } from "../../control/index.ts";
+import { type Federation, keyOfServer, offers, releaseOfNode } from "../../control/index.ts";
 import {
   clockRow,
   type FailingRow,
@@ -171,6 +171,7 @@ export class FabricObserver {
       [...servers, ...watch.roster.advertised()],
       this.#unreachableServers(nodes, standbyShare, standbyShape),
       this.#unreachableServers(nodes, unreachedShare, unreachedShape),
+      new Set(watch.roster.advertised().map(keyOfServer)).size,
     );
     const ofNodes = isRecovering ? examineWaitingNodes(nodes) : examineNodes(nodes, following, causes);
     const ofPaths = examinePaths(nodes, causes);

@@ -36,3 +36,14 @@ test("examineStandby() names a node once that knows the server by a name and by 
   const [problem] = examineStandby([server], [miss("h1", 7), miss("h1", 5)]).problems;
   expect(problem?.summary).toContain(": node h1 cannot connect");
 });
+
+test("examineStandby() names the nodes that reach one of three servers, and only notes a node that reaches two", () => {
+  const other = (node: string) => ({ ...miss(node, 5), address: "192.0.2.3:8502" });
+  const unreached = [miss("h1", 7), other("h1"), miss("h2", 7), other("h2"), other("h3")];
+  expect(examineStandby([], [], unreached, 3)).toMatchObject({
+    problems: [
+      { code: "node-one-server", summary: expect.stringMatching(/^nodes h1.* h2 reach only one server/) },
+    ],
+    unobserved: [{ reason: expect.stringContaining("node h3 never") }],
+  });
+});

@@ -5,16 +5,27 @@ import { earliest, type Findings, nodesNamed } from "./findings.ts";
 
 type Reports = readonly (UnreachableServer & { readonly node: string })[];
 
-/** `unreached` has the learned addresses that a node has never reached. These are no problem, because NAT may hide them. */
+type Server = Pick<FabricStatus["servers"][number], "name" | "address" | "state"> & {
+  readonly publicAddress?: string;
+};
+
+/**
+ * `servers` may list a server twice, with different addresses. `unreached` has the learned servers that a node has never
+ * reached. These are a problem only if they leave the node with one server, because NAT may hide some on purpose.
+ */
 export function examineStandby(
-  servers: readonly Pick<FabricStatus["servers"][number], "name" | "address" | "state">[],
+  servers: readonly Server[],
   reports: Reports,
   unreached: Reports = [],
+  serverCount = servers.length,
 ): Findings<never> {
   const problems: FabricProblem[] = [];
   const unobserved: FabricStatus["unobserved"] = [];
   for (const [address, misses] of Map.groupBy(reports, (report) => report.address)) {
-    const server = servers.find((each) => each.address === address);
+    const having = servers.filter((each) => each.address === address || each.publicAddress === address);
+    // Servers at two sites may have the same private address, and the missing one explains the report.
+    const server =
+      having.find(({ state, publicAddress }) => state === "missing" && publicAddress) ?? having[0];
     const cause = `${nodesOf(misses)} cannot connect (${misses[0]?.reason})`;
     // An address behind NAT looks like that of a retired server.
     if (!server)
@@ -33,12 +44,35 @@ export function examineStandby(
         ...earliest(misses),
       });
   }
-  for (const [address, misses] of Map.groupBy(unreached, (report) => report.address))
+  const byNode = [...Map.groupBy(unreached, ({ node }) => node).values()];
+  const isDependent = (misses: Reports) => serverCount > 1 && misses.length >= serverCount - 1;
+  const dependent = byNode.filter(isDependent).flat();
+  if (dependent.length > 0) problems.push(oneServerProblem(dependent));
+  const others = byNode.filter((misses) => !isDependent(misses)).flat();
+  for (const [address, misses] of Map.groupBy(others, (report) => report.address))
     unobserved.push({
       subject: `failover to the server at ${address}`,
-      reason: `${nodesOf(misses)} never reached it (${misses[0]?.reason}); open that port, set the server's --grpc-advertise, or start the agents with --no-learn-servers`,
+      reason: `${nodesOf(misses)} never reached it (${misses[0]?.reason}); ${unreachedFix}`,
     });
   return { problems, unobserved };
+}
+
+const unreachedFix =
+  "open that TCP port, and set `public-address` on each server behind NAT; or list the servers in `server` on the node, and set `no-learn-servers: true`";
+
+function oneServerProblem(misses: Reports): FabricProblem {
+  const servers = [...Map.groupBy(misses, ({ address }) => address)].map(
+    ([address, [first]]) => `${address} (${first?.reason})`,
+  );
+  const nodes = new Set(misses.map(({ node }) => node));
+  return {
+    code: "node-one-server",
+    kind: "node",
+    subject: [...nodes].sort()[0] ?? "",
+    summary: `${nodesOf(misses)} ${nodes.size === 1 ? "reaches" : "reach"} only one server, and not ${servers.sort().join(", ")}`,
+    fix: unreachedFix,
+    ...earliest(misses),
+  };
 }
 
 /** A node reports a server twice if it has a name of that server in `--server`, and has learned its address too. */

@@ -18,6 +18,8 @@ export interface ServerRecord {
   readonly port: number;
   /** `HOST:PORT` at which agents reach the server, if the operator has set it. */
   readonly advertised?: string;
+  /** The address at which other sites reach the machine, if the operator has set it. */
+  readonly publicIp?: Ip;
   readonly datacenter: string;
   /** Heddle's release. */
   readonly version: string;
@@ -33,6 +35,7 @@ export type ServerEntry = ServerRecord & Indexes;
 const serverSchema = nodeSchema.pick({ id: true, name: true, address: true, datacenter: true }).extend({
   port: z.int(),
   advertised: z.string().exactOptional(),
+  publicIp: nodeSchema.shape.address.exactOptional(),
   version: z.string(),
   capabilities: z.array(z.string()).exactOptional(),
   startedAtMs: z.number(),

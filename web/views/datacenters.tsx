@@ -23,7 +23,7 @@ const linkColumns: readonly Column<LinkStatus>[] = [
   { title: "Details", cell: (link) => <LinkDetails {...link} />, class: "wide" },
 ];
 
-function LinkDetails({ servers, error, overlaps, leftOut, leftOutCount }: LinkStatus) {
+function LinkDetails({ servers, learnedServers = [], error, overlaps, leftOut, leftOutCount }: LinkStatus) {
   return (
     <>
       {error && <div>{error}</div>}
@@ -36,7 +36,7 @@ function LinkDetails({ servers, error, overlaps, leftOut, leftOutCount }: LinkSt
           ))}
         </details>
       )}
-      <div class="muted">{servers.join(", ")}</div>
+      <div class="muted">{[...servers, ...learnedServers].join(", ")}</div>
     </>
   );
 }

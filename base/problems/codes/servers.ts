@@ -76,6 +76,8 @@ export const serverProblems = {
   "server-unstarted": {},
   /** A server runs, but nodes cannot connect to it. */
   "server-unreachable": {},
+  /** A node reaches only one of several running servers, so it depends on that one. */
+  "node-one-server": {},
   /** A setting that must be the same on all servers differs between them, or from the value that the fabric uses. */
   "settings-differ": {},
   /** The servers collect the address plan from the nodes, and admit none meanwhile. */
@@ -92,6 +94,8 @@ export const serverProblems = {
   "certificate-expiring": {},
   /** The link to another datacenter is stale, unreachable or refused. */
   "link-broken": {},
+  /** A link reaches only one of the other datacenter's servers, so it depends on that one. */
+  "link-one-server": {},
   /** Instances of another datacenter are left out, because their addresses collide with local ones. */
   "link-collision": {},
   /** A service names a failover target that does not exist. */

@@ -6,9 +6,11 @@
  */
 import { create } from "@bufbuild/protobuf";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { compareText } from "../../../base/text/index.ts";
 import type { GrpcServer } from "../../grpc/grpc-server.ts";
 import { unary } from "../../grpc/unary.ts";
 import { CertificateReplySchema, type EnrollRequest, type RenewRequest } from "../../proto/gen/fabric_pb.ts";
+import { keyOfServer, placeAmong, placeOfServer, type ServerPlace } from "../../server-routes.ts";
 import { linkHolder, linkOfHolder } from "../../trust/link-holder.ts";
 import { trustSummary } from "../../trust/trust-summary.ts";
 import type { FederationContext } from "../federation-context.ts";
@@ -20,7 +22,9 @@ export class Exporter {
   readonly #context: FederationContext;
   /** Created for the first session. */
   #catalog: ExportedCatalog | undefined;
-  #stopDescribing: (() => void) | undefined;
+  #stopDescribing: readonly (() => void)[] | undefined;
+  /** The servers in the last description, as JSON. */
+  #described = "";
   #sessions = 0;
 
   constructor(context: FederationContext) {
@@ -49,7 +53,7 @@ export class Exporter {
   }
 
   close(): void {
-    this.#stopDescribing?.();
+    for (const stop of this.#stopDescribing ?? []) stop();
     this.#catalog?.close();
   }
 
@@ -89,17 +93,31 @@ export class Exporter {
       );
     }
     this.#catalog ??= new ExportedCatalog(registry, records, clock);
-    // After a failure, links learn of the new authority with the next session or renewal.
-    this.#stopDescribing ??= issuer.authorities.onChange(() => void this.#describe().catch(() => undefined));
+    // After a failure, links learn of the change with the next session or renewal.
+    const describe = () => void this.#describe().catch(() => undefined);
+    this.#stopDescribing ??= [
+      issuer.authorities.onChange(describe),
+      registry.onChange(() => JSON.stringify(this.#servers()) !== this.#described && describe()),
+    ];
     await this.#describe();
     await new ExportSession(call, { catalog: this.#catalog, registry, clock, silenceMs }).run();
   }
 
   async #describe(): Promise<void> {
+    this.#described = JSON.stringify(this.#servers());
     const pools = await this.#context.pools();
     const summary = trustSummary(await this.#context.issuer.authorities.state());
     await this.#catalog?.settled();
-    this.#catalog?.describe({ ...summary, pools });
+    this.#catalog?.describe({ ...summary, pools, servers: this.#servers() });
+  }
+
+  /** Sorted, because all servers must describe the datacenter alike. */
+  #servers(): readonly ServerPlace[] {
+    const all = this.#context.registry
+      .servers()
+      .map((server) => ({ ...placeOfServer(server), name: server.name }));
+    const byKey = new Map(all.map((server) => [keyOfServer(server), placeAmong(server, all)]));
+    return [...byKey.values()].sort((a, b) => compareText(keyOfServer(a), keyOfServer(b)));
   }
 }
 

@@ -121,7 +121,7 @@ export class LinkCertificate {
     log({ kind: "linkRenewed", link: this.#name });
     // The link may have been removed or replaced meanwhile.
     await records.update(records.links, this.#name, (stored) =>
-      stored?.key === key ? this.#record : stored,
+      stored?.key === key ? { ...stored, chain, authority } : stored,
     );
   }
 

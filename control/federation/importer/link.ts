@@ -14,6 +14,7 @@ import { SharedRound } from "../../../store/index.ts";
 import { ConnectTimeouts } from "../../grpc/connect-timeouts.ts";
 import { GrpcClient } from "../../grpc/grpc-client.ts";
 import { controlClientLimits } from "../../limits.ts";
+import { onlyServer } from "../../server-routes.ts";
 import { serverTls } from "../../trust/server-tls.ts";
 import type { FederationContext } from "../federation-context.ts";
 import type { LinkRecord } from "../federation-records.ts";
@@ -22,6 +23,7 @@ import { Border, type LocalRanges } from "./border.ts";
 import { RoundTrips } from "./distance.ts";
 import { ImportSession } from "./import-session.ts";
 import { causeOf, LinkCertificate } from "./link-certificate.ts";
+import { LinkServers } from "./link-servers.ts";
 import { Replica } from "./replica.ts";
 
 export interface LinkListener {
@@ -39,6 +41,7 @@ export class Link implements LinkedDatacenter {
   readonly #listener: LinkListener;
   readonly #ending = new AbortController();
   readonly #replica: Replica;
+  readonly #servers: LinkServers;
   readonly #connectTimeouts: ConnectTimeouts;
   readonly #roundTrips = new RoundTrips();
   readonly #barriers = new SharedRound(async () => (await this.#session?.barrier()) ?? false);
@@ -79,6 +82,16 @@ export class Link implements LinkedDatacenter {
       signal: this.#ending.signal,
       border: () => this.#border,
       onChange: (topics) => listener.changed(this, topics),
+    });
+    this.#servers = new LinkServers({
+      name,
+      record,
+      context,
+      own: () => this.#ranges.nodes,
+      reach: async (address, server) => {
+        const client = this.#connect(address, server);
+        await client.reached(context.limits.linkSilenceMs).finally(() => client.close());
+      },
     });
     this.#working.abort();
     void this.#run();
@@ -130,9 +143,13 @@ export class Link implements LinkedDatacenter {
     const { roundTripMs, certificate } = this;
     const ageMs = this.ageMs();
     const error = this.#refusal ?? this.#error;
+    const learnedServers = this.#servers.learned();
+    const unreachedServers = this.#state === "connected" ? this.#servers.missingForFailover() : [];
     return {
       ...this.summary(),
       servers: certificate.record.servers,
+      ...(learnedServers.length > 0 && { learnedServers }),
+      ...(unreachedServers.length > 0 && { unreachedServers }),
       ...(roundTripMs !== undefined && { roundTripMs }),
       ...(Number.isFinite(ageMs) && { ageMs }),
       services: this.catalog?.serviceNames().size ?? 0,
@@ -147,18 +164,20 @@ export class Link implements LinkedDatacenter {
     this.#ending.abort();
     this.#timer?.cancel();
     this.#client?.close();
+    this.#servers.close();
     this.#attempted.resolve();
   }
 
   async #run(): Promise<void> {
     const { clock, limits } = this.#context;
     const { signal } = this.#ending;
-    const { servers } = this.certificate.record;
-    for (let turn = 0; !signal.aborted; turn++) {
+    for (let server = this.certificate.record.servers[0] ?? ""; !signal.aborted; ) {
       const startMs = clock.monotonicMs();
-      await this.#follow(servers[turn % servers.length] ?? "").catch((error: unknown) => {
+      await this.#follow(server).catch((error: unknown) => {
         this.#error = causeOf(error);
       });
+      const servers = this.#servers.addresses();
+      server = servers[(servers.indexOf(server) + 1) % servers.length] ?? "";
       this.#failures += 1;
       if (this.#failures >= servers.length) this.#attempted.resolve();
       this.#updateState();
@@ -167,12 +186,16 @@ export class Link implements LinkedDatacenter {
     }
   }
 
-  async #follow(server: string): Promise<void> {
-    const { clock, limits } = this.#context;
+  #connect(server: string, name?: string): GrpcClient {
     const { record } = this.certificate;
     const { messageMaxBytes } = controlClientLimits;
-    const tls = serverTls(record.authority, record);
-    const client = new GrpcClient({ server, tls, messageMaxBytes, connectTimeouts: this.#connectTimeouts });
+    const tls = onlyServer(serverTls(record.authority, record), name);
+    return new GrpcClient({ server, tls, messageMaxBytes, connectTimeouts: this.#connectTimeouts });
+  }
+
+  async #follow(server: string): Promise<void> {
+    const { clock, limits } = this.#context;
+    const client = this.#connect(server);
     this.#client = client;
     try {
       await client.reached(limits.linkSilenceMs).catch((error: unknown) => {
@@ -202,6 +225,7 @@ export class Link implements LinkedDatacenter {
     this.#error = undefined;
     this.#refusal = undefined;
     this.#updateState();
+    this.#servers.learn(this.#replica.about?.servers);
     if (roundTripMs === undefined) return;
     this.#roundTrips.add(roundTripMs);
     this.#listener.measured();
@@ -243,7 +267,7 @@ export class Link implements LinkedDatacenter {
     const { linkStaleAfterMs, linkKeepMs } = this.#context.limits;
     if (this.#refusal !== undefined) return "refused";
     if (ageMs >= linkKeepMs) return "unreachable";
-    const hasTriedAll = this.#failures > this.certificate.record.servers.length;
+    const hasTriedAll = this.#failures > this.#servers.addresses().length;
     return ageMs >= linkStaleAfterMs || hasTriedAll ? "stale" : "connected";
   }
 }

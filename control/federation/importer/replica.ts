@@ -21,6 +21,7 @@ import {
 import { encodeRecord } from "../../../store/index.ts";
 import { ViewMirror } from "../../agent/view-mirror.ts";
 import type { ViewUpdate } from "../../proto/gen/fabric_pb.ts";
+import { serverPlaceShape } from "../../server-routes.ts";
 import { aboutItem } from "../link-protocol.ts";
 import type { Border } from "./border.ts";
 import { ReplicaStore } from "./replica-store.ts";
@@ -34,6 +35,7 @@ const aboutSchema = z.object({
   signs: z.string(),
   believed: z.array(z.string()),
   pools: z.array(z.string().transform((text) => parseCidr(text))),
+  servers: z.array(serverPlaceShape).optional().catch(undefined),
 });
 
 export interface ReplicaOptions {

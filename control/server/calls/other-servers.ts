@@ -28,6 +28,8 @@ export class OtherServers {
   readonly #clock: Clock;
   readonly #trust: { credentials(): Promise<ServerTls> } | undefined;
   readonly #channels = new SharedChannels(reachMs);
+  /** The addresses of a server that has several → the one that has answered last. */
+  readonly #lastReached = new Map<string, string>();
   #credentials: { readonly tls: Promise<ServerTls>; readonly untilMs: number } | undefined;
 
   /** @param issuer undefined if the servers use plain text */
@@ -40,19 +42,35 @@ export class OtherServers {
   /**
    * Asks all servers at once, so that a dead one delays no answer. Returns undefined if no server that was reached has the
    * session, but another one may.
+   * @param servers the addresses of each server, which are tried in turn
    * @throws CONTROL_NODE_UNREACHED, CONTROL_LIMIT, CONTROL_TIMEOUT, the agent's error
    */
-  async ask(servers: readonly string[], target: string, json: string): Promise<string | undefined> {
+  async ask(
+    servers: readonly (readonly string[])[],
+    target: string,
+    json: string,
+  ): Promise<string | undefined> {
     const request = create(AskNodeRequestSchema, { node: this.#caller, target, json });
     const options = { action: `ask node "${target}"`, timeoutMs: controlClientLimits.answerTimeoutMs };
     const refusals: unknown[] = [];
-    const askAt = (server: string) =>
-      this.#channels.use(server, this.#trust, (channel) =>
-        channel.call("askNode", request, options).catch((error: unknown) => {
+    const askAt = async (addresses: readonly string[]) => {
+      const isLast = (address: string) => address === this.#lastReached.get(addresses.join());
+      for (const address of addresses.toSorted((a, b) => Number(isLast(b)) - Number(isLast(a)))) {
+        let isReached = false;
+        try {
+          return await this.#channels.use(address, this.#trust, (channel) => {
+            isReached = true;
+            if (addresses.length > 1) this.#lastReached.set(addresses.join(), address);
+            return channel.call("askNode", request, options);
+          });
+        } catch (error) {
+          if (!isReached) continue;
           if (!isFabricError(error, "CONTROL_UNAVAILABLE")) refusals.push(error);
-          throw error;
-        }),
-      );
+          break;
+        }
+      }
+      throw nodeUnreachable(target, "disconnected");
+    };
     try {
       return (await Promise.any(servers.map(askAt))).json;
     } catch {

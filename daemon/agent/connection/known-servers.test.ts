@@ -129,6 +129,46 @@ describe("KnownServers", () => {
   });
 });
 
+describe("KnownServers at several sites", () => {
+  /** The servers a and b have the same private address. */
+  const a = { address: "172.31.0.10:8502", publicAddress: "203.0.113.10:8502", name: "a" };
+  const b = { ...a, publicAddress: "203.0.113.74:8502", name: "b" };
+  const c = { address: "172.31.0.11:8502", publicAddress: "203.0.113.75:8502" };
+
+  function joinedAt(address: string, self: typeof a) {
+    const made = agent([address]);
+    made.connect(address);
+    const servers = [a, b, c].map((place) => ({ ...place, isMissing: false, isCrowded: false }));
+    made.known.learn(address, { self: self.address, publicSelf: self.publicAddress, servers });
+    return made.known;
+  }
+
+  test("uses one address per server, and keeps it across a restart", () => {
+    const known = joinedAt(a.publicAddress, a);
+    expect(known.unverified()).toEqual([b.publicAddress, c.publicAddress]);
+    known.verified(b.publicAddress, b.address);
+    known.verified(c.publicAddress);
+    const restarted = agent([a.publicAddress]).known;
+    restarted.restore(known.saved() as SavedServers);
+    for (const each of [known, restarted])
+      expect(each.others(a.publicAddress)).toEqual([b.address, c.publicAddress]);
+  });
+
+  test("takes a shared private address for the server that has answered there", () => {
+    expect(joinedAt(b.address, b).unverified()).toEqual([a.publicAddress, c.publicAddress]);
+  });
+
+  test("verifies a server again when its address fails", () => {
+    const known = joinedAt(a.publicAddress, a);
+    known.verified(c.publicAddress, c.address);
+    known.setFailing([c.address]);
+    expect([known.all(), known.unverified()]).toEqual([
+      [a.publicAddress],
+      [b.publicAddress, c.publicAddress],
+    ]);
+  });
+});
+
 describe("ServersFile", () => {
   function directory(): string {
     const path = mkdtempSync(join(tmpdir(), "heddle-"));

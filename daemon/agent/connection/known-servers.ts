@@ -3,12 +3,12 @@
  * no I/O. docs/internals/decisions/control.md#learned-servers has the reasons.
  *
  * Always holds: a configured address is never dropped. A learned address is used only after the agent has verified it, so
- * an address that this node cannot reach delays no failover.
+ * an address that this node cannot reach delays no failover. Of a server with two addresses, the agent uses one.
  */
 
 import { Listeners } from "../../../base/listeners/index.ts";
 import { compareText } from "../../../base/text/index.ts";
-import type { ControlEvent, ServerList } from "../../../control/index.ts";
+import { type ControlEvent, keyOfServer, type ServerList, type ServerPlace } from "../../../control/index.ts";
 import { learningLimits } from "../../process/limits.ts";
 import type { ServerDirectory } from "../../process/status/shares.ts";
 import type { SavedServers } from "./servers-file.ts";
@@ -22,11 +22,11 @@ export interface KnownServersOptions {
 }
 
 interface Entry {
-  readonly address: string;
+  readonly place: ServerPlace;
   /** Random, so that the agents of a lost server spread over the other servers. */
   readonly rank: number;
-  /** The fabric to which the node belonged when it reached a server at this address. */
-  verifiedIn: string | undefined;
+  /** The address at which the node has reached the server, and the fabric to which the node belonged then. */
+  reached: { readonly address: string; readonly fabric: string } | undefined;
   isMissing: boolean;
   isCrowded: boolean;
 }
@@ -35,9 +35,9 @@ export class KnownServers implements ServerList {
   readonly configured: readonly string[];
   readonly #options: KnownServersOptions;
   readonly #listeners = new Listeners();
-  /** The last directory by advertised address, in the order of `rank`. It includes configured servers. */
+  /** The last directory by `keyOfServer`, in the order of `rank`. It includes configured servers. */
   #entries = new Map<string, Entry>();
-  /** For an address that had a session, the advertised address of its server. */
+  /** For an address that had a session, the key of its server. */
   readonly #advertised = new Map<string, string>();
   #storeId = "";
   /** True if the current session has brought a directory. */
@@ -50,8 +50,8 @@ export class KnownServers implements ServerList {
   }
 
   all(): readonly string[] {
-    const verified = this.#learned().filter((entry) => this.#isVerified(entry));
-    return [...this.configured, ...verified.map(({ address }) => address)];
+    const verified = this.#learned().flatMap((entry) => this.#verifiedAt(entry) ?? []);
+    return [...this.configured, ...verified];
   }
 
   /**
@@ -60,18 +60,18 @@ export class KnownServers implements ServerList {
    */
   others(current: string): readonly string[] {
     const all = this.all();
-    const own = this.advertisedAt(current);
-    const lacksSome = [...this.#entries.keys()].some((address) => address !== own && !all.includes(address));
+    const own = this.#keyAt(current);
+    const lacksSome = this.unverified().some((key) => key !== own);
     const others = all.filter((address) => {
-      if (address === current || (own !== undefined && this.advertisedAt(address) === own)) return false;
+      if (address === current || (own !== undefined && this.#keyAt(address) === own)) return false;
       if (this.configured.includes(address) && this.configured.includes(current)) return true;
-      return own !== undefined && (this.#entries.has(address) || lacksSome);
+      return own !== undefined && (this.isListed(address) || lacksSome);
     });
     return others.sort((a, b) => Number(this.isSuspect(a)) - Number(this.isSuspect(b)));
   }
 
   isSuspect(address: string): boolean {
-    const entry = this.#entries.get(this.advertisedAt(address) ?? address);
+    const entry = this.#entries.get(this.#keyAt(address) ?? address);
     return entry?.isMissing === true || this.#failing.includes(address);
   }
 
@@ -80,14 +80,18 @@ export class KnownServers implements ServerList {
     return [...new Set([current, ...this.others(current), ...this.all()])];
   }
 
-  /** Returns the advertised address of the server at this address, if it is known. */
-  advertisedAt(address: string): string | undefined {
-    return this.#entries.has(address) ? address : this.#advertised.get(address);
+  /** Returns true if the servers themselves list this address. */
+  isListed(address: string): boolean {
+    return this.#entryAt(address) !== undefined;
   }
 
-  /** Returns the learned addresses at which the agent has not reached a server yet. */
+  /** Returns the keys of the learned servers that the agent has not reached yet. */
   unverified(): readonly string[] {
-    return this.#learned().flatMap((entry) => (this.#isVerified(entry) ? [] : entry.address));
+    return this.#learned().flatMap((entry) => (this.#verifiedAt(entry) ? [] : keyOfServer(entry.place)));
+  }
+
+  placeOf(key: string): ServerPlace {
+    return this.#entries.get(key)?.place ?? { address: key };
   }
 
   /** Number of servers in the last directory. */
@@ -97,9 +101,9 @@ export class KnownServers implements ServerList {
 
   /** Returns a random server with room for more agents, if the server at this address has too many. */
   lessCrowded(current: string): string | undefined {
-    if (!this.#entries.get(this.advertisedAt(current) ?? "")?.isCrowded) return undefined;
+    if (!this.#entries.get(this.#keyAt(current) ?? "")?.isCrowded) return undefined;
     const candidates = this.others(current).filter(
-      (address) => this.#entries.get(address)?.isCrowded === false && !this.isSuspect(address),
+      (address) => this.#entryAt(address)?.isCrowded === false && !this.isSuspect(address),
     );
     return candidates[Math.floor(this.#options.random() * candidates.length)];
   }
@@ -117,17 +121,18 @@ export class KnownServers implements ServerList {
     if (!this.#hasCurrentDirectory) {
       // A load balancer may have chosen another server this time.
       this.#advertised.delete(address);
-      if (welcome.storeId !== this.#storeId && !this.#isLearned(address)) this.#entries.clear();
+      const isLearned = this.isListed(address) && !this.configured.includes(address);
+      if (welcome.storeId !== this.#storeId && !isLearned) this.#entries.clear();
     }
     this.#storeId = welcome.storeId;
     this.#listeners.notify();
   }
 
   /** Replaces the learned servers with the directory that the server at `current` has sent. */
-  learn(current: string, { self, servers }: ServerDirectory): void {
+  learn(current: string, { self, publicSelf = self, servers }: ServerDirectory): void {
     for (const address of this.#advertised.keys())
       if (!this.configured.includes(address)) this.#advertised.delete(address);
-    this.#advertised.set(current, self);
+    this.#advertised.set(current, publicSelf);
     this.#hasCurrentDirectory = true;
     // A second address of the only server would only make the agent leave that server sooner.
     const isAlone = servers.length < 2 && this.configured.includes(current);
@@ -135,65 +140,96 @@ export class KnownServers implements ServerList {
     const kept = servers
       .toSorted((a, b) => Number(a.isMissing) - Number(b.isMissing))
       .slice(0, isAlone ? 0 : learningLimits.learnedServersMax);
-    this.#replace(kept.map((server) => ({ ...this.#entryOf(server.address), ...server })));
-    const entry = this.#entries.get(current);
-    if (entry) entry.verifiedIn = this.#options.fabric();
+    this.#replace(
+      kept.map(({ isMissing, isCrowded, ...place }) => ({ ...this.#entryOf(place), isMissing, isCrowded })),
+    );
+    this.verified(publicSelf, current);
+  }
+
+  /** Records that the server with this key has answered at the address. */
+  verified(key: string, address = key): void {
+    const entry = this.#entries.get(key);
+    if (entry && hasAddress(entry.place, address))
+      entry.reached = { address, fabric: this.#options.fabric() };
     this.#listeners.notify();
   }
 
-  /** Records that a server of this fabric has answered at the address. */
-  verified(address: string): void {
-    const entry = this.#entries.get(address);
-    if (!entry) return;
-    entry.verifiedIn = this.#options.fabric();
-    this.#listeners.notify();
-  }
-
-  /** Sets the addresses that fail this node's probes. */
+  /** Sets the addresses that fail this node's probes. A running server's other address is then verified again. */
   setFailing(addresses: readonly string[]): void {
     this.#failing = addresses;
+    const outdated = this.#learned().filter(
+      ({ place, reached, isMissing }) =>
+        place.publicAddress && !isMissing && reached && addresses.includes(reached.address),
+    );
+    for (const entry of outdated) entry.reached = undefined;
+    if (outdated.length > 0) this.#listeners.notify();
   }
 
   /** Returns the state for the next start; undefined if the agent knows no more than its configuration. */
   saved(): SavedServers | undefined {
     if (this.#learned().length === 0) return undefined;
     const servers = [...this.#entries.values()]
-      .map((entry) => ({ address: entry.address, isVerified: this.#isVerified(entry) }))
-      .sort((a, b) => compareText(a.address, b.address));
+      .map((entry) => {
+        const { place } = entry;
+        const address = this.#verifiedAt(entry);
+        const isVerified = address === place.address;
+        return {
+          ...place,
+          isVerified,
+          ...(address !== undefined && !isVerified && { isPublicVerified: true as const }),
+        };
+      })
+      .sort((a, b) => compareText(keyOfServer(a), keyOfServer(b)));
     return { fabric: this.#options.fabric(), storeId: this.#storeId, configured: this.configured, servers };
   }
 
   /** Ignores a state that shares no address with `--server`, because the operator may have moved the node to another fabric. */
   restore({ fabric, storeId, configured, servers }: SavedServers): void {
-    const before = [...configured, ...servers.map(({ address }) => address)];
-    if (!this.configured.some((address) => before.includes(address))) return;
+    const isKnown = (address: string) =>
+      configured.includes(address) || servers.some((place) => hasAddress(place, address));
+    if (!this.configured.some(isKnown)) return;
     this.#storeId = storeId;
     this.#replace(
-      servers.map(({ address, isVerified }) => ({
-        ...this.#entryOf(address),
-        verifiedIn: isVerified ? fabric : undefined,
-      })),
+      servers.map(({ isVerified, isPublicVerified, ...place }) => {
+        const address = isVerified ? place.address : isPublicVerified && place.publicAddress;
+        return { ...this.#entryOf(place), reached: address ? { address, fabric } : undefined };
+      }),
     );
   }
 
-  #entryOf(address: string): Entry {
-    const unknown = { address, verifiedIn: undefined, isMissing: false, isCrowded: false };
-    return this.#entries.get(address) ?? { ...unknown, rank: this.#options.random() };
+  #entryOf(place: ServerPlace): Entry {
+    const { rank = this.#options.random(), reached } = this.#entries.get(keyOfServer(place)) ?? {};
+    const isCurrent = reached && hasAddress(place, reached.address);
+    return { place, rank, reached: isCurrent ? reached : undefined, isMissing: false, isCrowded: false };
   }
 
   #replace(entries: Entry[]): void {
-    this.#entries = new Map(entries.sort((a, b) => a.rank - b.rank).map((entry) => [entry.address, entry]));
+    this.#entries = new Map(
+      entries.sort((a, b) => a.rank - b.rank).map((entry) => [keyOfServer(entry.place), entry]),
+    );
+  }
+
+  /** Of several servers with one private address, it returns the one that has answered there. */
+  #entryAt(address: string): Entry | undefined {
+    const found = [...this.#entries.values()].filter(({ place }) => hasAddress(place, address));
+    return found.length > 1 ? found.find(({ reached }) => reached?.address === address) : found[0];
+  }
+
+  #keyAt(address: string): string | undefined {
+    const entry = this.#entryAt(address);
+    return entry ? keyOfServer(entry.place) : this.#advertised.get(address);
   }
 
   #learned(): readonly Entry[] {
-    return [...this.#entries.values()].filter(({ address }) => this.#isLearned(address));
+    const configured = this.configured.map((address) => this.#entryAt(address));
+    return [...this.#entries.values()].filter((entry) => !configured.includes(entry));
   }
 
-  #isLearned(address: string): boolean {
-    return this.#entries.has(address) && !this.configured.includes(address);
+  #verifiedAt({ reached }: Entry): string | undefined {
+    return reached?.fabric === this.#options.fabric() ? reached.address : undefined;
   }
+}
 
-  #isVerified({ verifiedIn }: Entry): boolean {
-    return verifiedIn === this.#options.fabric();
-  }
+function hasAddress({ address, publicAddress }: ServerPlace, wanted: string): boolean {
+  return wanted === address || wanted === publicAddress;
 }

@@ -1,6 +1,7 @@
 /** The part that talks to the servers: the session with its certificate and views. */
 import { join } from "node:path";
 import { gauge, type Metric } from "../../../api/index.ts";
+import type { Ip } from "../../../base/addr/index.ts";
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import {
@@ -9,10 +10,12 @@ import {
   ControlClient,
   fabricView,
   isSocket,
+  keyOfServer,
   type RegistrationSource,
+  routesTo,
   storeViewCache,
 } from "../../../control/index.ts";
-import { directoryReportShape, readReport } from "../../process/status/shares.ts";
+import { directoryReportShape, readReport, type ServerDirectory } from "../../process/status/shares.ts";
 import { type AgentContext, agentPart } from "../agent-part.ts";
 import { journalPart, nodePart, underlayPart } from "../node/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
@@ -100,10 +103,7 @@ export const connectionPart = agentPart({
       onReport: (address, json) => {
         const directory = readReport(directoryReportShape, json)?.directory;
         if (!directory) return;
-        if (isSocket(address))
-          besideOwn = directory.servers.flatMap((each) =>
-            each.address === directory.self ? [] : each.address,
-          );
+        if (isSocket(address)) besideOwn = otherServers(directory, underlay.addresses);
         else if (learnsServers) servers.learn(address, directory);
       },
       onRenewed: (nodeLease) => lease()?.onRenewed(nodeLease),
@@ -163,6 +163,16 @@ export const connectionPart = agentPart({
     };
   },
 });
+
+/** Returns the likeliest address of each server except the sender. */
+function otherServers({ self, publicSelf = self, servers }: ServerDirectory, own: readonly Ip[]): string[] {
+  return servers
+    .filter((server) => keyOfServer(server) !== publicSelf)
+    .map(
+      (server) =>
+        (server.name === undefined && routesTo(server, { own, configured: [] })[0]) || keyOfServer(server),
+    );
+}
 
 async function openTrust(
   { options: { joinToken }, clock, log, teardown }: AgentContext,

@@ -7,9 +7,10 @@ import { join } from "node:path";
 import * as z from "zod";
 import { messageOf } from "../../../base/errors/index.ts";
 import { readText, writeWhole } from "../../../base/files/index.ts";
+import { serverPlaceShape } from "../../../control/index.ts";
 import { learningLimits } from "../../process/limits.ts";
 import type { Log } from "../../process/log.ts";
-import { advertisedAddressShape, readReport } from "../../process/status/shares.ts";
+import { readReport } from "../../process/status/shares.ts";
 
 const savedShape = z.object({
   /** The fabric in the node's certificate; empty without one. */
@@ -18,7 +19,14 @@ const savedShape = z.object({
   /** The addresses of `--server` through which the agent came to these servers. */
   configured: z.array(z.string()).readonly(),
   servers: z
-    .array(z.object({ address: advertisedAddressShape, isVerified: z.boolean() }))
+    .array(
+      serverPlaceShape.extend({
+        /** True if the agent reaches the server at `address`. */
+        isVerified: z.boolean(),
+        /** True if it does so at `publicAddress` instead. */
+        isPublicVerified: z.literal(true).exactOptional(),
+      }),
+    )
     .max(learningLimits.learnedServersMax),
 });
 

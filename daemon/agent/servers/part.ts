@@ -4,7 +4,7 @@
  */
 import type { ComponentStatus } from "../../../api/index.ts";
 import { Runner } from "../../../base/clock/index.ts";
-import { isSocket, withOwnChannel } from "../../../control/index.ts";
+import { firstRoute, isSocket, onlyServer, routesTo, withOwnChannel } from "../../../control/index.ts";
 import { learningLimits } from "../../process/limits.ts";
 import { type UnreachableServer, unreachedShare } from "../../process/status/shares.ts";
 import { agentPart } from "../agent-part.ts";
@@ -12,21 +12,31 @@ import type { KnownServers } from "../connection/known-servers.ts";
 import { connectionPart } from "../connection/part.ts";
 import { serversPath } from "../connection/servers-file.ts";
 import { dataplanePart } from "../dataplane/part.ts";
+import { underlayPart } from "../node/part.ts";
 import { leaveCrowdedServer } from "./rebalancing.ts";
 import { ServerVerifier } from "./server-verifier.ts";
 
 export const knownServersPart = agentPart({
   name: "known servers",
-  needs: { connection: connectionPart, dataplane: dataplanePart },
-  open({ clock, log, teardown }, { connection, dataplane }) {
+  needs: { underlay: underlayPart, connection: connectionPart, dataplane: dataplanePart },
+  open({ clock, log, teardown }, { underlay, connection, dataplane }) {
     const { client, trust, servers: known, serversFile } = connection;
     // A node that needs a new certificate asks a server that it knows, so an unverified address cannot hold that up.
     const issuerFor = (address: string) =>
       known.startingAt(client.state.address).find((each) => !isSocket(each)) ?? address;
-    const credentials = trust && { credentials: (address: string) => trust.credentials(issuerFor(address)) };
-    const reach = (address: string) => withOwnChannel(address, credentials, async () => undefined);
+    const reach = (address: string, name?: string) =>
+      withOwnChannel(
+        address,
+        trust && { credentials: async () => onlyServer(await trust.credentials(issuerFor(address)), name) },
+        async () => undefined,
+      );
+    const find = (key: string) => {
+      const server = known.placeOf(key);
+      const routes = routesTo(server, { own: underlay.addresses, configured: known.configured });
+      return firstRoute(server, routes, (address) => reach(address, server.name));
+    };
     const nodeCount = () => dataplane.view.nodes.size;
-    const verifier = new ServerVerifier({ known, reach, nodeCount, clock, random: Math.random });
+    const verifier = new ServerVerifier({ known, find, nodeCount, clock, random: Math.random });
     const saving = new Runner({
       action: "save the list of servers",
       clock,

@@ -8,12 +8,13 @@ function verifying(nodeCount: number) {
   const clock = new ManualClock();
   const s2 = { isUp: false, attempts: 0 };
   const known = new KnownServers({ configured: ["s1:1"], fabric: () => "", random: () => 0 });
-  const reach = async (address: string) => {
+  const find = async (address: string) => {
     s2.attempts++;
     if (!s2.isUp)
       throw new Error(`reach server ${address}: it does not answer; the agent retries automatically`);
+    return address;
   };
-  const verifier = new ServerVerifier({ known, reach, nodeCount: () => nodeCount, clock, random: () => 1 });
+  const verifier = new ServerVerifier({ known, find, nodeCount: () => nodeCount, clock, random: () => 1 });
   known.onChange(() => verifier.update());
   const learn = (addresses: readonly string[], isMissing = false) =>
     known.learn("s1:1", {

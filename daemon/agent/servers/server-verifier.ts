@@ -1,5 +1,5 @@
 /**
- * Verifies each learned address by one handshake, and repeats a failed one with a growing delay. An open port would not be
+ * Verifies each learned server by one handshake, and repeats a failed one with a growing delay. An open port would not be
  * enough, because behind NAT the same private address may belong to another machine.
  *
  * Cost: one handshake per agent and new server. All agents learn of a server at the same moment, so each waits for a random
@@ -13,8 +13,8 @@ import type { KnownServers } from "../connection/known-servers.ts";
 
 export interface VerifierOptions {
   readonly known: Pick<KnownServers, "unverified" | "verified" | "isSuspect">;
-  /** Resolves when a server of this fabric has answered at the address. */
-  readonly reach: (address: string) => Promise<void>;
+  /** Returns the address at which the server with this key has answered. */
+  readonly find: (key: string) => Promise<string>;
   readonly nodeCount: () => number;
   readonly clock: Clock;
   readonly random: () => number;
@@ -83,10 +83,11 @@ export class ServerVerifier {
   }
 
   async #attempt(address: string, candidate: Candidate): Promise<void> {
-    const { known, reach, clock, random } = this.#options;
+    const { known, find, clock, random } = this.#options;
     candidate.timer = undefined;
+    let found: string;
     try {
-      await reach(address);
+      found = await find(address);
     } catch (error) {
       if (this.#candidates.get(address) !== candidate) return;
       // The first reason stays, because each change of a report is stored.
@@ -97,7 +98,7 @@ export class ServerVerifier {
     }
     if (this.#candidates.get(address) !== candidate) return;
     this.#candidates.delete(address);
-    known.verified(address);
+    known.verified(address, found);
   }
 }
 

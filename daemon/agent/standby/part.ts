@@ -18,7 +18,7 @@ export const standbyPart = agentPart({
       // The servers know each other by their advertised addresses, which may be names.
       probe: async (server) => {
         const failure = await probe(server);
-        return failure && servers.advertisedAt(server) === server ? { ...failure, address: server } : failure;
+        return failure && servers.isListed(server) ? { ...failure, address: server } : failure;
       },
       nodeCount: () => dataplane.view.nodes.size,
       random: Math.random,

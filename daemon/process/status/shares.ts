@@ -5,6 +5,7 @@
 
 import * as z from "zod";
 import { type ComponentStatus, problemsOfRow, statusRow } from "../../../api/index.ts";
+import { serverPlaceShape } from "../../../control/index.ts";
 import { clockReadingShape } from "./clocks.ts";
 import { failingRowShape, problemShape } from "./row-watch.ts";
 
@@ -117,18 +118,13 @@ export function serversOwnRow(name: string, row: z.infer<typeof rowShape> | unde
   return row ? [{ ...statusRow(name, problemsOfRow(row)), summary: row.summary }] : [];
 }
 
-export const advertisedAddressShape = z
-  .string()
-  .regex(/^(?:\[[0-9a-f:.]{2,45}\]|[a-z0-9.-]{1,253}):\d{1,5}$/)
-  .refine((address) => Number(address.split(":").at(-1)) <= 65_535);
-
 const directoryShape = z.object({
   /** The advertised address of the sender. */
   self: z.string(),
-  /** All servers that were not forgotten, one entry per advertised address. */
-  servers: z.array(
-    z.object({ address: advertisedAddressShape, isMissing: z.boolean(), isCrowded: z.boolean() }),
-  ),
+  /** Its public address, if that differs. */
+  publicSelf: z.string().exactOptional(),
+  /** All servers that were not forgotten, one entry per public or else advertised address. */
+  servers: z.array(serverPlaceShape.extend({ isMissing: z.boolean(), isCrowded: z.boolean() })),
 });
 
 export type ServerDirectory = z.infer<typeof directoryShape>;

@@ -15,6 +15,7 @@ import { logControl } from "../control-log.ts";
 import { ForeignNodes } from "../foreign-nodes.ts";
 import { watchRecovery } from "../recovery.ts";
 import { guardedPools } from "../releases.ts";
+import { routesToOthers } from "../reports/server-directory.ts";
 import { addressPart } from "../server-address.ts";
 import { selfOf, serverIdentity } from "../server-identity.ts";
 import { serverPart } from "../server-part.ts";
@@ -61,11 +62,8 @@ export const controlPart = serverPart({
       others ??= loadOtherServers().then(
         (Loaded) => new Loaded(self.node, insecure ? undefined : authority.issuer, clock),
       );
-      const running = watch.roster.list().filter(({ state }) => state !== "missing");
-      const servers = running.flatMap(({ isSelf, address }) => (isSelf ? [] : address));
-      // Servers on the loopback of different hosts have the same address.
-      const isDistinct = new Set(running.map(({ address }) => address)).size === running.length;
-      const answer = isDistinct ? await (await others).ask(servers, node, json) : undefined;
+      const servers = routesToOthers(watch.roster.running(), address.ip);
+      const answer = servers && (await (await others).ask(servers, node, json));
       return answer ?? questions.askOne(node, json);
     };
     const control = new ControlServer({

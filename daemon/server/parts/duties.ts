@@ -44,7 +44,7 @@ export const presencePart = serverPart({
   name: "presence",
   needs: { storage: storePart, catalog: registryPart, sessions: controlPart, settings: settingsPart },
   open(
-    { options: { grpc, grpcAdvertise: advertised, datacenter }, clock, log, teardown },
+    { options: { grpc, grpcAdvertise: advertised, publicIp, datacenter }, clock, log, teardown },
     { storage, catalog, sessions, settings },
   ) {
     const presence = new ServerPresence({
@@ -63,6 +63,7 @@ export const presencePart = serverPart({
         ...identity,
         port,
         ...(advertised && { advertised }),
+        ...(publicIp && { publicIp }),
         datacenter,
         version,
         capabilities,

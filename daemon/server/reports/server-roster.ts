@@ -11,6 +11,7 @@ import type { FabricStatus } from "../../../api/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { compareText } from "../../../base/text/index.ts";
+import { placeOfServer, type ServerPlace } from "../../../control/index.ts";
 import type { RegistryReads, ServerRecord } from "../../../registry/index.ts";
 import { PrefixMirror, type Store } from "../../../store/index.ts";
 import { printHostPort } from "../../process/host-port.ts";
@@ -27,6 +28,8 @@ const recordShape = z.object({
   address: z.string(),
   /** `HOST:PORT` at which agents reach the server, if the operator has set it. */
   advertised: z.string().exactOptional(),
+  /** `IP:PORT` for other sites, if it differs. */
+  publicAddress: z.string().exactOptional(),
   version: z.string(),
   /** Identifies the process that `rows` describe. */
   startedAtMs: z.number(),
@@ -143,9 +146,19 @@ export class ServerRoster {
     const running = this.#running();
     return this.list().map(({ id, name, address, state, isSelf }) => {
       const stored = readReport(recordShape, this.#stored?.records.get(id));
-      const { advertised = address } = running.find((server) => server.id === id) ?? stored ?? {};
+      const process = running.find((server) => server.id === id);
+      const { advertised = address, publicAddress } = process ? recordOf(process) : (stored ?? {});
       const isCrowded = isSelf ? this.#isCrowded : stored?.isCrowded === true;
-      return { name, address: advertised, state, isSelf, isCrowded };
+      return { name, address: advertised, ...(publicAddress && { publicAddress }), state, isSelf, isCrowded };
+    });
+  }
+
+  /** Returns the servers that are not missing, with the addresses on which they listen. */
+  running(): readonly (ServerPlace & { readonly isSelf: boolean })[] {
+    const advertised = this.advertised();
+    return this.list().flatMap(({ address, state, isSelf }, at) => {
+      const { publicAddress } = advertised[at] ?? {};
+      return state === "missing" ? [] : { address, ...(publicAddress && { publicAddress }), isSelf };
     });
   }
 
@@ -200,11 +213,14 @@ export class ServerRoster {
   }
 }
 
-function recordOf({ name, address: ip, port, advertised, version, startedAtMs }: ServerRecord) {
+function recordOf(server: ServerRecord) {
+  const { name, address: ip, port, advertised, version, startedAtMs } = server;
+  const { publicAddress } = placeOfServer(server);
   return {
     name,
     address: printHostPort({ ip, port }),
     ...(advertised && { advertised }),
+    ...(publicAddress && { publicAddress }),
     version,
     startedAtMs,
   };

@@ -14,7 +14,7 @@ import { parseToken } from "../../control/trust/join-token.ts";
 import { linkHolder } from "../../control/trust/link-holder.ts";
 import { serverTls } from "../../control/trust/server-tls.ts";
 import { failbackLimits } from "../../registry/index.ts";
-import { parseRecord } from "../../store/index.ts";
+import { parseRecord, putRecord } from "../../store/index.ts";
 import { type DatacenterServer, TestDatacenter } from "./datacenter.ts";
 
 const web = "/v1/health/service/web?dc=dc2";
@@ -72,6 +72,47 @@ async function certificateFrom({ store }: TestDatacenter, server: DatacenterServ
 function becomes(server: DatacenterServer, state: string) {
   return vi.waitFor(() => expect(server.federation.find("dc2")?.status()).toMatchObject({ state }));
 }
+
+describe("the servers of a link", () => {
+  /** Lists servers at these addresses in the datacenter's store. */
+  async function list({ store }: TestDatacenter, ...addresses: readonly string[]) {
+    const records = addresses.map((advertised, at) => {
+      const id = `00000000-0000-4000-8000-00000000000${at}`;
+      const rest = { address: "127.0.0.1", port: 1, datacenter: "dc1", version: "test", startedAtMs: 0 };
+      return putRecord(`servers/${id}`, { id, name: `s${at}`, advertised, ...rest });
+    });
+    await store.txn({ success: records });
+  }
+  const status = (server: DatacenterServer) => server.federation.find("dc2")?.status();
+
+  test("are learned, and serve a new server when the named one is gone", async () => {
+    const { dc1, dc2, here, there } = await linked();
+    const second = await dc2.server();
+    await list(dc2, there.address, second.address);
+    await vi.waitFor(() => expect(status(here)).toMatchObject({ learnedServers: [second.address] }));
+    await vi.waitFor(async () =>
+      expect((await dc1.store.range("federation/links/")).items.map(parseRecord)).toMatchObject([
+        { learned: [{}, {}] },
+      ]),
+    );
+    await there.close();
+    await second.register("web", "10.2.0.2", {}, { Node: "second" });
+    for (const server of [here, await dc1.server()])
+      await vi.waitFor(async () => expect(await addresses(server)).toContain("10.2.0.2"));
+  });
+
+  test("are named while the link reaches only one of them", async () => {
+    const { dc2, here, there } = await linked();
+    const second = await dc2.server();
+    await second.close();
+    await list(dc2, there.address, second.address);
+    await vi.waitFor(() =>
+      expect(status(here)?.unreachedServers).toEqual([expect.stringContaining(second.address)]),
+    );
+    await dc2.server({ listen: second.address });
+    await vi.waitFor(() => expect(status(here)).not.toHaveProperty("unreachedServers"));
+  });
+});
 
 describe("reads over a link", () => {
   test("return exported services under the link's name, by dc and by peer", async () => {

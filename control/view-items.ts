@@ -23,8 +23,10 @@ import type { Ip } from "../base/addr/index.ts";
 import {
   type CheckStatus,
   type Coordinate,
+  containerNameKind,
   hostAddresses,
   type NodeRecord,
+  primaryNameTag,
   type ServiceRecord,
 } from "../registry/index.ts";
 
@@ -43,6 +45,12 @@ export interface ServiceViewItem {
   readonly checks: readonly CheckBrief[];
   /** Coordinate of the node; only in views of queries that sort by proximity. */
   readonly coordinate?: Coordinate;
+}
+
+type NamedInstance = Pick<ServiceViewItem, "node" | "service">;
+
+export function instanceItemKey({ node, service }: NamedInstance): string {
+  return `${encodeURIComponent(node.name)}/${encodeURIComponent(service.id)}`;
 }
 
 /** The nodes that have not registered their members of a selector. Each list has the first few names. */
@@ -92,11 +100,22 @@ export type ReverseViewItem =
   /** Name of a container and its network, for example `web.shop.docker`. */
   | { readonly kind: "container"; readonly name: string; readonly node: string };
 
+/** Returns the key and the item of an instance in the view of its address. An alias of a container has none. */
+export function reverseItem(instance: NamedInstance): readonly [string, ReverseViewItem] | undefined {
+  const { node, service } = instance;
+  const isContainer = service.kind === containerNameKind;
+  if (isContainer && !service.tags.includes(primaryNameTag)) return undefined;
+  const item = { kind: isContainer ? "container" : "service", name: service.name, node: node.name } as const;
+  return [`service/${instanceItemKey(instance)}`, item];
+}
+
 /** A service with an address of its own. */
 export interface BalancedServiceItem {
   readonly name: string;
   readonly addresses: readonly Ip[];
   readonly isSticky: boolean;
+  /** Releases before 0.8.0 neither send nor read it. */
+  readonly prefersZone?: true;
 }
 
 /** An instance to which the address leads: see registry/service-addresses. */
@@ -104,6 +123,8 @@ export interface BalancedInstanceItem {
   readonly addresses: readonly Ip[];
   readonly ports: readonly (readonly [port: number, reached: number])[];
   readonly weight: number;
+  /** The zone of its node, if the service prefers the client's zone. */
+  readonly zone?: string;
 }
 
 export interface KeyViewItem {

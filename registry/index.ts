@@ -199,3 +199,4 @@ export type { KvPutOptions, NodeSync, RegistryWrites } from "./writes.ts";
 
 export const loadClusterPolicyWriter = async () =>
   (await import("./policy/cluster-policy-writer.ts")).ClusterPolicyWriter;
+export { preferKey, prefersZone } from "./catalog/preference.ts";

@@ -1,4 +1,5 @@
 /** Names the parts of a service's registration that are accepted, but will not work. Pure. */
+import { preferenceWarning } from "./catalog/preference.ts";
 import { dnsNameWarning } from "./catalog/typed-names.ts";
 import { virtualMetaWarning } from "./service-addresses/meta-warning.ts";
 
@@ -16,7 +17,10 @@ export function registrationWarnings({ name, address, meta = {} }: RegisteredSer
     address === gatewayOfEveryNode
       ? `service ${JSON.stringify(name)} has the address ${address}, which leads each client to its own node; register the host's address`
       : undefined;
-  return [dnsNameWarning(name), virtualMetaWarning(name, meta), ofAddress].filter(
-    (each) => each !== undefined,
-  );
+  return [
+    dnsNameWarning(name),
+    virtualMetaWarning(name, meta),
+    preferenceWarning(name, meta),
+    ofAddress,
+  ].filter((each) => each !== undefined);
 }

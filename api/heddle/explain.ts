@@ -57,6 +57,7 @@ const instance = z.strictObject({
       "subset",
       "other-tag",
       "other-port",
+      "other-zone",
       "maintenance",
       "node-down",
       "critical",

@@ -127,7 +127,7 @@ export function agentOptions(command: Command): Command {
     )
     .option(
       "--zone <name>",
-      "location of this node, such as its rack; used only to select BGP peers, and to break ties when instances are sorted by proximity",
+      "location of this node, such as its site or rack; for services with heddle-prefer: zone, BGP peers, and sorting by proximity",
       "default",
     )
     .option("--http <host:port>", "listen address for the HTTP API", "127.0.0.1:8500")

@@ -32,6 +32,8 @@ export { leasesPrefix, readJson, writeJson } from "./node/agent-journal.ts";
 export { journalPart, nodePart, underlayPart } from "./node/part.ts";
 export { conntrackFinding } from "./observations/kernel-tables.ts";
 export { observationsPart } from "./observations/part.ts";
+export type { OwnRecords } from "./own-records/own-records.ts";
+export { ownRecordsPart } from "./own-records/part.ts";
 export { registrationsPart } from "./registrations/part.ts";
 export { releasesPart } from "./releases/part.ts";
 export { knownServersPart } from "./servers/part.ts";

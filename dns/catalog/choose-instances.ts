@@ -2,11 +2,14 @@
  * Selects the instances that an answer may name. Never named: instances with a critical check, on a node that is down,
  * in maintenance, unreachable from here, or suppressed for flapping. Instances with warnings are named unless `onlyPassing`.
  *
+ * A service with `heddle-prefer: zone` names instances of other zones only while the client's zone has none to name.
+ *
  * When fewer instances than the panic threshold remain, the health data is probably wrong, for example after a network
  * partition between agents and servers. The answer then names every instance that is not in maintenance, so that all of
  * them share the load instead of the few that seem healthy. Disabled by default, as in Consul.
  */
 import { type Ip, isLoopback } from "../../base/addr/index.ts";
+import { prefersZone } from "../../registry/index.ts";
 import { instanceKey, type ServiceInstance } from "./catalog-reader.ts";
 import { serviceSetting } from "./service-settings.ts";
 import { stableSubset } from "./stable-subset.ts";
@@ -28,6 +31,8 @@ export interface SubsetPolicy {
   readonly instancesMax: number;
   /** Replaces the address of clients on loopback, which is the same on every node. */
   readonly node: string;
+  /** The zone of this node, and so of its clients. */
+  readonly zone?: string;
 }
 
 /**
@@ -51,6 +56,7 @@ export type Verdict =
   | "panic"
   | "other-tag"
   | "other-port"
+  | "other-zone"
   | "unreachable"
   | "maintenance"
   | "node-down"
@@ -92,7 +98,7 @@ export function chooseInstances(
   client: Ip | undefined,
 ): ChosenInstances {
   const atPorts = all.map((instance) => atPort(instance, selector));
-  const judgement = judgeInstances(atPorts, selector, health);
+  const judgement = judgeInstances(atPorts, selector, health, subset.zone);
   const usable = atPorts.filter((instance) => isNamed(judgement.verdicts.get(instance)));
   const count = serviceSetting(atPorts, "subset") ?? subset.instancesMax;
   const who = client === undefined || isLoopback(client) ? subset.node : client;
@@ -105,6 +111,7 @@ function judgeInstances(
   instances: readonly ServiceInstance[],
   selector: InstanceSelector,
   policy: HealthPolicy,
+  zone?: string,
 ): Judgement {
   const verdicts = new Map<ServiceInstance, Verdict>();
   let candidates = 0;
@@ -121,6 +128,10 @@ function judgeInstances(
     for (const [instance, verdict] of verdicts)
       if (isCandidate(verdict) && verdict !== "maintenance" && verdict !== "named")
         verdicts.set(instance, "panic");
+  } else if (zone !== undefined && instances.some(prefersZone)) {
+    const named = instances.filter((instance) => verdicts.get(instance) === "named");
+    const far = named.filter((instance) => instance.zone !== zone);
+    if (far.length < named.length) for (const instance of far) verdicts.set(instance, "other-zone");
   }
   return { verdicts, panicThreshold, panic };
 }

@@ -51,12 +51,18 @@ export async function neighbourAddresses(
   const ofDocker = docker?.networks ?? [];
   const networks = [...new Set([...ofDocker.map(({ name }) => name), ...own])];
 
+  // Without a server, one network may be unknown while another has the name.
+  const failures: unknown[] = [];
   const search = async (asked: string, among: readonly string[]) => {
     const name = docker?.links?.find(({ alias }) => alias === asked)?.name ?? asked;
     const ips: Ip[] = [];
     for (const network of among) {
       if (name.includes(".") && !(await neighbours.hasDottedName?.(network, name))) continue;
-      ips.push(...(await catalog.container(name, network.toLowerCase(), datacenter, docker?.project)));
+      try {
+        ips.push(...(await catalog.container(name, network.toLowerCase(), datacenter, docker?.project)));
+      } catch (error) {
+        failures.push(error);
+      }
       if (docker && ips.length > 0) break;
     }
     return ips;
@@ -69,6 +75,7 @@ export async function neighbourAddresses(
       if (ips.length === 0 && whole.endsWith(suffix))
         ips.push(...(await search(whole.slice(0, -suffix.length), [network])));
   }
+  if (ips.length === 0 && failures.length > 0) throw failures[0];
   return ips;
 }
 

@@ -162,6 +162,20 @@ describe("a stable subset", () => {
     expect(await of("10.9.0.2", "A")).not.toEqual(first);
   });
 
+  test("a service that prefers the zone names other zones only while this one has no healthy instance", async () => {
+    const { catalog, ask } = setUp({ subset: { instancesMax: 0, node: "n0", zone: "east" } });
+    const count = async (instances: ReturnType<typeof many>) => {
+      catalog.setService("web", instances);
+      return (await ask("web.service.consul", "A")).answers.length;
+    };
+    const zoned = (near: object, meta: Record<string, string> = { "heddle-prefer": "zone" }) =>
+      many(5, { zone: "west" }).map((each, at) => (at < 2 ? { ...each, zone: "east", meta, ...near } : each));
+    expect(await count(zoned({}))).toBe(2);
+    expect(await count(zoned({}, {}))).toBe(5);
+    expect(await count(zoned({ status: "critical" }))).toBe(3);
+    expect(await count(zoned({ maintenance: true }))).toBe(3);
+  });
+
   test("a set below the limit is returned whole and cached; a service can set its own limit", async () => {
     const { catalog, ask } = setUp({ subset: { instancesMax: 4, node: "n0" } });
     catalog.setService("web", many(4));

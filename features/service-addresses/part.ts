@@ -1,6 +1,12 @@
 /** The part that balances service addresses, and adds their ranges to the desired state. */
 import { serviceAddressesView } from "../../control/index.ts";
-import { agentPart, connectionPart, dataplanePart, rangesPart } from "../../daemon/agent/index.ts";
+import {
+  agentPart,
+  connectionPart,
+  dataplanePart,
+  ownRecordsPart,
+  rangesPart,
+} from "../../daemon/agent/index.ts";
 import { ServiceBalancer } from "../../overlay/index.ts";
 import { flowsPart } from "../conntrack/part.ts";
 import { policyPart } from "../policy/agent/part.ts";
@@ -14,6 +20,7 @@ export const serviceAddressesPart = agentPart({
   needs: {
     connection: connectionPart,
     dataplane: dataplanePart,
+    own: ownRecordsPart,
     hostRanges: rangesPart,
     policies: policyPart,
     publicAddresses: publicAddressesPart,
@@ -21,8 +28,8 @@ export const serviceAddressesPart = agentPart({
     wireguard: wireguardPart,
   },
   open(
-    { kernel, clock, teardown },
-    { connection, dataplane, hostRanges, policies, publicAddresses, sweeper, wireguard },
+    { options, kernel, clock, teardown },
+    { connection, dataplane, own, hostRanges, policies, publicAddresses, sweeper, wireguard },
   ) {
     const unreachable = new UnreachableNodes({ wireguard, clock, view: () => dataplane.view });
     teardown.add("unreachable nodes", () => unreachable.close());
@@ -37,6 +44,8 @@ export const serviceAddressesPart = agentPart({
     teardown.add("service addresses", () => balancer.stop());
     const services = new ServiceAddresses({
       view: connection.client.subscribe(serviceAddressesView),
+      own,
+      node: { name: connection.client.node.name, zone: options.zone },
       balancer,
       unreachable,
       hostRanges,

@@ -53,6 +53,8 @@ function node() {
     hostRanges: { onChange: (listener) => hostRanges.add(listener) },
     policies: { all: policies, onChange: (listener) => policyChanges.add(listener) },
     unreachable,
+    own: { instances: () => undefined, onChange: () => () => undefined },
+    node: { name: "n1", zone: "east" },
     view,
     balancer: { set, status },
     onRanges,
@@ -158,4 +160,23 @@ test.each([
   });
   addPolicy(policyOf(manifest));
   expect(last()?.guarded).toEqual(guarded);
+});
+
+test("a service that prefers the zone leaves it only for a port or a family that the zone lacks", () => {
+  const { change, last } = node();
+  const targets = () => last()?.services.get("web")?.targets;
+  const far = { ...instance("10.1.0.2"), zone: "west" };
+  change({
+    ...web,
+    "service/web": { ...web["service/web"], prefersZone: true },
+    "instance/web/n1/a": { ...instance("10.1.0.1"), zone: "east" },
+    "instance/web/n2/b": far,
+  });
+  expect(targets()).toMatchObject([{ addresses: ["10.1.0.1"] }]);
+  change({ "instance/web/n2/b": { ...far, addresses: ["10.1.0.2", "fd00::2"] } });
+  expect(targets()).toMatchObject([{ addresses: ["10.1.0.1"] }, { addresses: ["fd00::2"] }]);
+  change({ "instance/web/n2/b": { ...far, ports: [...far.ports, [443, 8443]] } });
+  expect(targets()).toMatchObject([{ ports: [[80, 8080]] }, { ports: [[443, 8443]] }]);
+  change({ "instance/web/n2/b": far }, ["instance/web/n1/a"]);
+  expect(targets()).toMatchObject([far]);
 });

@@ -7,6 +7,7 @@
  * out; `components` reports both.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { type ComponentStatus, statusRow } from "../../api/index.ts";
 import type { Cidr } from "../../base/addr/index.ts";
 import { faultOfMessage } from "../../base/errors/index.ts";
@@ -19,23 +20,27 @@ import {
   type ViewChange,
   type ViewHandle,
 } from "../../control/index.ts";
-import type { RangeWatch } from "../../daemon/agent/index.ts";
+import type { OwnRecords, RangeWatch } from "../../daemon/agent/index.ts";
 import { isInside, type SharedRange, serviceRangesName } from "../../host/index.ts";
 import type { NodeDesired, ServiceAddress, ServiceBalancer, ServiceTarget } from "../../overlay/index.ts";
+import { healthyInstance } from "../../registry/index.ts";
 import type { NodePolicies } from "../policy/agent/node-policies.ts";
 import type { PublicAddresses } from "../public-addresses/agent/public-addresses.ts";
 import { GuardedNetworks } from "./guarded-networks.ts";
+import { ownZoneFirst, type ZonedTarget } from "./own-zone.ts";
 import { PublicServices } from "./public-services.ts";
 import type { UnreachableNodes } from "./unreachable-nodes.ts";
 
 interface KnownService {
   item: BalancedServiceItem | undefined;
   /** By `instance/<name>/<node>/<id>`. */
-  readonly targets: Map<string, ServiceTarget>;
+  readonly targets: Map<string, ZonedTarget>;
 }
 
 export interface ServiceAddressesOptions {
   readonly view: ViewHandle;
+  readonly own: Pick<OwnRecords, "instances" | "onChange">;
+  readonly node: { readonly name: string; readonly zone: string };
   readonly balancer: Pick<ServiceBalancer, "set" | "status">;
   readonly unreachable: Pick<UnreachableNodes, "addressesOf" | "components" | "follow" | "onChange">;
   readonly hostRanges: Pick<RangeWatch, "onChange">;
@@ -72,10 +77,12 @@ export class ServiceAddresses {
       this.#shared = shared.filter(({ network }) => network === serviceRangesName).filter(isInside);
       this.#balance();
     });
-    unreachable.onChange(() => {
+    const updateAll = () => {
       for (const service of this.#known.keys()) this.#update(service);
       this.#balance();
-    });
+    };
+    unreachable.onChange(updateAll);
+    options.own.onChange(() => this.#known.size > 0 && updateAll());
     options.publicAddresses?.onChange(() => this.#balance());
     view.onChange((change) => this.#read(change));
     if (view.ready) this.#read({ puts: view.items, deletes: [] });
@@ -169,14 +176,31 @@ export class ServiceAddresses {
     }
     const { addresses, isSticky } = item;
     // Every node must assign the slots in the same order.
-    const sorted = [...targets.values()].toSorted((a, b) => (a.key < b.key ? -1 : 1));
+    const sorted = this.#withOwn(item, targets).toSorted((a, b) => (a.key < b.key ? -1 : 1));
     const reached = sorted.map((target) => {
       const lost = this.#options.unreachable.addressesOf(nodeOf(target));
       return { ...target, addresses: target.addresses.filter((ip) => !lost.includes(ip)) };
     });
     const leftOut = new Set(reached.filter((target) => target.addresses.length === 0).map(nodeOf));
     if (leftOut.size > 0) this.#leftOut.set(service, [...leftOut]);
-    this.#services.set(service, { addresses, isSticky, targets: reached });
+    const chosen = item.prefersZone ? ownZoneFirst(reached, this.#options.node.zone) : reached;
+    const next = { addresses, isSticky, targets: chosen };
+    // The balancer recognises an unchanged service by its object.
+    if (!isDeepStrictEqual(next, this.#services.get(service))) this.#services.set(service, next);
+  }
+
+  /** Without a server, the view no longer follows this node's instances. */
+  #withOwn({ name, prefersZone }: BalancedServiceItem, targets: KnownService["targets"]): ZonedTarget[] {
+    const { own, node } = this.#options;
+    const instances = own.instances(name.toLowerCase());
+    if (!instances) return [...targets.values()];
+    const local = instances
+      .flatMap((instance) => healthyInstance(instance) ?? [])
+      .map(({ id, addresses, ports, weight }) => {
+        const key = ["instance", name, node.name, id].map(encodeURIComponent).join("/");
+        return { key, addresses, ports, weight, ...(prefersZone && { zone: node.zone }) };
+      });
+    return [...targets.values().filter((target) => nodeOf(target) !== node.name), ...local];
   }
 
   #balance(): void {

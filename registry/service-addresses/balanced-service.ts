@@ -11,11 +11,11 @@
  * and has an IP address, as DNS answers them.
  */
 import { type Family, familyOf, type Ip, isIp, isLoopback, parseIp } from "../../base/addr/index.ts";
+import { prefersZone } from "../catalog/preference.ts";
 import {
   addressOfNode,
   type CheckStatus,
   type NodeRecord,
-  type ServiceInstance,
   type ServiceRecord,
   worstStatus,
 } from "../model.ts";
@@ -30,12 +30,14 @@ export interface BalancedInstance {
   readonly ports: readonly (readonly [number, number])[];
   /** At least 1. */
   readonly weight: number;
+  /** The zone of its node, if the service prefers the client's zone. */
+  readonly zone?: string;
 }
 
 /** An instance of the catalog, or one that an agent knows from its own registrations. */
 interface InstanceFacts {
   readonly node: Pick<NodeRecord, "address"> & {
-    readonly fabric?: { readonly underlay: readonly Ip[] } | undefined;
+    readonly fabric?: { readonly underlay: readonly Ip[]; readonly zone?: string } | undefined;
   };
   readonly service: ServiceRecord;
   readonly checks: readonly { readonly status: CheckStatus }[];
@@ -43,17 +45,24 @@ interface InstanceFacts {
 
 export interface BalancedService {
   readonly isSticky: boolean;
+  readonly prefersZone: boolean;
   /** Families in which any instance has an address, healthy or not: the address of the service keeps them. */
   readonly families: readonly Family[];
   readonly instances: readonly BalancedInstance[];
 }
 
 /** Returns undefined for a service without an address of its own. */
-export function balancedService(all: readonly ServiceInstance[]): BalancedService | undefined {
+export function balancedService(all: readonly InstanceFacts[]): BalancedService | undefined {
   if (!all.some(({ service }) => asksForAddress(service))) return undefined;
   const families = new Set(all.flatMap((instance) => addressesOf(instance).map(familyOf)));
-  const instances = all.flatMap((instance) => healthyInstance(instance) ?? []);
+  const isZoned = all.some(({ service }) => prefersZone(service));
+  const instances = all.flatMap((instance) => {
+    const healthy = healthyInstance(instance);
+    const zone = isZoned ? instance.node.fabric?.zone : undefined;
+    return healthy ? { ...healthy, ...(zone !== undefined && { zone }) } : [];
+  });
   return {
+    prefersZone: isZoned,
     isSticky: all.some(({ service }) => has(service, metaKeys.sticky)),
     families: [...families].toSorted(),
     instances,

@@ -14,8 +14,9 @@ import {
 } from "../../../registry/index.ts";
 import { controlServerLimits } from "../../limits.ts";
 import { RefreshPace } from "../../server/views/refresh-pace.ts";
-import { instanceItemKey, servicesIn, withoutIndexes } from "../../server/views/service-items.ts";
+import { servicesIn, withoutIndexes } from "../../server/views/service-items.ts";
 import { SharedView } from "../../server/views/shared-view.ts";
+import { instanceItemKey } from "../../view-items.ts";
 import type { FederationRecords } from "../federation-records.ts";
 import { aboutItem, type ExportedInstance, type ExporterInfo, exportsView } from "../link-protocol.ts";
 

@@ -7,17 +7,10 @@
 import { isIp, parseIp } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
-import {
-  containerNameKind,
-  peerGroupOf,
-  primaryNameTag,
-  type RegistryReads,
-  reservedUse,
-  topicKey,
-} from "../../../registry/index.ts";
+import { peerGroupOf, type RegistryReads, reservedUse, topicKey } from "../../../registry/index.ts";
 import type { Federation } from "../../federation/federation.ts";
 import { datacentersReader, datacenterViews, remoteReader } from "../../federation/federation-views.ts";
-import type { ReverseViewItem } from "../../view-items.ts";
+import { type ReverseViewItem, reverseItem } from "../../view-items.ts";
 import { GroupProgress } from "./group-progress.ts";
 import { queryReader, type ViewReader } from "./query-view.ts";
 import { RefreshPace } from "./refresh-pace.ts";
@@ -130,12 +123,9 @@ function readReverse(registry: RegistryReads, ip: ReturnType<typeof parseIp>): I
   const items = new Map<string, string>();
   const add = (key: string, item: ReverseViewItem) => items.set(key, JSON.stringify(item));
   for (const node of nodes) add(`node/${encodeURIComponent(node.name)}`, { kind: "node", name: node.name });
-  for (const { node, service } of services) {
-    const key = `service/${encodeURIComponent(node.name)}/${encodeURIComponent(service.id)}`;
-    if (service.kind !== containerNameKind)
-      add(key, { kind: "service", name: service.name, node: node.name });
-    else if (service.tags.includes(primaryNameTag))
-      add(key, { kind: "container", name: service.name, node: node.name });
+  for (const instance of services) {
+    const entry = reverseItem(instance);
+    if (entry) add(...entry);
   }
   return items;
 }

@@ -119,10 +119,20 @@ class AllServices implements OpenView {
       return new Map();
     }
     const key = encodeURIComponent(name);
-    const item: BalancedServiceItem = { name, addresses: own, isSticky: service.isSticky };
+    const item: BalancedServiceItem = {
+      name,
+      addresses: own,
+      isSticky: service.isSticky,
+      ...(service.prefersZone && { prefersZone: true }),
+    };
     const items = new Map([[`service/${key}`, JSON.stringify(item)]]);
-    for (const { node, id, addresses, ports, weight } of service.instances) {
-      const instance: BalancedInstanceItem = { addresses, ports, weight };
+    for (const { node, id, addresses, ports, weight, zone } of service.instances) {
+      const instance: BalancedInstanceItem = {
+        addresses,
+        ports,
+        weight,
+        ...(zone !== undefined && { zone }),
+      };
       items.set(
         `instance/${key}/${encodeURIComponent(node)}/${encodeURIComponent(id)}`,
         JSON.stringify(instance),

@@ -11,7 +11,12 @@ import {
   serverService,
   topicKey,
 } from "../../../registry/index.ts";
-import type { CheckBrief, NodeViewItem, ServiceViewItem } from "../../view-items.ts";
+import {
+  type CheckBrief,
+  instanceItemKey,
+  type NodeViewItem,
+  type ServiceViewItem,
+} from "../../view-items.ts";
 
 export type Items = ReadonlyMap<string, string>;
 
@@ -69,10 +74,6 @@ function read(instance: ServiceInstance, coordinate: Coordinate | undefined, key
     key: key ?? instanceItemKey(instance),
     json: itemJson(instance, coordinate),
   };
-}
-
-export function instanceItemKey({ node, service }: ServiceInstance): string {
-  return `${encodeURIComponent(node.name)}/${encodeURIComponent(service.id)}`;
 }
 
 /** Returns the services, in lower case, whose instances a change of these topics affects. */

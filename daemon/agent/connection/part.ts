@@ -89,6 +89,7 @@ export const connectionPart = agentPart({
     const lease = () => parts.hooks.find((hooks) => hooks.lease)?.lease;
     /** The other servers of the fabric, if this node has joined through a socket. It has no certificate for them. */
     let besideOwn: readonly string[] = [];
+    const published = withRecords(registrations, parts.hooks, recordChanges);
     const client: ControlClient = new ControlClient({
       servers,
       limits: options.limits?.controlClient ?? {},
@@ -110,7 +111,7 @@ export const connectionPart = agentPart({
       onEmptyBlocksWanted: (request) => lease()?.onEmptyBlocksWanted(request),
       onQuestion: (json) => answerByKind(parts.hooks, json),
       registrations: {
-        ...withRecords(registrations, parts.hooks, recordChanges),
+        ...published,
         whenComplete: (): Promise<unknown> =>
           waitAtMost(clock, currentFabricWaitMs, fabric.whenConfirmed()).catch(() => undefined),
       },
@@ -140,6 +141,8 @@ export const connectionPart = agentPart({
         trust,
         identityDirectory,
         cache,
+        /** All records that the node sends to its server. */
+        published,
         recordsChanged: () => recordChanges.notify(),
         reportChanged: () => reporter.changed(),
         ask: (target: string, json: string) =>

@@ -46,6 +46,7 @@ export interface DnsServiceOptions {
   /** Returns the reason while ACLs hide the names of all services. */
   readonly whyAllHidden: () => string | undefined;
   readonly node: string;
+  readonly zone: string;
   readonly answers: AnswerOptions;
   /** Servers of the fabric, the connected one first. */
   readonly servers: () => readonly FabricServer[];
@@ -174,7 +175,7 @@ export class DnsService {
       health: { panicThreshold: answers.panicThreshold },
       namingSchemes: answers.namingSchemes,
       servers,
-      subset: { instancesMax: answers.subsetMax, node },
+      subset: { instancesMax: answers.subsetMax, node, zone: this.#options.zone },
       unlimited: () => [hostCidr(gateway4), ...pools(), ...(guests?.subnets() ?? [])],
       limits: this.#options.limits ?? {},
       ...(dnsTls && { tls: dnsTls }),

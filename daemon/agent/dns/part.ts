@@ -3,6 +3,7 @@ import type { Ip } from "../../../base/addr/index.ts";
 import { socketKeeper } from "../../../base/files/index.ts";
 import { DampedCatalog, dampingDefaults, dnsLimitDefaults } from "../../../dns/index.ts";
 import { containerNetworks } from "../../../plugins/index.ts";
+import { containerServiceName } from "../../../registry/index.ts";
 import { linksComponents } from "../../process/federation-component.ts";
 import { lostNamesShare } from "../../process/status/shares.ts";
 import { type AgentContext, agentPart } from "../agent-part.ts";
@@ -13,6 +14,7 @@ import { hostsOfServers } from "../connection/server-connection.ts";
 import { containerNamesPart, dottedNamesPart } from "../containers/part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
 import { nodePart, underlayPart } from "../node/part.ts";
+import { ownRecordsPart } from "../own-records/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
 import { ClientLocations } from "./client-locations.ts";
 import { DnsService } from "./dns-service.ts";
@@ -22,8 +24,8 @@ import { ViewCatalog } from "./view-catalog.ts";
 
 export const catalogPart = agentPart({
   name: "catalog",
-  needs: { connection: connectionPart, registrations: registrationsPart },
-  open(context, { connection: { client, cache }, registrations }) {
+  needs: { connection: connectionPart, registrations: registrationsPart, own: ownRecordsPart },
+  open(context, { connection: { client, cache }, registrations, own }) {
     const { options, startServer, clock, log, teardown, parts } = context;
     const [unreachable] = parts.earlier("unreachable");
     const lookups = new LostNames(clock);
@@ -33,6 +35,7 @@ export const catalogPart = agentPart({
       isFederated: true,
       unreachable,
       lookups,
+      own,
       isStarting: () => isStarting,
     });
     teardown.add("catalog", () => catalog.close());
@@ -71,10 +74,11 @@ export const dnsPart = agentPart({
     dataplane: dataplanePart,
     containers: containerNamesPart,
     dotted: dottedNamesPart,
+    own: ownRecordsPart,
     views: catalogPart,
     rights: rightsPart,
   },
-  async open(context, { node, underlay, connection, dataplane, containers, dotted, views, rights }) {
+  async open(context, { node, underlay, connection, dataplane, containers, dotted, own, views, rights }) {
     const { options, clock, log, teardown, parts } = context;
     const [guard] = parts.earlier("lookupGuard");
     const [guests] = parts.earlier("guests");
@@ -98,6 +102,7 @@ export const dnsPart = agentPart({
         clock,
         datacenter,
         node: node.name,
+        zone: options.zone,
         answers,
         servers: () =>
           hostsOfServers(connection.client.state.address, connection.fabricServers(), underlay.addresses[0]),
@@ -108,7 +113,8 @@ export const dnsPart = agentPart({
         neighbours: {
           networksOf,
           dockerClientAt: (ip) => containers.whenInspected(ip),
-          hasDottedName: (network, name) => dotted.has(network, name),
+          hasDottedName: (network, name) =>
+            Boolean(own.instances(containerServiceName(name, network))?.length) || dotted.has(network, name),
         },
         isConfined: (ip) => {
           const networks = networksOf(ip);

@@ -4,7 +4,8 @@
  * released, the longest unused first when there are too many. A release is announced like a change, because cached
  * responses must not outlive their view.
  *
- * Content from an earlier run is used only without a server. With one, the response waits for the server's content.
+ * Content from an earlier run is used only without a server. With one, the response waits for the server's content. Without
+ * one, the node's own records replace its items, and answer for the names that have no view yet.
  */
 
 import { type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
@@ -45,6 +46,7 @@ import {
   projectMeta,
 } from "../../../registry/index.ts";
 import { instancesOf, isUpAndSynced, nodeOf } from "../../process/view-answers.ts";
+import type { OwnRecords } from "../own-records/own-records.ts";
 import { FederatedViews } from "./federated-views.ts";
 import type { UnreachableAddresses } from "./hooks.ts";
 import type { LostNames } from "./lost-names.ts";
@@ -75,6 +77,7 @@ interface ViewCatalogOptions {
   readonly unreachable?: UnreachableAddresses | undefined;
   /** Learns the outcome of each lookup of a service or a container. */
   readonly lookups?: Pick<LostNames, "found" | "missed">;
+  readonly own?: Pick<OwnRecords, "apply" | "hasContainer" | "onChange">;
   /** While it is true, no server has been asked yet. A new name gets its whole `firstAnswerMs` afterwards. */
   readonly isStarting?: () => boolean;
 }
@@ -98,6 +101,7 @@ export class ViewCatalog implements CatalogReader {
   readonly #unreachableAt: ((node: string) => readonly Ip[]) | undefined;
   readonly #lookups: ViewCatalogOptions["lookups"];
   readonly #isStarting: ViewCatalogOptions["isStarting"];
+  readonly #own: ViewCatalogOptions["own"];
   #sweep: Timer | undefined;
 
   constructor(opener: ViewOpener, clock: Clock, datacenter: string, options: ViewCatalogOptions = {}) {
@@ -122,6 +126,8 @@ export class ViewCatalog implements CatalogReader {
       : undefined;
     this.#unreachableAt = unreachable && ((node) => unreachable.addressesOf(node));
     unreachable?.onChange(() => this.#announce({ kind: "all" }));
+    this.#own = options.own;
+    this.#own?.onChange(() => this.#announce({ kind: "all" }));
     this.#armSweep();
   }
 
@@ -221,9 +227,10 @@ export class ViewCatalog implements CatalogReader {
     const [kind, network = "", name = ""] = source.split("/");
     const view = kind === "container" ? `service/${containerServiceName(name, network)}` : source;
     const handle = this.#views.get(view)?.handle;
-    const link = kind === "remote" ? handle?.items.get(datacenterViews.linkItem) : undefined;
+    if (!handle?.ready) return undefined;
+    const link = kind === "remote" ? handle.items.get(datacenterViews.linkItem) : undefined;
     const { staleSinceMs } = (link ?? {}) as RemoteViewItem;
-    return staleSinceMs === undefined ? handle?.ageMs() : this.#clock.wallMs() - staleSinceMs;
+    return staleSinceMs === undefined ? handle.ageMs() : this.#clock.wallMs() - staleSinceMs;
   }
 
   datacenters(): readonly string[] {
@@ -253,13 +260,22 @@ export class ViewCatalog implements CatalogReader {
     read: (items: ReadonlyMap<string, unknown>) => T,
   ): MaybePromise<T> {
     const handle = this.#use(view, change);
-    if (handle.ready && (handle.confirmed || !this.#opener.state.connected)) {
+    const { connected } = this.#opener.state;
+    const items = () => this.#own?.apply(view, handle.items) ?? handle.items;
+    if (handle.ready && (handle.confirmed || !connected)) {
       if (!handle.confirmed) this.#age.noteAge(handle.ageMs());
-      return read(handle.items);
+      return read(items());
     }
-    return this.#firstContent(handle).then(
-      () => read(handle.items),
+    const isCutOff = !handle.ready && !connected && this.#age.sinceMs !== undefined;
+    if (isCutOff && items().size > 0) return read(items());
+    // A client in several networks looks into each, and must not wait on its way to the one that has the container.
+    const isHopeless = isCutOff && change.kind === "container" && this.#own?.hasContainer(change.name);
+    return (
+      isHopeless ? Promise.reject(unavailable(view, "no server is connected")) : this.#firstContent(handle)
+    ).then(
+      () => read(items()),
       (error: unknown) => {
+        if (!handle.ready && items().size > 0) return read(items());
         // A refused view stays empty, so the next query must ask the server again.
         if (!handle.ready && this.#views.get(view)?.handle === handle) this.#letGo(view);
         throw error;
@@ -303,8 +319,7 @@ export class ViewCatalog implements CatalogReader {
         beganInStart = this.#isStarting?.();
         return;
       }
-      const why = `no server responded within ${formatDuration(firstAnswerMs)}; check \`heddle status\``;
-      giveUp.abort(new FabricError("DAEMON_NAME_UNAVAILABLE", `look up ${handle.view}: ${why}`));
+      giveUp.abort(unavailable(handle.view, `no server responded within ${formatDuration(firstAnswerMs)}`));
     });
     try {
       await (this.#opener.state.connected ? handle.whenConfirmed : handle.whenReady)(giveUp.signal);
@@ -337,6 +352,10 @@ export class ViewCatalog implements CatalogReader {
   #announce(change: CatalogChange): void {
     this.#listeners.notify(change);
   }
+}
+
+function unavailable(view: string, why: string): FabricError {
+  return new FabricError("DAEMON_NAME_UNAVAILABLE", `look up ${view}: ${why}; check \`heddle status\``);
 }
 
 /** Returns the change for a view that `warm` may open. */

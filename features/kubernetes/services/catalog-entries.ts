@@ -52,7 +52,7 @@ const keys = { name: `${prefix}name`, tags: `${prefix}tags`, port: `${prefix}por
 const dnsLabel = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 const reservedMeta = /^(heddle-|consul-|kubernetes-|external-source$)/i;
 /** These settings only affect how clients find the service itself. */
-const openMeta = /^heddle-(subset|panic-threshold|flap-damping|failover|virtual(-sticky|-ports)?)$/;
+const openMeta = /^heddle-(subset|panic-threshold|flap-damping|failover|prefer|virtual(-sticky|-ports)?)$/;
 
 type Ignore = (annotation: string, why: string) => void;
 

@@ -16,7 +16,7 @@
  * So a variable counts only as far as the container has chosen Registrator's convention
  * (docs/internals/decisions/runtimes.md#private-variables).
  */
-import { defaultAgentLimits } from "../../../registry/index.ts";
+import { defaultAgentLimits, preferKey } from "../../../registry/index.ts";
 import { portOf } from "./facts.ts";
 
 type Settings = Readonly<Record<string, string>>;
@@ -139,6 +139,7 @@ function readHeddle(table: FieldTable, name: string, value: string): boolean {
 }
 
 function setKnown(table: FieldTable, port: string | undefined, field: string, value: string): boolean {
+  if (field === "prefer") return setKnown(table, port, `meta.${preferKey}`, value);
   const known = field.startsWith("check.")
     ? checkFields.has(field.slice("check.".length))
     : plainFields.has(field) || /^meta\../.test(field);

@@ -14,6 +14,7 @@ const verdicts: Readonly<Record<ExplainedInstance["verdict"], readonly [Tone, st
   panic: ["warn", "in the answer, because too few instances are healthy"],
   subset: ["idle", "in the answers to other clients"],
   "other-tag": ["idle", "left out: it lacks the tag"],
+  "other-zone": ["idle", "left out: this zone has a healthy instance"],
   "other-port": ["idle", "left out: it lacks the port"],
   unreachable: ["idle", "left out: the client cannot reach its network"],
   maintenance: ["idle", "left out: in maintenance"],

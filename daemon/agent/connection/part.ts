@@ -93,7 +93,12 @@ export const connectionPart = agentPart({
     const client: ControlClient = new ControlClient({
       servers,
       limits: options.limits?.controlClient ?? {},
-      ...(trust && { trust }),
+      ...(trust && {
+        trust: {
+          // A node that has just got its certificate has an address, and must not introduce itself with loopback.
+          credentials: (server) => trust.credentials(server).finally(() => underlay.lookIfMissing()),
+        },
+      }),
       node: agentIdentity({ identity: node, underlay, kernel, zone, vxlanPort, wireguard, meta }),
       clock,
       knownNodeLease: () => lease()?.knownNodeLease(),

@@ -121,6 +121,13 @@ export class NodeUnderlay {
     return this.#listeners.add(listener);
   }
 
+  /** Checks the host now if it has had no address so far. The regular check waits for further changes first. */
+  async lookIfMissing(): Promise<void> {
+    if (!isLoopback(this.#addresses[0])) return;
+    this.#runner.request();
+    await this.#runner.caughtUp();
+  }
+
   /** Watches until `close`. A further call only replaces `churn`. */
   follow(churn = this.#churn ?? { delayMs: 0 }): void {
     const isFollowing = this.#churn !== undefined;

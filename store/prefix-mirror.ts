@@ -16,12 +16,20 @@ export class PrefixMirror {
   #records = new Map<string, string>();
   #revision = 0;
 
-  /** Loads the records, then follows them until `close`. @throws STORE_UNAVAILABLE */
-  static async open(store: Store, prefix: string, clock: Clock): Promise<PrefixMirror> {
+  /** Loads the records, then follows them until `close`. `onEvents` runs after each batch of the watch. @throws STORE_UNAVAILABLE */
+  static async open(
+    store: Store,
+    prefix: string,
+    clock: Clock,
+    onEvents?: () => void,
+  ): Promise<PrefixMirror> {
     const mirror = new PrefixMirror(store, prefix);
     const { signal } = mirror.#ending;
     const load = () => mirror.#load();
-    const apply = (batch: WatchBatch) => mirror.#apply(batch);
+    const apply = (batch: WatchBatch) => {
+      mirror.#apply(batch);
+      if (batch.events.length > 0) onEvents?.();
+    };
     void follow(store, { prefix, clock, signal, load, apply, resumes: true }, await load());
     return mirror;
   }

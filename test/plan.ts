@@ -363,6 +363,7 @@ const plan: Plan = {
   ],
   share5: [
     [10, "test/lab/distant-lab.test.ts"],
+    [120, "test/long/distant-servers.test.ts"],
 
     [154, "test/e2e/recovery.test.ts", "timed"],
 

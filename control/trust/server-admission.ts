@@ -12,13 +12,19 @@ export interface JoiningServer {
   readonly address: string;
   /** True if the admitting server must only check the request. */
   readonly isProbe: boolean;
+  /** Empty if the server joins at `address`. */
+  readonly publicAddress: string;
+  /** Hexadecimal; empty up to 0.7.0. */
+  readonly greeting: string;
+  /** The `ADDRESS:PORT` from which the request has come. */
+  readonly source: string;
 }
 
 /** Returns the reply as JSON. @throws CONTROL_UNAVAILABLE, CONTROL_IDENTITY_REFUSED, and the server's refusal */
 export async function askToAdmitServer(
   server: string,
   token: JoinToken,
-  joining: JoiningServer & { readonly claim: string },
+  joining: Omit<JoiningServer, "source"> & { readonly claim: string },
 ): Promise<string> {
   const tls = serverTls(await authorityOfToken(server, token));
   const message = create(AdmitServerRequestSchema, { ...joining, tokenId: token.id, secret: token.secret });

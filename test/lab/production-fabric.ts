@@ -6,6 +6,8 @@
  *     const web = await cluster.attach(cluster.host("n1"));
  *     await cluster.fabric.kill(cluster.host("s1"));
  *
+ * A host with a `publicAddress`, as in a `DistantLab`, gets it as a setting, and the others join through it.
+ *
  * The machines have no systemd, so this module takes the steps of `heddle init` and `heddle join`. Each process has its own
  * host name, machine id and /etc/heddle. test/long/production.test.ts compares the settings with those of the real commands.
  */
@@ -14,6 +16,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse, stringify } from "yaml";
 import type { ServerList } from "../../api/index.ts";
+import { cidrFromIp, parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { sendSignal } from "../../base/process/index.ts";
 import { stopEtcd } from "../../daemon/server/replication/member/member-host.ts";
@@ -53,6 +56,9 @@ export const productionSettings = {
 const becomeMachine =
   'echo "$0" >/proc/sys/kernel/hostname; mount -t overlay -o "lowerdir=$1:/etc" machine /etc; shift; exec "$@"';
 const ownMachine = ["unshare", "--uts", "--mount", "--propagation", "slave", "sh", "-ec", becomeMachine];
+
+/** Each site of a `DistantLab` has a /26 of public addresses. */
+const siteOf = ({ publicAddress }: Host) => publicAddress && cidrFromIp(parseIp(publicAddress), 26);
 
 /** Resolves when the three servers vote, every agent is connected, and the network `demo` exists. */
 export function openProduction({ program, ...spec }: ProductionSpec = {}): Promise<ProductionCluster> {
@@ -161,7 +167,14 @@ export class ProductionFabric extends LabFabric {
     const isServer = this.#servers.includes(host);
     const { firstServer, furtherServer, node } = productionSettings;
     const admitting = this.#servers.find((server) => this.#processes.get(server)?.running) ?? host;
-    const settings = isFirst ? firstServer : isServer ? furtherServer : node(admitting.address);
+    const { publicAddress = admitting.address } = admitting;
+    // A site may have no hairpin.
+    const isNeighbour = host.publicAddress !== undefined && siteOf(host) === siteOf(admitting);
+    const address = isNeighbour ? admitting.address : publicAddress;
+    const settings = {
+      ...(isFirst ? firstServer : isServer ? furtherServer : node(address)),
+      ...(host.publicAddress && { "public-address": host.publicAddress, ...(isServer && { relay: "true" }) }),
+    };
     mkdirSync(join(etc, "heddle"), { recursive: true });
     writeFileSync(join(etc, "machine-id"), `${randomBytes(16).toString("hex")}\n`);
     writeFileSync(join(etc, "heddle/heddle.yaml"), stringify(settings));
@@ -172,7 +185,7 @@ export class ProductionFabric extends LabFabric {
     if (!isServer) host.token = this.adminToken;
     const body = isServer ? { role: "server" } : {};
     const { token } = askApi<{ token: string }>(admitting, "tokens", { body });
-    return [...(isServer ? ["--server", `${admitting.address}:8502`] : []), "--join-token", token];
+    return [...(isServer ? ["--server", `${address}:8502`] : []), "--join-token", token];
   }
 
   /** `heddle init` gives the anonymous token these rights, by which DNS answers. */

@@ -163,10 +163,18 @@ function serveEnrollment(grpc: GrpcServer, { trust, clusters, registry, log }: S
 
 /** The token is spent last, so that a refusal leaves it valid. */
 function serveAdmission(grpc: GrpcServer, { admitServer, store, clock, log }: SecureListenerOptions): void {
-  const admit = async ({ name, address, isProbe, ...proof }: AdmitServerRequest) => {
+  const admit = async (request: AdmitServerRequest, { caller }: { readonly caller: { address: string } }) => {
+    const { name, address, publicAddress, greeting, isProbe, ...proof } = request;
     await checkServerToken(store, clock, proof);
     readNodeName(name);
-    const json = await admitServer?.({ name, address, isProbe });
+    const json = await admitServer?.({
+      name,
+      address,
+      publicAddress,
+      greeting,
+      isProbe,
+      source: caller.address,
+    });
     if (json === undefined || (!isProbe && proof.claim === ""))
       throw new FabricError(
         "CONTROL_PROTOCOL",

@@ -83,7 +83,7 @@ export class NodeUnderlay {
     if (underlay.has(ip) || before.includes(ip) || reachable.length === 0) return underlay;
     throw new FabricError(
       "DAEMON_OPTION_INVALID",
-      `advertise ${ip}: this node does not have that address; use one of ${reachable.join(", ")}`,
+      `advertise ${ip}: this node does not have that address; use one of ${reachable.join(", ")}, or give an address outside of a NAT as --public-address`,
     );
   }
 

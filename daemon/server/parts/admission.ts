@@ -9,7 +9,7 @@ import { storePart } from "./state.ts";
 export const admissionPart = serverPart({
   name: "admission of servers",
   needs: { replication: replicationPart, storage: storePart, settings: settingsPart },
-  open({ options }, { replication, storage, settings }) {
+  open({ options, teardown }, { replication, storage, settings }) {
     let isServing = false;
     let loading: Promise<ServerAdmission> | undefined;
     const load = () =>
@@ -17,6 +17,7 @@ export const admissionPart = serverPart({
         ({ ServerAdmission }) =>
           new ServerAdmission({ ...options, acl: settings.acl ?? "off" }, replication, storage),
       ));
+    teardown.add("admission of servers", async () => (await loading)?.close());
     return {
       serve() {
         isServing = true;

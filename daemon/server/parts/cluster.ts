@@ -30,7 +30,10 @@ export const clusterPart = serverPart({
       // The open store has the previous authority, and cannot reach the new cluster.
       member.onForced(() => onRolledBack?.());
       let isRetired = false;
+      let isMeeting = false;
       const pass = async () => {
+        if (!isMeeting) (await replication.rendezvous(storage.store)).serve(member);
+        isMeeting = true;
         await cluster.follow(member);
         if (isRetired || !member.isRemoved || cluster.isLeaving) return;
         // Its certificate would still open the other members.

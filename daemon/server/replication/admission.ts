@@ -1,25 +1,38 @@
 /**
  * Admits further servers. The first admission founds this server's member of etcd and moves the store into it. Every
  * check precedes that step, and a probe ends before it. The joining server then adds itself to etcd (enlist.ts).
+ *
+ * If a public address is involved, every server calls the joining one back (rendezvous.ts), and the reply lists them all.
  */
-import { isLoopback, parseIp } from "../../../base/addr/index.ts";
+import { type Ip, isIp, isLoopback, parseIp } from "../../../base/addr/index.ts";
+import type { Timer } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import type { JoiningServer } from "../../../control/index.ts";
 import { readMarker } from "../../../store/index.ts";
 import type { ServerOptions } from "../../process/options.ts";
 import type { ServerStore } from "../server-store.ts";
-import { readGreetings } from "./call-back.ts";
+import { type Greeter, greet, readGreetings, visit } from "./call-back.ts";
 import type { Admission } from "./enlist.ts";
+import { addressLimits } from "./limits.ts";
 import { EtcdMember } from "./member/etcd-member.ts";
 import { findEtcd } from "./member/program.ts";
+import { hostHas, isPrivateAddress } from "./member/whereabouts.ts";
 import { storeFile } from "./member-place.ts";
+import { counterpartsOf } from "./reach-verdict.ts";
 import { locationOf, type Replication } from "./replication.ts";
+
+type Start = Parameters<typeof EtcdMember.found>[1];
+
+/** Covers this server's call back, and the joining server's call after it. */
+const greeterMs = 3 * addressLimits.visitsMs;
 
 export class ServerAdmission {
   readonly #options: ServerOptions;
   readonly #replication: Replication;
   readonly #storage: ServerStore;
   #growing: Promise<EtcdMember> | undefined;
+  /** Stands in for etcd while the first joining server tests the ports. */
+  #greeter: { readonly opening: Promise<Greeter>; readonly timer: Timer } | undefined;
 
   constructor(options: ServerOptions, replication: Replication, storage: ServerStore) {
     this.#options = options;
@@ -43,44 +56,97 @@ export class ServerAdmission {
   }
 
   /** @throws DAEMON_CANNOT_GROW, ETCD_CHANGE_REFUSED, and errors of `EtcdMember.found` and `ServerStore.moveTo` */
-  async admit({ name, address: text, isProbe }: JoiningServer): Promise<Admission> {
+  async admit(joining: JoiningServer): Promise<Admission> {
+    const { name, isProbe, greeting } = joining;
     const file = await this.assertPossible();
     const { datacenter, acl = "off" } = this.#options;
     const own = this.#replication.memberOptions;
-    const address = parseIp(text);
+    const privateAddress = parseIp(joining.address);
+    const rendezvous = await this.#replication.rendezvous(this.#storage.store);
+    const publicAddress = joining.publicAddress === "" ? undefined : parseIp(joining.publicAddress);
+    const guest = { name, privateAddress, publicAddress };
+    const address = publicAddress ?? privateAddress;
+    // Servers of a private network stay there, also if the first one has a public address for WireGuard.
+    const isOutside = greeting !== "" && (publicAddress !== undefined || !isPrivateAddress(address));
+    const { record } = this.#replication.member ?? {};
+    const ownPublic = record ? record.publicAddress : isOutside ? own.configuredAddress : undefined;
+    const ownAddress = ownPublic ?? own.address;
     if (isLoopback(address) !== isLoopback(own.address))
       throw refused(
         `${own.address} and ${address} cannot reach each other; give both servers --grpc with an address of their network`,
       );
-    if (name === own.name || address === own.address)
+    if (name === own.name || address === ownAddress)
       throw new FabricError(
         "ETCD_CHANGE_REFUSED",
-        `admit ${name}: ${own.name} at ${own.address} is a server already; give the new one another host name, and choose its address with --advertise`,
+        `admit ${name}: ${own.name} at ${ownAddress} is a server already; give the new one another host name, and choose its address with --advertise, or with --public-address at another site`,
       );
     const settings = { datacenter, ...(acl !== "off" && { acl }) };
-    const callBack = async () => ({ address: own.address, greetings: await readGreetings(address) });
-    if (isProbe && !this.#replication.member)
-      return { ...settings, version: (await findEtcd()).version, ...(await callBack()) };
-    const member = this.#replication.member ?? (await this.#grow(file).catch(onThisServer));
+    const source = sourceOf(joining.source);
+    const callBack = async () => ({ address: own.address, source, greetings: await readGreetings(address) });
+    if (isProbe && !this.#replication.member) {
+      const { version } = await findEtcd();
+      if (!publicAddress && !ownPublic) return { ...settings, version, ...(await callBack()) };
+      await rendezvous.admit(guest, addressLimits.probingGuestMs);
+      await this.#greet([own.address, ...(ownPublic && hostHas(ownPublic) ? [ownPublic] : [])]);
+      const inbound = await visit(guest, { id: greeting }, own.clock);
+      const self = { name: own.name, privateAddress: own.address, publicAddress: ownPublic };
+      return { ...settings, version, source, servers: [{ ...self, address: ownAddress, inbound }] };
+    }
+    const start = { publicAddress: ownPublic, whereabouts: rendezvous.whereabouts };
+    const member = this.#replication.member ?? (await this.#grow(file, start).catch(onThisServer));
     const invitation = await member.admit(name, address);
-    const { version } = invitation;
+    const reply = { ...settings, version: invitation.version, move: readMarker(file)?.move };
+    const whereabouts = [
+      member.whereabouts,
+      ...rendezvous.whereabouts.filter((each) => each.name !== member.record.name),
+    ];
+    const servers = counterpartsOf(invitation.members, whereabouts, name);
+    const hasPublic = ownPublic !== undefined || servers.some((each) => each.address === each.publicAddress);
+    if (hasPublic && greeting === "")
+      throw refused("the servers have public addresses; install their release on the new one");
+    if (!isProbe) {
+      if (hasPublic || publicAddress) await rendezvous.admit(guest, addressLimits.invitedGuestMs);
+      return { ...reply, invitation: { ...invitation, whereabouts, publicAddress } };
+    }
+    if (!hasPublic && !publicAddress) return { ...reply, ...(await callBack()) };
+    const known = servers
+      .map((each) => each.name)
+      .filter((other) => whereabouts.some((each) => each.name === other));
+    const visits = await rendezvous.try(guest, { id: greeting }, known);
     return {
-      ...settings,
-      version,
-      move: readMarker(file)?.move,
-      ...(isProbe ? await callBack() : { invitation }),
+      ...reply,
+      source,
+      servers: servers.map((each) => ({ ...each, inbound: visits.get(each.name) })),
     };
   }
 
-  #grow(file: string): Promise<EtcdMember> {
-    this.#growing ??= this.#foundAndMove(file).finally(() => {
+  async #greet(addresses: readonly Ip[]): Promise<void> {
+    if (this.#growing) return;
+    this.#greeter?.timer.cancel();
+    const opening = this.#greeter?.opening ?? greet(addresses);
+    const timer = this.#replication.memberOptions.clock.setTimer(greeterMs, () => void this.close());
+    this.#greeter = { opening, timer };
+    await opening;
+  }
+
+  /** Frees the ports of etcd. */
+  async close(): Promise<void> {
+    const greeter = this.#greeter;
+    this.#greeter = undefined;
+    greeter?.timer.cancel();
+    (await greeter?.opening)?.close();
+  }
+
+  #grow(file: string, start: Start): Promise<EtcdMember> {
+    this.#growing ??= this.#foundAndMove(file, start).finally(() => {
       this.#growing = undefined;
     });
     return this.#growing;
   }
 
-  async #foundAndMove(file: string): Promise<EtcdMember> {
-    const member = await EtcdMember.found(this.#replication.memberOptions);
+  async #foundAndMove(file: string, start: Start): Promise<EtcdMember> {
+    await this.close();
+    const member = await EtcdMember.found(this.#replication.memberOptions, start);
     try {
       await this.#storage.moveTo(locationOf(member));
     } catch (error) {
@@ -91,6 +157,12 @@ export class ServerAdmission {
     await this.#replication.adopt(member);
     return member;
   }
+}
+
+/** Returns the address in `ADDRESS:PORT`. A listener for both families shows IPv4 as `::ffff:192.0.2.1`. */
+function sourceOf(text: string): Ip | undefined {
+  const host = text.replace(/:\d+$/, "").replace(/^::ffff:(?=.*\.)/, "");
+  return isIp(host) ? parseIp(host) : undefined;
 }
 
 function refused(why: string): FabricError {

@@ -15,13 +15,17 @@ import {
 } from "../../../control/index.ts";
 import { readMarker } from "../../../store/index.ts";
 import type { ServerJoin, ServerOptions } from "../../process/options.ts";
-import { whileGreeting } from "./call-back.ts";
+import { closedPorts, findWay, greet, portsWithout } from "./call-back.ts";
 import { readJoinRecord, writeJoinRecord } from "./join-record.ts";
+import { addressLimits } from "./limits.ts";
+import { etcdPorts } from "./member/addresses.ts";
 import { memberLimits } from "./member/limits.ts";
 import type { Invitation } from "./member/member-directory.ts";
 import { checkEtcdHost, etcdPhase } from "./member/member-host.ts";
 import { findEtcd } from "./member/program.ts";
+import { hostHas, nearbyAddress } from "./member/whereabouts.ts";
 import { type MemberPlace, memberOf, storeFile } from "./member-place.ts";
+import { type Counterpart, obstacleOf } from "./reach-verdict.ts";
 
 export const enlistLimits = {
   /** Time for which a joining server tries servers that it cannot reach. */
@@ -40,11 +44,17 @@ export interface Admission extends Pick<ServerOptions, "datacenter" | "acl"> {
   /** The address of the admitting server, and what it has read at the joining one (call-back.ts). Only a probe has them. */
   readonly address?: Ip;
   readonly greetings?: readonly string[];
+  /** Takes the place of those two if a public address is involved. */
+  readonly servers?: readonly Counterpart[];
+  /** The address from which the probe has come. */
+  readonly source?: Ip | undefined;
+  /** The joining server's address, if `probeAdmission` has found that it can join at a public one. */
+  readonly publicAddress?: Ip | undefined;
   /** Absent in the reply to a probe. */
   readonly invitation?: Invitation;
 }
 
-type ProbeOptions = MemberPlace & Pick<ServerOptions, "store">;
+type ProbeOptions = MemberPlace & Pick<ServerOptions, "store"> & { readonly publicIp?: Ip | undefined };
 type EnlistOptions = ProbeOptions & Pick<ServerOptions, "datacenter" | "acl">;
 
 /**
@@ -72,21 +82,113 @@ export async function probeAdmission(
   const hasMember = etcdPhase(own.directory) !== undefined;
   // A member that is to be replaced may still have the ports.
   await (hasMember ? findEtcd() : checkEtcdHost(own));
-  const probe = () => ask(options, join, readJoinRecord(options.dataDir).claim, waitMs, true);
-  const { reply: admission, unreached } = await whileGreeting(own.address, probe);
-  if (unreached.length > 0)
-    throw refused(
-      `the admitting server cannot reach this one at ${own.address} on TCP port ${unreached.join(" or ")}; choose another address with --advertise, or open the firewall`,
-    );
-  await assertReachable(admission, join);
+  const attempt = (publicIp: Ip | undefined) => probeAs({ ...options, publicIp }, join, waitMs, hasMember);
+  const admission = await attempt(options.publicIp).catch((error: unknown) => {
+    if (!isFabricError(error) || error.details["mayStayPrivate"] !== true) throw error;
+    // Such servers have joined at their private addresses before they could have public ones.
+    return attempt(undefined).catch(() => Promise.reject(error));
+  });
   if (marker && hasMember && marker.move !== admission.move)
     throw refused(`${own.directory} has the store of another fabric; delete it with \`heddle down --purge\``);
   await findEtcd(admission.version);
   return admission;
 }
 
+/** Tests the way between this server and the others, in both directions. @throws DAEMON_CANNOT_GROW */
+async function probeAs(
+  options: ProbeOptions,
+  join: ServerJoin,
+  waitMs: number,
+  hasMember: boolean,
+): Promise<Admission> {
+  const { name, address } = memberOf(options);
+  const { publicIp: publicAddress } = options;
+  const greeter = await greet([address, ...(publicAddress && hostHas(publicAddress) ? [publicAddress] : [])]);
+  const request = { claim: readJoinRecord(options.dataDir).claim, greeting: greeter.greeting, isProbe: true };
+  const probe = () => ask(options, join, request, waitMs);
+  let reply: Admission;
+  try {
+    reply = await probe();
+    // A server that has just joined answers once it has loaded the store.
+    for (
+      let asked = 1;
+      asked < addressLimits.requestsMax && reply.servers?.some(({ inbound }) => !inbound);
+      asked++
+    )
+      reply = await probe();
+  } finally {
+    greeter.close();
+  }
+  const { source, greetings, servers } = reply;
+  const seenAs = source && source !== publicAddress && !hostHas(source) ? source : undefined;
+  // A member that is to be replaced may still have the ports.
+  const isTested = greeter.isListening || !hasMember;
+  if (!servers) {
+    // Servers of 0.6.0 do not call back.
+    const unreached = isTested && greetings ? portsWithout(greeter.greeting, greetings) : [];
+    const behindNat = publicAddress
+      ? "; that server ignores --public-address, so upgrade all servers first"
+      : seenAs && `; for a server at another site, set --public-address ${seenAs}`;
+    if (unreached.length > 0)
+      throw refused(
+        `the admitting server cannot reach this one at ${address} on TCP port ${unreached.join(" or ")}; choose another address with --advertise, or open the firewall${behindNat ?? ""}`,
+      );
+    await assertReachable(reply, join);
+    return reply;
+  }
+  const [tested] = await Promise.all([
+    Promise.all(servers.map((server) => tryServer(server, publicAddress !== undefined, isTested))),
+    assertFirstReachable(reply, join, seenAs),
+  ]);
+  const obstacle = obstacleOf({ own: { name, privateAddress: address, publicAddress }, seenAs }, tested);
+  if (!obstacle) return { ...reply, publicAddress };
+  const isPrivate = reply.move === undefined || tested.every((each) => each.address !== each.publicAddress);
+  const isUnable = ({ inbound, outbound }: Counterpart) =>
+    !inbound || [inbound.way, outbound?.way].includes("unprivileged");
+  throw new FabricError("DAEMON_CANNOT_GROW", `join as a server: ${obstacle.summary}`, {
+    fix: obstacle.fix,
+    details: { mayStayPrivate: publicAddress !== undefined && isPrivate && tested.some(isUnable) },
+  });
+}
+
+/** An open port is no proof of identity, so the private address counts only if the way back is private too. */
+async function tryServer(server: Counterpart, isPublic: boolean, isTested: boolean): Promise<Counterpart> {
+  const inbound = isTested ? server.inbound : server.inbound && ({ way: "direct", unreached: [] } as const);
+  const mayBeNearby =
+    server.address === server.publicAddress && !(isPublic && server.inbound?.way === "direct");
+  const nearby = mayBeNearby ? nearbyAddress(server) : undefined;
+  // Two sites may have the same private address.
+  const test = async (ip: Ip) => (hostHas(ip) ? Object.values(etcdPorts) : closedPorts(ip, clock));
+  return { ...server, inbound, outbound: await findWay(server.address, nearby, test, clock) };
+}
+
+/** Nobody has tested the first server's address, and it has no filter yet that would refuse a wrong source. */
+async function assertFirstReachable(
+  reply: Admission,
+  join: ServerJoin,
+  seenAs: Ip | undefined,
+): Promise<void> {
+  const [first] = reply.servers ?? [];
+  if (!first || reply.move !== undefined || first.inbound?.way !== "direct") return;
+  if (seenAs && join.servers.every((server) => splitHostPort(server).host === first.address))
+    throw refused(
+      `the connections of this machine come from ${seenAs}, which etcd would refuse; let its NAT translate both directions to the --public-address`,
+    );
+  // A neighbour may not reach the public address at all.
+  if (
+    first.publicAddress &&
+    join.servers.some((server) => splitHostPort(server).host === first.privateAddress)
+  )
+    return;
+  await assertReachable({ ...reply, address: first.address }, join, first.publicAddress !== undefined);
+}
+
 /** The join may go to another address than the one on which that server's member listens. @throws DAEMON_CANNOT_GROW */
-async function assertReachable({ address, move }: Admission, { servers, token }: ServerJoin): Promise<void> {
+async function assertReachable(
+  { address, move }: Admission,
+  { servers, token }: ServerJoin,
+  isPublic = false,
+): Promise<void> {
   const given = servers.map(splitHostPort);
   // Once the store has moved, another server has joined at that address.
   if (address === undefined || move !== undefined || given.some(({ host }) => host === address)) return;
@@ -95,7 +197,7 @@ async function assertReachable({ address, move }: Admission, { servers, token }:
   );
   if (await waitAtMost(clock, memberLimits.callBackMs, Promise.any(attempts)).catch(() => undefined)) return;
   throw refused(
-    `the first server has the address ${address}, which does not lead there from this machine; give that server another with --advertise`,
+    `the first server has the address ${address}, which does not lead there from this machine; ${isPublic ? "correct its --public-address" : "give that server another with --advertise, or with --public-address if it is behind NAT"}`,
   );
 }
 
@@ -105,14 +207,20 @@ export async function enlist(options: EnlistOptions, join: ServerJoin, waitMs = 
   const record = readJoinRecord(dataDir);
   const tokenId = parseServerToken(join.token).id;
   if (record.tokenId === tokenId) return;
-  const { datacenter, acl } = await probeAdmission(options, join, waitMs);
+  const { datacenter, acl, publicAddress } = await probeAdmission(options, join, waitMs);
   if (datacenter !== options.datacenter)
     throw refused(`the fabric is datacenter ${datacenter}; add --datacenter ${datacenter}`);
   if (options.acl !== undefined && options.acl !== (acl ?? "off"))
     throw refused(`the fabric has ${acl ? `--acl ${acl}` : "no ACLs"}; remove --acl from this server`);
   const { claim = randomBytes(32).toString("base64url") } = record;
   writeJoinRecord(dataDir, { ...record, claim });
-  const { invitation, move } = await ask(options, join, claim, enlistLimits.admitMs, false);
+  const request = { claim, greeting: randomBytes(16).toString("hex"), isProbe: false };
+  const { invitation, move } = await ask(
+    { ...options, publicIp: publicAddress },
+    join,
+    request,
+    enlistLimits.admitMs,
+  );
   if (!invitation || move === undefined)
     throw refused("the reply is incomplete; install the same release on both servers");
   const pending = { invitation, move, datacenter, ...(acl && { acl }) };
@@ -121,14 +229,13 @@ export async function enlist(options: EnlistOptions, join: ServerJoin, waitMs = 
 
 /** Tries the servers in turn, and again for `waitMs` while none answers. */
 async function ask(
-  options: MemberPlace,
+  options: ProbeOptions,
   { servers, token }: ServerJoin,
-  claim: string | undefined,
+  { claim = "", ...attempt }: { claim: string | undefined; greeting: string; isProbe: boolean },
   waitMs: number,
-  isProbe: boolean,
 ): Promise<Admission> {
   const { name, address } = memberOf(options);
-  const request = { name, address, isProbe, claim: claim ?? "" };
+  const request = { name, address, publicAddress: options.publicIp ?? "", claim, ...attempt };
   const endMs = clock.monotonicMs() + waitMs;
   for (;;) {
     let last: FabricError | undefined;
@@ -143,7 +250,7 @@ async function ask(
     if (clock.monotonicMs() >= endMs) {
       const why = last?.message.split(";", 1)[0];
       const fix =
-        "check the address, which --advertise chooses on that server, and run `heddle doctor` on that server to find a firewall that blocks the port";
+        "check the address, which --advertise or --public-address chooses on that server, and run `heddle doctor` on that server to find a firewall that blocks the port; at the server's own site, try its private address";
       throw new FabricError("CONTROL_UNAVAILABLE", `${why}; ${fix}`, { cause: last });
     }
     await clock.sleep(enlistLimits.retryMs);

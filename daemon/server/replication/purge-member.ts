@@ -8,6 +8,7 @@ import { copiedMachine, isCopied } from "../../process/machine.ts";
 import { joinRecordPath, memberDirectory, writeJoinRecord } from "./join-record.ts";
 import { InspectedMember } from "./member/inspected-member.ts";
 import { etcdPhase, isOnlyVoter, purgeEtcd, stopEtcd } from "./member/member-host.ts";
+import { removePortTable } from "./member/port-table.ts";
 
 export interface PurgeRequest {
   /** `keep` and `delete` are the operator's words. Without either, the data goes only if the cluster no longer needs it. */
@@ -54,11 +55,12 @@ export async function purgeMember(
   const isNeeded = async () => (await inspect(dataDir))?.role !== "none";
   const isKept = data === "keep" || (data === "delete" ? isOnly : await isNeeded());
   if (!isDryRun) await stopEtcd(directory, systemClock);
+  const stop = ["stop etcd", ...(await removePortTable(isDryRun))];
   if (isKept) {
     const why = isOnly
       ? "no other server votes in etcd"
       : "this server is a member of etcd; start Heddle again, or remove this server with `heddle forget NAME` on another one";
-    return ["stop etcd", ...(data === "keep" ? [] : [`# ${directory} stays, because ${why}`])];
+    return [...stop, ...(data === "keep" ? [] : [`# ${directory} stays, because ${why}`])];
   }
   if (!isDryRun) {
     writeJoinRecord(dataDir, {});
@@ -66,7 +68,7 @@ export async function purgeMember(
   }
   const listed =
     "# if `heddle server ls` on another server still lists this one, run `heddle forget NAME` there";
-  return ["stop etcd", `rm -r ${directory}`, ...(data === "delete" ? [listed] : [])];
+  return [...stop, `rm -r ${directory}`, ...(data === "delete" ? [listed] : [])];
 }
 
 /** Returns undefined if the member's record cannot be read. */

@@ -7,7 +7,7 @@ import type { Ip } from "../../../base/addr/index.ts";
 import { every } from "../../../base/clock/index.ts";
 import { FabricError, faultOf, isFabricError } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
-import type { StoreLocation } from "../../../store/index.ts";
+import type { Store, StoreLocation } from "../../../store/index.ts";
 import type { ServerOptions } from "../../process/options.ts";
 import type { ServerAddress } from "../server-address.ts";
 import type { ServerContext } from "../server-part.ts";
@@ -15,6 +15,7 @@ import { joinRecordPath, memberDirectory, readJoinRecord } from "./join-record.t
 import type { EtcdMember } from "./member/etcd-member.ts";
 import type { MemberOptions } from "./member/member-options.ts";
 import { memberOf } from "./member-place.ts";
+import type { Rendezvous } from "./rendezvous.ts";
 
 const quorumWaitMs = 12_000;
 /** Longer than an election, so that `heddle up` is ready only with its server if the other servers run. */
@@ -26,6 +27,7 @@ export class Replication {
   readonly #address: ServerAddress;
   readonly #listeners = new Listeners<[member: EtcdMember]>();
   #member: EtcdMember | undefined;
+  #rendezvous: Promise<Rendezvous> | undefined;
   #isClosed = false;
 
   constructor(context: ServerContext, address: ServerAddress) {
@@ -50,7 +52,15 @@ export class Replication {
     const currentAddress = () => (address.isPresent ? address.ip : undefined);
     const onOthers = (others: readonly Ip[]) => void address.leadTo(others);
     const place = memberOf({ ...options, address: address.ip });
-    return { ...place, currentAddress, fixedBy: address.fixedBy, onOthers, clock, onStep };
+    return {
+      ...place,
+      configuredAddress: address.publicIp,
+      currentAddress,
+      fixedBy: address.fixedBy,
+      onOthers,
+      clock,
+      onStep,
+    };
   }
 
   /** The default ACL policy that this server got when it joined. */
@@ -64,13 +74,27 @@ export class Replication {
     return this.#listeners.add(listener);
   }
 
+  /** Opens the records with the servers' addresses at the first call. @throws STORE_UNAVAILABLE */
+  rendezvous(store: Store): Promise<Rendezvous> {
+    this.#rendezvous ??= import("./rendezvous.ts")
+      .then(({ Rendezvous }) => Rendezvous.open(store, this.#context.clock))
+      .catch((error: unknown) => {
+        this.#rendezvous = undefined;
+        throw error;
+      });
+    return this.#rendezvous;
+  }
+
   /** Opens the member of an earlier process, or joins. @throws errors of `openMember` */
   async open(): Promise<void> {
     const { dataDir, join } = this.#context.options;
     if (!join && ![memberDirectory(dataDir), joinRecordPath(dataDir)].some((path) => existsSync(path)))
       return;
-    const invited = readJoinRecord(dataDir).pending?.invitation.members ?? [];
-    await this.#address.leadTo(invited.map(({ address }) => address));
+    const { members = [], whereabouts = [] } = readJoinRecord(dataDir).pending?.invitation ?? {};
+    const outside = whereabouts.flatMap((each) =>
+      each.publicAddress === each.privateAddress ? [] : each.publicAddress,
+    );
+    await this.#address.leadTo(members.map(({ address }) => address).filter((ip) => !outside.includes(ip)));
     await this.#waitForAddress();
     this.#member = await (await import("./open-member.ts")).openMember(this.#context, this.memberOptions);
   }
@@ -124,6 +148,10 @@ export class Replication {
   /** Leaves etcd running. */
   async close(): Promise<void> {
     this.#isClosed = true;
+    void this.#rendezvous?.then(
+      (rendezvous) => rendezvous.close(),
+      () => undefined,
+    );
     await this.#member?.close();
   }
 

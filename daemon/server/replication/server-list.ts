@@ -13,6 +13,11 @@ export function serverOfMember(member: MemberView, servers: readonly Server[]): 
   const ordered = servers.toSorted((a, b) => Number(a.state === "missing") - Number(b.state === "missing"));
   return (
     ordered.find(({ address }) => splitHostPort(address).host === member.address) ??
+    // Behind NAT, the address of a server is unique only together with its name.
+    ordered.find(
+      ({ name, address }) =>
+        name === member.machine?.hostName && splitHostPort(address).host === member.machine.privateAddress,
+    ) ??
     ordered.find(({ name }) => name.toLowerCase() === member.name.toLowerCase())
   );
 }

@@ -5,6 +5,7 @@
  */
 import type { Family } from "../../../base/addr/index.ts";
 import { endedTableName, fastPathTable, policyTableName, servicesTableName } from "../../../overlay/index.ts";
+import { etcdTableName } from "../../../store/index.ts";
 import type { HostView } from "../../doctor/host-view.ts";
 import { readIptables } from "./iptables-rules.ts";
 import { readNft } from "./nft-rules.ts";
@@ -25,9 +26,14 @@ interface Selection {
   readonly iptablesTables: readonly string[];
 }
 
-const own = ["heddle", policyTableName, servicesTableName, endedTableName, fastPathTable.name].map(
-  (name) => `inet ${name}`,
-);
+const own = [
+  "heddle",
+  policyTableName,
+  servicesTableName,
+  endedTableName,
+  fastPathTable.name,
+  etcdTableName,
+].map((name) => `inet ${name}`);
 
 export interface ReadFilters {
   readonly filters: readonly PacketFilter[];

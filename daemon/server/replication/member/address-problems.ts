@@ -17,13 +17,18 @@ export function missingAddress(address: Ip, fixedBy: string | undefined): Proble
   return {
     code,
     summary: `this host lacks the address ${address}, which --${fixedBy} sets`,
-    fix: "give the host that address again, or replace it in the settings and restart Heddle",
+    fix: "give the host that address again, or replace it in the settings and restart Heddle; an address outside of a NAT belongs in --public-address",
   };
 }
 
 /** Returns a problem if this member has moved and reaches no quorum. A quorum would have recorded the new address. */
-export function movedAway(view: ClusterView, ownId: string | undefined, address: Ip): Problem | undefined {
-  const own = view.members.find(({ id }) => id === ownId);
+export function movedAway(
+  view: ClusterView,
+  record: Pick<MemberRecord, "id" | "publicAddress" | "configuredAddress">,
+  address: Ip,
+): Problem | undefined {
+  if (record.publicAddress) return view.hasQuorum ? undefined : outdatedAddress(record, false);
+  const own = view.members.find(({ id }) => id === record.id);
   if (view.hasQuorum || !own || own.address === address) return undefined;
   const others = view.members.filter((member) => member !== own && member.state === "silent");
   if (others.length === 0) return undefined;
@@ -33,6 +38,22 @@ export function movedAway(view: ClusterView, ownId: string | undefined, address:
     code: "servers-moved",
     summary: `the address of this server has changed from ${own.address} to ${address}, and it does not find ${names} at ${others.map((each) => each.address).join(", ")}`,
     fix: `if they have new addresses too, run \`heddle recover addresses ${placeholders}\` here; otherwise start them, or check the firewalls; if they are lost for good, run \`heddle recover quorum\``,
+  };
+}
+
+/** Returns a problem if `--public-address` has changed. The other servers' ports admit only the previous address. */
+export function outdatedAddress(
+  { publicAddress, configuredAddress }: Pick<MemberRecord, "publicAddress" | "configuredAddress">,
+  hasQuorum: boolean,
+): Problem | undefined {
+  if (!publicAddress || !configuredAddress || publicAddress === configuredAddress) return undefined;
+  const command = hasQuorum
+    ? "`heddle server move` on this server"
+    : `\`heddle recover addresses ${configuredAddress}\` on another server`;
+  return {
+    code: "servers-moved",
+    summary: `--public-address is ${configuredAddress}, but the other servers know this one at ${publicAddress}`,
+    fix: `run ${command}, or correct the setting`,
   };
 }
 

@@ -3,6 +3,7 @@ import { createServer } from "node:net";
 import { type Ip, joinHostPort, parseIp } from "../../../../base/addr/index.ts";
 import { FabricError } from "../../../../base/errors/index.ts";
 import { etcdPorts } from "../../../../store/index.ts";
+import type { MemberRecord } from "./member-directory.ts";
 
 export { etcdPorts };
 
@@ -12,6 +13,16 @@ export const peerUrl = (address: Ip) => `https://${joinHostPort(address, etcdPor
 
 export function addressIn(url: string): Ip {
   return parseIp(new URL(url).hostname.replace(/^\[|\]$/g, ""));
+}
+
+/** Returns the function that leads the public addresses of this host's member to the one on which its etcd listens. */
+export function dialOf(
+  { id, members, publicAddress }: Pick<MemberRecord, "id" | "members" | "publicAddress">,
+  listensOn: () => Ip | undefined,
+): (address: Ip) => Ip {
+  const listed = members.find((member) => member.id === id)?.address;
+  const isOwn = (address: Ip) => publicAddress !== undefined && [publicAddress, listed].includes(address);
+  return (address) => (isOwn(address) ? (listensOn() ?? address) : address);
 }
 
 /** @throws ETCD_CANNOT_LISTEN */

@@ -36,9 +36,12 @@ export class ClusterClient {
   readonly #admin: EtcdAdmin;
   readonly #clock: Clock;
   readonly #limits: MemberLimits;
+  readonly #dial: (address: Ip) => Ip;
   #movedLeaderFor: string | undefined;
 
-  constructor(admin: EtcdAdmin, clock: Clock, limits: MemberLimits) {
+  /** @param dial returns the address at which this host reaches a member; it may not reach its own public one */
+  constructor(admin: EtcdAdmin, clock: Clock, limits: MemberLimits, dial = (address: Ip) => address) {
+    this.#dial = dial;
     this.#admin = admin;
     this.#clock = clock;
     this.#limits = limits;
@@ -85,7 +88,7 @@ export class ClusterClient {
   async locked<T>(view: ClusterView, ttlSeconds: number, work: () => Promise<T>): Promise<T> {
     if (view.alarms.includes("NOSPACE")) return work();
     const endMs = this.#clock.monotonicMs() + ttlSeconds * 1000;
-    await this.#admin.grantLease(via(view), lockId, ttlSeconds).catch((error: unknown) => {
+    await this.#admin.grantLease(this.#via(view), lockId, ttlSeconds).catch((error: unknown) => {
       if (!messageOf(error).includes("lease already exists")) throw error;
       throw refused("lock the cluster", "another server is changing it; try again in a minute");
     });
@@ -96,7 +99,7 @@ export class ClusterClient {
       for (const { address } of view.members.filter(isUp)) {
         // After its time, the lease may be that of another server.
         if (this.#clock.monotonicMs() > endMs) break;
-        const revoked = this.#admin.revokeLease(clientAddress(address), lockId);
+        const revoked = this.#admin.revokeLease(this.#at(address), lockId);
         if (
           await revoked.then(
             () => true,
@@ -109,7 +112,7 @@ export class ClusterClient {
   }
 
   async addLearner(view: ClusterView, address: Ip): Promise<{ id: string; members: readonly KnownMember[] }> {
-    const { id, members } = await this.#admin.addLearner(via(view), peerUrl(address));
+    const { id, members } = await this.#admin.addLearner(this.#via(view), peerUrl(address));
     // A joining etcd compares the URLs for peers with those of the cluster.
     return {
       id,
@@ -118,11 +121,11 @@ export class ClusterClient {
   }
 
   promote(view: ClusterView, { id }: MemberView): Promise<void> {
-    return this.#admin.promote(via(view), id);
+    return this.#admin.promote(this.#via(view), id);
   }
 
   update(view: ClusterView, { id }: MemberView, address: Ip): Promise<void> {
-    return this.#admin.updatePeerUrl(via(view), id, peerUrl(address));
+    return this.#admin.updatePeerUrl(this.#via(view), id, peerUrl(address));
   }
 
   /**
@@ -130,7 +133,7 @@ export class ClusterClient {
    * etcd for up to 10 s (`RemovePeer` in rafthttp). A blocked leader lets all leases run out; a new one extends them.
    */
   async remove(view: ClusterView, member: MemberView): Promise<void> {
-    const at = via(view, member);
+    const at = this.#via(view, member);
     const rest = votersOf(view.members).flatMap(({ id }) => (id === member.id ? [] : id));
     const isLastStep = !member.isLearner && rest.length === 1;
     const leader = view.members.find(({ isLeader }) => isLeader);
@@ -150,7 +153,7 @@ export class ClusterClient {
    * recovery of the address plan, in one transaction. The record alone may be too old to show the lost voters.
    */
   async markForced(view: ClusterView): Promise<void> {
-    if (!(await this.#admin.recordVoters(via(view), [...view.members.map(({ id }) => id), "lost"])))
+    if (!(await this.#admin.recordVoters(this.#via(view), [...view.members.map(({ id }) => id), "lost"])))
       throw refused("mark the store as recovered", "another server wrote at the same time; try again");
   }
 
@@ -162,33 +165,45 @@ export class ClusterClient {
     const others = votersOf(members).filter((each) => each.id !== member.id && isUp(each));
     const next = others.find(({ name }) => compareText(name, member.name) > 0) ?? others[0];
     if (!member.isLeader || !next) return false;
-    await this.#admin.moveLeader(clientAddress(member.address), next.id);
+    await this.#admin.moveLeader(this.#at(member.address), next.id);
     return true;
   }
 
   defragment({ address }: MemberView): Promise<void> {
-    return this.#admin.defragment(clientAddress(address), this.#limits.careMs);
+    return this.#admin.defragment(this.#at(address), this.#limits.careMs);
   }
 
   /** Frees the space of a full database, and allows writes again if that was enough. */
   async reclaim(view: ClusterView): Promise<void> {
     const { careMs, databaseBytesMax } = this.#limits;
-    await this.#admin.compact(via(view), careMs).catch((error: unknown) => {
+    await this.#admin.compact(this.#via(view), careMs).catch((error: unknown) => {
       if (!messageOf(error).includes("has been compacted")) throw error;
     });
     let isRoomy = true;
     for (const member of view.members.filter(isUp)) {
-      const status = () => this.#admin.status(clientAddress(member.address), careMs);
+      const status = () => this.#admin.status(this.#at(member.address), careMs);
       const isSmall = async () => (await status()).databaseBytes < databaseBytesMax * roomyShare;
       if (!(await isSmall())) await this.defragment(member);
       if (!(await isSmall())) isRoomy = false;
     }
-    if (isRoomy) await this.#admin.clearSpaceAlarms(via(view));
+    if (isRoomy) await this.#admin.clearSpaceAlarms(this.#via(view));
   }
 
   /** Closes the connections to all but these addresses. */
   keepOnly(addresses: readonly Ip[]): void {
-    this.#admin.keepOnly(addresses.map(clientAddress));
+    this.#admin.keepOnly(addresses.map((address) => this.#at(address)));
+  }
+
+  #at(address: Ip): string {
+    return clientAddress(this.#dial(address));
+  }
+
+  /** Returns the address of a voter that can take a call, preferably the leader. */
+  #via({ members }: ClusterView, except?: MemberView): string {
+    const voters = votersOf(members).filter((member) => isUp(member) && member.id !== except?.id);
+    const chosen = voters.find(({ isLeader }) => isLeader) ?? voters[0];
+    if (!chosen) throw refused("reach etcd", "no voter answers", "start the other servers");
+    return this.#at(chosen.address);
   }
 
   /** A silent member delays the list by `retryMs` at most. */
@@ -207,14 +222,14 @@ export class ClusterClient {
       const status = await probe(address);
       const isUseful = typeof status !== "string" && !status.isLearner && status.leaderId !== undefined;
       if (!isUseful) throw refused("list the members", `${address} is no voter with a leader`);
-      return this.#admin.currentMembers(clientAddress(address), this.#limits.probeMs);
+      return this.#admin.currentMembers(this.#at(address), this.#limits.probeMs);
     });
     return (await Promise.any(lists).catch(() => undefined))?.map(fromList);
   }
 
   async #probe(address: Ip): Promise<Probe> {
     try {
-      return await this.#admin.status(clientAddress(address), this.#limits.probeMs);
+      return await this.#admin.status(this.#at(address), this.#limits.probeMs);
     } catch (error) {
       return /TLS failed: .*(verify|signature|issuer|self.signed)/.test(messageOf(error))
         ? "foreign"
@@ -238,12 +253,4 @@ function listedPart(member: MemberView) {
 
 function fromList({ id, name, isLearner, clientUrl, peerUrl: url }: ListedMember) {
   return { id, name, isLearner, address: addressIn(clientUrl ?? url), peerAddress: addressIn(url) };
-}
-
-/** Returns the address of a voter that can take a call, preferably the leader. */
-function via({ members }: ClusterView, except?: MemberView): string {
-  const voters = votersOf(members).filter((member) => isUp(member) && member.id !== except?.id);
-  const chosen = voters.find(({ isLeader }) => isLeader) ?? voters[0];
-  if (!chosen) throw refused("reach etcd", "no voter answers", "start the other servers");
-  return clientAddress(chosen.address);
 }

@@ -3,12 +3,15 @@ import type { Ip } from "../../../../base/addr/index.ts";
 import { compareVersions } from "../../../../base/text/index.ts";
 import type { EtcdStatus } from "../../../../store/index.ts";
 import type { KnownMember } from "./member-directory.ts";
+import type { Whereabouts } from "./whereabouts.ts";
 
 /** `name` is empty until the member has started. */
 export interface MemberView extends KnownMember {
   /** The address at which the other members look for it. It differs from `address` for a moment after a change. */
   readonly peerAddress: Ip;
   readonly isLeader: boolean;
+  /** The addresses that its server has published. */
+  readonly machine?: Whereabouts | undefined;
   /** `foreign`: the etcd at its address has another authority, as the survivor of a forced new cluster has. */
   readonly state: "answering" | "leaderless" | "silent" | "foreign";
   /** These are known only for a member that responds. */

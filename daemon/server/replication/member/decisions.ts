@@ -78,8 +78,9 @@ export function stewardStep(view: ClusterView, self: Self, overdue: Overdue, lim
   if (view.alarms.includes("NOSPACE") && overdue.care) return { kind: "reclaim" };
   const move = addressStep(view, own, self);
   if (move) return move;
-  // A copy of this machine has published its address. etcd publishes the right one only at its start.
-  if (overdue.misdirected && overdue.care) return { kind: "restart", member: own };
+  // The member has moved, or a copy of this machine has published its address. etcd publishes the right one only at its start.
+  const maySpare = spareVoters(view.members) > 0 || view.members.every(isUp);
+  if (overdue.misdirected && overdue.care && maySpare) return { kind: "restart", member: own };
   const voters = votersOf(view.members);
   const learner = learnerOf(view);
   // The learner beside a single voter is a server at rest. If it is down, it may only be rebooting.

@@ -72,7 +72,7 @@ export class DiskWatch {
   }
 
   async #readMetrics(): Promise<string> {
-    const { address, options } = this.#local;
+    const { listenAddress: address, options } = this.#local;
     const signal = AbortSignal.timeout(options.limits.probeMs);
     const request = { ...(await this.#local.credentials()), agent: false, signal };
     return new Promise((resolve, reject) => {

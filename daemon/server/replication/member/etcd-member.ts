@@ -5,12 +5,12 @@
 
 import type { Ip } from "../../../../base/addr/index.ts";
 import { Runner } from "../../../../base/clock/index.ts";
-import { type Fault, faultOf, prefixed } from "../../../../base/errors/index.ts";
+import { faultOf } from "../../../../base/errors/index.ts";
 import { Listeners } from "../../../../base/listeners/index.ts";
-import { type Problem, type ProblemCode, problemOfFault } from "../../../../base/problems/index.ts";
+import type { Problem } from "../../../../base/problems/index.ts";
 import { KeyedQueue } from "../../../../base/queue/index.ts";
 import type { EngineAccess } from "../../../../store/index.ts";
-import { missingAddress, movedAway, runsElsewhere } from "./address-problems.ts";
+import { runsElsewhere } from "./address-problems.ts";
 import { clientUrl } from "./addresses.ts";
 import { createEtcdAuthority, createKey } from "./certificates.ts";
 import { known, refused } from "./cluster-client.ts";
@@ -22,17 +22,10 @@ import { LocalMember } from "./local-member.ts";
 import { type Invitation, isInvitation, MemberDirectory, type MemberRecord } from "./member-directory.ts";
 import { checkEtcdHost, purgeEtcd, stopEtcd } from "./member-host.ts";
 import type { MemberOptions } from "./member-options.ts";
-import {
-  clusterProblems,
-  differentData,
-  diskProblems,
-  recordProblem,
-  stalledJoin,
-  startProblem,
-} from "./problems.ts";
+import { type Blocked, failedStartsMax, memberProblems } from "./member-problems.ts";
+import type { PeerAccess } from "./peer-access.ts";
 import { Steward } from "./steward.ts";
-
-const failedStartsMax = 3;
+import { isTranslated, type Whereabouts } from "./whereabouts.ts";
 
 export class EtcdMember {
   readonly #local: LocalMember;
@@ -43,8 +36,7 @@ export class EtcdMember {
   readonly #forced = new Listeners<[]>();
   readonly #fixedBy: string | undefined;
   #spec: string;
-  /** Why the last pass has not done its work, and since when passes have not. */
-  #blocked: { readonly why: Fault; readonly sinceMs: number } | undefined;
+  #blocked: Blocked | undefined;
 
   private constructor(options: MemberOptions, record: MemberRecord) {
     const { address, currentAddress, clock, programs, onStep = () => {} } = options;
@@ -52,7 +44,7 @@ export class EtcdMember {
     const directory = new MemberDirectory(options.directory);
     const onExit = () => this.#runner.requestIn(0);
     const onMembers = () => {
-      options.onOthers?.(this.#others());
+      options.onOthers?.(this.#others().filter((other) => !isTranslated(other, this.record.whereabouts)));
       this.#announce();
     };
     this.#fixedBy = options.fixedBy;
@@ -60,6 +52,7 @@ export class EtcdMember {
     this.#local = new LocalMember({ ...given, onExit, onMembers }, record);
     this.#steward = new Steward(this.#local, onStep);
     this.#spec = this.store.spec;
+    this.#local.save({ configuredAddress: options.configuredAddress });
     onMembers();
     const pass = () => this.#alone(() => this.#pass());
     this.#runner = new Runner({ action: "look after etcd", clock, intervalMs: limits.checkMs, pass });
@@ -69,13 +62,26 @@ export class EtcdMember {
    * Starts a new cluster, and returns when it takes writes. If the directory has a member, this is `open`.
    * @throws ETCD_PROGRAM_UNFIT, ETCD_CANNOT_LISTEN, ETCD_START, ETCD_MEMBER_STATE
    */
-  static async found(options: MemberOptions): Promise<EtcdMember> {
+  static async found(
+    options: MemberOptions,
+    start: Pick<Invitation, "publicAddress" | "whereabouts"> = {},
+  ): Promise<EtcdMember> {
     const directory = new MemberDirectory(options.directory);
-    if (!directory.read()) {
+    const record = directory.read();
+    if (record?.phase === "founding") directory.write({ ...record, publicAddress: undefined, ...start });
+    if (!record) {
       await checkEtcdHost(options);
       const { name } = options;
       const authority = await createEtcdAuthority();
-      directory.write({ phase: "founding", name, key: createKey(), authority, members: [], elders: [] });
+      directory.write({
+        phase: "founding",
+        name,
+        key: createKey(),
+        authority,
+        members: [],
+        elders: [],
+        ...start,
+      });
     }
     return EtcdMember.open(options);
   }
@@ -89,7 +95,7 @@ export class EtcdMember {
     const directory = new MemberDirectory(options.directory);
     if (!isInvitation(invitation) || invitation.members.length === 0)
       throw refused("join etcd", "the invitation is damaged; install the same release on both servers");
-    const { authority, members, version } = invitation;
+    const { authority, members, version, whereabouts, publicAddress } = invitation;
     let record = directory.read();
     const isSameCluster = record?.authority.certificate === authority.certificate;
     if (record?.phase === "member" && directory.hasData) {
@@ -100,7 +106,8 @@ export class EtcdMember {
         "delete it with `heddle down --purge --delete-etcd-data`",
       );
     }
-    if (record?.phase === "joining" && isSameCluster) record = { ...record, members };
+    if (record?.phase === "joining" && isSameCluster)
+      record = { ...record, members, whereabouts, publicAddress };
     else {
       await stopEtcd(options.directory, options.clock);
       await checkEtcdHost(options, version);
@@ -111,6 +118,8 @@ export class EtcdMember {
         authority,
         members,
         version,
+        whereabouts,
+        publicAddress,
         elders: [],
       };
     }
@@ -144,7 +153,7 @@ export class EtcdMember {
 
   /** The arguments of `openStore`. It includes learners, which the store passes over until they are promoted. */
   get store(): { readonly spec: string; readonly access: EngineAccess } {
-    const { options, address } = this.#local;
+    const { options, listenAddress: address } = this.#local;
     const urls = [...new Set([address, ...this.#others()])].map(clientUrl);
     return { spec: `etcd:${urls.join()}`, access: options.directory.tls };
   }
@@ -181,46 +190,45 @@ export class EtcdMember {
     this.#local.storeAgeMs = ageMs;
   }
 
+  get record(): MemberRecord {
+    return this.#local.record;
+  }
+
+  get access(): PeerAccess {
+    return this.#local.access;
+  }
+
+  get whereabouts(): Whereabouts {
+    const { name, configuredAddress, publicAddress } = this.record;
+    return {
+      name,
+      privateAddress: this.#local.listenAddress,
+      publicAddress: configuredAddress ?? publicAddress,
+    };
+  }
+
+  set beforeRejoin(announce: () => Promise<void>) {
+    this.#local.beforeRejoin = announce;
+  }
+
+  /** Returns the name of the member that accepts this one as a peer at the address. */
+  async nameAt(address: Ip): Promise<string | undefined> {
+    return (await this.#local.askPeer(address))?.name;
+  }
+
+  /** Records the decision. The passes then tell the cluster and restart etcd, also after a kill. */
+  async moveTo(publicAddress: Ip): Promise<void> {
+    await this.#alone(async () => this.#local.save({ publicAddress }));
+    this.#runner.request();
+  }
+
   get isRemoved(): boolean {
     return this.#local.record.phase === "removed";
   }
 
   /** Returns the problems, by default those of the last pass. The most urgent one comes first. */
   problems(lastView = this.lastView): readonly Problem[] {
-    const { record, options, failure, failedStarts, isDataLost } = this.#local;
-    const { path } = options.directory;
-    const own = (code: ProblemCode, fault: Fault) => [
-      { ...problemOfFault(code, fault), subject: record.name },
-    ];
-    const final = recordProblem(record, isDataLost);
-    if (final) return [final];
-    const { address, isAddressMissing } = this.#local;
-    // The others cannot be judged from here.
-    const adrift = isAddressMissing
-      ? missingAddress(address, this.#fixedBy)
-      : lastView && movedAway(lastView, record.id, address);
-    if (adrift && (isAddressMissing || failure === undefined)) return [{ ...adrift, subject: record.name }];
-    const { why = { summary: "it waits for its turn" }, sinceMs = Number.POSITIVE_INFINITY } =
-      this.#blocked ?? {};
-    const isFailing = options.clock.monotonicMs() - sinceMs > options.limits.changeMs;
-    const evidence = this.#steward.evidence.current;
-    const cluster = lastView ? clusterProblems(lastView, record, evidence, this.#steward.installed) : [];
-    if (lastView && this.#steward.isLearnerLate) cluster.push(...stalledJoin(lastView));
-    if (lastView && this.#steward.isDiverged && !cluster.includes(differentData)) cluster.push(differentData);
-    const others = cluster.filter(({ subject }) => subject !== record.name);
-    if (failure !== undefined)
-      return [startProblem(record, failure, failedStarts >= failedStartsMax, path), ...others];
-    if (record.phase === "joining")
-      return [...own("etcd-joining", prefixed("this server is joining etcd: ", why)), ...others];
-    const { programProblem } = this.#steward;
-    return [
-      ...diskProblems(record, evidence, path),
-      ...(isFailing ? own("etcd-step-failing", why) : []),
-      ...cluster,
-      ...(programProblem
-        ? own("etcd-no-program", prefixed("etcd runs, but a restart would fail to ", programProblem))
-        : []),
-    ];
+    return memberProblems(this.#local, this.#steward, lastView, this.#fixedBy, this.#blocked);
   }
 
   /** Checks that the server can join, and changes nothing: the new server adds itself. @throws ETCD_CHANGE_REFUSED */
@@ -349,7 +357,7 @@ export class EtcdMember {
         const isOwn = (member: MemberView) => member.isLearner && member.peerAddress === local.address;
         // Otherwise the other servers remove the learner when it has stalled.
         if (local.lastView?.hasQuorum) await this.#remove("join etcd", isOwn).catch(() => false);
-        local.disconnect();
+        local.close();
         // A voter whose server has not noticed its promotion must keep its data.
         const isVoter = local.record.members.some(
           ({ id, isLearner }) => id === local.record.id && !isLearner,

@@ -24,11 +24,14 @@ import { addressIn, assertPortsFree, clientUrl, peerUrl } from "./addresses.ts";
 import type { MemberLimits } from "./limits.ts";
 import { type KnownMember, type MemberDirectory, type TlsFiles, textOf } from "./member-directory.ts";
 import { etcdEnvironment } from "./program.ts";
+import { hostHas } from "./whereabouts.ts";
 
 export interface Launch {
   readonly program: string;
   readonly name: string;
+  /** The address on which etcd listens, and the one that it has in the cluster. */
   readonly address: Ip;
+  readonly advertised: Ip;
   readonly tls: TlsFiles;
   /** etcd reads these only while it has no data. */
   readonly others: readonly KnownMember[];
@@ -69,7 +72,7 @@ export class EtcdProcess {
   get address(): Ip | undefined {
     const flag = "--listen-peer-urls=";
     const found = argumentsOf(this.pid ?? 0).find((each) => each.startsWith(flag));
-    return found === undefined ? undefined : addressIn(found.slice(flag.length));
+    return found === undefined ? undefined : addressIn(found.slice(flag.length).split(",")[0] ?? "");
   }
 
   /** The proxy with which the running etcd was started. */
@@ -174,17 +177,19 @@ export class EtcdProcess {
     }
   }
 
-  #arguments({ name, address, tls, others, flags }: Launch): string[] {
+  #arguments({ name, address, advertised, tls, others, flags }: Launch): string[] {
     const { caFile, certFile, keyFile } = tls;
     const peers = others.map((other) => `${other.id}=${peerUrl(other.address)}`);
+    // A host may have a private link beside its public one.
+    const listening = advertised !== address && hostHas(advertised) ? [address, advertised] : [address];
     return [
       `--name=${name}`,
       this.#marker,
-      `--listen-client-urls=${clientUrl(address)}`,
-      `--advertise-client-urls=${clientUrl(address)}`,
-      `--listen-peer-urls=${peerUrl(address)}`,
-      `--initial-advertise-peer-urls=${peerUrl(address)}`,
-      `--initial-cluster=${[`${name}=${peerUrl(address)}`, ...peers].join()}`,
+      `--listen-client-urls=${listening.map(clientUrl).join()}`,
+      `--advertise-client-urls=${clientUrl(advertised)}`,
+      `--listen-peer-urls=${listening.map(peerUrl).join()}`,
+      `--initial-advertise-peer-urls=${peerUrl(advertised)}`,
+      `--initial-cluster=${[`${name}=${peerUrl(advertised)}`, ...peers].join()}`,
       // etcd's default would found a cluster whenever the data is missing.
       "--initial-cluster-state=existing",
       ...["--", "--peer-"].flatMap((side) => [

@@ -15,6 +15,7 @@ import { refused } from "./cluster-client.ts";
 import { type ClusterView, labelOf, type MemberView } from "./cluster-view.ts";
 import type { LocalMember } from "./local-member.ts";
 import type { MemberRecord } from "./member-directory.ts";
+import { admittedBy } from "./peer-access.ts";
 import { lostMembers, recordProblem, recoveryCommand } from "./problems.ts";
 
 const action = "recover the quorum";
@@ -99,6 +100,7 @@ async function accept(local: LocalMember): Promise<boolean> {
   }
   await local.process.stop();
   const authority = await createEtcdAuthority(local.record.authority);
-  local.save({ isForcing: true, authority, rejoins: false });
+  const replaced = admittedBy(local.record, Number.POSITIVE_INFINITY);
+  local.save({ isForcing: true, authority, rejoins: false, replaced: [...new Set(replaced)] });
   return true;
 }

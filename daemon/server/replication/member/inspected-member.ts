@@ -8,6 +8,7 @@ import { FabricError } from "../../../../base/errors/index.ts";
 import type { Problem } from "../../../../base/problems/index.ts";
 import { loadEtcdAdmin } from "../../../../store/index.ts";
 import { movedAway } from "./address-problems.ts";
+import { dialOf } from "./addresses.ts";
 import { ClusterClient, refused } from "./cluster-client.ts";
 import { type ClusterView, labelOf } from "./cluster-view.ts";
 import { EtcdProcess } from "./etcd-process.ts";
@@ -37,7 +38,11 @@ export class InspectedMember {
     const { EtcdAdmin } = await loadEtcdAdmin();
     const { caFile, certFile } = directory.tls;
     const admin = new EtcdAdmin({ ca: textOf(caFile), cert: textOf(certFile), key: record.key });
-    const view = await new ClusterClient(admin, clock, memberLimits).view(record.members, first.address);
+    const dial = dialOf(record, () => new EtcdProcess(directory, clock, memberLimits).address);
+    const view = await new ClusterClient(admin, clock, memberLimits, dial).view(
+      record.members,
+      first.address,
+    );
     admin.keepOnly([]);
     return new InspectedMember(directory, record, view, clock);
   }
@@ -69,7 +74,7 @@ export class InspectedMember {
     const final = recordProblem(record, record.phase === "member" && !this.#directory.hasData);
     if (final) return [final];
     const { address } = new EtcdProcess(this.#directory, this.#clock, memberLimits);
-    const moved = address && movedAway(this.view, record.id, address);
+    const moved = address && movedAway(this.view, record, address);
     if (moved) return [moved];
     // A command has one view. Only the server can have left evidence of a lasting loss.
     return clusterProblems(this.view, record, {

@@ -9,13 +9,14 @@ import type { Ip } from "../../../../base/addr/index.ts";
 import { backoffMs, type Clock } from "../../../../base/clock/index.ts";
 import { sendSignal } from "../../../../base/process/index.ts";
 import { loadEtcdAdmin } from "../../../../store/index.ts";
-import { etcdPorts } from "./addresses.ts";
+import { dialOf, etcdPorts } from "./addresses.ts";
 import { hasReplaced } from "./certificates.ts";
 import { ClusterClient, known } from "./cluster-client.ts";
 import { type ClusterView, isUp, labelOf, type MemberView, oldestVersion } from "./cluster-view.ts";
 import { EtcdProcess } from "./etcd-process.ts";
 import type { MemberLimits } from "./limits.ts";
 import type { KnownMember, MemberDirectory, MemberRecord } from "./member-directory.ts";
+import { PeerAccess } from "./peer-access.ts";
 import { askPeer, type PeerAnswer } from "./peer-port.ts";
 import { PeerProxy } from "./peer-proxy.ts";
 import { type EtcdProgram, findEtcd } from "./program.ts";
@@ -38,6 +39,9 @@ const overdueShare = 1.25;
 export class LocalMember {
   readonly options: LocalOptions;
   readonly process: EtcdProcess;
+  readonly access = new PeerAccess(this);
+  /** Tells the other servers that this one will be no member for a moment. Undefined until the store is open. */
+  beforeRejoin: (() => Promise<void>) | undefined;
   /** Returns the time since the store last answered a linearizable read of this server. */
   storeAgeMs = () => Number.POSITIVE_INFINITY;
   #record: MemberRecord;
@@ -62,8 +66,13 @@ export class LocalMember {
     this.#address = options.address;
   }
 
-  /** The address on which etcd should listen, or the last one while the host has none. */
+  /** The address that the member should have in the cluster. */
   get address(): Ip {
+    return this.#record.publicAddress ?? this.#address;
+  }
+
+  /** The address on which etcd should listen, or the last one while the host has none. */
+  get listenAddress(): Ip {
     return this.#address;
   }
 
@@ -94,7 +103,7 @@ export class LocalMember {
   get calmMembers(): readonly MemberView[] | undefined {
     const { clock, limits } = this.options;
     const { hasQuorum, members = [] } = this.#view ?? {};
-    const isOwn = ({ id, address }: MemberView) => id === this.#record.id && address === this.#address;
+    const isOwn = ({ id, address }: MemberView) => id === this.#record.id && address === this.address;
     const isRecent = clock.monotonicMs() - this.#observedAtMs <= limits.checkMs * overdueShare;
     const isWell = hasQuorum && members.every(isUp) && members.some(isOwn);
     return isWell && isRecent && this.storeAgeMs() <= limits.confirmedMs ? members : undefined;
@@ -130,7 +139,10 @@ export class LocalMember {
     if (this.#client?.ca !== tls.ca) {
       const { EtcdAdmin } = await loadEtcdAdmin();
       this.disconnect();
-      this.#client = { ca: tls.ca, cluster: new ClusterClient(new EtcdAdmin(tls), clock, limits) };
+      // Without a local etcd, an answer at the public address shows that this machine is a copy.
+      const listensOn = () => (this.process.pid === undefined ? undefined : this.#address);
+      const dial = (address: Ip) => dialOf(this.#record, listensOn)(address);
+      this.#client = { ca: tls.ca, cluster: new ClusterClient(new EtcdAdmin(tls), clock, limits, dial) };
     }
     return this.#client.cluster;
   }
@@ -147,10 +159,17 @@ export class LocalMember {
   close(): void {
     this.disconnect();
     this.#closeProxy();
+    this.access.close();
   }
 
   /** Returns a new view, and changes nothing. */
   async look(previous?: readonly MemberView[]): Promise<ClusterView> {
+    const view = await this.#look(previous);
+    const machineOf = ({ name }: MemberView) => this.#record.whereabouts?.find((each) => each.name === name);
+    return { ...view, members: view.members.map((member) => ({ ...member, machine: machineOf(member) })) };
+  }
+
+  async #look(previous?: readonly MemberView[]): Promise<ClusterView> {
     const { members, id } = this.#record;
     const cluster = await this.cluster();
     const view = await cluster.view(members, this.#address, previous);
@@ -228,7 +247,8 @@ export class LocalMember {
   async keepRunning(): Promise<void> {
     const { clock, limits, directory } = this.options;
     if (directory.moves.length === 0) this.#closeProxy();
-    else this.#proxy ??= await PeerProxy.open(() => this.#routes());
+    // A quorum records the moves without a proxy, and may not be able to spare this member for a restart.
+    else if (!this.#view?.hasQuorum) this.#proxy ??= await PeerProxy.open(() => this.#routes());
     const isRunning = this.process.address === this.#address;
     if (isRunning && this.process.proxy === this.#proxy?.url) return;
     // An etcd that has waited for its peers has not failed.
@@ -249,7 +269,7 @@ export class LocalMember {
     const { pid } = this.process;
     if (pid !== undefined && this.process.address !== this.#address) sendSignal(pid, "SIGKILL");
     await this.process.stop();
-    await this.certify();
+    await Promise.all([this.certify(), this.access.apply()]);
     const { name, id, members } = this.#record;
     const others = members.filter((member) => member.id !== id);
     const { directory, onExit } = this.options;
@@ -257,6 +277,7 @@ export class LocalMember {
       program,
       name,
       address: this.#address,
+      advertised: this.address,
       tls: directory.tlsOf(this.#record),
       others,
       flags,

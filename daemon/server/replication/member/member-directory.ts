@@ -21,6 +21,7 @@ import { FabricError } from "../../../../base/errors/index.ts";
 import { makeDirectory, writeWhole } from "../../../../base/files/index.ts";
 import { parseJson } from "../../../../base/text/index.ts";
 import { certifiedAddresses, type EtcdAuthority, isCurrent, issueCertificate } from "./certificates.ts";
+import type { Whereabouts } from "./whereabouts.ts";
 
 /** Secret, because it has the key of the authority. */
 export interface Invitation {
@@ -28,6 +29,10 @@ export interface Invitation {
   readonly members: readonly KnownMember[];
   /** The version of the oldest member. */
   readonly version?: string | undefined;
+  /** The addresses of the members, and of the servers that are joining. */
+  readonly whereabouts?: readonly Whereabouts[] | undefined;
+  /** The member's address in the cluster, if it is a public one. Only a join or a command sets it. */
+  readonly publicAddress?: Ip | undefined;
 }
 
 export interface KnownMember {
@@ -52,6 +57,12 @@ export interface MemberRecord extends Invitation {
   readonly isForcing?: boolean;
   /** The member that has forced a new cluster without this one. */
   readonly successor?: string;
+  /** The `--public-address` of the server's last start. */
+  readonly configuredAddress?: Ip | undefined;
+  /** Public address → private address, for the neighbours that this host reaches only there. */
+  readonly shortcuts?: Readonly<Record<string, Ip>>;
+  /** The members without which this one has forced a new cluster. They must reach it to learn that. */
+  readonly replaced?: readonly Ip[];
 }
 
 /** The operator's order to force a new cluster, or the reason why the server has not followed it. */
@@ -99,6 +110,7 @@ export class MemberDirectory {
   readonly #record: string;
   readonly #request: string;
   readonly #moves: string;
+  readonly #expected: string;
 
   constructor(path: string) {
     this.path = resolve(path);
@@ -111,6 +123,7 @@ export class MemberDirectory {
     this.#record = file("member.json");
     this.#request = file("force.json");
     this.#moves = file("moves.json");
+    this.#expected = file("expected.json");
   }
 
   /** A cluster that is being forced uses other files than the store does, so no store can open it too early. */
@@ -137,6 +150,17 @@ export class MemberDirectory {
   set moves(moves: readonly Move[]) {
     if (moves.length > 0) writeWhole(this.#moves, JSON.stringify(moves), 0o644);
     else rmSync(this.#moves, { force: true });
+  }
+
+  /** Returns the addresses at which the operator expects members, and which etcd's ports admit meanwhile. */
+  expected(nowMs: number): readonly Ip[] {
+    const text = existsSync(this.#expected) ? textOf(this.#expected) : "";
+    const { addresses, untilMs } = Object(text && parseJson(text));
+    return Array.isArray(addresses) && untilMs > nowMs ? addresses.filter(isIp) : [];
+  }
+
+  expect(addresses: readonly Ip[], untilMs: number): void {
+    writeWhole(this.#expected, JSON.stringify({ addresses, untilMs }), 0o644);
   }
 
   /** Negative while there is no outage. */
@@ -179,7 +203,9 @@ export class MemberDirectory {
     const { caFile, certFile, keyFile } = this.tlsOf(record);
     // A member that comes through its proxy expects the previous address.
     const recorded = record.members.filter(({ id }) => id === record.id).map((own) => own.address);
-    const needs = { authority, key, addresses: certifiedAddresses(address, ...recorded), nowMs };
+    // Peers see the public address as the source, also before the member has moved there.
+    const outside = [record.publicAddress ?? [], record.configuredAddress ?? []].flat();
+    const needs = { authority, key, addresses: certifiedAddresses(address, ...recorded, ...outside), nowMs };
     const previous = textOf(certFile);
     const cert = isCurrent(previous, needs) ? previous : await issueCertificate(name, needs);
     const files = { [caFile]: authority.certificate, [keyFile]: key, [certFile]: cert };

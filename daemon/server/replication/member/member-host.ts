@@ -1,10 +1,12 @@
 /** Checks, ends and deletes the member of a host while no server has opened it. */
+import { existsSync } from "node:fs";
 import type { Ip } from "../../../../base/addr/index.ts";
 import type { Clock } from "../../../../base/clock/index.ts";
 import { assertPortsFree } from "./addresses.ts";
 import { EtcdProcess } from "./etcd-process.ts";
 import { memberLimits } from "./limits.ts";
 import { MemberDirectory, type MemberRecord } from "./member-directory.ts";
+import { removePortTable } from "./port-table.ts";
 import { type EtcdProgram, findEtcd } from "./program.ts";
 
 /**
@@ -42,8 +44,9 @@ export function stopEtcd(directory: string, clock: Clock): Promise<void> {
   return new EtcdProcess(new MemberDirectory(directory), clock, memberLimits).stop();
 }
 
-/** Ends the etcd of a directory whose server does not run, and deletes the directory. The cluster is not told. */
+/** Ends the etcd of a directory whose server does not run, and deletes the directory and the rules for its ports. The cluster is not told. */
 export async function purgeEtcd(directory: string, clock: Clock): Promise<void> {
   await stopEtcd(directory, clock);
+  if (existsSync(directory)) await removePortTable();
   new MemberDirectory(directory).delete();
 }

@@ -8,13 +8,15 @@ export interface MemberOptions {
   readonly directory: string;
   /** The server's name. A member keeps the name with which it has joined. */
   readonly name: string;
-  /** An address of this host that the other servers reach without NAT. It may differ from start to start. */
+  /** The address of this host on which etcd listens. It may differ from start to start. */
   readonly address: Ip;
+  /** The server's `--public-address`. It does not change the address of a member that exists. */
+  readonly configuredAddress?: Ip | undefined;
   /** Returns the address now, which the member then follows; undefined while the host lacks it. */
   readonly currentAddress?: () => Ip | undefined;
   /** The setting that fixes the address, for the advice when the host loses it. */
   readonly fixedBy?: string | undefined;
-  /** Called with the addresses of the other members when they may have changed. */
+  /** Called with the addresses of the other members that are not behind NAT, when they may have changed. */
   readonly onOthers?: (addresses: readonly Ip[]) => void;
   readonly clock: Clock;
   /** Called after each change that this server has made, with a text for the log. */

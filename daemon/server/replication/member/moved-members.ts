@@ -10,6 +10,10 @@ import { memberLimits } from "./limits.ts";
 import { MemberDirectory, type Move, textOf } from "./member-directory.ts";
 import { askPeer } from "./peer-port.ts";
 
+/** Time for which etcd's ports admit the new addresses, so that the operator can visit all servers. */
+const expectedMs = 600_000;
+const publicAdvice =
+  ". That server needs the address as --public-address. If this server has a new address too, run this command there, and then again here";
 const action = "tell etcd the new addresses";
 
 /** Resolves when the cluster has recorded the addresses. @throws ETCD_CHANGE_REFUSED, ETCD_MEMBER_STATE */
@@ -22,6 +26,8 @@ export async function announceMoves(
   const record = directory.read();
   if (record?.phase !== "member")
     throw directory.unfit(action, "there is no member", "run this on a server, or give its --data-dir");
+  // The other servers may have to be told too, before they let this one connect.
+  directory.expect(addresses, clock.wallMs() + expectedMs);
   const findEndMs = clock.monotonicMs() + memberLimits.findMs;
   const find = async (to: Ip): Promise<Move> => {
     // Either server may be just about to follow its address, and renews its certificate then.
@@ -33,7 +39,7 @@ export async function announceMoves(
     }
     throw refused(
       action,
-      `no server of this fabric answers on TCP port ${etcdPorts.peer} of ${to}; check the address, the firewall, and that Heddle runs on both machines`,
+      `no server of this fabric answers on TCP port ${etcdPorts.peer} of ${to}; check the address, the firewall, and that Heddle runs on both machines${record.publicAddress ? publicAdvice : ""}`,
     );
   };
   const moves = (await Promise.all(addresses.map(find))).filter(({ name }) => name !== record.name);

@@ -47,14 +47,14 @@ export function recordProblem(
 /** `installed` is the version that a restart of this server's member would run. */
 export function clusterProblems(
   view: ClusterView,
-  { id: ownId }: Pick<MemberRecord, "id">,
+  { id: ownId, publicAddress }: Pick<MemberRecord, "id" | "publicAddress">,
   evidence: Evidence,
   installed?: string,
 ): Problem[] {
   const problems: Problem[] = [];
   const add = (code: ProblemCode, summary: string, fix: string) => problems.push({ code, summary, fix });
   const voters = votersOf(view.members);
-  if (!view.hasQuorum) problems.push(...quorumProblems(view, ownId, evidence));
+  if (!view.hasQuorum) problems.push(...quorumProblems(view, ownId, evidence, publicAddress !== undefined));
   // Without a quorum, that problem names the members.
   else
     for (const member of view.members)
@@ -97,7 +97,12 @@ export function recoveryCommand(lost: readonly MemberView[]): string {
   return `heddle recover quorum --force --gone ${lost.map(labelOf).map(shellWord).join(" ")}`;
 }
 
-function quorumProblems(view: ClusterView, ownId: string | undefined, evidence: Evidence): Problem[] {
+function quorumProblems(
+  view: ClusterView,
+  ownId: string | undefined,
+  evidence: Evidence,
+  isPublic: boolean,
+): Problem[] {
   // A majority with a leader takes writes, however late it answers.
   if (spareVoters(view.members) >= 0) {
     const summary = "etcd has its majority, but answers late, so writes are slow or time out";
@@ -107,7 +112,11 @@ function quorumProblems(view: ClusterView, ownId: string | undefined, evidence: 
   // A server whose own disk stands still knows nothing about the others.
   if (!evidence.isQuorumLost || evidence.disk === "stalled") return [];
   const summary = "etcd has no quorum, so nothing can be changed";
-  return [{ code: "etcd-no-quorum", summary, fix: quorumFix(view, ownId, evidence) }];
+  // The ports of the others are closed to a server that they have forgotten, or that has another public address.
+  const first = isPublic
+    ? "if `heddle server ls` shows a quorum on another server, follow its advice, or join again if it lacks this one; otherwise "
+    : "";
+  return [{ code: "etcd-no-quorum", summary, fix: first + quorumFix(view, ownId, evidence) }];
 }
 
 function quorumFix(view: ClusterView, ownId: string | undefined, { isMajorityGone }: Evidence): string {

@@ -42,12 +42,16 @@ export class Steward {
     const local = this.#local;
     if (local.record.phase === "removed") {
       await local.process.stop();
+      await local.access.apply();
       return { kind: "none" };
     }
     local.followAddress();
     await this.#tendFiles();
     await this.supervise();
     const view = await local.observe(local.record.phase === "member");
+    await local.access.findNeighbours(view);
+    await local.access.apply();
+    this.#adoptAddress(view);
     if (await local.yieldToSuccessor(view.members.filter(({ state }) => state === "foreign"))) {
       this.#onStep(`stop etcd, because ${local.record.successor} has recovered the quorum without it`);
       return { kind: "none" };
@@ -159,6 +163,7 @@ export class Steward {
       case "rejoin":
       case "remove": {
         const isOwn = step.member.id === local.record.id;
+        if (step.kind === "rejoin") await this.#announceRejoin();
         if (isOwn) local.save({ rejoins: step.kind === "rejoin" });
         await cluster.remove(view, step.member);
         return isOwn ? local.noteRemoval() : undefined;
@@ -183,6 +188,22 @@ export class Steward {
     }
   }
 
+  /** `heddle recover addresses` on another server has given this member its new public address. */
+  #adoptAddress({ hasQuorum, members }: ClusterView): void {
+    const { id, publicAddress, configuredAddress } = this.#local.record;
+    const own = members.find((member) => member.id === id);
+    if (hasQuorum && publicAddress && own && own.peerAddress === configuredAddress)
+      this.#local.save({ publicAddress: configuredAddress });
+  }
+
+  /** The ports of a public member would otherwise close as soon as this one has removed itself. */
+  async #announceRejoin(): Promise<void> {
+    const { record, beforeRejoin } = this.#local;
+    if (!record.whereabouts?.some(({ publicAddress }) => publicAddress)) return;
+    if (!beforeRejoin) throw refused("join etcd again", "this server is starting; wait a moment");
+    await beforeRejoin();
+  }
+
   /** The port for clients also works through NAT, so it does not show whether this address is of any use to the others. */
   async #assertAccepted({ members }: ClusterView): Promise<void> {
     const local = this.#local;
@@ -194,7 +215,7 @@ export class Steward {
     throw refused(
       `announce etcd at ${local.address}`,
       "no other server accepts a connection from that address",
-      "check the firewalls and the MTU between the servers, or choose an address without NAT with --advertise",
+      "check the firewalls and the MTU between the servers, or choose an address without NAT with --advertise; a server behind NAT needs --public-address",
     );
   }
 

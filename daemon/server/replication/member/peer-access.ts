@@ -1,0 +1,105 @@
+/**
+ * Decides which hosts may connect to this member, and which neighbours it reaches at their private addresses. All facts are
+ * in the member's record, so the rules are back before etcd starts after a reboot.
+ *
+ * Only a member with a public address has a filter. Any other one follows its host to new addresses without a person, and
+ * the other members must then accept a source that nobody has announced.
+ */
+import type { Ip } from "../../../../base/addr/index.ts";
+import { type Fault, faultOf, prefixed } from "../../../../base/errors/index.ts";
+import type { ClusterView } from "./cluster-view.ts";
+import type { LocalMember } from "./local-member.ts";
+import type { MemberRecord } from "./member-directory.ts";
+import { mayChangeRules, PortTable } from "./port-table.ts";
+import { nearbyAddress, type Whereabouts } from "./whereabouts.ts";
+
+export class PeerAccess {
+  /** Why the last change of the rules has failed. */
+  failure: Fault | undefined;
+  readonly #local: LocalMember;
+  readonly #table = new PortTable();
+
+  constructor(local: LocalMember) {
+    this.#local = local;
+  }
+
+  /** Records where the servers are, and returns when the kernel admits them. */
+  async learn(all: readonly Whereabouts[]): Promise<void> {
+    this.#local.save({ whereabouts: all });
+    await this.apply();
+  }
+
+  /** Never rejects, because etcd also works without the rules. */
+  async apply(): Promise<void> {
+    const { record, lastView, listenAddress: own, options } = this.#local;
+    const isMember = record.phase !== "removed";
+    const announced = [
+      ...(lastView?.members ?? []).map(({ peerAddress }) => peerAddress),
+      ...options.directory.expected(options.clock.wallMs()),
+    ];
+    const admitted =
+      isMember && record.publicAddress
+        ? [...announced, ...admittedBy(record, options.clock.wallMs())]
+        : undefined;
+    this.failure = await this.#table
+      .apply({ admitted, shortcuts: isMember ? (record.shortcuts ?? {}) : {}, own })
+      .then(
+        () => undefined,
+        (error: unknown) => prefixed("the ports of etcd lack their rules: ", faultOf(error)),
+      );
+  }
+
+  /** Looks for the silent members at their private addresses, and drops a shortcut that no longer leads to its member. */
+  async findNeighbours({ members }: ClusterView): Promise<void> {
+    const local = this.#local;
+    const { whereabouts = [], shortcuts: before = {} } = local.record;
+    if (!whereabouts.some(({ publicAddress }) => publicAddress) || !mayChangeRules()) return;
+    const found = await Promise.all(
+      whereabouts.map(async (other) => {
+        const { name, publicAddress: from } = other;
+        const to = nearbyAddress(other);
+        const member = members.find(({ address, peerAddress }) => from === address || from === peerAddress);
+        if (from === undefined || to === undefined) return [];
+        const isThere =
+          member?.state === "silent" ? (await local.askPeer(to))?.name === name : before[from] === to;
+        return isThere ? [[from, to] as const] : [];
+      }),
+    );
+    const shortcuts = Object.fromEntries(found.flat());
+    if (JSON.stringify(shortcuts) === JSON.stringify(before)) return;
+    await this.#take(shortcuts);
+    // gRPC would keep waiting for its connection to the public address.
+    local.disconnect();
+  }
+
+  /** Takes a shortcut that a call back has proved. */
+  addShortcut(from: Ip, to: Ip): Promise<void> {
+    return this.#take({ ...this.#local.record.shortcuts, [from]: to });
+  }
+
+  close(): void {
+    this.#table.close();
+  }
+
+  #take(shortcuts: Readonly<Record<string, Ip>>): Promise<void> {
+    this.#local.save({ shortcuts });
+    return this.apply();
+  }
+}
+
+/** Returns the sources of the members and of the joining servers. */
+export function admittedBy(
+  { members, whereabouts = [], replaced = [] }: Pick<MemberRecord, "members" | "whereabouts" | "replaced">,
+  nowMs: number,
+): readonly Ip[] {
+  const current = whereabouts.filter(
+    ({ name, untilMs = 0 }) => untilMs > nowMs || members.some((member) => member.name === name),
+  );
+  return [
+    ...members.map(({ address }) => address),
+    ...current.flatMap((each) =>
+      [each.publicAddress ?? each.privateAddress, nearbyAddress(each) ?? []].flat(),
+    ),
+    ...replaced,
+  ];
+}

@@ -4,6 +4,7 @@ import { type ProblemCode, traitsOf } from "../../base/problems/index.ts";
 import { splitHostPort } from "../../control/index.ts";
 import type { FailingRow } from "../../daemon/process/index.ts";
 import type { ExpectedServer, WatchedStore } from "../../daemon/server/index.ts";
+import { type CutLinks, cutLinks } from "./cut-links.ts";
 
 interface Node {
   readonly name: string;
@@ -15,9 +16,11 @@ interface Node {
 
 /** The codes that each machine has, whoever has observed them. */
 export class Causes {
+  readonly cuts: CutLinks;
   readonly #all = new Set<string>();
 
   constructor(servers: readonly ExpectedServer[], nodes: readonly Node[], store: WatchedStore) {
+    this.cuts = cutLinks(servers);
     const report = (reporter: string, rows: readonly FailingRow[] = []) => {
       for (const { code, subject = reporter } of rows) this.#add(code, subject);
     };

@@ -77,7 +77,9 @@ export function examinePaths(nodes: readonly NodeFacts[], causes: Causes): Findi
   const total = (field: "probed" | "unprobed" | "failingCount") =>
     nodes.reduce((sum, { status }) => sum + (status?.paths?.[field] ?? 0), 0);
   const unexplained = failing.filter(
-    (path) => ![path.from, path.node].some((end) => causes.explain(codeOf(path), end)),
+    (path) =>
+      ![path.from, path.node].some((end) => causes.explain(codeOf(path), end)) &&
+      !causes.cuts.separate(path.from, path.node),
   );
   const byCause = Map.groupBy(unexplained, codeOf);
   return {

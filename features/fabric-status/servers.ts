@@ -36,6 +36,7 @@ export function examineServers(
   const problems = [
     ...(isStoreLost ? ofLoss : ofMembers),
     ...(isStoreLost ? [] : servers.flatMap((server) => absence(server, facts, causes) ?? [])),
+    ...causes.cuts.problems,
     ...rows,
   ];
   return {
@@ -191,6 +192,7 @@ function rowProblems(servers: readonly ExpectedServer[], causes: Causes): Fabric
   const all = servers.flatMap((server) =>
     (server.rows ?? [])
       .filter(({ code, subject = server.name }) => !causes.explain(code, subject))
+      .filter((row) => !causes.cuts.explain(row))
       .map((row) => ({ ...row, server })),
   );
   return [...Map.groupBy(all, ({ name, summary }) => `${name} ${summary}`).values()].flatMap((rows) => {

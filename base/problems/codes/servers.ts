@@ -30,7 +30,9 @@ export const serverProblems = {
   "etcd-no-quorum": { isForDoctor: true },
   /** A member of that etcd does not answer, or does not reach the leader. */
   "etcd-member-down": { explainedBy: [...ownReasons, "machine-down", "server-missing"], isForDoctor: true },
-  /** This server has a new address, and does not find the others, which may have moved too. */
+  /** Two running servers do not reach each other's member of that etcd. */
+  "servers-apart": {},
+  /** This server has a new address, and does not find the others, which may have moved too; or its public address has changed. */
   "servers-moved": { isForDoctor: true },
   /** The etcd at a member's address belongs to another cluster. */
   "etcd-member-foreign": { isForDoctor: true },

@@ -50,6 +50,11 @@ export function publicIpOption({ publicAddress }: Pick<WireguardFlags, "publicAd
     : { publicIp: parsePublicAddress(publicAddress, defaultPort.public).ip };
 }
 
+/** @throws CLI_USAGE */
+export function publicPortOf(publicAddress: string): number {
+  return parsePublicAddress(publicAddress, defaultPort.public).port;
+}
+
 function parsePublicAddress(text: string, portDefault: number): HostPort {
   const [, host = text, digits] = /^\[(.*)\](?::(\d+))?$/.exec(text) ?? /^([^:]*):(\d+)$/.exec(text) ?? [];
   const port = Number(digits ?? portDefault);

@@ -17,6 +17,7 @@ import { openStore, syncPath } from "../../store/index.ts";
 import { inputName, readBackup } from "../backup-input.ts";
 import { carryOut, nodeName, type SetupOptions, writePrivate } from "../setup/carry-out.ts";
 import { printJoinWord } from "../setup/join-word.ts";
+import { locationSettings } from "../setup/location.ts";
 import { addressOf, assertPortsFree, localClient, observeMachine } from "../setup/machine.ts";
 import { assertUnchanged, type Machine } from "../setup/plan.ts";
 import { listenersOf, portsOf } from "../setup/resources.ts";
@@ -109,6 +110,7 @@ function ownSettings(machine: Machine, options: SetupOptions, node: string, addr
     grpc: listenerOf(settings, options, address),
     node: options.node === undefined || hasJournal ? undefined : node,
     advertise: options.advertise && address,
+    ...locationSettings("init", settings, options),
   });
 }
 

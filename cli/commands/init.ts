@@ -15,7 +15,8 @@ import { isServerToken, parseServerToken, parseToken } from "../../control/index
 import { type HostPort, isWildcard, loadMember, printHostPort } from "../../daemon/index.ts";
 import { anonymousTokenId } from "../../registry/index.ts";
 import { carryOut, nodeName, type SetupOptions, writePrivate } from "../setup/carry-out.ts";
-import { printJoinWord } from "../setup/join-word.ts";
+import { fromOutside, neighbourAdvice, printJoinWord, type ReachableServer } from "../setup/join-word.ts";
+import { addressNotes, listensOnOneAddress, locationSettings, publicIpIn } from "../setup/location.ts";
 import { addressOf, assertPortsFree, localClient, observeMachine } from "../setup/machine.ts";
 import { adminTokenPath, assertSuits, assertUnchanged, type Machine, planInit } from "../setup/plan.ts";
 import {
@@ -80,7 +81,7 @@ export async function init(options: InitOptions): Promise<void> {
         ...(machine.hasStore ? poolsIn(machine.status) : rangesOfNewFabric(desired)),
       ],
       notes: [
-        `Other machines reach this one at ${address}; \`--advertise\` chooses another address.`,
+        ...addressNotes("Other machines", desired, address),
         ...(isDrawn ? ["The ranges of containers are drawn at random; `--default-pool` chooses them."] : []),
       ],
       apply: {
@@ -104,13 +105,16 @@ export async function init(options: InitOptions): Promise<void> {
         const { usesLeft, expiresAtMs } = token;
         const word = printJoinWord(token.token, server);
         const joinServer = serverToken && printJoinWord(serverToken.token, server);
+        const fromElsewhere = publicIpIn(desired)
+          ? `\nOn a machine that has a public address, add \`--public-address\` with that address. ${neighbourAdvice(server)}`.trimEnd()
+          : "";
         return {
           fields: { server: printHostPort(server), join: word, usesLeft, expiresAtMs, joinServer },
           text: `Node ${node} runs the server of the fabric. To add a node, install the package there and run as root:
 
   heddle join ${word}
 
-Keep this line secret. It admits ${count(usesLeft, "node")} until ${new Date(expiresAtMs).toISOString()}; \`heddle token create\` makes another.
+Keep this line secret. It admits ${count(usesLeft, "node")} until ${new Date(expiresAtMs).toISOString()}; \`heddle token create\` makes another.${fromElsewhere}
 
 ${furtherServers(server, serverToken, noEtcd)}`,
         };
@@ -155,22 +159,24 @@ function desiredSettings(machine: Machine, options: InitOptions, address: Ip): S
     "default-pool": hasStore ? undefined : defaultPools(chosenPools ?? currentPools),
     node: options.node === undefined || hasStore ? undefined : node,
     advertise: options.advertise && address,
+    ...locationSettings("init", settings, options),
   });
 }
 
 /** Returns the value of the key `grpc`, or undefined if the current one stays. */
 export function listenerOf(settings: Settings, options: SetupOptions, address: Ip): string | undefined {
   const isNew = settings.owner === undefined;
-  const setsListener = (isNew || options.advertise !== undefined) && !settings.isOperators("grpc");
+  const setsListener =
+    (isNew || (options.advertise ?? options.publicAddress) !== undefined) && !settings.isOperators("grpc");
   // Without a chosen address the host's may change, or arrive after the start.
-  const isChosen = (options.advertise ?? settings.value("advertise")) !== undefined;
+  const isChosen = listensOnOneAddress(settings, options);
   const ip = isChosen ? address : parseIp(familyOf(address) === 4 ? "0.0.0.0" : "::");
   const port = listenersOf(settings)["grpc"]?.port ?? controlPort;
   return setsListener ? printHostPort({ ip, port }) : undefined;
 }
 
 /** Returns the address at which nodes reach the server. @throws CLI_SETUP_REFUSED if there is none */
-export function serverOf(settings: Settings, address: Ip): HostPort {
+export function serverOf(settings: Settings, address: Ip): ReachableServer {
   if (isLoopback(address))
     throw refused(
       "init",
@@ -182,7 +188,7 @@ export function serverOf(settings: Settings, address: Ip): HostPort {
       "init",
       `the server would accept no other host; set \`grpc: 0.0.0.0:${controlPort}\` in ${settings.path}`,
     );
-  return isWildcard(listen) ? { ip: address, port: listen.port } : listen;
+  return fromOutside(isWildcard(listen) ? { ip: address, port: listen.port } : listen, publicIpIn(settings));
 }
 
 /** Returns the token of an earlier run, unless it is revoked, used up, about to expire, or of a replaced authority. */

@@ -12,6 +12,7 @@ import { isWildcard, loadEnlist, printHostPort, readJoinRecord } from "../../dae
 import { readMarker } from "../../store/index.ts";
 import { carryOut, hostName, nodeName, type SetupOptions } from "../setup/carry-out.ts";
 import type { JoinWord } from "../setup/join-word.ts";
+import { addressNotes, listensOnOneAddress, locationSettings, publicIpIn } from "../setup/location.ts";
 import { addressOf, assertPortsFree, localClient, observeMachine } from "../setup/machine.ts";
 import { assertSuits, assertUnchanged, isConnected, planServerJoin } from "../setup/plan.ts";
 import { listenersOf, memberPortsOf, poolsIn, portsOf } from "../setup/resources.ts";
@@ -27,16 +28,19 @@ export async function joinServer({ server, token }: JoinWord, options: SetupOpti
   assertSuits(command, machine);
   const node = nodeName(machine, options.node);
   assertUnchanged(command, "--node", status?.node ?? certified?.name, node);
-  const advertise = options.advertise ?? settings.value("advertise");
   const address = await addressOf(machine, options.advertise, server);
-  const ip = advertise === undefined ? parseIp(familyOf(address) === 4 ? "0.0.0.0" : "::") : address;
+  const ip = listensOnOneAddress(settings, options)
+    ? address
+    : parseIp(familyOf(address) === 4 ? "0.0.0.0" : "::");
   const { grpc } = listenersOf(settings);
-  const setsListener = !grpc || (options.advertise !== undefined && !settings.isOperators("grpc"));
+  const setsListener =
+    !grpc || ((options.advertise ?? options.publicAddress) !== undefined && !settings.isOperators("grpc"));
   const listen = setsListener ? { ip, port: grpc?.port ?? 8502 } : grpc;
   const own = settings.with(command, {
     grpc: setsListener ? printHostPort(listen) : undefined,
     node: node === hostName() && node === nodeName(machine, undefined) ? undefined : node,
     advertise: options.advertise && address,
+    ...locationSettings(command, settings, options),
   });
   if (machine.roles.length === 0) await assertPortsFree(command, listenersOf(own));
   else if (!machine.roles.includes("up")) await assertPortsFree(command, { grpc: listen });
@@ -49,6 +53,7 @@ export async function joinServer({ server, token }: JoinWord, options: SetupOpti
     node,
     address: isWildcard(listen) ? address : listen.ip,
     grpc: listen,
+    publicIp: publicIpIn(own),
   };
   const record = readJoinRecord(dataDir);
   // A server that works needs no token, so the command can be repeated with one that has expired.
@@ -73,7 +78,7 @@ export async function joinServer({ server, token }: JoinWord, options: SetupOpti
       changes: planServerJoin(command, machine, desired, fabric !== undefined),
       uses: [...portsOf(desired), ...memberPortsOf(), ...poolsIn(status)],
       notes: [
-        `Other machines reach this one at ${address}; \`--advertise\` chooses another address.`,
+        ...addressNotes("Other machines", desired, address),
         "The servers keep the store in an etcd that they run. The first server moves it there when the second one joins.",
       ],
       apply: {

@@ -17,6 +17,7 @@ import {
 import { loadMemberPurge } from "../../daemon/index.ts";
 import { carryOut, hostName, nodeName, type SetupOptions } from "../setup/carry-out.ts";
 import { type JoinWord, parseJoinWord } from "../setup/join-word.ts";
+import { addressNotes, locationSettings } from "../setup/location.ts";
 import { addressOf, assertPortsFree, observeMachine } from "../setup/machine.ts";
 import {
   assertSuits,
@@ -54,6 +55,7 @@ export async function join(
     server: isListed ? undefined : server,
     node: needsName ? node : undefined,
     advertise: options.advertise && address,
+    ...locationSettings("join", settings, options),
   });
   if (machine.roles.length === 0) await assertPortsFree("join", listenersOf(desired));
   // A connected node needs no token, so the command can be repeated with one that has expired.
@@ -68,7 +70,7 @@ export async function join(
       changes: planJoin(machine, desired, node, isOtherFabric),
       uses: [...portsOf(desired), ...known],
       notes: [
-        `Other nodes reach this one at ${address}; \`--advertise\` chooses another address.`,
+        ...addressNotes("Other nodes", desired, address),
         "The node routes the address ranges of the fabric, which `heddle network ls` lists on the server.",
         ...(machine.isFormerServer ? [backupsStay] : []),
       ],
@@ -100,7 +102,7 @@ async function fabricOf({ server, token }: JoinWord): Promise<string | undefined
     if (!isFabricError(cause, "CONTROL_UNAVAILABLE")) throw cause;
     throw new FabricError(
       cause.code,
-      `${cause.message.split(";", 1)[0]}; check the address after the @, which \`heddle init --advertise\` chooses, and run \`heddle doctor\` on the server to find a firewall that blocks the port`,
+      `${cause.message.split(";", 1)[0]}; check the address after the @, which \`heddle init --advertise\` or \`--public-address\` chooses, and run \`heddle doctor\` on the server to find a firewall that blocks the port; at the server's own site, try its private address`,
       { cause },
     );
   }

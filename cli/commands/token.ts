@@ -5,7 +5,7 @@ import { type HostPort, printHostPort } from "../../daemon/index.ts";
 import { connectServer } from "../connection.ts";
 import { duration, type RemoteOptions, wholeNumber } from "../options.ts";
 import { print, printSecret } from "../print.ts";
-import { printJoinWord, reachableServer } from "../setup/join-word.ts";
+import { neighbourAdvice, printJoinWord, reachableServer } from "../setup/join-word.ts";
 import { table } from "../table.ts";
 
 interface CreateOptions extends RemoteOptions {
@@ -60,6 +60,9 @@ async function tokenAdvice(
           `To start ${own} --server ${address} --join-token ${secret}`,
         ]
       : [`In that datacenter, run:\n  heddle link add NAME --server ${address} --token ${secret}`];
+  if (server?.privateIp) lines.push(neighbourAdvice(server));
+  if (role && server?.privateIp)
+    lines.push("A server behind NAT also needs --public-address with its own address.");
   if (secret !== token)
     lines.push(
       "Replace TOKEN with the line on standard output. These commands omit it, to keep it out of logs.",

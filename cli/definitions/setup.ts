@@ -1,6 +1,6 @@
 /** `heddle init` and `heddle join`. */
 import { type Command, Option } from "commander";
-import { define } from "./options.ts";
+import { define, publicAddress } from "./options.ts";
 
 const epilog = `
 The command needs root, systemd and Heddle's package. It lists its changes first, and you can repeat it at any time.
@@ -14,6 +14,7 @@ export function defineSetup(program: Command): void {
       "set up this machine as the server and first node of a new fabric, with TLS, ACLs, DNS and hourly backups",
       "heddle init",
       "heddle init --advertise 192.0.2.10 --default-pool 10.72.0.0/16 --dry-run",
+      "heddle init --public-address 203.0.113.7 --zone frankfurt",
       "heddle init --restore heddle-20260101T120000Z.snapshot",
     )
       .addOption(
@@ -37,6 +38,7 @@ export function defineSetup(program: Command): void {
       "join",
       "set up this machine as a further node or server of a fabric, as the token says",
       "heddle join heddle1.ID.SECRET.FINGERPRINT@192.0.2.10:8502",
+      "heddle join @join.txt --public-address 198.51.100.9",
       "heddle join @join.txt --node web1 --dry-run",
     )
       .argument("<token>", "join token with the server's address, as `heddle init` prints it, or @FILE")
@@ -54,6 +56,14 @@ function setupOptions(command: Command): Command {
       "--advertise <ip>",
       "address of this host at which other nodes reach it (default: for init, that of the interface with the default route; for join, the one that leads to the server)",
     )
+    .option(...publicAddress)
+    .option("--zone <name>", "location of this machine, such as its provider or rack")
+    .option(
+      "--relay",
+      "forward WireGuard traffic between nodes that cannot reach each other (default: on for a server with --public-address)",
+    )
+    .option("--no-relay", "do not forward that traffic")
+    .option("--wireguard-go", "run wireguard-go if the kernel has no WireGuard; it is much slower")
     .option("--dry-run", "print the changes without making them")
     .option("--json", "print JSON")
     .addHelpText("after", epilog);

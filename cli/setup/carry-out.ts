@@ -16,12 +16,13 @@ import { examine, findingsText } from "../commands/doctor.ts";
 import { notReady } from "../commands/status.ts";
 import { print } from "../print.ts";
 import { table } from "../table.ts";
+import type { LocationOptions } from "./location.ts";
 import { statusIn } from "./machine.ts";
 import { awaitsRecovery, type Change, isConnected, type Machine, unitOfCommand } from "./plan.ts";
 import type { Resource } from "./resources.ts";
 import type { Settings } from "./settings.ts";
 
-export interface SetupOptions {
+export interface SetupOptions extends LocationOptions {
   readonly node?: string;
   readonly advertise?: string;
   readonly dryRun?: boolean;

@@ -9,6 +9,7 @@ import { defineNetwork, drawPool, usesOf } from "../../ipam/index.ts";
 import { drawServiceRanges } from "../../registry/index.ts";
 import { etcdPorts } from "../../store/index.ts";
 import { defaultPoolOption } from "../options.ts";
+import { publicPortOf } from "../wireguard-options.ts";
 import type { Settings } from "./settings.ts";
 
 export interface Resource {
@@ -32,13 +33,21 @@ export function portsOf(settings: Settings): readonly Resource[] {
   const { grpc, https, http, dns } = listenersOf(settings);
   const port = (protocols: string, address: HostPort | undefined, purpose: string): Resource[] =>
     address ? [{ kind: "port", value: `${protocols} ${printHostPort(address)}`, purpose }] : [];
+  const publicAddress = settings.value("public-address");
+  const wireguardPort = publicAddress && (settings.value("wireguard-port") ?? publicPortOf(publicAddress));
+  const wireguard: Resource = {
+    kind: "port",
+    value: `UDP ${wireguardPort}`,
+    purpose: "WireGuard; open it to all nodes",
+  };
   return [
     ...port("TCP", grpc, "connections of nodes, with TLS; open it to all nodes"),
     {
       kind: "port",
       value: `UDP ${settings.value("vxlan-port") ?? 4789}`,
-      purpose: "VXLAN; open it between all nodes",
+      purpose: `VXLAN; open it between ${publicAddress ? "the nodes of this site" : "all nodes"}`,
     },
+    ...(publicAddress ? [wireguard] : []),
     { kind: "port", value: "UDP 7272", purpose: "probes for direct paths between nodes; optional" },
     ...port("TCP", https, "HTTPS API"),
     ...port("TCP", http, "HTTP API and web page"),

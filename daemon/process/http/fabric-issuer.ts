@@ -29,12 +29,21 @@ export function serverIssuer(
   };
 }
 
-/** Returns the names of a server: those that the operator configured, and the addresses on which it listens. */
-export function serverNames({ datacenter, httpHosts = [], https }: ProcessOptions): ServingNames {
+/** Returns the names of a server: those that the operator configured, and the addresses at which it is reached. */
+export function serverNames({
+  datacenter,
+  httpHosts = [],
+  https,
+  publicIp,
+}: ProcessOptions & { readonly publicIp?: Ip }): ServingNames {
   const names = [hostname(), ...httpHosts.filter((name) => name !== "any")].map((name) => name.toLowerCase());
   const ip = https?.listen.ip;
   const addresses = ip === undefined || unspecified.includes(ip) ? hostAddresses() : [ip];
-  return namesOfServer(datacenter, [...new Set(names)], addresses);
+  return namesOfServer(
+    datacenter,
+    [...new Set(names)],
+    [...new Set([...addresses, ...(publicIp ? [publicIp] : [])])],
+  );
 }
 
 function hostAddresses(): readonly Ip[] {

@@ -112,6 +112,7 @@ export const controlPart = serverPart({
           address: grpc?.ip ?? null,
           port: grpc?.port ?? null,
           advertised: address.advertised,
+          ...(address.publicIp && { publicAddress: address.publicIp }),
         };
         const details = { sessions, views, ...gate, ...listens };
         return [{ name: "control", state: "ok", summary: `${count(sessions, "agent")} connected`, details }];

@@ -323,6 +323,7 @@ test("only the routes that describe the responding process, diagnose outages or 
     "heddle/openapi.json",
     "heddle/purge-plan",
     "heddle/server/leave",
+    "heddle/server/move",
     "heddle/servers",
     "heddle/status",
     "heddle/status/fabric",

@@ -55,12 +55,21 @@ export interface ClusterBackend {
   forget(nameOrAddress: string): Promise<void>;
   /** Sets the intended number of servers. @throws ETCD_CHANGE_REFUSED */
   expect(count: number): Promise<void>;
+  /** Gives the responding server's member of etcd its public address. @throws ETCD_CHANGE_REFUSED */
+  move(): Promise<void>;
   /** Removes the responding server. @throws ETCD_CHANGE_REFUSED */
   leave(): Promise<void>;
 }
 
 export function serverOperations(backend: ClusterBackend, isOwnSocket: boolean): readonly Operation[] {
   const done = { 204: { description: "Done." } };
+  const assertOwnSocket = (action: string) => {
+    if (isOwnSocket) return;
+    throw new FabricError(
+      "API_SOCKET_ONLY",
+      `${action}: only a server's local socket allows this; run the command as root on that server`,
+    );
+  };
   return [
     operation({
       id: "listServers",
@@ -100,6 +109,21 @@ export function serverOperations(backend: ClusterBackend, isOwnSocket: boolean):
       },
     }),
     operation({
+      id: "moveServer",
+      needs: "operator:write",
+      isLocal: true,
+      method: "POST",
+      path: "/v1/heddle/server/move",
+      summary:
+        "Moves the responding server's member of etcd to its public address. Only on a server's local socket.",
+      answers: done,
+      async handle() {
+        assertOwnSocket("move this server");
+        await backend.move();
+        return empty(204);
+      },
+    }),
+    operation({
       id: "leaveServers",
       needs: "operator:write",
       // A server that was removed may have no store.
@@ -110,11 +134,7 @@ export function serverOperations(backend: ClusterBackend, isOwnSocket: boolean):
         "Removes the responding server from the servers and from etcd. Only on a server's local socket.",
       answers: done,
       async handle() {
-        if (!isOwnSocket)
-          throw new FabricError(
-            "API_SOCKET_ONLY",
-            "leave the servers: only a server's local socket allows this; run the command as root on that server",
-          );
+        assertOwnSocket("leave the servers");
         await backend.leave();
         return empty(204);
       },

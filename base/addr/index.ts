@@ -55,4 +55,5 @@ export {
 } from "./ip-range.ts";
 export { linkLocalFromMac, type Mac, macFromBytes, macToBytes, parseMac, privateMac } from "./mac.ts";
 export { outermostCidrs } from "./outermost.ts";
+export { isPublicIp } from "./public-ip.ts";
 export { parseVni, type Vni, vniMax } from "./vni.ts";

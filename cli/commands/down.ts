@@ -59,6 +59,13 @@ export async function down(flags: DownFlags): Promise<void> {
       "CLI_USAGE",
       `roll back to ${flags.rollback}: that release cannot open a store that has moved to etcd; keep this release on the servers, or save a complete backup, add --force, and restore the backup`,
     );
+  if (
+    flags.rollback &&
+    flags.rollback < "0.8.0" &&
+    !flags.force &&
+    existsSync(memberDirectory(flags.dataDir))
+  )
+    (await loadMemberPurge()).assertPrivateMember(flags.dataDir, flags.rollback);
   if (flags.rollback && !flags.force)
     assertMayRollBack(flags.rollback, running.length > 0 ? await connect(flags).status() : undefined);
   const lacksSets = flags.rollback !== undefined && flags.rollback < "0.5.0";

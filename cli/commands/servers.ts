@@ -1,4 +1,4 @@
-/** `heddle server ls | forget | expect`. */
+/** `heddle server ls | move | forget | expect`. */
 
 import type { ServerList } from "../../api/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
@@ -12,6 +12,9 @@ import { table } from "../table.ts";
 
 /** A change of the members may wait for another one, and for etcd's pause after it. */
 export const changeTimeoutMs = 90_000;
+
+/** A move also tests the address, and restarts etcd. */
+const moveTimeoutMs = 2 * changeTimeoutMs;
 
 export async function list(flags: MemberFlags): Promise<void> {
   // An agent without a quorum may have no server, so the server of this host comes first.
@@ -54,6 +57,19 @@ function verdictOf({ store, servers, hasQuorum, lossesSurvived, problems }: Serv
       ? ""
       : " Three servers survive it; see `heddle token create --role server`.";
   return `The loss of one server can stop all writes.${external}${grow}`;
+}
+
+export async function move(options: RemoteOptions): Promise<void> {
+  const client = connectServer({ ...options, timeoutMs: moveTimeoutMs });
+  await client.send("POST", "/v1/heddle/server/move");
+  const { servers } = await client.json<ServerList>("GET", "/v1/heddle/servers");
+  const members = servers.flatMap(({ name, etcd }) => (etcd ? { name, address: etcd.address } : []));
+  const rows = members.map(({ name, address }) => [name, address]);
+  print(
+    options,
+    { members },
+    () => `etcd has this server at its public address.\n\n${table(["NAME", "ADDRESS IN ETCD"], rows)}`,
+  );
 }
 
 export async function forget(server: string, options: RemoteOptions): Promise<void> {

@@ -1,9 +1,9 @@
-/** The subcommands of `heddle server`, which list and remove servers. */
+/** The subcommands of `heddle server`, which list, move and remove servers. */
 import type { Command } from "commander";
 import { dataDirOption, define, remote } from "./options.ts";
 
 /** `server` has options of the same names as these subcommands. */
-export const serverSubcommands = ["ls", "list", "leave", "forget", "expect"];
+export const serverSubcommands = ["ls", "list", "leave", "move", "forget", "expect"];
 
 export function defineServers(program: Command): void {
   const server = program.commands.find((command) => command.name() === "server") ?? program;
@@ -27,6 +27,14 @@ export function defineServers(program: Command): void {
       "heddle server leave",
     ),
   ).action(async (options) => (await import("../commands/server-leave.ts")).leave(options));
+  remote(
+    define(
+      server,
+      "move",
+      "move this server's member of etcd to its --public-address, so that servers at other sites can join; run it on each server",
+      "heddle server move",
+    ),
+  ).action(async (options) => (await commands()).move(options));
   remote(
     define(
       server,

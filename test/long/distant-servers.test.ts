@@ -1,6 +1,6 @@
 /** Three servers at three providers, two of which have the same private address behind their NAT. */
-import { afterAll, beforeAll, expect, test } from "vitest";
-import type { ServerList } from "../../api/index.ts";
+import { afterAll, beforeAll, beforeEach, expect, onTestFailed, test } from "vitest";
+import type { FabricStatus, ServerList } from "../../api/index.ts";
 import { waitFor } from "../lab/command.ts";
 import { DistantLab, sites } from "../lab/distant-lab.ts";
 import type { Host } from "../lab/host.ts";
@@ -14,11 +14,20 @@ let [s1, s2, s3, n1] = [] as unknown as [Host, Host, Host, Host];
 beforeAll(async () => {
   lab = new DistantLab();
   const hosts = { s1: sites.cloud, s2: sites.twin, s3: sites.hosting, n1: sites.office };
-  cluster = await openProduction({ lab, hosts });
+  cluster = await openProduction({ lab, hosts, agent: () => ["--wireguard-go"] });
   [s1, s2, s3, n1] = cluster.hosts as [Host, Host, Host, Host];
 }, 300_000);
 afterAll(() => cluster?.dispose());
+beforeEach(() => onTestFailed(() => void process.stderr.write(cluster.fabric.logs())));
 
+const writes = (host: Host) =>
+  waitFor(
+    `a write on ${host.name}`,
+    async () => (await cluster.http(host, "PUT", "/v1/kv/probe", "1")).status === 200,
+    60_000,
+  );
+const problemsAt = (host: Host) => askApi<FabricStatus>(host, "status/fabric").problems;
+const slowly = { timeout: 90_000, interval: 1000 };
 const connects = (from: Host, to: string | undefined, port: number) =>
   from.tryRun(["timeout", "3", "bash", "-c", `exec 3<>/dev/tcp/${to}/${port}`]).status === 0;
 
@@ -40,3 +49,69 @@ test("the ports of etcd admit only the servers, also after a reload of the firew
   await waitFor("the filter to return", () => !connects(n1, s1.publicAddress, 8504), 30_000);
   expect(connects(s3, s1.publicAddress, 8504)).toBe(true);
 });
+
+test("one cut link between two running servers is one problem, which its repair ends", async () => {
+  // The follower behind the cut also loses its leader.
+  const { servers } = askApi<ServerList>(s1, "servers");
+  const leader = cluster.host(servers.find(({ isLeader }) => isLeader)?.name ?? "");
+  const [follower, third] = [s1, s2, s3].filter((host) => host !== leader) as [Host, Host];
+  lab.cut(lab.siteOf(leader), lab.siteOf(follower));
+  await expect
+    .poll(() => problemsAt(third), slowly)
+    .toEqual([
+      expect.objectContaining({
+        code: "servers-apart",
+        subject: [leader.name, follower.name].toSorted().join(", "),
+        fix: expect.not.stringMatching(/start|forget/),
+      }),
+    ]);
+  lab.heal();
+  await expect.poll(() => problemsAt(third), slowly).toEqual([]);
+}, 200_000);
+
+test("a server whose public address has changed returns by the command that it names", async () => {
+  const address = "203.0.113.100";
+  await cluster.fabric.kill(s2);
+  const gateway = lab.gatewayOf(s2);
+  gateway.run(["nft", "-f", "-"], {
+    input: `flush map ip gateway inward
+      flush map ip gateway outward
+      add element ip gateway inward { ${address} : ${s2.address} }
+      add element ip gateway outward { ${s2.address} : ${address} }\n`,
+  });
+  s2.publicAddress = address;
+  cluster.fabric.configure(s2, { "public-address": address });
+  await cluster.startAgent(s2);
+  await writes(s1);
+  const command = `heddle recover addresses ${address}`;
+  const listed = () => s2.tryRun(s2.heddle("server", "ls", "--data-dir", s2.dataDir)).stdout;
+  await expect.poll(listed, slowly).toContain(`run \`${command}\` on another server`);
+
+  const members = [s1, s3].map((host) => cluster.fabric.etcdPid(host));
+  const told = await s1.runAsync(s1.heddle(...command.split(" ").slice(1), "--data-dir", s1.dataDir), {
+    timeoutMs: 150_000,
+  });
+  expect(told.status, told.stderr).toBe(0);
+  const memberAt = () => askApi<ServerList>(s3, "servers").servers.find(({ name }) => name === "s2")?.etcd;
+  await expect.poll(memberAt, slowly).toMatchObject({ address, state: "answering" });
+  await cluster.fabric.whole();
+  expect([s1, s3].map((host) => cluster.fabric.etcdPid(host))).toEqual(members);
+}, 400_000);
+
+test("the others write without the first provider, and close their ports to its forgotten server", async () => {
+  lab.cut(sites.cloud);
+  await Promise.all([writes(s2), writes(s3)]);
+  const forget = () => s3.runAsync(s3.heddle("server", "forget", "s1"), { timeoutMs: 100_000 });
+  await waitFor("s1 to be forgotten", async () => (await forget()).status === 0, 120_000);
+  await cluster.fabric.kill(s1);
+  lab.heal();
+  // Two voters become a voter and a learner, which joins again through the filter.
+  const roles = () =>
+    askApi<ServerList>(s2, "servers").servers.map(({ name, role, etcd }) => `${name} ${role} ${etcd?.state}`);
+  await expect.poll(roles, slowly).toEqual(["s2 voter answering", "s3 learner answering"]);
+  for (const { publicAddress } of [s2, s3])
+    await waitFor("the port to close", () => !connects(s1, publicAddress, 8504), 30_000);
+
+  s3.run(s3.heddle("down", "--purge", "--data-dir", s3.dataDir));
+  expect(s3.run(["nft", "list", "tables"])).not.toContain("heddle_etcd");
+}, 400_000);

@@ -157,6 +157,7 @@ const rows = `
 /v1/heddle/restore | PUT | key:write | acl:write | no yes no
 /v1/heddle/revocations | POST | operator:write | - | no no yes
 /v1/heddle/server/leave | POST | operator:write | - | no no yes
+/v1/heddle/server/move | POST | operator:write | - | no no yes
 /v1/heddle/servers | GET | operator:read | - | no no yes
 /v1/heddle/servers/* | DELETE | operator:write | - | no no yes
 /v1/heddle/sets | GET | operator:read | - | no no yes

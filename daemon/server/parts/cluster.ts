@@ -24,7 +24,17 @@ export const clusterPart = serverPart({
     };
     const intended = await IntendedServers.open(storage.store, clock);
     teardown.add("intended servers", () => intended.close());
-    const cluster = new ServerCluster({ replication, storage, watch, intended, clock, delist, onForgotten });
+    const rendezvous = () => replication.rendezvous(storage.store);
+    const cluster = new ServerCluster({
+      replication,
+      storage,
+      watch,
+      intended,
+      rendezvous,
+      clock,
+      delist,
+      onForgotten,
+    });
     let runner: Runner | undefined;
     const tend = (member: EtcdMember) => {
       // The open store has the previous authority, and cannot reach the new cluster.
@@ -32,7 +42,7 @@ export const clusterPart = serverPart({
       let isRetired = false;
       let isMeeting = false;
       const pass = async () => {
-        if (!isMeeting) (await replication.rendezvous(storage.store)).serve(member);
+        if (!isMeeting) (await rendezvous()).serve(member);
         isMeeting = true;
         await cluster.follow(member);
         if (isRetired || !member.isRemoved || cluster.isLeaving) return;
@@ -89,7 +99,9 @@ function rowsOf(member: EtcdMember): ComponentStatus[] {
     view.lossesSurvived > 0
       ? `survives the loss of ${count(view.lossesSurvived, "server")}`
       : "three servers would survive the loss of one";
-  const summary = [roles.join(" and "), survives, view.advice].filter(Boolean).join("; ");
+  const summary = [roles.join(" and "), survives, view.advice, member.access.advice]
+    .filter(Boolean)
+    .join("; ");
   return [{ name: "etcd", state: "ok", summary, details }];
 }
 

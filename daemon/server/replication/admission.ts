@@ -4,7 +4,7 @@
  *
  * If a public address is involved, every server calls the joining one back (rendezvous.ts), and the reply lists them all.
  */
-import { type Ip, isIp, isLoopback, parseIp } from "../../../base/addr/index.ts";
+import { type Ip, isIp, isLoopback, isPublicIp, parseIp } from "../../../base/addr/index.ts";
 import type { Timer } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import type { JoiningServer } from "../../../control/index.ts";
@@ -16,7 +16,7 @@ import type { Admission } from "./enlist.ts";
 import { addressLimits } from "./limits.ts";
 import { EtcdMember } from "./member/etcd-member.ts";
 import { findEtcd } from "./member/program.ts";
-import { hostHas, isPrivateAddress } from "./member/whereabouts.ts";
+import { hostHas } from "./member/whereabouts.ts";
 import { storeFile } from "./member-place.ts";
 import { counterpartsOf } from "./reach-verdict.ts";
 import { locationOf, type Replication } from "./replication.ts";
@@ -67,7 +67,7 @@ export class ServerAdmission {
     const guest = { name, privateAddress, publicAddress };
     const address = publicAddress ?? privateAddress;
     // Servers of a private network stay there, also if the first one has a public address for WireGuard.
-    const isOutside = greeting !== "" && (publicAddress !== undefined || !isPrivateAddress(address));
+    const isOutside = greeting !== "" && (publicAddress !== undefined || isPublicIp(address));
     const { record } = this.#replication.member ?? {};
     const ownPublic = record ? record.publicAddress : isOutside ? own.configuredAddress : undefined;
     const ownAddress = ownPublic ?? own.address;
@@ -75,13 +75,14 @@ export class ServerAdmission {
       throw refused(
         `${own.address} and ${address} cannot reach each other; give both servers --grpc with an address of their network`,
       );
+    const source = sourceOf(joining.source);
+    const elsewhere = source && source !== address ? `; at another site, set --public-address ${source}` : "";
     if (name === own.name || address === ownAddress)
       throw new FabricError(
         "ETCD_CHANGE_REFUSED",
-        `admit ${name}: ${own.name} at ${ownAddress} is a server already; give the new one another host name, and choose its address with --advertise, or with --public-address at another site`,
+        `admit ${name}: ${own.name} at ${ownAddress} is a server already; give the new one another host name, and choose its address with --advertise${elsewhere}`,
       );
     const settings = { datacenter, ...(acl !== "off" && { acl }) };
-    const source = sourceOf(joining.source);
     const callBack = async () => ({ address: own.address, source, greetings: await readGreetings(address) });
     if (isProbe && !this.#replication.member) {
       const { version } = await findEtcd();

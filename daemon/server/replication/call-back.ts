@@ -84,7 +84,8 @@ export function visit(
 ): Promise<Visit> {
   const greeted = async (address: Ip) => portsWithout(id, await readGreetings(address));
   const asMember = async (address: Ip) => {
-    const [closed, name] = await Promise.all([closedPorts(address, clock), nameAt?.(address)]);
+    const named = async () => (await nameAt?.(address)) ?? nameAt?.(address);
+    const [closed, name] = await Promise.all([closedPorts(address, clock), named()]);
     return name === guest.name || closed.length > 0 ? closed : [etcdPorts.peer];
   };
   const test = async (address: Ip) => {

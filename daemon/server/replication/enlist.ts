@@ -35,6 +35,9 @@ export const enlistLimits = {
   retryMs: 500,
 } as const;
 
+const upgradeAdvice =
+  "; that server ignores --public-address, so for a join from another site, upgrade all servers first";
+
 /** The reply to a joining server. */
 export interface Admission extends Pick<ServerOptions, "datacenter" | "acl"> {
   /** The version of etcd that the program of the new server must fit. */
@@ -108,7 +111,13 @@ async function probeAs(
   const probe = () => ask(options, join, request, waitMs);
   let reply: Admission;
   try {
-    reply = await probe();
+    reply = await probe().catch((cause: unknown) => {
+      // Only a server that ignores the public address takes the private one for that of a member.
+      if (!publicAddress || publicAddress === address || !isFabricError(cause, "ETCD_CHANGE_REFUSED"))
+        throw cause;
+      if (!cause.message.includes(` at ${address} is a `)) throw cause;
+      throw new FabricError(cause.code, `${cause.message}${upgradeAdvice}`, { cause });
+    });
     // A server that has just joined answers once it has loaded the store.
     for (
       let asked = 1;
@@ -127,7 +136,7 @@ async function probeAs(
     // Servers of 0.6.0 do not call back.
     const unreached = isTested && greetings ? portsWithout(greeter.greeting, greetings) : [];
     const behindNat = publicAddress
-      ? "; that server ignores --public-address, so upgrade all servers first"
+      ? upgradeAdvice
       : seenAs && `; for a server at another site, set --public-address ${seenAs}`;
     if (unreached.length > 0)
       throw refused(
@@ -140,9 +149,13 @@ async function probeAs(
     Promise.all(servers.map((server) => tryServer(server, publicAddress !== undefined, isTested))),
     assertFirstReachable(reply, join, seenAs),
   ]);
-  const obstacle = obstacleOf({ own: { name, privateAddress: address, publicAddress }, seenAs }, tested);
+  const isSecond = reply.move === undefined;
+  const obstacle = obstacleOf(
+    { own: { name, privateAddress: address, publicAddress }, seenAs, isSecond },
+    tested,
+  );
   if (!obstacle) return { ...reply, publicAddress };
-  const isPrivate = reply.move === undefined || tested.every((each) => each.address !== each.publicAddress);
+  const isPrivate = isSecond || tested.every((each) => each.address !== each.publicAddress);
   const isUnable = ({ inbound, outbound }: Counterpart) =>
     !inbound || [inbound.way, outbound?.way].includes("unprivileged");
   throw new FabricError("DAEMON_CANNOT_GROW", `join as a server: ${obstacle.summary}`, {
@@ -169,7 +182,7 @@ async function assertFirstReachable(
   seenAs: Ip | undefined,
 ): Promise<void> {
   const [first] = reply.servers ?? [];
-  if (!first || reply.move !== undefined || first.inbound?.way !== "direct") return;
+  if (!first?.publicAddress || reply.move !== undefined || first.inbound?.way !== "direct") return;
   if (seenAs && join.servers.every((server) => splitHostPort(server).host === first.address))
     throw refused(
       `the connections of this machine come from ${seenAs}, which etcd would refuse; let its NAT translate both directions to the --public-address`,
@@ -180,7 +193,7 @@ async function assertFirstReachable(
     join.servers.some((server) => splitHostPort(server).host === first.privateAddress)
   )
     return;
-  await assertReachable({ ...reply, address: first.address }, join, first.publicAddress !== undefined);
+  await assertReachable({ ...reply, address: first.address }, join, true);
 }
 
 /** The join may go to another address than the one on which that server's member listens. @throws DAEMON_CANNOT_GROW */

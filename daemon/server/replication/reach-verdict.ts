@@ -1,9 +1,9 @@
 /** Names the reason why servers with public addresses would not reach each other, with its fix. Pure. */
-import type { Ip } from "../../../base/addr/index.ts";
+import { type Ip, isPublicIp } from "../../../base/addr/index.ts";
 import type { Fault } from "../../../base/errors/index.ts";
 import type { Visit } from "./call-back.ts";
 import type { KnownMember } from "./member/member-directory.ts";
-import { isPrivateAddress, type Whereabouts } from "./member/whereabouts.ts";
+import type { Whereabouts } from "./member/whereabouts.ts";
 
 /** A server of the fabric, as the joining or moving one sees it. */
 export interface Counterpart extends Whereabouts {
@@ -19,6 +19,8 @@ export interface Applicant {
   readonly own: Whereabouts;
   /** The source of this machine's connection to the admitting server, if it is none of the machine's own addresses. */
   readonly seenAs?: Ip | undefined;
+  /** True if the only server has no member of etcd yet. */
+  readonly isSecond?: boolean;
 }
 
 const privilegesFix =
@@ -60,17 +62,22 @@ const wrongOwnAddress: Check = ({ own, seenAs }, { name, inbound, outbound }) =>
 };
 
 const isUnmoved = ({ address, publicAddress, outbound }: Counterpart) =>
-  outbound?.way === "none" && address !== publicAddress && isPrivateAddress(address);
+  outbound?.way === "none" && address !== publicAddress && !isPublicIp(address);
 
-const unmoved: Check = ({ own }, server, all) => {
+const unmoved: Check = ({ own, isSecond }, server, all) => {
   if (own.publicAddress === undefined || !isUnmoved(server)) return undefined;
+  if (isSecond)
+    return {
+      summary: `${server.name} has only the private address ${server.address}, at which this machine does not reach etcd's ports`,
+      fix: `set --public-address on ${server.name} and restart Heddle there; at the same site, open its firewall`,
+    };
   const names = all.filter(isUnmoved).map(({ name }) => name);
   const unset = all.filter((each) => isUnmoved(each) && !each.publicAddress).map(({ name }) => name);
   const first =
     unset.length > 0 ? `set --public-address on ${unset.join(", ")}, restart Heddle there, and ` : "";
   return {
     summary: `etcd has the private address ${server.address} for ${server.name}, which this machine does not reach`,
-    fix: `${first}run \`heddle server move\` on ${names.join(", ")}`,
+    fix: `${first}run \`heddle server move\` on ${names.join(", ")}; at the same site, open the firewall instead`,
   };
 };
 
@@ -89,7 +96,7 @@ const unreachedThere: Check = (_, { name, address, outbound }) =>
   outbound?.way === "none"
     ? {
         summary: `this machine cannot reach ${name} at ${address} on ${portsOf(outbound)}`,
-        fix: `open the firewall of ${name} and of its provider for this machine`,
+        fix: `open the firewall of ${name} and of its provider for this machine, or correct its --public-address`,
       }
     : undefined;
 

@@ -15,6 +15,7 @@ import type { ServerStore } from "../server-store.ts";
 import type { IntendedServers } from "./intended-servers.ts";
 import type { ClusterView } from "./member/cluster-view.ts";
 import type { EtcdMember } from "./member/etcd-member.ts";
+import type { Rendezvous } from "./rendezvous.ts";
 import type { Replication } from "./replication.ts";
 import { plainList, replicatedList, serverOfMember } from "./server-list.ts";
 
@@ -23,6 +24,7 @@ export interface ClusterParts {
   readonly storage: Pick<ServerStore, "shared">;
   readonly watch: Pick<ServerWatch, "roster" | "store">;
   readonly intended: IntendedServers;
+  readonly rendezvous: () => Promise<Rendezvous>;
   readonly clock: Clock;
   /** Removes this server from the service `consul`. */
   readonly delist: () => Promise<unknown>;
@@ -140,8 +142,25 @@ export class ServerCluster implements ClusterBackend {
         `forget server ${found.name}: the server is running; run \`heddle server leave\` on its host`,
       );
     await member.forget(found.etcd.address);
+    await this.#forgetAddresses(found.name);
     // The next pass repeats this, also for a server whose presence has yet to expire.
     await this.follow(member, await member.members()).catch(() => undefined);
+  }
+
+  /** A server that never started would stay a guest of etcd's ports. Other records are only left over. */
+  async #forgetAddresses(name: string): Promise<void> {
+    const forgetting = this.#parts.rendezvous().then((rendezvous) => rendezvous.forget(name));
+    await forgetting.catch(() => undefined);
+  }
+
+  async move(): Promise<void> {
+    const { replication, rendezvous, clock } = this.#parts;
+    if (!replication.member || replication.member.isRemoved)
+      throw new FabricError(
+        "ETCD_CHANGE_REFUSED",
+        "move this server to its public address: it runs no member of etcd; --public-address alone is enough",
+      );
+    return (await import("./move.ts")).moveMember(replication.member, await rendezvous(), clock);
   }
 
   async leave(): Promise<void> {

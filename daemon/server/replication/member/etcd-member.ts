@@ -304,6 +304,7 @@ export class EtcdMember {
    */
   async #resume(): Promise<void> {
     const local = this.#local;
+    await local.access.apply();
     // The passes repeat a failed attempt, and report it.
     await this.#force().catch(waitAfter);
     const { phase, members, isForcing } = local.record;

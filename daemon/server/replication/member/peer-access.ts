@@ -7,6 +7,8 @@
  */
 import type { Ip } from "../../../../base/addr/index.ts";
 import { type Fault, faultOf, prefixed } from "../../../../base/errors/index.ts";
+import { etcdPorts } from "./addresses.ts";
+import { hasReplaced } from "./certificates.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import type { LocalMember } from "./local-member.ts";
 import type { MemberRecord } from "./member-directory.ts";
@@ -21,6 +23,13 @@ export class PeerAccess {
 
   constructor(local: LocalMember) {
     this.#local = local;
+  }
+
+  /** Defined if the member has a public address, and this process may not add its filter. */
+  get advice(): string | undefined {
+    return this.#local.record.publicAddress && !mayChangeRules()
+      ? "this server has no privileges to limit etcd's ports to the servers, so do that in the firewall"
+      : undefined;
   }
 
   /** Records where the servers are, and returns when the kernel admits them. */
@@ -56,13 +65,18 @@ export class PeerAccess {
     if (!whereabouts.some(({ publicAddress }) => publicAddress) || !mayChangeRules()) return;
     const found = await Promise.all(
       whereabouts.map(async (other) => {
-        const { name, publicAddress: from } = other;
+        const { name, publicAddress } = other;
         const to = nearbyAddress(other);
-        const member = members.find(({ address, peerAddress }) => from === address || from === peerAddress);
-        if (from === undefined || to === undefined) return [];
+        if (publicAddress === undefined || to === undefined) return [];
+        const member = members.find((each) => each.name === name || each.peerAddress === publicAddress);
+        // The cluster has the previous address until the member has moved.
+        const all = new Set([publicAddress, ...(member ? [member.address, member.peerAddress] : [])]);
+        const outside = [...all].filter((address) => address !== to);
         const isThere =
-          member?.state === "silent" ? (await local.askPeer(to))?.name === name : before[from] === to;
-        return isThere ? [[from, to] as const] : [];
+          member?.state === "silent"
+            ? await this.#answersAt(to, name)
+            : outside.some((from) => before[from] === to);
+        return isThere ? outside.map((from) => [from, to] as const) : [];
       }),
     );
     const shortcuts = Object.fromEntries(found.flat());
@@ -79,6 +93,16 @@ export class PeerAccess {
 
   close(): void {
     this.#table.close();
+  }
+
+  /** A neighbour that has forced a new cluster refuses this member, which must reach it to learn that. */
+  async #answersAt(address: Ip, name: string): Promise<boolean> {
+    const { record, options } = this.#local;
+    const [answer, isSuccessor] = await Promise.all([
+      this.#local.askPeer(address),
+      hasReplaced(record.authority, address, etcdPorts.client, options.limits.probeMs),
+    ]);
+    return answer?.name === name || isSuccessor;
   }
 
   #take(shortcuts: Readonly<Record<string, Ip>>): Promise<void> {

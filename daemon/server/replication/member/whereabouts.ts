@@ -6,7 +6,7 @@
  * there has proved its identity. Two sites may have the same private addresses.
  */
 import { networkInterfaces } from "node:os";
-import { cidrContains, cidrFromIp, type Ip, isIp, parseCidr, parseIp } from "../../../../base/addr/index.ts";
+import { cidrContains, cidrFromIp, type Ip, isIp, parseIp } from "../../../../base/addr/index.ts";
 
 export interface Whereabouts {
   /** The name of the member. */
@@ -19,13 +19,6 @@ export interface Whereabouts {
   readonly hostName?: string;
   /** Unix time until which a joining server is admitted. Absent for a member. */
   readonly untilMs?: number;
-}
-
-/** RFC 1918, RFC 6598 and RFC 4193. */
-const privateRanges = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"];
-
-export function isPrivateAddress(ip: Ip): boolean {
-  return privateRanges.some((range) => cidrContains(parseCidr(range), ip));
 }
 
 export function hostHas(ip: Ip): boolean {

@@ -1,0 +1,126 @@
+/** Joins of servers with public addresses: each mistake is refused by its cause, and two servers may share a site. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, onTestFailed, test } from "vitest";
+import { waitFor } from "../lab/command.ts";
+import { sites } from "../lab/distant-lab.ts";
+import { DistantServers, publicly } from "../lab/distant-servers.ts";
+import type { Host } from "../lab/host.ts";
+import { componentOf } from "../lab/local-api.ts";
+
+let fabric: DistantServers;
+beforeEach(() => {
+  fabric = new DistantServers();
+  onTestFailed(() => void process.stderr.write(fabric.logs()));
+});
+afterEach(() => fabric.dispose());
+
+const slowly = { timeout: 90_000, interval: 500 };
+const voters = (...hosts: Host[]) => hosts.map(({ name, publicAddress }) => `${name} voter ${publicAddress}`);
+const hasEtcd = ({ dataDir }: Host) => existsSync(join(dataDir, "etcd"));
+
+test("a wrong address or a closed port is refused before etcd changes, and the advice cures it", async () => {
+  const s1 = fabric.lab.addHost("s1", sites.cloud);
+  const s2 = fabric.lab.addHost("s2", sites.twin);
+  const s3 = fabric.lab.addHost("s3", sites.cloud);
+  const restart = async (...options: string[]) => {
+    await fabric.process(s1).stop();
+    await fabric.start(s1, ...options);
+  };
+  await fabric.start(s1);
+  const second = fabric.through(s1);
+  expect(await fabric.refusal(s2, ...second, ...publicly(s2))).toMatch(
+    /s1 has only the private address 172\.31\.0\.10.*set --public-address on s1/,
+  );
+  await restart("--public-address", "203.0.113.40");
+  expect(await fabric.refusal(s2, ...second, ...publicly(s2))).toMatch(
+    /the address 203\.0\.113\.40, which does not lead there .*correct its --public-address/,
+  );
+  await restart(...publicly(s1));
+  for (const wrong of [[], ["--public-address", "203.0.113.99"]])
+    expect(await fabric.refusal(s2, ...second, ...wrong)).toContain(`--public-address ${s2.publicAddress}`);
+  let open = fabric.block(s2, 8505);
+  expect(await fabric.refusal(s2, ...second, ...publicly(s2))).toContain(
+    `s1 cannot reach this server at ${s2.publicAddress} on TCP port 8505`,
+  );
+  open();
+  open = fabric.block(s1, 8504);
+  expect(await fabric.refusal(s2, ...second, ...publicly(s2))).toContain(
+    `this machine cannot reach s1 at ${s1.publicAddress} on TCP port 8504`,
+  );
+  open();
+  expect([s1, s2].filter(hasEtcd)).toEqual([]);
+  await fabric.start(s2, ...second, ...publicly(s2));
+
+  // The third server shares a site with the first, and the second one does not admit it.
+  const third = fabric.through(s1);
+  open = fabric.block(s3, 8504, s2.publicAddress);
+  expect(await fabric.refusal(s3, ...third, ...publicly(s3))).toContain(
+    `s2 cannot reach this server at ${s3.publicAddress} on TCP port 8504`,
+  );
+  open();
+  expect(fabric.members(s1)).toEqual([...voters(s1), `s2 learner ${s2.publicAddress}`]);
+  await fabric.start(s3, ...third, ...publicly(s3));
+  await expect.poll(() => fabric.members(s2), slowly).toEqual(voters(s1, s2, s3));
+}, 400_000);
+
+test("two servers at a site without hairpin join at once, and keep the quorum alone, also after a reboot", async () => {
+  const s1 = fabric.lab.addHost("s1", sites.cloud);
+  const s2 = fabric.lab.addHost("s2", sites.twin);
+  const s3 = fabric.lab.addHost("s3", sites.twin);
+  await fabric.start(s1, ...publicly(s1));
+  const joins = [s2, s3].map((host) => fabric.launch(host, ...fabric.through(s1), ...publicly(host)));
+  await waitFor("both joins", () => joins.every(({ stdout, running }) => stdout !== "" || !running), 150_000);
+  for (const host of [s1, s2, s3])
+    await expect.poll(() => fabric.members(host), slowly).toEqual(voters(s1, s2, s3));
+
+  for (const host of [s1, s2, s3]) await fabric.kill(host);
+  for (const host of [s2, s3]) host.run(["nft", "flush", "ruleset"]);
+  fabric.lab.resetCounters();
+  await Promise.all([s2, s3].map((host) => fabric.start(host, ...publicly(host))));
+  for (const host of [s2, s3]) await fabric.api(host).send("PUT", "/v1/kv/alone", host.name);
+  expect(fabric.lab.sent(sites.twin).map(({ to }) => to)).toEqual([s1.publicAddress, s1.publicAddress]);
+
+  // The survivor's filter must not keep the others from learning of a forced recovery.
+  await fabric.kill(s3);
+  const force = s2.heddle("recover", "quorum", "--force", "--gone", "s1", "s3", "--data-dir", s2.dataDir);
+  const forced = await s2.runAsync(force, { timeoutMs: 150_000 });
+  expect(forced.status, forced.stderr).toBe(0);
+  for (const host of [s1, s3])
+    expect(await fabric.refusal(host, ...publicly(host))).toContain("s2 has recovered the quorum without");
+}, 400_000);
+
+test("a voter and its learner move, and a host with a private link beside its public one joins them", async () => {
+  const s1 = fabric.lab.addHost("s1", sites.cloud);
+  const s2 = fabric.lab.addHost("s2", sites.cloud);
+  const s3 = fabric.lab.addHost("s3", sites.hosting);
+  const restart = async (host: Host, ...options: string[]) => {
+    await fabric.process(host).stop();
+    await fabric.start(host, ...options);
+  };
+  const move = async (host: Host) =>
+    (await host.runAsync(host.heddle("server", "move"), { timeoutMs: 200_000 })).stderr;
+  await fabric.start(s1, ...publicly(s1));
+  await fabric.join(s2, s1);
+  expect(fabric.members(s1)).toEqual([`s1 voter ${s1.address}`, `s2 learner ${s2.address}`]);
+  expect(await move(s2)).toContain("set --public-address, and restart Heddle");
+  await restart(s2, "--public-address", "203.0.113.40");
+  expect(await move(s2)).toMatch(/s1 cannot reach this server at 203\.0\.113\.40 .*correct --public-address/);
+  await restart(s2, ...publicly(s2));
+  expect([await move(s1), await move(s2)]).toEqual(["", ""]);
+  expect(fabric.members(s2)).toEqual([...voters(s1), `s2 learner ${s2.publicAddress}`]);
+
+  s3.run(["sh", "-ec", "ip link add lan up type veth; ip address add 10.5.0.1/24 dev lan"]);
+  fabric.unprivileged.add(s3);
+  await fabric.start(s3, ...fabric.through(s2), ...publicly(s3), "--grpc-advertise", "10.5.0.1");
+  await expect.poll(() => fabric.members(s1), slowly).toEqual(voters(s1, s2, s3));
+  await expect.poll(() => componentOf(s3, "etcd")?.summary, slowly).toContain("do that in the firewall");
+}, 600_000);
+
+test("servers without privileges at a site without hairpin join at their private addresses", async () => {
+  const [s1, s2] = [fabric.lab.addHost("s1", sites.twin), fabric.lab.addHost("s2", sites.twin)];
+  fabric.unprivileged.add(s1).add(s2);
+  await fabric.start(s1, ...publicly(s1));
+  await fabric.join(s2, s1, ...publicly(s2));
+  expect(fabric.members(s1)).toEqual([`s1 voter ${s1.address}`, `s2 learner ${s2.address}`]);
+}, 200_000);

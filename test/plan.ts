@@ -363,10 +363,10 @@ const plan: Plan = {
   ],
   share5: [
     [10, "test/lab/distant-lab.test.ts"],
-    [120, "test/long/distant-servers.test.ts"],
-    [120, "test/long/distant-setup.test.ts"],
-    [120, "test/long/moved-servers.test.ts"],
-    [120, "test/long/neighbour-servers.test.ts"],
+    [170, "test/long/distant-servers.test.ts"],
+    [80, "test/long/distant-setup.test.ts"],
+    [140, "test/long/moved-servers.test.ts"],
+    [150, "test/long/neighbour-servers.test.ts"],
 
     [154, "test/e2e/recovery.test.ts", "timed"],
 

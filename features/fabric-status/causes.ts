@@ -29,7 +29,10 @@ export class Causes {
     for (const { name, state } of servers) if (state === "missing") this.#add("server-missing", name);
     // Without the store nobody can publish the end of a node or a server, but its member is silent.
     const silent = store.members.filter(({ state }) => store.state === "lost" && state === "silent");
-    const hosts = new Set(silent.map(({ address }) => splitHostPort(address).host));
+    const hosts = new Set(
+      silent.flatMap(({ address, server }) => (server ? [] : splitHostPort(address).host)),
+    );
+    for (const { server } of silent) if (server) this.#add("machine-down", server);
     const names = servers.map(({ name }) => name.toLowerCase());
     for (const { name, isLive, isInMaintenance, underlay } of nodes) {
       // Servers that share a name are no single machine.

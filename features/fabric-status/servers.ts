@@ -45,7 +45,9 @@ export function examineServers(
     store: {
       ...store,
       ...(refusesWrites && { state: "degraded" }),
-      members: store.members.map(({ voterId: _, isRemoved: __, removal: ___, ...member }) => member),
+      members: store.members.map(
+        ({ voterId: _, isRemoved: __, removal: ___, server: ____, ...member }) => member,
+      ),
     },
     problems: problems.length === 0 && isReplicated ? justForced(facts) : problems,
     unobserved: isStoreLost
@@ -179,7 +181,9 @@ function hasAnsweringMember({ name, address }: ExpectedServer, store: WatchedSto
   if (!store.isReplicated || causes.has("etcd-member-down", name)) return false;
   const { host } = splitHostPort(address);
   return store.members.some(
-    (each) => each.state === "answering" && splitHostPort(each.address).host === host,
+    (each) =>
+      each.state === "answering" &&
+      (each.server ? each.server === name : splitHostPort(each.address).host === host),
   );
 }
 

@@ -69,6 +69,13 @@ test("one cut link between two running servers is one problem, which its repair 
   await expect.poll(() => problemsAt(third), slowly).toEqual([]);
 }, 200_000);
 
+test("the status tells a stopped server from a dead machine, although its member has another address", async () => {
+  await cluster.fabric.agent(s2).killHard();
+  await expect
+    .poll(() => problemsAt(s1).map(({ summary }) => summary), slowly)
+    .toContainEqual(expect.stringMatching(/machine s2 .* whose etcd still answers/));
+}, 200_000);
+
 test("a server whose public address has changed returns by the command that it names", async () => {
   const address = "203.0.113.100";
   await cluster.fabric.kill(s2);

@@ -118,7 +118,8 @@ test("a voter and its learner move, and a host with a private link beside its pu
 }, 600_000);
 
 test("servers without privileges at a site without hairpin join at their private addresses", async () => {
-  const [s1, s2] = [fabric.lab.addHost("s1", sites.twin), fabric.lab.addHost("s2", sites.twin)];
+  const s1 = fabric.lab.addHost("s1", sites.twin);
+  const s2 = fabric.lab.addHost("s2", sites.twin);
   fabric.unprivileged.add(s1).add(s2);
   await fabric.start(s1, ...publicly(s1));
   await fabric.join(s2, s1, ...publicly(s2));

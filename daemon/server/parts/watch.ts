@@ -35,6 +35,7 @@ export const serverWatchPart = serverPart({
         probe: (timeoutMs) => storage.members(timeoutMs),
         clock,
         store: { store, storeAccess },
+        serverAt: (address) => replication.serverAt(address),
         calmMembers: () =>
           replication.member?.calmMembers
             ?.map(({ id, address, isLearner }) => [id, address, isLearner])

@@ -13,7 +13,7 @@ import type { ServerOptions } from "../../process/options.ts";
 import type { ServerStore } from "../server-store.ts";
 import { type Greeter, greet, readGreetings, visit } from "./call-back.ts";
 import type { Admission } from "./enlist.ts";
-import { addressLimits } from "./limits.ts";
+import { rendezvousLimits } from "./limits.ts";
 import { EtcdMember } from "./member/etcd-member.ts";
 import { findEtcd } from "./member/program.ts";
 import { hostHas } from "./member/whereabouts.ts";
@@ -24,7 +24,7 @@ import { locationOf, type Replication } from "./replication.ts";
 type Start = Parameters<typeof EtcdMember.found>[1];
 
 /** Covers this server's call back, and the joining server's call after it. */
-const greeterMs = 3 * addressLimits.visitsMs;
+const greeterMs = 3 * rendezvousLimits.visitsMs;
 
 export class ServerAdmission {
   readonly #options: ServerOptions;
@@ -87,7 +87,7 @@ export class ServerAdmission {
     if (isProbe && !this.#replication.member) {
       const { version } = await findEtcd();
       if (!publicAddress && !ownPublic) return { ...settings, version, ...(await callBack()) };
-      await rendezvous.admit(guest, addressLimits.probingGuestMs);
+      await rendezvous.admit(guest, rendezvousLimits.probingGuestMs);
       await this.#greet([own.address, ...(ownPublic && hostHas(ownPublic) ? [ownPublic] : [])]);
       const inbound = await visit(guest, { id: greeting }, own.clock);
       const self = { name: own.name, privateAddress: own.address, publicAddress: ownPublic };
@@ -106,7 +106,7 @@ export class ServerAdmission {
     if (hasPublic && greeting === "")
       throw refused("the servers have public addresses; install their release on the new one");
     if (!isProbe) {
-      if (hasPublic || publicAddress) await rendezvous.admit(guest, addressLimits.invitedGuestMs);
+      if (hasPublic || publicAddress) await rendezvous.admit(guest, rendezvousLimits.invitedGuestMs);
       return { ...reply, invitation: { ...invitation, whereabouts, publicAddress } };
     }
     if (!hasPublic && !publicAddress) return { ...reply, ...(await callBack()) };

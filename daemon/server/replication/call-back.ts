@@ -8,7 +8,7 @@ import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import type { Ip } from "../../../base/addr/index.ts";
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
-import { addressLimits } from "./limits.ts";
+import { rendezvousLimits } from "./limits.ts";
 import { etcdPorts } from "./member/addresses.ts";
 import { memberLimits } from "./member/limits.ts";
 import { mayChangeRules } from "./member/port-table.ts";
@@ -107,7 +107,7 @@ export async function findWay(
   const isNearby =
     nearby === undefined ? Promise.resolve(false) : test(nearby).then(({ length }) => length === 0);
   const late = isNearby.then(async (works) =>
-    works ? ((await waitAtMost(clock, addressLimits.hairpinMs, direct)) ?? ports) : direct,
+    works ? ((await waitAtMost(clock, rendezvousLimits.hairpinMs, direct)) ?? ports) : direct,
   );
   const unreached = await Promise.race([direct, late]);
   if (unreached.length === 0) return { way: "direct", unreached };

@@ -17,7 +17,7 @@ import { readMarker } from "../../../store/index.ts";
 import type { ServerJoin, ServerOptions } from "../../process/options.ts";
 import { closedPorts, findWay, greet, portsWithout } from "./call-back.ts";
 import { readJoinRecord, writeJoinRecord } from "./join-record.ts";
-import { addressLimits } from "./limits.ts";
+import { rendezvousLimits } from "./limits.ts";
 import { etcdPorts } from "./member/addresses.ts";
 import { memberLimits } from "./member/limits.ts";
 import type { Invitation } from "./member/member-directory.ts";
@@ -121,7 +121,7 @@ async function probeAs(
     // A server that has just joined answers once it has loaded the store.
     for (
       let asked = 1;
-      asked < addressLimits.requestsMax && reply.servers?.some(({ inbound }) => !inbound);
+      asked < rendezvousLimits.requestsMax && reply.servers?.some(({ inbound }) => !inbound);
       asked++
     )
       reply = await probe();

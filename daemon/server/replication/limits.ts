@@ -1,5 +1,5 @@
 /** Limits of the exchange of addresses between the servers. */
-export const addressLimits = {
+export const rendezvousLimits = {
   /** Interval at which a server compares its record with its addresses. */
   exchangeMs: 2000,
   /** Time for which etcd's ports admit a server that only asks whether it could join. */

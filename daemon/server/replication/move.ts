@@ -4,7 +4,7 @@
  */
 import type { Clock } from "../../../base/clock/index.ts";
 import { closedPorts, greet } from "./call-back.ts";
-import { addressLimits } from "./limits.ts";
+import { rendezvousLimits } from "./limits.ts";
 import { refused } from "./member/cluster-client.ts";
 import { isUp, labelOf } from "./member/cluster-view.ts";
 import type { EtcdMember } from "./member/etcd-member.ts";
@@ -37,8 +37,8 @@ export async function moveMember(member: EtcdMember, rendezvous: Rendezvous, clo
     if (obstacle) throw refused(action, obstacle.summary, obstacle.fix);
     await member.moveTo(address);
   }
-  const endMs = clock.monotonicMs() + addressLimits.moveMs;
-  for (; clock.monotonicMs() < endMs; await clock.sleep(addressLimits.pollMs)) {
+  const endMs = clock.monotonicMs() + rendezvousLimits.moveMs;
+  for (; clock.monotonicMs() < endMs; await clock.sleep(rendezvousLimits.pollMs)) {
     const own = member.lastView?.members.find(({ id }) => id === member.record.id);
     const hasMoved = own?.address === address && own.peerAddress === address;
     if (hasMoved && member.lastView?.hasQuorum && member.lastView.members.every(isUp)) return;
@@ -66,7 +66,7 @@ async function tryAddress(
     );
   try {
     let visits = await ask();
-    for (let asked = 1; asked < addressLimits.requestsMax && visits.size < others.length; asked++)
+    for (let asked = 1; asked < rendezvousLimits.requestsMax && visits.size < others.length; asked++)
       visits = await ask();
     return await Promise.all(
       others.map(async (other) => {

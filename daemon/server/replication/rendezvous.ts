@@ -13,7 +13,7 @@ import { parseJson } from "../../../base/text/index.ts";
 import { PrefixMirror, type Store } from "../../../store/index.ts";
 import { serverName } from "../server-identity.ts";
 import { type Trial, type Visit, visit } from "./call-back.ts";
-import { addressLimits } from "./limits.ts";
+import { rendezvousLimits } from "./limits.ts";
 import type { EtcdMember } from "./member/etcd-member.ts";
 import { isWhereabouts, nearbyAddress, type Whereabouts } from "./member/whereabouts.ts";
 
@@ -46,7 +46,7 @@ export class Rendezvous {
     this.#runner = new Runner({
       action: "exchange the addresses of the servers",
       clock,
-      intervalMs: addressLimits.exchangeMs,
+      intervalMs: rendezvousLimits.exchangeMs,
       pass: () => this.#pass(),
       // The row `etcd` reports a store that takes no writes.
       hasOwnStatus: true,
@@ -82,9 +82,9 @@ export class Rendezvous {
 
   /** Asks the named servers to call the guest back. Returns the visits that have ended in time. @throws errors of the store */
   async try(guest: Whereabouts, trial: Trial, by: readonly string[]): Promise<ReadonlyMap<string, Visit>> {
-    await this.admit({ ...guest, trial }, addressLimits.probingGuestMs);
-    const endMs = this.#clock.monotonicMs() + addressLimits.visitsMs;
-    for (; ; await this.#clock.sleep(addressLimits.pollMs)) {
+    await this.admit({ ...guest, trial }, rendezvousLimits.probingGuestMs);
+    const endMs = this.#clock.monotonicMs() + rendezvousLimits.visitsMs;
+    for (; ; await this.#clock.sleep(rendezvousLimits.pollMs)) {
       const visits = by.flatMap((name) => {
         const found = this.#read<StoredVisit>(`visits/${guest.name}/${name}`);
         return found?.trialId === trial.id ? [[name, found] as const] : [];
@@ -106,7 +106,7 @@ export class Rendezvous {
 
   async #announceSelf(member: EtcdMember): Promise<void> {
     this.#announcedAs = member.record.id;
-    await this.admit(member.whereabouts, addressLimits.invitedGuestMs);
+    await this.admit(member.whereabouts, rendezvousLimits.invitedGuestMs);
   }
 
   async #pass(): Promise<void> {

@@ -7,9 +7,11 @@ import type { Ip } from "../../../base/addr/index.ts";
 import { every } from "../../../base/clock/index.ts";
 import { FabricError, faultOf, isFabricError } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
+import { splitHostPort } from "../../../control/index.ts";
 import type { Store, StoreLocation } from "../../../store/index.ts";
 import type { ServerOptions } from "../../process/options.ts";
 import type { ServerAddress } from "../server-address.ts";
+import { serverName } from "../server-identity.ts";
 import type { ServerContext } from "../server-part.ts";
 import { joinRecordPath, memberDirectory, readJoinRecord } from "./join-record.ts";
 import type { EtcdMember } from "./member/etcd-member.ts";
@@ -72,6 +74,14 @@ export class Replication {
   withMember(listener: (member: EtcdMember) => void): () => void {
     if (this.#member) listener(this.#member);
     return this.#listeners.add(listener);
+  }
+
+  /** Returns the name of the server whose member has a public address, and which the store reaches at this `HOST:PORT`. */
+  serverAt(hostPort: string): string | undefined {
+    const { host } = splitHostPort(hostPort);
+    const { publicAddress, whereabouts = [] } = this.#member?.record ?? {};
+    if (publicAddress && host === this.#address.ip) return serverName();
+    return whereabouts.find((each) => each.publicAddress === host)?.hostName;
   }
 
   /** Opens the records with the servers' addresses at the first call. @throws STORE_UNAVAILABLE */

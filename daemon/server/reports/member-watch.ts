@@ -21,6 +21,8 @@ export interface MemberWatchOptions {
   readonly probe: NonNullable<Store["members"]>;
   readonly clock: Clock;
   readonly store: StoreSettings;
+  /** Returns the name of the server whose member is behind NAT at this `HOST:PORT`. */
+  readonly serverAt?: (address: string) => string | undefined;
   /** Returns a text that identifies the members, while another observer sees that all of them work. */
   readonly calmMembers: () => string | undefined;
 }
@@ -72,7 +74,10 @@ export class MemberWatch {
   async #update(): Promise<void> {
     const { probe, clock, store } = this.#options;
     const startMs = clock.wallMs();
-    const probed = await probe(fabricStatusLimits.memberProbeTimeoutMs);
+    const probed = (await probe(fabricStatusLimits.memberProbeTimeoutMs)).map((member): WatchedMember => {
+      const server = this.#options.serverAt?.(member.address);
+      return server === undefined ? member : { ...member, server };
+    });
     const before = this.#failingSinceMs;
     this.#failingSinceMs = new Map(
       probed.filter(isLost).map(({ address }) => [address, before.get(address) ?? startMs]),

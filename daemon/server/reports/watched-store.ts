@@ -4,6 +4,8 @@ import type { StoreMember } from "../../../store/index.ts";
 
 export interface WatchedMember extends StoreMember {
   readonly sinceMs?: number;
+  /** The name of its server, if it is behind NAT. Its address then identifies no machine. */
+  readonly server?: string;
   /** The command that takes a lost member out of the engine's quorum. */
   readonly removal?: string;
 }

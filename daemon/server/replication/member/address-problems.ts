@@ -2,6 +2,7 @@
 import { type Ip, isLoopback } from "../../../../base/addr/index.ts";
 import { FabricError } from "../../../../base/errors/index.ts";
 import type { Problem } from "../../../../base/problems/index.ts";
+import { shellWord } from "../../../../base/text/index.ts";
 import { type ClusterView, labelOf } from "./cluster-view.ts";
 import type { MemberRecord } from "./member-directory.ts";
 
@@ -49,7 +50,7 @@ export function outdatedAddress(
   if (!publicAddress || !configuredAddress || publicAddress === configuredAddress) return undefined;
   const command = hasQuorum
     ? "`heddle server move` on this server"
-    : `\`heddle recover addresses ${configuredAddress}\` on another server`;
+    : `\`heddle recover addresses ${shellWord(configuredAddress)}\` on another server`;
   return {
     code: "servers-moved",
     summary: `--public-address is ${configuredAddress}, but the other servers know this one at ${publicAddress}`,

@@ -39,7 +39,7 @@ const overdueShare = 1.25;
 export class LocalMember {
   readonly options: LocalOptions;
   readonly process: EtcdProcess;
-  readonly access = new PeerAccess(this);
+  readonly access: PeerAccess = new PeerAccess(this);
   /** Tells the other servers that this one will be no member for a moment. Undefined until the store is open. */
   beforeRejoin: (() => Promise<void>) | undefined;
   /** Returns the time since the store last answered a linearizable read of this server. */

@@ -6,22 +6,39 @@
  * the other members must then accept a source that nobody has announced.
  */
 import type { Ip } from "../../../../base/addr/index.ts";
+import type { Clock } from "../../../../base/clock/index.ts";
 import { type Fault, faultOf, prefixed } from "../../../../base/errors/index.ts";
 import { etcdPorts } from "./addresses.ts";
 import { hasReplaced } from "./certificates.ts";
 import type { ClusterView } from "./cluster-view.ts";
-import type { LocalMember } from "./local-member.ts";
-import type { MemberRecord } from "./member-directory.ts";
+import type { MemberLimits } from "./limits.ts";
+import type { MemberDirectory, MemberRecord } from "./member-directory.ts";
+import type { PeerAnswer } from "./peer-port.ts";
 import { mayChangeRules, PortTable } from "./port-table.ts";
 import { nearbyAddress, type Whereabouts } from "./whereabouts.ts";
+
+/** The member on this host. */
+interface Member {
+  readonly record: MemberRecord;
+  readonly lastView: ClusterView | undefined;
+  readonly listenAddress: Ip;
+  readonly options: {
+    readonly directory: MemberDirectory;
+    readonly clock: Clock;
+    readonly limits: MemberLimits;
+  };
+  save(change: Partial<MemberRecord>): void;
+  askPeer(address: Ip): Promise<PeerAnswer | undefined>;
+  disconnect(): void;
+}
 
 export class PeerAccess {
   /** Why the last change of the rules has failed. */
   failure: Fault | undefined;
-  readonly #local: LocalMember;
+  readonly #local: Member;
   readonly #table = new PortTable();
 
-  constructor(local: LocalMember) {
+  constructor(local: Member) {
     this.#local = local;
   }
 
@@ -73,7 +90,7 @@ export class PeerAccess {
         const all = new Set([publicAddress, ...(member ? [member.address, member.peerAddress] : [])]);
         const outside = [...all].filter((address) => address !== to);
         const isThere =
-          member?.state === "silent"
+          member?.state === "silent" && member.address !== to
             ? await this.#answersAt(to, name)
             : outside.some((from) => before[from] === to);
         return isThere ? outside.map((from) => [from, to] as const) : [];

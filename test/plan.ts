@@ -366,7 +366,7 @@ const plan: Plan = {
     [170, "test/long/distant-servers.test.ts"],
     [80, "test/long/distant-setup.test.ts"],
     [140, "test/long/moved-servers.test.ts"],
-    [150, "test/long/neighbour-servers.test.ts"],
+    [210, "test/long/neighbour-servers.test.ts"],
 
     [154, "test/e2e/recovery.test.ts", "timed"],
 

@@ -8,6 +8,16 @@ import { askApi } from "./local-api.ts";
 
 export const publicly = ({ publicAddress = "" }: Host) => ["--public-address", publicAddress];
 
+/** The host must be behind 1:1 NAT, and the address in the range of its site. */
+export function changePublicAddress(lab: DistantLab, host: Host, address: string): void {
+  const input = `delete element ip gateway inward { ${host.publicAddress} }
+    delete element ip gateway outward { ${host.address} }
+    add element ip gateway inward { ${address} : ${host.address} }
+    add element ip gateway outward { ${host.address} : ${address} }\n`;
+  lab.gatewayOf(host).run(["nft", "-f", "-"], { input });
+  host.publicAddress = address;
+}
+
 export class DistantServers extends GrownFabric {
   readonly lab: DistantLab;
   /** The hosts whose servers may not change the network. */

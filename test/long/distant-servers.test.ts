@@ -3,6 +3,7 @@ import { afterAll, beforeAll, beforeEach, expect, onTestFailed, test } from "vit
 import type { FabricStatus, ServerList } from "../../api/index.ts";
 import { waitFor } from "../lab/command.ts";
 import { DistantLab, sites } from "../lab/distant-lab.ts";
+import { changePublicAddress } from "../lab/distant-servers.ts";
 import type { Host } from "../lab/host.ts";
 import { askApi } from "../lab/local-api.ts";
 import { openProduction, type ProductionCluster } from "../lab/production-fabric.ts";
@@ -79,14 +80,7 @@ test("the status tells a stopped server from a dead machine, although its member
 test("a server whose public address has changed returns by the command that it names", async () => {
   const address = "203.0.113.100";
   await cluster.fabric.kill(s2);
-  const gateway = lab.gatewayOf(s2);
-  gateway.run(["nft", "-f", "-"], {
-    input: `flush map ip gateway inward
-      flush map ip gateway outward
-      add element ip gateway inward { ${address} : ${s2.address} }
-      add element ip gateway outward { ${s2.address} : ${address} }\n`,
-  });
-  s2.publicAddress = address;
+  changePublicAddress(lab, s2, address);
   cluster.fabric.configure(s2, { "public-address": address });
   await cluster.startAgent(s2);
   await writes(s1);

@@ -4,9 +4,10 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFailed, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import { sites } from "../lab/distant-lab.ts";
-import { DistantServers, publicly } from "../lab/distant-servers.ts";
+import { changePublicAddress, DistantServers, publicly } from "../lab/distant-servers.ts";
+import { hasRecordedVoters } from "../lab/grown-fabric.ts";
 import type { Host } from "../lab/host.ts";
-import { componentOf } from "../lab/local-api.ts";
+import { componentOf, componentsOf } from "../lab/local-api.ts";
 
 let fabric: DistantServers;
 beforeEach(() => {
@@ -125,3 +126,40 @@ test("servers without privileges at a site without hairpin join at their private
   await fabric.join(s2, s1, ...publicly(s2));
   expect(fabric.members(s1)).toEqual([`s1 voter ${s1.address}`, `s2 learner ${s2.address}`]);
 }, 200_000);
+
+test("two of three servers get new public addresses at once, and no server joins again", async () => {
+  const s1 = fabric.lab.addHost("s1", sites.cloud);
+  const s2 = fabric.lab.addHost("s2", sites.twin);
+  const s3 = fabric.lab.addHost("s3", sites.hosting);
+  const all = [s1, s2, s3];
+  await fabric.start(s1, ...publicly(s1));
+  for (const host of [s2, s3]) await fabric.start(host, ...fabric.through(s1), ...publicly(host));
+  for (const host of all)
+    await waitFor("three voters", () => hasRecordedVoters(componentsOf(host), 3), slowly.timeout);
+  for (const host of [s1, s2]) await fabric.kill(host);
+  changePublicAddress(fabric.lab, s1, "203.0.113.40");
+  changePublicAddress(fabric.lab, s2, "203.0.113.100");
+  // A server without a quorum ends, and a service manager would start it again.
+  const supervise = () => {
+    for (const host of all) if (!fabric.process(host).running) fabric.launch(host, ...publicly(host));
+  };
+  const supervisor = setInterval(supervise, 500);
+  try {
+    await waitFor(
+      "etcd to run",
+      () => all.every((host) => fabric.etcdPid(host) !== undefined),
+      slowly.timeout,
+    );
+    const tell = (host: Host) => {
+      const others = all.flatMap((other) => (other === host ? [] : (other.publicAddress ?? [])));
+      const command = host.heddle("recover", "addresses", ...others, "--data-dir", host.dataDir);
+      return host.runAsync(command, { timeoutMs: 200_000 });
+    };
+    expect((await tell(s1)).stderr).toContain("run this command there, and then again here");
+    for (const { status, stderr } of await Promise.all([s2, s3].map(tell))) expect(status, stderr).toBe(0);
+    expect((await tell(s1)).stderr).toBe("");
+    for (const host of all) await expect.poll(() => fabric.members(host), slowly).toEqual(voters(...all));
+  } finally {
+    clearInterval(supervisor);
+  }
+}, 600_000);

@@ -62,7 +62,18 @@ export class ClusterClient {
       previous && (await this.#stillHolds(previous, probe))
         ? previous.map(listedPart)
         : await this.#list([...new Set([own, ...known.map(({ address }) => address)])], probe);
-    const listed = current ?? known.map((member) => ({ ...member, peerAddress: member.address }));
+    // Another member that has moved publishes its address for clients only at its next start.
+    const locate = async <Listed extends KnownMember & { readonly peerAddress: Ip }>(member: Listed) => {
+      const { id, address, peerAddress } = member;
+      const isAt = async (ip: Ip) => Object(await probe(ip)).id === id;
+      const mayHaveMoved = address !== peerAddress && peerAddress !== own && !(await isAt(own));
+      const hasMoved = mayHaveMoved && !(await isAt(address)) && (await isAt(peerAddress));
+      return hasMoved ? { ...member, address: peerAddress } : member;
+    };
+    for (const { address } of current ?? []) void probe(address);
+    const listed = current
+      ? await Promise.all(current.map(locate))
+      : known.map((member) => ({ ...member, peerAddress: member.address }));
     for (const { address } of listed) void probe(address);
     const statuses = (await Promise.all(probes.values())).filter((each) => typeof each !== "string");
     const members = await Promise.all(

@@ -60,7 +60,8 @@ function verdictOf({ store, servers, hasQuorum, lossesSurvived, problems }: Serv
 }
 
 export async function move(options: RemoteOptions): Promise<void> {
-  const client = connectServer({ ...options, timeoutMs: moveTimeoutMs });
+  const slow = { ...options, timeoutMs: moveTimeoutMs };
+  const client = connectServer(slow);
   await client.send("POST", "/v1/heddle/server/move");
   const { servers } = await client.json<ServerList>("GET", "/v1/heddle/servers");
   const members = servers.flatMap(({ name, etcd }) => (etcd ? { name, address: etcd.address } : []));

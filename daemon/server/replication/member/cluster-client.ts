@@ -7,7 +7,7 @@
  * Cost of a view: one call per member. Unless the previous view still holds, each voter also gets a linearizable read and a list.
  */
 
-import type { Ip } from "../../../../base/addr/index.ts";
+import { type Ip, isPublicIp } from "../../../../base/addr/index.ts";
 import { type Clock, waitInBackground } from "../../../../base/clock/index.ts";
 import { FabricError, messageOf } from "../../../../base/errors/index.ts";
 import { compareText } from "../../../../base/text/index.ts";
@@ -62,11 +62,12 @@ export class ClusterClient {
       previous && (await this.#stillHolds(previous, probe))
         ? previous.map(listedPart)
         : await this.#list([...new Set([own, ...known.map(({ address }) => address)])], probe);
-    // Another member that has moved publishes its address for clients only at its next start.
+    // Another member that has a new public address publishes it for clients only at its next start.
     const locate = async <Listed extends KnownMember & { readonly peerAddress: Ip }>(member: Listed) => {
       const { id, address, peerAddress } = member;
       const isAt = async (ip: Ip) => Object(await probe(ip)).id === id;
-      const mayHaveMoved = address !== peerAddress && peerAddress !== own && !(await isAt(own));
+      const mayHaveMoved =
+        address !== peerAddress && isPublicIp(peerAddress) && peerAddress !== own && !(await isAt(own));
       const hasMoved = mayHaveMoved && !(await isAt(address)) && (await isAt(peerAddress));
       return hasMoved ? { ...member, address: peerAddress } : member;
     };

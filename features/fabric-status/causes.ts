@@ -4,6 +4,7 @@ import { type ProblemCode, traitsOf } from "../../base/problems/index.ts";
 import { splitHostPort } from "../../control/index.ts";
 import type { FailingRow } from "../../daemon/process/index.ts";
 import type { ExpectedServer, WatchedStore } from "../../daemon/server/index.ts";
+import { type CutLinks, cutLinks } from "./cut-links.ts";
 
 interface Node {
   readonly name: string;
@@ -15,9 +16,11 @@ interface Node {
 
 /** The codes that each machine has, whoever has observed them. */
 export class Causes {
+  readonly cuts: CutLinks;
   readonly #all = new Set<string>();
 
   constructor(servers: readonly ExpectedServer[], nodes: readonly Node[], store: WatchedStore) {
+    this.cuts = cutLinks(servers);
     const report = (reporter: string, rows: readonly FailingRow[] = []) => {
       for (const { code, subject = reporter } of rows) this.#add(code, subject);
     };
@@ -26,7 +29,10 @@ export class Causes {
     for (const { name, state } of servers) if (state === "missing") this.#add("server-missing", name);
     // Without the store nobody can publish the end of a node or a server, but its member is silent.
     const silent = store.members.filter(({ state }) => store.state === "lost" && state === "silent");
-    const hosts = new Set(silent.map(({ address }) => splitHostPort(address).host));
+    const hosts = new Set(
+      silent.flatMap(({ address, server }) => (server ? [] : splitHostPort(address).host)),
+    );
+    for (const { server } of silent) if (server) this.#add("machine-down", server);
     const names = servers.map(({ name }) => name.toLowerCase());
     for (const { name, isLive, isInMaintenance, underlay } of nodes) {
       // Servers that share a name are no single machine.

@@ -36,6 +36,7 @@ export function examineServers(
   const problems = [
     ...(isStoreLost ? ofLoss : ofMembers),
     ...(isStoreLost ? [] : servers.flatMap((server) => absence(server, facts, causes) ?? [])),
+    ...causes.cuts.problems,
     ...rows,
   ];
   return {
@@ -44,7 +45,9 @@ export function examineServers(
     store: {
       ...store,
       ...(refusesWrites && { state: "degraded" }),
-      members: store.members.map(({ voterId: _, isRemoved: __, removal: ___, ...member }) => member),
+      members: store.members.map(
+        ({ voterId: _, isRemoved: __, removal: ___, server: ____, ...member }) => member,
+      ),
     },
     problems: problems.length === 0 && isReplicated ? justForced(facts) : problems,
     unobserved: isStoreLost
@@ -178,7 +181,9 @@ function hasAnsweringMember({ name, address }: ExpectedServer, store: WatchedSto
   if (!store.isReplicated || causes.has("etcd-member-down", name)) return false;
   const { host } = splitHostPort(address);
   return store.members.some(
-    (each) => each.state === "answering" && splitHostPort(each.address).host === host,
+    (each) =>
+      each.state === "answering" &&
+      (each.server ? each.server === name : splitHostPort(each.address).host === host),
   );
 }
 
@@ -191,6 +196,7 @@ function rowProblems(servers: readonly ExpectedServer[], causes: Causes): Fabric
   const all = servers.flatMap((server) =>
     (server.rows ?? [])
       .filter(({ code, subject = server.name }) => !causes.explain(code, subject))
+      .filter((row) => !causes.cuts.explain(row))
       .map((row) => ({ ...row, server })),
   );
   return [...Map.groupBy(all, ({ name, summary }) => `${name} ${summary}`).values()].flatMap((rows) => {

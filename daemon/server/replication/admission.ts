@@ -4,7 +4,7 @@
  *
  * If a public address is involved, every server calls the joining one back (rendezvous.ts), and the reply lists them all.
  */
-import { type Ip, isIp, isLoopback, parseIp } from "../../../base/addr/index.ts";
+import { type Ip, isIp, isLoopback, isPublicIp, parseIp } from "../../../base/addr/index.ts";
 import type { Timer } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import type { JoiningServer } from "../../../control/index.ts";
@@ -13,10 +13,10 @@ import type { ServerOptions } from "../../process/options.ts";
 import type { ServerStore } from "../server-store.ts";
 import { type Greeter, greet, readGreetings, visit } from "./call-back.ts";
 import type { Admission } from "./enlist.ts";
-import { addressLimits } from "./limits.ts";
+import { rendezvousLimits } from "./limits.ts";
 import { EtcdMember } from "./member/etcd-member.ts";
 import { findEtcd } from "./member/program.ts";
-import { hostHas, isPrivateAddress } from "./member/whereabouts.ts";
+import { hostHas } from "./member/whereabouts.ts";
 import { storeFile } from "./member-place.ts";
 import { counterpartsOf } from "./reach-verdict.ts";
 import { locationOf, type Replication } from "./replication.ts";
@@ -24,7 +24,7 @@ import { locationOf, type Replication } from "./replication.ts";
 type Start = Parameters<typeof EtcdMember.found>[1];
 
 /** Covers this server's call back, and the joining server's call after it. */
-const greeterMs = 3 * addressLimits.visitsMs;
+const greeterMs = 3 * rendezvousLimits.visitsMs;
 
 export class ServerAdmission {
   readonly #options: ServerOptions;
@@ -67,7 +67,7 @@ export class ServerAdmission {
     const guest = { name, privateAddress, publicAddress };
     const address = publicAddress ?? privateAddress;
     // Servers of a private network stay there, also if the first one has a public address for WireGuard.
-    const isOutside = greeting !== "" && (publicAddress !== undefined || !isPrivateAddress(address));
+    const isOutside = greeting !== "" && (publicAddress !== undefined || isPublicIp(address));
     const { record } = this.#replication.member ?? {};
     const ownPublic = record ? record.publicAddress : isOutside ? own.configuredAddress : undefined;
     const ownAddress = ownPublic ?? own.address;
@@ -75,18 +75,19 @@ export class ServerAdmission {
       throw refused(
         `${own.address} and ${address} cannot reach each other; give both servers --grpc with an address of their network`,
       );
+    const source = sourceOf(joining.source);
+    const elsewhere = source && source !== address ? `; at another site, set --public-address ${source}` : "";
     if (name === own.name || address === ownAddress)
       throw new FabricError(
         "ETCD_CHANGE_REFUSED",
-        `admit ${name}: ${own.name} at ${ownAddress} is a server already; give the new one another host name, and choose its address with --advertise, or with --public-address at another site`,
+        `admit ${name}: ${own.name} at ${ownAddress} is a server already; give the new one another host name, and choose its address with --advertise${elsewhere}`,
       );
     const settings = { datacenter, ...(acl !== "off" && { acl }) };
-    const source = sourceOf(joining.source);
     const callBack = async () => ({ address: own.address, source, greetings: await readGreetings(address) });
     if (isProbe && !this.#replication.member) {
       const { version } = await findEtcd();
       if (!publicAddress && !ownPublic) return { ...settings, version, ...(await callBack()) };
-      await rendezvous.admit(guest, addressLimits.probingGuestMs);
+      await rendezvous.admit(guest, rendezvousLimits.probingGuestMs);
       await this.#greet([own.address, ...(ownPublic && hostHas(ownPublic) ? [ownPublic] : [])]);
       const inbound = await visit(guest, { id: greeting }, own.clock);
       const self = { name: own.name, privateAddress: own.address, publicAddress: ownPublic };
@@ -105,7 +106,7 @@ export class ServerAdmission {
     if (hasPublic && greeting === "")
       throw refused("the servers have public addresses; install their release on the new one");
     if (!isProbe) {
-      if (hasPublic || publicAddress) await rendezvous.admit(guest, addressLimits.invitedGuestMs);
+      if (hasPublic || publicAddress) await rendezvous.admit(guest, rendezvousLimits.invitedGuestMs);
       return { ...reply, invitation: { ...invitation, whereabouts, publicAddress } };
     }
     if (!hasPublic && !publicAddress) return { ...reply, ...(await callBack()) };

@@ -13,6 +13,7 @@ import { defineDeclaration } from "./definitions/declaration.ts";
 import { defineDns } from "./definitions/dns.ts";
 import { defineDocker } from "./definitions/docker.ts";
 import { defineDoctor } from "./definitions/doctor.ts";
+import { defineEncryption } from "./definitions/encryption.ts";
 import { defineEvent } from "./definitions/event.ts";
 import { defineFlows } from "./definitions/flows.ts";
 import { defineForget } from "./definitions/forget.ts";
@@ -90,7 +91,14 @@ Exit status: 0 success, 1 failure, 2 wrong usage, 3 Heddle cannot be reached, 4 
 const groups: Readonly<Record<string, readonly Definition[]>> = {
   "Set up and run:": [defineSetup, ...processDefinitions],
   "Find problems:": [defineStatus, defineDoctor, defineTrace, defineFlows, defineDns],
-  "Networks and policies:": [defineNetwork, definePolicy, defineIpam, definePeer, defineBgp],
+  "Networks and policies:": [
+    defineNetwork,
+    definePolicy,
+    defineEncryption,
+    defineIpam,
+    definePeer,
+    defineBgp,
+  ],
   "Services and keys:": [
     defineService,
     defineCheck,

@@ -5,6 +5,7 @@
 
 export type { WithdrawnPrefixes } from "./bgp/agent/bgp-component.ts";
 export type { BgpPeerShape } from "./bgp/server/routes.ts";
+export type { Encryption } from "./encryption/routes.ts";
 export { KubernetesClient } from "./kubernetes/client/client.ts";
 export type { KubernetesObject } from "./kubernetes/client/objects/object.ts";
 export { nodeNameInFabric } from "./kubernetes/cluster-access.ts";

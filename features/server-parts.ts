@@ -32,6 +32,7 @@ import {
   storePart,
 } from "../daemon/server/index.ts";
 import { bgpPart } from "./bgp/server/part.ts";
+import { encryptionPart } from "./encryption/part.ts";
 import { fabricStatusPart } from "./fabric-status/part.ts";
 import { flowLogPart } from "./flow-log/server/part.ts";
 import { kubernetesPart } from "./kubernetes/server/part.ts";
@@ -68,6 +69,7 @@ export const serverParts: readonly ServerPart[] = [
   fabricStatusPart,
   policyPart,
   bgpPart,
+  encryptionPart,
   peersPart,
   setsPart,
   // Collects the hooks `backends` and `operations` of the parts above.

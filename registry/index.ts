@@ -191,10 +191,16 @@ export { canonicalUuid, isUuid } from "./uuid.ts";
 export { type Topic, topicKey } from "./wait/topic.ts";
 export type { Waiter } from "./wait/waiters.ts";
 export { waitersMax } from "./wait/waiters.ts";
+export {
+  type EncryptionSetting,
+  encryptionKey,
+  encryptionOf,
+  writeEncryption,
+} from "./wireguard/encryption-setting.ts";
 export { refusedWireguardKey } from "./wireguard/key-claims.ts";
 export { wireguardPeerKeys } from "./wireguard/peer-keys.ts";
 export { readRelayList, relayListKey } from "./wireguard/relay-list.ts";
-export { isPublic, isWireguardKey, type WireguardIdentity } from "./wireguard-identity.ts";
+export { hasPublicAddress, isPublic, isWireguardKey, type WireguardIdentity } from "./wireguard-identity.ts";
 export type { KvPutOptions, NodeSync, RegistryWrites } from "./writes.ts";
 
 export const loadClusterPolicyWriter = async () =>

@@ -1,5 +1,5 @@
 /** The part of a node's record that other nodes need for WireGuard. */
-import type { Ip } from "../base/addr/index.ts";
+import { type Ip, isPublicIp } from "../base/addr/index.ts";
 
 export interface WireguardIdentity {
   /** Base64, as wg(8) prints it. */
@@ -22,4 +22,11 @@ export function isWireguardKey(text: string): boolean {
 /** Returns true for a node that expects WireGuard from other networks. */
 export function isPublic(identity: WireguardIdentity | undefined): boolean {
   return identity !== undefined && (identity.isRelay || identity.publicAddress !== undefined);
+}
+
+/** Returns true for a node that has a public address on its interface, or was told that it has one. */
+export function hasPublicAddress(
+  node: { readonly underlay: readonly Ip[]; readonly wireguard?: WireguardIdentity } | undefined,
+): boolean {
+  return node !== undefined && (isPublic(node.wireguard) || node.underlay.slice(0, 1).some(isPublicIp));
 }

@@ -25,6 +25,7 @@ export interface FabricUse {
   readonly hasLinks?: boolean;
   readonly hasRelayList?: boolean;
   readonly hasPeers?: boolean;
+  readonly encryptsPublicPaths?: boolean;
 }
 
 interface Feature {
@@ -100,6 +101,12 @@ const features = {
     title: "separate networks",
     since: "0.7.0",
     isUsed: (use) => use.networks?.some(({ separate }) => separate),
+  },
+  encryption: {
+    title: "encryption between sites",
+    since: "0.8.0",
+    isUsed: (use) => use.encryptsPublicPaths,
+    isServerOnly: true,
   },
   flows: { title: "flows", since: "0.4.0" },
 } as const satisfies Readonly<Record<string, Feature>>;

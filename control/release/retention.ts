@@ -5,6 +5,7 @@
 import { bgpPeersPrefix } from "../../bgp/index.ts";
 import {
   clusterPoliciesPrefix,
+  encryptionKey,
   type NodeRecord,
   networkPoliciesPrefix,
   nodesPrefix,
@@ -26,6 +27,7 @@ const parts: readonly (readonly [prefix: string, capability: Capability])[] = [
 const clusterPart = [clusterPoliciesPrefix, "cluster-policies"] as const;
 const publicPart = [publicAddressPrefix, "public-addresses"] as const;
 const gatewayPart = [wireguardPeerKeys.gateways, "peers"] as const;
+const encryptionPart = [encryptionKey, "encryption"] as const;
 
 /** Returns the features whose records the server leaves out of the view. */
 export function withheldBy(server: Pick<Release, "capabilities">): Capability[] {
@@ -33,7 +35,7 @@ export function withheldBy(server: Pick<Release, "capabilities">): Capability[] 
 }
 
 export function fabricRetention(server: Pick<Release, "capabilities">): Retention {
-  const withheld = [...parts, clusterPart, publicPart, gatewayPart].filter(
+  const withheld = [...parts, clusterPart, publicPart, gatewayPart, encryptionPart].filter(
     ([, capability]) => !offers(server, capability),
   );
   return {

@@ -2,6 +2,7 @@
 import { describe, expect, test, vi } from "vitest";
 import { cidrOverlaps, parseCidr } from "../../base/addr/index.ts";
 import { PoolAuthority, type UsedRange } from "../../ipam/index.ts";
+import { encryptionKey } from "../../registry/index.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { createDefaultNetwork } from "./default-network.ts";
@@ -19,12 +20,21 @@ function fabric(used: readonly UsedRange[] = []) {
       used: () => used,
       ...(desired[0] && { desired: desired[0].map(parseCidr) }),
     });
-  return { start, pools, log };
+  return { start, pools, log, store };
 }
 const route = (cidr: string): UsedRange => ({
   cidr: parseCidr(cidr),
   kind: "route",
   use: `the route to ${cidr}`,
+});
+
+test("only a store that was never written to gets encryption between sites", async () => {
+  const fresh = fabric();
+  const earlier = fabric();
+  await earlier.pools.createNetwork({ name: "shop", pools: [{ cidr: parseCidr("10.7.0.0/16") }] });
+  for (const { start } of [fresh, earlier]) await start([]);
+  expect((await fresh.store.range(encryptionKey)).items).toHaveLength(1);
+  expect((await earlier.store.range(encryptionKey)).items).toEqual([]);
 });
 
 describe("the default network", () => {

@@ -16,7 +16,13 @@ import {
 } from "../../control/index.ts";
 import type { PoolAuthority } from "../../ipam/index.ts";
 import { policyOf } from "../../policy/index.ts";
-import { type RegistryReads, type RegistryWriter, wireguardPeerKeys } from "../../registry/index.ts";
+import {
+  encryptionKey,
+  hasPublicAddress,
+  type RegistryReads,
+  type RegistryWriter,
+  wireguardPeerKeys,
+} from "../../registry/index.ts";
 import type { Store } from "../../store/index.ts";
 import { releaseComponent } from "../process/release-component.ts";
 
@@ -87,11 +93,12 @@ export async function serverReleaseComponents(parts: FabricParts): Promise<reado
 }
 
 async function readUse({ registry, writer, pools, federation, store }: FabricParts): Promise<FabricUse> {
-  const [networks, peers, relays, gateways] = await Promise.all([
+  const [networks, peers, relays, gateways, encryption] = await Promise.all([
     pools.networks(),
     new BgpPeerStore(store).list(),
     writer.relayList(),
     store.range(wireguardPeerKeys.gateways, { limit: 1, keysOnly: true }),
+    store.range(encryptionKey, { limit: 1, keysOnly: true }),
   ]);
   return {
     networks,
@@ -101,6 +108,8 @@ async function readUse({ registry, writer, pools, federation, store }: FabricPar
     hasServiceAddresses: registry.addressedServices().length > 0,
     hasRelayList: relays !== undefined,
     hasPeers: gateways.items.length > 0,
+    encryptsPublicPaths:
+      encryption.items.length > 0 && registry.nodes().some(({ fabric }) => hasPublicAddress(fabric)),
     hasLinks: federation.linked().length > 0,
   };
 }

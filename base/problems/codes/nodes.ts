@@ -43,6 +43,8 @@ export const nodeProblems = {
   "default-route-lost": { isForDoctor: true },
   /** A route of another program discards packets to containers. */
   "route-discards": { isForDoctor: true },
+  /** Packets of containers pass between public addresses without encryption. */
+  "path-unencrypted": {},
   /** The WireGuard device does not work. */
   "wireguard-failing": {},
   /** The node has `--relay`, but the servers do not allow it. */

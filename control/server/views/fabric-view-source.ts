@@ -13,6 +13,7 @@ import { ipamKeys } from "../../../ipam/index.ts";
 import {
   clusterPoliciesPrefix,
   committedChangeKey,
+  encryptionKey,
   finishPolicyChange,
   networkPoliciesPrefix,
   nodesPrefix,
@@ -42,6 +43,7 @@ const prefixes: readonly string[] = [
   bgpPeersPrefix,
   wireguardPeerKeys.gateways,
   publicAddressPrefix,
+  encryptionKey,
 ];
 /** The entries that a change of policies writes. */
 const policyPrefixes = [ipamKeys.networks, networkPoliciesPrefix, clusterPoliciesPrefix, committedChangeKey];

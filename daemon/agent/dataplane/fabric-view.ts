@@ -8,7 +8,13 @@ import { type BgpPeer, bgpPeersPrefix } from "../../../bgp/index.ts";
 import { offers, releaseOfNode, type ViewHandle } from "../../../control/index.ts";
 import type { BlockClaim, NetworkRecord, StaticClaim } from "../../../ipam/index.ts";
 import type { FabricSelf, NodeDesired, RemoteNode, RemotePrefix } from "../../../overlay/index.ts";
-import { type NodeRecord, nodesPrefix } from "../../../registry/index.ts";
+import {
+  type EncryptionSetting,
+  encryptionKey,
+  encryptionOf,
+  type NodeRecord,
+  nodesPrefix,
+} from "../../../registry/index.ts";
 import { tunnelPortsOf } from "./tunnel-ports.ts";
 
 export interface FabricView {
@@ -19,6 +25,8 @@ export interface FabricView {
   readonly prefixes: ReadonlyMap<string, readonly RemotePrefix[]>;
   readonly nodes: ReadonlyMap<string, NodeRecord>;
   readonly peers: readonly BgpPeer[];
+  /** Whether nodes must use WireGuard between public addresses. */
+  readonly encryption: EncryptionSetting;
   readonly damaged: number;
 }
 
@@ -28,6 +36,7 @@ export const emptyFabricView: FabricView = {
   prefixes: new Map(),
   nodes: new Map(),
   peers: [],
+  encryption: "unset",
   damaged: 0,
 };
 
@@ -88,7 +97,15 @@ export function readFabricView(items: ReadonlyMap<string, unknown>): FabricView 
     else if (key.startsWith(bgpPeersPrefix)) peers.push(record as BgpPeer);
   }
   const pools = [...networks.values()].flatMap((network) => network.pools.map(({ cidr }) => cidr));
-  return { networks, pools, prefixes, nodes, peers, damaged };
+  return {
+    networks,
+    pools,
+    prefixes,
+    nodes,
+    peers,
+    encryption: encryptionOf(items.get(encryptionKey)),
+    damaged,
+  };
 }
 
 /**

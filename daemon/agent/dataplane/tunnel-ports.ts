@@ -8,11 +8,17 @@
 import type { Ip } from "../../../base/addr/index.ts";
 import type { UdpEndpoint } from "../../../kernel/index.ts";
 import { backendOf, type TunnelPorts } from "../../../overlay/index.ts";
-import { isPublic, type NodeRecord } from "../../../registry/index.ts";
+import {
+  type EncryptionSetting,
+  hasPublicAddress,
+  isPublic,
+  type NodeRecord,
+} from "../../../registry/index.ts";
 
 interface Fabric {
   readonly nodes: ReadonlyMap<string, Pick<NodeRecord, "fabric">>;
   readonly networks: ReadonlyMap<string, { readonly backend: string }>;
+  readonly encryption?: EncryptionSetting;
 }
 
 const privilegedPortMax = 1023;
@@ -29,10 +35,11 @@ export function tunnelPortsOf(view: Fabric, self: string): TunnelPorts {
   return { ...ports, own: listens ? [own] : [] };
 }
 
-function portsOfAll({ nodes, networks }: Fabric): Omit<TunnelPorts, "own"> {
+function portsOfAll({ nodes, networks, encryption = "unset" }: Fabric): Omit<TunnelPorts, "own"> {
   const members = [...nodes.values()].flatMap(({ fabric }) => fabric ?? []);
   const usesWireguard =
     members.some(({ wireguard }) => isPublic(wireguard)) ||
+    (encryption !== "unset" && members.some(hasPublicAddress)) ||
     networks.values().some((network) => backendOf(network)?.encrypts);
   const reserved = new Set<number>();
   const endpoints: UdpEndpoint[] = [];

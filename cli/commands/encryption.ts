@@ -1,0 +1,32 @@
+/** `heddle encryption [on|off]`: shows or changes the encryption between public addresses. */
+import { someOf } from "../../base/text/index.ts";
+import type { Encryption } from "../../features/index.ts";
+import { connect } from "../connection.ts";
+import type { RemoteOptions } from "../options.ts";
+import { print } from "../print.ts";
+
+const path = "/v1/heddle/encryption";
+
+const meanings = {
+  on: "on: nodes use WireGuard between public addresses; a plain path that is in use ends with its first handshake",
+  off: "off: nodes use unencrypted VXLAN wherever it passes",
+  unset: "unset: nodes use unencrypted VXLAN wherever it passes; change that with `heddle encryption on`",
+} as const;
+
+export async function encryption(setting: "on" | "off" | undefined, options: RemoteOptions): Promise<void> {
+  const client = connect(options);
+  const result = await (setting
+    ? client.json<Encryption>("PUT", path, { setting })
+    : client.json<Encryption>("GET", path));
+  print(options, result, () => describe(result));
+}
+
+function describe({ setting, earlierNodes }: Encryption): string {
+  return [
+    meanings[setting],
+    ...(setting === "on" && earlierNodes.length > 0
+      ? [`These nodes do not encrypt until you upgrade them: ${someOf(earlierNodes)}`]
+      : []),
+    "`heddle status` names each plain path between public addresses.",
+  ].join("\n");
+}

@@ -1,0 +1,49 @@
+/** `/v1/heddle/encryption`: whether nodes encrypt between public addresses. */
+import * as z from "zod";
+import { json, models, type Operation, operation } from "../../api/index.ts";
+
+const encryption = z
+  .strictObject({
+    setting: z
+      .enum(["on", "off", "unset"])
+      .describe(
+        "`unset`: an earlier release created the fabric, and its nodes do not encrypt by themselves.",
+      ),
+    earlierNodes: z.array(z.string()).describe("Nodes whose release ignores the setting."),
+  })
+  .register(models, { id: "Encryption" });
+
+export type Encryption = z.infer<typeof encryption>;
+
+export interface EncryptionBackend {
+  read(): Promise<Encryption>;
+  /** @throws CONTROL_CAPABILITY_MISSING while a server runs an earlier release */
+  write(setting: "on" | "off"): Promise<Encryption>;
+}
+
+const path = "/v1/heddle/encryption";
+const answers = { 200: { description: "The setting.", schema: encryption } };
+
+export function encryptionOperations(backend: EncryptionBackend): readonly Operation[] {
+  return [
+    operation({
+      id: "encryption",
+      needs: "operator:read",
+      method: "GET",
+      path,
+      summary: "Shows whether nodes that reach each other only by public addresses must use WireGuard.",
+      answers,
+      handle: async (call) => json(call, await backend.read()),
+    }),
+    operation({
+      id: "setEncryption",
+      needs: "operator:write",
+      method: "PUT",
+      path,
+      summary: "Turns encryption between public addresses on or off. Connections survive the change.",
+      body: z.strictObject({ setting: z.enum(["on", "off"]) }),
+      answers,
+      handle: async (call, { body }) => json(call, await backend.write(body.setting)),
+    }),
+  ];
+}

@@ -13,6 +13,9 @@ import { chain, drop, field, match, type NftObject, protocols, rule } from "./sy
 /** Before conntrack. */
 const outputPriority = -300;
 
+/** The place of the ports in an ICMP error: after its own header and the quoted IP header. */
+const quotedPortsBits = { icmp: (8 + 20) * 8, icmpv6: (8 + 40) * 8 };
+
 const tcp = (name: string, value: unknown) => match("==", field("tcp", name), value);
 const isProbe = [tcp("sport", probePorts.sourcePort), tcp("dport", probePorts.port)];
 const isAnswer = [tcp("sport", probePorts.port), tcp("dport", probePorts.sourcePort)];
@@ -45,11 +48,32 @@ export function probeDetours({ pathProbes }: ProbeInput): Detour[] {
   ];
 }
 
-/** Otherwise each probe would be a new connection for those who follow conntrack. */
+/**
+ * Otherwise each probe would be a new connection for those who follow conntrack. The chain also drops what would leave by
+ * the default route: the last probes of a removed network, and ICMP errors about probes, whose addresses are not in use.
+ */
 export function untrackedProbes({ pathProbes }: ProbeInput): NftObject[] {
   if (!pathProbes) return [];
   return [
     chain("probes_output", "filter", "output", outputPriority),
+    ...protocols.map(([family, ip]) =>
+      rule("probes_output", ...isProbe, match("!=", field(ip, "daddr"), `@pools${family}`), drop),
+    ),
     rule("probes_output", ...isProbe, { notrack: null }),
+    ...Object.entries(quotedPortsBits).flatMap(([icmp, offset]) =>
+      [quoted(probePorts.sourcePort, probePorts.port), quoted(probePorts.port, probePorts.sourcePort)].map(
+        (ports) =>
+          rule(
+            "probes_output",
+            match("==", field(icmp, "type"), "destination-unreachable"),
+            match("==", { payload: { base: "th", offset, len: 32 } }, ports),
+            drop,
+          ),
+      ),
+    ),
   ];
+}
+
+function quoted(source: number, destination: number): number {
+  return source * 0x1_0000 + destination;
 }

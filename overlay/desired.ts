@@ -35,6 +35,8 @@ export interface SelfTunnel {
   readonly link: string;
   /** Absent until the node's key is published. */
   readonly probeAddress?: Ip;
+  /** No node or network has asked for WireGuard, so a path through it matters only while packets take it. */
+  readonly isOptional?: true;
 }
 
 /** Another member of the mesh, with the results of its probes. */
@@ -44,6 +46,21 @@ export interface RemoteTunnel {
   readonly avoidsVxlan: boolean;
   /** Size of the largest packet that passes WireGuard. */
   readonly mtu?: number;
+  /** This node neither sends VXLAN to the node, nor accepts it. */
+  readonly isVxlanClosed?: true;
+  /** VXLAN would reach the node, and is avoided only because it is readable. Layer-2 networks have no other tunnel. */
+  readonly carriesFrames?: true;
+  /** The ports of the two nodes that must be open for a handshake, in words. */
+  readonly ports?: string;
+}
+
+/** The source addresses from which the VXLAN port accepts packets. */
+export interface VxlanSenders {
+  readonly nodes: readonly Ip[];
+  /** Further nodes, for the tunnels of layer-2 networks only. */
+  readonly segmentNodes?: readonly Ip[];
+  /** All private addresses too, because a router between two nodes may translate them. */
+  readonly admitsPrivate: boolean;
 }
 
 export interface FabricNetwork {
@@ -113,6 +130,8 @@ export interface NodeDesired {
   readonly remotes: readonly RemoteNode[];
   readonly endpoints: readonly AttachedEndpoint[];
   readonly tunnelPorts?: TunnelPorts;
+  /** Absent: all. */
+  readonly vxlanSenders?: VxlanSenders;
   /** Adds the rules of nft/probes.ts. Without `readsAnswers`, they need no nflog in the kernel. */
   readonly pathProbes?: { readonly node: string; readonly readsAnswers: boolean };
   readonly published?: readonly PublishedPort[];

@@ -120,7 +120,9 @@ export { readServiceRanges } from "./service-addresses/service-routes.ts";
 export { fabricMtu, underlayMtu, vxlanOverheadBytes } from "./underlay.ts";
 export { UnderlayMtu } from "./underlay-mtu.ts";
 export {
+  contactsPath,
   deviceOf,
+  type FarFacts,
   findOrCreateWireguard,
   type KeyPair,
   keyPath,
@@ -131,6 +133,11 @@ export {
   newKeyPair,
   openMesh,
   publicKeyOf,
+  reachOf,
+  type Surroundings,
+  specificRoutes,
+  tunnelAddress,
+  vxlanRule,
   wireguardLimits,
   wireguardLinkName,
   wireguardMtu,

@@ -368,6 +368,8 @@ const plan: Plan = {
     [154, "test/e2e/recovery.test.ts", "timed"],
 
     [70, "test/closed/stock.test.ts"],
+    [130, "test/long/encryption.test.ts", "timed"],
+    [130, "test/long/encryption-upgrade.test.ts", "timed"],
 
     [70, "test/closed/nftables.test.ts"],
 

@@ -1,27 +1,36 @@
 /**
  * The node's part in WireGuard: its key, and the mesh while the fabric needs one. That is the case when a network is
- * encrypted, or when a node has a public address or is a relay. Otherwise the node only publishes its key.
+ * encrypted, or when the fabric spans sites (sites.ts). Otherwise the node only publishes its key.
+ *
+ * Always holds: a node gets no route before the rule for its path is known, so no packet precedes the encryption.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import type { ComponentStatus } from "../../api/index.ts";
-import type { Clock, Timer } from "../../base/clock/index.ts";
+import { isIp, parseIp } from "../../base/addr/index.ts";
+import { type Clock, Runner, type Timer } from "../../base/clock/index.ts";
 import { type Fault, faultOf, faultOfMessage } from "../../base/errors/index.ts";
+import { splitHostPort } from "../../control/index.ts";
 import type { FabricView } from "../../daemon/agent/index.ts";
 import type { Log, WireguardOptions } from "../../daemon/process/index.ts";
-import type { Kernel } from "../../kernel/index.ts";
+import type { Kernel, Route } from "../../kernel/index.ts";
 import {
   backendOf,
   type FabricSelf,
   type Mesh,
-  type MeshNode,
   type MeshPath,
   type NodeDesired,
   NodeKey,
   openMesh,
+  type RemoteNode,
+  specificRoutes,
   wireguardLimits,
   wireguardLinkName,
 } from "../../overlay/index.ts";
-import { isPublic, refusedWireguardKey, type WireguardIdentity } from "../../registry/index.ts";
+import { refusedWireguardKey, type WireguardIdentity } from "../../registry/index.ts";
+import { encryptionComponents } from "./encryption-status.ts";
+import { FirewallWatch } from "./firewall-watch.ts";
+import { Sites } from "./sites.ts";
 import { refusedRelayComponent, wireguardComponents } from "./status.ts";
 
 export interface NodeWireguardOptions {
@@ -38,6 +47,8 @@ interface MeshEvents {
   onChange(): void;
   /** Called when the servers need `identity` again. */
   onNewKey(): void;
+  /** Returns the address of the server, while one is connected. */
+  server(): string | undefined;
 }
 
 export class NodeWireguard {
@@ -48,9 +59,18 @@ export class NodeWireguard {
   #events: MeshEvents | undefined;
   #opening: Promise<void> | undefined;
   #mesh: Mesh | undefined;
+  #stopping: Promise<void> | undefined;
   #seen: { readonly view: FabricView; readonly isMember: boolean } | undefined;
   #isNeeded = false;
-  #spansNetworks = false;
+  /** Only the setting of the fabric has started the mesh, and VXLAN may still connect the nodes. */
+  #isOptional = false;
+  #sites: Sites | undefined;
+  #routes: readonly Route[] = [];
+  readonly #routeReader: Runner;
+  readonly #firewall: FirewallWatch;
+  /** The other nodes of the last desired state. */
+  #remotes: readonly RemoteNode[] = [];
+  #networks: NodeDesired["networks"] = [];
   /** This node in the fabric view. Servers may have refused its role of a relay. */
   #published: WireguardIdentity | undefined;
   /** Another node with the published key, which a server of an earlier release has accepted. */
@@ -62,6 +82,14 @@ export class NodeWireguard {
     this.#options = options;
     this.#link = wireguardLinkName(options.identity.id);
     this.#key = new NodeKey(options.dataDir, options.identity.id, options.clock.wallMs());
+    this.#firewall = new FirewallWatch(this.#link, options.clock);
+    const action = "read the routes of the host";
+    this.#routeReader = new Runner({
+      action,
+      clock: options.clock,
+      pass: () => this.#readRoutes(),
+      onFailure: (error) => options.log.warn({ error }, action),
+    });
   }
 
   get identity(): WireguardIdentity {
@@ -69,15 +97,23 @@ export class NodeWireguard {
     return { publicKey: this.#key.publicKey, port, isRelay, ...(publicAddress && { publicAddress }) };
   }
 
-  /** True if any network's packets may need WireGuard, because a node has a public address or is a relay. */
+  /** True if any network's packets may need WireGuard, because the fabric spans sites. */
   get spansNetworks(): boolean {
-    return this.#spansNetworks;
+    return this.#sites?.areSeveral ?? false;
   }
 
   /** The link and the port that a firewall must allow; undefined while the fabric needs no WireGuard. */
   get uses(): { readonly link: string; readonly port: number; readonly isRelay: boolean } | undefined {
     const { port, isRelay } = this.#options.wireguard;
-    return this.#isNeeded ? { link: this.#link, port, isRelay } : undefined;
+    return this.#isNeeded && !(this.#isOptional && this.#seen?.view.encryption === "off")
+      ? { link: this.#link, port, isRelay }
+      : undefined;
+  }
+
+  /** True if there are other nodes, and none of them may send VXLAN. */
+  get isVxlanClosed(): boolean {
+    const { nodes = [], segmentNodes = [] } = this.#sites?.senders(this.#remotes, this.#networks) ?? {};
+    return this.#remotes.length > 0 && nodes.length + segmentNodes.length === 0;
   }
 
   get paths(): readonly MeshPath[] {
@@ -89,24 +125,42 @@ export class NodeWireguard {
    * process.
    */
   async start(events: MeshEvents): Promise<void> {
+    await this.#readRoutes();
     this.#events = events;
     this.#changeKey(() => this.#key.settle(undefined));
     if (await this.#options.kernel.link(this.#link)) await this.#open();
     else events.onChange();
+    await this.#opening;
+  }
+
+  /** Follows a pass of the reconciler, which a change of the host's routes causes too. */
+  applied(): void {
+    if (this.#sites?.hasPublicAddress) this.#routeReader.request();
   }
 
   /** Follows the view, and returns the desired state with the tunnels. A node without a valid lease has no peers. */
   extend(desired: NodeDesired, view: FabricView, isMember: boolean): NodeDesired {
-    if (this.#events && (this.#seen?.view !== view || this.#seen.isMember !== isMember))
+    if (
+      this.#events &&
+      (this.#seen?.view !== view ||
+        this.#seen.isMember !== isMember ||
+        this.#sites?.self.underlay !== desired.self.underlay)
+    )
       this.#follow(desired.self, view, isMember);
-    if (!this.#isNeeded || !this.#mesh) return desired;
-    const { self, remotes: tunnels } = this.#mesh.tunnels;
-    const remotes = new Map(desired.remotes.map((remote) => [remote.name, remote]));
-    for (const [name, tunnel] of tunnels) {
-      const fabric = view.nodes.get(name)?.fabric;
-      if (fabric) remotes.set(name, { ...(remotes.get(name) ?? { ...fabric, name, prefixes: [] }), tunnel });
-    }
-    return { ...desired, self: { ...desired.self, wireguard: self }, remotes: [...remotes.values()] };
+    const sites = this.#sites;
+    if (!sites) return desired;
+    this.#networks = desired.networks;
+    const tunnels = this.#isNeeded ? this.#mesh?.tunnels : undefined;
+    // The mesh takes a moment to load, and the paths stay as they are until then.
+    if (tunnels) this.#remotes = sites.withTunnels(desired.remotes, tunnels.remotes);
+    else if (!sites.areSeveral) this.#remotes = desired.remotes;
+    const wireguard = tunnels && { ...tunnels.self, ...(this.#isOptional && { isOptional: true as const }) };
+    return {
+      ...desired,
+      ...(wireguard && { self: { ...desired.self, wireguard } }),
+      remotes: this.#remotes,
+      vxlanSenders: sites.senders(this.#remotes, desired.networks),
+    };
   }
 
   /** Handles a server's refusal of the hello. If another node has the key, the next hello has a new one. */
@@ -127,16 +181,27 @@ export class NodeWireguard {
     const refusal = this.#published?.isRelayRefused
       ? [refusedRelayComponent(this.#options.identity.name)]
       : [];
-    if (!this.#isNeeded) return refusal;
     const { engine, problem } = this.#mesh?.status ?? {};
+    const fault = problem && faultOfMessage(problem);
+    const encryption = this.#sites
+      ? encryptionComponents({
+          sites: this.#sites,
+          remotes: this.#remotes,
+          networks: this.#networks,
+          paths: this.paths,
+          ownFault: engine === undefined ? fault : this.#firewall.verdict === "drops" ? filtered : undefined,
+        })
+      : [];
+    // A host that VXLAN connects is ready without WireGuard; the row `encryption` has its problem.
+    if (!this.#isNeeded || this.#managesWithout) return [...encryption, ...refusal];
     const components = wireguardComponents({
       identity: this.#permitted,
       engine,
       link: this.#link,
       keyCreatedAtMs: this.#key.createdAtMs,
-      problem: (problem && faultOfMessage(problem)) ?? this.#keyProblem ?? this.#publicationProblem,
+      problem: fault ?? this.#keyProblem ?? this.#publicationProblem,
     });
-    return [...components, ...refusal];
+    return [...components, ...encryption, ...refusal];
   }
 
   /** Resolves when the device has the peers of the present view, or with the reason why it does not. */
@@ -144,15 +209,31 @@ export class NodeWireguard {
     if (!this.#isNeeded) return undefined;
     await this.#opening;
     await this.#mesh?.settled();
-    return this.#mesh?.status.problem?.message;
+    return this.#managesWithout ? undefined : this.#mesh?.status.problem?.message;
   }
 
   /** Leaves the device working. */
   async close(): Promise<void> {
     this.#events = undefined;
     this.#keyCheck?.cancel();
+    await this.#routeReader.close();
+    await this.#firewall.close();
     await this.#opening;
+    await this.#stopping;
     await this.#mesh?.stop();
+  }
+
+  get #managesWithout(): boolean {
+    const lacksDevice = this.#mesh?.status.engine === undefined;
+    return this.#isOptional && lacksDevice && !this.#remotes.some(({ tunnel }) => tunnel?.avoidsVxlan);
+  }
+
+  async #readRoutes(): Promise<void> {
+    const routes = specificRoutes(await this.#options.kernel.routes());
+    if (isDeepStrictEqual(routes, this.#routes)) return;
+    this.#routes = routes;
+    this.#seen = undefined;
+    this.#events?.onChange();
   }
 
   get #permitted(): WireguardIdentity {
@@ -174,27 +255,43 @@ export class NodeWireguard {
       view.nodes
         .values()
         .find(({ name, fabric }) => name !== self.name && fabric?.wireguard?.publicKey === key)?.name;
-    this.#spansNetworks =
-      isPublic(this.#permitted) || view.nodes.values().some(({ fabric }) => isPublic(fabric?.wireguard));
-    this.#isNeeded =
-      this.#spansNetworks || view.networks.values().some((network) => backendOf(network)?.encrypts);
-    if (!this.#isNeeded) void this.#mesh?.stop();
+    const { host } = splitHostPort(this.#events?.server() ?? "");
+    const server = isIp(host) ? parseIp(host) : undefined;
+    const sites = new Sites(view, { ...self, wireguard: this.#permitted }, { routes: this.#routes, server });
+    const isAskedFor =
+      sites.hasEdge || view.networks.values().some((network) => backendOf(network)?.encrypts);
+    this.#sites = sites;
+    this.#isNeeded = isAskedFor || sites.areSeveral;
+    this.#isOptional = !isAskedFor;
+    this.#firewall.follow(sites.areSeveral && view.encryption === "on" ? view.pools : undefined);
+    if (!this.#isNeeded) this.#stop();
     else if (!this.#mesh) void this.#open();
     else
       this.#mesh.follow({
         self,
         privateKey: this.#key.privateKeyFor(key),
-        nodes: isMember ? meshNodes(view) : [],
+        nodes: isMember ? sites.meshNodes() : [],
       });
   }
 
+  /** A later mesh starts from the paths that the kernel has then. */
+  #stop(): void {
+    if (!this.#mesh) return;
+    this.#stopping = this.#mesh.stop();
+    this.#keyCheck?.cancel();
+    this.#mesh = undefined;
+    this.#opening = undefined;
+  }
+
   #open(): Promise<void> {
-    const { kernel, clock, identity, wireguard, log } = this.#options;
+    const { kernel, clock, identity, wireguard, dataDir, log } = this.#options;
     this.#opening ??= openMesh({
       kernel,
       clock,
       node: identity.name,
+      dataDir,
       link: { name: this.#link, port: wireguard.port, allowsWireguardGo: wireguard.allowsWireguardGo },
+      isFiltered: () => this.#firewall.verdict !== "passes",
       onChange: () => this.#events?.onChange(),
       onPath: ({ node, way, relay, reason }) =>
         log.info({ node, way, relay, reason }, "the path to a node changed"),
@@ -202,8 +299,8 @@ export class NodeWireguard {
     }).then((mesh) => {
       this.#mesh = mesh;
       this.#seen = undefined;
-      this.#events?.onChange();
       if (this.#events) this.#checkKey();
+      this.#events?.onChange();
     });
     return this.#opening;
   }
@@ -235,15 +332,12 @@ export class NodeWireguard {
   }
 }
 
+const filtered = {
+  summary: "the firewall of this host would drop the containers' packets from WireGuard",
+  fix: "apply the fix of `heddle doctor`",
+};
+
 const unpublished = {
   summary: "no server has published this node's key",
   fix: "check the connection, and upgrade the servers",
 };
-
-function meshNodes(view: FabricView): MeshNode[] {
-  return [...view.nodes.values()].flatMap(({ name, fabric }) => {
-    if (!fabric?.wireguard) return [];
-    const prefixes = (view.prefixes.get(name) ?? []).map(({ cidr }) => cidr);
-    return [{ ...fabric.wireguard, name, epoch: fabric.epoch, underlay: fabric.underlay, prefixes }];
-  });
-}

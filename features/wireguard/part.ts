@@ -11,9 +11,17 @@ export const wireguardPart = agentPart({
     return {
       value: wireguard,
       start: () =>
-        wireguard.start({ onChange: () => dataplane.apply(), onNewKey: () => connection.client.rejoin() }),
+        wireguard.start({
+          onChange: () => dataplane.apply(),
+          onNewKey: () => connection.client.rejoin(),
+          server: () => (connection.client.state.connected ? connection.client.state.address : undefined),
+        }),
+      applied: () => wireguard.applied(),
       desired: (state, { view, isMember }) => wireguard.extend(state, view, isMember),
-      hostUses: () => (wireguard.uses ? { wireguard: wireguard.uses } : {}),
+      hostUses: () => ({
+        ...(wireguard.uses && { wireguard: wireguard.uses }),
+        ...(wireguard.isVxlanClosed && { isVxlanClosed: true }),
+      }),
       pending: () => wireguard.settled().then((problem) => problem && `its WireGuard peers: ${problem}`),
       status: () => wireguard.components(),
     };

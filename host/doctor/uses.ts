@@ -51,6 +51,8 @@ export interface HostUses {
   readonly revokedPeers?: readonly Ip[];
   /** Port for VXLAN packets from other nodes; absent if there can be no other nodes. */
   readonly vxlanPort?: number;
+  /** No other node uses VXLAN with this one, so the firewall need not open that port. */
+  readonly isVxlanClosed?: true;
   /** Absent while the fabric needs no WireGuard. */
   readonly wireguard?: { readonly link: string; readonly port: number; readonly isRelay: boolean };
   /** Port for WireGuard peers; absent unless this node is their gateway. */

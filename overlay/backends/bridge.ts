@@ -79,7 +79,8 @@ function devices(context: BackendContext): Device[] {
 
 function carry(remote: RemoteNode, prefix: Cidr, context: BackendContext): CarryResult {
   const { self, network } = context;
-  if (remote.tunnel?.avoidsVxlan) return unable("bridge: only WireGuard reaches it, which carries no frames");
+  if (remote.tunnel?.avoidsVxlan && !remote.tunnel.carriesFrames)
+    return unable("bridge: only WireGuard reaches it, which carries no frames");
   const routed = vxlan.carry(remote, prefix, context);
   const outer = outerFamily(self.underlay);
   const destination = outer && firstOf(outer, remote.underlay);

@@ -17,9 +17,6 @@ export interface FailingPath extends PathFault {
   readonly isCauseLocal?: true;
 }
 
-const wireguardFix =
-  "check that both nodes reach each other's WireGuard port, or that of a node with --public-address and --relay";
-
 const titles = {
   vxlan: "the VXLAN path",
   bridge: "the VXLAN path",
@@ -68,10 +65,19 @@ function silentFix({ remote, backend, ends }: MonitoredPath, hasRoute: boolean):
   if (backend === "bgp")
     return `run \`heddle bgp status\` on both nodes, and check that the routers pass on the routes of network ${ends?.network}`;
   if (!hasRoute) return "see the row `overlay` of `heddle status` on this node";
-  if (backend === "wireguard") return wireguardFix;
+  if (backend === "wireguard") return wireguardFix(remote);
   if (backend === "direct")
     return `let packets with addresses of network ${ends?.network} pass between the two nodes, or use the backend vxlan`;
   return `let UDP ${remote.vxlanPort} pass in both directions between this node and ${remote.underlay[0]}; \`heddle doctor\` checks each host's firewall`;
+}
+
+function wireguardFix({ tunnel, vxlanPort }: MonitoredPath["remote"]): string {
+  const fix = tunnel?.ports
+    ? `open ${tunnel.ports}, or start a node that both reach with --public-address and --relay`
+    : "check that both nodes reach each other's WireGuard port, or that of a node with --public-address and --relay";
+  return tunnel?.avoidsVxlan && !tunnel.isVxlanClosed
+    ? `${fix}; within one private network, UDP port ${vxlanPort} is enough`
+    : fix;
 }
 
 function lossFix({ remote }: MonitoredPath): string {

@@ -14,6 +14,8 @@ export const monitorLimits = {
   missedTurnsMax: 6,
   /** The same for a path that has never answered. */
   newPathTurnsMax: 10,
+  /** The same for a path that waits for a handshake, which WireGuard repeats only every 5 s. */
+  handshakeTurnsMax: 20,
   /** Turns between two readings of conntrack, on a node with more than `workingPathsMax` paths. */
   trafficTurns: 10,
   /** Turns between two searches for permanent neighbour entries, while a path is silent. */

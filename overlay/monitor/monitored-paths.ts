@@ -97,7 +97,8 @@ export function monitoredPaths(fabric: MonitoredFabric): MonitoredPath[] {
       });
     }
     const coversMesh = remote.answersProbes && paths.values().some(({ backend }) => backend === "wireguard");
-    return [...paths.values(), ...(remote.tunnel && !coversMesh ? [meshPath(remote)] : [])];
+    const needsMesh = self.wireguard?.isOptional ? remote.tunnel?.avoidsVxlan : remote.tunnel !== undefined;
+    return [...paths.values(), ...(needsMesh && !coversMesh ? [meshPath(remote)] : [])];
   });
 }
 

@@ -293,6 +293,7 @@ export class PathMonitor {
 
 /** Returns the number of unanswered turns after which the path fails. After an excuse, the path counts as a new one. */
 function turnsMaxOf({ path, check }: Target): number {
+  if (!check.hasWorked && path.remote.tunnel?.isVxlanClosed) return monitorLimits.handshakeTurnsMax;
   // The mesh's probes stop while the other agent restarts, so their silence needs more time.
   return path.ends && check.hasWorked ? missedTurnsMax : monitorLimits.newPathTurnsMax;
 }

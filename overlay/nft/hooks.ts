@@ -27,11 +27,13 @@ import {
 } from "./syntax.ts";
 import { type TransitInput, transitRules } from "./transit.ts";
 import { guardedSets, unassignedRules } from "./unassigned.ts";
+import { type SenderInput, vxlanSenderRules } from "./vxlan-senders.ts";
 import { wireguardForwardRules, wireguardOutputRules } from "./wireguard.ts";
 
 export type HookInput = SourceInput &
   ProbeInput &
   DockerInput &
+  SenderInput &
   TransitInput & { readonly poolGuards?: readonly PoolGuard[] };
 
 const priorities = {
@@ -94,6 +96,7 @@ function inputChain(input: HookInput): NftObject[] {
     ...untrackedQueryRules("sources_input_containers", input),
     chain(name, "filter", name, priorities.input),
     ...branch(name, opensFromContainer, "isolation_input", isolation),
+    ...vxlanSenderRules(name, input),
     ...outsideQueryRules(name),
     ...separationInputRules(name, input),
     ...sources.dispatch(name),

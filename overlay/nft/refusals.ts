@@ -42,6 +42,7 @@ const reasons = {
   "not-router": "the host forwards only for containers",
   "outside-query": "the name server of containers does not serve other machines",
   unencrypted: "no encrypted path",
+  "vxlan-sender": "the sender is no node that uses VXLAN with this one",
   unlabelled: "the container's labels are not known yet",
   ended: "the flow was open while the rules were missing, and they refuse it",
   unchecked: "policies cannot check this frame",

@@ -1,7 +1,7 @@
 /**
  * The nftables table of a node, as the JSON of libnftables-json(5) in the form in which nft lists it, so that
  * desired and observed state compare after `canonical`. It changes with networks and published ports, not when
- * a container starts. It may change when a node joins (source-scope.ts, outside-clients.ts), or when the host gets another
+ * a container starts. It changes when a node joins (vxlan-senders.ts, outside-clients.ts), or when the host gets another
  * link (transit.ts) or gateway (unassigned.ts).
  *
  * - `antispoof` and `sources…` drop packets that arrive by the wrong path: see source-table.ts.
@@ -13,6 +13,7 @@
  * - `outside_clients` leaves other machines to the host's firewall: see outside-clients.ts.
  * - `invalid_…` drop segments that would end a translated connection: see invalid-packets.ts.
  * - `refuse` and `record` count and sample refused packets: see refusals.ts.
+ * - `vxlan_senders` closes the VXLAN port to other machines: see vxlan-senders.ts.
  * - Encrypted networks fail closed: see wireguard.ts.
  *
  * No name may be a keyword of nft(8), or a saved ruleset would not load.

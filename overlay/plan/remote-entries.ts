@@ -69,8 +69,11 @@ export function designRemotes(
     }
     problems.push(...refused.values());
   }
-  const probes = devices.has(vxlanDevice) && !taken.has(vxlanDevice) ? vxlanProbeEntries(desired) : [];
-  if (probes.length > 0) used.add(vxlanDevice);
+  const probes =
+    devices.has(vxlanDevice) && !taken.has(vxlanDevice) ? vxlanProbeEntries(desired, shared) : [];
+  // The device also has the node's own address, which its packets through WireGuard need.
+  const hasMesh = desired.remotes.some(({ tunnel }) => tunnel?.isVxlanClosed) && devices.has(vxlanDevice);
+  if (probes.length > 0 || hasMesh) used.add(vxlanDevice);
   for (const entry of [...probes, ...wireguardEntries(desired, shared)]) put("WireGuard", entry);
   // A port needs its bridge.
   for (const { link, bridge } of devices.values()) if (bridge && used.has(link.name)) used.add(bridge);

@@ -6,11 +6,11 @@
  *   network without encryption. So a rule sends these packets to a table that has every remote block on WireGuard. A
  *   static address of this node can lie in such a block, and has a rule before that one.
  */
-import { type Cidr, cidrFamily, cidrFirst, hostCidr } from "../../base/addr/index.ts";
+import { type Cidr, cidrFamily, cidrFirst, hostCidr, type Ip } from "../../base/addr/index.ts";
 import { mainTable, scopeUniverse } from "../../kernel/index.ts";
 import { type BackendContext, carryByWireguard, encryptedPools, vxlanHop } from "../backends/index.ts";
 import type { NodeDesired } from "../desired.ts";
-import { poolRulePriority, routeProtocol as protocol } from "../entry/ownership.ts";
+import { poolRulePriority, routeProtocol as protocol, vxlanDevice } from "../entry/ownership.ts";
 import type { TableEntry } from "../entry/table-entry.ts";
 import { encryptedTable, probeRange } from "../wireguard/index.ts";
 
@@ -22,18 +22,25 @@ export function wireguardEntries(desired: NodeDesired, context: Context): TableE
   const { wireguardLink: link, self } = context;
   const ip = self.wireguard?.probeAddress;
   if (link === undefined || ip === undefined) return [];
+  return [...probeEntries(link, ip), ...fromEncrypted(desired, context)];
+}
+
+/** A node without a WireGuard link still proves its VXLAN paths, so the VXLAN device then has its probe address. */
+export function vxlanProbeEntries({ self, remotes }: NodeDesired, { wireguardLink }: Context): TableEntry[] {
+  const hops = remotes.flatMap((remote) => {
+    const { tunnel } = remote;
+    const hop = tunnel && !tunnel.isVxlanClosed ? vxlanHop(remote, tunnel.probeAddress, self) : undefined;
+    return hop?.kind === "entries" ? hop.entries : [];
+  });
+  const ip = self.wireguard?.probeAddress;
+  return hops.length > 0 && ip && !wireguardLink ? [...probeEntries(vxlanDevice, ip), ...hops] : hops;
+}
+
+function probeEntries(link: string, ip: Ip): TableEntry[] {
   return [
     { kind: "address", link, ip, prefix: 32, scope: scopeUniverse },
     { kind: "route", route: { to: probeRange, type: "unicast", link, protocol, table: mainTable } },
-    ...fromEncrypted(desired, context),
   ];
-}
-
-export function vxlanProbeEntries({ self, remotes }: NodeDesired): TableEntry[] {
-  return remotes.flatMap((remote) => {
-    const hop = remote.tunnel && vxlanHop(remote, remote.tunnel.probeAddress, self);
-    return hop?.kind === "entries" ? hop.entries : [];
-  });
 }
 
 function fromEncrypted({ self, networks, remotes }: NodeDesired, context: Context): TableEntry[] {

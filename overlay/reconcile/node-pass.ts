@@ -314,6 +314,7 @@ export class NodePass {
       ...desired,
       ...hostFacts(desired, observed),
       poolGuards,
+      devices: design.devices.map(({ link }) => link),
       transit: transitLinks(desired, observed),
       ...(this.#docker.isThere && {
         besideDocker: { nodes: desired.remotes.flatMap(({ underlay }) => underlay) },

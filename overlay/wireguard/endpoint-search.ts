@@ -5,6 +5,7 @@
  * candidates take turns, each for longer than WireGuard's 5 s between two handshakes. When two nodes behind NAT both
  * send to the endpoints that a relay has seen, each opens its NAT for the other (RFC 5128 section 3.3).
  */
+import { isPublicIp } from "../../base/addr/index.ts";
 import { printEndpoint, type UdpEndpoint, type WireguardPeer } from "../../kernel/index.ts";
 import { wireguardLimits } from "./limits.ts";
 import type { MeshNode } from "./members.ts";
@@ -17,6 +18,8 @@ export interface EndpointFacts {
   readonly peer: Pick<WireguardPeer, "endpoint" | "receivedBytes"> | undefined;
   /** The node answers by VXLAN. */
   readonly isNear: boolean;
+  /** The node's private addresses are of another site, so no packet may go there. */
+  readonly isForeign?: boolean;
   /** Endpoints at which relays see the node. */
   readonly seenAt: readonly UdpEndpoint[];
 }
@@ -59,11 +62,13 @@ export class EndpointSearch {
 }
 
 /** Returns the candidates, the most promising first. */
-function candidatesOf({ node, isNear, seenAt }: EndpointFacts): UdpEndpoint[] {
-  const inside = node.underlay.map((ip) => ({ ip, port: node.port }));
+function candidatesOf({ node, isNear, isForeign, seenAt }: EndpointFacts): UdpEndpoint[] {
+  const inside = node.underlay
+    .filter((ip) => !isForeign || isPublicIp(ip))
+    .map((ip) => ({ ip, port: node.port }));
   const outside = node.publicAddress
     ? [node.publicAddress]
-    : seenAt.filter(({ ip }) => !node.underlay.includes(ip));
+    : seenAt.filter(({ ip }) => !node.underlay.includes(ip) && (!isForeign || isPublicIp(ip)));
   const all = isNear ? [...inside, ...outside] : [...outside, ...inside];
   return [...new Map(all.map((endpoint) => [printEndpoint(endpoint), endpoint])).values()];
 }

@@ -6,6 +6,16 @@ export const wireguardLimits = {
   turnNodesMax: 100,
   /** Turns without an answer after which a path is left. */
   silentTurnsMax: 3,
+  /** Probes per turn on a path that has missed an answer, so that random losses do not add up to silence. */
+  doubtProbes: 4,
+  /** Turns without a handshake after which hosts without `--public-address` try VXLAN. */
+  fallbackTurns: 12,
+  /** Turns for which a private address that has never answered is probed; then it gets one probe in as many turns. */
+  guessTurns: 30,
+  /** Turns for which a node that has left VXLAN still asks the other one to accept it. */
+  drainTurns: 3,
+  /** Nodes whose first handshake is remembered. */
+  contactsMax: 20_000,
   /** Answers in a row that prove a better path. */
   proofTurns: 3,
   /** Answers in a row that prove a direct path that was lost repeatedly. */

@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import { type Cidr, cidrNth, cidrPrefix, type Ip } from "../../base/addr/index.ts";
 import { isPublic, type WireguardIdentity } from "../../registry/index.ts";
 import { probeRange } from "./link.ts";
+import type { Reach, VxlanRule } from "./vxlan-rule.ts";
 
 export interface MeshNode extends WireguardIdentity {
   readonly name: string;
@@ -10,6 +11,16 @@ export interface MeshNode extends WireguardIdentity {
   readonly underlay: readonly Ip[];
   /** Blocks and static addresses that the node holds. */
   readonly prefixes: readonly Cidr[];
+  /** Absent while the fabric stays within one network. */
+  readonly far?: FarFacts;
+}
+
+/** How this node may use VXLAN with another one. */
+export interface FarFacts {
+  readonly reach: Reach;
+  readonly rule: VxlanRule;
+  /** The underlay address to which VXLAN would go. */
+  readonly address: Ip | undefined;
 }
 
 export interface Member extends MeshNode {

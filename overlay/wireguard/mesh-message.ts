@@ -19,6 +19,10 @@ export interface MeshMessage {
   readonly bytes?: number;
   /** Added by a relay: the endpoint at which it sees the sender. */
   readonly seenAt?: UdpEndpoint;
+  /** Added by a relay: it sees both nodes behind one NAT, or both in its own private network. */
+  readonly isSameSite?: true;
+  /** The sender of a ping routes the receiver's prefixes through VXLAN. */
+  readonly usesVxlan?: true;
 }
 
 /** IPv4 and UDP. */
@@ -32,7 +36,9 @@ export function encodeMessage(message: MeshMessage): Uint8Array {
 }
 
 export function decodeMessage(payload: Uint8Array): MeshMessage | undefined {
-  const { kind, from, to, nonce, sentAtMs, relay, bytes, seenAt } = fieldsOf(parseJson(payload));
+  const { kind, from, to, nonce, sentAtMs, relay, bytes, seenAt, isSameSite, usesVxlan } = fieldsOf(
+    parseJson(payload),
+  );
   if ((kind !== "ping" && kind !== "pong") || typeof sentAtMs !== "number") return undefined;
   if (!isText(from) || !isText(to) || !isText(nonce)) return undefined;
   const { ip, port } = fieldsOf(seenAt);
@@ -45,6 +51,8 @@ export function decodeMessage(payload: Uint8Array): MeshMessage | undefined {
     ...(isText(relay) && { relay }),
     ...(isWithin(bytes, probeBytesMin, kind === "ping" ? payload.length + headerBytes : 65_535) && { bytes }),
     ...(isText(ip) && isIp(ip) && isWithin(port, 1, 65_535) && { seenAt: { ip: parseIp(ip), port } }),
+    ...(isSameSite === true && { isSameSite }),
+    ...(usesVxlan === true && { usesVxlan }),
   };
 }
 

@@ -4,12 +4,15 @@ import type { Clock } from "../../base/clock/index.ts";
 import { printEndpoint, type UdpEndpoint, type WireguardPeer } from "../../kernel/index.ts";
 import type { RemoteTunnel } from "../desired.ts";
 import { type PathWithHistory, recordPath } from "../path/path-history.ts";
+import type { Contacts } from "./contacts.ts";
 import { EndpointSearch } from "./endpoint-search.ts";
+import { wireguardLimits } from "./limits.ts";
 import { wireguardMtu } from "./link.ts";
 import type { Member } from "./members.ts";
 import type { MeshMessage } from "./mesh-message.ts";
 import { isNarrow, MtuSearch } from "./mtu-search.ts";
 import { type PathStart, PeerPath } from "./peer-path.ts";
+import type { Permission } from "./vxlan-use.ts";
 
 /** Larger packets would pass the internet too, but as fragments. */
 const internetMtu = wireguardMtu(1500);
@@ -32,13 +35,30 @@ export interface MeshPath extends PathWithHistory {
     readonly mtu?: number;
     readonly rttMs?: number;
   };
+  /** Packets of at least one of the two nodes take VXLAN, or a direct route in its place. */
+  readonly isPlain?: true;
+}
+
+/** The facts about this node that all its peers share. */
+export interface PeerContext {
+  readonly self: string;
+  readonly clock: Clock;
+  readonly contacts: Contacts;
+  /** See `MeshOptions`. */
+  readonly isFiltered: () => boolean;
+  /** False while this node has no WireGuard device. */
+  hasDevice: boolean;
+  /** True if another node of the fabric is a relay. */
+  hasRelay: boolean;
 }
 
 export class MeshPeer {
-  member: Member;
   readonly path: PeerPath;
-  readonly #self: string;
-  readonly #clock: Clock;
+  readonly #context: PeerContext;
+  #member: Member;
+  #turns = 0;
+  /** A relay or WireGuard itself has shown that the node's private address is of this site. */
+  #isSameSite = false;
   readonly #nonce = randomBytes(8).toString("hex");
   readonly #endpoints = new EndpointSearch();
   readonly #mtus: MtuSearch;
@@ -55,19 +75,27 @@ export class MeshPeer {
   /** `#plain` at the last `takeChange`. */
   #announced: PathWithHistory;
 
-  constructor(self: string, member: Member, start: PeerStart, clock: Clock) {
-    this.member = member;
-    this.path = new PeerPath(self, member.name, start);
-    this.#self = self;
-    this.#clock = clock;
+  constructor(context: PeerContext, member: Member, start: PeerStart) {
+    this.#context = context;
+    this.#member = member;
+    this.path = new PeerPath(context.self, member.name, start, this.#permission);
     this.#mtus = new MtuSearch(start.mtu);
     this.#plain = recordPath(
       undefined,
       { way: "silent", reason: "no probe has been answered yet" },
-      clock.wallMs(),
+      context.clock.wallMs(),
     );
     this.#encrypted = this.#plain;
     this.#announced = this.#plain;
+  }
+
+  get member(): Member {
+    return this.#member;
+  }
+
+  set member(member: Member) {
+    this.#member = member;
+    this.path.vxlan.permit(this.#permission);
   }
 
   /** True while the member answers through WireGuard without a relay. */
@@ -86,9 +114,11 @@ export class MeshPeer {
 
   get tunnel(): RemoteTunnel {
     const { mtu } = this.#mtus;
+    const { isAvoided, isAccepted } = this.path.vxlan;
     return {
       probeAddress: this.member.probeAddress,
-      avoidsVxlan: this.path.avoidsVxlan,
+      avoidsVxlan: isAvoided,
+      ...(!isAccepted && { isVxlanClosed: true }),
       ...(mtu && { mtu }),
     };
   }
@@ -101,7 +131,9 @@ export class MeshPeer {
       ...(mtu && { mtu }),
       ...(this.#rttMs !== undefined && { rttMs: Math.round(this.#rttMs * 10) / 10 }),
     };
-    return { node: this.member.name, ...this.#plain, wireguard };
+    const { isAvoided, isUsedByPeer } = this.path.vxlan;
+    const isPlain = !isAvoided || isUsedByPeer;
+    return { node: this.member.name, ...this.#plain, wireguard, ...(isPlain && { isPlain }) };
   }
 
   /** Returns true once after each change of the path. */
@@ -126,17 +158,26 @@ export class MeshPeer {
   /** Ends a turn and returns the pings of the next one. `relays` are those that this node reaches directly. */
   turn(relays: readonly string[], linkMtu: number): (readonly [Channel, MeshMessage])[] {
     const { path, member: node } = this;
-    const wasNear = path.isNear;
+    const { self, clock, contacts, hasDevice } = this.#context;
+    const { vxlan } = path;
+    const wasNear = vxlan.isNear;
+    const address = node.far?.address;
+    if (address && this.#answers.byVxlan) contacts.note(node.name, { answeredAt: address });
+    if (this.isDirect && this.#current?.endpoint?.ip === address) this.#isSameSite = true;
+    this.#turns++;
+    vxlan.permit(this.#permission);
     path.advance({ ...this.#answers, isNarrow: isNarrow(this.#mtus.mtu) });
     this.#rttMs = this.#answers.rttMs.get(path.hop);
     this.#answers = { byVxlan: false, rttMs: new Map() };
     this.#record();
-    const { isNear, hop } = path;
+    const { hop } = path;
+    const { isNear } = vxlan;
     if (isNear !== wasNear) this.#mtus.restart();
     for (const relay of this.#seenAt.keys()) if (!relays.includes(relay)) this.#seenAt.delete(relay);
     this.#nextEndpoint ??= this.#endpoints.advance({
       node,
       isNear,
+      isForeign: !vxlan.isProbed && node.far?.reach !== "public",
       peer: this.#current,
       seenAt: [...this.#seenAt.values()],
     });
@@ -144,15 +185,27 @@ export class MeshPeer {
     const sizes = this.#mtus.advance(bytesMax, this.#rttMs !== undefined);
     const ping: MeshMessage = {
       kind: "ping",
-      from: this.#self,
+      from: self,
       to: node.name,
       nonce: this.#nonce,
-      sentAtMs: this.#clock.monotonicMs(),
+      sentAtMs: clock.monotonicMs(),
       ...(hop !== node.name && { relay: hop }),
+      ...(vxlan.isUsed && { usesVxlan: true }),
     };
+    const pings = (channel: Channel, isDoubtful: boolean) =>
+      Array.from({ length: isDoubtful ? wireguardLimits.doubtProbes : 1 }, () => [channel, ping] as const);
+    // An address that has never answered may be a stranger's, or lead to the Internet.
+    const isGuess = node.far?.rule !== "open" && address !== contacts.of(node.name).answeredAt;
+    const byVxlan =
+      vxlan.isProbed && !(isGuess && vxlan.isBackingOff)
+        ? pings({ tunnel: "vxlan", hop: node.name }, vxlan.isDoubtful)
+        : [];
+    if (!hasDevice || this.#isHeldBack) return byVxlan;
     return [
-      [{ tunnel: "vxlan", hop: node.name }, ping],
-      ...[...path.hopsToProbe(relays)].map((each) => [{ tunnel: "wireguard", hop: each }, ping] as const),
+      ...byVxlan,
+      ...[...path.hopsToProbe(relays)].flatMap((each) =>
+        pings({ tunnel: "wireguard", hop: each }, each === hop && path.isDoubtful),
+      ),
       ...sizes.map(
         (bytes) =>
           [
@@ -166,30 +219,65 @@ export class MeshPeer {
   /** Handles a message of the member. Returns the reply, if any. VXLAN is not authenticated, so it never sets the hop. */
   receive({ tunnel, hop }: Channel, message: MeshMessage): MeshMessage | undefined {
     const { kind, from, to, nonce, sentAtMs, bytes, seenAt } = message;
+    if (tunnel === "wireguard" && this.#isHeldBack) return undefined;
     if (seenAt && hop !== from) this.#seenAt.set(hop, seenAt);
+    if (hop !== from && message.isSameSite) this.#isSameSite = true;
+    if (tunnel === "wireguard") this.#context.contacts.note(from, { hasMet: true });
     if (kind === "ping") {
       if (tunnel === "wireguard") this.#follow(message);
+      else if (!this.path.vxlan.isAccepted) return undefined;
       return { kind: "pong", from: to, to: from, nonce, sentAtMs, ...(bytes && { bytes }) };
     }
     if (nonce !== this.#nonce) return undefined;
     if (tunnel === "vxlan") this.#answers.byVxlan = true;
-    else if (bytes === undefined) this.#answers.rttMs.set(hop, this.#clock.monotonicMs() - sentAtMs);
+    else if (bytes === undefined) this.#answers.rttMs.set(hop, this.#context.clock.monotonicMs() - sentAtMs);
     else if (hop === this.path.hop) this.#mtus.answered(bytes);
     return undefined;
+  }
+
+  get #permission(): Permission {
+    const { contacts, hasDevice, hasRelay } = this.#context;
+    const { name, far } = this.#member;
+    if (!far || far.rule === "open" || far.rule === "proof") return "allowed";
+    const { hasMet, answeredAt } = contacts.of(name);
+    const hasAnswered = answeredAt !== undefined && answeredAt === far.address;
+    const isPrivate = far.reach === "unknown";
+    if (isPrivate && (hasAnswered || this.#isSameSite)) return "allowed";
+    // Without a relay, WireGuard has no other address of a node behind NAT.
+    const isHopeless = !hasDevice || hasAnswered || (isPrivate && !hasRelay);
+    const isDue = isHopeless || this.#turns >= wireguardLimits.fallbackTurns;
+    if (far.rule === "fallback" && !hasMet && isDue) return "allowed";
+    return isPrivate ? "unproven" : "forbidden";
+  }
+
+  /** An exchange through WireGuard would end VXLAN on both nodes, before this host can do without it. */
+  get #isHeldBack(): boolean {
+    const { name, far } = this.#member;
+    if (far?.reach !== "public" || (far.rule !== "closed" && far.rule !== "fallback")) return false;
+    const mayFallBack = far.rule === "fallback" && !this.#context.contacts.of(name).hasMet;
+    return (mayFallBack || !this.path.vxlan.isAvoided) && this.#context.isFiltered();
+  }
+
+  get #whyNotVxlan(): string {
+    if (this.path.vxlan.isProbed) return "VXLAN does not pass";
+    return this.#member.far?.reach === "public"
+      ? "VXLAN between public addresses would be readable"
+      : "its private address is of another site";
   }
 
   /** Ignores old pings, which WireGuard queues during a handshake. */
   #follow(ping: MeshMessage): void {
     if (ping.nonce === this.#lastPing?.nonce && ping.sentAtMs <= this.#lastPing.sentAtMs) return;
     this.#lastPing = ping;
+    this.path.vxlan.hear(ping.usesVxlan === true);
     this.path.follow(ping.relay ?? ping.from);
     this.#record();
   }
 
   #record(): void {
-    const nowMs = this.#clock.wallMs();
+    const nowMs = this.#context.clock.wallMs();
     const before = this.#encrypted;
-    this.#plain = recordPath(this.#plain, this.path.plain, nowMs);
+    this.#plain = recordPath(this.#plain, this.path.plain(this.#whyNotVxlan), nowMs);
     this.#encrypted = recordPath(before, this.path.encrypted, nowMs);
     if (this.#encrypted !== before) this.#mtus.restart();
   }

@@ -5,16 +5,18 @@
  * path can be probed without moving traffic to it, and WireGuard authenticates the source of each probe. A relay's agent
  * forwards probes between two members only while its kernel would forward their traffic directly to both.
  *
- * Cost per member and turn: 2 pings, 3 by a relay, and one more per relay while the path is silent.
+ * Cost per member and turn: 2 pings, 3 by a relay, and one more per relay while the path is silent. A path that has
+ * missed an answer gets `doubtProbes` pings in each of the next two turns.
  */
-import { type Cidr, hostCidr, type Ip } from "../../base/addr/index.ts";
+import { type Cidr, hostCidr, type Ip, isPublicIp } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import type { WireguardPeer } from "../../kernel/index.ts";
-import type { InheritedPaths } from "./inherited-paths.ts";
+import { Contacts } from "./contacts.ts";
+import { type InheritedPaths, newPath } from "./inherited-paths.ts";
 import { wireguardLimits } from "./limits.ts";
 import type { Member } from "./members.ts";
 import type { MeshMessage } from "./mesh-message.ts";
-import { type Channel, MeshPeer } from "./mesh-peer.ts";
+import { type Channel, MeshPeer, type PeerContext } from "./mesh-peer.ts";
 import type { DesiredPeer } from "./plan-peers.ts";
 
 const { turnNodesMax, relaysMax } = wireguardLimits;
@@ -27,7 +29,7 @@ export interface Outgoing {
 
 export class MeshProber {
   readonly #name: string;
-  readonly #clock: Clock;
+  readonly #context: PeerContext;
   readonly #onHopChange: () => void;
   #self: Member | undefined;
   #peers = new Map<string, MeshPeer>();
@@ -35,9 +37,17 @@ export class MeshProber {
   #queue: string[] = [];
 
   /** `onHopChange` is called when another member's choice has changed `desiredPeers`. */
-  constructor(name: string, clock: Clock, onHopChange: () => void) {
+  constructor(
+    name: string,
+    clock: Clock,
+    onHopChange: () => void,
+    host: Pick<PeerContext, "contacts" | "isFiltered"> = {
+      contacts: new Contacts(),
+      isFiltered: () => false,
+    },
+  ) {
     this.#name = name;
-    this.#clock = clock;
+    this.#context = { self: name, clock, ...host, hasDevice: true, hasRelay: false };
     this.#onHopChange = onHopChange;
   }
 
@@ -51,23 +61,30 @@ export class MeshProber {
 
   /** Replaces the members. A node that is not one of them has no peers. */
   follow(members: ReadonlyMap<string, Member>, startOf: InheritedPaths): void {
+    const before = this.#self;
     this.#self = members.get(this.#name);
+    const hasMoved = before?.underlay.join() !== this.#self?.underlay.join();
     const others = this.#self ? [...members.values()].filter((member) => member !== this.#self) : [];
     const relays = others.filter(({ isRelay }) => isRelay);
+    this.#context.hasRelay = relays.length > 0;
     const peers = others.map((member) => {
-      const peer =
-        this.#peers.get(member.name) ??
-        new MeshPeer(this.#name, member, startOf(member, relays), this.#clock);
-      peer.member = member;
-      return peer;
+      const known = this.#peers.get(member.name);
+      if (!known) return new MeshPeer(this.#context, member, startOf(member, relays));
+      // VXLAN to one address is no permission for another, which may be across the Internet.
+      const isElsewhere = hasMoved || known.member.underlay.join() !== member.underlay.join();
+      if (isElsewhere && newPath(member).avoidsVxlan)
+        return new MeshPeer(this.#context, member, { hop: known.path.hop, avoidsVxlan: true });
+      known.member = member;
+      return known;
     });
     this.#peers = new Map(peers.map((peer) => [peer.member.name, peer]));
     this.#byAddress = new Map(peers.map((peer) => [peer.member.probeAddress, peer]));
   }
 
-  /** Notes the peers that the device has. */
-  observe(current: readonly WireguardPeer[]): void {
-    const byKey = new Map(current.map((peer) => [peer.publicKey, peer]));
+  /** Notes the peers that the device has; undefined without a device. */
+  observe(current: readonly WireguardPeer[] | undefined): void {
+    this.#context.hasDevice = current !== undefined;
+    const byKey = new Map(current?.map((peer) => [peer.publicKey, peer]));
     for (const peer of this.#peers.values()) peer.observe(byKey.get(peer.member.publicKey));
   }
 
@@ -118,6 +135,10 @@ export class MeshProber {
   #forward({ isDirect, endpoint: seenAt }: MeshPeer, message: MeshMessage): Outgoing | undefined {
     const receiver = this.#peers.get(message.to);
     if (!this.#self?.isRelay || !isDirect || !seenAt || !receiver?.isDirect) return undefined;
-    return { tunnel: "wireguard", to: receiver.member.probeAddress, message: { ...message, seenAt } };
+    const { isSameSite: _claimed, ...rest } = message;
+    const other = receiver.endpoint?.ip;
+    const isSameSite = other !== undefined && (other === seenAt.ip || ![other, seenAt.ip].some(isPublicIp));
+    const forwarded = { ...rest, seenAt, ...(isSameSite && { isSameSite }) };
+    return { tunnel: "wireguard", to: receiver.member.probeAddress, message: forwarded };
   }
 }

@@ -1,7 +1,7 @@
 /**
  * The node's part in the WireGuard mesh: the I/O around mesh-prober.ts. A pass reads the device, applies the difference
  * to the desired peers and sends the probes that are due. Passes run one at a time: every `turnEveryMs`, and after a
- * change of members or hops. The device keeps working while no agent runs.
+ * change of members or hops. The device keeps working while no agent runs. Without a device, the probes through VXLAN go on.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { Clock, Timer } from "../../base/clock/index.ts";
@@ -11,11 +11,12 @@ import { vxlanDevice } from "../entry/ownership.ts";
 import { ProbePorts } from "../path/probe-ports.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
 import { UnderlayMtu } from "../underlay-mtu.ts";
+import { Contacts } from "./contacts.ts";
 import { type InheritedPaths, newPath, readInheritedPaths } from "./inherited-paths.ts";
 import { wireguardLimits } from "./limits.ts";
 import { meshProbePort, wireguardMtu } from "./link.ts";
 import { type MeshNode, membersOf } from "./members.ts";
-import { ensureLink, type LinkSettings } from "./mesh-link.ts";
+import { ensureLink, type LinkSettings, type MeshLink } from "./mesh-link.ts";
 import { decodeMessage, encodeMessage, type MeshMessage } from "./mesh-message.ts";
 import type { MeshPath } from "./mesh-peer.ts";
 import { MeshProber, type Outgoing } from "./mesh-prober.ts";
@@ -34,7 +35,11 @@ export interface MeshOptions {
   readonly kernel: Kernel;
   readonly clock: Clock;
   readonly node: string;
+  /** Holds the contacts. Without it, they end with the process. */
+  readonly dataDir?: string;
   readonly link: Omit<LinkSettings, "mtu" | "privateKey">;
+  /** True if the host may not forward the packets of containers from WireGuard. Paths on VXLAN then stay there. */
+  readonly isFiltered?: () => boolean;
   /** Called when `tunnels` has changed. */
   readonly onChange: () => void;
   readonly onPath: (path: MeshPath) => void;
@@ -57,12 +62,15 @@ export interface MeshTunnels {
 export class Mesh {
   readonly #options: MeshOptions;
   readonly #prober: MeshProber;
+  readonly #contacts: Contacts;
   readonly #ports: ProbePorts<MeshMessage>;
   readonly #underlayMtu: UnderlayMtu;
   #startOf: InheritedPaths;
   #desired: MeshDesired | undefined;
   #engine: WireguardDevice["engine"] | undefined;
   #problem: KernelFailure | undefined;
+  /** Monotonic time before which a device that has failed is not tried again. */
+  #retryAtMs = 0;
   /** The link and the tunnels at the last `onChange`. */
   #notified: unknown;
   #passes: Promise<void> = Promise.resolve();
@@ -77,7 +85,11 @@ export class Mesh {
     this.#options = options;
     this.#startOf = inherited;
     this.#underlayMtu = new UnderlayMtu(options.kernel);
-    this.#prober = new MeshProber(options.node, options.clock, () => this.#queuePass());
+    this.#contacts = new Contacts(options.dataDir);
+    this.#prober = new MeshProber(options.node, options.clock, () => this.#queuePass(), {
+      contacts: this.#contacts,
+      isFiltered: options.isFiltered ?? (() => false),
+    });
     this.#ports = new ProbePorts(options.kernel, protocol, (message, { link }, source) => {
       const reply = this.#prober.receive(link === vxlanDevice ? "vxlan" : "wireguard", source, message);
       if (reply) this.#send(reply);
@@ -132,7 +144,7 @@ export class Mesh {
     const timer = this.#options.clock.setTimer(delayMs, () => {
       this.#passes = this.#passes.then(async () => {
         await this.#pass(true);
-        if (this.#timer === timer) this.#scheduleTurn(this.#problem ? deviceRetryMs : turnEveryMs);
+        if (this.#timer === timer) this.#scheduleTurn(turnEveryMs);
       });
     });
     this.#timer = timer;
@@ -148,32 +160,47 @@ export class Mesh {
   }
 
   async #pass(isTurn: boolean): Promise<void> {
-    if (!this.#desired) return;
+    const desired = this.#desired;
+    if (!desired) return;
+    const { kernel, clock, link: settings } = this.#options;
     try {
-      await this.#reconcile(this.#desired, isTurn);
-      this.#problem = undefined;
+      const mtu = wireguardMtu(await this.#underlayMtu.read(desired.self));
+      const opened =
+        clock.monotonicMs() < this.#retryAtMs
+          ? undefined
+          : await ensureLink(kernel, { ...settings, mtu, privateKey: desired.privateKey }).catch((error) =>
+              this.#fail(error, deviceRetryMs),
+            );
+      await this.#reconcile(opened, mtu, isTurn);
+      this.#contacts.save();
+      if (opened) this.#problem = undefined;
     } catch (error) {
-      const problem = problemOf(`link ${this.#options.link.name}`, error);
-      if (problem.message !== this.#problem?.message) this.#options.onProblem(problem);
-      this.#problem = problem;
+      this.#fail(error, 0);
     }
   }
 
-  async #reconcile({ self, privateKey }: MeshDesired, isTurn: boolean): Promise<void> {
-    const { kernel, link: settings, onChange } = this.#options;
-    const mtu = wireguardMtu(await this.#underlayMtu.read(self));
-    const { device, link, peers } = await ensureLink(kernel, { ...settings, mtu, privateKey });
+  #fail(error: unknown, retryMs: number): undefined {
+    const { clock, link, onProblem } = this.#options;
+    const problem = problemOf(`link ${link.name}`, error);
+    if (problem.message !== this.#problem?.message) onProblem(problem);
+    this.#problem = problem;
+    this.#retryAtMs = Math.max(this.#retryAtMs, clock.monotonicMs() + retryMs);
+  }
+
+  async #reconcile(opened: MeshLink | undefined, mtu: number, isTurn: boolean): Promise<void> {
+    const { kernel, onChange } = this.#options;
+    const { device, link, peers } = opened ?? {};
     const vxlan = await kernel.link(vxlanDevice);
     if (!this.#desired) return;
-    this.#engine = device.engine;
-    this.#listen(vxlan ? [link, vxlan] : [link]);
+    this.#engine = device?.engine;
+    this.#listen([link, vxlan].filter((each) => each !== undefined));
     this.#prober.observe(peers);
     const pings = isTurn ? this.#prober.turn(mtu) : [];
-    const changes = planPeers(this.#prober.desiredPeers(), peers);
-    if (changes.length > 0) await device.change({ peers: changes });
+    const changes = peers ? planPeers(this.#prober.desiredPeers(), peers) : [];
+    if (changes.length > 0) await device?.change({ peers: changes });
     for (const ping of pings) this.#send(ping);
     for (const peer of this.#prober.peers.values()) if (peer.takeChange()) this.#options.onPath(peer.report);
-    const state = [link.index, link.up, this.tunnels];
+    const state = [link?.index, link?.up, this.tunnels];
     if (!this.#desired || isDeepStrictEqual(state, this.#notified)) return;
     this.#notified = state;
     onChange();

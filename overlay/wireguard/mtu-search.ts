@@ -8,7 +8,7 @@
 import { mtuMin } from "../underlay.ts";
 import { wireguardLimits } from "./limits.ts";
 
-const { mtuTurns, proofTurns } = wireguardLimits;
+const { mtuTurns, proofTurns, doubtProbes } = wireguardLimits;
 /** Every IPv4 host accepts packets of this size (RFC 791). */
 export const probeBytesMin = 576;
 /** The sizes that WireGuard leaves of Ethernet, of PPPoE, and of the 1,460 and 1,400 bytes of some clouds; then fallbacks. */
@@ -54,7 +54,10 @@ export class MtuSearch {
     if (turn === proofTurns && this.#largest > 0) this.#mtu = this.#largest;
     else if (turn === proofTurns && this.#wasUp) this.#mtu = probeBytesMin;
     if (turn >= proofTurns) return [];
-    const sizes = turn === 0 ? [bytesMax] : [bytesMax, ...commonSizes.filter((size) => size < bytesMax)];
+    const smaller = commonSizes.filter((size) => size < bytesMax);
+    // The present size gets further probes, so that random losses do not lower it.
+    const repeats = Array.from({ length: doubtProbes - 1 }, () => Math.min(this.#mtu ?? bytesMax, bytesMax));
+    const sizes = turn === 0 ? [bytesMax] : [bytesMax, ...smaller, ...repeats];
     return sizes.filter((size) => size > this.#largest);
   }
 }

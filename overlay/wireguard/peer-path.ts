@@ -5,13 +5,14 @@
  * There are two choices:
  * - The hop inside WireGuard: the node itself or a relay. WireGuard accepts a source only from the peer to which it would
  *   send the reply, so both nodes need the same hop. One of them chooses, and the other follows.
- * - VXLAN or WireGuard for networks without encryption. Both are always accepted, so each node chooses alone.
+ * - VXLAN or WireGuard for networks without encryption. Each node chooses alone, in vxlan-use.ts.
  *
  * A path is left only for one that has just answered. When the other agent stops, all paths fall silent together and
  * nothing changes, so its containers stay connected.
  */
 import type { PathChoice } from "../path/path-history.ts";
 import { wireguardLimits } from "./limits.ts";
+import { type Permission, VxlanUse } from "./vxlan-use.ts";
 
 const { silentTurnsMax, proofTurns, proofTurnsMax, spareRelayTurns } = wireguardLimits;
 
@@ -30,28 +31,26 @@ export interface PathStart {
 }
 
 export class PeerPath {
+  readonly vxlan: VxlanUse;
   readonly #node: string;
   readonly #isChooser: boolean;
   #hop: string;
   #hopReason: string;
-  #avoidsVxlan: boolean;
   #turns = 0;
-  /** Consecutive turns with an answer. */
-  readonly #answered = { direct: 0, vxlan: 0 };
-  /** Turns since the last answer. A path is unproven at first. */
-  readonly #silent: { hop: number; vxlan: number } = { hop: silentTurnsMax, vxlan: silentTurnsMax };
-  /** Turns since the last answer by VXLAN in which the node answered by WireGuard. */
-  #vxlanFailures = 0;
+  /** Consecutive turns with an answer on the direct path. */
+  #directTurns = 0;
+  /** Turns since the last answer by the hop. A path is unproven at first. */
+  #silentTurns: number = silentTurnsMax;
   #hasBeenDirect = false;
   /** Answers that lead back to the direct path. Each loss doubles them, so an unstable path stays unused. */
   #proofTurns: number = proofTurns;
 
-  constructor(self: string, node: string, { hop, avoidsVxlan }: PathStart) {
+  constructor(self: string, node: string, { hop, avoidsVxlan }: PathStart, permission: Permission) {
     this.#node = node;
     this.#isChooser = self < node;
     this.#hop = hop;
     this.#hopReason = hop === node ? directReason : noHandshakeReason;
-    this.#avoidsVxlan = avoidsVxlan;
+    this.vxlan = new VxlanUse(avoidsVxlan, permission);
   }
 
   /** Name of the WireGuard peer that carries the node's prefixes. */
@@ -59,18 +58,14 @@ export class PeerPath {
     return this.#hop;
   }
 
-  get avoidsVxlan(): boolean {
-    return this.#avoidsVxlan;
-  }
-
-  /** True while VXLAN answers, so the node's underlay address is reachable. */
-  get isNear(): boolean {
-    return this.#silent.vxlan < silentTurnsMax;
+  /** True after a missed answer by a hop that still counts as working. */
+  get isDoubtful(): boolean {
+    return this.#silentTurns > 0 && this.#silentTurns < silentTurnsMax;
   }
 
   /** The path of encrypted networks. */
   get encrypted(): PathChoice {
-    if (this.#silent.hop >= silentTurnsMax)
+    if (this.#silentTurns >= silentTurnsMax)
       return { way: "silent", reason: "no probe through WireGuard is answered" };
     const reason = this.#hopReason;
     return this.#hop === this.#node
@@ -78,11 +73,11 @@ export class PeerPath {
       : { way: "relay", relay: this.#hop, reason };
   }
 
-  /** The path of other networks. */
-  get plain(): PathChoice {
+  /** Returns the path of other networks. `whyNot` is the reason for avoiding VXLAN. */
+  plain(whyNot: string): PathChoice {
     const { encrypted } = this;
-    if (this.#avoidsVxlan) return { ...encrypted, reason: `VXLAN does not pass; ${encrypted.reason}` };
-    return this.isNear
+    if (this.vxlan.isAvoided) return { ...encrypted, reason: `${whyNot}; ${encrypted.reason}` };
+    return this.vxlan.isNear
       ? { way: "vxlan", reason: "probes through VXLAN are answered" }
       : { way: "silent", reason: "no probe through VXLAN is answered" };
   }
@@ -90,17 +85,17 @@ export class PeerPath {
   /** Ends a turn. */
   advance({ byVxlan, rttMs, isNarrow }: Answers): void {
     this.#turns++;
-    this.#answered.direct = rttMs.has(this.#node) ? this.#answered.direct + 1 : 0;
-    this.#answered.vxlan = byVxlan ? this.#answered.vxlan + 1 : 0;
-    this.#silent.hop = rttMs.has(this.#hop) ? 0 : this.#silent.hop + 1;
-    this.#silent.vxlan = byVxlan ? 0 : this.#silent.vxlan + 1;
+    this.#directTurns = rttMs.has(this.#node) ? this.#directTurns + 1 : 0;
+    this.#silentTurns = rttMs.has(this.#hop) ? 0 : this.#silentTurns + 1;
     this.#hasBeenDirect ||= rttMs.has(this.#node);
-    if (byVxlan) this.#vxlanFailures = 0;
-    else if (rttMs.size > 0) this.#vxlanFailures++;
-    if (this.#vxlanFailures >= silentTurnsMax) this.#avoidsVxlan = true;
-    if (this.#answered.vxlan >= proofTurns) this.#avoidsVxlan = false;
-    // VXLAN takes the same path, and its routes have no MTU.
-    if (isNarrow && rttMs.has(this.#node) && this.#hop === this.#node) this.#avoidsVxlan = true;
+    const byHop = rttMs.has(this.#hop);
+    this.vxlan.advance({
+      byVxlan,
+      byWireguard: rttMs.size > 0,
+      byHop,
+      // VXLAN takes the same path, and its routes have no MTU.
+      isNarrow: isNarrow && byHop && this.#hop === this.#node,
+    });
     if (this.#isChooser) this.#chooseHop(rttMs);
   }
 
@@ -112,15 +107,15 @@ export class PeerPath {
   /** Returns the hops to probe in this turn. Spare relays report the node's address behind NAT, so they get a few too. */
   hopsToProbe(relays: readonly string[]): ReadonlySet<string> {
     const isSearching = this.#hop !== this.#node && this.#turns % spareRelayTurns === 0;
-    return new Set([this.#node, this.#hop, ...(this.#silent.hop > 0 || isSearching ? relays : [])]);
+    return new Set([this.#node, this.#hop, ...(this.#silentTurns > 0 || isSearching ? relays : [])]);
   }
 
   #chooseHop(rttMs: Answers["rttMs"]): void {
     const isDirect = this.#hop === this.#node;
-    if (this.#answered.direct > proofTurnsMax) this.#proofTurns = proofTurns;
-    if (!isDirect && this.#answered.direct >= this.#proofTurns) this.#move(this.#node);
+    if (this.#directTurns > proofTurnsMax) this.#proofTurns = proofTurns;
+    if (!isDirect && this.#directTurns >= this.#proofTurns) this.#move(this.#node);
     const [fastest] = [...rttMs].sort(([, a], [, b]) => a - b);
-    if (this.#silent.hop < silentTurnsMax || !fastest) return;
+    if (this.#silentTurns < silentTurnsMax || !fastest) return;
     if (isDirect && this.#hasBeenDirect) this.#proofTurns = Math.min(proofTurnsMax, this.#proofTurns * 2);
     this.#move(rttMs.has(this.#node) ? this.#node : fastest[0]);
   }
@@ -128,7 +123,7 @@ export class PeerPath {
   #move(hop: string): void {
     this.#hopReason = this.#reasonFor(hop);
     this.#hop = hop;
-    this.#silent.hop = 0;
+    this.#silentTurns = 0;
   }
 
   #reasonFor(hop: string): string {

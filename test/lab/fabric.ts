@@ -65,6 +65,8 @@ export class Fabric extends LabFabric {
   readonly #agents = new Map<Host, Background>();
   #server: Background | undefined;
   #joinToken: string | undefined;
+  /** Returns the `heddle` of another release for the next process on a host; undefined for this checkout's. */
+  programOf: (host: Host) => string | undefined = () => undefined;
 
   async start(
     hosts: readonly Host[],
@@ -81,7 +83,17 @@ export class Fabric extends LabFabric {
     const store = `sqlite:${join(host.dataDir, "store.sqlite")}`;
     const listen = ["--grpc", `${host.address}:${grpcPort}`, "--http", serverHttp];
     this.#server = host.start(
-      host.heddle("server", "--store", store, ...listen, "--data-dir", host.dataDir, "--json", ...options),
+      this.#heddle(
+        host,
+        "server",
+        "--store",
+        store,
+        ...listen,
+        "--data-dir",
+        host.dataDir,
+        "--json",
+        ...options,
+      ),
     );
     await ready(this.#server);
     return this.#server;
@@ -91,7 +103,8 @@ export class Fabric extends LabFabric {
     const server = `${this.serverHost.address}:${grpcPort}`;
     const token = this.#token();
     const agent = host.start(
-      host.heddle(
+      this.#heddle(
+        host,
         "agent",
         "--node",
         host.name,
@@ -120,6 +133,11 @@ export class Fabric extends LabFabric {
     const agent = this.#agents.get(host);
     if (!agent) throw new Error(`no agent was started on ${host.name}`);
     return agent;
+  }
+
+  #heddle(host: Host, ...args: readonly string[]): string[] {
+    const program = this.programOf(host);
+    return program ? [program, ...args, "--run-dir", host.runDir] : host.heddle(...args);
   }
 
   /** The join token for all nodes, created when the first agent starts. */

@@ -200,7 +200,7 @@ const steps: Readonly<Record<SourceRowName, Step>> = {
     await lab.isDropped("foreign-nat", byVxlan(lab, (await lab.network("vxlan")).far[family], to));
     await lab.isAnswered({ from: far, to: lab.underlay(lab.beside)[family], port });
   }),
-  // The limit that SECURITY.md states: only a firewall keeps other machines away from the VXLAN port.
+  // The limit that SECURITY.md states: the VXLAN port believes a machine that forges the address of a node.
   tunnel: step(["vxlan"], ({ lab, far, target, family }) =>
     lab.arrives(byVxlan(lab, far[family], target[family])),
   ),
@@ -342,11 +342,22 @@ export function bySegment(lab: SourceLab, source: string, to: string): Datagram 
   return byVni(lab, /hdvx.* vxlan id (\d+)/.exec(devices)?.[1] ?? "", "ff:ff:ff:ff:ff:ff", source, to);
 }
 
-function byVni({ beside, h2 }: SourceLab, vni: string, mac: string, source: string, to: string): Datagram {
+/** The packets have the address of h1, because the port refuses all machines but nodes. */
+function byVni(
+  { beside, h1, h2 }: SourceLab,
+  vni: string,
+  mac: string,
+  source: string,
+  to: string,
+): Datagram {
   const name = `vx${vni}`;
   const device = ["type", "vxlan", "id", vni, "dstport", `${vxlanPort}`, "remote", h2.address];
-  if (beside.tryRun(["ip", "link", "show", name]).status !== 0)
+  if (beside.tryRun(["ip", "link", "show", name]).status !== 0) {
     beside.run(["ip", "link", "add", name, "up", ...device]);
+    const forge = `udp dport ${vxlanPort} @th,96,24 ${vni} ip saddr set ${h1.address}`;
+    const hook = "type filter hook postrouting priority 200;";
+    beside.run(["nft", `table ip ${name} { chain forge { ${hook} ${forge}; }; }`]);
+  }
   beside.run(["ip", "neighbour", "replace", to, "lladdr", mac, "dev", name]);
   beside.run(["ip", "route", "replace", to, "dev", name]);
   return { from: beside, source, to, port };

@@ -219,7 +219,7 @@ function nodeFlows(uses: HostUses, inLink: string): readonly RequiredFlow[] {
   const from = peers.find((peer) => familyOf(peer) === familyOf(to)) ?? to;
   const packet = { hook: "input", from, to, inLink } as const;
   const flows: RequiredFlow[] = [];
-  if (vxlanPort !== undefined)
+  if (vxlanPort !== undefined && !uses.isVxlanClosed)
     flows.push({
       kind: "vxlan",
       purpose: `VXLAN (UDP ${vxlanPort})`,

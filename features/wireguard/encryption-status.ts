@@ -1,0 +1,113 @@
+/**
+ * The row `encryption` of `heddle status`: the paths on which this node's containers are readable between public addresses.
+ * Pure. A node whose fabric has no public address has no such row.
+ */
+import { type ComponentStatus, statusRow } from "../../api/index.ts";
+import type { Fault } from "../../base/errors/index.ts";
+import type { Problem } from "../../base/problems/index.ts";
+import { someOf } from "../../base/text/index.ts";
+import { nodePathsMax } from "../../daemon/agent/index.ts";
+import { backendOf, type MeshPath, type NodeDesired, type RemoteNode } from "../../overlay/index.ts";
+import type { Sites } from "./sites.ts";
+
+export interface EncryptionFacts extends Pick<NodeDesired, "remotes" | "networks"> {
+  readonly sites: Sites;
+  readonly paths: readonly MeshPath[];
+  /** The reason why this node cannot use WireGuard. */
+  readonly ownFault: Fault | undefined;
+}
+
+interface PlainPath {
+  readonly node: string;
+  /** `link`: the nodes share one. `setting`: encryption is not on. `handshake`: none has succeeded yet. */
+  readonly cause: "link" | "setting" | "backend" | "release" | "handshake";
+  /** For `backend`. */
+  readonly network?: string;
+}
+
+export function encryptionComponents(facts: EncryptionFacts): ComponentStatus[] {
+  const { sites, remotes, paths } = facts;
+  if (!sites.hasPublicAddress) return [];
+  const mesh = new Map(paths.map((path) => [path.node, path]));
+  const plain = remotes.flatMap((remote) => plainPaths(remote, mesh.get(remote.name), facts));
+  if (!sites.areSeveral && plain.length === 0) return [];
+  const setting = sites.view.encryption;
+  const { link = [], ...exposed } = Object.groupBy(plain, ({ cause }) => cause);
+  const problems = setting === "off" ? [] : Object.values(exposed).map((each) => problemOf(each, facts));
+  const relayed = paths.flatMap(({ node, way }) => {
+    const ports = way === "relay" && sites.others.get(node)?.ports;
+    return ports ? [`a relay carries the path to ${node}; for a direct one, open ${ports}`] : [];
+  });
+  const lead = [
+    setting === "on" ? "on between public addresses" : setting,
+    ...(setting === "off" && exposed.setting ? [`not encrypted to ${nodesOf(exposed.setting)}`] : []),
+    ...(link.length > 0 ? [`not encrypted on the common link with ${nodesOf(link)}`] : []),
+    ...relayed.slice(0, 1),
+  ].join("; ");
+  const details = { setting, plainCount: plain.length, plain: plain.slice(0, nodePathsMax) };
+  return [statusRow("encryption", problems, { lead, details })];
+}
+
+function plainPaths(
+  remote: RemoteNode,
+  path: MeshPath | undefined,
+  { sites, networks }: EncryptionFacts,
+): PlainPath[] {
+  const { name: node, tunnel, prefixes } = remote;
+  const { reach, isEarlier } = sites.others.get(node) ?? {};
+  if (!sites.arePublic(node)) return [];
+  const carried = networks.filter(({ name }) => prefixes.some(({ network }) => network === name));
+  const isTunnelPlain = path ? path.isPlain : true;
+  const exposed = carried.flatMap((network): PlainPath[] => {
+    const { encrypts, usesVxlan, usesBgp, bridgeName } = backendOf(network) ?? { encrypts: true };
+    if (encrypts) return [];
+    // The backend `direct` has no route beyond a common link.
+    const bypasses =
+      usesBgp || (bridgeName ? !tunnel?.avoidsVxlan || tunnel.carriesFrames : !usesVxlan && reach === "link");
+    if (!bypasses && !(usesVxlan && isTunnelPlain)) return [];
+    if (reach === "link") return [{ node, cause: "link" }];
+    if (sites.view.encryption !== "on") return [{ node, cause: "setting" }];
+    if (bypasses) return [{ node, cause: "backend", network: network.name }];
+    return [{ node, cause: isEarlier ? "release" : "handshake" }];
+  });
+  return [...new Map(exposed.map((each) => [`${each.cause} ${each.network}`, each])).values()];
+}
+
+/** `paths` have one cause. */
+function problemOf(paths: readonly PlainPath[], { sites, ownFault }: EncryptionFacts): Problem {
+  const code = "path-unencrypted";
+  const [first] = paths;
+  const readable = `the traffic of containers with ${nodesOf(paths)} is readable between public addresses`;
+  switch (first?.cause) {
+    case "backend":
+      return {
+        code,
+        summary: `${readable}, because the backend of network ${someOf([...new Set(paths.map(({ network = "" }) => network))])} cannot use WireGuard`,
+        fix: "move its containers to a network with the backend auto, and remove it",
+      };
+    case "release":
+      return {
+        code,
+        summary: `${readable}, because an earlier release does not encrypt it`,
+        fix: "upgrade the agent there",
+      };
+    case "handshake":
+      return ownFault
+        ? { code, summary: `${readable}: ${ownFault.summary}`, fix: ownFault.fix ?? "see the log" }
+        : {
+            code,
+            summary: `${readable}, because WireGuard has not connected the nodes`,
+            fix: `open ${sites.others.get(first.node)?.ports}, or follow the row \`encryption\` on ${first.node} if that names another cause`,
+          };
+    default:
+      return {
+        code,
+        summary: `the traffic of containers is readable between the public addresses of ${someOf([sites.self.name, ...paths.map(({ node }) => node)].toSorted())}`,
+        fix: "run `heddle encryption on`, or accept this with `heddle encryption off`",
+      };
+  }
+}
+
+function nodesOf(paths: readonly PlainPath[]): string {
+  return someOf([...new Set(paths.map(({ node }) => node))]);
+}

@@ -1,0 +1,75 @@
+/**
+ * Closes the VXLAN port to all machines but the nodes that use it. VXLAN has no authentication, so any sender could
+ * otherwise use any address of the fabric.
+ *
+ * Only packets with one of Heddle's VNIs are refused, because the devices of other programs may share the port.
+ * Cost: a comparison for each packet to the host, and a look-up in a hash set for each one of VXLAN.
+ */
+import { cidrFamily, familyOf, type Ip, privateRanges } from "../../base/addr/index.ts";
+import type { DeviceLink } from "../backends/index.ts";
+import type { NodeDesired } from "../desired.ts";
+import { hostPrefix, vxlanDevice } from "../entry/ownership.ts";
+import { refuse } from "./refusals.ts";
+import {
+  branch,
+  cidrElement,
+  field,
+  link,
+  match,
+  type NftObject,
+  pass,
+  plainSet,
+  protocols,
+  rule,
+  tunnelLinks,
+} from "./syntax.ts";
+
+export interface SenderInput extends Pick<NodeDesired, "vxlanSenders"> {
+  readonly self: Pick<NodeDesired["self"], "vxlanPort">;
+  /** The links of the backends. */
+  readonly devices?: readonly DeviceLink[];
+}
+
+/** Follows the UDP header and four bytes of flags (RFC 7348 section 5). */
+const vniField = { payload: { base: "th", offset: 96, len: 24 } };
+
+export function vxlanSenderRules(
+  inChain: string,
+  { self, vxlanSenders, devices = [] }: SenderInput,
+): NftObject[] {
+  const tunnels = devices.filter((device) => device.kind === "vxlan");
+  if (!vxlanSenders || tunnels.length === 0) return [];
+  const { nodes, segmentNodes = [], admitsPrivate } = vxlanSenders;
+  const refusals = (name: string, isSegment: boolean) =>
+    tunnels
+      .filter((tunnel) => (tunnel.name !== vxlanDevice) === isSegment)
+      .map(({ vni }) => rule(name, match("==", vniField, vni), ...refuse("vxlan-sender")));
+  const privateSources = (name: string) =>
+    privateRanges.map((range) =>
+      rule(
+        name,
+        match("==", field(cidrFamily(range) === 4 ? "ip" : "ip6", "saddr"), cidrElement(range)),
+        pass,
+      ),
+    );
+  return branch(inChain, [match("==", field("udp", "dport"), self.vxlanPort)], "vxlan_senders", (name) => [
+    ...admit(name, "vxlan_nodes", nodes),
+    // source-table.ts refuses these packets, and names the cause.
+    ...[`${hostPrefix}*`, tunnelLinks].map((each) => rule(name, link("iifname", "==", each), pass)),
+    ...(admitsPrivate ? privateSources(name) : []),
+    ...refusals(name, false),
+    ...(segmentNodes.length > 0 ? admit(name, "segment_nodes", segmentNodes) : []),
+    ...refusals(name, true),
+  ]);
+}
+
+function admit(inChain: string, set: string, addresses: readonly Ip[]): NftObject[] {
+  return protocols.flatMap(([family, ip]) => [
+    plainSet(
+      `${set}${family}`,
+      `ipv${family}_addr`,
+      addresses.filter((address) => familyOf(address) === family),
+    ),
+    rule(inChain, match("==", field(ip, "saddr"), `@${set}${family}`), pass),
+  ]);
+}

@@ -1,0 +1,83 @@
+import { expect, test } from "vitest";
+import { parseCidr, parseIp } from "../../base/addr/index.ts";
+import type { Route } from "../../kernel/index.ts";
+import { type PairFacts, reachOf, specificRoutes, vxlanRule } from "./vxlan-rule.ts";
+
+/** `routes` has the form `10.0.0.0/8 via 10.0.0.1, 10.1.0.0/24`. */
+function reach(own: string, other: string, routes = "", { zone = "default", server = "" } = {}) {
+  const place = (address: string) => ({ underlay: [parseIp(address)], zone });
+  const all = ["0.0.0.0/0", "0.0.0.0/1", "2000::/3", ...routes.split(", ").filter(Boolean)].map(
+    (text): Route => {
+      const [to = "", via] = text.split(" via ");
+      return {
+        to: parseCidr(to),
+        type: "unicast",
+        protocol: 3,
+        table: 254,
+        ...(via && { via: parseIp(via) }),
+      };
+    },
+  );
+  return reachOf(place(own), place(other), {
+    routes: specificRoutes(all),
+    server: server ? parseIp(server) : undefined,
+  });
+}
+
+test.each([
+  ["two providers", "198.51.100.1", "203.0.113.1", "198.51.100.0/24", "public"],
+  ["two providers with IPv6", "2001:db8:1::1", "2001:db8:2::1", "2001:db8:1::/64", "public"],
+  ["a public LAN", "198.51.100.1", "198.51.100.2", "198.51.100.0/24", "link"],
+  [
+    "a subnet whose hosts meet at the router",
+    "198.51.100.1",
+    "198.51.100.2",
+    "198.51.100.0/24, 198.51.100.0/25 via 198.51.100.9",
+    "public",
+  ],
+  ["an office and a provider", "192.168.1.2", "203.0.113.1", "", "public"],
+  ["a provider and an office", "203.0.113.1", "192.168.1.2", "", "unknown"],
+  ["a cloud and an office", "172.31.0.2", "192.168.1.2", "172.31.0.0/20", "unknown"],
+  ["two subnets of a cloud", "172.31.0.2", "172.31.16.2", "172.31.0.0/20", "private"],
+  ["two subnets with IPv6", "fd00:0:0:1::1", "fd00:0:0:2::1", "", "private"],
+  ["a VPN on the host", "192.168.1.2", "100.90.0.1", "100.90.0.1/32", "private"],
+  ["a route to another site", "192.168.1.2", "10.20.0.1", "10.0.0.0/8 via 192.168.1.1", "private"],
+  ["two clouds with one address", "172.31.0.2", "172.31.0.2", "172.31.0.0/20", "own"],
+])("reachOf() for %s", (_title, own, other, routes, expected) => {
+  expect(reach(own, other, routes)).toBe(expected);
+});
+
+test("a zone or the server's address joins two private ranges, but not for a host on the Internet", () => {
+  for (const hint of [{ zone: "berlin" }, { server: "10.20.0.9" }]) {
+    expect(reach("192.168.1.2", "10.20.0.1", "", hint)).toBe("private");
+    expect(reach("203.0.113.1", "10.20.0.1", "", hint)).toBe("unknown");
+  }
+});
+
+const declared: PairFacts = {
+  reach: "public",
+  encrypts: true,
+  isEarlier: false,
+  hasEdge: true,
+  isDeclared: true,
+  hasPublicUnderlay: false,
+};
+
+test.each([
+  [{}, "closed"],
+  [{ isDeclared: false }, "fallback"],
+  [{ encrypts: false }, "open"],
+  [{ isEarlier: true, hasPublicUnderlay: true }, "open"],
+  [{ isEarlier: true }, "proof"],
+  [{ reach: "link" }, "open"],
+  [{ reach: "private" }, "proof"],
+  [{ reach: "own" }, "closed"],
+  [{ reach: "unknown" }, "closed"],
+  [{ reach: "unknown", isEarlier: true }, "closed"],
+  [{ reach: "unknown", isEarlier: true, hasEdge: false }, "open"],
+  [{ reach: "unknown", isDeclared: false }, "fallback"],
+  [{ reach: "unknown", isDeclared: false, hasPublicUnderlay: true }, "closed"],
+  [{ reach: "unknown", encrypts: false }, "trial"],
+] as const)("vxlanRule() for %j is %s", (facts, expected) => {
+  expect(vxlanRule({ ...declared, ...facts })).toBe(expected);
+});

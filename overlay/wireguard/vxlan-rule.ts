@@ -1,0 +1,128 @@
+/**
+ * Decides whether a node may send VXLAN to another node, and anything at all to its private address. Pure.
+ *
+ * VXLAN between public addresses is readable on the Internet. A packet for another site's private address follows the
+ * default route, and providers take it for a scan. docs/internals/decisions/packets.md#encryption-between-sites has the reasons.
+ */
+import {
+  type Cidr,
+  cidrContains,
+  cidrFromIp,
+  cidrPrefix,
+  familyOf,
+  type Ip,
+  isPublicIp,
+} from "../../base/addr/index.ts";
+import { localTable, type Route } from "../../kernel/index.ts";
+import { routeProtocol } from "../entry/ownership.ts";
+import { firstOf, outerFamily } from "../underlay.ts";
+
+/**
+ * The way from this node to another node's underlay address:
+ * - `link`: both are on one link, and one of them has a public address
+ * - `public`: the way has a public address at one end, and passes a router
+ * - `private`: the address probably belongs to this node's private network, but another machine may have it there
+ * - `unknown`: only the default route leads to the private address
+ * - `own`: this node has the same address
+ */
+export type Reach = "link" | "public" | "private" | "unknown" | "own";
+
+/**
+ * - `open`: VXLAN from the start, and WireGuard while only that answers
+ * - `trial`: the same, but VXLAN is given up for good unless it answers
+ * - `proof`: WireGuard from the start, and VXLAN while that answers
+ * - `fallback`: like `closed`, but like `proof` while no handshake has ever succeeded
+ * - `closed`: only WireGuard
+ */
+export type VxlanRule = "open" | "trial" | "proof" | "fallback" | "closed";
+
+export interface Place {
+  readonly underlay: readonly Ip[];
+  readonly zone: string;
+}
+
+export interface Surroundings {
+  /** From `specificRoutes`. */
+  readonly routes: readonly Route[];
+  /** The address at which this node reaches its server. */
+  readonly server?: Ip | undefined;
+}
+
+export interface PairFacts {
+  readonly reach: Reach;
+  /** The setting of the fabric is on. */
+  readonly encrypts: boolean;
+  /** The other node's release ignores the setting. */
+  readonly isEarlier: boolean;
+  /** A node of the fabric has `--public-address` or `--relay`, so earlier releases run WireGuard too. */
+  readonly hasEdge: boolean;
+  /** One of the two nodes has `--public-address`. */
+  readonly isDeclared: boolean;
+  readonly hasPublicUnderlay: boolean;
+}
+
+/** Shorter prefixes stand for the default route, such as the 0.0.0.0/1 of a VPN, or 2000::/3. */
+const specificPrefixMin = 7;
+/** The size of a cloud's private network, whose subnets its hosts reach by the default route. */
+const sitePrefix = { 4: 16, 6: 48 } as const;
+const defaultZone = "default";
+
+/** Returns the routes by which the host's operator or a VPN has said where a range is. */
+export function specificRoutes(routes: readonly Route[]): Route[] {
+  return routes.filter(
+    ({ to, type, protocol, table }) =>
+      type === "unicast" &&
+      protocol !== routeProtocol &&
+      table !== localTable &&
+      cidrPrefix(to) >= specificPrefixMin,
+  );
+}
+
+/** Returns the address to which this node would send VXLAN, or else the other node's first one. */
+export function tunnelAddress(
+  self: Pick<Place, "underlay">,
+  { underlay }: Pick<Place, "underlay">,
+): Ip | undefined {
+  return firstOf(outerFamily(self.underlay) ?? 4, underlay) ?? underlay[0];
+}
+
+export function reachOf(self: Place, node: Place, { routes, server }: Surroundings): Reach {
+  const address = tunnelAddress(self, node);
+  const own = address && firstOf(familyOf(address), self.underlay);
+  if (!address || !own) return address && isPublicIp(address) ? "public" : "unknown";
+  if (address === own) return "own";
+  const [route] = routes
+    .filter(({ to }) => cidrContains(to, address))
+    .sort((a, b) => cidrPrefix(b.to) - cidrPrefix(a.to));
+  if (isPublicIp(address) || isPublicIp(own)) {
+    if (route && route.via === undefined && !route.isMultipath) return "link";
+    return route || isPublicIp(address) ? "public" : "unknown";
+  }
+  const isInSite = [own, server].some((ip) => ip && cidrContains(siteOf(ip), address));
+  return route || isInSite || (self.zone === node.zone && self.zone !== defaultZone) ? "private" : "unknown";
+}
+
+export function vxlanRule(facts: PairFacts): VxlanRule {
+  const { reach, encrypts, isEarlier, hasEdge, isDeclared, hasPublicUnderlay } = facts;
+  if (isEarlier && !hasEdge) return "open";
+  if (!encrypts) return reach === "unknown" ? "trial" : "open";
+  switch (reach) {
+    case "link":
+      return "open";
+    case "private":
+      return isEarlier ? "open" : "proof";
+    case "public":
+      if (isEarlier) return hasPublicUnderlay ? "open" : "proof";
+      return isDeclared ? "closed" : "fallback";
+    case "unknown":
+      return isDeclared || hasPublicUnderlay ? "closed" : "fallback";
+    case "own":
+      return "closed";
+    default:
+      return reach satisfies never;
+  }
+}
+
+function siteOf(ip: Ip): Cidr {
+  return cidrFromIp(ip, sitePrefix[familyOf(ip)]);
+}

@@ -99,7 +99,9 @@ function problemOf(paths: readonly PlainPath[], { sites, ownFault }: EncryptionF
             summary: `${readable}, because WireGuard has not connected the nodes`,
             fix: `open ${sites.others.get(first.node)?.ports}, or follow the row \`encryption\` on ${first.node} if that names another cause`,
           };
-    default:
+    case "setting":
+    case "link":
+    case undefined:
       return {
         code,
         summary: `the traffic of containers is readable between the public addresses of ${someOf([sites.self.name, ...paths.map(({ node }) => node)].toSorted())}`,

@@ -9,6 +9,7 @@ export { Durations, durationBoundsMs } from "./durations.ts";
 export { every } from "./every.ts";
 export { pause } from "./pause.ts";
 export { RepeatFilter } from "./repeat-filter.ts";
+export { allowanceMs, lengthened, RoundTrip, roundTripLimits } from "./round-trip.ts";
 export { failingRunners, Runner } from "./runner.ts";
 export { systemClock } from "./system-clock.ts";
 export { nextPassMs } from "./tick.ts";

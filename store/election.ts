@@ -113,8 +113,11 @@ export class Election {
       try {
         // A lease that has ended fails here with its own error. If the store does not answer, the remaining time still
         // counts.
-        await withTimeLimit(clock, heartbeatMs, store.keepAlive(lease.id));
-        validUntilMs = sentAtMs + lease.ttlMs;
+        const renewal = store.keepAlive(lease.id).then(() => {
+          // The answer of a distant store counts even if it comes after this round.
+          validUntilMs = Math.max(validUntilMs, sentAtMs + lease.ttlMs);
+        });
+        await withTimeLimit(clock, heartbeatMs, renewal);
       } catch (error) {
         if (isFabricError(error, "STORE_LEASE_NOT_FOUND")) return;
       }

@@ -16,7 +16,6 @@ import type { EtcdLimits } from "./limits.ts";
 const retryMs = { min: 100, max: 2000 } as const;
 /** etcd ends a connection that pings more often than every 5 s, or while it has no call. */
 const pingEveryMs = 10_000;
-const pingWaitMs = 3000;
 /** Never applies, because the number of calls and the size of replies are limited already. */
 const sessionMemoryMiB = 16 * 1024;
 
@@ -24,6 +23,7 @@ export class Channel {
   readonly #address: string;
   readonly #target: TcpNetConnectOpts & { readonly host: string };
   readonly #tls: SecureContext | undefined;
+  readonly #limits: EtcdLimits;
   readonly #secondAttemptMs: number;
   readonly #backoff = new Backoff(retryMs.min, retryMs.max);
   readonly #waiting = new Set<(failure?: string) => void>();
@@ -45,6 +45,7 @@ export class Channel {
     // Node gives up each address of a name but the last after this time, by default 250 ms.
     this.#target = { host, port, autoSelectFamilyAttemptTimeout: limits.connectTimeoutMs };
     this.#tls = tls;
+    this.#limits = limits;
     // Each attempt looks up a name again, which can occupy a thread for long.
     this.#secondAttemptMs = isIP(host) === 0 ? limits.slowTimeoutMs : limits.reconnectMs;
   }
@@ -139,7 +140,8 @@ export class Channel {
     this.#attempts = this.#attempts.filter((other) => other !== socket);
     this.#session = session;
     if (this.#calls > 0) session.ref();
-    const pings = setInterval(() => this.#calls > 0 && checkByPing(session), pingEveryMs).unref();
+    const check = () => this.#calls > 0 && checkByPing(session, this.#limits);
+    const pings = setInterval(check, pingEveryMs).unref();
     session.once("close", () => clearInterval(pings));
     this.#backoff.reset();
     this.#settle(undefined);
@@ -154,7 +156,7 @@ export class Channel {
   }
 }
 
-function checkByPing(session: ClientHttp2Session): void {
+function checkByPing(session: ClientHttp2Session, { pingWaitMs }: EtcdLimits): void {
   if (session.destroyed) return;
   const late = setTimeout(() => session.destroy(new Error("the member answers no ping")), pingWaitMs).unref();
   session.ping(() => clearTimeout(late));

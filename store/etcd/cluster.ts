@@ -15,7 +15,7 @@
 
 import type { SecureContext } from "node:tls";
 import { create } from "@bufbuild/protobuf";
-import { Backoff, backoffMs, type Clock } from "../../base/clock/index.ts";
+import { Backoff, backoffMs, type Clock, type RoundTrip } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
 import { rolledBack } from "../core/rollback.ts";
@@ -34,6 +34,7 @@ import {
   RangeRequestSchema,
   type ResponseHeader,
 } from "./proto/gen/etcd_pb.ts";
+import { ReadTimer } from "./read-timer.ts";
 
 /** Receives the store's record whenever a member is admitted, and is notified of a cluster that went back in time. */
 export interface HistoryWatch {
@@ -61,6 +62,8 @@ export interface ClusterOptions {
   readonly user?: { readonly name: string; readonly password: string };
   readonly clock: Clock;
   readonly limits: EtcdLimits;
+  /** Gets the times of linearizable reads. */
+  readonly roundTrip?: RoundTrip;
   readonly pendingMax: number;
 }
 
@@ -85,6 +88,7 @@ export class Cluster {
   readonly #unfollow: (() => void) | undefined;
   readonly #unlisted = new Map<string, Member>();
   readonly #ring: MemberRing;
+  readonly #timer: ReadTimer;
   #clusterId: bigint | undefined;
   #progress: Progress = noProgress;
   #history: HistoryWatch | undefined;
@@ -97,10 +101,12 @@ export class Cluster {
   constructor(options: ClusterOptions) {
     this.#options = options;
     const { clock, limits, secureContext, followAddresses } = options;
+    this.#timer = new ReadTimer(clock, options.roundTrip);
     this.#ring = new MemberRing({
       clock,
       limits,
       connect: (address) => new Member(address, secureContext, limits),
+      roundTrip: options.roundTrip,
       checkFirst: followAddresses && ((member) => this.admit(member, limits.connectTimeoutMs)),
     });
     this.#ring.use(options.addresses);
@@ -172,7 +178,9 @@ export class Cluster {
       return await this.onSomeMember(action, limits.requestTimeoutMs, async (member, time) => {
         const attempt = (timeoutMs: number) =>
           this.#attempt(member, call, message, { action, repeatable }, timeoutMs);
-        const answer = await attempt(repeatable ? time.attemptMs : time.leftMs);
+        const answer = await attempt(
+          repeatable ? time.attemptMs : Math.min(time.leftMs, limits.writeTimeoutMs),
+        );
         const isSlow = answer === undefined && isLong && (await this.#responds(member));
         return isSlow ? attempt(limits.slowTimeoutMs) : answer;
       });
@@ -309,7 +317,7 @@ export class Cluster {
       try {
         const metadata = await this.metadata(member, timeoutMs);
         const before = this.#progress;
-        const ask = () => member.unary(call, message, metadata, timeoutMs);
+        const ask = () => this.#timer.around(message, () => member.unary(call, message, metadata, timeoutMs));
         const headerOf = (reply: Output) => linearizableHeader(message as object, reply as object);
         let answer = await ask();
         // A member that was paused can give one outdated answer (etcd#20418). A restored etcd stays behind.

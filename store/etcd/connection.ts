@@ -1,12 +1,12 @@
 /** The options of a store in etcd, and the clients that they describe. */
 import { createSecureContext } from "node:tls";
-import { systemClock } from "../../base/clock/index.ts";
+import { lengthened, RoundTrip, systemClock } from "../../base/clock/index.ts";
 import { tlsTrust } from "../../base/files/index.ts";
 import { defaultStoreLimits } from "../core/limits.ts";
 import type { StoreOptions } from "../core/options.ts";
 import { Cluster, type ClusterOptions } from "./cluster.ts";
 import { Keyspace } from "./keyspace.ts";
-import { type EtcdLimits, etcdLimits } from "./limits.ts";
+import { type EtcdLimits, etcdLimits, etcdRoundTrips } from "./limits.ts";
 
 export interface EtcdStoreOptions
   extends StoreOptions,
@@ -27,7 +27,9 @@ export type Connection = ReturnType<typeof connectionOf>;
 export function connectionOf(options: EtcdStoreOptions) {
   const clock = options.clock ?? systemClock;
   const limits = { ...defaultStoreLimits, ...options.limits };
-  const times: EtcdLimits = { ...etcdLimits, ...options.etcdLimits };
+  const roundTrip = new RoundTrip();
+  const given: EtcdLimits = { ...etcdLimits, ...options.etcdLimits };
+  const times = lengthened(given, etcdRoundTrips, () => roundTrip.ms);
   const space = new Keyspace(options.prefix);
   const { tls } = options;
   const secureContext = tls && createSecureContext({ ...tls, ...tlsTrust(tls.ca) });
@@ -38,7 +40,8 @@ export function connectionOf(options: EtcdStoreOptions) {
       secureContext,
       clock,
       limits: times,
+      roundTrip,
       pendingMax: limits.pendingTxnsMax,
     });
-  return { clock, limits, etcdLimits: times, space, connect };
+  return { clock, limits, etcdLimits: times, roundTrip, space, connect };
 }

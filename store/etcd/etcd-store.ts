@@ -95,7 +95,9 @@ export class EtcdStore implements Store {
     this.#leaseQuota = new Quota(parts.limits.leasesMax, () => this.#granted.size);
     this.#hub = new WatchHub(limits, identity.revision, identity.created);
     this.#granted = new LeaseTimers(clock, () => {});
-    this.#leaseStream = new LeaseStream(cluster, clock);
+    this.#leaseStream = new LeaseStream(cluster, clock, () =>
+      parts.roundTrip.ms > 0 ? parts.etcdLimits.leaseStreamsMax : 1,
+    );
     const { restorer } = parts;
     this.#feed = new WatchFeed(
       {

@@ -2,14 +2,17 @@
  * Sends the keep-alives of all leases over one stream to one member, so thousands of agents cost one message each
  * instead of one call.
  *
- * Always holds: each caller gets one result. When the stream is lost, all waiting callers are notified and may retry.
+ * etcd answers the messages of a stream one after the other, and a follower asks the leader for each. At 250 ms a stream
+ * therefore renews four leases per second at most, so further streams are opened while all are busy.
+ *
+ * Always holds: each caller gets one result. When a stream is lost, its waiting callers are notified and may retry.
  */
 import { create } from "@bufbuild/protobuf";
 import type { Clock } from "../../base/clock/index.ts";
 import { classify } from "./call-failure.ts";
 import { calls } from "./calls.ts";
 import type { Cluster } from "./cluster.ts";
-import type { Member, OpenCall } from "./member.ts";
+import type { Member, Metadata, OpenCall } from "./member.ts";
 import { type LeaseKeepAliveRequest, LeaseKeepAliveRequestSchema } from "./proto/gen/etcd_pb.ts";
 
 type Answer = (ttlSeconds: number | undefined) => void;
@@ -23,16 +26,32 @@ interface Open {
 export class LeaseStream {
   readonly #cluster: Cluster;
   readonly #clock: Clock;
-  #open: Open | undefined;
+  readonly #streamsMax: () => number;
+  /** All lead to one member. */
+  #open: readonly Open[] = [];
 
-  constructor(cluster: Cluster, clock: Clock) {
+  constructor(cluster: Cluster, clock: Clock, streamsMax = () => 1) {
+    this.#streamsMax = streamsMax;
     this.#cluster = cluster;
     this.#clock = clock;
   }
 
   /** Returns the lease's TTL in seconds, or 0 when it has ended; undefined when the member did not reply in time. */
   async keepAlive(member: Member, lease: bigint, timeoutMs: number): Promise<number | undefined> {
-    const open = await this.#streamTo(member, timeoutMs);
+    let open = this.#leastBusy(member);
+    if (!open) {
+      const metadata = await this.#cluster.metadata(member, timeoutMs);
+      // Another caller may have opened a stream in the meantime.
+      open = this.#leastBusy(member) ?? this.#begin(member, metadata);
+    }
+    return this.#send(open, lease, timeoutMs);
+  }
+
+  close(): void {
+    for (const open of this.#open) this.#end(open);
+  }
+
+  #send(open: Open, lease: bigint, timeoutMs: number): Promise<number | undefined> {
     return new Promise((resolve) => {
       const timer = this.#clock.setTimer(timeoutMs, () => this.#end(open));
       const answer: Answer = (ttlSeconds) => {
@@ -46,16 +65,15 @@ export class LeaseStream {
     });
   }
 
-  close(): void {
-    if (this.#open) this.#end(this.#open);
+  /** Returns undefined if a further stream should be opened. */
+  #leastBusy(member: Member): Open | undefined {
+    if (this.#open[0]?.member !== member) return undefined;
+    const open = this.#open.reduce((best, each) => (each.waiting.size < best.waiting.size ? each : best));
+    return open.waiting.size === 0 || this.#open.length >= this.#streamsMax() ? open : undefined;
   }
 
-  async #streamTo(member: Member, timeoutMs: number): Promise<Open> {
-    if (this.#open?.member === member) return this.#open;
-    const metadata = await this.#cluster.metadata(member, timeoutMs);
-    // Another caller may have opened the stream in the meantime.
-    if (this.#open?.member === member) return this.#open;
-    this.close();
+  #begin(member: Member, metadata: Metadata): Open {
+    if (this.#open[0]?.member !== member) this.close();
     const waiting = new Map<bigint, Answer[]>();
     const stream = member.stream(calls.leaseKeepAlive, metadata, {
       reply: ({ id, ttl }) => {
@@ -70,12 +88,12 @@ export class LeaseStream {
       },
     });
     const open: Open = { member, stream, waiting };
-    this.#open = open;
+    this.#open = [...this.#open, open];
     return open;
   }
 
   #end(open: Open): void {
-    if (this.#open === open) this.#open = undefined;
+    this.#open = this.#open.filter((other) => other !== open);
     open.stream.cancel();
     const waiting = [...open.waiting.values()].flat();
     open.waiting.clear();

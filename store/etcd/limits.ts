@@ -1,7 +1,9 @@
-/** Time limits and sizes for etcd requests. */
+/** Time limits and sizes for etcd requests. The times are those of a LAN. */
 export const etcdLimits = {
   /** Timeout of a call with all its attempts. */
   requestTimeoutMs: 5000,
+  /** Timeout of a write that was sent. A write that a lost leader has taken with it costs this time. */
+  writeTimeoutMs: 5000,
   /** The first connection with its name look-up, and a long read from a member that responds to a short one. */
   slowTimeoutMs: 30_000,
   /** One attempt of a call that another member may serve. Doubles with each round over all members. */
@@ -10,6 +12,8 @@ export const etcdLimits = {
   connectTimeoutMs: 1000,
   /** Interval of further attempts to connect to an IP address; a name has `slowTimeoutMs`. */
   reconnectMs: 4000,
+  /** Time for the answer to a ping, after which the connection to a member ends. */
+  pingWaitMs: 3000,
   /** Time for which a member that failed is used last. */
   memberPenaltyMs: 2000,
   /** Interval at which a server that uses another member checks whether it can return to its own. */
@@ -26,6 +30,8 @@ export const etcdLimits = {
   fenceAfterMs: 20,
   /** Time that a read waits for the watch before it opens another one. */
   suspectAfterMs: 1000,
+  /** Streams for the renewals of leases in a distant etcd, which answers those of one stream one after the other. */
+  leaseStreamsMax: 64,
   /** Keys in the first page of a read, whose size is not known yet. */
   firstPageItems: 48,
   /** Intended size of each further page. */
@@ -36,6 +42,22 @@ export const etcdLimits = {
   pageItemsMax: 1000,
   /** Maximum size of any other reply. */
   answerBytesMax: 256 * 1024 * 1024,
+} as const;
+
+/**
+ * The round trips by which limits grow, where a round trip is the time of a small linearizable read. A member that has failed
+ * gets few, because calls wait for each such member in turn.
+ */
+export const etcdRoundTrips = {
+  requestTimeoutMs: 16,
+  writeTimeoutMs: 4,
+  attemptTimeoutMs: 8,
+  connectTimeoutMs: 2,
+  pingWaitMs: 16,
+  memberPenaltyMs: 16,
+  silenceMaxMs: 16,
+  fenceAfterMs: 1,
+  suspectAfterMs: 8,
 } as const;
 
 export type EtcdLimits = { readonly [Name in keyof typeof etcdLimits]: number };

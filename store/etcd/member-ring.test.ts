@@ -1,15 +1,17 @@
 import { expect, test } from "vitest";
+import { RoundTrip } from "../../base/clock/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { etcdLimits } from "./limits.ts";
 import type { Member } from "./member.ts";
 import { MemberRing } from "./member-ring.ts";
 
-function ringOfThree() {
+function ringOfThree(roundTrip?: RoundTrip) {
   const clock = new ManualClock();
   const frozen = new Set<Member>();
   const ring = new MemberRing({
     clock,
     limits: etcdLimits,
+    roundTrip,
     connect: (address) => ({ address, admitted: true, penaltyUntilMs: 0 }) as Member,
     checkFirst: async (member) => {
       if (frozen.has(member)) throw new Error("no reply");
@@ -35,6 +37,16 @@ test("calls stay away from the server's own member while it is frozen, and then 
   expect([await call(), await call(), await call()]).toEqual(["b", "b", "b"]);
   frozen.clear();
   expect([await call(), await call()]).toEqual(["b", "own"]);
+});
+
+test("among distant members, the server's own one is tried first until another has answered in its place", () => {
+  const roundTrip = new RoundTrip();
+  roundTrip.note(200);
+  const { ring, own } = ringOfThree(roundTrip);
+  ring.failed(own);
+  expect(ring.inOrder()[0]).toBe(own);
+  ring.worked(ring.members[2] as Member);
+  expect(ring.inOrder()[0]?.address).toBe("c");
 });
 
 test("after a failure, no member gets a call before it has answered a read again", () => {

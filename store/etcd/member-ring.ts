@@ -5,7 +5,7 @@
  * Always holds: after a working member has failed, every member must answer a read again before it gets a call. The cause
  * may be a frozen leader, whose connection still looks healthy.
  */
-import type { Clock } from "../../base/clock/index.ts";
+import type { Clock, RoundTrip } from "../../base/clock/index.ts";
 import type { EtcdLimits } from "./limits.ts";
 import type { Member } from "./member.ts";
 
@@ -13,6 +13,7 @@ export interface MemberRingOptions {
   readonly clock: Clock;
   readonly limits: Pick<EtcdLimits, "memberPenaltyMs" | "returnAfterMs">;
   readonly connect: (address: string) => Member;
+  readonly roundTrip?: RoundTrip | undefined;
   /** Checks the first member in the background; calls return to it when this resolves. Absent: they do not return. */
   readonly checkFirst?: ((member: Member) => Promise<void>) | undefined;
 }
@@ -56,9 +57,11 @@ export class MemberRing {
   }
 
   failed(member: Member): void {
-    const { clock, limits } = this.#options;
+    const { clock, limits, checkFirst, roundTrip } = this.#options;
     for (const each of member.admitted ? this.#members : [member]) each.admitted = false;
-    member.penaltyUntilMs = clock.monotonicMs() + limits.memberPenaltyMs;
+    // When distant members lose their leader, calls fail at this machine's member too, and the next one may be that leader.
+    const staysFirst = checkFirst && member === this.#members[0] && (roundTrip?.ms ?? 0) > 0;
+    if (!staysFirst) member.penaltyUntilMs = clock.monotonicMs() + limits.memberPenaltyMs;
     if (member === this.#members[0]) this.#nextCheckMs = clock.monotonicMs() + limits.returnAfterMs;
   }
 

@@ -94,7 +94,7 @@ function withHeartbeats(method: SessionMethod): SessionMethod {
   ): T | undefined => {
     const sequence = decodeHeartbeat(bytes);
     if (sequence === undefined) return undefined;
-    const value = { $typeName: "heddle.control.v1.Heartbeat" as const, sequence };
+    const value = { $typeName: "heddle.control.v1.Heartbeat" as const, sequence, roundTripMs: 0 };
     return { $typeName, kind: { case: "heartbeat", value } } as T;
   };
   return {
@@ -116,7 +116,8 @@ function withBatchDecoder(method: Definitions["httpBatches"]): Definitions["http
 }
 
 function heartbeatOf({ kind }: AgentMessage | ServerMessage): Uint8Array | undefined {
-  return kind.case === "heartbeat" ? encodeHeartbeat(kind.value.sequence) : undefined;
+  const isPlain = kind.case === "heartbeat" && kind.value.roundTripMs === 0;
+  return isPlain ? encodeHeartbeat(kind.value.sequence) : undefined;
 }
 
 function asBuffer(bytes: Uint8Array): Buffer {

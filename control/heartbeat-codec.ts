@@ -1,5 +1,5 @@
 /**
- * A hand-written codec for heartbeats. They look the same in both directions (`AgentMessage` and `ServerMessage` both
+ * A hand-written codec for heartbeats without a round trip. They look the same in both directions (`AgentMessage` and `ServerMessage` both
  * have them as field 2) and make up nine of ten messages of a server with ten thousand agents. The general codec takes
  * 6 µs per heartbeat and allocates a dozen objects; this one takes a tenth. A property test compares the two.
  */

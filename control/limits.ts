@@ -1,4 +1,4 @@
-/** Limits and intervals of the control protocol, each with its default. Times are in milliseconds. */
+/** Limits and intervals of the control protocol, each with its default. Times are in milliseconds, and those of a LAN. */
 export const controlServerLimits = {
   /** Maximum number of connected agents. */
   sessionsMax: 20_000,
@@ -104,7 +104,7 @@ export const controlClientLimits = {
   hedgeMs: 200,
   /** Timeout for each step of the handshake with a server, which may have to admit all its agents at once. */
   handshakeTimeoutMs: 5000,
-  /** Timeout for the welcome, during which the server writes to the store. */
+  /** Timeout for the welcome, during which the server writes to the store. With a distant store, it applies to each step. */
   welcomeTimeoutMs: 10_000,
   /** Delay after all servers failed; doubled each time, with jitter. */
   backoffMinMs: 250,

@@ -43,6 +43,8 @@ export interface StoreContact {
   readonly following: boolean;
   /** Whole milliseconds since memory was last known to be current; 0 while an embedded store works. */
   readonly lastContactMs: number;
+  /** Time that a distant store needs for a confirmation, by which timeouts grow; absent on a LAN. */
+  readonly roundTripMs?: number;
 }
 
 export interface RegistryStatus extends StoreContact {

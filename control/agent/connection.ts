@@ -2,14 +2,16 @@
  * One connection attempt to one server: connect, send the hello, receive the welcome, then exchange heartbeats until
  * the connection is lost. A connection is used once; the client creates the next one. Every kind of loss calls `onLost`
  * exactly once.
+ *
+ * The handshake and the heartbeats measure the round trip, by which the timeouts of the connection grow.
  */
-import type { Clock, Timer } from "../../base/clock/index.ts";
+import { allowanceMs, type Clock, RoundTrip, type Timer } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import type { UnaryInput, UnaryName, UnaryOutput } from "../control-service.ts";
 import type { CallOptions } from "../grpc/grpc-client.ts";
 import { inParts, type StreamedRequest, type StreamedResponse } from "../http-exchange.ts";
 import type { ControlClientLimits } from "../limits.ts";
-import type { AgentMessage, Hello, ServerMessage, Welcome } from "../proto/gen/fabric_pb.ts";
+import type { AgentMessage, Heartbeat, Hello, ServerMessage, Welcome } from "../proto/gen/fabric_pb.ts";
 import type { Channel, HttpStreamCall, SessionCall } from "./channel.ts";
 import { HttpBatches } from "./http-batches.ts";
 import { exchangeStreams } from "./http-stream.ts";
@@ -18,7 +20,7 @@ export interface ConnectionEvents {
   /** Called for every message except the welcome. */
   readonly onMessage: (kind: ServerMessage["kind"]) => void;
   readonly onLost: (error: FabricError) => void;
-  /** Current silence timeout for the intervals that the server requests. Default: `deadAfterMs`. */
+  /** Current silence timeout for the intervals that the server requests, on a LAN. Default: `deadAfterMs`. */
   readonly silenceTimeoutMs?: (heartbeatIntervalMs: number, deadAfterMs: number) => number;
 }
 
@@ -35,6 +37,9 @@ export class Connection {
   readonly #heartbeats = new Map<bigint, number>();
   /** Closed with the connection, because a silent server would leave them open. */
   readonly #httpStreams = new Set<HttpStreamCall>();
+  readonly #roundTrip = new RoundTrip();
+  /** As the server reports it. */
+  #storeRoundTripMs = 0;
   #batches: HttpBatches | undefined;
   #reaching: Promise<void> | undefined;
   #session: SessionCall | undefined;
@@ -82,6 +87,11 @@ export class Connection {
     return this.#isSilent;
   }
 
+  /** The additional time for a request that passes this connection and the server's store; 0 on a LAN. */
+  get allowanceMs(): number {
+    return allowanceMs(this.#roundTrip.ms) + allowanceMs(this.#storeRoundTripMs);
+  }
+
   /** Reason for the loss. */
   get lost(): FabricError | undefined {
     return this.#lost;
@@ -102,9 +112,7 @@ export class Connection {
   async open(hello: Hello): Promise<Welcome> {
     await this.reach();
     return new Promise((resolve, reject) => {
-      this.#timer = this.#clock.setTimer(this.#limits.welcomeTimeoutMs, () =>
-        this.#lose(this.#silent("welcome")),
-      );
+      this.#awaitWelcome();
       this.#welcomed = resolve;
       this.#rejectOpen = reject;
       this.#session = this.#channel.session();
@@ -133,7 +141,7 @@ export class Connection {
   ): Promise<UnaryOutput<Name>> {
     options.signal?.throwIfAborted();
     if (this.#lost) throw this.#lost;
-    return this.#channel.call(name, request, options);
+    return this.#channel.call(name, request, { ...options, timeoutMs: options.timeoutMs + this.allowanceMs });
   }
 
   /** @throws the server's error, CONTROL_UNAVAILABLE, the signal's reason */
@@ -193,15 +201,31 @@ export class Connection {
   }
 
   async #reach(): Promise<void> {
+    const startMs = this.#clock.monotonicMs();
     await this.#channel.reached(this.#limits.handshakeTimeoutMs).catch((error: unknown) => {
       this.#lose(isFabricError(error) ? error : this.#gone("it does not answer"));
     });
     if (this.#lost) throw this.#lost;
+    this.#roundTrip.note((this.#clock.monotonicMs() - startMs) / handshakeRoundTrips);
+  }
+
+  #awaitWelcome(): void {
+    this.#timer?.cancel();
+    const timeoutMs = this.#limits.welcomeTimeoutMs + this.allowanceMs;
+    this.#timer = this.#clock.setTimer(timeoutMs, () => this.#lose(this.#silent("welcome")));
+  }
+
+  #measure({ sequence, roundTripMs }: Heartbeat): void {
+    const sentAtMs = this.#heartbeats.get(sequence);
+    if (sentAtMs !== undefined) this.#roundTrip.note(this.#lastContactAtMs - sentAtMs);
+    this.#storeRoundTripMs = roundTripMs;
+    if (this.#welcomed) this.#awaitWelcome();
   }
 
   #receive({ kind }: ServerMessage): void {
     if (this.#lost) return;
     this.#lastContactAtMs = this.#clock.monotonicMs();
+    if (kind.case === "heartbeat") this.#measure(kind.value);
     const welcomed = this.#welcomed;
     if (!welcomed) {
       this.#events.onMessage(kind);
@@ -212,7 +236,9 @@ export class Connection {
     const intervalMs = Math.max(kind.value.heartbeatIntervalMs, heartbeatFloorMs);
     const deadAfterMs = Math.max(kind.value.deadAfterMs, heartbeatFloorMs);
     this.#sendHeartbeat(intervalMs);
-    this.#silenceTimeoutMs = () => this.#events.silenceTimeoutMs?.(intervalMs, deadAfterMs) ?? deadAfterMs;
+    this.#silenceTimeoutMs = () =>
+      (this.#events.silenceTimeoutMs?.(intervalMs, deadAfterMs) ?? deadAfterMs) +
+      allowanceMs(this.#roundTrip.ms);
     this.#watchSilence(this.#silenceTimeoutMs);
     welcomed(kind.value);
   }
@@ -261,7 +287,11 @@ export class Connection {
     }
     // On a congested stream a heartbeat would only queue; the messages before it show that the agent is alive.
     if (!this.#session?.isCongested) {
-      const value = { $typeName: "heddle.control.v1.Heartbeat" as const, sequence: this.#sequence };
+      const value = {
+        $typeName: "heddle.control.v1.Heartbeat" as const,
+        sequence: this.#sequence,
+        roundTripMs: this.#roundTrip.ms,
+      };
       this.send({ case: "heartbeat", value });
     }
     this.#timer = this.#clock.setTimer(intervalMs, () => this.#sendHeartbeat(intervalMs, nowMs + intervalMs));
@@ -304,6 +334,8 @@ export class Connection {
   }
 }
 
+/** TCP, TLS and the settings of HTTP/2. */
+const handshakeRoundTrips = 3;
 /** Minimum heartbeat interval, whatever the server requests. */
 const heartbeatFloorMs = 10;
 /** A timer that fires this late shows that the process was delayed. */

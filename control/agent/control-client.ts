@@ -59,6 +59,7 @@ export class ControlClient {
   #connected = false;
   #sinceMs: number;
   #lastContactAtMs: number | undefined;
+  #lastAllowanceMs = 0;
   #address: string;
   #error: FabricError | undefined;
   #serverReport: string | undefined;
@@ -134,6 +135,11 @@ export class ControlClient {
   /** True while a write or a stream is in progress, which the end of the session would break. */
   get isBusy(): boolean {
     return !this.#calls.areRepeatable;
+  }
+
+  /** The additional time that a wait for a distant server and its store should get; 0 on a LAN. Outlasts a connection. */
+  get allowanceMs(): number {
+    return Math.max(this.#connection?.allowanceMs ?? 0, this.#connected ? 0 : this.#lastAllowanceMs);
   }
 
   get state(): ControlState {
@@ -361,6 +367,7 @@ export class ControlClient {
     this.#error = error;
     this.#sinceMs = this.#clock.monotonicMs();
     this.#lastContactAtMs = this.#connection?.lastContactAtMs;
+    this.#lastAllowanceMs = this.#connection?.allowanceMs ?? 0;
     this.#views.disconnected();
     this.#sync?.disconnected(error);
     this.#log({ kind: "disconnected", address, error });

@@ -44,6 +44,8 @@ const afterHandshake = "it closed the connection, as it does for a revoked certi
 export class GrpcClient {
   /** IP address of the server, once it has accepted the TCP connection. */
   remoteAddress: string | undefined;
+  /** The time that the server took to accept the TCP connection, once it has. It includes the look-up of a name. */
+  roundTripMs = 0;
   /** Called whenever a call receives data, even a part of a message. On a slow path this is the only sign of life. */
   onData: (() => void) | undefined;
   readonly #options: GrpcClientOptions;
@@ -151,7 +153,8 @@ export class GrpcClient {
       socket.on("error", reject);
       socket.once("close", () => reject(this.#unreachable()));
       socket.once("connect", () => {
-        connectTimeouts?.connected(server, performance.now() - startMs);
+        this.roundTripMs = performance.now() - startMs;
+        connectTimeouts?.connected(server, this.roundTripMs);
         resolve(socket);
       });
     });

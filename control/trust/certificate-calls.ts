@@ -1,5 +1,6 @@
 /** A node's certificate calls to a server: get the authorities, enroll, renew. */
 import { create } from "@bufbuild/protobuf";
+import { allowanceMs } from "../../base/clock/index.ts";
 import { enrollmentService, renewalService } from "../control-service.ts";
 import type { CalledMethod } from "../grpc/client-call.ts";
 import { GrpcClient } from "../grpc/grpc-client.ts";
@@ -79,7 +80,10 @@ export async function ask<Request, Reply>(
   const client = new GrpcClient({ server, tls, messageMaxBytes });
   try {
     await client.reached(callMs);
-    return await client.unary(method, request, { action, timeoutMs: callMs });
+    return await client.unary(method, request, {
+      action,
+      timeoutMs: callMs + allowanceMs(client.roundTripMs),
+    });
   } finally {
     client.close();
   }

@@ -54,9 +54,9 @@ export async function joinNode(
     const snapshot = await readTogether(store, [key, ipamKeys.recovery]);
     const offset = offsetOf(snapshot, action);
     const current = snapshot.get<NodeLease>(key);
-    const retired = await retiredNodeLeases(store, node);
     const isComparable = isOurs || (known !== undefined && current?.madeIn === known.storeId);
     const goesOn = current !== undefined && isComparable && current.epoch === known.epoch;
+    const retired = goesOn ? [] : await retiredNodeLeases(store, node);
     if (known !== undefined && !isOurs && !goesOn) await assertGivenUp(store, node);
     const knownEpoch = isComparable ? known.epoch : 0;
     if (current && !goesOn && retired.length >= retiredNodeLeasesMax) {

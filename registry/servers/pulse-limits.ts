@@ -1,4 +1,4 @@
-/** The times by which servers on a shared store tell a death from a stall of the store. */
+/** The times by which servers on a shared store tell a death from a stall of the store. They are those of a LAN. */
 export const pulseLimits = {
   /** TTL of the key by which a server shows that it runs and reaches a shared store. It is renewed four times as often. */
   pulseTtlMs: 6000,

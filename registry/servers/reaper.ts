@@ -11,7 +11,7 @@
  *
  * Cost: one watch. The records are read at the start, and when a pulse has stayed away.
  */
-import { type Clock, every, Runner, type Timer } from "../../base/clock/index.ts";
+import { allowanceMs, type Clock, every, Runner, type Timer } from "../../base/clock/index.ts";
 import { follow, readAll, type Store, type StoreItem, type WatchBatch } from "../../store/index.ts";
 import { decodeLive } from "../catalog/change-time.ts";
 import { livePrefix, pulseKey, pulsesPrefix, serversPrefix } from "../keys.ts";
@@ -44,7 +44,8 @@ export class Reaper {
   readonly #sampling: Timer;
   readonly #ending = new AbortController();
   #contactAtMs = Number.NEGATIVE_INFINITY;
-  #stalledAtMs = 0;
+  /** End of the time after the last stall in which nothing is removed. */
+  #calmFromMs = 0;
 
   constructor(options: ReaperOptions) {
     const { store, clock, onFailure } = options;
@@ -113,12 +114,16 @@ export class Reaper {
   #noteStall(): void {
     const { clock, registry } = this.#options;
     const nowMs = clock.monotonicMs();
-    if (nowMs - this.#contactAtMs > pulseLimits.storeStallMs) this.#stalledAtMs = nowMs;
-    this.#contactAtMs = nowMs - registry.contact().lastContactMs;
+    const { lastContactMs, roundTripMs } = registry.contact();
+    const allowedMs = allowanceMs(roundTripMs);
+    // With half of the allowance, every stall that ends a pulse is noticed, although a leader's allowance is half of a follower's.
+    if (nowMs - this.#contactAtMs > pulseLimits.storeStallMs + allowedMs / 2)
+      this.#calmFromMs = nowMs + pulseLimits.afterStallMs + allowedMs;
+    this.#contactAtMs = nowMs - lastContactMs;
   }
 
   #schedule(dueMs: number): void {
-    const atMs = Math.max(dueMs, this.#stalledAtMs + pulseLimits.afterStallMs);
+    const atMs = Math.max(dueMs, this.#calmFromMs);
     if (Number.isFinite(atMs)) this.#runner.requestIn(Math.max(0, atMs - this.#options.clock.monotonicMs()));
   }
 
@@ -126,7 +131,7 @@ export class Reaper {
   #due(entries: ReadonlyMap<string, number>): string[] {
     this.#noteStall();
     const nowMs = this.#options.clock.monotonicMs();
-    if (nowMs < this.#stalledAtMs + pulseLimits.afterStallMs) return [];
+    if (nowMs < this.#calmFromMs) return [];
     return [...entries].filter(([, dueMs]) => dueMs <= nowMs).map(([id]) => id);
   }
 

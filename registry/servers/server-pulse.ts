@@ -3,12 +3,15 @@
  * (docs/internals/decisions/servers.md#pulses). The server's record and the liveness keys of its nodes name this id and have
  * long leases, so they outlast a stall of the store. The reapers of the other servers remove them if the pulse stays away.
  *
+ * The lease is longer by the allowances for a distant store and for the most distant agent, which needs that time to notice
+ * the loss of this server and to join another one.
+ *
  * Always holds: the id belongs to one process, so a restarted server does not keep the nodes of its predecessor alive.
  *
  * Cost: one renewal per server every 1.5 s. After a stall, each server writes one key, whatever the number of its nodes.
  */
 import { randomUUID } from "node:crypto";
-import { type Clock, Runner } from "../../base/clock/index.ts";
+import { allowanceMs, type Clock, Runner } from "../../base/clock/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import type { Store } from "../../store/index.ts";
 import { pulseKey } from "../keys.ts";
@@ -33,6 +36,10 @@ export class ServerPulse {
   #reaper: Reaper | undefined;
   /** Set while the key is known to exist under it. */
   #lease: string | undefined;
+  /** The time by which that lease is longer than on a LAN. */
+  #allowedMs = 0;
+  /** The longest round trip that an agent has reported since the last renewal, and in the interval before it. */
+  #agentRoundTripsMs: [current: number, previous: number] = [0, 0];
   #renewedAtMs: number | undefined;
 
   constructor(options: ServerPulseOptions) {
@@ -75,9 +82,15 @@ export class ServerPulse {
     return this.#options.clock.monotonicMs() - (this.#renewedAtMs ?? 0);
   }
 
+  /** Must get the round trip of each distant agent at every heartbeat. */
+  noteAgent(roundTripMs: number): void {
+    this.#agentRoundTripsMs[0] = Math.max(this.#agentRoundTripsMs[0], roundTripMs);
+  }
+
   /** Revokes the lease of an ended session in time. A node that has joined again by then has another lease. */
-  release(lease: string, heartbeatAtMs: number): void {
-    this.#reaper?.revokeAt(lease, heartbeatAtMs + pulseLimits.agentSilenceMs);
+  release(lease: string, heartbeatAtMs: number, agentRoundTripMs: number): void {
+    const allowedMs = this.#allowanceMs(agentRoundTripMs);
+    this.#reaper?.revokeAt(lease, heartbeatAtMs + pulseLimits.agentSilenceMs + allowedMs);
   }
 
   /** Leaves the key to its TTL, which gives the agents time to reach another server. */
@@ -89,12 +102,22 @@ export class ServerPulse {
   async #renew(): Promise<void> {
     const { store, clock } = this.#options;
     const atMs = clock.monotonicMs();
-    if (!(await this.#isRenewed())) {
-      const { id: lease } = await store.grantLease(pulseLimits.pulseTtlMs);
+    // etcd rounds a TTL up to whole seconds.
+    const allowedMs = 1000 * Math.floor(this.#allowanceMs(Math.max(...this.#agentRoundTripsMs)) / 1000);
+    this.#agentRoundTripsMs = [0, this.#agentRoundTripsMs[0]];
+    // A lease cannot change its TTL, and a new one costs two writes, so jitter must not replace it.
+    const fits = allowedMs <= this.#allowedMs * 1.25 && allowedMs >= this.#allowedMs / 2;
+    if (!(await this.#isRenewed()) || !fits) {
+      const { id: lease } = await store.grantLease(pulseLimits.pulseTtlMs + allowedMs);
       await store.txn({ success: [{ op: "put", key: pulseKey(this.id), value: new Uint8Array(0), lease }] });
       this.#lease = lease;
+      this.#allowedMs = allowedMs;
     }
     this.#renewedAtMs = atMs;
+  }
+
+  #allowanceMs(agentRoundTripMs: number): number {
+    return allowanceMs(agentRoundTripMs) + allowanceMs(this.#options.registry.contact().roundTripMs);
   }
 
   async #isRenewed(): Promise<boolean> {

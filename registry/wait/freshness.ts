@@ -3,13 +3,13 @@
  * revision and waits until the watch has delivered it. Memory then contains every write from before the confirmation began.
  *
  * Always holds: the age counts from the start of the last confirmation, so it is right before a loss is noticed. No
- * caller waits longer than `confirmTimeoutMs`.
+ * caller waits longer than `confirmTimeoutMs` and the allowance for a distant store.
  *
  * Cost: concurrent callers share one request. An idle server sends a shared store one request per `storeProbeMs`, and an
  * embedded store none.
  */
 
-import { type Clock, nextPassMs, pause, type Timer } from "../../base/clock/index.ts";
+import { allowanceMs, type Clock, nextPassMs, pause, RoundTrip, type Timer } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
 import { type RangeOptions, RevisionWaiters, SharedRound, type Store } from "../../store/index.ts";
@@ -45,6 +45,7 @@ export class Freshness {
   /** The round that callers join now, with the time limit of the first of them. */
   #next: { readonly round: Promise<void>; readonly bounded: Promise<void> } | undefined;
   readonly #waiters = new RevisionWaiters();
+  readonly #roundTrip = new RoundTrip();
   #revision = 0;
   #confirmedAtMs: number;
   #isWatching = true;
@@ -82,8 +83,9 @@ export class Freshness {
     if (this.isAlwaysCurrent) return inContact;
     const lastContactMs = Math.ceil(this.#ageMs());
     // An election ends the watch too. A shared store therefore gets the same time to return as a silent one.
-    const isWatching = this.#isWatching || (this.#isShared && lastContactMs < confirmTimeoutMs);
-    return { following: isWatching && !this.loss.aborted, lastContactMs };
+    const isWatching = this.#isWatching || (this.#isShared && lastContactMs < this.#timeoutMs());
+    const contact = { following: isWatching && !this.loss.aborted, lastContactMs };
+    return this.#roundTrip.ms === 0 ? contact : { ...contact, roundTripMs: this.#roundTrip.ms };
   }
 
   setWatching(isWatching: boolean): void {
@@ -121,7 +123,7 @@ export class Freshness {
         continue;
       }
       afterMs = nextPassMs(clock, storeProbeMs);
-      this.#silence ??= clock.setTimer(confirmTimeoutMs, () => this.#lose());
+      this.#silence ??= clock.setTimer(this.#timeoutMs(), () => this.#lose());
       await this.#confirm({ probe: true }).catch(() => pause(clock, retryMs, signal));
     }
   }
@@ -130,6 +132,10 @@ export class Freshness {
     if (this.isAlwaysCurrent) this.#confirmedAtMs = this.#options.clock.monotonicMs();
     this.#isShared = true;
     void this.probe();
+  }
+
+  #timeoutMs(): number {
+    return confirmTimeoutMs + allowanceMs(this.#roundTrip.ms);
   }
 
   #ageMs(): number {
@@ -143,6 +149,7 @@ export class Freshness {
       const { revision } = await store.range(emptyPrefix, { limit: 1, keysOnly: true, ...options });
       await this.applied(revision, signal);
     });
+    if (this.#isShared) this.#roundTrip.note(clock.monotonicMs() - startMs);
     this.#confirmedAtMs = Math.max(this.#confirmedAtMs, startMs);
     this.#silence?.cancel();
     this.#silence = undefined;
@@ -152,7 +159,7 @@ export class Freshness {
   #inTime(work: (signal: AbortSignal) => Promise<void>): Promise<void> {
     const late = new AbortController();
     const { promise, resolve, reject } = Promise.withResolvers<void>();
-    const timer = this.#options.clock.setTimer(confirmTimeoutMs, () => {
+    const timer = this.#options.clock.setTimer(this.#timeoutMs(), () => {
       late.abort(this.#unconfirmed());
       reject(late.signal.reason);
     });

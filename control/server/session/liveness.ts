@@ -23,7 +23,7 @@ import {
 } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 
-export type Pulse = Pick<ServerPulse, "id" | "holdsRecords" | "sinceRenewalMs" | "release">;
+export type Pulse = Pick<ServerPulse, "id" | "holdsRecords" | "sinceRenewalMs" | "noteAgent" | "release">;
 
 export interface LivenessOptions {
   readonly store: Pick<Store, "grantLease" | "keepAlive" | "revokeLease">;
@@ -63,6 +63,7 @@ export class Liveness {
   #holder: Pulse | undefined;
   #renewedAtMs = 0;
   #heartbeatAtMs = 0;
+  #roundTripMs = 0;
   /** Cleared when it has settled, so that it does not reach V8's old generation. */
   #renewal: Promise<void> | undefined;
   #ended = false;
@@ -102,9 +103,16 @@ export class Liveness {
   }
 
   /** Handles a heartbeat of the agent. Never rejects. */
-  heartbeat(): void {
+  heartbeat(roundTripMs = 0): void {
     this.#heartbeatAtMs = this.#options.clock.monotonicMs();
-    const isDue = this.#heartbeatAtMs - this.#renewedAtMs >= this.#renewEveryMs();
+    this.#roundTripMs = roundTripMs;
+    this.renewIfDue();
+  }
+
+  /** Also keeps the node alive while the heartbeat of a distant agent may only be late. Never rejects. */
+  renewIfDue(): void {
+    if (this.#roundTripMs > 0) this.#holder?.noteAgent(this.#roundTripMs);
+    const isDue = this.#options.clock.monotonicMs() - this.#renewedAtMs >= this.#renewEveryMs();
     if (this.#renewal || this.#ended || !(isDue || this.#lacksKey())) return;
     this.#renewal = this.#renew()
       .catch(this.#options.onFailure)
@@ -122,7 +130,7 @@ export class Liveness {
   }
 
   #release(): void {
-    if (this.#lease !== undefined) this.#holder?.release(this.#lease, this.#heartbeatAtMs);
+    if (this.#lease !== undefined) this.#holder?.release(this.#lease, this.#heartbeatAtMs, this.#roundTripMs);
   }
 
   #wantedHolder(): Pulse | undefined {

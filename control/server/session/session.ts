@@ -6,9 +6,16 @@
  * retries. The instances of a node that was down stay critical until its first sync (registry/catalog/sync-check.ts).
  */
 import { create } from "@bufbuild/protobuf";
-import type { Clock, Deadline, Deadlines, Due, Timer } from "../../../base/clock/index.ts";
+import {
+  allowanceMs,
+  type Clock,
+  type Deadline,
+  type Deadlines,
+  type Due,
+  type Timer,
+} from "../../../base/clock/index.ts";
 import { type FabricError, isFabricError } from "../../../base/errors/index.ts";
-import type { EmptyBlocksRequest, NodeLease } from "../../../ipam/index.ts";
+import type { EmptyBlocksRequest } from "../../../ipam/index.ts";
 import type { RegistryReads, RegistryWrites } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { AgentIdentity } from "../../agent-identity.ts";
@@ -24,9 +31,7 @@ import {
   RenewedSchema,
   type ServerMessage,
   StoreLostSchema,
-  WelcomeSchema,
 } from "../../proto/gen/fabric_pb.ts";
-import { capabilities } from "../../release/capabilities.ts";
 import { asFabricError } from "../../wire-error.ts";
 import type { PoolService } from "../calls/pool-service.ts";
 import { Subscriptions } from "../views/subscriptions.ts";
@@ -41,6 +46,7 @@ import type { ReportOrder } from "./report-sender.ts";
 import { SendQueue } from "./send-queue.ts";
 import { broken, type ReceivedReport, type SessionEvent, silent } from "./session-events.ts";
 import type { SessionTable } from "./session-table.ts";
+import { welcomeOf } from "./welcome.ts";
 
 /** The part of the stream that a session uses. */
 export type SessionStream = Pick<
@@ -89,6 +95,8 @@ export class Session implements Due, MessageReader<AgentMessage> {
   #phase: Phase = { kind: "new" };
   /** V8 changes a number in place only in a field that never held `undefined`. */
   #contactAtMs = 0;
+  /** The additional time that a distant agent may be silent. */
+  #allowedMs = 0;
   /** Timeout for the hello. */
   #deadline: Timer | undefined;
   readonly #silenceCheck: Deadline;
@@ -154,8 +162,10 @@ export class Session implements Due, MessageReader<AgentMessage> {
   due(): void {
     if (this.#isClosed()) return;
     const leftMs = this.#silenceLeftMs();
+    const { deadAfterMs, liveTtlMs } = this.#context.limits;
+    if (leftMs > deadAfterMs && this.#phase.kind === "open") this.#phase.live.renewIfDue();
     if (leftMs > 0) {
-      this.#silenceCheck.set(leftMs);
+      this.#silenceCheck.set(this.#allowedMs > 0 ? Math.min(leftMs, liveTtlMs / 10) : leftMs);
     } else {
       this.#deadline = this.#context.clock.setTimer(0, () => {
         if (this.#silenceLeftMs() > 0) this.due();
@@ -211,6 +221,9 @@ export class Session implements Due, MessageReader<AgentMessage> {
         return;
       }
       this.#phase = { kind: "joining" };
+      this.#deadline?.cancel();
+      this.#deadline = undefined;
+      this.#sendHeartbeat();
       const join = () => {
         const renewal = renewDuringJoin(kind.value.node, this.#context, this.#context.limits.liveTtlMs);
         return this.#join(kind.value).finally(() => renewal.cancel());
@@ -230,9 +243,10 @@ export class Session implements Due, MessageReader<AgentMessage> {
     switch (kind.case) {
       case "heartbeat":
         this.#reportStoreLost(phase.live);
-        this.#sendQueue.send("heartbeat", { case: "heartbeat", value: kind.value });
+        this.#allowedMs = allowanceMs(kind.value.roundTripMs);
+        this.#sendHeartbeat(kind.value.sequence);
         if (this.#unsentReport) this.report(this.#unsentReport, "at once");
-        phase.live.heartbeat();
+        phase.live.heartbeat(kind.value.roundTripMs);
         phase.renewal.heartbeat(kind.value.sequence);
         return;
       case "subscribe":
@@ -276,6 +290,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
     const isTakenOver =
       storeId !== store.id && nodeLease.epoch === previousEpoch && nodeLease.madeIn === storeId;
     if (this.#isClosed()) return; // A later session may have written a newer record.
+    this.#sendHeartbeat();
     await writer.upsertNode(nodeRecordOf(agent, registry.datacenter, nodeLease.epoch));
     const onFailure = (error: unknown) => {
       if (isFabricError(error, "IPAM_STALE_EPOCH")) this.end(error);
@@ -296,6 +311,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
       onFailure,
     });
     if (this.#isClosed()) return;
+    this.#sendHeartbeat();
     await live.start();
     if (this.#isClosed()) return live.stop(false);
     const renewal = new NodeLeaseRenewal(agent.name, nodeLease, {
@@ -315,31 +331,22 @@ export class Session implements Due, MessageReader<AgentMessage> {
       onFailure: (error) => this.#failed("renew the node lease", error),
     });
     this.#phase = { kind: "open", agent, renewal, live };
-    this.#deadline?.cancel();
-    this.#deadline = undefined;
+    // The agent sends nothing while it waits for the welcome.
+    this.#contactAtMs = clock.monotonicMs();
     this.due();
-    this.#welcome(nodeLease, isTakenOver);
+    const value = welcomeOf(this.#context, nodeLease, isTakenOver);
+    this.#sendQueue.send("welcome", { case: "welcome", value });
     this.#reportStoreLost(live);
     this.#context.joined(this.#stream, this);
     this.#context.log({ kind: "joined", node: agent.name, epoch: nodeLease.epoch });
   }
 
-  #welcome({ epoch, reclaimAfterMs }: NodeLease, takenOver: boolean): void {
-    const { server, version, registry, store, limits, table } = this.#context;
-    const value = create(WelcomeSchema, {
-      server,
-      version,
-      datacenter: registry.datacenter,
-      storeId: store.id,
-      revision: BigInt(registry.index),
-      epoch: BigInt(epoch),
-      heartbeatIntervalMs: heartbeatIntervalMs(table.size, limits),
-      deadAfterMs: limits.deadAfterMs,
-      reclaimAfterMs: BigInt(reclaimAfterMs),
-      takenOver,
-      capabilities: [...capabilities],
-    });
-    this.#sendQueue.send("welcome", { case: "welcome", value });
+  /** Answers a heartbeat. Before the welcome, the number 0 tells the agent that its join goes on at a distant store. */
+  #sendHeartbeat(sequence = 0n): void {
+    const { roundTripMs = 0 } = this.#context.registry.contact();
+    if (sequence === 0n && roundTripMs === 0 && this.#phase.kind !== "open") return;
+    const value = { $typeName: "heddle.control.v1.Heartbeat" as const, sequence, roundTripMs };
+    this.#sendQueue.send("heartbeat", { case: "heartbeat", value });
   }
 
   /**
@@ -348,15 +355,16 @@ export class Session implements Due, MessageReader<AgentMessage> {
    */
   #reportStoreLost(live: Liveness): void {
     const { registry, limits } = this.#context;
-    const silentMs = Math.max(live.sinceRenewalMs, registry.contact().lastContactMs);
-    if (silentMs < limits.liveTtlMs / 2) return;
+    const { lastContactMs, roundTripMs } = registry.contact();
+    const silentMs = Math.max(live.sinceRenewalMs, lastContactMs);
+    if (silentMs < (limits.liveTtlMs + allowanceMs(roundTripMs)) / 2) return;
     const value = create(StoreLostSchema, { silentMs: BigInt(Math.round(silentMs)) });
     this.#sendQueue.send("storeLost", { case: "storeLost", value });
   }
 
   #silenceLeftMs(): number {
     const { clock, limits } = this.#context;
-    return this.#contactAtMs + limits.deadAfterMs - clock.monotonicMs();
+    return this.#contactAtMs + limits.deadAfterMs + this.#allowedMs - clock.monotonicMs();
   }
 
   #queueRegistrations(message: Registrations, node: string, epoch: number): void {
@@ -389,12 +397,4 @@ export class Session implements Due, MessageReader<AgentMessage> {
   #failed(action: string, error: unknown): void {
     this.#context.log({ kind: "failed", node: this.#agent?.name ?? "", action, error });
   }
-}
-
-/** Returns a longer heartbeat interval the more agents there are. */
-function heartbeatIntervalMs(
-  agents: number,
-  { heartbeatIntervalMs: maxMs, heartbeatMinMs, heartbeatsPerSecond }: ControlServerLimits,
-): number {
-  return Math.min(maxMs, Math.max(heartbeatMinMs, (agents * 1000) / heartbeatsPerSecond));
 }

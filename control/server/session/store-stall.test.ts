@@ -60,11 +60,11 @@ async function fabric() {
     if (hasPulse) await pulse.start();
     const record = { id: name, name, address, datacenter: "dc1" };
     await presence.announce({ ...record, port: 8502, version: "9", startedAtMs: 0 });
-    const join = async (node: string) => {
+    const join = async (node: string, roundTripMs = 0) => {
       await writer.upsertNode({ ...record, name: node, id: node, meta: {}, taggedAddresses: {} });
       const live = new Liveness(node, { ...common, writer, pulse, ttlMs: 10_000, confirm: async () => {} });
       await live.start();
-      const heartbeats = every(500, clock, () => live.heartbeat());
+      const heartbeats = every(500, clock, () => live.heartbeat(roundTripMs));
       return { end: () => live.stop(false).then(() => heartbeats.cancel()) };
     };
     onTestFinished(() => pulse.close());
@@ -117,6 +117,25 @@ describe("no node and no server is lost", () => {
     await clock.advance(5000);
     await b.join("node-a");
     expect(await lostAfter(200_000)).toEqual([]);
+  });
+});
+
+describe("an agent that is 250 ms away gets 4 s more to join another server", () => {
+  test("after the end of its session", async () => {
+    const { clock, servers, lostAfter } = await fabric();
+    const session = await servers[0].join("node-a", 250);
+    await servers[0].session.end();
+    await clock.advance(5000);
+    await session.end();
+    expect([await lostAfter(11_000), await lostAfter(2000)]).toEqual([[], ["node-a"]]);
+  });
+
+  test("after the death of its server", async () => {
+    const { clock, servers, lostAfter } = await fabric();
+    await servers[0].join("distant", 250);
+    await clock.advance(5000);
+    servers[0].stall();
+    expect([await lostAfter(11_000), await lostAfter(2000)]).toEqual([[], ["node-a", "server-a"]]);
   });
 });
 

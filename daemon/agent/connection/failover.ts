@@ -2,8 +2,8 @@
  * Hides a change of server from the clients of an agent, like Consul's `rpc_hold_timeout`.
  *
  * A failover begins when the agent starts, and when an agent that knows several servers loses its connection. It ends
- * with the next connection, when every server has failed once, or after `failoverHoldMs`. Requests wait only during a
- * failover, so they fail at once for the rest of an outage.
+ * with the next connection, when every server has failed once, or after `failoverHoldMs` and the allowance for distant
+ * servers. Requests wait only during a failover, so they fail at once for the rest of an outage.
  *
  * Always holds: a write is sent at most once, and a read at most twice. A response that has begun is not repeated.
  */
@@ -18,13 +18,15 @@ const barrierPath = "/v1/heddle/wait";
 export class Failover {
   readonly #servers: Pick<ServerList, "all">;
   readonly #clock: Clock;
+  readonly #allowanceMs: () => number;
   /** Functions that release the waiting requests, in order of arrival. */
   readonly #held = new Set<() => void>();
-  #running: { readonly untried: Set<string>; readonly timer: Timer } | undefined;
+  #running: { readonly untried: Set<string>; timer: Timer } | undefined;
   /** Identifies the current connection by the event that began it; undefined while there is none. */
   #connection: ControlEvent | undefined;
 
-  constructor(servers: Pick<ServerList, "all">, clock: Clock) {
+  constructor(servers: Pick<ServerList, "all">, clock: Clock, allowanceMs = () => 0) {
+    this.#allowanceMs = allowanceMs;
     this.#servers = servers;
     this.#clock = clock;
   }
@@ -45,8 +47,14 @@ export class Failover {
 
   /** An agent calls this at its start, because it accepts clients before a slow server has welcomed it. */
   begin(): void {
-    const timer = this.#clock.setTimer(controlClientLimits.failoverHoldMs, () => this.#end());
-    this.#running = { untried: new Set(this.#servers.all()), timer };
+    // The allowance is read late, because an agent that starts learns it from the server that it is joining.
+    const timer = this.#clock.setTimer(controlClientLimits.failoverHoldMs, () => {
+      const allowedMs = this.#allowanceMs();
+      if (allowedMs > 0) running.timer = this.#clock.setTimer(allowedMs, () => this.#end());
+      else this.#end();
+    });
+    const running = { untried: new Set(this.#servers.all()), timer };
+    this.#running = running;
   }
 
   /** Returns a handler that holds requests during a failover, and repeats the reads that the failover interrupted. */

@@ -47,6 +47,8 @@ export interface NodeRightsOptions {
    * unsubscribes.
    */
   onConnected(listener: () => void): () => void;
+  /** Returns the additional time for the answer of a distant server. */
+  readonly allowanceMs?: () => number;
   readonly clock: Clock;
   readonly journal: Store;
   /** Empty for the anonymous token. */
@@ -195,8 +197,13 @@ export class NodeRights {
     this.#expiry?.cancel();
   }
 
+  /** The wait of a client that has no cached rights to fall back on. */
+  #answerMs(): number {
+    return firstAnswerMs + (this.#options.allowanceMs?.() ?? 0);
+  }
+
   async #first(secret: string): Promise<Rights> {
-    await waitAtMost(this.#options.clock, firstAnswerMs, this.#known.promise);
+    await waitAtMost(this.#options.clock, this.#answerMs(), this.#known.promise);
     if (this.#own) return this.of(secret);
     throw unknownYet();
   }
@@ -206,7 +213,12 @@ export class NodeRights {
     const ask = cached ? undefined : this.#options.askAcrossFailover;
     let response: ApiResponse;
     try {
-      response = await this.#request(secret, "", AbortSignal.timeout(firstAnswerMs), ask);
+      response = await this.#request(
+        secret,
+        "",
+        AbortSignal.timeout(cached ? firstAnswerMs : this.#answerMs()),
+        ask,
+      );
       if (response.status !== 200 && response.status !== 403) throw unexpected(response);
     } catch {
       if (cached && !hasExpired(cached.rights.spec, this.#options.clock)) return cached.rights;

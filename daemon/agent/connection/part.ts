@@ -80,7 +80,7 @@ export const connectionPart = agentPart({
     const saved = learnsServers ? serversFile.load(log) : undefined;
     if (saved) servers.restore(saved);
     const logEvent = controlLog(log, (error) => wireguard?.refused(error));
-    const failover = new Failover(servers, clock);
+    const failover = new Failover(servers, clock, (): number => client.allowanceMs);
     const cache = storeViewCache(journal);
     const recordChanges = new Listeners();
     const lease = () => parts.hooks.find((hooks) => hooks.lease)?.lease;

@@ -21,6 +21,7 @@ export const rightsPart = agentPart({
       askAcrossFailover: failover.around(forwardTo(client)),
       askWithoutSession: forwardDuringRecovery(client, trust),
       onConnected: (listener) => client.onState(({ connected }) => connected && listener()),
+      allowanceMs: () => client.allowanceMs,
       clock,
       journal,
       ownToken: tokens.forDns,

@@ -34,7 +34,7 @@ const tokenNeeded =
   "that needs a token; run this as root on a server, or set HEDDLE_TOKEN, for example from /etc/heddle/admin.token of the first server";
 
 export interface AskingNode {
-  readonly client: Pick<ControlClient, "node" | "state" | "http">;
+  readonly client: Pick<ControlClient, "node" | "state" | "http" | "allowanceMs">;
   readonly servers: readonly string[];
   readonly trust: AgentTrust | undefined;
   readonly datacenter: string;
@@ -80,10 +80,11 @@ async function firstResponse(node: AskingNode, received: ApiRequest): Promise<Fo
   const request = { method, target, body, headers: headersOf(received, ownToken) };
   const own = await client.http.whole(request, { timeoutMs }).catch(() => undefined);
   if (own) return own;
+  const waitMs = timeoutMs + client.allowanceMs;
   const asked = servers.map((server) =>
-    forwardWithoutSession(server, trust, { ...request, node: client.node.name }, timeoutMs),
+    forwardWithoutSession(server, trust, { ...request, node: client.node.name }, waitMs),
   );
-  return waitAtMost(clock, timeoutMs, Promise.any(asked)).catch(() => undefined);
+  return waitAtMost(clock, waitMs, Promise.any(asked)).catch(() => undefined);
 }
 
 function noServer(node: AskingNode): FabricProblem {
@@ -116,9 +117,11 @@ function noSession(node: AskingNode): FabricProblem {
 }
 
 /** A healthy node replaces its session at times, for example with each new WireGuard key. */
-function lacksSession({ client: { state }, clock }: AskingNode): boolean {
+function lacksSession({ client: { state, allowanceMs }, clock }: AskingNode): boolean {
   if (state.connected) return false;
-  return !state.welcome || clock.monotonicMs() - state.sinceMs > fabricStatusLimits.reconnectGraceMs;
+  return (
+    !state.welcome || clock.monotonicMs() - state.sinceMs > fabricStatusLimits.reconnectGraceMs + allowanceMs
+  );
 }
 
 function disconnectedSince({ client: { state }, clock }: AskingNode): { readonly sinceMs?: number } {

@@ -52,7 +52,12 @@ export function forwardDuringRecovery(client: ControlClient, trust: AgentTrust |
       );
     const { method, target, body } = request;
     const forwarded = { node: client.node.name, method, target, body, headers: headersOf(request, "") };
-    return forwardWithoutSession(address, trust, forwarded, controlClientLimits.callTimeoutMs);
+    return forwardWithoutSession(
+      address,
+      trust,
+      forwarded,
+      controlClientLimits.callTimeoutMs + client.allowanceMs,
+    );
   };
 }
 

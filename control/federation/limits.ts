@@ -34,4 +34,7 @@ export const linkLimits = {
   failoverRememberMs: 7 * 24 * 3600_000,
 };
 
+/** The round trips of a link by which its limits grow. A stale link moves clients to other datacenters, so it gets fewer. */
+export const linkRoundTrips = { linkStaleAfterMs: 8, linkSilenceMs: 16 } as const;
+
 export type LinkLimits = Readonly<typeof linkLimits>;

@@ -15,6 +15,7 @@ import type { Replica } from "./replica.ts";
 export interface ImportSessionOptions {
   readonly replica: Replica;
   readonly clock: Clock;
+  /** Read at each use, because the limits follow the round trip. */
   readonly limits: LinkLimits;
   /** The copy was complete at `atMs`. The round trip is absent if it includes a read of the other store. */
   readonly onConfirmed: (atMs: number, roundTripMs?: number) => void;

@@ -7,7 +7,7 @@
  */
 import { setMaxListeners } from "node:events";
 import { type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
-import { pause, type Timer } from "../../../base/clock/index.ts";
+import { lengthened, pause, RoundTrip, type Timer } from "../../../base/clock/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
 import type { LinkedDatacenter, RegistryReads } from "../../../registry/index.ts";
 import { SharedRound } from "../../../store/index.ts";
@@ -17,6 +17,7 @@ import { controlClientLimits } from "../../limits.ts";
 import { serverTls } from "../../trust/server-tls.ts";
 import type { FederationContext } from "../federation-context.ts";
 import type { LinkRecord } from "../federation-records.ts";
+import { linkRoundTrips } from "../limits.ts";
 import type { LinkState, LinkStatus, LinkSummary } from "../link-status.ts";
 import { Border, type LocalRanges } from "./border.ts";
 import { RoundTrips } from "./distance.ts";
@@ -41,6 +42,7 @@ export class Link implements LinkedDatacenter {
   readonly #replica: Replica;
   readonly #connectTimeouts: ConnectTimeouts;
   readonly #roundTrips = new RoundTrips();
+  readonly #shortestTrip = new RoundTrip();
   readonly #barriers = new SharedRound(async () => (await this.#session?.barrier()) ?? false);
   readonly #attempted = Promise.withResolvers<void>();
   /** Server → the address at which it was last reached. */
@@ -67,7 +69,10 @@ export class Link implements LinkedDatacenter {
   ) {
     this.name = name;
     this.certificate = new LinkCertificate(name, record, context);
-    this.#context = context;
+    this.#context = {
+      ...context,
+      limits: lengthened(context.limits, linkRoundTrips, () => this.#shortestTrip.ms),
+    };
     this.#listener = listener;
     this.#connectTimeouts = new ConnectTimeouts(context.limits.linkConnectMs);
     this.#ranges = ranges;
@@ -204,6 +209,7 @@ export class Link implements LinkedDatacenter {
     this.#updateState();
     if (roundTripMs === undefined) return;
     this.#roundTrips.add(roundTripMs);
+    this.#shortestTrip.note(roundTripMs);
     this.#listener.measured();
     this.#attempted.resolve();
     if (this.certificate.isDue(this.#replica.about)) this.#renew(server);

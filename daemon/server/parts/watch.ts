@@ -44,7 +44,9 @@ export const serverWatchPart = serverPart({
     const storeAgeMs = () => (storage.shared ? registry.contact().lastContactMs : Number.POSITIVE_INFINITY);
     teardown.add(
       "proof of the quorum",
-      replication.withMember((member) => member.trustStore(storeAgeMs)),
+      replication.withMember((member) =>
+        member.trustStore(storeAgeMs, () => registry.contact().roundTripMs ?? 0),
+      ),
     );
     let members = storage.shared ? await watchMembers() : undefined;
     teardown.add("store members", () => {

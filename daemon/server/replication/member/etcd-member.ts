@@ -4,7 +4,7 @@
  */
 
 import type { Ip } from "../../../../base/addr/index.ts";
-import { Runner } from "../../../../base/clock/index.ts";
+import { lengthened, Runner } from "../../../../base/clock/index.ts";
 import { type Fault, faultOf, prefixed } from "../../../../base/errors/index.ts";
 import { Listeners } from "../../../../base/listeners/index.ts";
 import { type Problem, type ProblemCode, problemOfFault } from "../../../../base/problems/index.ts";
@@ -17,7 +17,7 @@ import { known, refused } from "./cluster-client.ts";
 import { type ClusterView, type MemberView, oldestVersion, votersDown } from "./cluster-view.ts";
 import { joinStep, removalStep, type Step } from "./decisions.ts";
 import { forceIfRequested } from "./forced-cluster.ts";
-import { memberLimits } from "./limits.ts";
+import { memberLimits, memberRoundTrips } from "./limits.ts";
 import { LocalMember } from "./local-member.ts";
 import { type Invitation, isInvitation, MemberDirectory, type MemberRecord } from "./member-directory.ts";
 import { checkEtcdHost, purgeEtcd, stopEtcd } from "./member-host.ts";
@@ -43,12 +43,14 @@ export class EtcdMember {
   readonly #forced = new Listeners<[]>();
   readonly #fixedBy: string | undefined;
   #spec: string;
+  #roundTripMs = () => 0;
   /** Why the last pass has not done its work, and since when passes have not. */
   #blocked: { readonly why: Fault; readonly sinceMs: number } | undefined;
 
   private constructor(options: MemberOptions, record: MemberRecord) {
     const { address, currentAddress, clock, programs, onStep = () => {} } = options;
-    const limits = { ...memberLimits, ...options.limits };
+    const plain = { ...memberLimits, ...options.limits };
+    const limits = lengthened(plain, memberRoundTrips, () => this.#roundTripMs());
     const directory = new MemberDirectory(options.directory);
     const onExit = () => this.#runner.requestIn(0);
     const onMembers = () => {
@@ -176,8 +178,9 @@ export class EtcdMember {
     return this.#local.calmMembers;
   }
 
-  /** Lets the store's linearizable answers prove the quorum. The function returns the age of the last one. */
-  trustStore(ageMs: () => number): void {
+  /** Lets the store's linearizable answers prove the quorum. The functions return their age and their duration. */
+  trustStore(ageMs: () => number, roundTripMs = () => 0): void {
+    this.#roundTripMs = roundTripMs;
     this.#local.storeAgeMs = ageMs;
   }
 

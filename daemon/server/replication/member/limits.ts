@@ -64,4 +64,7 @@ export const memberLimits = {
   logBytesMax: 4 * 1024 ** 2,
 } as const;
 
+/** The round trips of the store by which limits grow, so that a lost packet does not make a distant member silent. */
+export const memberRoundTrips = { probeMs: 6, confirmedMs: 2 } as const;
+
 export type MemberLimits = { readonly [Name in keyof typeof memberLimits]: number };

@@ -31,6 +31,8 @@ export interface FabricParts {
 
 /** Maximum time that the status waits for the store. */
 const storeWaitMs = 1000;
+/** Further round trips of a distant store. The sum stays below `partWaitMs`. */
+const storeRoundTrips = 6;
 
 /** @throws CONTROL_CAPABILITY_MISSING */
 export function assertFabricOffers(registry: RegistryReads, action: string, use: FabricUse): void {
@@ -82,7 +84,7 @@ export async function serverReleaseComponents(parts: FabricParts): Promise<reado
     (use) => components.push(releaseComponent(use, membersOf(registry.nodes(), registry.servers()))),
     () => undefined,
   );
-  await waitAtMost(clock, storeWaitMs, reading);
+  await waitAtMost(clock, storeWaitMs + storeRoundTrips * (registry.contact().roundTripMs ?? 0), reading);
   return [...components];
 }
 

@@ -15,7 +15,7 @@ import type {
   FabricProblem,
   FabricStatus,
 } from "../../api/index.ts";
-import { type Clock, waitAtMost } from "../../base/clock/index.ts";
+import { allowanceMs, type Clock, waitAtMost } from "../../base/clock/index.ts";
 import { type Federation, offers, releaseOfNode } from "../../control/index.ts";
 import {
   clockRow,
@@ -268,33 +268,35 @@ export class FabricObserver {
 
   /** Returns false if the store does not answer in time. A slow read continues, and serves a later request. */
   async #refreshStored(): Promise<boolean> {
-    this.#reading ??= this.#readStored()
-      .then(
-        () => true,
-        () => false,
-      )
-      .finally(() => {
-        this.#reading = undefined;
-      });
-    return (await waitAtMost(this.#options.clock, fabricStatusLimits.storeWaitMs, this.#reading)) ?? false;
+    const { clock, registry } = this.#options;
+    this.#reading ??= this.#readStored().finally(() => {
+      this.#reading = undefined;
+    });
+    const waitMs = fabricStatusLimits.storeWaitMs + allowanceMs(registry.contact().roundTripMs);
+    return (await waitAtMost(clock, waitMs, this.#reading)) ?? false;
   }
 
-  async #readStored(): Promise<void> {
-    const { fabric, authorities, releases: readReleases, backups: log } = this.#options;
-    const isRecovering = await this.#options.isRecovering();
-    this.#stored = { ...this.#stored, isRecovering };
-    const [pools, releases, backups] = await Promise.all([
-      fabric.poolUse(undefined),
-      readReleases(),
-      log.read(),
+  /** Reads everything at once, because each read may take several long round trips. Returns false if one has failed. */
+  async #readStored(): Promise<boolean> {
+    const { fabric, authorities, releases, backups, isRecovering } = this.#options;
+    const keep = <Name extends keyof StoredFacts>(name: Name, reading: Promise<StoredFacts[Name]>) =>
+      reading.then((value) => {
+        this.#stored = { ...this.#stored, [name]: value };
+      });
+    const signing = authorities.authorities().then((all) => all.authorities.filter(({ signs }) => signs));
+    const factsOf = (authority: { readonly certificate: string }) =>
+      certificate("authority", "CA", Date.parse(new X509Certificate(authority.certificate).validTo));
+    const results = await Promise.allSettled([
+      keep("isRecovering", isRecovering()),
+      keep("pools", fabric.poolUse(undefined)),
+      keep("releases", releases()),
+      keep("backups", backups.read()),
+      keep(
+        "authorities",
+        signing.then((found) => found.map(factsOf)),
+      ),
     ]);
-    this.#stored = { ...this.#stored, pools, releases, backups };
-    const signing = (await authorities.authorities()).authorities.filter(({ signs }) => signs);
-    const ends = signing.map(({ certificate: pem }) => Date.parse(new X509Certificate(pem).validTo));
-    this.#stored = {
-      ...this.#stored,
-      authorities: ends.map((endMs) => certificate("authority", "CA", endMs)),
-    };
+    return results.every(({ status }) => status === "fulfilled");
   }
 }
 

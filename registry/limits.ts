@@ -24,6 +24,7 @@ import { historyTickMs } from "./history/history-pruner.ts";
 import { prefixIndexesMax } from "./kv/kv-index.ts";
 import { kvKeyBytesMax, kvTotalBytesMax, kvTtlMaxMs, kvTtlMinMs, kvValueBytesMax } from "./kv/kv-writer.ts";
 import { lockDelayMaxMs, lockDelaysMax } from "./kv/lock-delays.ts";
+import { pipelineLimits } from "./kv/pipelined-puts.ts";
 import { tombstonesMax } from "./kv/tombstones.ts";
 import { groupLimits } from "./kv/write-groups.ts";
 import { ownWriteWaitMaxMs } from "./own-write.ts";
@@ -72,6 +73,7 @@ export const registryLimits = {
   unusedPrefixesMax,
   writesQueuedMax,
   ...groupLimits,
+  ...pipelineLimits,
   writesPerTxnMax,
   writesBytesMax,
   ownWriteWaitMaxMs,

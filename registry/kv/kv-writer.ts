@@ -20,6 +20,7 @@ import { storedBytes } from "./kv-index.ts";
 import { type KeyLease, KvLease } from "./kv-lease.ts";
 import { KvLocks } from "./kv-locks.ts";
 import { decideWrite } from "./kv-rules.ts";
+import { PipelinedPuts } from "./pipelined-puts.ts";
 import { WriteGroups } from "./write-groups.ts";
 
 /** Key. */
@@ -45,6 +46,7 @@ export class KvWriter {
   readonly #queue = writeQueue();
   readonly #locks: KvLocks;
   readonly #groups: WriteGroups;
+  readonly #pipeline: PipelinedPuts;
   readonly #valueBytesMax: number;
 
   constructor(store: Store, registry: RegistryReads, clock: Clock, valueBytesMax: number) {
@@ -53,6 +55,7 @@ export class KvWriter {
     this.#registry = registry;
     this.#locks = new KvLocks(store, registry);
     this.#groups = new WriteGroups(store, registry, clock);
+    this.#pipeline = new PipelinedPuts(store, registry, clock);
   }
 
   async put(key: string, value: Uint8Array, options: KvPutOptions): Promise<KvWriteResult> {
@@ -64,7 +67,10 @@ export class KvWriter {
       return this.#locks.write(key, { kind: "lock", session: acquire, value, flags }, onlyIf);
     if (release !== undefined)
       return this.#locks.write(key, { kind: "unlock", session: release, value, flags }, onlyIf);
-    return this.#queue.run(key, () => this.#put(key, value, options));
+    const inTurn = () => this.#queue.run(key, () => this.#put(key, value, options));
+    return this.#pipeline.takes(key, value, options)
+      ? this.#pipeline.put(key, value, options, inTurn)
+      : inTurn();
   }
 
   async delete(key: string, cas: number | undefined): Promise<KvWriteResult> {

@@ -369,6 +369,7 @@ const plan: Plan = {
     [70, "test/closed/stock.test.ts"],
 
     [70, "test/closed/nftables.test.ts"],
+    [115, "test/long/distance.test.ts", "timed"],
 
     [70, "test/closed/ufw.test.ts"],
   ],

@@ -152,6 +152,7 @@ const sections: readonly Section[] = [
   { heading: "registry: agent", folder: "registry/", names: ["defaultAgentLimits"] },
   { heading: "registry: server", folder: "registry/", names: ["registryLimits", "publicAddressesMax"] },
   { heading: "render", folder: "render/", names: ["renderLimits"] },
+  { heading: "round trips", folder: "base/", names: ["roundTripLimits"] },
   { heading: "store", folder: "store/", names: ["defaultStoreLimits"] },
   { heading: "store: consul", folder: "store/", names: ["consulLimits"] },
   { heading: "store: etcd", folder: "store/", names: ["etcdLimits"] },

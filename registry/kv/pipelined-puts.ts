@@ -23,8 +23,10 @@ export const pipelineLimits = {
   pipelineValueBytesMax: 16 * 1024,
   /** Interval between these writes, because etcd applies simultaneous requests in any order. */
   pipelineGapMs: 4,
+  /** The interval doubles up to this time whenever a write has overtaken another. */
+  pipelineGapMaxMs: 32,
   /** Attempts of such a write, after which it waits for its turn. */
-  pipelineAttemptsMax: 3,
+  pipelineAttemptsMax: 6,
 } as const;
 
 type Content = Omit<KvRecord, "key">;
@@ -33,7 +35,9 @@ type Content = Omit<KvRecord, "key">;
 interface Chain {
   /** The key's content after the last of them. */
   content: Content;
-  sentAtMs: number;
+  readonly gapMs: number;
+  /** Resolves when the last of them is sent. Each gap begins only then, so a busy process sends no two writes at once. */
+  sent: Promise<void>;
   pending: number;
 }
 
@@ -70,7 +74,12 @@ export class PipelinedPuts {
       return decision.kind === "write" ? decision.record : (content as Content);
     };
     let chain = this.#chains.get(key);
-    if (!chain) return this.#during(key, this.#begin(key, after(this.#registry.kv(key))), inTurn);
+    if (!chain)
+      return this.#during(
+        key,
+        this.#begin(key, after(this.#registry.kv(key)), pipelineLimits.pipelineGapMs),
+        inTurn,
+      );
     for (let attempt = 0; attempt < pipelineLimits.pipelineAttemptsMax; attempt++) {
       if (chain.pending >= pipelineLimits.pipelineWritesMax) break;
       const expected = encodeKv(chain.content);
@@ -82,7 +91,9 @@ export class PipelinedPuts {
         isSame ? [] : [{ op: "put", key: kvKey(key), value: stored }],
         [{ op: "get", key: kvKey(key) }],
       );
-      const turn = this.#nextTurn(chain);
+      const { gapMs } = chain;
+      const turn = chain.sent.then(() => this.#clock.sleep(gapMs));
+      chain.sent = turn;
       const send = () => turn.then(() => this.#store.txn(txn));
       const { succeeded, revision, results } = await this.#during(key, chain, send);
       if (succeeded) return { revision: isSame ? this.#registry.index : revision, succeeded };
@@ -93,21 +104,17 @@ export class PipelinedPuts {
       const content = found && decodeKv(key, found);
       if (!content || content.value.length > pipelineLimits.pipelineValueBytesMax) break;
       if (attempt + 1 < pipelineLimits.pipelineAttemptsMax)
-        chain = this.#chains.get(key) ?? this.#begin(key, content);
+        chain =
+          this.#chains.get(key) ??
+          this.#begin(key, content, Math.min(2 * gapMs, pipelineLimits.pipelineGapMaxMs));
     }
     return inTurn();
   }
 
-  #begin(key: string, content: Content): Chain {
-    const chain = { content, sentAtMs: this.#clock.monotonicMs(), pending: 0 };
+  #begin(key: string, content: Content, gapMs: number): Chain {
+    const chain = { content, gapMs, sent: Promise.resolve(), pending: 0 };
     this.#chains.set(key, chain);
     return chain;
-  }
-
-  #nextTurn(chain: Chain): Promise<void> {
-    const nowMs = this.#clock.monotonicMs();
-    chain.sentAtMs = Math.max(nowMs, chain.sentAtMs + pipelineLimits.pipelineGapMs);
-    return this.#clock.sleep(chain.sentAtMs - nowMs);
   }
 
   async #during<T>(key: string, chain: Chain, write: () => Promise<T>): Promise<T> {

@@ -7,7 +7,7 @@ import { randomUUID } from "node:crypto";
 import type { Clock } from "../base/clock/index.ts";
 import { FabricError } from "../base/errors/index.ts";
 import { Quota } from "../base/queue/index.ts";
-import { readAll, type Store, type Write } from "../store/index.ts";
+import { type Compare, readAll, type Store, type Write } from "../store/index.ts";
 import { CatalogWriter } from "./catalog/catalog-writer.ts";
 import { encodeLive, withChangeTime } from "./catalog/change-time.ts";
 import { syncCheck, syncCheckId } from "./catalog/sync-check.ts";
@@ -237,6 +237,13 @@ export class RegistryWriter implements RegistryWrites {
 
   async createSession(spec: SessionSpec): Promise<string> {
     return this.#sessionQuota.run(async () => (await this.#seen(await this.#sessions.create(spec))).id);
+  }
+
+  async createSessionIf(spec: SessionSpec, onlyIf: readonly Compare[]): Promise<string | undefined> {
+    return this.#sessionQuota.run(async () => {
+      const created = await this.#sessions.createIf(spec, onlyIf);
+      return created && (await this.#seen(created)).id;
+    });
   }
 
   renewSession(id: string): Promise<SessionEntry> {

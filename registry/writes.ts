@@ -121,6 +121,8 @@ export interface RegistryWrites {
   staleTxn(operations: readonly TxnOperation[], authorize?: () => void): Promise<TxnAnswer>;
   /** Returns the id. @throws REGISTRY_SESSION_INVALID, REGISTRY_LIMIT */
   createSession(spec: SessionSpec): Promise<string>;
+  /** Like `createSession` while memory may lag, if the conditions hold. Undefined: confirm the memory, and call that. */
+  createSessionIf(spec: SessionSpec, onlyIf: readonly Compare[]): Promise<string | undefined>;
   /** Restarts the session's TTL. @throws REGISTRY_SESSION_NOT_FOUND */
   renewSession(id: string): Promise<SessionEntry>;
   /** Ends the session and releases its keys. Does nothing if it does not exist. */

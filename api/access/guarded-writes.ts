@@ -22,6 +22,7 @@ export type ApiWrites = Pick<
   | "txn"
   | "staleTxn"
   | "createSession"
+  | "createSessionIf"
   | "renewSession"
   | "endSession"
   | "createQuery"
@@ -73,6 +74,10 @@ export function guardedWrites(writer: RegistryWrites, registry: RegistryReads, r
     async createSession(spec) {
       rights.assert("session", catalogNodeName(registry, spec.node), "write");
       return writer.createSession(spec);
+    },
+    async createSessionIf(spec, onlyIf) {
+      const isAllowed = rights.allows("session", catalogNodeName(registry, spec.node), "write");
+      return isAllowed ? writer.createSessionIf(spec, onlyIf) : undefined;
     },
     async renewSession(id) {
       assertSession(id);

@@ -35,7 +35,7 @@ async function servers(options: { readonly acl?: "deny" } = {}) {
   const second = await startApi({ ...options, clock, store: link.store, shared: true });
   onTestFinished(() => link.join());
   const waiting = (count: number) => until(() => second.registry.status().waiters === count);
-  return { clock, link, second, waiting, near: clientOf(first.handle), far: clientOf(second.handle) };
+  return { clock, link, first, second, waiting, near: clientOf(first.handle), far: clientOf(second.handle) };
 }
 
 describe("with the store", () => {
@@ -165,6 +165,39 @@ describe("with the store", () => {
       await near("PUT", `/v1/kv/k?acquire=${gone}`);
       await near("PUT", `/v1/session/destroy/${gone}`);
       expect((await far("PUT", `/v1/kv/k?acquire=${next}`)).text).toBe("false");
+    });
+  });
+
+  describe("a new session", () => {
+    async function withToken() {
+      const all = await servers({ acl: "deny" });
+      const { SecretID: root } = JSON.parse((await all.near("PUT", "/v1/acl/bootstrap")).text);
+      const change = async (path: string, body: object) =>
+        JSON.parse((await all.near("PUT", `/v1/${path}`, JSON.stringify(body), root)).text);
+      await change("acl/policy", { Name: "p", Rules: 'session "n1" { policy = "write" }' });
+      const token = await change("acl/token", { Policies: [{ Name: "p" }] });
+      const create = (body = "{}") => all.far("PUT", "/v1/session/create", body, token.SecretID);
+      await create();
+      return { ...all, change, token, create };
+    }
+
+    test("needs no confirmation of its own", async () => {
+      const { link, create } = await withToken();
+      const before = link.ranges;
+      expect([(await create()).status, (await create('{"TTL":"10s"}')).status]).toEqual([200, 200]);
+      expect(link.ranges).toBe(before);
+    });
+
+    test("is refused when another server has just withdrawn its right", async () => {
+      const { change, token, create } = await withToken();
+      await change(`acl/token/${token.AccessorID}`, { Policies: [] });
+      expect((await create()).status).toBe(403);
+    });
+
+    test("is refused when another server has just marked its node as down", async () => {
+      const { first, create } = await withToken();
+      await first.writer.clearLive("n1");
+      expect((await create()).text).toContain("Check 'serfHealth' is in critical state");
     });
   });
 

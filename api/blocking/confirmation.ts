@@ -24,9 +24,10 @@ export function confirmed(routes: readonly Route[], { registry, acl }: ServerBac
     return query.has("consistent") || !(registry.isAlwaysCurrent || isCachedRead(path, query));
   };
 
-  /** Writes are authorized and planned from memory. The store checks those of single keys, and the rights of Consul's PUT. */
+  /** Writes are authorized and planned from memory. The store checks those of single keys, new sessions, and the rights of Consul's PUT. */
   const isNeededToWrite = ({ path }: Route, method: string) =>
     !registry.isAlwaysCurrent &&
+    path !== "/v1/session/create" &&
     (acl === undefined ? !path.endsWith("/kv/*") : method !== "PUT" || path !== "/v1/kv/*");
 
   const confirmationOf = (route: Route): Confirmation => ({

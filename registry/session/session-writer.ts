@@ -15,15 +15,22 @@ import {
   retry,
   type Store,
   type StoreItem,
+  type Txn,
   update,
   type Write,
 } from "../../store/index.ts";
 import { writesPerTxnMax } from "../catalog/catalog-writer.ts";
 import { decodeSession, encodeSession } from "../codec.ts";
-import { kvKey, nodeKey, sessionKey, sessionTtlKey } from "../keys.ts";
+import { kvKey, liveKey, nodeKey, sessionKey, sessionTtlKey } from "../keys.ts";
 import { encodeKv } from "../kv/kv-codec.ts";
 import { recordLockDelay } from "../kv/lock-delays.ts";
-import type { KvEntry, SessionEntry, SessionRecord } from "../model.ts";
+import {
+  type KvEntry,
+  livenessCheckId,
+  type NodeEntry,
+  type SessionEntry,
+  type SessionRecord,
+} from "../model.ts";
 import { deletionsOf } from "../query/query-writer.ts";
 import type { RegistryReads } from "../reads.ts";
 import { attemptsMax, contention, transaction } from "../transaction.ts";
@@ -34,6 +41,11 @@ import { leaseMsOf, planSession, type SessionSpec, sessionInvalid, whyInvalid } 
 export const sessionsMax = 50_000;
 /** Maximum size of the values that one transaction rewrites to release their keys; half of the store's limit. */
 const valueBytesMax = 2 * 1024 * 1024;
+
+interface Created {
+  readonly id: string;
+  readonly revision: number;
+}
 
 export class SessionWriter {
   readonly #store: Store;
@@ -49,7 +61,7 @@ export class SessionWriter {
     this.#newId = newId;
   }
 
-  async create(spec: SessionSpec): Promise<{ readonly id: string; readonly revision: number }> {
+  async create(spec: SessionSpec): Promise<Created> {
     const leaseMs = leaseMsOf(spec);
     if (this.#registry.status().sessions >= this.#max) {
       throw new FabricError(
@@ -59,14 +71,27 @@ export class SessionWriter {
       );
     }
     if (whyInvalid(this.#registry, spec) !== undefined) await this.#registry.barrier();
-    const id = this.#newId();
-    const lease = leaseMs === undefined ? undefined : await this.#store.grantLease(leaseMs);
-    try {
-      return { id, revision: await this.#write(planSession(spec, id, lease?.id)) };
-    } catch (error) {
-      if (lease) await this.#store.revokeLease(lease.id).catch(() => undefined);
-      throw error;
-    }
+    return this.#withLease(spec, leaseMs, async (session) => ({
+      id: session.id,
+      revision: await this.#write(session),
+    }));
+  }
+
+  /**
+   * Needs no confirmed memory, because the store compares everything on which the session depends. Returns undefined if
+   * a condition has failed, or the session has other checks than its node's liveness; `create` must then decide.
+   */
+  async createIf(spec: SessionSpec, onlyIf: readonly Compare[]): Promise<Created | undefined> {
+    const node = this.#registry.node(spec.node);
+    const checks = [...spec.nodeChecks, ...spec.serviceChecks];
+    const isPlain = node?.fabric && checks.every((id) => id === livenessCheckId);
+    if (!isPlain || whyInvalid(this.#registry, spec) || this.#registry.status().sessions >= this.#max)
+      return undefined;
+    const isLive = checks.length > 0 ? [{ key: liveKey(node.name), exists: true }] : [];
+    return this.#withLease(spec, leaseMsOf(spec), async (session) => {
+      const { succeeded, revision } = await this.#store.txn(creation(session, node, [...isLive, ...onlyIf]));
+      return succeeded ? { id: session.id, revision } : undefined;
+    });
   }
 
   async renew(id: string): Promise<SessionEntry> {
@@ -92,22 +117,29 @@ export class SessionWriter {
     });
   }
 
+  /** Revokes the lease unless `write` has created the session. */
+  async #withLease<Result extends Created | undefined>(
+    spec: SessionSpec,
+    leaseMs: number | undefined,
+    write: (session: SessionRecord) => Promise<Result>,
+  ): Promise<Result> {
+    const id = this.#newId();
+    const lease = leaseMs === undefined ? undefined : await this.#store.grantLease(leaseMs);
+    let created: Result | undefined;
+    try {
+      created = await write(planSession(spec, id, lease?.id));
+      return created;
+    } finally {
+      if (lease && !created) await this.#store.revokeLease(lease.id).catch(() => undefined);
+    }
+  }
+
   #write(session: SessionRecord): Promise<number> {
     return retry(contentionOf("create", session.id), async () => {
       const why = whyInvalid(this.#registry, session);
       const node = this.#registry.node(session.node);
       if (why !== undefined || !node) throw sessionInvalid(why ?? "Missing node registration");
-      const key = sessionKey(session.id);
-      const record = { ...session, node: node.name };
-      const writes: Write[] = [{ op: "put", key, value: encodeSession(record) }];
-      if (session.lease !== undefined) {
-        const ttlKey = sessionTtlKey(session.id);
-        writes.push({ op: "put", key: ttlKey, value: new Uint8Array(0), lease: session.lease });
-      }
-      const unchanged: Compare = { key: nodeKey(node.name), modRevision: node.modifyIndex };
-      const { succeeded, revision } = await this.#store.txn(
-        transaction([unchanged, { key, exists: false }], writes),
-      );
+      const { succeeded, revision } = await this.#store.txn(creation(session, node));
       if (succeeded) return revision;
       await this.#registry.applied(revision);
       return again;
@@ -167,6 +199,20 @@ export class SessionWriter {
     for (let start = 0; start < writes.length; start += writesPerTxnMax)
       await this.#store.txn(transaction([], writes.slice(start, start + writesPerTxnMax)));
   }
+}
+
+function creation(session: SessionRecord, node: NodeEntry, onlyIf: readonly Compare[] = []): Txn {
+  const key = sessionKey(session.id);
+  const writes: Write[] = [{ op: "put", key, value: encodeSession({ ...session, node: node.name }) }];
+  if (session.lease !== undefined)
+    writes.push({
+      op: "put",
+      key: sessionTtlKey(session.id),
+      value: new Uint8Array(0),
+      lease: session.lease,
+    });
+  const unchanged: Compare = { key: nodeKey(node.name), modRevision: node.modifyIndex };
+  return transaction([unchanged, { key, exists: false }, ...onlyIf], writes);
 }
 
 function firstChunk(locked: readonly KvEntry[], { behavior }: SessionRecord): readonly KvEntry[] {

@@ -91,8 +91,8 @@ export class PipelinedPuts {
         isSame ? [] : [{ op: "put", key: kvKey(key), value: stored }],
         [{ op: "get", key: kvKey(key) }],
       );
-      const { gapMs } = chain;
-      const turn = chain.sent.then(() => this.#clock.sleep(gapMs));
+      const gapMs: number = chain.gapMs;
+      const turn: Promise<void> = chain.sent.then(() => this.#clock.sleep(gapMs));
       chain.sent = turn;
       const send = () => turn.then(() => this.#store.txn(txn));
       const { succeeded, revision, results } = await this.#during(key, chain, send);

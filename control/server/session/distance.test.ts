@@ -53,7 +53,14 @@ async function joining({ roundTripMs, storeMs = 0 }: Conditions) {
   };
   const limits = controlServerLimits;
   const session = new Session(stream as SessionStream, {
-    ...{ server: "s", version: "test", store, pools, registry, clock, limits, random: Math.random },
+    server: "s",
+    version: "test",
+    store,
+    pools,
+    registry,
+    clock,
+    limits,
+    random: Math.random,
     writer: new RegistryWriter({ store, registry, clock }),
     hub: new ViewHub([], clock, limits),
     table: new SessionTable(registry),

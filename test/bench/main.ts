@@ -96,6 +96,11 @@ const benches: Readonly<Record<string, Bench>> = {
     },
     measure: async (options) => (await import("./servers.ts")).measureServers(options),
   },
+  distance: {
+    title: "requests in round trips, with three servers at three sites and the client at a fourth",
+    options: { "round-trip-ms": "200", rounds: "7" },
+    measure: async (options) => (await import("./distance.ts")).measureDistance(options),
+  },
   watch: {
     title: "watching keys: wakes, and what waiting weighs",
     measure: async () => (await import("./watch.ts")).measureWatch(),

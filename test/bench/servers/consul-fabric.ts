@@ -27,6 +27,7 @@ export async function startConsul(program: string, hosts: FabricHosts): Promise<
     const config = {
       node_name: host.name,
       bind_addr: host.address,
+      advertise_addr: host.publicAddress ?? host.address,
       retry_join: hosts.servers.map(({ address }) => address),
       retry_interval: "1s",
       data_dir: host.dataDir,

@@ -24,7 +24,7 @@ export interface BenchFabric extends FabricHosts {
 const anonymousTokenId = "00000000-0000-0000-0000-000000000002";
 const readNames = 'service_prefix "" { policy = "read" } node_prefix "" { policy = "read" }';
 const workload = `key_prefix "bench/" { policy = "write" } session_prefix "" { policy = "write" }
-service_prefix "" { policy = "write" } node_prefix "" { policy = "read" }`;
+service_prefix "" { policy = "write" } node_prefix "" { policy = "read" } node "bench-outside" { policy = "write" }`;
 
 /** Lets DNS read all names, and returns the token of the load. `admin` has a management token. */
 export async function grantRights(admin: ApiClient): Promise<string> {

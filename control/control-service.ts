@@ -94,7 +94,12 @@ function withHeartbeats(method: SessionMethod): SessionMethod {
   ): T | undefined => {
     const sequence = decodeHeartbeat(bytes);
     if (sequence === undefined) return undefined;
-    const value = { $typeName: "heddle.control.v1.Heartbeat" as const, sequence, roundTripMs: 0 };
+    const value = {
+      $typeName: "heddle.control.v1.Heartbeat" as const,
+      sequence,
+      roundTripMs: 0,
+      allowsDistance: false,
+    };
     return { $typeName, kind: { case: "heartbeat", value } } as T;
   };
   return {
@@ -116,7 +121,7 @@ function withBatchDecoder(method: Definitions["httpBatches"]): Definitions["http
 }
 
 function heartbeatOf({ kind }: AgentMessage | ServerMessage): Uint8Array | undefined {
-  const isPlain = kind.case === "heartbeat" && kind.value.roundTripMs === 0;
+  const isPlain = kind.case === "heartbeat" && kind.value.roundTripMs === 0 && !kind.value.allowsDistance;
   return isPlain ? encodeHeartbeat(kind.value.sequence) : undefined;
 }
 

@@ -16,7 +16,12 @@ test("a heartbeat with a small sequence number takes four bytes", () => {
 test("heartbeats are encoded as by the general codec, in both directions", () => {
   fc.assert(
     fc.property(sequence, fc.constantFrom(...schemas), (number, schema) => {
-      const value = { $typeName: "heddle.control.v1.Heartbeat" as const, sequence: number, roundTripMs: 0 };
+      const value = {
+        $typeName: "heddle.control.v1.Heartbeat" as const,
+        sequence: number,
+        roundTripMs: 0,
+        allowsDistance: false,
+      };
       const bytes = toBinary(schema, create(schema, { kind: { case: "heartbeat", value } }));
       const own = encodeHeartbeat(number);
       expect(own === undefined).toBe(number >= 2n ** 49n);

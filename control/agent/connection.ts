@@ -40,6 +40,7 @@ export class Connection {
   readonly #roundTrip = new RoundTrip();
   /** As the server reports it. */
   #storeRoundTripMs = 0;
+  #allowsDistance = false;
   #batches: HttpBatches | undefined;
   #reaching: Promise<void> | undefined;
   #session: SessionCall | undefined;
@@ -215,10 +216,11 @@ export class Connection {
     this.#timer = this.#clock.setTimer(timeoutMs, () => this.#lose(this.#silent("welcome")));
   }
 
-  #measure({ sequence, roundTripMs }: Heartbeat): void {
+  #measure({ sequence, roundTripMs, allowsDistance }: Heartbeat): void {
     const sentAtMs = this.#heartbeats.get(sequence);
     if (sentAtMs !== undefined) this.#roundTrip.note(this.#lastContactAtMs - sentAtMs);
     this.#storeRoundTripMs = roundTripMs;
+    this.#allowsDistance = allowsDistance;
     if (this.#welcomed) this.#awaitWelcome();
   }
 
@@ -237,10 +239,16 @@ export class Connection {
     const deadAfterMs = Math.max(kind.value.deadAfterMs, heartbeatFloorMs);
     this.#sendHeartbeat(intervalMs);
     this.#silenceTimeoutMs = () =>
-      (this.#events.silenceTimeoutMs?.(intervalMs, deadAfterMs) ?? deadAfterMs) +
-      allowanceMs(this.#roundTrip.ms);
+      this.#lengthened(this.#events.silenceTimeoutMs?.(intervalMs, deadAfterMs) ?? deadAfterMs, deadAfterMs);
     this.#watchSilence(this.#silenceTimeoutMs);
     welcomed(kind.value);
+  }
+
+  /** An agent that can switch servers must do so while its node is alive, so it waits long only if the server allows for that. */
+  #lengthened(silenceMs: number, deadAfterMs: number): number {
+    const longMs = silenceMs + allowanceMs(this.#roundTrip.ms);
+    if (this.#allowsDistance || silenceMs >= deadAfterMs) return longMs;
+    return Math.min(longMs, Math.max(silenceMs, deadAfterMs / 2));
   }
 
   get #lastSignAtMs(): number {
@@ -291,6 +299,7 @@ export class Connection {
         $typeName: "heddle.control.v1.Heartbeat" as const,
         sequence: this.#sequence,
         roundTripMs: this.#roundTrip.ms,
+        allowsDistance: false,
       };
       this.send({ case: "heartbeat", value });
     }

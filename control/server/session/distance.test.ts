@@ -23,9 +23,11 @@ interface Conditions {
   readonly roundTripMs: number;
   /** Time of every transaction. */
   readonly storeMs?: number;
+  /** True if the server has a pulse, as on a shared store. */
+  readonly isHeld?: boolean;
 }
 
-async function joining({ roundTripMs, storeMs = 0 }: Conditions) {
+async function joining({ roundTripMs, storeMs = 0, isHeld = false }: Conditions) {
   const clock = new ManualClock();
   const fabric = new TestFabric(clock);
   const { store, pools } = fabric;
@@ -66,6 +68,7 @@ async function joining({ roundTripMs, storeMs = 0 }: Conditions) {
     table: new SessionTable(registry),
     joins: new JoinQueue(1),
     deadlines: new Deadlines(clock),
+    pulse: { id: "p", holdsRecords: isHeld, sinceRenewalMs: 0, noteAgent: ignore, release: ignore },
     log: ignore,
     joined: ignore,
     gone: ignore,
@@ -99,12 +102,13 @@ async function joining({ roundTripMs, storeMs = 0 }: Conditions) {
 }
 
 test.each([
-  { roundTripMs: 2, survivedMs: 400, fatalMs: 800 },
-  { roundTripMs: 250, survivedMs: 4000, fatalMs: 5200 },
+  { roundTripMs: 2, isHeld: true, survivedMs: 400, fatalMs: 800 },
+  { roundTripMs: 250, isHeld: true, survivedMs: 4000, fatalMs: 5200 },
+  { roundTripMs: 250, isHeld: false, survivedMs: 2500, fatalMs: 3200 },
 ])(
   "at $roundTripMs ms, an agent stays for a stall of $survivedMs ms, and leaves within $fatalMs ms",
-  async ({ roundTripMs, survivedMs, fatalMs }) => {
-    const { clock, connect, stall } = await joining({ roundTripMs });
+  async ({ roundTripMs, isHeld, survivedMs, fatalMs }) => {
+    const { clock, connect, stall } = await joining({ roundTripMs, isHeld });
     const connection = connect(controlClientLimits.silenceMinMs);
     await clock.advance(3000);
     await stall(survivedMs);

@@ -90,6 +90,11 @@ export class Liveness {
     return this.#ended;
   }
 
+  /** True if a pulse holds the key, which then outlasts a failure longer by the allowances for distance. */
+  get isHeld(): boolean {
+    return this.#holder !== undefined;
+  }
+
   get lease(): string | undefined {
     return this.#lease;
   }

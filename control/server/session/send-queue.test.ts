@@ -19,7 +19,7 @@ const messageOf = (frame: Uint8Array) => frame.subarray(5);
 const heartbeat = (sequence: bigint) =>
   ({
     case: "heartbeat",
-    value: { $typeName: "heddle.control.v1.Heartbeat", sequence, roundTripMs: 0 },
+    value: { $typeName: "heddle.control.v1.Heartbeat", sequence, roundTripMs: 0, allowsDistance: false },
   }) as const;
 
 describe("Outbox", () => {

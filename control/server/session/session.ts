@@ -25,6 +25,7 @@ import type { ControlServerLimits } from "../../limits.ts";
 import {
   type AgentMessage,
   EmptyBlocksWantedSchema,
+  HeartbeatSchema,
   type Hello,
   type Registrations,
   RegistrationsAckSchema,
@@ -244,7 +245,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
       case "heartbeat":
         this.#reportStoreLost(phase.live);
         this.#allowedMs = allowanceMs(kind.value.roundTripMs);
-        this.#sendHeartbeat(kind.value.sequence);
+        this.#sendHeartbeat(kind.value.sequence, this.#allowedMs > 0 && phase.live.isHeld);
         if (this.#unsentReport) this.report(this.#unsentReport, "at once");
         phase.live.heartbeat(kind.value.roundTripMs);
         phase.renewal.heartbeat(kind.value.sequence);
@@ -297,14 +298,13 @@ export class Session implements Due, MessageReader<AgentMessage> {
       else this.#failed("keep the node alive", error);
     };
     const confirm = () => pools.confirmNodeLease(agent.name, nodeLease.epoch);
-    const ttlMs = limits.liveTtlMs;
     const live = new Liveness(agent.name, {
       store,
       writer,
       registry,
       clock,
       pulse,
-      ttlMs,
+      ttlMs: limits.liveTtlMs,
       confirm,
       awaitsSync: () =>
         this.#phase.kind !== "open" || (this.#expectsFullSync && this.#registrationsPending === 0),
@@ -342,10 +342,10 @@ export class Session implements Due, MessageReader<AgentMessage> {
   }
 
   /** Answers a heartbeat. Before the welcome, the number 0 tells the agent that its join goes on at a distant store. */
-  #sendHeartbeat(sequence = 0n): void {
+  #sendHeartbeat(sequence = 0n, allowsDistance = false): void {
     const { roundTripMs = 0 } = this.#context.registry.contact();
     if (sequence === 0n && roundTripMs === 0 && this.#phase.kind !== "open") return;
-    const value = { $typeName: "heddle.control.v1.Heartbeat" as const, sequence, roundTripMs };
+    const value = { $typeName: HeartbeatSchema.typeName, sequence, roundTripMs, allowsDistance };
     this.#sendQueue.send("heartbeat", { case: "heartbeat", value });
   }
 
@@ -357,7 +357,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
     const { registry, limits } = this.#context;
     const { lastContactMs, roundTripMs } = registry.contact();
     const silentMs = Math.max(live.sinceRenewalMs, lastContactMs);
-    if (silentMs < (limits.liveTtlMs + allowanceMs(roundTripMs)) / 2) return;
+    if (silentMs < (limits.liveTtlMs + (live.isHeld ? allowanceMs(roundTripMs) : 0)) / 2) return;
     const value = create(StoreLostSchema, { silentMs: BigInt(Math.round(silentMs)) });
     this.#sendQueue.send("storeLost", { case: "storeLost", value });
   }

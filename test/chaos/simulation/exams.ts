@@ -135,6 +135,12 @@ export class Exams {
     const { simulation, nodes } = this.#fabric;
     const node = simulation.random.pick(nodes);
     const fault = simulation.random.pick(["crash", "power off", "freeze", "cut off"]);
+    // A message waits for the end of its round, so the agent measures a round trip. Its server knows a recent one.
+    let allowedMs = 0;
+    for (let ms = 0; ms <= 2 * heartbeatMs; ms += roundMs) {
+      await this.#round();
+      allowedMs = Math.max(allowedMs, node.process?.client.allowanceMs ?? 0);
+    }
     simulation.trace.add(`* ${node.name}: ${fault}`);
     this.#startsNodes = false;
     if (fault === "crash") node.crash();
@@ -147,7 +153,7 @@ export class Exams {
       );
     const isLive = () =>
       simulation.truth.at(liveKey(node.name), simulation.truth.revision) ? "it lives" : undefined;
-    await this.#until(`the lease of ${node.name} ends`, liveMs + heartbeatMs, isLive);
+    await this.#until(`the lease of ${node.name} ends`, liveMs + heartbeatMs + allowedMs, isLive);
     const others = nodes.filter((other) => other !== node);
     const seen = () => agentsResolving(node.name, others)[0];
     await this.#until(`no node resolves the dead ${node.name}`, followMs, seen);

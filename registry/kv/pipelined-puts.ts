@@ -7,7 +7,7 @@
  * therefore affects only the speed. A write is sent again only after its comparison has failed.
  */
 import type { Clock } from "../../base/clock/index.ts";
-import type { Store } from "../../store/index.ts";
+import type { Store, TxnResult } from "../../store/index.ts";
 import { kvKey } from "../keys.ts";
 import type { KvRecord } from "../model.ts";
 import type { RegistryReads } from "../reads.ts";
@@ -95,7 +95,7 @@ export class PipelinedPuts {
       const turn: Promise<void> = chain.sent.then(() => this.#clock.sleep(gapMs));
       chain.sent = turn;
       const send = () => turn.then(() => this.#store.txn(txn));
-      const { succeeded, revision, results } = await this.#during(key, chain, send);
+      const { succeeded, revision, results }: TxnResult = await this.#during(key, chain, send);
       if (succeeded) return { revision: isSame ? this.#registry.index : revision, succeeded };
       if (this.#chains.get(key) === chain) this.#chains.delete(key);
       const found = results[0]?.op === "get" ? results[0].item?.value : undefined;

@@ -95,13 +95,14 @@ export class PipelinedPuts {
       const turn: Promise<void> = chain.sent.then(() => this.#clock.sleep(gapMs));
       chain.sent = turn;
       const send = () => turn.then(() => this.#store.txn(txn));
-      const { succeeded, revision, results }: TxnResult = await this.#during(key, chain, send);
+      const result: TxnResult = await this.#during(key, chain, send);
+      const { succeeded, revision } = result;
       if (succeeded) return { revision: isSame ? this.#registry.index : revision, succeeded };
       if (this.#chains.get(key) === chain) this.#chains.delete(key);
-      const found = results[0]?.op === "get" ? results[0].item?.value : undefined;
+      const found: Uint8Array | undefined = bytesIn(result);
       if (onlyIf.length > 0 && found && Buffer.compare(found, expected) === 0)
         return { revision: this.#registry.index, succeeded };
-      const content = found && decodeKv(key, found);
+      const content: Content | undefined = found && decodeKv(key, found);
       if (!content || content.value.length > pipelineLimits.pipelineValueBytesMax) break;
       if (attempt + 1 < pipelineLimits.pipelineAttemptsMax)
         chain =
@@ -125,4 +126,9 @@ export class PipelinedPuts {
       if (--chain.pending === 0 && this.#chains.get(key) === chain) this.#chains.delete(key);
     }
   }
+}
+
+/** Returns the key's bytes from a transaction that has failed. */
+function bytesIn({ results: [first] }: TxnResult): Uint8Array | undefined {
+  return first?.op === "get" ? first.item?.value : undefined;
 }

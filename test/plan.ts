@@ -375,6 +375,7 @@ const plan: Plan = {
     [130, "test/long/encryption-upgrade.test.ts", "timed"],
 
     [70, "test/closed/nftables.test.ts"],
+    [115, "test/long/distance.test.ts", "timed"],
 
     [70, "test/closed/ufw.test.ts"],
   ],

@@ -378,6 +378,9 @@ const plan: Plan = {
     [115, "test/long/distance.test.ts", "timed"],
 
     [70, "test/closed/ufw.test.ts"],
+    [150, "test/long/distant-features.test.ts"],
+    [250, "test/long/providers.test.ts", "timed"],
+    [200, "test/long/clouds-guide.test.ts"],
   ],
 };
 

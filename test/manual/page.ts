@@ -70,14 +70,15 @@ export function showsOutput(shown: readonly string[], actual: string): boolean {
   return new RegExp(`^${pattern.join("")}$`).test(text.join(""));
 }
 
-/** Returns the last line of the outputs that a command with "…" stands for, and any other command unchanged. */
+/** Returns the last line of the outputs that a command with "…" stands for, with the options that the reader adds to it. */
 export function pasted(command: string, outputs: readonly string[]): string {
   if (!command.includes("…")) return command;
+  const [, copied = command, added = ""] = /^(.*…\S*)( --[^…]*)$/.exec(command) ?? [];
   const line = outputs
     .flatMap((output) => output.split("\n"))
-    .findLast((each) => showsOutput([command], each));
+    .findLast((each) => showsOutput([copied], each));
   if (line === undefined) throw new Error(`no earlier command has printed ${command}`);
-  return line;
+  return line + added;
 }
 
 function normalLines(lines: readonly string[]): readonly string[] {

@@ -10,6 +10,7 @@ import { buildEtcdDebian } from "../../packaging/etcd-package.ts";
 import { waitFor } from "../lab/command.ts";
 import { debianPackage, etcdPackage } from "../lab/debian-package.ts";
 import { manualDebian } from "../lab/debian-root.ts";
+import { DistantLab } from "../lab/distant-lab.ts";
 import { Lab } from "../lab/lab.ts";
 import { OutsideNames } from "../lab/outside-names.ts";
 import { PackagedHost } from "../lab/packaged-hosts.ts";
@@ -53,9 +54,16 @@ const onTerminal = 'script --quiet --return --command "$0" /dev/null';
 const commandMaxMs = 200_000;
 
 export class Reader {
+  readonly #sites: Readonly<Record<string, number>> | undefined;
   #etcdPackage: string | undefined;
+
+  /** @param sites the site of each machine in a `DistantLab`. Without it, the hosts have 10.77.1.10, 10.77.1.11 and so on. */
+  constructor(sites?: Readonly<Record<string, number>>) {
+    this.#sites = sites;
+  }
+
   /**
-   * Gives the hosts the addresses 10.77.1.10, 10.77.1.11 and so on. Each further page continues on the same machines.
+   * Each further page continues on the same machines.
    * @throws at the first step that differs from its page
    */
   async follow(
@@ -64,13 +72,13 @@ export class Reader {
   ): Promise<void> {
     const course = [paths].flat().flatMap(courseOf);
     const steps = course.filter((step) => typeof step !== "function");
-    const lab = new Lab();
+    const lab = this.#sites ? new DistantLab() : new Lab();
     const machines = new Map<string, PackagedHost>();
     const off = new Set<PackagedHost>();
     const outputs: string[] = [];
     try {
       for (const name of new Set(steps.map(({ host }) => host).toSorted()))
-        machines.set(name, new PackagedHost(lab.addHost(name, 1), manualDebian));
+        machines.set(name, new PackagedHost(lab.addHost(name, this.#sites?.[name] ?? 1), manualDebian));
       if (steps.some(({ command }) => command.includes("api.example.org"))) await OutsideNames.start(lab);
       await Promise.all([...machines.values()].map((machine) => this.#prepare(machine)));
       allowSsh([...machines.values()]);

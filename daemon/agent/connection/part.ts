@@ -96,7 +96,11 @@ export const connectionPart = agentPart({
       ...(trust && {
         trust: {
           // A node that has just got its certificate has an address, and must not introduce itself with loopback.
-          credentials: (server) => trust.credentials(server).finally(() => underlay.lookIfMissing()),
+          async credentials(server) {
+            const tls = await trust.credentials(server);
+            await underlay.lookIfMissing();
+            return tls;
+          },
         },
       }),
       node: agentIdentity({ identity: node, underlay, kernel, zone, vxlanPort, wireguard, meta }),

@@ -12,7 +12,7 @@ import {
 } from "../../../registry/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { instancesOf } from "../../process/view-answers.ts";
-import { handOverMs, OwnRecords } from "./own-records.ts";
+import { OwnRecords, ownRecordsStayMs } from "./own-records.ts";
 
 const node = { name: "n1", address: "192.0.2.1" } as NodeRecord;
 const service = (id: string, address: string, more: Partial<ServiceRecord> = {}) =>
@@ -93,11 +93,11 @@ test("a node without a server replaces its own instances of a view, with their h
 test("the views apply again only after a server has stored the records", async () => {
   const { named, contact, stored, clock } = cutOffNode();
   contact({ connected: true });
-  await clock.advance(10 * handOverMs);
+  await clock.advance(10 * ownRecordsStayMs);
   expect(named()).toContain("new passing");
   stored.resolve(1);
   await clock.advance(0);
-  await clock.advance(handOverMs);
+  await clock.advance(ownRecordsStayMs);
   expect(named()).toEqual(["old passing", "far passing"]);
   contact({ storeSilentMs: 3000 });
   expect(named()).toContain("new passing");

@@ -32,7 +32,7 @@ import {
 import type { ViewItems } from "../../process/view-answers.ts";
 
 /** Time for the views to bring back the records that a server has just stored. */
-export const handOverMs = 2000;
+export const ownRecordsStayMs = 2000;
 
 export interface OwnRecordsOptions {
   readonly client: Pick<ControlClient, "flushRegistrations"> & {
@@ -146,7 +146,7 @@ export class OwnRecords {
     this.#handOver = handOver;
     await client.flushRegistrations().catch(() => undefined);
     if (this.#handOver === handOver)
-      handOver.timer = clock.setTimer(handOverMs, () => this.#setInForce(false));
+      handOver.timer = clock.setTimer(ownRecordsStayMs, () => this.#setInForce(false));
   }
 
   #setInForce(isInForce: boolean): void {

@@ -37,7 +37,7 @@ export interface ServiceFields {
   readonly unknown: readonly string[];
 }
 
-const plainFields = new Set(["name", "id", "tags", "port", "network", "ignore"]);
+const plainFields = new Set(["name", "id", "tags", "port", "network", "ignore", "prefer"]);
 const checkFields = new Set([
   "http",
   "https",
@@ -139,12 +139,11 @@ function readHeddle(table: FieldTable, name: string, value: string): boolean {
 }
 
 function setKnown(table: FieldTable, port: string | undefined, field: string, value: string): boolean {
-  if (field === "prefer") return setKnown(table, port, `meta.${preferKey}`, value);
   const known = field.startsWith("check.")
     ? checkFields.has(field.slice("check.".length))
     : plainFields.has(field) || /^meta\../.test(field);
   if (known && !(port !== undefined && (field === "port" || field === "network")))
-    table.set(port, field, value);
+    table.set(port, field === "prefer" ? `meta.${preferKey}` : field, value);
   return known;
 }
 

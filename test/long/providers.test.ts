@@ -1,0 +1,200 @@
+/** A fabric at three providers survives the loss of each, and a site that is cut off lives on. The tests build on each other. */
+import { join } from "node:path";
+import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { ApiClient, type FabricStatus } from "../../api/index.ts";
+import { isPublicIp, parseIp } from "../../base/addr/index.ts";
+import { Keys, Tally } from "../chaos/lab/keys.ts";
+import { judge } from "../chaos/linearizable.ts";
+import { reaches } from "../e2e/conditions.ts";
+import { seeded } from "../fuzz/mutate.ts";
+import { waitFor } from "../lab/command.ts";
+import { sites } from "../lab/distant-lab.ts";
+import type { Host } from "../lab/host.ts";
+import { apiCommand } from "../lab/local-api.ts";
+import { PingStream } from "../lab/ping-stream.ts";
+import { addressesOf, type Member } from "../lab/test-cluster.ts";
+import { openThreeProviders, type ThreeProviders } from "../lab/three-providers.ts";
+
+let fabric: ThreeProviders;
+/** One container per machine, which is the instance of the services `web` and `on-NAME` there. */
+const members = new Map<Host, Member>();
+const polling = { interval: 500, timeout: 120_000 };
+const Meta = { "heddle-prefer": "zone", "heddle-virtual": "true" };
+
+const memberOn = (host: Host) => members.get(host) ?? expect.unreachable();
+const script = (name: string) => [process.execPath, join(import.meta.dirname, "../lab", name)];
+const problemsAt = async (host: Host) =>
+  (JSON.parse((await host.runAsync(apiCommand(host, "status/fabric"))).stdout) as FabricStatus).problems;
+const clientAt = (host: Host, timeoutMs: number) =>
+  new ApiClient(
+    { kind: "unix", path: join(host.runDir, "api.sock") },
+    { timeoutMs, token: fabric.cluster.fabric.adminToken },
+  );
+
+function serve(member: Member): Promise<void> {
+  member.container.serveHttp(80, member.host.binDir);
+  const Check = { CheckID: "web", TTL: "1h", Status: "passing" };
+  return fabric.cluster.registered(member.host, { Name: "web", Address: member.ipv4, Port: 80, Meta, Check });
+}
+
+beforeAll(async () => {
+  fabric = await openThreeProviders();
+  const { cluster } = fabric;
+  for (const host of cluster.hosts) {
+    const member = await cluster.attach(host, `K8S_POD_NAME=web-${host.name}`);
+    members.set(host, member);
+    await serve(member);
+    await cluster.registered(host, { Name: `on-${host.name}`, Address: member.ipv4 });
+  }
+  for (const from of members.values()) for (const to of members.values()) await reaches(from, to);
+}, 400_000);
+beforeEach(({ onTestFailed }) => onTestFailed(() => void process.stderr.write(fabric.cluster.fabric.logs())));
+afterAll(() => fabric?.cluster.dispose());
+
+/** Returns the instances to which the kernel of the member's host leads new connections to the service address. */
+function balancedTo({ host, container }: Member, address: string): string[] {
+  host.run(["conntrack", "-F"]);
+  for (let count = 0; count < 8; count++) container.tryRun(["curl", "-s", "-m2", address]);
+  const flows = host.run(["conntrack", "-L", "--orig-dst", address]);
+  return [...new Set([...flows.matchAll(/dport=80 .*?src=(\S+)/g)].map(([, ip = ""]) => ip))].sort();
+}
+
+test("a service's name and address lead to the client's zone while that has a healthy instance", async () => {
+  const { cluster, hosts } = fabric;
+  const { s1, s2, s3, n1, n2 } = hosts;
+  const ipsOn = (...some: Host[]) => some.map((host) => memberOn(host).ipv4).sort();
+  await cluster.resolves("web.service.consul", ipsOn(s2, n2), [s2, n2]);
+  await cluster.resolves("web.service.consul", ipsOn(n1), [n1]);
+  const address = await cluster.serviceAddress(n1, "web");
+  expect(balancedTo(memberOn(n1), address)).toEqual(ipsOn(n1));
+  expect(n1.run(n1.heddle("explain", "web.service.consul"))).toContain("other-zone");
+
+  await cluster.http(n1, "PUT", "/v1/agent/check/fail/web");
+  await cluster.resolves("web.service.consul", ipsOn(s1, s2, s3, n2), [n1]);
+  await cluster.serviceAddress(n1, "web");
+  const others = balancedTo(memberOn(n1), address);
+  expect(others.length).toBeGreaterThan(0);
+  expect(ipsOn(s1, s2, s3, n2)).toEqual(expect.arrayContaining(others));
+  await cluster.http(n1, "PUT", "/v1/agent/check/pass/web");
+  await cluster.resolves("web.service.consul", ipsOn(n1), [n1]);
+});
+
+test.each(["cloud", "twin", "hosting"] as const)(
+  "while the provider %s is lost, the others keep their names, traffic, locks and writes",
+  async (site) => {
+    const { lab, cluster, hosts } = fabric;
+    const { n1 } = hosts;
+    await expect.poll(() => problemsAt(n1), polling).toEqual([]);
+    const others = cluster.hosts.filter((host) => lab.siteOf(host) !== sites[site]);
+    const lost = cluster.fabric.servers.find((host) => !others.includes(host)) ?? expect.unreachable();
+    const server = others[0] ?? expect.unreachable();
+    const token = cluster.fabric.adminToken;
+
+    const ring = others.map((host, at) => [host, others.at(at - 1) ?? host] as const);
+    for (const [host, peer] of ring)
+      await cluster.resolves(`on-${peer.name}.service.consul`, [memberOn(peer).ipv4], [host]);
+    const lookups = ring.map(([host, peer]) =>
+      host.start([...script("lookup-stream.ts"), `on-${peer.name}.service.consul`, memberOn(peer).ipv4]),
+    );
+    const pings = ring.flatMap(([host, peer]) =>
+      addressesOf(memberOn(peer).result).map(
+        (ip) => new PingStream(`${host.name} to ${ip}`, memberOn(host).container, ip),
+      ),
+    );
+    const holders = [n1, server].map((host) =>
+      host.start([...script("lock-holder.ts"), `${site}/${host.name}`, token]),
+    );
+    await waitFor("the locks", () => holders.every(({ stdout }) => stdout.includes("held")));
+    for (const prefix of ["register", "log"]) await cluster.http(n1, "DELETE", `/v1/kv/${prefix}?recurse`);
+    const keys = new Keys(new Tally(), 4);
+    const clients = [n1, server, lost].map((host, seed) => keys.client(clientAt(host, 5000), seeded(seed)));
+    await waitFor("some writes", () => keys.acknowledged.size >= 3);
+
+    lab.cut(sites[site]);
+    const cutAtMs = performance.now();
+    const writes = (host: Host) =>
+      waitFor(`a write at ${host.name}`, () =>
+        clientAt(host, 3000)
+          .send("PUT", "/v1/kv/probe")
+          .then(() => true),
+      );
+    await Promise.all(others.map(writes));
+    const pauseMs = performance.now() - cutAtMs;
+    console.info(`without ${site}, all others wrote again after ${Math.round(pauseMs)} ms`);
+    expect(pauseMs).toBeLessThan(10_000);
+    // The lost machine's lease ends last, and nothing of the others may end with it.
+    await expect
+      .poll(
+        async () => (await cluster.http(n1, "GET", `/v1/health/service/on-${lost.name}?passing`)).body.trim(),
+        polling,
+      )
+      .toBe("[]");
+
+    lab.heal();
+    await Promise.all(cluster.hosts.map(writes));
+    await expect.poll(() => problemsAt(n1), polling).toEqual([]);
+    keys.end();
+    await Promise.all(clients);
+    for (const host of [n1, server]) await cluster.http(n1, "PUT", `/v1/kv/${site}/${host.name}`, "end");
+    await Promise.all(holders.map(({ ended }) => ended));
+    await Promise.all([...lookups.map((each) => each.killHard()), ...pings.map((each) => each.stop())]);
+
+    expect(holders.map(({ stdout }) => stdout)).toEqual(["held\nkept\n", "held\nkept\n"]);
+    for (const { stdout } of lookups) expect(stdout).toMatch(/^\.+$/);
+    for (const { name, lost, replies } of pings)
+      expect([name, lost, replies.length > 100]).toEqual([name, 0, true]);
+    expect(await keys.readAll(clientAt(lost, 30_000))).toEqual([]);
+    for (const { key, history } of keys.registers)
+      expect([key, judge(history)]).toEqual([key, { kind: "linearizable" }]);
+  },
+  400_000,
+);
+
+test("a site that is cut off finds its own containers and services, also new, replaced and unhealthy ones", async () => {
+  const { lab, cluster, hosts } = fabric;
+  const { s3, n1 } = hosts;
+  const attach = (name: string) => cluster.attach(n1, `K8S_POD_NAME=${name}`);
+  const client = await attach("client");
+  const dig = (...question: string[]) =>
+    client.container.run(["dig", "+tries=1", "+time=5", "@169.254.1.1", ...question]);
+  const found = (name: string) => () => dig("+short", name).trim();
+  const old = memberOn(n1);
+  await expect.poll(found("web-n1"), polling).toBe(old.ipv4);
+  const address = await cluster.serviceAddress(n1, "web");
+
+  lab.cut(sites.office);
+  await expect.poll(() => dig("web-n1"), polling).toContain("as of");
+  expect(found("client")()).toBe(client.ipv4);
+  await cluster.cni(n1).del(old.container.attachment);
+  expect(found("web-n1")()).toBe("");
+  const replaced = await attach("web-n1");
+  await serve(replaced);
+  await cluster.registered(n1, { Name: "fresh", Address: client.ipv4 });
+  expect(["web-n1", "web.service.consul", "fresh.service.consul"].map((name) => found(name)())).toEqual([
+    replaced.ipv4,
+    replaced.ipv4,
+    client.ipv4,
+  ]);
+  expect(dig("+short", "-x", replaced.ipv4)).toContain("web-n1");
+  await expect.poll(() => balancedTo(client, address), polling).toEqual([replaced.ipv4]);
+  // Containers have names only within their network, and an unknown name is not denied.
+  expect(cluster.dig(n1, "web-n1")).toEqual([]);
+  expect(dig("elsewhere.service.consul")).toContain("SERVFAIL");
+  await cluster.http(n1, "PUT", "/v1/agent/check/fail/web");
+  expect(found("web.service.consul")()).not.toContain(replaced.ipv4);
+  await cluster.http(n1, "PUT", "/v1/agent/check/pass/web");
+
+  const lookups = n1.start([...script("lookup-stream.ts"), "web.service.consul", replaced.ipv4]);
+  lab.heal();
+  await cluster.resolves("fresh.service.consul", [client.ipv4], [s3]);
+  await expect.poll(() => problemsAt(n1), polling).toEqual([]);
+  await waitFor("the end of the hand-over", () => lookups.stdout.length > 200);
+  await lookups.killHard();
+  expect(lookups.stdout).toMatch(/^\.+$/);
+}, 400_000);
+
+test("no site has sent a packet with a private address into the Internet", () => {
+  const all = [sites.cloud, sites.twin, sites.hosting, sites.office].flatMap((site) => fabric.lab.sent(site));
+  expect(all.length).toBeGreaterThan(0);
+  expect(all.filter(({ from, to }) => ![from, to].map(parseIp).every(isPublicIp))).toEqual([]);
+});

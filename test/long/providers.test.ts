@@ -1,5 +1,6 @@
 /** A fabric at three providers survives the loss of each, and a site that is cut off lives on. The tests build on each other. */
 import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { ApiClient, type FabricStatus } from "../../api/index.ts";
 import { isPublicIp, parseIp } from "../../base/addr/index.ts";
@@ -30,6 +31,22 @@ const clientAt = (host: Host, timeoutMs: number) =>
     { kind: "unix", path: join(host.runDir, "api.sock") },
     { timeoutMs, token: fabric.cluster.fabric.adminToken },
   );
+
+/** Resolves at the first acknowledged write. A new attempt does not wait for one that a lost leader has taken with it. */
+async function writes(host: Host): Promise<void> {
+  let isDone = false;
+  for (let attempt = 0; !isDone; attempt++) {
+    if (attempt === 400) throw new Error(`no write at ${host.name} within 100 s`);
+    const write = clientAt(host, 10_000).send("PUT", `/v1/kv/probe/${host.name}/${attempt}`);
+    write.then(
+      () => {
+        isDone = true;
+      },
+      () => undefined,
+    );
+    await setTimeout(250);
+  }
+}
 
 function serve(member: Member): Promise<void> {
   member.container.serveHttp(80, member.host.binDir);
@@ -112,12 +129,6 @@ test.each(["cloud", "twin", "hosting"] as const)(
 
     lab.cut(sites[site]);
     const cutAtMs = performance.now();
-    const writes = (host: Host) =>
-      waitFor(`a write at ${host.name}`, () =>
-        clientAt(host, 3000)
-          .send("PUT", "/v1/kv/probe")
-          .then(() => true),
-      );
     await Promise.all(others.map(writes));
     const pauseMs = performance.now() - cutAtMs;
     console.info(`without ${site}, all others wrote again after ${Math.round(pauseMs)} ms`);
@@ -141,8 +152,11 @@ test.each(["cloud", "twin", "hosting"] as const)(
 
     expect(holders.map(({ stdout }) => stdout)).toEqual(["held\nkept\n", "held\nkept\n"]);
     for (const { stdout } of lookups) expect(stdout).toMatch(/^\.+$/);
-    for (const { name, lost, replies } of pings)
-      expect([name, lost, replies.length > 100]).toEqual([name, 0, true]);
+    // A path that moves from a relay to the direct way may drop the packets in flight. An outage would cost 60 of them.
+    for (const { name, lost, replies } of pings) {
+      expect(lost, name).toBeLessThan(10);
+      expect(replies.length, name).toBeGreaterThan(100);
+    }
     expect(await keys.readAll(clientAt(lost, 30_000))).toEqual([]);
     for (const { key, history } of keys.registers)
       expect([key, judge(history)]).toEqual([key, { kind: "linearizable" }]);

@@ -53,6 +53,8 @@ import type { LostNames } from "./lost-names.ts";
 
 /** The part of the control client that this module uses. */
 export interface ViewOpener extends ServerContact {
+  /** The additional time for the answer of a distant server. */
+  readonly allowanceMs?: number;
   subscribe(view: string): ViewHandle;
 }
 
@@ -63,6 +65,8 @@ export const viewCatalogLimits = {
   idleMs: 600_000,
   /** Time that DNS waits for a new name; then SERVFAIL. */
   firstAnswerMs: 2000,
+  /** Maximum further time for a distant server. Resolvers give up after 5 s. */
+  distantAnswerMs: 2500,
   /** After this time without a server, answers are marked as possibly out of date. */
   staleAfterMs: 5000,
 };
@@ -312,7 +316,9 @@ export class ViewCatalog implements CatalogReader {
 
   async #firstContent(handle: ViewHandle): Promise<void> {
     const giveUp = new AbortController();
-    const { firstAnswerMs } = this.#limits;
+    const { allowanceMs = 0, state } = this.#opener;
+    const distantMs = state.connected ? Math.min(allowanceMs, this.#limits.distantAnswerMs) : 0;
+    const firstAnswerMs = this.#limits.firstAnswerMs + distantMs;
     let beganInStart = this.#isStarting?.();
     const timer = every(firstAnswerMs, this.#clock, () => {
       if (beganInStart) {

@@ -123,7 +123,7 @@ export function testEveryFeature(cluster: () => ProductionCluster, lost: readonl
     test("DNS names all servers as the masters of Mesos", async () => {
       await cluster().resolves(
         "master.mesos",
-        cluster().fabric.servers.map(({ address }) => address),
+        cluster().fabric.servers.map((each) => (each !== here() && each.publicAddress) || each.address),
         [here()],
       );
     });

@@ -48,13 +48,22 @@ test("the status names a node and a linked datacenter that reach one server, unt
   await ready(other.start(other.heddle("up", "--datacenter", "dc2", "--data-dir", other.dataDir, "--json")));
   const { token } = cluster.fabric.ask(s1, "token", "create", "--datacenter", "dc2") as { token: string };
   other.run(other.heddle("link", "add", "dc1", "--server", at(s1.publicAddress), "--token", token));
+  await cluster.fabric.startAgent(
+    lab.addHost("n3", sites.office),
+    "--wireguard-go",
+    "--upstream",
+    "192.0.2.1",
+  );
   const problemsOfOther = () => askApi<FabricStatus>(other, "status/fabric").problems;
   await expect.poll(problemsOfOther, polling).toMatchObject([{ code: "link-one-server" }]);
+  const named = (code: string, summary: RegExp) => ({ code, summary: expect.stringMatching(summary) });
   await expect
-    .poll(() => status().problems, polling)
-    .toContainEqual(
-      expect.objectContaining({ code: "node-one-server", summary: expect.stringContaining("node n1") }),
-    );
+    .poll(() => status().problems.toSorted((a, b) => a.summary.localeCompare(b.summary)), polling)
+    .toMatchObject([
+      named("node-one-server", /^node n3 reaches only one server/),
+      named("server-unreachable", /^server s2 .* node n1 cannot connect/),
+      named("server-unreachable", /^server s3 .* node n1 cannot connect/),
+    ]);
 
   gateway.run(["nft", "delete table ip outbound"]);
   await expect.poll(problemsOfOther, polling).toEqual([]);

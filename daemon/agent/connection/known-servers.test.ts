@@ -162,10 +162,12 @@ describe("KnownServers at several sites", () => {
     const known = joinedAt(a.publicAddress, a);
     known.verified(c.publicAddress, c.address);
     known.setFailing([c.address]);
-    expect([known.all(), known.unverified()]).toEqual([
-      [a.publicAddress],
+    expect([known.all(), known.toVerify()]).toEqual([
+      [a.publicAddress, c.address],
       [b.publicAddress, c.publicAddress],
     ]);
+    known.verified(c.publicAddress);
+    expect([known.all(), known.toVerify()]).toEqual([[a.publicAddress, c.publicAddress], [b.publicAddress]]);
   });
 });
 

@@ -90,6 +90,14 @@ export class KnownServers implements ServerList {
     return this.#learned().flatMap((entry) => (this.#verifiedAt(entry) ? [] : keyOfServer(entry.place)));
   }
 
+  /** Returns these keys, and those of the servers whose address has begun to fail, and that have another one. */
+  toVerify(): readonly string[] {
+    const doubted = this.#learned().filter(
+      (entry) => entry.place.publicAddress && this.#failing.includes(this.#verifiedAt(entry) ?? ""),
+    );
+    return [...this.unverified(), ...doubted.map(({ place }) => keyOfServer(place))];
+  }
+
   placeOf(key: string): ServerPlace {
     return this.#entries.get(key)?.place ?? { address: key };
   }
@@ -149,20 +157,17 @@ export class KnownServers implements ServerList {
   /** Records that the server with this key has answered at the address. */
   verified(key: string, address = key): void {
     const entry = this.#entries.get(key);
+    this.#failing = this.#failing.filter((each) => each !== address);
     if (entry && hasAddress(entry.place, address))
       entry.reached = { address, fabric: this.#options.fabric() };
     this.#listeners.notify();
   }
 
-  /** Sets the addresses that fail this node's probes. A running server's other address is then verified again. */
+  /** Sets the addresses that fail this node's probes. */
   setFailing(addresses: readonly string[]): void {
+    const before = this.toVerify().join();
     this.#failing = addresses;
-    const outdated = this.#learned().filter(
-      ({ place, reached, isMissing }) =>
-        place.publicAddress && !isMissing && reached && addresses.includes(reached.address),
-    );
-    for (const entry of outdated) entry.reached = undefined;
-    if (outdated.length > 0) this.#listeners.notify();
+    if (this.toVerify().join() !== before) this.#listeners.notify();
   }
 
   /** Returns the state for the next start; undefined if the agent knows no more than its configuration. */

@@ -12,7 +12,7 @@ import type { UnreachableServer } from "../../process/status/shares.ts";
 import type { KnownServers } from "../connection/known-servers.ts";
 
 export interface VerifierOptions {
-  readonly known: Pick<KnownServers, "unverified" | "verified" | "isSuspect">;
+  readonly known: Pick<KnownServers, "unverified" | "toVerify" | "verified" | "isSuspect">;
   /** Returns the address at which the server with this key has answered. */
   readonly find: (key: string) => Promise<string>;
   readonly nodeCount: () => number;
@@ -37,9 +37,10 @@ export class ServerVerifier {
     this.#options = options;
   }
 
-  /** The running servers that have failed several attempts. */
+  /** The running servers that the agent has never reached, after several attempts. */
   get unreached(): UnreachableServer[] {
-    return [...this.#candidates.values()].flatMap(({ misses, firstMiss, wasMissing }) =>
+    const candidates = this.#options.known.unverified().flatMap((key) => this.#candidates.get(key) ?? []);
+    return candidates.flatMap(({ misses, firstMiss, wasMissing }) =>
       firstMiss && !wasMissing && misses >= reportLimits.standbyMissesMax ? [firstMiss] : [],
     );
   }
@@ -47,7 +48,7 @@ export class ServerVerifier {
   /** Follows the list of unverified addresses. A server that returns starts afresh. */
   update(): void {
     const { known, nodeCount, random } = this.#options;
-    const unverified = this.#isClosed ? [] : known.unverified();
+    const unverified = this.#isClosed ? [] : known.toVerify();
     for (const [address, { timer, wasMissing }] of this.#candidates) {
       if (unverified.includes(address) && wasMissing === known.isSuspect(address)) continue;
       timer?.cancel();

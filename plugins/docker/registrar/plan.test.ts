@@ -345,3 +345,16 @@ test.each(["service", "id", "port", "network", "check.ttl", "check.tcp", "check.
     }
   },
 );
+
+test("the label heddle.prefer becomes metadata, and another value than zone is a problem", () => {
+  const plan = (value: string) =>
+    planContainer(
+      { ...plain, attachments: [shop], labels: { "heddle.service": "web", "heddle.prefer": value } },
+      options,
+    );
+  expect(plan("zone").problems).toEqual([]);
+  expect(plan("zone").registrations.map(({ definition }) => definition.meta?.["heddle-prefer"])).toContain(
+    "zone",
+  );
+  expect(plan("paris").problems).toMatchObject([{ fix: "write heddle.prefer=zone" }]);
+});

@@ -10,6 +10,8 @@ import {
   composeLabels,
   containerNameKind,
   containerServiceName,
+  preferKey,
+  prefersZone,
   primaryNameTag,
   projectMeta,
   registrarMeta,
@@ -72,6 +74,14 @@ export function planContainer(container: ContainerFacts, options: PlanOptions): 
       problems.push({
         summary: `it has ${omittedNames} more names in network ${network} than other hosts can know`,
         fix: "remove aliases",
+      });
+  }
+  for (const fields of [given.common, ...given.byPort.values()]) {
+    const value = fields.get(`meta.${preferKey}`);
+    if (value && !prefersZone({ meta: { [preferKey]: value } }))
+      problems.push({
+        summary: `its preference ${JSON.stringify(value.slice(0, 64))} is unknown and ignored`,
+        fix: "write heddle.prefer=zone",
       });
   }
   const services: Registration[] = [];

@@ -102,7 +102,7 @@ async function fabricOf({ server, token }: JoinWord): Promise<string | undefined
     if (!isFabricError(cause, "CONTROL_UNAVAILABLE")) throw cause;
     throw new FabricError(
       cause.code,
-      `${cause.message.split(";", 1)[0]}; check the address after the @, which \`heddle init --advertise\` or \`--public-address\` chooses, and run \`heddle doctor\` on the server to find a firewall that blocks the port; at the server's own site, try its private address`,
+      `${cause.message.split(";", 1)[0]}; check the address after the @, which \`heddle init --advertise\` or \`--public-address\` chooses, open that TCP port at the server's provider, and run \`heddle doctor\` on the server to find a firewall that blocks the port; at the server's own site, try its private address`,
       { cause },
     );
   }

@@ -66,6 +66,10 @@ test("one cut link between two running servers is one problem, which its repair 
         fix: expect.not.stringMatching(/start|forget/),
       }),
     ]);
+  for (const host of [leader, follower, third])
+    await expect
+      .poll(() => askApi<ServerList>(host, "servers").problems.join(), slowly)
+      .toMatch(/^(?!.*(start|forget)).*repair the network/);
   lab.heal();
   await expect.poll(() => problemsAt(third), slowly).toEqual([]);
 }, 200_000);

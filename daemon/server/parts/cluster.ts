@@ -2,6 +2,7 @@
 import { execFile } from "node:child_process";
 import { type ComponentStatus, gauge, type Metric, problemRows } from "../../../api/index.ts";
 import { Runner } from "../../../base/clock/index.ts";
+import type { Problem } from "../../../base/problems/index.ts";
 import { count } from "../../../base/text/index.ts";
 import { IntendedServers } from "../replication/intended-servers.ts";
 import type { EtcdMember } from "../replication/member/etcd-member.ts";
@@ -65,7 +66,7 @@ export const clusterPart = serverPart({
         });
       },
       status: () => [
-        ...(replication.member ? rowsOf(replication.member) : []),
+        ...(replication.member ? rowsOf(replication.member, cluster.memberProblems()) : []),
         ...problemRows("server count", cluster.problems()),
       ],
       metrics: () => (replication.member ? metricsOf(replication.member, cluster) : []),
@@ -83,8 +84,7 @@ function isShuttingDown(): Promise<boolean> {
   });
 }
 
-function rowsOf(member: EtcdMember): ComponentStatus[] {
-  const problems = member.problems();
+function rowsOf(member: EtcdMember, problems: readonly Problem[]): ComponentStatus[] {
   const view = member.lastView;
   if (problems.length > 0 || !view) return problemRows("etcd", problems);
   const silent = view.members

@@ -76,11 +76,14 @@ export class ServerAdmission {
         `${own.address} and ${address} cannot reach each other; give both servers --grpc with an address of their network`,
       );
     const source = sourceOf(joining.source);
-    const elsewhere = source && source !== address ? `; at another site, set --public-address ${source}` : "";
+    const isElsewhere = name !== own.name && source !== undefined && source !== address && isPublicIp(source);
+    const fix = isElsewhere
+      ? `the new one is at another site, so set --public-address ${source}`
+      : "give the new one another host name, and choose its address with --advertise";
     if (name === own.name || address === ownAddress)
       throw new FabricError(
         "ETCD_CHANGE_REFUSED",
-        `admit ${name}: ${own.name} at ${ownAddress} is a server already; give the new one another host name, and choose its address with --advertise${elsewhere}`,
+        `admit ${name}: ${own.name} at ${ownAddress} is a server already; ${fix}`,
       );
     const settings = { datacenter, ...(acl !== "off" && { acl }) };
     const callBack = async () => ({ address: own.address, source, greetings: await readGreetings(address) });

@@ -263,7 +263,7 @@ async function ask(
     if (clock.monotonicMs() >= endMs) {
       const why = last?.message.split(";", 1)[0];
       const fix =
-        "check the address, which --advertise or --public-address chooses on that server, and run `heddle doctor` on that server to find a firewall that blocks the port; at the server's own site, try its private address";
+        "check the address, which --advertise or --public-address chooses on that server, open that TCP port at its provider, and run `heddle doctor` on that server to find a firewall that blocks the port; at the server's own site, try its private address";
       throw new FabricError("CONTROL_UNAVAILABLE", `${why}; ${fix}`, { cause: last });
     }
     await clock.sleep(enlistLimits.retryMs);

@@ -63,8 +63,21 @@ export class ServerCluster implements ClusterBackend {
     return {
       ...(view ? replicatedList(view, servers, []) : plainList(watch.store(), false, servers)),
       intended: intended.count,
-      problems: [...(member?.problems(view) ?? []), ...this.problems(view)].map(describeProblem),
+      problems: [...this.memberProblems(view), ...this.problems(view)].map(describeProblem),
     };
+  }
+
+  /** Returns the problems of this server's member and its cluster. */
+  memberProblems(view = this.#parts.replication.member?.lastView): readonly Problem[] {
+    const { replication, watch } = this.#parts;
+    const servers = watch.roster.list();
+    const running = view?.members.filter((each) => serverOfMember(each, servers)?.state === "present") ?? [];
+    return (
+      replication.member?.problems(
+        view,
+        running.map(({ name }) => name),
+      ) ?? []
+    );
   }
 
   /** Returns the problems with the number of servers. */

@@ -119,8 +119,22 @@ export class ServerRoster {
     if (changes.size > 0) await this.#stored.write(changes).catch(() => undefined);
   }
 
-  /** Sorted by name and address. Without the store, only this server's own state is known. */
+  /**
+   * Sorted by name. Without the store, only this server's own state is known. Servers at two sites may have the same
+   * private address, and are then listed at their public ones.
+   */
   list(): readonly ExpectedServer[] {
+    const servers = this.#listening();
+    const isShared = ({ name, address }: ExpectedServer) =>
+      servers.some((other) => other.address === address && other.name !== name);
+    return servers.map((server) => ({
+      ...server,
+      address: (isShared(server) && this.#outside(server.id).publicAddress) || server.address,
+    }));
+  }
+
+  /** Returns the servers with the addresses on which they listen. */
+  #listening(): readonly ExpectedServer[] {
     const isCurrent = this.#options.registry.contact().following;
     const running = new Map(this.#running().map((server) => [server.id, server]));
     const ids = new Set([...running.keys(), ...(this.#stored?.records.keys() ?? [])]);
@@ -143,11 +157,9 @@ export class ServerRoster {
 
   /** Returns the servers of `list` with the addresses at which agents reach them. */
   advertised(): readonly AdvertisedServer[] {
-    const running = this.#running();
-    return this.list().map(({ id, name, address, state, isSelf }) => {
+    return this.#listening().map(({ id, name, address, state, isSelf }) => {
       const stored = readReport(recordShape, this.#stored?.records.get(id));
-      const process = running.find((server) => server.id === id);
-      const { advertised = address, publicAddress } = process ? recordOf(process) : (stored ?? {});
+      const { advertised = address, publicAddress } = this.#outside(id);
       const isCrowded = isSelf ? this.#isCrowded : stored?.isCrowded === true;
       return { name, address: advertised, ...(publicAddress && { publicAddress }), state, isSelf, isCrowded };
     });
@@ -155,9 +167,8 @@ export class ServerRoster {
 
   /** Returns the servers that are not missing, with the addresses on which they listen. */
   running(): readonly (ServerPlace & { readonly isSelf: boolean })[] {
-    const advertised = this.advertised();
-    return this.list().flatMap(({ address, state, isSelf }, at) => {
-      const { publicAddress } = advertised[at] ?? {};
+    return this.#listening().flatMap(({ id, address, state, isSelf }) => {
+      const { publicAddress } = this.#outside(id);
       return state === "missing" ? [] : { address, ...(publicAddress && { publicAddress }), isSelf };
     });
   }
@@ -204,6 +215,12 @@ export class ServerRoster {
 
   close(): void {
     this.#stored?.close();
+  }
+
+  /** Returns the addresses that the operator has given to a server. */
+  #outside(id: string): { readonly advertised?: string; readonly publicAddress?: string } {
+    const process = this.#running().find((server) => server.id === id);
+    return process ? recordOf(process) : (readReport(recordShape, this.#stored?.records.get(id)) ?? {});
   }
 
   /** Includes this server while its own presence is not stored. */

@@ -2,6 +2,7 @@
 import { faultOf, isFabricError } from "../../../../base/errors/index.ts";
 import { type Problem, type ProblemCode, problemOfFault } from "../../../../base/problems/index.ts";
 import { shellWord } from "../../../../base/text/index.ts";
+import { etcdPorts } from "./addresses.ts";
 import {
   type ClusterView,
   hasLostMajority,
@@ -184,6 +185,28 @@ function joinAgain(name: string, where: string): string {
   return `run ${token} on ${where}, and join ${name} again with that token`;
 }
 
+/** Replaces the advice to start or forget a server that is known to run. */
+export function besideRunning(
+  problems: readonly Problem[],
+  running: readonly string[],
+  own: string,
+): Problem[] {
+  return problems.map((problem) => {
+    const { code, subject = "" } = problem;
+    const isApart = code === "etcd-member-down" && subject !== own && running.includes(subject);
+    return isApart
+      ? {
+          ...problem,
+          fix: `${reconnect(subject)}; its server was running a moment ago, so also see its own status`,
+        }
+      : problem;
+  });
+}
+
+function reconnect(member: string): string {
+  return `repair the network between ${member} and the other servers, or open TCP ports ${Object.values(etcdPorts).join(" and ")} in their firewalls`;
+}
+
 function memberProblem(view: MemberView, isOwn: boolean): Problem[] {
   const member = labelOf(view);
   // A member without a name is joining, or is removed in time.
@@ -194,9 +217,9 @@ function memberProblem(view: MemberView, isOwn: boolean): Problem[] {
     return [{ code: "etcd-member-foreign", subject: member, summary, fix: forget }];
   }
   const what = view.state === "silent" ? "does not answer" : "does not reach the leader";
-  const fix =
-    isOwn && view.state === "silent"
-      ? `check the firewall of ${member}; if its process etcd hangs, end it with \`kill -9\`, and the server starts it again`
-      : `start that server, or check its firewall and its own status; if it is lost for good, ${forget}`;
+  const ofSilent = isOwn
+    ? `check the firewall of ${member}; if its process etcd hangs, end it with \`kill -9\`, and the server starts it again`
+    : `start that server, or check its firewall and its own status; if it is lost for good, ${forget}`;
+  const fix = view.state === "silent" ? ofSilent : reconnect(member);
   return [{ code: "etcd-member-down", subject: member, summary: `the etcd of ${member} ${what}`, fix }];
 }

@@ -18,13 +18,17 @@ export interface DescribedOption {
   readonly variable?: string;
 }
 
+export interface DescribedArgument extends Pick<DescribedOption, "description" | "defaultValue"> {
+  readonly name: string;
+}
+
 export interface DescribedCommand {
   /** The full command, such as `heddle network create`. */
   readonly name: string;
   readonly usage: string;
   readonly description: string;
   readonly aliases: readonly string[];
-  readonly arguments: readonly Argument[];
+  readonly arguments: readonly DescribedArgument[];
   readonly options: readonly DescribedOption[];
   /** The notes and examples at the end of `--help`. */
   readonly epilog: string;
@@ -39,7 +43,7 @@ export function describeCommand(command: Command, parent = ""): DescribedCommand
     usage: `${name} ${command.usage()}`,
     description: help.commandDescription(command),
     aliases: command.aliases(),
-    arguments: command.registeredArguments,
+    arguments: command.registeredArguments.map(describeArgument),
     options: help.visibleOptions(command).map(describeOption),
     epilog: epilogOf(command),
     subcommands: help
@@ -60,6 +64,11 @@ function epilogOf(command: Command): string {
   command.configureOutput({ writeOut: (part) => (text += part) }).outputHelp();
   command.configureOutput(output);
   return text.slice(command.helpInformation().length).trim();
+}
+
+function describeArgument(argument: Argument): DescribedArgument {
+  const { description, defaultValue } = argument;
+  return { name: argument.name(), description, ...(defaultValue !== undefined && { defaultValue }) };
 }
 
 function describeOption(option: Option): DescribedOption {

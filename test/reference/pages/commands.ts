@@ -86,7 +86,7 @@ function section(
     ].join(" "),
     [
       ...command.arguments.map((each) =>
-        item(each.name(), { description: each.description, defaultValue: each.defaultValue }),
+        item(each.name, { description: each.description, defaultValue: each.defaultValue }),
       ),
       ...(sibling
         ? [

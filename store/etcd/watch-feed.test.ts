@@ -1,11 +1,13 @@
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { waitFor } from "../../test/lab/command.ts";
 import { EtcdCluster } from "../../test/lab/etcd-cluster.ts";
 import { defaultStoreLimits } from "../core/limits.ts";
 import { WatchHub } from "../core/watch-hub.ts";
 import type { WatchBatch } from "../store.ts";
-import { Cluster } from "./cluster.ts";
+import { Cluster, type ClusterOptions } from "./cluster.ts";
 import { Keyspace } from "./keyspace.ts";
 import { etcdLimits } from "./limits.ts";
 import { WatchFeed } from "./watch-feed.ts";
@@ -25,9 +27,9 @@ function put(key: string, value: string): number {
 async function fed(
   from: number,
   currentRevision: () => Promise<number>,
-  user?: { readonly name: string; readonly password: string },
+  options: Partial<ClusterOptions> = {},
 ) {
-  const limits = etcdLimits;
+  const { limits = etcdLimits } = options;
   const clock = systemClock;
   const cluster = new Cluster({
     addresses: etcd.addresses,
@@ -35,7 +37,7 @@ async function fed(
     clock,
     limits,
     pendingMax: 10,
-    ...(user && { user }),
+    ...options,
   });
   const hub = new WatchHub(defaultStoreLimits, from - 1, false);
   const space = new Keyspace("feed/");
@@ -57,7 +59,7 @@ async function fed(
     await feed.close();
     await cluster.close();
   };
-  return { hub, close };
+  return { hub, cluster, close };
 }
 
 async function next(source: AsyncIterable<WatchBatch>): Promise<WatchBatch | undefined> {
@@ -103,6 +105,48 @@ test("ignores keys of other programs below the prefix", async () => {
   await close();
 });
 
+/** Returns a further address of the member, which passes data only while it is open. */
+async function gate(isOpen: boolean) {
+  const [host, port] = (etcd.addresses[0] ?? "").split(":");
+  const server = createServer((client) => {
+    const member = connect({ host, port: Number(port) });
+    for (const [from, to] of [
+      [client, member],
+      [member, client],
+    ] as const)
+      from
+        .on("data", (data) => state.isOpen && to.write(data))
+        .on("error", () => undefined)
+        .on("close", () => to.destroy());
+    if (!state.isOpen) client.destroy();
+  }).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  onTestFinished(() => void server.close());
+  const state = { isOpen, address: `127.0.0.1:${(server.address() as AddressInfo).port}` };
+  return state;
+}
+
+test("returns to the server's own member, so that the loss of another one delays no event", async () => {
+  const own = await gate(false);
+  const other = await gate(true);
+  const never = 3600_000;
+  const { hub, cluster, close } = await fed(put("feed/data/k", "5") + 1, async () => 0, {
+    addresses: [own.address, other.address],
+    followAddresses: () => () => undefined,
+    limits: { ...etcdLimits, returnAfterMs: 0, silenceMaxMs: never, pingWaitMs: never },
+  });
+  await hub.until(put("feed/data/k", "6"));
+  own.isOpen = true;
+  await waitFor("the calls to return", () =>
+    cluster.onSomeMember("call", 5000, async () => true).then(() => cluster.home),
+  );
+  await hub.until(put("feed/data/k", "7"));
+  other.isOpen = false;
+  const revision = put("feed/data/k", "8");
+  expect(await next(hub.watch("", revision, forever))).toMatchObject({ revision });
+  await close();
+});
+
 test("resumes when the member has restarted and rejects its old token", async () => {
   etcd.ctl(["user", "add", "root:secret"]);
   etcd.ctl(["auth", "enable"]);
@@ -111,7 +155,7 @@ test("resumes when the member has restarted and rejects its old token", async ()
   const write = (value: string) =>
     revisionOf(etcd.ctl([...root, "put", "feed/data/k", value, "--write-out=fields"]));
   const from = write("7") + 1;
-  const { hub, close } = await fed(from, async () => 0, { name: "root", password: "secret" });
+  const { hub, close } = await fed(from, async () => 0, { user: { name: "root", password: "secret" } });
   await hub.until(write("8"));
   await etcd.kill(0);
   etcd.startMember(0);

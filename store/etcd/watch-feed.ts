@@ -8,6 +8,9 @@
  * notified of a gap when etcd has compacted the missing history. The steps of a replacement reach the hub as one
  * revision (restore/).
  *
+ * The watch returns to the member on the server's own machine when the calls have returned there, so that the loss of
+ * another machine does not cost the time in which a silent watch is noticed.
+ *
  * The reply to a progress request only proves that the member is alive: before 3.4.25 and 3.5.8 it could overtake
  * events (etcd issue 15220). The periodic progress notifications of a watch arrive in order and count.
  */
@@ -134,6 +137,7 @@ export class WatchFeed {
   async #follow(member: Member, connectMs: number): Promise<{ served: boolean; reason: string }> {
     const { cluster, space, hub, clock, limits } = this.#options;
     let served = false;
+    let isReturning = false;
     try {
       await cluster.admit(member, connectMs);
       const metadata = await cluster.metadata(member, connectMs);
@@ -146,6 +150,11 @@ export class WatchFeed {
           silence.cancel();
           stream.cancel();
           resolve(why);
+        };
+        const returnHome = () => {
+          if (isLost || member === cluster.members[0] || !cluster.home) return;
+          isReturning = true;
+          lose("the calls have returned to the own member");
         };
         const requestProgress = () =>
           stream.write(create(WatchRequestSchema, { requestUnion: { case: "progressRequest", value: {} } }));
@@ -172,13 +181,17 @@ export class WatchFeed {
               served = true;
               this.#requestProgress = requestProgress;
               this.#restartSilence = () => {
+                returnHome();
                 // The answer of another member says nothing about this stream.
                 if (isLost || !member.admitted || cluster.inOrder()[0] !== member) return;
                 silence.cancel();
                 listen("quiet");
               };
               hub.resume();
-            } else this.#take(response);
+            } else {
+              this.#take(response);
+              returnHome();
+            }
           },
           ended: (failure) => {
             if (failure && classify(failure, "watch").kind === "token") cluster.forgetToken();
@@ -190,7 +203,7 @@ export class WatchFeed {
         stream.write(this.#request(space));
         if (this.#closed) lose("the store is closed");
       });
-      if (!this.#closed && !this.#compacted) cluster.failed(member);
+      if (!this.#closed && !this.#compacted && !isReturning) cluster.failed(member);
       return { served, reason };
     } catch (error) {
       cluster.failed(member);

@@ -243,6 +243,7 @@ const plan: Plan = {
     [0, "test/soak/level.test.ts"],
   ],
   share1: [
+    [70, "test/closed/nftables.test.ts"],
     [60, "test/closed/upgrade.test.ts", "timed"],
     [70, "test/closed/docker-user.test.ts"],
     [100, "cli/bundle/bundle.test.ts", "idle"],
@@ -297,6 +298,7 @@ const plan: Plan = {
     [60, "test/long/etcd-upgrade.test.ts"],
     [135, "test/e2e/clouds.test.ts"],
     [7, "test/e2e/fast-path-older-kernel.test.ts"],
+    [154, "test/e2e/recovery.test.ts", "timed"],
     [67, "test/long/addresses.test.ts"],
     [89, "test/long/advice-filters.test.ts", "timed"],
     [9, "test/long/advice-host.test.ts", "timed"],
@@ -362,25 +364,19 @@ const plan: Plan = {
     [70, "test/long/web.test.ts"],
   ],
   share5: [
-    [10, "test/lab/distant-lab.test.ts"],
-    [170, "test/long/distant-servers.test.ts"],
+    [100, "test/closed/stock.test.ts"],
+    [100, "test/closed/ufw.test.ts"],
+    [8, "test/lab/distant-lab.test.ts"],
+    [223, "test/long/clouds-guide.test.ts"],
+    [87, "test/long/distance.test.ts", "timed"],
+    [300, "test/long/distant-features.test.ts"],
+    [218, "test/long/distant-servers.test.ts"],
     [80, "test/long/distant-setup.test.ts"],
+    [130, "test/long/encryption-upgrade.test.ts", "timed"],
+    [128, "test/long/encryption.test.ts", "timed"],
     [140, "test/long/moved-servers.test.ts"],
     [210, "test/long/neighbour-servers.test.ts"],
-
-    [154, "test/e2e/recovery.test.ts", "timed"],
-
-    [70, "test/closed/stock.test.ts"],
-    [130, "test/long/encryption.test.ts", "timed"],
-    [130, "test/long/encryption-upgrade.test.ts", "timed"],
-
-    [70, "test/closed/nftables.test.ts"],
-    [115, "test/long/distance.test.ts", "timed"],
-
-    [70, "test/closed/ufw.test.ts"],
-    [150, "test/long/distant-features.test.ts"],
-    [250, "test/long/providers.test.ts", "timed"],
-    [200, "test/long/clouds-guide.test.ts"],
+    [245, "test/long/providers.test.ts", "timed"],
   ],
 };
 

@@ -109,6 +109,8 @@ describe("a fabric of the previous release on public addresses", { timeout: 4 * 
     await loseTunnels(cluster, h2);
     await cluster.startAgent(h2);
     await cluster.fabric.startAgent(h3, "--no-docker");
+    // The previous release has sent some of its probes by the default route.
+    lab.resetCounters();
     await talk(m2, m3);
     await talk(m1, m3);
     expect(abuse(lab, cluster.hosts)).toEqual([]);

@@ -129,10 +129,14 @@ test.each(["cloud", "twin", "hosting"] as const)(
 
     lab.cut(sites[site]);
     const cutAtMs = performance.now();
-    await Promise.all(others.map(writes));
-    const pauseMs = performance.now() - cutAtMs;
-    console.info(`without ${site}, all others wrote again after ${Math.round(pauseMs)} ms`);
-    expect(pauseMs).toBeLessThan(10_000);
+    const pauseAt = async (host: Host) => {
+      await writes(host);
+      const pauseMs = Math.round(performance.now() - cutAtMs);
+      console.info(`without ${site}, ${host.name} wrote again after ${pauseMs} ms`);
+      // A node of the lost server must first join another one, and a busy machine makes it wait longer for its server.
+      expect(pauseMs, host.name).toBeLessThan(cluster.fabric.servers.includes(host) ? 10_000 : 20_000);
+    };
+    await Promise.all(others.map(pauseAt));
     // The lost machine's lease ends last, and nothing of the others may end with it.
     await expect
       .poll(

@@ -114,6 +114,8 @@ export class ServerPulse {
       this.#allowedMs = allowedMs;
     }
     this.#renewedAtMs = atMs;
+    // The age counts from the start, so a renewal that has waited for a new leader is already due again.
+    if (clock.monotonicMs() - atMs > pulseLimits.pulseTtlMs / 4) this.#renewals.request();
   }
 
   #allowanceMs(agentRoundTripMs: number): number {

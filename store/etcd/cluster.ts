@@ -212,7 +212,7 @@ export class Cluster {
     const backoff = new Backoff(limits.retryMinMs, limits.retryMaxMs);
     let last: unknown;
     for (let round = 0; ; round++) {
-      for (const member of this.inOrder()) {
+      for (const member of this.#ring.attempts()) {
         if (this.#closed) throw storeClosed(action);
         const leftMs = endMs - clock.monotonicMs();
         if (leftMs <= 0) {

@@ -50,6 +50,13 @@ export class MemberRing {
     return ring.toSorted((a, b) => isPenalised(a) - isPenalised(b));
   }
 
+  /** Returns the members for one round of a call. The member that stays first gets a second attempt. */
+  attempts(): readonly Member[] {
+    const members = this.inOrder();
+    const [first] = members;
+    return first && this.#staysFirst(first) ? [first, ...members] : members;
+  }
+
   worked(member: Member): void {
     // The late reply of another member must not take the calls away from one that works.
     if (!this.#current?.admitted || !this.#members.includes(this.#current)) this.#current = member;
@@ -57,12 +64,16 @@ export class MemberRing {
   }
 
   failed(member: Member): void {
-    const { clock, limits, checkFirst, roundTrip } = this.#options;
+    const { clock, limits } = this.#options;
     for (const each of member.admitted ? this.#members : [member]) each.admitted = false;
-    // When distant members lose their leader, calls fail at this machine's member too, and the next one may be that leader.
-    const staysFirst = checkFirst && member === this.#members[0] && (roundTrip?.ms ?? 0) > 0;
-    if (!staysFirst) member.penaltyUntilMs = clock.monotonicMs() + limits.memberPenaltyMs;
+    if (!this.#staysFirst(member)) member.penaltyUntilMs = clock.monotonicMs() + limits.memberPenaltyMs;
     if (member === this.#members[0]) this.#nextCheckMs = clock.monotonicMs() + limits.returnAfterMs;
+  }
+
+  /** When distant members lose their leader, calls fail at this machine's member too, and the next one may be that leader. */
+  #staysFirst(member: Member): boolean {
+    const { checkFirst, roundTrip } = this.#options;
+    return checkFirst !== undefined && member === this.#members[0] && (roundTrip?.ms ?? 0) > 0;
   }
 
   #returnToFirst(): void {

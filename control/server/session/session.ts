@@ -349,15 +349,14 @@ export class Session implements Due, MessageReader<AgentMessage> {
     this.#sendQueue.send("heartbeat", { case: "heartbeat", value });
   }
 
-  /**
-   * Reports the older of the last lease renewal and the last contact with the store, as one may recover before the
-   * other.
-   */
+  /** Reports the older of the last renewal and the last contact with the store. A renewal may wait for a lost leader. */
   #reportStoreLost(live: Liveness): void {
     const { registry, limits } = this.#context;
     const { lastContactMs, roundTripMs } = registry.contact();
+    const allowedMs = live.isHeld ? allowanceMs(roundTripMs) : 0;
+    if (Math.max(live.sinceRenewalMs - allowedMs, lastContactMs - allowedMs / 2) < limits.liveTtlMs / 2)
+      return;
     const silentMs = Math.max(live.sinceRenewalMs, lastContactMs);
-    if (silentMs < (limits.liveTtlMs + (live.isHeld ? allowanceMs(roundTripMs) : 0)) / 2) return;
     const value = create(StoreLostSchema, { silentMs: BigInt(Math.round(silentMs)) });
     this.#sendQueue.send("storeLost", { case: "storeLost", value });
   }

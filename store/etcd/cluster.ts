@@ -113,12 +113,8 @@ export class Cluster {
     this.#unfollow = followAddresses?.((addresses) => this.#ring.use(addresses));
   }
 
-  /** The member on this server's own machine, while the calls go there. */
   get home(): Member | undefined {
-    const [first] = this.members;
-    return this.#options.followAddresses && first?.admitted && this.inOrder()[0] === first
-      ? first
-      : undefined;
+    return this.#ring.home;
   }
 
   get members(): readonly Member[] {

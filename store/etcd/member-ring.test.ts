@@ -44,7 +44,7 @@ test("among distant members, the server's own one is tried first until another h
   roundTrip.note(200);
   const { ring, own } = ringOfThree(roundTrip);
   ring.failed(own);
-  expect(ring.inOrder()[0]).toBe(own);
+  expect(ring.attempts().slice(0, 2)).toEqual([own, own]);
   ring.worked(ring.members[2] as Member);
   expect(ring.inOrder()[0]?.address).toBe("c");
 });

@@ -32,6 +32,12 @@ export class MemberRing {
     return this.#members;
   }
 
+  /** The member on this server's own machine, while the calls go there. */
+  get home(): Member | undefined {
+    const [first] = this.#members;
+    return this.#options.checkFirst && first?.admitted && this.inOrder()[0] === first ? first : undefined;
+  }
+
   /** Keeps the connections to the members that stay. */
   use(addresses: readonly string[]): void {
     const previous = this.#members;

@@ -24,7 +24,6 @@ import { checkEtcdHost, purgeEtcd, stopEtcd } from "./member-host.ts";
 import type { MemberOptions } from "./member-options.ts";
 import { type Blocked, failedStartsMax, memberProblems } from "./member-problems.ts";
 import type { PeerAccess } from "./peer-access.ts";
-import { besideRunning } from "./problems.ts";
 import { Steward } from "./steward.ts";
 import { isTranslated, type Whereabouts } from "./whereabouts.ts";
 
@@ -232,8 +231,7 @@ export class EtcdMember {
 
   /** Returns the problems, by default those of the last pass. The most urgent one comes first. */
   problems(lastView = this.lastView, running: readonly string[] = []): readonly Problem[] {
-    const problems = memberProblems(this.#local, this.#steward, lastView, this.#fixedBy, this.#blocked);
-    return besideRunning(problems, running, this.record.name);
+    return memberProblems(this.#local, this.#steward, lastView, this.#fixedBy, this.#blocked, running);
   }
 
   /** Checks that the server can join, and changes nothing: the new server adds itself. @throws ETCD_CHANGE_REFUSED */

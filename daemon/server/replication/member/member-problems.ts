@@ -5,6 +5,7 @@ import { missingAddress, movedAway, outdatedAddress } from "./address-problems.t
 import type { ClusterView } from "./cluster-view.ts";
 import type { LocalMember } from "./local-member.ts";
 import {
+  besideRunning,
   clusterProblems,
   differentData,
   diskProblems,
@@ -22,13 +23,14 @@ export interface Blocked {
   readonly sinceMs: number;
 }
 
-/** The most urgent one comes first. `fixedBy` is the setting that names the host's address. */
+/** The most urgent one comes first. `fixedBy` is the setting that names the host's address, and `running` has the servers that run. */
 export function memberProblems(
   local: LocalMember,
   steward: Steward,
   lastView: ClusterView | undefined,
   fixedBy: string | undefined,
   blocked: Blocked | undefined,
+  running: readonly string[],
 ): readonly Problem[] {
   const { record, options, failure, failedStarts, isDataLost } = local;
   const { path } = options.directory;
@@ -44,7 +46,8 @@ export function memberProblems(
   const { why = { summary: "it waits for its turn" }, sinceMs = Number.POSITIVE_INFINITY } = blocked ?? {};
   const isFailing = options.clock.monotonicMs() - sinceMs > options.limits.changeMs;
   const evidence = steward.evidence.current;
-  const cluster = lastView ? clusterProblems(lastView, record, evidence, steward.installed) : [];
+  const found = lastView ? clusterProblems(lastView, record, evidence, steward.installed) : [];
+  const cluster = besideRunning(found, running, record.name);
   if (lastView && steward.isLearnerLate) cluster.push(...stalledJoin(lastView));
   if (lastView && steward.isDiverged && !cluster.includes(differentData)) cluster.push(differentData);
   const others = cluster.filter(({ subject }) => subject !== record.name);

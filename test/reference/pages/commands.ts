@@ -85,9 +85,7 @@ function section(
       ...aliases.map((alias) => `Alias: ${code(alias)}.`),
     ].join(" "),
     [
-      ...command.arguments.map((each) =>
-        item(each.name, { description: each.description, defaultValue: each.defaultValue }),
-      ),
+      ...command.arguments.map((each) => item(each.name, each)),
       ...(sibling
         ? [
             `- ${shared.map(({ flag }) => code(flag)).join(", ")}: as for ${link(code(sibling.name), sibling.name)}`,

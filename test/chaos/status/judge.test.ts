@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import {
   type Answer,
+  anyOf,
   type Expectation,
   type Fault,
   judgeStatus,
@@ -103,6 +104,16 @@ describe("judgeStatus()", () => {
     expect(judged([answer(20, [path]), answer(85, [path])], undefined, losses)).toEqual(right);
     expect(judged([answer(60)], undefined, losses)).toMatchObject({ unnamed: 1 });
     expect(judged([answer(86, [path])], undefined, losses)).toMatchObject({ unfounded: 1 });
+  });
+
+  test("lets only a node that has just returned wait for its sync", () => {
+    const sync: Problem = { kind: "check", subject: "_node_sync", node: "h3", summary: "critical" };
+    const unfounded = (at: number, problem: Problem) =>
+      judged([answer(at, [problem])], [fault({ ...kill, entails: anyOf("h3") }, 0, 30)], []).unfounded;
+    expect(unfounded(31, sync)).toBe(0);
+    expect(unfounded(46, sync)).toBe(1);
+    expect(unfounded(31, { ...sync, node: "h2" })).toBe(1);
+    expect(unfounded(31, { ...sync, subject: "web" })).toBe(1);
   });
 
   test("accepts no ok during a loss without a fault", () => {

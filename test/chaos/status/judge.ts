@@ -7,6 +7,7 @@
  * A fault has healed when it was removed and its probes pass again. Faults may overlap: each is judged by itself.
  */
 import type { FabricProblem, FabricStatus, ProblemKind } from "../../../api/index.ts";
+import { syncCheckId } from "../../../registry/index.ts";
 import type { Verdict } from "../lab/verdicts.ts";
 
 export const promisedMs = 15_000;
@@ -117,9 +118,10 @@ export function judgeStatus({ faults, losses, answers }: StatusHistory): Judgeme
   };
 }
 
-/** Returns the problems that a lost node may cause in its own name. */
+/** Returns the problems that a lost node may cause in its own name, and the check that it has when it returns. */
 export function anyOf(node: string): Cause[] {
-  return (["node", "server", "path", "bgp", "component"] as const).map((kind) => [kind, node]);
+  const kinds = ["node", "server", "path", "bgp", "component"] as const;
+  return [...kinds.map((kind): Cause => [kind, node]), ["check", syncCheckId, node]];
 }
 
 export function isNamed([kind, ...names]: Cause, { kind: own, subject, node = "" }: Problem): boolean {

@@ -18,7 +18,7 @@ export { overviewPart, releasesPart } from "./parts/reports.ts";
 export { settingsPart } from "./parts/settings.ts";
 export { descriptorsPart, nodeReportsPart, poolsPart, registryPart, storePart } from "./parts/state.ts";
 export { serverWatchPart } from "./parts/watch.ts";
-export { assertFabricOffers, serverReleaseComponents } from "./releases.ts";
+export { assertFabricOffers, rowWaitMs, serverReleaseComponents } from "./releases.ts";
 export { replicationPart } from "./replication/part.ts";
 export type { NodeReports } from "./reports/node-reports.ts";
 export type { ExpectedServer } from "./reports/server-roster.ts";

@@ -40,6 +40,11 @@ const storeWaitMs = 1000;
 /** Further round trips of a distant store. The sum stays below `partWaitMs`. */
 const storeRoundTrips = 6;
 
+/** Returns the time for which a row of the status may wait for the store. */
+export function rowWaitMs(registry: Pick<RegistryReads, "contact">): number {
+  return storeWaitMs + storeRoundTrips * (registry.contact().roundTripMs ?? 0);
+}
+
 /** @throws CONTROL_CAPABILITY_MISSING */
 export function assertFabricOffers(registry: RegistryReads, action: string, use: FabricUse): void {
   assertOffered(action, use, membersOf(registry.nodes(), registry.servers()));
@@ -90,7 +95,7 @@ export async function serverReleaseComponents(parts: FabricParts): Promise<reado
     (use) => components.push(releaseComponent(use, membersOf(registry.nodes(), registry.servers()))),
     () => undefined,
   );
-  await waitAtMost(clock, storeWaitMs + storeRoundTrips * (registry.contact().roundTripMs ?? 0), reading);
+  await waitAtMost(clock, rowWaitMs(registry), reading);
   return [...components];
 }
 

@@ -4,7 +4,7 @@ import { isPublicIp } from "../../base/addr/index.ts";
 import { waitAtMost } from "../../base/clock/index.ts";
 import { parseJson, someOf } from "../../base/text/index.ts";
 import { assertOffered, membersOf, offers, releaseOfNode } from "../../control/index.ts";
-import { registryPart, serverPart, storePart } from "../../daemon/server/index.ts";
+import { registryPart, rowWaitMs, serverPart, storePart } from "../../daemon/server/index.ts";
 import {
   type EncryptionSetting,
   encryptionKey,
@@ -13,9 +13,6 @@ import {
 } from "../../registry/index.ts";
 import { readKeys } from "../../store/index.ts";
 import type { EncryptionBackend } from "./routes.ts";
-
-/** Maximum time that the status waits for the store. */
-const storeWaitMs = 1000;
 
 export const encryptionPart = serverPart({
   name: "encryption",
@@ -50,7 +47,7 @@ export const encryptionPart = serverPart({
           },
           () => undefined,
         );
-        await waitAtMost(clock, storeWaitMs, reading);
+        await waitAtMost(clock, rowWaitMs(registry), reading);
         return [earlierNodesRow(names, setting)];
       },
     };

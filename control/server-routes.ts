@@ -7,15 +7,7 @@
  */
 import { X509Certificate } from "node:crypto";
 import * as z from "zod";
-import {
-  familyOf,
-  type Ip,
-  isIp,
-  isPublicIp,
-  joinHostPort,
-  parseIp,
-  sharesPrefix,
-} from "../base/addr/index.ts";
+import { type Ip, isIp, isPublicIp, joinHostPort, parseIp, sharesSite } from "../base/addr/index.ts";
 import { FabricError } from "../base/errors/index.ts";
 import type { ServerRecord } from "../registry/index.ts";
 import { splitHostPort } from "./grpc/address.ts";
@@ -44,9 +36,6 @@ export interface ClientPlace {
   /** The addresses of servers that the operator has given to the client. */
   readonly configured: readonly string[];
 }
-
-/** Addresses with this common prefix probably belong to one private network. A cloud's network is at most that large. */
-const sitePrefix = { 4: 16, 6: 48 } as const;
 
 /** Returns the one address that stands for the server everywhere. */
 export function keyOfServer({ address, publicAddress }: ServerPlace): string {
@@ -79,7 +68,7 @@ export function routesTo(
   const ip = ipOf(address);
   if (ip === undefined || isPublicIp(ip)) return [address, ...outer];
   const given = configured.map(ipOf);
-  const isNear = [...own, ...given].some((each) => each && sharesPrefix(each, ip, sitePrefix[familyOf(ip)]));
+  const isNear = [...own, ...given].some((each) => each && sharesSite(each, ip));
   if (isNear) return [address, ...outer];
   const isOutside = given.length > 0 && given.every((each) => each && isPublicIp(each));
   return isOutside ? outer : [...outer, address];

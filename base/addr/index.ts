@@ -44,7 +44,6 @@ export {
   parseIpv4,
   parseIpv6,
   parseZonedIp,
-  sharesPrefix,
 } from "./ip.ts";
 export {
   type IpRange,
@@ -56,5 +55,5 @@ export {
 } from "./ip-range.ts";
 export { linkLocalFromMac, type Mac, macFromBytes, macToBytes, parseMac, privateMac } from "./mac.ts";
 export { outermostCidrs } from "./outermost.ts";
-export { isPublicIp, privateRanges } from "./public-ip.ts";
+export { isPublicIp, privateRanges, sharesSite } from "./public-ip.ts";
 export { parseVni, type Vni, vniMax } from "./vni.ts";

@@ -5,13 +5,12 @@
  * default route, and providers take it for a scan. docs/internals/decisions/packets.md#encryption-between-sites has the reasons.
  */
 import {
-  type Cidr,
   cidrContains,
-  cidrFromIp,
   cidrPrefix,
   familyOf,
   type Ip,
   isPublicIp,
+  sharesSite,
 } from "../../base/addr/index.ts";
 import { localTable, type Route } from "../../kernel/index.ts";
 import { routeProtocol } from "../entry/ownership.ts";
@@ -63,8 +62,6 @@ export interface PairFacts {
 
 /** Shorter prefixes stand for the default route, such as the 0.0.0.0/1 of a VPN, or 2000::/3. */
 const specificPrefixMin = 7;
-/** The size of a cloud's private network, whose subnets its hosts reach by the default route. */
-const sitePrefix = { 4: 16, 6: 48 } as const;
 const defaultZone = "default";
 
 /** Returns the routes by which the host's operator or a VPN has said where a range is. */
@@ -98,7 +95,7 @@ export function reachOf(self: Place, node: Place, { routes, server }: Surroundin
     if (route && route.via === undefined && !route.isMultipath) return "link";
     return route || isPublicIp(address) ? "public" : "unknown";
   }
-  const isInSite = [own, server].some((ip) => ip && cidrContains(siteOf(ip), address));
+  const isInSite = [own, server].some((ip) => ip && sharesSite(ip, address));
   return route || isInSite || (self.zone === node.zone && self.zone !== defaultZone) ? "private" : "unknown";
 }
 
@@ -121,8 +118,4 @@ export function vxlanRule(facts: PairFacts): VxlanRule {
     default:
       return reach satisfies never;
   }
-}
-
-function siteOf(ip: Ip): Cidr {
-  return cidrFromIp(ip, sitePrefix[familyOf(ip)]);
 }

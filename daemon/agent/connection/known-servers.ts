@@ -3,7 +3,7 @@
  * no I/O. docs/internals/decisions/control.md#learned-servers has the reasons.
  *
  * Always holds: a configured address is never dropped. A learned address is used only after the agent has verified it, so
- * an address that this node cannot reach delays no failover. Of a server with two addresses, the agent uses one.
+ * an address that this node cannot reach delays no failover. The agent uses only one address of each server.
  */
 
 import { Listeners } from "../../../base/listeners/index.ts";

@@ -4,7 +4,7 @@
  *
  * Entries stay when a node leaves the view, which it also does while a lost store is recovered. The oldest ones make room.
  */
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { writeWhole } from "../../base/files/index.ts";
 import { wireguardLimits } from "./limits.ts";
@@ -15,6 +15,9 @@ export interface Contact {
   /** The underlay address at which the node has answered through VXLAN. */
   readonly answeredAt?: string;
 }
+
+/** The entry that stands for all nodes without one of their own. */
+const everyOther = "*";
 
 export function contactsPath(dataDir: string): string {
   return join(dataDir, "wireguard-contacts.json");
@@ -32,7 +35,7 @@ export class Contacts {
   }
 
   of(node: string): Contact {
-    return this.#byNode.get(node) ?? {};
+    return this.#byNode.get(node) ?? this.#byNode.get(everyOther) ?? {};
   }
 
   note(node: string, news: Contact): void {
@@ -41,7 +44,7 @@ export class Contacts {
     if (next.hasMet === known.hasMet && next.answeredAt === known.answeredAt) return;
     this.#byNode.delete(node);
     this.#byNode.set(node, next);
-    const [oldest = ""] = this.#byNode.keys();
+    const oldest = this.#byNode.keys().find((name) => name !== everyOther) ?? "";
     if (this.#byNode.size > wireguardLimits.contactsMax) this.#byNode.delete(oldest);
     this.#isSaved = false;
   }
@@ -54,10 +57,12 @@ export class Contacts {
   }
 }
 
+/** A damaged file may have named any node, so no node may fall back to VXLAN. */
 function read(path: string): Map<string, Contact> {
+  if (!existsSync(path)) return new Map();
   try {
     return new Map(Object.entries(JSON.parse(readFileSync(path, "utf8"))));
   } catch {
-    return new Map();
+    return new Map([[everyOther, { hasMet: true }]]);
   }
 }

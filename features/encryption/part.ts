@@ -20,16 +20,18 @@ export const encryptionPart = serverPart({
   open({ clock }, { storage: { store }, catalog: { registry } }) {
     const earlierNodes = () =>
       registry.nodes().filter(({ fabric }) => fabric && !offers(releaseOfNode(fabric), "encryption"));
+    /** The last known setting, which stands while the store does not answer. */
+    let setting: EncryptionSetting = "unset";
     const backend: EncryptionBackend = {
       async read() {
         const [item] = await readKeys(store, [encryptionKey]);
-        const setting = encryptionOf(item && (parseJson(item.value) ?? null));
+        setting = encryptionOf(item && (parseJson(item.value) ?? null));
         return { setting, earlierNodes: earlierNodes().map(({ name }) => name) };
       },
-      async write(setting) {
+      async write(desired) {
         const use = { encryptsPublicPaths: true };
-        assertOffered(`turn encryption ${setting}`, use, membersOf([], registry.servers()));
-        await store.txn({ success: [writeEncryption(setting)] });
+        assertOffered(`turn encryption ${desired}`, use, membersOf([], registry.servers()));
+        await store.txn({ success: [writeEncryption(desired)] });
         return backend.read();
       },
     };
@@ -40,13 +42,7 @@ export const encryptionPart = serverPart({
           fabric?.underlay.some(isPublicIp) ? name : [],
         );
         if (names.length < 2) return [];
-        let setting: EncryptionSetting = "unset";
-        const reading = backend.read().then(
-          (found) => {
-            setting = found.setting;
-          },
-          () => undefined,
-        );
+        const reading = backend.read().catch(() => undefined);
         await waitAtMost(clock, rowWaitMs(registry), reading);
         return [earlierNodesRow(names, setting)];
       },

@@ -89,6 +89,8 @@ export interface RemoteNode {
   /** Blocks and static addresses that the node holds. */
   readonly prefixes: readonly RemotePrefix[];
   readonly tunnel?: RemoteTunnel;
+  /** Another node, or this one, has the same underlay address. */
+  readonly sharesAddress?: true;
   /** Its release routes directly on a common link, and may have no VXLAN device there. */
   readonly lacksProbes?: true;
   /** Its kernel answers the probes of monitor/. */

@@ -44,6 +44,7 @@ export {
   type ServiceDefinition,
 } from "./agent/definition.ts";
 export { withoutChangeTime } from "./catalog/change-time.ts";
+export { Displacement, underlayOf } from "./catalog/displacement.ts";
 export { derivedNodeId, planNode } from "./catalog/plan-node.ts";
 export type { RegisteredCheck } from "./catalog/plan-registration.ts";
 export { assertMeta, planCheck, planService } from "./catalog/plan-registration.ts";
@@ -109,6 +110,7 @@ export {
   type CoordinateRecord,
   containerNameKind,
   containerServiceName,
+  defaultZone,
   type EventEntry,
   type ExternalProbe,
   type FabricIdentity,

@@ -18,6 +18,9 @@ export interface Release {
   readonly capabilities: readonly string[];
 }
 
+/** The zone of a node without `--zone`, which says nothing about its place. */
+export const defaultZone = "default";
+
 /** Data that other nodes need to reach this node's containers. Absent for nodes outside the fabric. */
 export interface FabricIdentity {
   readonly zone: string;
@@ -31,6 +34,8 @@ export interface FabricIdentity {
   readonly release?: Release;
   /** Present from a revocation until the node joins again. It only informs; the certificates decide about access. */
   readonly isRevoked?: true;
+  /** The node is down, and another node has taken its address (catalog/displacement.ts). */
+  readonly isDisplaced?: true;
   /** Epoch of the node lease; a writer with a lower epoch is an outdated process of the same node. */
   readonly epoch: number;
 }

@@ -372,6 +372,7 @@ const plan: Plan = {
     [300, "test/long/distant-features.test.ts"],
     [218, "test/long/distant-servers.test.ts"],
     [80, "test/long/distant-setup.test.ts"],
+    [60, "test/long/reused-address.test.ts"],
     [130, "test/long/encryption-upgrade.test.ts", "timed"],
     [128, "test/long/encryption.test.ts", "timed"],
     [140, "test/long/moved-servers.test.ts"],

@@ -11,6 +11,7 @@ import {
   AclSweeper,
   AclWriter,
   AddressAssigner,
+  Displacement,
   expireKeys,
   expireSessions,
   HistoryPruner,
@@ -87,6 +88,14 @@ function startWork(options: SingletonsOptions, store: Store): Work {
       ...common,
       writer: new AclWriter({ store, registry, clock }),
       onFailure: failed("delete an expired token"),
+    }),
+    new Displacement({
+      store,
+      registry,
+      clock,
+      onDisplaced: (node, by) =>
+        log.info({ node, by }, "a node that is down has lost its address to another"),
+      onFailure: failed("mark a node whose address another node has"),
     }),
     new HistoryPruner({
       store,

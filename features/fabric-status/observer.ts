@@ -46,6 +46,7 @@ import {
   type Rights,
   type RouterConflict,
   routerConflicts,
+  underlayOf,
 } from "../../registry/index.ts";
 import { Causes } from "./causes.ts";
 import { type CertificateFacts, examineCertificates } from "./certificates.ts";
@@ -229,7 +230,7 @@ export class FabricObserver {
       return {
         name,
         address,
-        underlay: fabric.underlay,
+        underlay: underlayOf({ fabric }),
         version: release.version,
         isLive,
         isInMaintenance: registry.checkOfNode(name, nodeMaintenanceCheck) !== undefined,

@@ -7,12 +7,14 @@
  *
  * The order is neighbour, FDB, then route, as in flannel; otherwise the first packets meet an unresolved next
  * hop. IPv4 blocks use the other node's underlay IPv4 address as an onlink next hop. IPv6 blocks, and IPv4
- * blocks of nodes without IPv4 underlay, use the link-local address of its VTEP's MAC.
+ * blocks of nodes without IPv4 underlay, use the link-local address of its VTEP's MAC. One next hop has one MAC, so
+ * nodes that share an address, until the servers have displaced one of them, use the first address of each block.
  */
 
 import {
   type Cidr,
   cidrFamily,
+  cidrFirst,
   familyBits,
   familyOf,
   type Ip,
@@ -73,7 +75,8 @@ export function vxlanHop(remote: RemoteNode, via: Ip, self: FabricSelf): CarryRe
 
 function nextHop(remote: RemoteNode, prefix: Cidr): Ip {
   const underlay4 = cidrFamily(prefix) === 4 ? firstOf(4, remote.underlay) : undefined;
-  return underlay4 ?? linkLocalFromMac(remote.vtepMac);
+  if (!underlay4) return linkLocalFromMac(remote.vtepMac);
+  return remote.sharesAddress ? cidrFirst(prefix) : underlay4;
 }
 
 /** None when the node has no underlay address. */

@@ -13,6 +13,7 @@ import {
   sharesSite,
 } from "../../base/addr/index.ts";
 import { localTable, type Route } from "../../kernel/index.ts";
+import { defaultZone } from "../../registry/index.ts";
 import { routeProtocol } from "../entry/ownership.ts";
 import { firstOf, outerFamily } from "../underlay.ts";
 
@@ -62,7 +63,6 @@ export interface PairFacts {
 
 /** Shorter prefixes stand for the default route, such as the 0.0.0.0/1 of a VPN, or 2000::/3. */
 const specificPrefixMin = 7;
-const defaultZone = "default";
 
 /** Returns the routes by which the host's operator or a VPN has said where a range is. */
 export function specificRoutes(routes: readonly Route[]): Route[] {

@@ -110,7 +110,7 @@ export function entriesAt(
   state: CatalogState,
   ip: Ip,
 ): { nodes: readonly NodeEntry[]; services: readonly ServiceInstance[] } {
-  const nodes = [...(state.nodesByAddress.get(ip)?.values() ?? [])];
+  const nodes = [...(state.nodesByAddress.get(ip) ?? [])].filter(({ fabric }) => !fabric?.isDisplaced);
   nodes.sort((a, b) => compareText(a.name, b.name));
   return { nodes, services: instances(state, state.servicesByAddress.get(ip)?.values() ?? []) };
 }

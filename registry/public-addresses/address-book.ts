@@ -8,6 +8,7 @@ import { type Family, familyOf, type Ip, type IpRange } from "../../base/addr/in
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError, type Fault } from "../../base/errors/index.ts";
 import { again, putRecord, retry, type Store, type Write } from "../../store/index.ts";
+import { underlayOf } from "../catalog/displacement.ts";
 import { publicAddressPrefix } from "../keys.ts";
 import type { RegistryReads } from "../reads.ts";
 import { contention } from "../transaction.ts";
@@ -42,9 +43,7 @@ export class PublicAddressBook {
   facts(): PublicFacts {
     const { registry } = this.#options;
     const { ranges, records } = registry.publicAddresses;
-    const nodes = registry
-      .nodes()
-      .flatMap(({ name, fabric }) => (fabric?.underlay ?? []).map((ip) => [ip, name] as const));
+    const nodes = registry.nodes().flatMap((node) => underlayOf(node).map((ip) => [ip, node.name] as const));
     return { ranges, records, nodes: new Map(nodes) };
   }
 

@@ -8,6 +8,7 @@
  */
 
 import type { Clock } from "../../../base/clock/index.ts";
+import { parseJson } from "../../../base/text/index.ts";
 import { bgpPeersPrefix } from "../../../bgp/index.ts";
 import { ipamKeys } from "../../../ipam/index.ts";
 import {
@@ -15,6 +16,7 @@ import {
   committedChangeKey,
   encryptionKey,
   finishPolicyChange,
+  type NodeRecord,
   networkPoliciesPrefix,
   nodesPrefix,
   publicAddressPrefix,
@@ -121,6 +123,10 @@ function emit(batch: WatchBatch, sink: ViewSink): void {
   if (puts.size > 0 || deletes.length > 0) sink.change(batch.revision, puts, deletes);
 }
 
-function valueText(item: StoreItem): string {
-  return decoder.decode(item.value);
+/** A displaced node appears as outside of the fabric, which agents of every release understand. */
+function valueText({ key, value }: StoreItem): string {
+  const text = decoder.decode(value);
+  if (!key.startsWith(nodesPrefix) || !text.includes("isDisplaced")) return text;
+  const { fabric, ...node } = (parseJson(value) ?? {}) as Partial<NodeRecord>;
+  return fabric?.isDisplaced ? JSON.stringify(node) : text;
 }

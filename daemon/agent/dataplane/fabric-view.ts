@@ -3,7 +3,7 @@
  * parsed once per change. An invalid record is skipped and counted, so that one damaged record never stops a node's
  * routes.
  */
-import { type Cidr, hostCidr } from "../../../base/addr/index.ts";
+import { type Cidr, hostCidr, type Ip } from "../../../base/addr/index.ts";
 import { type BgpPeer, bgpPeersPrefix } from "../../../bgp/index.ts";
 import { offers, releaseOfNode, type ViewHandle } from "../../../control/index.ts";
 import type { BlockClaim, NetworkRecord, StaticClaim } from "../../../ipam/index.ts";
@@ -140,6 +140,7 @@ export function desiredOf(
     }),
   );
   const remotes: RemoteNode[] = [];
+  const shared = sharedAddresses(view);
   for (const [name, prefixes] of view.prefixes) {
     const fabric = view.nodes.get(name)?.fabric;
     if (name === self.name || !fabric) continue;
@@ -149,7 +150,9 @@ export function desiredOf(
       ...(!offers(release, "path-probes") && { lacksProbes: true as const }),
       ...(offers(release, "path-monitor") && { answersProbes: true as const }),
     };
-    remotes.push({ name, underlay, vtepMac, vxlanPort, zone, prefixes, ...probes });
+    const isShared = underlay.some((ip) => shared.has(ip) || self.underlay.includes(ip));
+    const sharing = isShared && { sharesAddress: true as const };
+    remotes.push({ name, underlay, vtepMac, vxlanPort, zone, prefixes, ...probes, ...sharing });
   }
   const blocks = (view.prefixes.get(self.name) ?? []).map(({ cidr }) => cidr);
   return {
@@ -159,4 +162,13 @@ export function desiredOf(
     endpoints,
     tunnelPorts: tunnelPortsOf(view, self.name),
   };
+}
+
+/** Returns the underlay addresses that several nodes have. */
+function sharedAddresses({ nodes }: FabricView): ReadonlySet<Ip> {
+  const seen = new Set<Ip>();
+  const shared = new Set<Ip>();
+  for (const { fabric } of nodes.values())
+    for (const ip of fabric?.underlay ?? []) (seen.has(ip) ? shared : seen).add(ip);
+  return shared;
 }

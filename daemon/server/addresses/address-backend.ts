@@ -91,8 +91,9 @@ function outsidePools(registry: RegistryReads, ip: Ip): Holder {
   const host =
     registry
       .nodes()
-      .find(({ address, fabric }) => fabric && (address === ip || fabric.underlay.includes(ip))) ??
-    registry.servers().find(({ address }) => address === ip);
+      .find(
+        ({ address, fabric }) => fabric && !fabric.isDisplaced && [address, ...fabric.underlay].includes(ip),
+      ) ?? registry.servers().find(({ address }) => address === ip);
   return host ? { kind: "node", node: host.name } : { kind: "outside" };
 }
 

@@ -294,6 +294,7 @@ const plan: Plan = {
     [160, "test/packages/debian.test.ts"],
   ],
   share3: [
+    [200, "test/long/churn.test.ts"],
     [70, "test/closed/firewalld.test.ts"],
     [60, "test/long/etcd-upgrade.test.ts"],
     [135, "test/e2e/clouds.test.ts"],

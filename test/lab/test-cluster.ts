@@ -20,7 +20,7 @@ export interface ClusterSpec {
   /** The laboratory that gets the hosts, such as a `DistantLab`. The cluster disposes of it. Default: a new `Lab`. */
   readonly lab?: Lab;
   /** Pools of the network `demo`. */
-  readonly pools?: readonly string[];
+  readonly pools?: readonly (string | { readonly cidr: string; readonly blockPrefix: number })[];
   /** Additional server options. */
   readonly server?: readonly string[];
   /** Additional agent options per host. */
@@ -75,7 +75,9 @@ export class TestCluster<F extends LabFabric = Fabric> {
       await cluster.connected();
       const [first] = cluster.hosts;
       if (!first) throw new Error("a cluster needs a host");
-      const pools = (spec.pools ?? defaultPools).map((cidr) => ({ cidr }));
+      const pools = (spec.pools ?? defaultPools).map((pool) =>
+        typeof pool === "string" ? { cidr: pool } : pool,
+      );
       askApi(first, "networks", { body: { name: network, pools, masquerade: true, policy: "isolated" } });
       for (const host of cluster.hosts) cluster.#install(host);
       return cluster;

@@ -85,6 +85,7 @@ export { AuthorityRotation } from "./trust/authority-rotation.ts";
 export { stepOf, trustedAuthorities, waitedFor } from "./trust/authority-state.ts";
 export { CertificateIssuer } from "./trust/certificate-issuer.ts";
 export { ClusterMembers, clusterRefused } from "./trust/cluster-members.ts";
+export { isEphemeral } from "./trust/ephemeral-nodes.ts";
 export { certifiedIdentity, certifiedNode } from "./trust/identity-files.ts";
 export { fingerprintOf, isServerToken, parseServerToken, parseToken } from "./trust/join-token.ts";
 export type { TokenRecord } from "./trust/join-tokens.ts";

@@ -1,5 +1,6 @@
 /** Store keys of authorities, tokens and certificates. */
 export const authorityKey = "trust/authority";
+export const ephemeralNodesPrefix = "trust/ephemeral-nodes/";
 export const forgottenPrefix = "trust/forgotten/";
 export const generationsPrefix = "trust/nodes/";
 export const issuedPrefix = "trust/issued/";

@@ -236,9 +236,9 @@ export function share(option: string, text: string): number {
   throw new FabricError("CLI_USAGE", `read ${option} ${JSON.stringify(text)}: expected a number from 0 to 1`);
 }
 
-/** Parses a duration such as 90s or 1h30m. Returns milliseconds. @throws CLI_USAGE */
+/** Parses a duration such as 90s, 1h30m or 14d. Returns milliseconds. @throws CLI_USAGE */
 export function duration(option: string, text: string): number {
-  const ms = parseGoDuration(text);
+  const ms = parseGoDuration(text.replace(/^(\d{1,5})d/, (_, days: string) => `${Number(days) * 24}h`));
   if (ms !== undefined && ms > 0) return ms;
   throw new FabricError(
     "CLI_USAGE",

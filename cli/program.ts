@@ -21,6 +21,7 @@ import { helpLayout } from "./definitions/help.ts";
 import { defineIpam } from "./definitions/ipam.ts";
 import { defineKubernetes } from "./definitions/kubernetes.ts";
 import { defineKv } from "./definitions/kv.ts";
+import { defineLease } from "./definitions/lease.ts";
 import { defineExport, defineLink } from "./definitions/link.ts";
 import { defineLock } from "./definitions/lock.ts";
 import { defineNetavark } from "./definitions/netavark.ts";
@@ -109,7 +110,7 @@ const groups: Readonly<Record<string, readonly Definition[]>> = {
     defineEvent,
   ],
   "Declarations:": [defineDeclaration, defineWait],
-  "Machines and access:": [defineNode, defineForget, defineToken, defineAcl, defineCa],
+  "Machines and access:": [defineNode, defineForget, defineLease, defineToken, defineAcl, defineCa],
   "Backup and recovery:": [defineSnapshot, defineRecover],
   "Other datacenters:": [defineLink, defineExport],
   "Container runtimes:": [defineDocker, defineCni, defineNetavark, defineKubernetes],

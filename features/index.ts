@@ -9,6 +9,7 @@ export type { Encryption } from "./encryption/routes.ts";
 export { KubernetesClient } from "./kubernetes/client/client.ts";
 export type { KubernetesObject } from "./kubernetes/client/objects/object.ts";
 export { nodeNameInFabric } from "./kubernetes/cluster-access.ts";
+export type { LeaseLengths } from "./lease-lengths/routes.ts";
 export type { PathsDetails, ProbedNode } from "./paths/paths-component.ts";
 export type { PeerRoutes } from "./peers/peer.ts";
 export { type PeerDns, printPeerFile } from "./peers/peer-file.ts";

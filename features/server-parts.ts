@@ -37,6 +37,7 @@ import { fabricStatusPart } from "./fabric-status/part.ts";
 import { flowLogPart } from "./flow-log/server/part.ts";
 import { kubernetesPart } from "./kubernetes/server/part.ts";
 import { podNetworkPart } from "./kubernetes/server/pod-network.ts";
+import { leaseLengthsPart } from "./lease-lengths/part.ts";
 import { peersPart } from "./peers/server/part.ts";
 import { policyPart } from "./policy/server/part.ts";
 import { announcementsPart, publicAddressesPart } from "./public-addresses/server/part.ts";
@@ -70,6 +71,7 @@ export const serverParts: readonly ServerPart[] = [
   policyPart,
   bgpPart,
   encryptionPart,
+  leaseLengthsPart,
   peersPart,
   setsPart,
   // Collects the hooks `backends` and `operations` of the parts above.

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { elapsedSince } from "./boot-clock.ts";
-import { fenceStatus } from "./fence.ts";
+import { fenceStatus, lengthOf, marginOf, promisedToEarlierAgent, reclaimAfterOf } from "./fence.ts";
 
 const nodeLease = { epoch: 7, reclaimAfterMs: 1000, renewedAtMs: 100 };
 
@@ -26,4 +26,25 @@ test.each([
   ["nothing, in another boot", { bootId: "b", steadyMs: 1500, uptimeMs: 2500 }, undefined],
 ])("elapsedSince() returns %s", (_name, now, span) => {
   expect(elapsedSince(then, now)).toBe(span);
+});
+
+const hourMs = 3600 * 1000;
+
+test.each([15_000, 20_000, 180_000, 600_000, hourMs, 23 * hourMs, 14 * 24 * hourMs, 28 * 24 * hourMs])(
+  "a node works for the whole length of %i ms, and then has a margin of at least 4 %% and 5 s",
+  (lengthMs) => {
+    const reclaimAfterMs = reclaimAfterOf(lengthMs);
+    const status = fenceStatus({ epoch: 7, reclaimAfterMs, renewedAtMs: 0 }, 0);
+    expect(status).toMatchObject({ kind: "open", untilMs: lengthMs });
+    expect(marginOf(reclaimAfterMs)).toBeGreaterThanOrEqual(Math.max(5000, 0.04 * reclaimAfterMs));
+  },
+);
+
+test("the lease of an earlier release keeps its margin of an hour", () => {
+  expect(lengthOf(24 * hourMs)).toBe(23 * hourMs);
+});
+
+test("an earlier agent, which subtracts an hour, stops no later than a current one", () => {
+  const promised = [2, 23, 14 * 24].map((hours) => promisedToEarlierAgent(reclaimAfterOf(hours * hourMs)));
+  expect(promised).toEqual([reclaimAfterOf(2 * hourMs), 24 * hourMs, (14 * 24 + 1) * hourMs]);
 });

@@ -1,10 +1,15 @@
 /**
- * Decides when a node may allocate: while `now − last renewal < reclaimAfter − margin`, on a clock that never
- * jumps.
+ * Decides when a node may use its addresses: while `now − last renewal < reclaimAfter − margin`, on a clock that never
+ * jumps. That difference is the length of the lease, which the operator sets (authority/lease-lengths.ts).
  *
- * This is safe because the node counts from before it sent the renewal, and a server from when it saw the
- * renewal, which is later. The node stops `margin` before any server frees its blocks. The margin (1 h of 24 h)
- * covers clocks whose speeds differ by up to 4 %, and the time to remove endpoints from the fabric.
+ * This is safe for three reasons.
+ * - The node counts from before it sent the renewal, and a server from when it saw the renewal, which is later. A server
+ *   may count less time than has passed, but never more (authority/lease-watch.ts).
+ * - Both count with the `reclaimAfterMs` of the stored lease, which never shrinks within an epoch. The setting only
+ *   proposes that value, so a change of it, a lost answer, or a server of an earlier release cannot make them disagree.
+ * - The node alone subtracts the margin, so it holds with servers of any release. It is at least a 24th of
+ *   `reclaimAfter`, which covers clocks whose speeds differ by 4 %. A short lease has a larger share, which covers the
+ *   node's tick and the time to remove its routes.
  *
  * Across restarts of the agent, the journal keeps the renewal as a `BootInstant` (boot-clock.ts). When the time since
  * then is unknown, the node is fenced until it is renewed.
@@ -14,10 +19,32 @@
  */
 import { FabricError } from "../base/errors/index.ts";
 
-/** Time without renewal after which a node's blocks are free. */
+/** Time without renewal after which a node's blocks are free, in a fabric without a setting. */
 export const reclaimAfterDefaultMs = 24 * 3600 * 1000;
-/** A disconnected node stops using its blocks this much earlier. */
-export const marginDefaultMs = 3600 * 1000;
+/** Margin of a short lease, unless that is more than a quarter of the time until its blocks are free. */
+export const shortMarginMs = 60_000;
+/** Agents before 0.8.0 subtract this margin from a lease of any length. */
+const earlierMarginMs = 3600 * 1000;
+
+/** Returns how much earlier than the servers a node ends its lease. */
+export function marginOf(reclaimAfterMs: number): number {
+  return Math.round(Math.max(reclaimAfterMs / 24, Math.min(reclaimAfterMs / 4, shortMarginMs)));
+}
+
+/** Returns how long a node works without a server. */
+export function lengthOf(reclaimAfterMs: number): number {
+  return reclaimAfterMs - marginOf(reclaimAfterMs);
+}
+
+/** The inverse of `lengthOf`: returns the length with its margin. */
+export function reclaimAfterOf(lengthMs: number): number {
+  return lengthMs + Math.round(Math.max(lengthMs / 23, Math.min(lengthMs / 3, shortMarginMs)));
+}
+
+/** Returns the time to promise an agent before 0.8.0, so that it keeps the whole margin of a long lease. */
+export function promisedToEarlierAgent(reclaimAfterMs: number): number {
+  return Math.min(reclaimAfterMs, lengthOf(reclaimAfterMs) + earlierMarginMs);
+}
 
 /** The node lease, as the node knows it. */
 export interface KnownNodeLease {
@@ -36,11 +63,12 @@ export type FenceStatus =
 export function fenceStatus(
   nodeLease: KnownNodeLease | undefined,
   nowMs: number,
-  marginMs: number,
+  marginMs?: number,
 ): FenceStatus {
   if (!nodeLease) return { kind: "fenced", why: "not joined" };
   if (nodeLease.renewedAtMs === undefined) return { kind: "fenced", why: "not renewed" };
-  const untilMs = nodeLease.renewedAtMs + nodeLease.reclaimAfterMs - marginMs;
+  const { renewedAtMs, reclaimAfterMs } = nodeLease;
+  const untilMs = renewedAtMs + reclaimAfterMs - (marginMs ?? marginOf(reclaimAfterMs));
   return nowMs < untilMs
     ? { kind: "open", epoch: nodeLease.epoch, untilMs }
     : { kind: "fenced", why: "expired" };

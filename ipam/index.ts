@@ -8,12 +8,15 @@
  */
 
 export type { ClaimBlockRequest } from "./authority/block-claims.ts";
+export { type LeaseLengths, newFabricLeaseLengths } from "./authority/lease-lengths.ts";
+export type { Contact } from "./authority/lease-watch.ts";
 export { changePins, type Pin, pinOf } from "./authority/pins.ts";
 export { PoolAuthority } from "./authority/pool-authority.ts";
 export type { PoolUse } from "./authority/pool-use.ts";
 export type { ClaimStaticRequest } from "./authority/static-claims.ts";
 export type { BlockSource, EmptyBlocksRequest } from "./block-source.ts";
 export { type BootClock, readBootId, systemBootClock } from "./boot-clock.ts";
+export { lengthOf, promisedToEarlierAgent } from "./fence.ts";
 export { ipamLimits } from "./limits.ts";
 export type { Shortage } from "./node/full-pools.ts";
 export { type LeaseJournal, storeLeaseJournal } from "./node/lease-journal.ts";

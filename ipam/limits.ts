@@ -3,9 +3,12 @@
  * output and documentation.
  */
 
+import { leaseLengthLimits } from "./authority/lease-lengths.ts";
+import { reclaimEveryMs, silenceStoredEveryMs } from "./authority/lease-watch.ts";
 import { networksMax } from "./authority/network-plan.ts";
 import { retiredNodeLeasesMax } from "./authority/node-leases.ts";
-import { marginDefaultMs, reclaimAfterDefaultMs } from "./fence.ts";
+import { vacatedBlocksMax } from "./authority/vacated-blocks.ts";
+import { reclaimAfterDefaultMs, shortMarginMs } from "./fence.ts";
 import { waitingStepsMax } from "./node/commit-queue.ts";
 import { ownerTextMax } from "./node/node-allocate.ts";
 import { claimsPerAllocationMax, quarantineDefaultMs, tickIntervalMs } from "./node/node-ipam.ts";
@@ -29,7 +32,11 @@ export const ipamLimits = {
   peersMax,
   statementBytesMax: inventoryBytesMax,
   reclaimAfterMs: reclaimAfterDefaultMs,
-  marginMs: marginDefaultMs,
+  ...leaseLengthLimits,
+  shortMarginMs,
+  reclaimEveryMs,
+  silenceStoredEveryMs,
+  vacatedBlocksMax,
   quarantineMs: quarantineDefaultMs,
   tickIntervalMs,
   renewalJournalIntervalMs,

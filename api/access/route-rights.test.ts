@@ -73,6 +73,7 @@ function samples({ name, session, query, accessor, policy }: Entries): Record<st
     "/v1/heddle/intended-servers": { body: { count: 1 } },
     "/v1/heddle/links": { body: { name, servers: ["192.0.2.1:8502"], token: "" } },
     "/v1/heddle/encryption": { body: { setting: "on" } },
+    "/v1/heddle/lease-lengths": { body: {} },
     "/v1/heddle/networks": { body: { name, pools: [{ cidr: "10.1.0.0/16" }] } },
     "/v1/heddle/networks/*": { body: { labels: {} } },
     "/v1/heddle/policies": {

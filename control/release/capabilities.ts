@@ -26,6 +26,7 @@ export interface FabricUse {
   readonly hasRelayList?: boolean;
   readonly hasPeers?: boolean;
   readonly encryptsPublicPaths?: boolean;
+  readonly hasLeaseLengths?: boolean;
 }
 
 interface Feature {
@@ -106,6 +107,12 @@ const features = {
     title: "encryption between sites",
     since: "0.8.0",
     isUsed: (use) => use.encryptsPublicPaths,
+    isServerOnly: true,
+  },
+  "lease-lengths": {
+    title: "settings for the length of node leases",
+    since: "0.8.0",
+    isUsed: (use) => use.hasLeaseLengths,
     isServerOnly: true,
   },
   flows: { title: "flows", since: "0.4.0" },

@@ -1,7 +1,7 @@
 /** The default network of a new fabric: created once, in an unused range. */
 import { describe, expect, test, vi } from "vitest";
 import { cidrOverlaps, parseCidr } from "../../base/addr/index.ts";
-import { PoolAuthority, type UsedRange } from "../../ipam/index.ts";
+import { lengthOf, PoolAuthority, type UsedRange } from "../../ipam/index.ts";
 import { encryptionKey } from "../../registry/index.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
@@ -28,13 +28,15 @@ const route = (cidr: string): UsedRange => ({
   use: `the route to ${cidr}`,
 });
 
-test("only a store that was never written to gets encryption between sites", async () => {
+test("only a store that was never written to gets encryption between sites and a lease of 14 days", async () => {
   const fresh = fabric();
   const earlier = fabric();
   await earlier.pools.createNetwork({ name: "shop", pools: [{ cidr: parseCidr("10.7.0.0/16") }] });
   for (const { start } of [fresh, earlier]) await start([]);
   expect((await fresh.store.range(encryptionKey)).items).toHaveLength(1);
   expect((await earlier.store.range(encryptionKey)).items).toEqual([]);
+  expect(lengthOf((await fresh.pools.joinNode("n1")).reclaimAfterMs)).toBe(14 * 24 * 3600_000);
+  expect((await earlier.pools.joinNode("n1")).reclaimAfterMs).toBe(24 * 3600_000);
 });
 
 describe("the default network", () => {

@@ -7,7 +7,14 @@ import { randomBytes, randomInt } from "node:crypto";
 import type { Cidr } from "../../base/addr/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { uniqueLocalBlock, usedRanges } from "../../host/index.ts";
-import { drawPool, type PoolAuthority, type UsedRange, usesOf } from "../../ipam/index.ts";
+import {
+  drawPool,
+  ipamKeys,
+  newFabricLeaseLengths,
+  type PoolAuthority,
+  type UsedRange,
+  usesOf,
+} from "../../ipam/index.ts";
 import { encryptionKey, writeEncryption } from "../../registry/index.ts";
 import type { Store } from "../../store/index.ts";
 import type { Log } from "../process/log.ts";
@@ -28,17 +35,21 @@ export interface DefaultNetworkOptions {
 
 /**
  * Creates the network in a store that was never written to, so it does not return after an operator has deleted it.
- * Such a store also gets encryption between sites. That comes first, so that no crash leaves a new fabric without it.
+ * Such a store also gets encryption between sites and long node leases. They come first, so that no crash leaves a new
+ * fabric without them.
  * Returns the network's current pools.
  * @throws DAEMON_OPTION_INVALID, IPAM_NETWORK_INVALID
  */
 export async function createDefaultNetwork(options: DefaultNetworkOptions): Promise<readonly Cidr[]> {
   const { store, pools, desired, reserved = [], log, used = usedRanges } = options;
-  const { items } = await store.range("", { limit: 2, keysOnly: true });
-  if (items.every(({ key }) => key === encryptionKey)) {
+  const { items } = await store.range("", { limit: 3, keysOnly: true });
+  if (items.every(({ key }) => key === encryptionKey || key === ipamKeys.leaseLengths)) {
     const others = reserved.map((cidr): UsedRange => ({ cidr, kind: "route", use: `pool ${cidr}` }));
     const cidrs = desired === undefined ? drawn([...used(), ...others], log) : checked(desired, used(), log);
-    await store.txn({ compare: [{ key: encryptionKey, modRevision: 0 }], success: [writeEncryption("on")] });
+    await store.txn({
+      compare: [{ key: encryptionKey, modRevision: 0 }],
+      success: [writeEncryption("on"), newFabricLeaseLengths()],
+    });
     if (cidrs.length > 0) await create(pools, cidrs);
   }
   const network = (await pools.networks()).find((each) => each.name === name);

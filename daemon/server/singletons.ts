@@ -4,7 +4,7 @@
  * servers they elect one, and its writes are fenced. An embedded store has only one server, because its file is locked.
  */
 import type { Cidr } from "../../base/addr/index.ts";
-import { type Clock, every } from "../../base/clock/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import { AuthorityRotation, CertificateIssuer } from "../../control/index.ts";
 import type { PoolAuthority } from "../../ipam/index.ts";
 import {
@@ -21,8 +21,6 @@ import { Election, type Store, type Work } from "../../store/index.ts";
 import type { Log } from "../process/log.ts";
 import { chooseServiceRanges } from "./service-ranges.ts";
 
-/** Interval between checks for expired node leases. */
-const reclaimEveryMs = 60_000;
 const lockKey = "lock/singletons";
 
 export interface SingletonsOptions {
@@ -59,7 +57,7 @@ export function runSingletons(options: SingletonsOptions): Singletons {
     onFailure: (error) => log.warn({ error }, "elect the server that reclaims blocks and expires sessions"),
   });
   // Servers that may be elected later also track when each node last renewed.
-  const leaseCheck = every(reclaimEveryMs, clock, () =>
+  const leaseCheck = pools.everyLeaseCheck(() =>
     election.leading
       ? undefined
       : pools.checkNodeLeases().catch((error: unknown) => log.warn({ error }, "check node leases")),
@@ -109,7 +107,7 @@ function startWork(options: SingletonsOptions, store: Store): Work {
     onStep: (step) => log.info({ step }, "the rotation of the certificate authority reached its next step"),
     onFailure: failed("continue the rotation of the certificate authority"),
   });
-  const reclaim = every(reclaimEveryMs, clock, () =>
+  const reclaim = pools.everyLeaseCheck(() =>
     pools.reclaimTick(store).then((ended) => {
       for (const { node, epoch, blocks } of ended)
         log.warn({ node, epoch, blocks: blocks.length }, "node lease expired; its blocks are free");

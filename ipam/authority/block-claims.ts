@@ -30,6 +30,7 @@ import { offsetOf } from "../recovery/index.ts";
 import { BlockIndex } from "./block-index.ts";
 import { checkNodeLease } from "./node-leases.ts";
 import type { BlockPins } from "./pins.ts";
+import { vacatedIn } from "./vacated-blocks.ts";
 
 /** Minimum time between two reloads of an outdated index from the store. */
 const indexRefreshMs = 1000;
@@ -61,10 +62,16 @@ export class BlockClaims {
   /** @throws IPAM_STALE_EPOCH, IPAM_NETWORK_NOT_FOUND, IPAM_REQUEST_INVALID, IPAM_POOL_EXHAUSTED, IPAM_CONTENDED */
   claim(node: string, epoch: number, request: ClaimBlockRequest): Promise<BlockClaim> {
     const action = `claim block of pool ${request.pool} for node "${node}"`;
-    return decide(this.#store, action, () => this.#attempt(node, epoch, request));
+    const startedAtMs = this.#clock.monotonicMs();
+    return decide(this.#store, action, () => this.#attempt(node, epoch, request, startedAtMs));
   }
 
-  async #attempt(node: string, epoch: number, request: ClaimBlockRequest): Promise<Decision<BlockClaim>> {
+  async #attempt(
+    node: string,
+    epoch: number,
+    request: ClaimBlockRequest,
+    startedAtMs: number,
+  ): Promise<Decision<BlockClaim>> {
     const index = await this.#indexOf(request.network);
     const requestedPool = index.network.pools.find((pool) => pool.cidr === request.pool);
     if (!requestedPool) {
@@ -88,7 +95,11 @@ export class BlockClaims {
       pins: ipamKeys.pins(request.network, block),
       recovery: ipamKeys.recovery,
     };
-    const snapshot = await readTogether(this.#store, Object.values(keys));
+    // The vacated blocks only order the search, so the transaction does not compare them.
+    const snapshot = await readTogether(this.#store, [
+      ...Object.values(keys),
+      ipamKeys.vacated(request.network),
+    ]);
     const offset = offsetOf(snapshot, `claim block of pool ${request.pool} for node "${node}"`);
     checkNodeLease(snapshot.get<NodeLease>(keys.nodeLease), node, epoch);
     const network = liveNetwork(snapshot, request.network);
@@ -96,6 +107,10 @@ export class BlockClaims {
       this.#indexes.delete(request.network);
       return { kind: "again" };
     }
+    if (index.setVacated(vacatedIn(snapshot, network)) && block !== forgotten) return { kind: "again" };
+    // Another server may have freed a block that nobody waits for.
+    const isLastResort = index.isVacated(block) && block !== forgotten && block !== request.within;
+    if (isLastResort && index.loadedAtMs < startedAtMs && this.#refresh(index)) return { kind: "again" };
     const pinned = Object.keys(snapshot.get<BlockPins>(keys.pins) ?? {}) as Ip[];
     const holds = [...(snapshot.get<BlockHold>(keys.hold)?.ips ?? []), ...pinned];
     const holder = snapshot.get<BlockClaim>(keys.block);
@@ -181,9 +196,12 @@ export class BlockClaims {
 
   async #load(name: string): Promise<BlockIndex> {
     const loadedAtMs = this.#clock.monotonicMs();
-    const network = liveNetwork(await readTogether(this.#store, [ipamKeys.network(name)]), name);
+    const snapshot = await readTogether(this.#store, [ipamKeys.network(name), ipamKeys.vacated(name)]);
+    const network = liveNetwork(snapshot, name);
     const claims = await readRecords<BlockClaim>(this.#store, ipamKeys.blocksOf(name));
-    return new BlockIndex(network, claims, loadedAtMs);
+    const index = new BlockIndex(network, claims, loadedAtMs);
+    index.setVacated(vacatedIn(snapshot, network));
+    return index;
   }
 }
 

@@ -4,8 +4,8 @@
  * and a wrong entry costs one more attempt. Memory: one entry per claimed block.
  *
  * The search starts at a position derived from the node's name and takes the first free block from there. So
- * concurrent claims of different nodes rarely collide, and a returning node is likely to find its previous
- * block.
+ * concurrent claims of different nodes rarely collide. Blocks of expired leases come last, the oldest first
+ * (vacated-blocks.ts).
  */
 import { createHash } from "node:crypto";
 import { type Cidr, cidrContainsCidr, cidrPrefix, subnetCount } from "../../base/addr/index.ts";
@@ -24,6 +24,8 @@ export class BlockIndex {
   /** Pools in which a complete search has found nothing since a block was last freed. */
   readonly #full = new Set<Cidr>();
 
+  #vacated: ReadonlySet<Cidr> = new Set();
+
   constructor(network: NetworkRecord, claims: readonly BlockClaim[], loadedAtMs: number) {
     this.network = network;
     this.loadedAtMs = loadedAtMs;
@@ -41,6 +43,18 @@ export class BlockIndex {
     this.#holders.delete(block);
     this.#taken.set(holder.pool, this.takenIn(holder.pool) - 1);
     this.#full.delete(holder.pool);
+  }
+
+  /** Adopts the current list of vacated blocks. Returns true if it has changed. */
+  setVacated(blocks: readonly Cidr[]): boolean {
+    const known = [...this.#vacated];
+    if (known.length === blocks.length && known.every((block, at) => block === blocks[at])) return false;
+    this.#vacated = new Set(blocks);
+    return true;
+  }
+
+  isVacated(block: Cidr): boolean {
+    return this.#vacated.has(block);
   }
 
   takenIn(pool: Cidr): number {
@@ -62,20 +76,23 @@ export class BlockIndex {
     if (within !== undefined) return this.#nextFreeWithin(pool, node, within);
     const count = subnetCount(pool.cidr, pool.blockPrefix);
     if (this.#full.has(pool.cidr) || BigInt(this.takenIn(pool.cidr)) >= count) return undefined;
-    for (const block of blocksFrom(pool, preferredStart(pool.cidr, node, count))) {
-      if (!this.#holders.has(block)) return block;
-    }
-    this.#full.add(pool.cidr);
-    return undefined;
+    const block = this.#search(pool, node);
+    if (block === undefined) this.#full.add(pool.cidr);
+    return block;
   }
 
   #nextFreeWithin(pool: PoolRecord, node: string, within: Cidr): Cidr | undefined {
     if (!cidrContainsCidr(pool.cidr, within) || cidrPrefix(within) > pool.blockPrefix) return undefined;
-    const part = { ...pool, cidr: within };
-    const count = subnetCount(within, pool.blockPrefix);
-    for (const block of blocksFrom(part, preferredStart(within, node, count)))
-      if (!this.#holders.has(block)) return block;
-    return undefined;
+    return this.#search({ ...pool, cidr: within }, node);
+  }
+
+  #search(range: PoolRecord, node: string): Cidr | undefined {
+    const count = subnetCount(range.cidr, range.blockPrefix);
+    for (const block of blocksFrom(range, preferredStart(range.cidr, node, count)))
+      if (!this.#holders.has(block) && !this.#vacated.has(block)) return block;
+    return this.#vacated
+      .values()
+      .find((block) => !this.#holders.has(block) && cidrContainsCidr(range.cidr, block));
   }
 }
 

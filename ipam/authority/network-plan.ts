@@ -133,6 +133,7 @@ export async function deleteNetwork(store: Store, name: string, force: boolean):
           { op: "deletePrefix", prefix: ipamKeys.blocksOf(name) },
           { op: "deletePrefix", prefix: ipamKeys.staticsOf(name) },
           { op: "deletePrefix", prefix: ipamKeys.holdsOf(name) },
+          { op: "delete", key: ipamKeys.vacated(name) },
         ],
       ),
       answer: () => undefined,

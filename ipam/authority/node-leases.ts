@@ -17,6 +17,7 @@ import type { BlockClaim, NodeLease, StaticClaim } from "../plan/claims.ts";
 import { decide, readStored, readTogether, transaction } from "../plan/plan-reader.ts";
 import { decodeRecord, ipamKeys } from "../plan/records.ts";
 import { assertGivenUp, offsetOf } from "../recovery/index.ts";
+import { reclaimTimesOf } from "./lease-lengths.ts";
 
 /** Maximum number of leases per transaction: each needs a comparison and a delete. */
 const nodeLeasesPerTxnMax = 24;
@@ -26,6 +27,15 @@ const nodeLeasesPerTxnMax = 24;
  * each start is refused.
  */
 export const retiredNodeLeasesMax = 16;
+
+/** Chooses the length of a node's lease, together with the fabric's setting. */
+export interface LeasePolicy {
+  /** `reclaimAfterMs` of ordinary nodes in a fabric without a setting. */
+  readonly unsetMs: number;
+  readonly isEphemeral: (node: string) => Promise<boolean>;
+}
+
+type LeaseTerms = Pick<NodeLease, "reclaimAfterMs" | "isEphemeral">;
 
 /** The node lease according to the node's journal. */
 export interface KnownEpoch {
@@ -44,14 +54,14 @@ export async function joinNode(
   store: Store,
   node: string,
   known: KnownEpoch | undefined,
-  reclaimAfterMs: number,
+  policy: LeasePolicy,
 ): Promise<NodeLease> {
   const key = ipamKeys.node(node);
   const action = `join node "${node}"`;
   // Epochs of two stores are comparable only for a lease that a recovery copied from one to the other.
   const isOurs = known !== undefined && (known.storeId === undefined || known.storeId === store.id);
   return decide(store, action, async () => {
-    const snapshot = await readTogether(store, [key, ipamKeys.recovery]);
+    const { snapshot, terms } = await readWithTerms(store, node, policy);
     const offset = offsetOf(snapshot, action);
     const current = snapshot.get<NodeLease>(key);
     const isComparable = isOurs || (known !== undefined && current?.madeIn === known.storeId);
@@ -77,8 +87,8 @@ export async function joinNode(
       ...retired.map((nodeLease) => nodeLease.epoch),
     );
     const nodeLease: NodeLease = goesOn
-      ? renewed(current, reclaimAfterMs)
-      : { node, epoch: Math.max(snapshot.revision + offset, lastEpoch) + 1, renewal: 1, reclaimAfterMs };
+      ? renewed(current, terms)
+      : { node, epoch: Math.max(snapshot.revision + offset, lastEpoch) + 1, renewal: 1, ...terms };
     return {
       kind: "write",
       txn: transaction(
@@ -90,19 +100,19 @@ export async function joinNode(
   });
 }
 
-/** @throws IPAM_STALE_EPOCH when that lease has ended; the node must then drop all addresses and join again */
+/** @throws IPAM_STALE_EPOCH when that lease has ended; the node must then stop using its addresses and join again */
 export async function renewNode(
   store: Store,
   node: string,
   epoch: number,
-  reclaimAfterMs: number,
+  policy: LeasePolicy,
 ): Promise<NodeLease> {
   const key = ipamKeys.node(node);
   return decide(store, `renew node "${node}"`, async () => {
-    const snapshot = await readTogether(store, [key, ipamKeys.recovery]);
+    const { snapshot, terms } = await readWithTerms(store, node, policy);
     offsetOf(snapshot, `renew node "${node}"`);
     const current = checkNodeLease(snapshot.get<NodeLease>(key), node, epoch);
-    const nodeLease = renewed(current, reclaimAfterMs);
+    const nodeLease = renewed(current, terms);
     return {
       kind: "write",
       txn: transaction(
@@ -198,15 +208,30 @@ function nodeAlive(node: string): FabricError {
   );
 }
 
+/** Reads the node's lease, the recovery mark and the terms that the node gets now, in one round trip. */
+async function readWithTerms(store: Store, node: string, policy: LeasePolicy) {
+  const [snapshot, isEphemeral] = await Promise.all([
+    readTogether(store, [ipamKeys.node(node), ipamKeys.recovery, ipamKeys.leaseLengths]),
+    policy.isEphemeral(node),
+  ]);
+  const { ordinary, ephemeral } = reclaimTimesOf(snapshot, policy.unsetMs);
+  const terms: LeaseTerms = isEphemeral
+    ? { reclaimAfterMs: ephemeral, isEphemeral }
+    : { reclaimAfterMs: ordinary };
+  return { snapshot, terms };
+}
+
 /**
  * Renews a lease without ever shortening its duration: if the reply with a shorter one got lost, the node would
  * rely on the longer one. So a shorter reclaimAfter applies from the node's next lease on.
  */
-function renewed(nodeLease: NodeLease, reclaimAfterMs: number): NodeLease {
+function renewed(current: NodeLease, terms: LeaseTerms): NodeLease {
+  const { silence: _, isEphemeral: __, ...nodeLease } = current;
   return {
     ...nodeLease,
+    ...terms,
     renewal: nodeLease.renewal + 1,
-    reclaimAfterMs: Math.max(nodeLease.reclaimAfterMs, reclaimAfterMs),
+    reclaimAfterMs: Math.max(nodeLease.reclaimAfterMs, terms.reclaimAfterMs),
   };
 }
 

@@ -1,26 +1,28 @@
 /**
  * The server's side of the address plan, on top of any store. It holds no authoritative state: any number of
- * servers may run an instance, and each may be killed at any time. An instance only records when it first saw
- * the last renewal of each node lease. So it waits at least `reclaimAfter` on its own monotonic clock before it
- * reclaims addresses.
+ * servers may run an instance, and each may be killed at any time. An instance only counts how long each node
+ * lease has not been renewed (lease-watch.ts).
  */
 
-import type { Clock } from "../../base/clock/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
-import type { Store } from "../../store/index.ts";
+import { putRecord, type Store } from "../../store/index.ts";
 import type { BlockSource, EmptyBlocksRequest } from "../block-source.ts";
 import { reclaimAfterDefaultMs } from "../fence.ts";
 import type { BlockClaim, NodeLease, StaticClaim } from "../plan/claims.ts";
 import type { NetworkChanges, NetworkRecord, NetworkSpec } from "../plan/network.ts";
-import { readStored } from "../plan/plan-reader.ts";
+import { readRecords, readStored, readTogether, transaction } from "../plan/plan-reader.ts";
 import { ipamKeys } from "../plan/records.ts";
 import { isGathering, loadRecovery } from "../recovery/index.ts";
 import { BlockClaims, type ClaimBlockRequest } from "./block-claims.ts";
+import { type LeaseLengths, type NodeKind, reclaimTimesOf, setLeaseLengths } from "./lease-lengths.ts";
+import { type Contact, NodeLeaseWatch } from "./lease-watch.ts";
 import { NetworkCreations } from "./network-creations.ts";
 import { deleteNetwork, listNetworks, updateNetwork } from "./network-plan.ts";
 import {
   confirmNodeLease,
   joinNode,
+  type LeasePolicy,
   nodeNotFound,
   renewNode,
   retireDeadNode,
@@ -29,18 +31,22 @@ import {
 import { type PoolUse, poolUse } from "./pool-use.ts";
 import {
   endNodeLease,
-  NodeLeaseWatch,
-  nodeLeaseKey,
   type ReclaimedNodeLease,
   readNodeLeases,
+  type StoredNodeLease,
   sweepOrphans,
+  vacateBlocksOf,
 } from "./reclaim.ts";
 import { type ClaimStaticRequest, claimStatic, releaseStatic } from "./static-claims.ts";
 
 export interface PoolAuthorityOptions {
   readonly networksMax?: number;
-  /** How long a node keeps its addresses without a renewal. Default 24 h. */
+  /** How long an ordinary node keeps its addresses without a renewal, unless the fabric has a setting. Default 24 h. */
   readonly reclaimAfterMs?: number;
+  /** Absent: all nodes are ordinary. */
+  readonly isEphemeral?: (node: string) => Promise<boolean>;
+  /** Returns which nodes are alive now. Absent: all time counts towards the end of a lease. */
+  readonly contact?: () => Contact;
   /** Returns the key that exists in the store while a node is alive; absent: no node counts as alive. */
   readonly liveKeyOf?: (node: string) => string;
   /**
@@ -57,6 +63,7 @@ export class PoolAuthority {
   readonly #blocks: BlockClaims;
   readonly #creations: NetworkCreations;
   readonly #watch: NodeLeaseWatch;
+  readonly #policy: LeasePolicy;
   /** Network → the request for empty blocks that is in progress. */
   readonly #rounds = new Map<string, Promise<void>>();
   /**
@@ -71,7 +78,9 @@ export class PoolAuthority {
     this.#options = options;
     this.#blocks = new BlockClaims(store, clock);
     this.#creations = new NetworkCreations(store, clock, options.networksMax);
-    this.#watch = new NodeLeaseWatch(clock);
+    this.#watch = new NodeLeaseWatch(clock, options.contact);
+    const { reclaimAfterMs = reclaimAfterDefaultMs, isEphemeral = async () => false } = options;
+    this.#policy = { unsetMs: reclaimAfterMs, isEphemeral };
   }
 
   /** @throws IPAM_NETWORK_INVALID, IPAM_NETWORK_EXISTS, IPAM_LIMIT */
@@ -112,21 +121,39 @@ export class PoolAuthority {
     return (await readNodeLeases(this.#store)).map(({ record }) => record);
   }
 
+  /** Returns the leases that nodes can still renew. */
+  currentNodeLeases(): Promise<readonly NodeLease[]> {
+    return readRecords<NodeLease>(this.#store, ipamKeys.nodes);
+  }
+
+  /** Returns the `reclaimAfterMs` of a new lease. */
+  async reclaimTimes(): Promise<Readonly<Record<NodeKind, number>>> {
+    return reclaimTimesOf(await readTogether(this.#store, [ipamKeys.leaseLengths]), this.#policy.unsetMs);
+  }
+
+  /** A longer length applies from a node's next renewal, a shorter one from its next lease. @throws IPAM_REQUEST_INVALID */
+  async setLeaseLengths(changes: LeaseLengths): Promise<void> {
+    await setLeaseLengths(this.#store, changes);
+    this.#watch.expect(await this.#shortestMs());
+  }
+
   /**
    * `knownEpoch` is the epoch in the node's journal, if any, from the store `storeId` (default: this one). If
-   * the result has another epoch, the node must drop everything of the old one before it uses the new one.
+   * the result has another epoch, the node must claim again or drop everything of the old one before it uses the new one.
    * The same applies to another store, unless the lease is `madeIn` that store. @throws IPAM_RECOVERING,
    * IPAM_LIMIT, IPAM_CONTENDED
    */
-  joinNode(node: string, knownEpoch?: number, storeId?: string): Promise<NodeLease> {
+  async joinNode(node: string, knownEpoch?: number, storeId?: string): Promise<NodeLease> {
     const known =
       knownEpoch === undefined ? undefined : { epoch: knownEpoch, ...(storeId !== undefined && { storeId }) };
-    return joinNode(this.#store, node, known, this.#reclaimAfterMs);
+    const nodeLease = await joinNode(this.#store, node, known, this.#policy);
+    this.#watch.expect(nodeLease.reclaimAfterMs);
+    return nodeLease;
   }
 
   /** @throws IPAM_STALE_EPOCH */
   renewNode(node: string, epoch: number): Promise<NodeLease> {
-    return renewNode(this.#store, node, epoch, this.#reclaimAfterMs);
+    return renewNode(this.#store, node, epoch, this.#policy);
   }
 
   /** @throws IPAM_STALE_EPOCH, IPAM_NETWORK_NOT_FOUND, IPAM_REQUEST_INVALID, IPAM_POOL_EXHAUSTED, IPAM_CONTENDED */
@@ -211,29 +238,40 @@ export class PoolAuthority {
    * that task.
    */
   async checkNodeLeases(): Promise<void> {
-    this.#watch.expired((await readNodeLeases(this.#store)).map(({ record }) => record));
+    await this.#look();
+  }
+
+  /** Runs the work at the interval that `checkNodeLeases` and `reclaimTick` need for the shortest lease. */
+  everyLeaseCheck(work: () => unknown): Timer {
+    return this.#watch.pace.repeat(work);
   }
 
   /**
    * Frees the addresses of expired leases, with writes through `store`. The server that is responsible for
-   * all calls it about once per minute.
+   * all calls it through `everyLeaseCheck`.
    * @throws STORE_UNAVAILABLE; nothing is lost, and the next tick continues
    */
   async reclaimTick(store: Store = this.#store): Promise<readonly ReclaimedNodeLease[]> {
     // Nothing is freed during a recovery, because addresses that their nodes have not reported yet appear unclaimed.
     if (await isGathering(this.#store)) return [];
-    const nodeLeases = await readNodeLeases(this.#store);
-    const expired = new Set(this.#watch.expired(nodeLeases.map(({ record }) => record)).map(nodeLeaseKey));
+    const nodeLeases = await this.#look();
+    const expired = nodeLeases.filter(({ record }) => this.#watch.isExpired(record));
+    // This comes first, so that no claim finds the blocks free and unmarked.
+    if (expired.length > 0)
+      await vacateBlocksOf(
+        store,
+        expired.map(({ record }) => record),
+      );
     const ended: NodeLease[] = [];
     const freed: BlockClaim[] = [];
-    for (const nodeLease of nodeLeases) {
-      if (!expired.has(nodeLeaseKey(nodeLease.record))) continue;
+    for (const nodeLease of expired) {
       const blocks = await this.#end(store, nodeLease);
       if (!blocks) continue;
       ended.push(nodeLease.record);
       freed.push(...blocks);
     }
     if (ended.length > 0 || !this.#swept) freed.push(...(await this.#sweep(store)));
+    await this.#storeSilences(store, nodeLeases);
     return ended.map(({ node, epoch }) => ({
       node,
       epoch,
@@ -256,8 +294,23 @@ export class PoolAuthority {
     };
   }
 
-  get #reclaimAfterMs(): number {
-    return this.#options.reclaimAfterMs ?? reclaimAfterDefaultMs;
+  async #shortestMs(): Promise<number> {
+    return Math.min(...Object.values(await this.reclaimTimes()));
+  }
+
+  async #look(): Promise<readonly StoredNodeLease[]> {
+    const [nodeLeases, shortestMs] = await Promise.all([readNodeLeases(this.#store), this.#shortestMs()]);
+    this.#watch.look(nodeLeases, shortestMs);
+    return nodeLeases;
+  }
+
+  /** A lease that was renewed or has ended since it was read stays as it is. */
+  async #storeSilences(store: Store, nodeLeases: readonly StoredNodeLease[]): Promise<void> {
+    for (const { item, record } of nodeLeases) {
+      const counted = !this.#watch.isExpired(record) && this.#watch.withSilence(record);
+      const { key, modRevision } = item;
+      if (counted) await store.txn(transaction([{ key, modRevision }], [putRecord(key, counted)]));
+    }
   }
 
   /** Ends a lease and returns its freed blocks, or undefined if it was renewed or moved meanwhile. */

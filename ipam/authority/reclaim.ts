@@ -7,16 +7,15 @@
  * lease's own transaction deletes the first claims, and `sweepOrphans` the rest, because stores limit the size
  * of a transaction (Consul: 64).
  *
- * Time is this process's monotonic clock, from when it first saw the last renewal. A restarted server starts to
- * count again, and a jump of the wall clock never reclaims an address early.
+ * lease-watch.ts decides when a lease has expired.
  */
 
-import type { Clock } from "../../base/clock/index.ts";
 import type { Store, Txn } from "../../store/index.ts";
 import type { BlockClaim, NodeLease, StaticClaim } from "../plan/claims.ts";
-import { readStored, type Stored, transaction } from "../plan/plan-reader.ts";
+import { readRecords, readStored, type Stored, transaction } from "../plan/plan-reader.ts";
 import { ipamKeys } from "../plan/records.ts";
 import { releaseStatic } from "./static-claims.ts";
+import { noteVacated } from "./vacated-blocks.ts";
 
 /** Maximum number of claims deleted per transaction: each needs a comparison and a delete. */
 const claimsPerTxnMax = 24;
@@ -27,40 +26,36 @@ export interface ReclaimedNodeLease {
   readonly blocks: readonly BlockClaim[];
 }
 
-export class NodeLeaseWatch {
-  readonly #clock: Clock;
-  readonly #seen = new Map<string, { renewal: number; atMs: number }>();
-
-  constructor(clock: Clock) {
-    this.#clock = clock;
-  }
-
-  /** Returns the expired ones of the stored leases. Drops the records of deleted ones. */
-  expired(nodeLeases: readonly NodeLease[]): readonly NodeLease[] {
-    const nowMs = this.#clock.monotonicMs();
-    const keys = new Set<string>();
-    const expired = nodeLeases.filter((nodeLease) => {
-      const key = nodeLeaseKey(nodeLease);
-      keys.add(key);
-      const seen = this.#seen.get(key);
-      if (seen?.renewal === nodeLease.renewal) return nowMs - seen.atMs >= nodeLease.reclaimAfterMs;
-      this.#seen.set(key, { renewal: nodeLease.renewal, atMs: nowMs });
-      return false;
-    });
-    for (const key of this.#seen.keys()) if (!keys.has(key)) this.#seen.delete(key);
-    return expired;
-  }
-}
-
 export function nodeLeaseKey(nodeLease: Pick<NodeLease, "node" | "epoch">): string {
   return `${nodeLease.epoch} ${nodeLease.node}`;
 }
 
-export async function readNodeLeases(store: Store): Promise<readonly Stored<NodeLease>[]> {
+export interface StoredNodeLease extends Stored<NodeLease> {
+  readonly isRetired: boolean;
+}
+
+export async function readNodeLeases(store: Store): Promise<readonly StoredNodeLease[]> {
   return [
-    ...(await readStored<NodeLease>(store, ipamKeys.nodes)),
-    ...(await readStored<NodeLease>(store, ipamKeys.retired)),
+    ...(await readStored<NodeLease>(store, ipamKeys.nodes)).map((each) => ({ ...each, isRetired: false })),
+    ...(await readStored<NodeLease>(store, ipamKeys.retired)).map((each) => ({ ...each, isRetired: true })),
   ];
+}
+
+/** Marks the blocks of expired leases, and those around their static addresses, to be handed out last. */
+export async function vacateBlocksOf(store: Store, expired: readonly NodeLease[]): Promise<void> {
+  const keys = new Set(expired.map(nodeLeaseKey));
+  const isExpired = (claim: BlockClaim | StaticClaim) => keys.has(nodeLeaseKey(claim));
+  const blocks = await readRecords<BlockClaim>(store, ipamKeys.blocks);
+  const statics = await readRecords<StaticClaim>(store, ipamKeys.statics);
+  const taken = new Set(blocks.filter((claim) => !isExpired(claim)).map(({ cidr }) => cidr));
+  const claims = [...blocks, ...statics].filter(isExpired);
+  for (const [network, own] of Map.groupBy(claims, (claim) => claim.network))
+    await noteVacated(
+      store,
+      network,
+      new Set(own.map((each) => ("cidr" in each ? each.cidr : each.block))),
+      taken,
+    );
 }
 
 /** Ends the lease and frees its first blocks in one transaction. Returns undefined if the lease changed meanwhile. */

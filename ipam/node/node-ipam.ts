@@ -11,17 +11,12 @@
  */
 
 import type { Ip } from "../../base/addr/index.ts";
-import { type Clock, every, type Timer } from "../../base/clock/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { BlockSource } from "../block-source.ts";
 import type { BootClock } from "../boot-clock.ts";
-import {
-  type FenceStatus,
-  fencedError,
-  fenceStatus,
-  marginDefaultMs,
-  reclaimAfterDefaultMs,
-} from "../fence.ts";
+import { type FenceStatus, fencedError, fenceStatus, marginOf, reclaimAfterDefaultMs } from "../fence.ts";
+import { Pace } from "../pace.ts";
 import {
   type AddressLease,
   type AllocateRequest,
@@ -48,7 +43,7 @@ export interface NodeIpamOptions {
   readonly bootClock: BootClock;
   /** Quarantine of a released address. The default is 30 s, also the minimum by design; tests may use less. */
   readonly quarantineMs?: number;
-  /** How long before its blocks can be freed the node stops allocating. Default 1 h. */
+  /** How long before its blocks can be freed the node stops allocating. Default: what fits the lease. */
   readonly marginMs?: number;
   /** Called once each time the node lease expires, with the leases whose endpoints must be removed from the fabric. */
   readonly onFenced?: (leases: readonly AddressLease[]) => void;
@@ -56,7 +51,7 @@ export interface NodeIpamOptions {
 
 /** Quarantine of a released address. */
 export const quarantineDefaultMs = 30_000;
-/** Interval at which quarantines end, releases are retried and the fence is checked. */
+/** Interval at which quarantines end, releases are retried and the fence is checked; at most a quarter of the margin. */
 export const tickIntervalMs = 5_000;
 /** Maximum number of claims per allocation: other allocations may use up a new block first. */
 export const claimsPerAllocationMax = 8;
@@ -65,6 +60,7 @@ export class NodeIpam {
   readonly #options: NodeIpamOptions;
   readonly #queue: CommitQueue;
   readonly #claims: NodeClaims;
+  readonly #pace: Pace;
   #wasOpen: boolean;
   #timer: Timer | undefined;
 
@@ -72,12 +68,13 @@ export class NodeIpam {
     this.#options = options;
     this.#queue = queue;
     this.#claims = new NodeClaims(options.source, queue);
+    this.#pace = new Pace(options.clock, this.#tickMs());
     this.#wasOpen = this.fenceStatus().kind === "open";
   }
 
   /** Reads the journal. @throws what the journal throws */
   static async open(options: NodeIpamOptions): Promise<NodeIpam> {
-    const { clock, bootClock, quarantineMs = quarantineDefaultMs, marginMs = marginDefaultMs } = options;
+    const { clock, bootClock, quarantineMs = quarantineDefaultMs, marginMs } = options;
     const context = () => ({
       nowMs: clock.monotonicMs(),
       wallMs: clock.wallMs(),
@@ -86,7 +83,7 @@ export class NodeIpam {
       marginMs,
     });
     const ipam = new NodeIpam(options, await CommitQueue.open(options.journal, context));
-    ipam.#timer = every(tickIntervalMs, options.clock, () => void ipam.tick().catch(() => undefined));
+    ipam.#timer = ipam.#pace.repeat(() => void ipam.tick().catch(() => undefined));
     return ipam;
   }
 
@@ -158,7 +155,7 @@ export class NodeIpam {
   }
 
   fenceStatus(): FenceStatus {
-    const { clock, marginMs = marginDefaultMs } = this.#options;
+    const { clock, marginMs } = this.#options;
     return fenceStatus(this.#queue.state.nodeLease, clock.monotonicMs(), marginMs);
   }
 
@@ -199,6 +196,7 @@ export class NodeIpam {
     reclaimAfterMs: number = reclaimAfterDefaultMs,
   ): Promise<void> {
     answerOf(await this.#submit({ kind: "renewed", atMs: atMonotonicMs, epoch, reclaimAfterMs }));
+    this.#pace.set(this.#tickMs());
     this.#checkFence();
   }
 
@@ -244,6 +242,11 @@ export class NodeIpam {
 
   stop(): void {
     this.#timer?.cancel();
+  }
+
+  #tickMs(): number {
+    const { reclaimAfterMs = reclaimAfterDefaultMs } = this.#queue.state.nodeLease ?? {};
+    return Math.min(tickIntervalMs, Math.ceil(marginOf(reclaimAfterMs) / 4));
   }
 
   #checkFence(): void {

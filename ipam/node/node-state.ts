@@ -42,7 +42,8 @@ export interface StepContext {
   readonly wallMs: number;
   readonly boot: BootInstant;
   readonly quarantineMs: number;
-  readonly marginMs: number;
+  /** Replaces the margin that fits the lease. */
+  readonly marginMs: number | undefined;
 }
 
 export const emptyState: NodeState = {

@@ -6,6 +6,7 @@
 
 import { FabricError } from "../../base/errors/index.ts";
 import type { BootInstant } from "../boot-clock.ts";
+import { marginOf } from "../fence.ts";
 import { type AddressLease, type BlockClaim, isSameOwner, type LeaseOwner } from "../plan/claims.ts";
 import { isEmptyBlock } from "./block.ts";
 import type { JournalChange } from "./lease-journal.ts";
@@ -21,7 +22,10 @@ export interface NodeStep {
 
 /** Maximum number of quarantines ended, or blocks released, per step, because the journal limits a commit. */
 const endingsPerStepMax = 24;
-/** Minimum time between two journaled renewals. An older one on disk only shortens the time after a restart. */
+/**
+ * Minimum time between two journaled renewals; at most the margin of the lease. An older one on disk only shortens the
+ * time after a restart.
+ */
 export const renewalJournalIntervalMs = 5 * 60 * 1000;
 
 export function step(before: NodeState, input: NodeInput, context: StepContext): NodeStep {
@@ -156,7 +160,8 @@ function renewed(
   if (atMs <= lastMs) return [];
   const { epoch, journaledAtMs = Number.NEGATIVE_INFINITY } = nodeLease;
   const { reclaimAfterMs } = input;
-  if (atMs - journaledAtMs >= renewalJournalIntervalMs || reclaimAfterMs !== nodeLease.reclaimAfterMs) {
+  const intervalMs = Math.min(renewalJournalIntervalMs, marginOf(reclaimAfterMs));
+  if (atMs - journaledAtMs >= intervalMs || reclaimAfterMs !== nodeLease.reclaimAfterMs) {
     draft.put({ kind: "term", epoch, reclaimAfterMs, renewed: bootInstantAt(context, atMs) });
   } else {
     draft.setNodeLease({ ...nodeLease, renewedAtMs: atMs });

@@ -52,10 +52,14 @@ export interface NodeLease {
   readonly epoch: number;
   /** Number of renewals. The time until reclaiming starts when a server first sees a new number. */
   readonly renewal: number;
-  /** Time after the last renewal during which the node may keep its addresses. */
+  /** Time after the last renewal until the addresses are free. The node stops a margin earlier (fence.ts). */
   readonly reclaimAfterMs: number;
   /** The store that issued the epoch, when a recovery copied the lease to this one. */
   readonly madeIn?: string;
+  /** The node is expected to vanish. */
+  readonly isEphemeral?: true;
+  /** The time that servers have counted since this renewal (authority/lease-watch.ts). */
+  readonly silence?: { readonly renewal: number; readonly ms: number };
 }
 
 /** One address held by one container interface. */

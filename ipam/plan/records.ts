@@ -19,6 +19,10 @@ export const ipamKeys = {
   /** The operator's confirmations that a node may give up the addresses that it has from another store. */
   givenUp: "ipam/given-up/",
   givenUpBy: (node: string) => `ipam/given-up/${encodeURIComponent(node)}`,
+  /** The fabric's setting (authority/lease-lengths.ts). */
+  leaseLengths: "ipam/lease-lengths",
+  /** The blocks of a network that are handed out last (authority/vacated-blocks.ts). */
+  vacated: (network: string) => `ipam/vacated/${network}`,
   /** Written by every new network, so that two overlapping ones cannot be created concurrently. */
   plan: "ipam/plan",
   network: (name: string) => `ipam/networks/${name}`,

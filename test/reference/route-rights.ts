@@ -123,6 +123,8 @@ const rows = `
 /v1/heddle/discover | GET | - | node:read service:read | empty part yes
 /v1/heddle/encryption | GET | operator:read | - | no no yes
 /v1/heddle/encryption | PUT | operator:write | - | no no yes
+/v1/heddle/lease-lengths | GET | operator:read | - | no no yes
+/v1/heddle/lease-lengths | PUT | operator:write | - | no no yes
 /v1/heddle/explain | GET | agent:read | - | no no yes
 /v1/heddle/exports | GET | operator:read | - | no no yes
 /v1/heddle/exports | POST | operator:write | - | no no yes

@@ -47,7 +47,7 @@ import type { ReportOrder } from "./report-sender.ts";
 import { SendQueue } from "./send-queue.ts";
 import { broken, type ReceivedReport, type SessionEvent, silent } from "./session-events.ts";
 import type { SessionTable } from "./session-table.ts";
-import { welcomeOf } from "./welcome.ts";
+import { promisedTo, welcomeOf } from "./welcome.ts";
 
 /** The part of the stream that a session uses. */
 export type SessionStream = Pick<
@@ -319,7 +319,8 @@ export class Session implements Due, MessageReader<AgentMessage> {
       clock,
       random,
       renewEveryMs: limits.renewEveryMs,
-      onRenewed: (sequence, { epoch, reclaimAfterMs }) => {
+      onRenewed: (sequence, renewed) => {
+        const { epoch, reclaimAfterMs } = promisedTo(agent.release, renewed);
         const value = create(RenewedSchema, {
           sequence,
           epoch: BigInt(epoch),
@@ -334,7 +335,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
     // The agent sends nothing while it waits for the welcome.
     this.#contactAtMs = clock.monotonicMs();
     this.due();
-    const value = welcomeOf(this.#context, nodeLease, isTakenOver);
+    const value = welcomeOf(this.#context, promisedTo(agent.release, nodeLease), isTakenOver);
     this.#sendQueue.send("welcome", { case: "welcome", value });
     this.#reportStoreLost(live);
     this.#context.joined(this.#stream, this);

@@ -3,13 +3,17 @@
 import { statusRow } from "../../../api/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
 import { count, formatNumber } from "../../../base/text/index.ts";
+import { isEphemeral } from "../../../control/index.ts";
 import { PoolAuthority } from "../../../ipam/index.ts";
 import { liveKey, Registry, RegistryWriter, waitersMax } from "../../../registry/index.ts";
 import { CheckLog } from "../../process/check-log.ts";
 import { openDescriptorWatch } from "../../process/descriptor-watch.ts";
 import { createDefaultNetwork } from "../default-network.ts";
+import { nodeContact } from "../node-contact.ts";
 import { replicationPart } from "../replication/part.ts";
 import { NodeReports } from "../reports/node-reports.ts";
+import { addressPart } from "../server-address.ts";
+import { serverName } from "../server-identity.ts";
 import { serverPart } from "../server-part.ts";
 import { ServerStore } from "../server-store.ts";
 import { chooseServiceRanges } from "../service-ranges.ts";
@@ -97,11 +101,13 @@ export const nodeReportsPart = serverPart({
 
 export const poolsPart = serverPart({
   name: "pools",
-  needs: { storage: storePart, catalog: registryPart },
-  async open({ options, clock, log, parts }, { storage: { store }, catalog: { registry } }) {
+  needs: { address: addressPart, storage: storePart, catalog: registryPart },
+  async open({ options, clock, log, parts }, { address, storage: { store }, catalog: { registry } }) {
     const pools = new PoolAuthority(store, clock, {
       ...options.limits?.ipam,
       liveKeyOf: liveKey,
+      isEphemeral: (node) => isEphemeral(store, node),
+      contact: () => nodeContact(registry, { name: options.node ?? serverName(), address: address.ip }),
       askForEmptyBlocks: async (request) => {
         await Promise.all(parts.hooks.flatMap((hooks) => hooks.askForEmptyBlocks?.(request) ?? []));
       },

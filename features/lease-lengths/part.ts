@@ -1,0 +1,35 @@
+/** The server's part behind `heddle lease`. The address plan applies the lengths when a node joins or renews. */
+import { assertOffered, membersOf } from "../../control/index.ts";
+import { poolsPart, registryPart, serverPart } from "../../daemon/server/index.ts";
+import { lengthOf } from "../../ipam/index.ts";
+import type { LeaseLengthsBackend } from "./routes.ts";
+
+export const leaseLengthsPart = serverPart({
+  name: "lease lengths",
+  needs: { plan: poolsPart, catalog: registryPart },
+  open(_, { plan: { pools }, catalog: { registry } }) {
+    const backend: LeaseLengthsBackend = {
+      async read() {
+        const [times, leases] = await Promise.all([pools.reclaimTimes(), pools.currentNodeLeases()]);
+        return {
+          ordinary: timesOf(times.ordinary),
+          ephemeral: timesOf(times.ephemeral),
+          longerLeases: leases
+            .filter((lease) => lease.reclaimAfterMs > times[lease.isEphemeral ? "ephemeral" : "ordinary"])
+            .map(({ node, reclaimAfterMs }) => ({ node, ...timesOf(reclaimAfterMs) })),
+        };
+      },
+      async write(changes) {
+        const use = { hasLeaseLengths: true };
+        assertOffered("set the length of node leases", use, membersOf([], registry.servers()));
+        await pools.setLeaseLengths(changes);
+        return backend.read();
+      },
+    };
+    return { operations: async () => (await import("./routes.ts")).leaseLengthOperations(backend) };
+  },
+});
+
+function timesOf(reclaimAfterMs: number) {
+  return { lengthMs: lengthOf(reclaimAfterMs), reclaimAfterMs };
+}

@@ -19,7 +19,7 @@ export interface BlockSource {
   network(name: string): NetworkRecord | undefined;
   /**
    * `held`: the node's blocks of the pool, so that a block whose reply was lost is returned again. `within`:
-   * part of the pool in which the block must lie.
+   * part of the pool in which the block must lie. `joiningEpoch`: the epoch of a join that waits for this claim.
    * @throws IPAM_POOL_EXHAUSTED, IPAM_STALE_EPOCH, IPAM_NETWORK_NOT_FOUND; anything else means unavailable
    */
   claimBlock(request: {
@@ -27,6 +27,7 @@ export interface BlockSource {
     readonly pool: Cidr;
     readonly held: readonly Cidr[];
     readonly within?: Cidr;
+    readonly joiningEpoch?: number;
   }): Promise<BlockClaim>;
   /** Idempotent. */
   releaseBlock(claim: BlockClaim): Promise<void>;
@@ -35,6 +36,7 @@ export interface BlockSource {
     readonly network: string;
     readonly ip: Ip;
     readonly owner: LeaseOwner;
+    readonly joiningEpoch?: number;
   }): Promise<StaticClaim>;
   /** Idempotent. */
   releaseStatic(claim: StaticClaim): Promise<void>;

@@ -54,6 +54,8 @@ export interface KnownNodeLease {
   readonly renewedAtMs?: number;
   /** The renewal recorded in the journal. */
   readonly journaledAtMs?: number;
+  /** The lease has ended, and the node is claiming its addresses in this epoch (node/regain.ts). */
+  readonly nextEpoch?: number;
 }
 
 export type FenceStatus =

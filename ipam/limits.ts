@@ -11,6 +11,7 @@ import { vacatedBlocksMax } from "./authority/vacated-blocks.ts";
 import { reclaimAfterDefaultMs, shortMarginMs } from "./fence.ts";
 import { waitingStepsMax } from "./node/commit-queue.ts";
 import { ownerTextMax } from "./node/node-allocate.ts";
+import { regainsAtOnceMax } from "./node/node-claims.ts";
 import { claimsPerAllocationMax, quarantineDefaultMs, tickIntervalMs } from "./node/node-ipam.ts";
 import { renewalJournalIntervalMs } from "./node/node-step.ts";
 import { blockAddressesMax, excludesMax, poolsMax } from "./plan/network.ts";
@@ -27,6 +28,7 @@ export const ipamLimits = {
   ownerTextMax,
   waitingStepsMax,
   claimsPerAllocationMax,
+  regainsAtOnceMax,
   attemptsMax,
   retiredTermsMax: retiredNodeLeasesMax,
   peersMax,

@@ -22,24 +22,29 @@ import type { ViewHandle } from "./view-handle.ts";
 
 /** `fabric` is the handle of the `fabric` view; it must stay open. */
 export function controlBlockSource(client: ControlClient, fabric: ViewHandle): BlockSource {
-  const nodeLease = () => ({ node: client.node.name, epoch: BigInt(client.state.welcome?.epoch ?? 0) });
+  const nodeLease = (epoch = client.state.welcome?.epoch ?? 0) => ({
+    node: client.node.name,
+    epoch: BigInt(epoch),
+  });
   return {
     network: (name) => fabric.items.get(ipamKeys.network(name)) as NetworkRecord | undefined,
-    async claimBlock({ network, pool, held, within = "" }) {
+    async claimBlock({ network, pool, held, within = "", joiningEpoch }) {
       const action = `claim block of network "${network}"`;
       const request = create(ClaimBlockRequestSchema, {
-        ...nodeLease(),
+        ...nodeLease(joiningEpoch),
         network,
         pool,
         held: [...held],
         within,
       });
-      return readClaim<BlockClaim>((await client.call("claimBlock", request, { action })).claim, action);
+      const options = { action, isPartOfJoin: joiningEpoch !== undefined };
+      return readClaim<BlockClaim>((await client.call("claimBlock", request, options)).claim, action);
     },
-    async claimStatic({ network, ip, owner }) {
+    async claimStatic({ network, ip, owner, joiningEpoch }) {
       const action = `claim ${ip} of network "${network}"`;
-      const request = create(ClaimStaticRequestSchema, { ...nodeLease(), network, ip, ...owner });
-      return readClaim<StaticClaim>((await client.call("claimStatic", request, { action })).claim, action);
+      const request = create(ClaimStaticRequestSchema, { ...nodeLease(joiningEpoch), network, ip, ...owner });
+      const options = { action, isPartOfJoin: joiningEpoch !== undefined };
+      return readClaim<StaticClaim>((await client.call("claimStatic", request, options)).claim, action);
     },
     async releaseBlock(claim) {
       const action = `release block ${claim.cidr} of network "${claim.network}"`;

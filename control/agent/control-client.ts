@@ -115,10 +115,10 @@ export class ControlClient {
     this.#running ??= this.#run();
   }
 
-  /** Replaces the session immediately, because `node` has changed. */
-  rejoin(): void {
+  /** Replaces the session immediately, by default because `node` has changed. */
+  rejoin(reason = "the address or key of the node changed"): void {
     this.#waiting.abort();
-    this.#lose(unavailable("keep session: the address or key of the node changed", undefined));
+    this.#lose(unavailable(`keep session: ${reason}`, undefined));
   }
 
   /** Ends the session, and begins the next one at this server. */
@@ -194,14 +194,20 @@ export class ControlClient {
     this.#connection?.send({ case: "report", value: { $typeName: "heddle.control.v1.Report", json } });
   }
 
-  /** Makes a unary call on the current connection. A response after the deadline is dropped. */
+  /**
+   * Makes a unary call on the current connection. A response after the deadline is dropped.
+   * `isPartOfJoin`: `onJoined` waits for it.
+   */
   async call<Name extends UnaryName>(
     name: Name,
     request: UnaryInput<Name>,
-    options: Omit<CallOptions, "timeoutMs"> & { readonly timeoutMs?: number },
+    options: Omit<CallOptions, "timeoutMs"> & {
+      readonly timeoutMs?: number;
+      readonly isPartOfJoin?: boolean;
+    },
   ): Promise<UnaryOutput<Name>> {
     const { action, timeoutMs = this.#limits.callTimeoutMs, signal } = options;
-    const connection = this.#connectionFor(action, request);
+    const connection = (options.isPartOfJoin && this.#connection) || this.#connectionFor(action, request);
     return this.#calls.during(request, () => connection.call(name, request, { action, timeoutMs, signal }));
   }
 

@@ -30,6 +30,7 @@ import {
 import { refusedWireguardKey, type WireguardIdentity } from "../../registry/index.ts";
 import { encryptionComponents } from "./encryption-status.ts";
 import { FirewallWatch } from "./firewall-watch.ts";
+import type { KeyChange } from "./key-change.ts";
 import { Sites } from "./sites.ts";
 import { refusedRelayComponent, wireguardComponents } from "./status.ts";
 
@@ -47,6 +48,7 @@ interface MeshEvents {
   onChange(): void;
   /** Called when the servers need `identity` again. */
   onNewKey(): void;
+  readonly keyChange: Pick<KeyChange, "isDue" | "awaited" | "close">;
   /** Returns the address of the server, while one is connected. */
   server(): string | undefined;
 }
@@ -199,6 +201,7 @@ export class NodeWireguard {
       engine,
       link: this.#link,
       keyCreatedAtMs: this.#key.createdAtMs,
+      keyWaitsFor: this.#events?.keyChange.awaited ?? [],
       problem: fault ?? this.#keyProblem ?? this.#publicationProblem,
     });
     return [...components, ...encryption, ...refusal];
@@ -279,6 +282,7 @@ export class NodeWireguard {
     if (!this.#mesh) return;
     this.#stopping = this.#mesh.stop();
     this.#keyCheck?.cancel();
+    this.#events?.keyChange.close();
     this.#mesh = undefined;
     this.#opening = undefined;
   }
@@ -312,7 +316,9 @@ export class NodeWireguard {
     this.#changeKey(() => {
       const published = this.#published?.publicKey;
       this.#key.settle(published);
-      const isOld = Math.abs(clock.wallMs() - this.#key.createdAtMs) >= wireguard.keyLifetimeMs;
+      const ageMs = Math.abs(clock.wallMs() - this.#key.createdAtMs);
+      const isOld =
+        this.#seen && this.#events?.keyChange.isDue(this.#seen.view, ageMs, wireguard.keyLifetimeMs);
       const isDue = isOld || this.#keySharedWith !== undefined;
       if (!isDue || !this.#isNeeded || published !== this.#key.publicKey) return;
       this.#key.rotate(clock.wallMs());

@@ -1,12 +1,15 @@
 /** The part that runs the WireGuard mesh and adds its tunnels to the desired state. */
 import { agentPart, connectionPart, dataplanePart } from "../../daemon/agent/index.ts";
+import { KeyChange } from "./key-change.ts";
 import { wireguardKeyPart } from "./key-part.ts";
 import { wireguardFiles } from "./purge-wireguard.ts";
 
 export const wireguardPart = agentPart({
   name: "wireguard",
   needs: { wireguard: wireguardKeyPart, connection: connectionPart, dataplane: dataplanePart },
-  open({ teardown }, { wireguard, connection, dataplane }) {
+  open({ clock, teardown }, { wireguard, connection, dataplane }) {
+    const keyChange = new KeyChange(connection.client, clock);
+    teardown.add("change of the key", () => keyChange.close());
     teardown.add("WireGuard", () => wireguard.close());
     return {
       value: wireguard,
@@ -14,6 +17,7 @@ export const wireguardPart = agentPart({
         wireguard.start({
           onChange: () => dataplane.apply(),
           onNewKey: () => connection.client.rejoin(),
+          keyChange,
           server: () => (connection.client.state.connected ? connection.client.state.address : undefined),
         }),
       applied: () => wireguard.applied(),

@@ -2,6 +2,7 @@
 import { type ComponentStatus, problemRows, statusRow } from "../../api/index.ts";
 import type { Fault } from "../../base/errors/index.ts";
 import { problemOfFault } from "../../base/problems/index.ts";
+import { someOf } from "../../base/text/index.ts";
 import { printEndpoint } from "../../kernel/index.ts";
 import type { WireguardIdentity } from "../../registry/index.ts";
 
@@ -9,6 +10,8 @@ export interface WireguardFacts {
   readonly identity: WireguardIdentity;
   readonly link: string;
   readonly keyCreatedAtMs: number;
+  /** The nodes that delay a planned change of the key. */
+  readonly keyWaitsFor: readonly string[];
   /** Undefined until the device works. */
   readonly engine: string | undefined;
   readonly problem: Fault | undefined;
@@ -18,7 +21,7 @@ export const silentPathFix =
   "check that its agent runs, and that both nodes reach the UDP port of a node with --public-address and --relay";
 
 export function wireguardComponents(facts: WireguardFacts): readonly ComponentStatus[] {
-  const { identity, link, keyCreatedAtMs, engine, problem } = facts;
+  const { identity, link, keyCreatedAtMs, keyWaitsFor, engine, problem } = facts;
   const details = { ...identity, link, engine, keyCreatedAtMs };
   if (problem !== undefined || engine === undefined)
     return problemRows(
@@ -31,6 +34,7 @@ export function wireguardComponents(facts: WireguardFacts): readonly ComponentSt
     `${link} (${engine}) on UDP port ${port}`,
     ...(publicAddress ? [`public address ${printEndpoint(publicAddress)}`] : []),
     ...(isRelay ? ["relay"] : []),
+    ...(keyWaitsFor.length > 0 ? [`the next key waits for ${someOf(keyWaitsFor)}`] : []),
   ].join(", ");
   return [{ name: "wireguard", state: "ok", summary, details }];
 }

@@ -287,9 +287,9 @@ export class PoolAuthority {
   ): BlockSource {
     return {
       network: (name) => networks.get(name),
-      claimBlock: async (request) => this.claimBlock(node, epoch(), request),
+      claimBlock: async (request) => this.claimBlock(node, request.joiningEpoch ?? epoch(), request),
       releaseBlock: (claim) => this.releaseBlock(claim),
-      claimStatic: async (request) => this.claimStatic(node, epoch(), request),
+      claimStatic: async (request) => this.claimStatic(node, request.joiningEpoch ?? epoch(), request),
       releaseStatic: (claim) => this.releaseStatic(claim),
     };
   }

@@ -17,6 +17,8 @@ export type JournalRecord =
       readonly reclaimAfterMs: number;
       /** Time at which the node sent the last renewal. */
       readonly renewed?: BootInstant;
+      /** The epoch that the node is entering (regain.ts). */
+      readonly nextEpoch?: number;
     }
   /** `releasing`: the block is being released and must not be used. */
   | { readonly kind: "block"; readonly claim: BlockClaim; readonly releasing: boolean }

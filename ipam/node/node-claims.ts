@@ -10,13 +10,28 @@
 import type { Cidr } from "../../base/addr/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import type { BlockSource } from "../block-source.ts";
+import type { BlockClaim, StaticClaim } from "../plan/claims.ts";
 import { blockCidrs } from "./block.ts";
 import type { CommitQueue } from "./commit-queue.ts";
 import { FullPools } from "./full-pools.ts";
 import type { NodeEffect } from "./node-messages.ts";
 import { poolStatus } from "./pool-status.ts";
+import { blocksToRegain, staticsToRegain } from "./regain.ts";
 
 type BlockNeed = Extract<NodeEffect, { readonly kind: "claim block" }>;
+
+/** Concurrent claims of a node that returns after its lease. */
+export const regainsAtOnceMax = 8;
+
+/** The answers that mean that an address cannot be regained. After any other error the node tries again. */
+const refusals: ReadonlySet<string> = new Set([
+  "IPAM_POOL_EXHAUSTED",
+  "IPAM_NETWORK_NOT_FOUND",
+  "IPAM_REQUEST_INVALID",
+  "IPAM_ADDRESS_IN_USE",
+  "IPAM_ADDRESS_RESERVED",
+  "IPAM_ADDRESS_OUTSIDE",
+]);
 
 export class NodeClaims {
   readonly fullPools = new FullPools();
@@ -44,6 +59,38 @@ export class NodeClaims {
       }),
     );
     for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
+  }
+
+  /** Claims the blocks and static addresses of the journal in a new epoch. @throws IPAM_UNAVAILABLE, IPAM_STALE_EPOCH */
+  async regain(joiningEpoch: number): Promise<void> {
+    await this.#regainEach(blocksToRegain(this.#queue.state, joiningEpoch), ({ network, pool, cidr }) => {
+      // The server then returns this block, and no other, if the answer to an earlier attempt was lost.
+      const held = [...this.#queue.state.blocks.keys()].filter((other) => other !== cidr);
+      return this.#source.claimBlock({ network, pool, held, within: cidr, joiningEpoch });
+    });
+    await this.#regainEach(staticsToRegain(this.#queue.state, joiningEpoch), ({ network, ip, owner }) =>
+      this.#source.claimStatic({ network, ip, owner, joiningEpoch }),
+    );
+  }
+
+  async #regainEach<T extends { readonly network: string }>(
+    all: readonly T[],
+    request: (each: T) => Promise<BlockClaim | StaticClaim>,
+  ): Promise<void> {
+    const regain = async (each: T) => {
+      try {
+        await this.#queue.run({
+          kind: "regained",
+          claim: await this.#ask(each.network, () => request(each)),
+        });
+      } catch (error) {
+        if (!isFabricError(error) || !refusals.has(error.code)) throw error;
+      }
+    };
+    for (let at = 0; at < all.length; at += regainsAtOnceMax) {
+      const outcomes = await Promise.allSettled(all.slice(at, at + regainsAtOnceMax).map(regain));
+      for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
+    }
   }
 
   /** Makes the releases in the effects. A later tick retries failed ones. */

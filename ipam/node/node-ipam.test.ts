@@ -288,9 +288,9 @@ describe("without servers", () => {
   });
 });
 
-test("a node in a new epoch drops its addresses and returns the endpoints to remove", async () => {
+test("a node in a new epoch drops the addresses that are not free, and returns the endpoints to remove", async () => {
   await ask("c1");
-  await authority.forgetNode("n1", { force: true });
+  await authority.forgetNode("n1");
   const gone = await join();
   expect(gone).toHaveLength(1);
   expect(ipam.leases()).toEqual([]);

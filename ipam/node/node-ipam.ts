@@ -5,7 +5,7 @@
  *
  * The agent joins and renews. It calls `joined()` after each join and `renewed()` after each renewal, both with
  * the time before the request was sent. After a join into another epoch it first removes the endpoints of the
- * returned leases from the fabric; then it may `relinquish` the old epoch at the server. At its start it
+ * leases that it could not regain (regain.ts); then it may `relinquish` the old epoch at the server. At its start it
  * removes endpoints that have no lease here and checks `fenceStatus()`, because the previous process may have
  * died in between.
  */
@@ -35,6 +35,7 @@ import type { LeaseJournal } from "./lease-journal.ts";
 import { NodeClaims } from "./node-claims.ts";
 import type { NodeEffect, NodeInput } from "./node-messages.ts";
 import { poolStatus } from "./pool-status.ts";
+import { type Remains, remainsOf } from "./removed-networks.ts";
 
 export interface NodeIpamOptions {
   readonly journal: LeaseJournal;
@@ -47,6 +48,10 @@ export interface NodeIpamOptions {
   readonly marginMs?: number;
   /** Called once each time the node lease expires, with the leases whose endpoints must be removed from the fabric. */
   readonly onFenced?: (leases: readonly AddressLease[]) => void;
+  /** Called at each tick while the node lease is expired. */
+  readonly onExpired?: () => void;
+  /** Returns true while `source` knows all networks, so that a missing one was removed. Absent: never. */
+  readonly knowsNetworks?: () => boolean;
 }
 
 /** Quarantine of a released address. */
@@ -151,7 +156,21 @@ export class NodeIpam {
 
   /** The epoch in the journal, which the agent sends when it joins. */
   epoch(): number | undefined {
-    return this.#queue.state.nodeLease?.epoch;
+    const { nodeLease } = this.#queue.state;
+    return nodeLease?.nextEpoch ?? nodeLease?.epoch;
+  }
+
+  /** Returns the epochs under which the journal may hold addresses: two while the node enters a new one. */
+  epochs(): readonly number[] {
+    const { epoch, nextEpoch } = this.#queue.state.nodeLease ?? {};
+    return [epoch, nextEpoch].filter((each) => each !== undefined);
+  }
+
+  /** Returns the blocks and leases of networks that no longer exist. The tick releases such blocks once they are empty. */
+  remains(): Remains {
+    const { source, knowsNetworks } = this.#options;
+    if (!knowsNetworks?.()) return { blocks: [], leases: [] };
+    return remainsOf(this.#queue.state, (name) => source.network(name));
   }
 
   fenceStatus(): FenceStatus {
@@ -211,12 +230,30 @@ export class NodeIpam {
     return answerOf(await this.#submit({ kind: "fence", epoch, reclaimAfterMs })) ?? [];
   }
 
+  /**
+   * Enters a new epoch of the same store, with the addresses that nobody has taken. Returns the other leases, whose
+   * endpoints must be removed now. After a failure the node stays fenced until a later call succeeds.
+   * @throws IPAM_UNAVAILABLE, IPAM_STALE_EPOCH, IPAM_RECOVERING, IPAM_CONTENDED
+   */
+  async enter(epoch: number, reclaimAfterMs: number): Promise<readonly AddressLease[]> {
+    const { blocks, statics } = this.#queue.state;
+    if (blocks.size + statics.size === 0 || this.epochs().every((own) => own === epoch))
+      return this.fence(epoch, reclaimAfterMs);
+    await this.#queue.run({ kind: "begin regain", epoch });
+    this.#checkFence();
+    await this.#claims.regain(epoch);
+    const lost: AddressLease[] = [];
+    while (this.#queue.state.nodeLease?.nextEpoch === epoch)
+      lost.push(...(answerOf(await this.#queue.run({ kind: "end regain", epoch, reclaimAfterMs })) ?? []));
+    return lost;
+  }
+
   /** Records a confirmed join: enters the epoch if it is another one, then counts as a renewal. */
   async joined(
     atMonotonicMs: number,
     nodeLease: { readonly epoch: number; readonly reclaimAfterMs: number },
   ): Promise<readonly AddressLease[]> {
-    const gone = await this.fence(nodeLease.epoch, nodeLease.reclaimAfterMs);
+    const gone = await this.enter(nodeLease.epoch, nodeLease.reclaimAfterMs);
     await this.renewed(atMonotonicMs, nodeLease.epoch, nodeLease.reclaimAfterMs);
     return gone;
   }
@@ -237,7 +274,9 @@ export class NodeIpam {
   /** Ends quarantines, retries releases and reports an expired node lease. Also called by its own timer. */
   async tick(): Promise<void> {
     this.#checkFence();
-    await this.#submit({ kind: "tick" });
+    const fence = this.fenceStatus();
+    if (fence.kind === "fenced" && fence.why === "expired") this.#options.onExpired?.();
+    await this.#submit({ kind: "tick", removed: this.remains().blocks });
   }
 
   stop(): void {

@@ -26,7 +26,11 @@ export type NodeInput =
       readonly reclaimAfterMs: number;
     }
   | { readonly kind: "fence"; readonly epoch: number; readonly reclaimAfterMs: number }
-  | { readonly kind: "tick" };
+  | { readonly kind: "begin regain"; readonly epoch: number }
+  | { readonly kind: "regained"; readonly claim: BlockClaim | StaticClaim }
+  | { readonly kind: "end regain"; readonly epoch: number; readonly reclaimAfterMs: number }
+  /** `removed`: blocks of networks that no longer exist, which are released once they are empty. */
+  | { readonly kind: "tick"; readonly removed: readonly BlockClaim[] };
 
 export type NodeEffect =
   | { readonly kind: "answer"; readonly leases: readonly AddressLease[] }

@@ -155,11 +155,12 @@ export class StateDraft {
 
   #putNodeLease(record: Extract<JournalRecord, { kind: "term" }>): void {
     const spanMs = record.renewed && elapsedSince(record.renewed, this.#context.boot);
-    const { epoch, reclaimAfterMs } = record;
+    const { epoch, reclaimAfterMs, nextEpoch } = record;
     const atMs = spanMs === undefined ? undefined : this.#context.nowMs - spanMs;
     this.setNodeLease({
       epoch,
       reclaimAfterMs,
+      ...(nextEpoch !== undefined && { nextEpoch }),
       ...(atMs === undefined ? {} : { renewedAtMs: atMs, journaledAtMs: atMs }),
     });
   }
@@ -168,7 +169,7 @@ export class StateDraft {
   #putBlock(block: Block): void {
     const { cidr } = block.claim;
     const known = this.#state.blocks.get(cidr);
-    const isSame = known?.claim.serial === block.claim.serial;
+    const isSame = known?.claim.serial === block.claim.serial && known.claim.epoch === block.claim.epoch;
     this.#writable("blocks").set(cidr, isSame ? { ...known, releasing: block.releasing } : block);
     if (isSame) return;
     for (const map of [this.#state.statics, this.#state.leases, this.#state.quarantined]) {

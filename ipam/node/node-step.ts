@@ -13,6 +13,7 @@ import type { JournalChange } from "./lease-journal.ts";
 import { allocate } from "./node-allocate.ts";
 import type { NodeEffect, NodeInput } from "./node-messages.ts";
 import { type NodeState, StateDraft, type StepContext } from "./node-state.ts";
+import { beginRegain, endRegain, regained } from "./regain.ts";
 
 export interface NodeStep {
   readonly state: NodeState;
@@ -22,6 +23,7 @@ export interface NodeStep {
 
 /** Maximum number of quarantines ended, or blocks released, per step, because the journal limits a commit. */
 const endingsPerStepMax = 24;
+const removalsPerStepMax = 16;
 /**
  * Minimum time between two journaled renewals; at most the margin of the lease. An older one on disk only shortens the
  * time after a restart.
@@ -69,7 +71,16 @@ function dispatch(draft: StateDraft, input: NodeInput, context: StepContext): re
       return renewed(draft, input, context);
     case "fence":
       return fence(draft, input.epoch, input.reclaimAfterMs);
+    case "begin regain":
+      beginRegain(draft, input.epoch);
+      return [];
+    case "regained":
+      regained(draft, input.claim);
+      return [];
+    case "end regain":
+      return endRegain(draft, input.epoch, input.reclaimAfterMs);
     case "tick":
+      giveUp(draft, input.removed);
       return pendingReleases(draft.state);
     default:
       return input satisfies never;
@@ -123,6 +134,7 @@ function abandon(draft: StateDraft, network: string, owner: LeaseOwner): readonl
  * them yet.
  */
 function surrender(draft: StateDraft, network: string | undefined, keep: number): readonly NodeEffect[] {
+  if (draft.state.nodeLease?.nextEpoch !== undefined) return [];
   const usable = [...draft.state.blocks.values()].filter(
     (block) => !block.releasing && (network === undefined || block.claim.network === network),
   );
@@ -137,13 +149,23 @@ function surrender(draft: StateDraft, network: string | undefined, keep: number)
   return now.map((claim) => ({ kind: "release block", claim }));
 }
 
+/** An outdated view costs only an empty block, because the servers confirm the release like any other. */
+function giveUp(draft: StateDraft, removed: readonly BlockClaim[]): void {
+  const empty = removed.filter((claim) => {
+    const block = draft.state.blocks.get(claim.cidr);
+    return block?.claim === claim && !block.releasing && isEmptyBlock(block);
+  });
+  for (const claim of empty.slice(0, removalsPerStepMax))
+    draft.put({ kind: "block", claim, releasing: true });
+}
+
 function renewed(
   draft: StateDraft,
   input: Extract<NodeInput, { kind: "renewed" }>,
   context: StepContext,
 ): readonly NodeEffect[] {
   const { nodeLease } = draft.state;
-  if (nodeLease?.epoch !== input.epoch) {
+  if (nodeLease?.epoch !== input.epoch || nodeLease.nextEpoch !== undefined) {
     return [
       {
         kind: "refuse",
@@ -171,7 +193,9 @@ function renewed(
 
 /** Enters a new epoch. `renewed` reports the renewal of the new lease afterwards. */
 function fence(draft: StateDraft, epoch: number, reclaimAfterMs: number): readonly NodeEffect[] {
-  if (draft.state.nodeLease?.epoch === epoch) return [{ kind: "answer", leases: [] }];
+  const { nodeLease } = draft.state;
+  if (nodeLease?.epoch === epoch && nodeLease.nextEpoch === undefined)
+    return [{ kind: "answer", leases: [] }];
   const leases = [...draft.state.leases.values()];
   draft.apply({ op: "clear" });
   draft.put({ kind: "term", epoch, reclaimAfterMs });

@@ -42,4 +42,10 @@ export const wireguardLimits = {
   deviceRetryMs: 5000,
   /** Interval between checks of the WireGuard key's age. */
   keyCheckMs: 5000,
+  /** Time for which all nodes must be up before a planned change of the key; at most a tenth of the key's lifetime. */
+  keySettleMs: 300_000,
+  /** Maximum delay of that change for ephemeral nodes that are down. */
+  keyWaitEphemeralMs: 24 * 3600_000,
+  /** Maximum delay of that change for a relay that is down and has no blocks. */
+  keyWaitRelayMs: 28 * 24 * 3600_000,
 } as const;

@@ -21,6 +21,8 @@ export const nodeProblems = {
   "ipam-fenced": {},
   /** The servers do not know some blocks of this node. */
   "blocks-unknown": {},
+  /** Containers still run in a network that was removed by force. */
+  "network-removed": {},
   /** The kernel refuses a part of the node's links, routes or rules. */
   "overlay-failing": {},
   /** Running containers have lost their interfaces. */

@@ -3,8 +3,8 @@
  * agent add their share through hooks.ts.
  *
  * A node whose right to allocate has expired keeps its containers but leaves the fabric. Its plan then contains no
- * other node, so packets to a pool reach the unreachable route. If its blocks were reclaimed meanwhile, the node
- * returns in a new epoch, after it has detached the endpoints of the old one (see node-lease-holder.ts).
+ * other node, so packets to a pool reach the unreachable route. If its lease has ended meanwhile, the node
+ * returns in a new epoch, after it has detached the endpoints whose addresses others have taken (see node-lease-holder.ts).
  */
 import { existsSync } from "node:fs";
 import { type ComponentStatus, problemRows, statusRow } from "../../../api/index.ts";
@@ -65,12 +65,14 @@ export interface DataplaneOptions {
   readonly mesh?: { readonly spansNetworks: boolean; readonly paths: readonly MeshPath[] };
   /** Notifies the servers that this node uses nothing from an earlier node lease. */
   readonly relinquish: (epoch: number) => Promise<void>;
+  /** Asks for a renewal now. After a suspend the session may have outlived the lease, and its next renewal be far away. */
+  readonly renew?: () => void;
   /** Registrations of this node, among them its maintenance mode. */
   readonly registrations: Pick<AgentState, "check" | "onChange">;
   readonly hooks: readonly DataplaneHooks[];
   readonly log: Log;
   /** Overrides the defaults of the allocator and of this host. */
-  readonly fencing?: { readonly bootClock: BootClock; readonly marginMs: number };
+  readonly fencing?: { readonly bootClock: BootClock; readonly marginMs?: number };
   readonly netnsExists?: (path: string) => boolean;
 }
 
@@ -103,6 +105,8 @@ export class Dataplane {
       source,
       clock,
       ...(options.fencing ?? { bootClock: systemBootClock() }),
+      knowsNetworks: () => fabric.ready,
+      onExpired: () => options.renew?.(),
       onFenced: (leases) => {
         log.warn(
           { leases: leases.length },

@@ -20,6 +20,7 @@ function facts(leases: readonly string[]): IpamFacts {
     epoch: () => 4,
     fenceStatus: () => ({ kind: "open", epoch: 4, untilMs: 1000 }),
     leases: () => leases.map(lease),
+    remains: () => ({ blocks: [], leases: [] }),
     shortages: () => [],
     status: () => [
       { network: "web", pool, blocks: [block], capacity: 64, used: 1, quarantined: 0, free: 63 },
@@ -37,4 +38,13 @@ test.each([
   const { state, details } = ipamComponent(facts(leases), claimed);
   expect(state).toBe(unclaimed ? "degraded" : "ok");
   expect((details as { unclaimed?: unknown }).unclaimed).toEqual(unclaimed);
+});
+
+test("the blocks of a removed network are no problem, but its containers are", () => {
+  const blocks = [{ cidr: block } as never];
+  const empty = ipamComponent({ ...facts([]), remains: () => ({ blocks, leases: [] }) }, []);
+  expect(empty.state).toBe("ok");
+  const remains = () => ({ blocks, leases: [lease("10.9.0.1")] });
+  const { problems } = ipamComponent({ ...facts(["10.9.0.1"]), remains }, []);
+  expect(problems).toMatchObject([{ code: "network-removed", summary: expect.stringContaining("(web)") }]);
 });

@@ -1,23 +1,32 @@
 /**
  * The node's addresses, as in `heddle status`. The node's own claims are compared with those known to the servers. A
  * claim missing there can be assigned to another node at any time. Apart from the moment until a new claim is visible,
- * this happens only when the servers' store was restored from an older copy.
+ * this happens only when the servers' store was restored from an older copy. The claims of a removed network do not count.
  */
 
 import { type ComponentStatus, statusRow } from "../../../api/index.ts";
-import { type Cidr, cidrContains } from "../../../base/addr/index.ts";
+import { type Cidr, cidrContains, hostCidr } from "../../../base/addr/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
-import { count, shellWord } from "../../../base/text/index.ts";
-import type { NodeIpam, Shortage } from "../../../ipam/index.ts";
+import { count, shellWord, someOf } from "../../../base/text/index.ts";
+import type { AddressLease, NodeIpam, Shortage } from "../../../ipam/index.ts";
+import { isNodeAddress } from "./node-address.ts";
 
-export type IpamFacts = Pick<NodeIpam, "epoch" | "fenceStatus" | "leases" | "shortages" | "status">;
+export type IpamFacts = Pick<
+  NodeIpam,
+  "epoch" | "fenceStatus" | "leases" | "remains" | "shortages" | "status"
+>;
 
 /** `claimed` has this node's prefixes from the fabric view; undefined while the view is not up to date. */
 export function ipamComponent(ipam: IpamFacts, claimed: readonly Cidr[] | undefined): ComponentStatus {
   const pools = ipam.status();
   const leases = ipam.leases();
   const fence = ipam.fenceStatus();
-  const lost = claimed ? unclaimed(pools, leases, claimed) : [];
+  const remains = ipam.remains();
+  const removed = [
+    ...remains.blocks.map(({ cidr }) => cidr),
+    ...remains.leases.map(({ ip }) => hostCidr(ip)),
+  ];
+  const lost = claimed ? unclaimed(pools, leases, [...claimed, ...removed]) : [];
   const used = `${count(leases.length, "address")} in use`;
   const details = { epoch: ipam.epoch(), pools, ...(lost.length > 0 && { unclaimed: lost }) };
   if (fence.kind === "fenced") {
@@ -31,10 +40,24 @@ export function ipamComponent(ipam: IpamFacts, claimed: readonly Cidr[] | undefi
     return statusRow("ipam", [{ code: "blocks-unknown", summary, fix }], { details });
   }
   const shortages = ipam.shortages();
-  return statusRow("ipam", shortages.map(shortageProblem), {
+  const stranded = remains.leases.filter((lease) => !isNodeAddress(lease));
+  const problems = [
+    ...(stranded.length > 0 ? [removedNetworkProblem(stranded)] : []),
+    ...shortages.map(shortageProblem),
+  ];
+  return statusRow("ipam", problems, {
     ok: used,
     details: { ...details, ...(shortages.length > 0 && { shortages }) },
   });
+}
+
+function removedNetworkProblem(leases: readonly AddressLease[]): Problem {
+  const networks = someOf([...new Set(leases.map(({ network }) => network))]);
+  return {
+    code: "network-removed",
+    summary: `containers still have ${count(leases.length, "address")} of a removed network (${networks})`,
+    fix: "remove the containers that `heddle ipam show` lists in that network",
+  };
 }
 
 function shortageProblem({ network, pools }: Shortage): Problem {

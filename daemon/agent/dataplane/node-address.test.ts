@@ -23,9 +23,14 @@ beforeEach(() => {
   const ipam = {
     fenceStatus: () => ({ kind: "open", epoch: 1, untilMs: 1 }),
     leasesOf: () => leases,
-    allocate: async ({ network: name, families = [] }) => {
+    remains: () => ({
+      blocks: [],
+      leases: leases.filter((lease) => !networks.some(({ name }) => name === lease.network)),
+    }),
+    allocate: async ({ network: name, owner, families = [] }) => {
       if (isFull) throw new FabricError("IPAM_POOL_EXHAUSTED", "full");
-      for (const family of families) leases.push({ network: name, ip: ipOf(name, family) } as AddressLease);
+      for (const family of families)
+        leases.push({ network: name, owner, ip: ipOf(name, family) } as AddressLease);
       return leases;
     },
     release: async (name) => {
@@ -105,4 +110,14 @@ test("the address moves to another network, for a while, when its network is bei
   address.reconcile();
   await settled();
   expect(address.addresses).toEqual(["10.1.0.9"]);
+});
+
+test("the address moves to another network when its network was removed by force", async () => {
+  address.setNeeded(true);
+  await address.settled();
+  networks = networks.filter(({ name }) => name !== "old");
+  address.onChange(() => address.reconcile());
+  address.reconcile();
+  await clock.advance(0);
+  expect(leases.map((lease) => lease.network)).toEqual(["young", "young"]);
 });

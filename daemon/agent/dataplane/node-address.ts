@@ -27,7 +27,7 @@ const retryMs = 30_000;
 const avoidMs = 300_000;
 
 export interface NodeAddressOptions {
-  readonly ipam: Pick<NodeIpam, "allocate" | "release" | "leasesOf" | "fenceStatus">;
+  readonly ipam: Pick<NodeIpam, "allocate" | "release" | "leasesOf" | "fenceStatus" | "remains">;
   readonly networks: () => Iterable<NetworkRecord>;
   readonly clock: Clock;
   readonly log: Log;
@@ -63,6 +63,7 @@ export class NodeAddress {
   }
 
   reconcile(): void {
+    if (this.#hasRemains()) void this.#run(() => this.#releaseRemains());
     if (this.#isNeeded && this.#retry === undefined && this.#missing().size > 0)
       void this.#run(() => this.#take());
   }
@@ -85,6 +86,18 @@ export class NodeAddress {
   stop(): void {
     this.#isNeeded = false;
     this.#retry?.cancel();
+  }
+
+  #hasRemains(): boolean {
+    return this.#options.ipam.remains().leases.some(isNodeAddress);
+  }
+
+  /** A network that is removed by force does not ask the nodes to leave it. */
+  async #releaseRemains(): Promise<void> {
+    const { ipam } = this.#options;
+    const leases = ipam.remains().leases.filter(isNodeAddress);
+    for (const { network } of leases) await ipam.release(network, owner);
+    if (leases.length > 0) this.#listeners.notify();
   }
 
   async #take(): Promise<void> {

@@ -35,6 +35,8 @@ export const dataplanePart = agentPart({
     const { vxlanPort, zone } = options;
     const { client, fabric, failover } = connection;
     const blocks = controlBlockSource(client, fabric);
+    const across = <T>({ joiningEpoch }: { readonly joiningEpoch?: number }, claim: () => Promise<T>) =>
+      joiningEpoch === undefined ? failover.across(claim) : claim();
     const [mesh] = parts.earlier("mesh");
     const { addresses } = underlay;
     const dataplane = await Dataplane.open(
@@ -45,14 +47,18 @@ export const dataplanePart = agentPart({
         clock,
         self: { name: node.name, underlay: addresses, vtepMac: node.vtepMac, vni, vxlanPort, zone },
         // A container waits for its claim, and a repeated claim has the same result. A later tick repeats a release.
+        // A claim of a join fails with its connection, because the next join waits for it.
         source: {
           ...blocks,
-          claimBlock: (request) => failover.across(() => blocks.claimBlock(request)),
-          claimStatic: (request) => failover.across(() => blocks.claimStatic(request)),
+          claimBlock: (request) => across(request, () => blocks.claimBlock(request)),
+          claimStatic: (request) => across(request, () => blocks.claimStatic(request)),
         },
         fabric,
         ...(mesh && { mesh }),
         relinquish: (epoch) => relinquishNodeLease(client, epoch),
+        renew: () => {
+          if (client.state.connected) client.rejoin("the node lease has expired");
+        },
         registrations: registrations.state,
         hooks: parts.hooks,
         log,

@@ -1,8 +1,8 @@
 /**
- * The node lease, from one welcome to the next. A welcome under another node lease invalidates all addresses
- * of the earlier one. The node first stops allocating, then detaches the endpoints with those addresses, then enters
- * the new node lease. Failed detaches are retried until all are done. The servers may assign the old blocks to other nodes
- * only some time after that. If the agent crashes in between, the blocks are freed after `reclaimAfter`.
+ * The node lease, from one welcome to the next. A welcome under another node lease invalidates all addresses of the
+ * earlier one. The node first stops allocating, then claims again those that nobody has taken, then detaches the endpoints
+ * with the others, and only then uses the new node lease. Failed detaches are retried until all are done. If the old lease
+ * still has blocks, the servers may assign them only some time after that, or after `reclaimAfter` if the agent crashes.
  *
  * When a new store takes over the node lease from another one, the node lease continues and nothing is released.
  *
@@ -73,11 +73,11 @@ export class NodeLeaseHolder {
       this.#plan = storeId;
       this.#owed.clear();
     }
-    const earlier = ipam.epoch();
-    await ipam.fence(epoch, reclaimAfterMs);
-    if (earlier) this.#owed.add(earlier);
+    const earlier = ipam.epochs();
+    await ipam.enter(epoch, reclaimAfterMs);
+    for (const each of earlier) if (each !== 0) this.#owed.add(each);
     this.#owed.delete(epoch);
-    if (earlier !== epoch) await this.clear();
+    if (earlier[0] !== epoch) await this.clear();
     await ipam.renewed(sentAtMs, epoch, reclaimAfterMs);
   }
 

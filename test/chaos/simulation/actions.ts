@@ -17,7 +17,7 @@ const waitWeights = [16, 2, 1, 1] as const;
 type Act = (node: AgentNode) => Promise<void> | void;
 
 export function actionsOf(fabric: Fabric): readonly Action[] {
-  const { simulation, nodes, keys } = fabric;
+  const { simulation, nodes, keys, operator } = fabric;
   const { random, trace, network, servers, machines, pace } = simulation;
   const to =
     (kind: Action["kind"]) =>
@@ -90,6 +90,7 @@ export function actionsOf(fabric: Fabric): readonly Action[] {
       disk.isFull = true;
     }),
     fault(1, "freeze", ({ machine }) => machine.freeze()),
+    fault(1, "pause", ({ machine }) => machine.pause()),
     fault(2, "cut off", ({ name }) => fabric.cutOff(name, serverNames)),
     fault(1, "the wall clock jumps", ({ machine }) =>
       machine.clock.jumpWall(random.between(-wallJumpMs, wallJumpMs)),
@@ -98,6 +99,10 @@ export function actionsOf(fabric: Fabric): readonly Action[] {
     fault(1, "it is gone for good", (node) => fabric.forget(node, true)),
     all("fault", 1, "a server restarts", () => fabric.startServer(random.pick(servers))),
     all("fault", 1, "a server freezes", () => random.pick(servers).freeze()),
+    all("fault", 1, "a server is paused", () => random.pick(servers).pause()),
+    all("addresses", 1, "the lengths of leases change", () => operator.changeLengths()),
+    all("fault", 1, "the address plan is lost", () => operator.beginRecovery()),
+    all("repair", 2, "the recovery is finished", () => operator.finishRecovery()),
     all("fault", 1, "a server's wall clock jumps", () =>
       random.pick(servers).clock.jumpWall(random.between(-wallJumpMs, wallJumpMs)),
     ),

@@ -4,6 +4,7 @@
  * expired.
  */
 import type { Ip } from "../../../base/addr/index.ts";
+import { lengthOf } from "../../../ipam/index.ts";
 import type { AttachRequest } from "../../../plugins/index.ts";
 import type { AgentDelta } from "../../../registry/index.ts";
 import type { ServerAt } from "./agent-channel.ts";
@@ -39,11 +40,15 @@ export class AgentNode {
   /** Sequence number of the latest request per service, because responses arrive out of order. */
   readonly #requested = new Map<string, number>();
   #process: AgentProcess | undefined;
-  /** Request time of the last confirmed renewal, across restarts. */
-  #renewedAtMs = Number.NEGATIVE_INFINITY;
+  /** The last confirmed renewal, across restarts: its request time on the machine's clock, and the length that it gave. */
+  #renewal = { atMs: Number.NEGATIVE_INFINITY, lengthMs: 0 };
+  /** The running agent was last seen fenced, so its containers stay off the fabric if it dies. */
+  #wasFenced = false;
   #ids = 0;
   allocated = 0;
   registered = 0;
+  /** Addresses that outlived the end of a node lease. */
+  regained = 0;
   /** An operator has confirmed that the machine is off, so it must stay off for now. */
   staysOff = false;
 
@@ -78,9 +83,9 @@ export class AgentNode {
       host,
       workloads,
       serverAt: this.#serverAt,
-      onNodeLease: (sentAtMs) => {
-        const agoMs = life.clock.monotonicMs() - sentAtMs;
-        this.#renewedAtMs = Math.max(this.#renewedAtMs, this.machine.clock.monotonicMs() - agoMs);
+      onNodeLease: ({ sentAtMs, reclaimAfterMs }) => {
+        const atMs = this.machine.clock.monotonicMs() - (life.clock.monotonicMs() - sentAtMs);
+        if (atMs >= this.#renewal.atMs) this.#renewal = { atMs, lengthMs: lengthOf(reclaimAfterMs) };
         this.#forgetVoid(process);
       },
     });
@@ -188,24 +193,22 @@ export class AgentNode {
    * expired.
    */
   isOnFabric({ id, ips }: Container): boolean {
-    const { process, machine } = this;
-    if (!process || machine.isFrozen) return this.#hasNodeLease();
-    const { ipam } = process.dataplane;
-    return (
-      ipam.fenceStatus().kind === "open" && ips.every((ip) => ipam.leaseAt(ip)?.owner.containerId === id)
-    );
+    const ipam = this.machine.isFrozen ? undefined : this.process?.dataplane.ipam;
+    return this.isMember && (!ipam || ips.every((ip) => ipam.leaseAt(ip)?.owner.containerId === id));
   }
 
-  /** Whether the node may allocate addresses and receive traffic for them. */
+  /**
+   * Whether the node may allocate addresses and receive traffic for them. A machine that was paused beyond its lease cannot
+   * know that. The others have no route to it, so it counts again from its next contact with a server.
+   */
   get isMember(): boolean {
     const { process, machine } = this;
-    if (process && !machine.isFrozen) return process.dataplane.ipam.fenceStatus().kind === "open";
-    return this.#hasNodeLease();
-  }
-
-  #hasNodeLease(): boolean {
-    const { reclaimAfterMs, marginMs } = this.#simulation.pace;
-    return this.machine.nowMs - this.#renewedAtMs < reclaimAfterMs - marginMs;
+    const { atMs, lengthMs } = this.#renewal;
+    const pausedMs = machine.pausedSince(atMs);
+    const hasNodeLease = machine.nowMs + pausedMs - atMs < lengthMs;
+    if (!process || machine.isFrozen) return hasNodeLease && !this.#wasFenced;
+    this.#wasFenced = process.dataplane.ipam.fenceStatus().kind !== "open";
+    return !this.#wasFenced && (pausedMs === 0 || hasNodeLease);
   }
 
   /** Retries DEL until it succeeds, across restarts. */
@@ -222,10 +225,17 @@ export class AgentNode {
     }
   }
 
-  /** A node with a new node lease has given up the addresses of the previous one. */
+  /** A node with a new node lease has given up those addresses of the previous one that it did not regain. */
   #forgetVoid({ dataplane }: AgentProcess): void {
     const epoch = dataplane.ipam.epoch() ?? 0;
-    for (const [ip, lease] of this.#leased) if (lease.epoch !== epoch) this.#leased.delete(ip);
+    for (const [ip, lease] of this.#leased) {
+      if (lease.epoch === epoch) continue;
+      this.#leased.delete(ip);
+      const kept = dataplane.ipam.leaseAt(ip);
+      if (kept?.owner.containerId !== lease.id || kept.epoch !== epoch) continue;
+      this.#leased.set(ip, { ...lease, epoch });
+      this.regained++;
+    }
     for (const container of this.containers)
       if (container.ips.some((ip) => dataplane.ipam.leaseAt(ip)?.owner.containerId !== container.id))
         this.containers.delete(container);

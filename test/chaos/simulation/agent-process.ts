@@ -7,6 +7,7 @@ import {
   ControlClient,
   controlBlockSource,
   fabricView,
+  type JoinedNodeLease,
   relinquishNodeLease,
   storeViewCache,
   type ViewHandle,
@@ -17,6 +18,7 @@ import { ViewCatalog } from "../../../daemon/agent/dns/view-catalog.ts";
 import { openRegistrations, type Registrations } from "../../../daemon/agent/registrations/registrations.ts";
 import { Teardown } from "../../../daemon/process/teardown.ts";
 import type { ServiceInstance } from "../../../dns/index.ts";
+import type { BlockSource, NodeIpam } from "../../../ipam/index.ts";
 import { type ServerAt, simulatedChannels } from "./agent-channel.ts";
 import type { Disk } from "./disk.ts";
 import type { Host } from "./host.ts";
@@ -36,7 +38,7 @@ export interface AgentProcessOptions {
   readonly workloads: Workloads;
   readonly serverAt: ServerAt;
   /** Called when a server confirms the node lease, with the request time on the process's clock. */
-  readonly onNodeLease: (sentAtMs: number) => void;
+  readonly onNodeLease: (nodeLease: JoinedNodeLease) => void;
 }
 
 export interface AgentProcess {
@@ -80,12 +82,13 @@ export async function startAgentProcess(options: AgentProcessOptions): Promise<A
     clock,
     random,
     knownNodeLease: () => dataplane.nodeLease.current,
+    inventory: () => dataplane.inventory(),
     onJoined: async (welcome) => {
       await dataplane.joined(welcome);
-      onNodeLease(welcome.sentAtMs);
+      onNodeLease(welcome);
     },
     onRenewed: (nodeLease) => {
-      simulation.start(dataplane.renewed(nodeLease).then(() => onNodeLease(nodeLease.sentAtMs)));
+      simulation.start(dataplane.renewed(nodeLease).then(() => onNodeLease(nodeLease)));
     },
     onEmptyBlocksWanted: (request) => simulation.start(dataplane.surrender(request)),
     registrations: registrationSource(registrations.state),
@@ -95,15 +98,19 @@ export async function startAgentProcess(options: AgentProcessOptions): Promise<A
   const fabric = client.subscribe(fabricView);
   const { name, underlay, vtepMac, vxlanPort, zone } = identity;
   const steady = () => machine.clock.monotonicMs();
-  const dataplane = await Dataplane.open(
+  const source = controlBlockSource(client, fabric);
+  const dataplane: Dataplane = await Dataplane.open(
     {
       kernel,
       journal,
       clock,
       self: { name, underlay, vtepMac, vxlanPort, zone, vni: parseVni(7272) },
-      source: controlBlockSource(client, fabric),
+      source: simulation.bug === "blind return" ? blindly(source, () => dataplane.ipam) : source,
       fabric,
       relinquish: (epoch) => relinquishNodeLease(client, epoch),
+      renew: () => {
+        if (client.state.connected) client.rejoin();
+      },
       hooks: [],
       registrations: registrations.state,
       log,
@@ -111,7 +118,7 @@ export async function startAgentProcess(options: AgentProcessOptions): Promise<A
         bootClock: {
           now: () => ({ bootId: String(machine.boot), steadyMs: steady(), uptimeMs: steady() }),
         },
-        marginMs: simulation.bug === "no fence" ? -100 * pace.reclaimAfterMs : pace.marginMs,
+        ...(simulation.bug === "no fence" && { marginMs: -100 * pace.reclaimAfterMs }),
       },
       netnsExists: (path) => host.hasNetns(path),
     },
@@ -136,6 +143,20 @@ export async function startAgentProcess(options: AgentProcessOptions): Promise<A
     },
     isMarkedStale: () => catalog.staleSinceMs() !== undefined,
     stop: () => teardown.run(),
+  };
+}
+
+/** A planted bug: a returning node takes its previous blocks without asking. */
+function blindly(source: BlockSource, ipam: () => NodeIpam): BlockSource {
+  return {
+    ...source,
+    async claimBlock(request) {
+      const { within, joiningEpoch: epoch } = request;
+      const previous = ipam()
+        .holdings()
+        .blocks.find(({ cidr }) => cidr === within);
+      return previous && epoch !== undefined ? { ...previous, epoch } : source.claimBlock(request);
+    },
   };
 }
 

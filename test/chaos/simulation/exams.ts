@@ -3,6 +3,7 @@
  * at a time, and each reaction must meet its deadline. Time advances in rounds, in which every process
  * finishes its pending work.
  */
+import { ipamKeys, isGathering, type NodeLease } from "../../../ipam/index.ts";
 import { liveKey } from "../../../registry/index.ts";
 import type { AgentNode } from "./agent-node.ts";
 import { agentsResolving, kernelLag, viewsLag } from "./convergence.ts";
@@ -29,6 +30,8 @@ const heartbeatMs = 2000;
 /** Time from a lease expiry or check result until DNS reflects it on every node. */
 const followMs = 3000;
 const silenceMs = 6000;
+/** Time that the operator gives the nodes to report in a recovery. */
+const reportMs = 30_000;
 /** Interval between allocations while all nodes compete for addresses. */
 const allocationIntervalMs = 4000;
 
@@ -67,6 +70,10 @@ export class Exams {
       disk.isFull = false;
       disk.isCalm = true;
       host.isCalm = true;
+    }
+    if (await isGathering(simulation.store)) {
+      for (let ms = 0; ms < reportMs; ms += longRoundMs) await this.#round(longRoundMs);
+      await this.#fabric.operator.finishRecovery();
     }
     // An agent with a long heartbeat interval is slow to detect a silent server.
     if (simulation.pace.name === "days")
@@ -162,8 +169,8 @@ export class Exams {
   }
 
   /**
-   * A node stays away beyond its node lease. Other nodes get its blocks, but never an address that it still
-   * claims.
+   * A node stays away beyond its node lease. Other nodes may get its blocks, but never an address that it still
+   * claims. Sometimes its machine is paused meanwhile.
    */
   async #lostNode(): Promise<void> {
     const { simulation, nodes } = this.#fabric;
@@ -174,14 +181,15 @@ export class Exams {
       lost.name,
       simulation.servers.map(({ name }) => name),
     );
-    for (
-      let ms = 0;
-      ms < 1.5 * simulation.pace.reclaimAfterMs && !simulation.violation;
-      ms += allocationIntervalMs
-    ) {
-      for (const node of nodes) simulation.start(node.attach(networkName));
+    const stored = simulation.truth.at(ipamKeys.node(lost.name), simulation.truth.revision);
+    const { reclaimAfterMs } = JSON.parse(Buffer.from(stored?.value ?? "{}").toString()) as NodeLease;
+    const rivals = simulation.random.chance(0.3) ? [] : nodes;
+    if (simulation.random.chance(0.25)) lost.machine.pause();
+    for (let ms = 0; ms < 1.5 * reclaimAfterMs && !simulation.violation; ms += allocationIntervalMs) {
+      for (const node of rivals) simulation.start(node.attach(networkName));
       for (let round = 0; round < allocationIntervalMs; round += longRoundMs) await this.#round(longRoundMs);
     }
+    await lost.machine.thaw();
     simulation.network.heal();
     await this.#until("the fabric converges", convergeMs, () => this.#lag());
   }

@@ -7,6 +7,7 @@ import { Invariants } from "./invariants.ts";
 import { KeysClient } from "./keys-client.ts";
 import { KeysWatch } from "./keys-watch.ts";
 import type { Life, Machine } from "./life.ts";
+import { Operator } from "./operator.ts";
 import { settle } from "./scheduler.ts";
 import { ServerProcess } from "./server-process.ts";
 import type { Simulation } from "./simulation-state.ts";
@@ -27,18 +28,24 @@ export interface Done {
   readonly registered: number;
   /** Changes delivered to watches. */
   readonly watched: number;
+  /** Addresses that outlived the end of a node lease. */
+  readonly regained: number;
+  /** Recoveries that adopted a node. */
+  readonly recovered: number;
 }
 
 export class Fabric {
   readonly simulation: Simulation;
   readonly nodes: readonly AgentNode[];
   readonly keys: KeysClient;
+  readonly operator: Operator;
   readonly #servers = new WeakMap<Life, ServerProcess>();
   readonly #watches: readonly KeysWatch[];
   readonly #invariants: Invariants;
 
   constructor(simulation: Simulation) {
     this.simulation = simulation;
+    this.operator = new Operator(this);
     const registryAt = (life: Life) => this.#servers.get(life)?.keys.open;
     this.keys = new KeysClient(simulation, registryAt);
     this.#watches = simulation.nodes.map(({ name }) => new KeysWatch(simulation, name, registryAt));
@@ -57,12 +64,15 @@ export class Fabric {
       written: this.keys.written,
       registered: sum(this.nodes.map(({ registered }) => registered)),
       watched: sum(this.#watches.map(({ received }) => received)),
+      regained: sum(this.nodes.map(({ regained }) => regained)),
+      recovered: this.operator.recovered,
     };
   }
 
   /** Starts everything and creates one network, without faults. */
   async open(): Promise<void> {
     const { random, servers, scheduler } = this.simulation;
+    if (this.simulation.ephemeral.length > 0) await this.operator.changeLengths();
     for (const server of servers) this.startServer(server);
     const spec = { cidr: random.pick(pools), blockPrefix: random.pick([30, 31, 32]) };
     let isMade = false;

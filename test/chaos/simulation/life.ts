@@ -1,7 +1,8 @@
 /**
  * Simulated machines and processes. A machine outlives its processes and has clocks that drift against those
  * of others. A `Life` is one process from start to exit; afterwards its scheduling points and timers never
- * run. A frozen process (SIGSTOP, a long GC pause) resumes later and finds that its clock has jumped.
+ * run. A frozen process (SIGSTOP, a long GC pause) resumes later and finds that its clock has jumped. A paused machine finds that no time
+ * has passed.
  */
 import type { Clock } from "../../../base/clock/index.ts";
 import { ManualClock } from "../../fakes/manual-clock.ts";
@@ -14,6 +15,9 @@ export class Machine {
   boot = 1;
   life: Life | undefined;
   #dueMs = 0;
+  #isPaused = false;
+  /** By the time on this machine's clock: how long it stood still there. */
+  readonly #pauses = new Map<number, number>();
   #thawed: PromiseWithResolvers<void> | undefined;
   #powered: PromiseWithResolvers<void> | undefined;
 
@@ -56,7 +60,19 @@ export class Machine {
     this.#thawed ??= Promise.withResolvers();
   }
 
+  /** Stops the process and the clock, as a hypervisor does. */
+  pause(): void {
+    this.freeze();
+    this.#isPaused = true;
+  }
+
+  /** Returns the time that the clock has missed since it showed `sinceMs`. */
+  pausedSince(sinceMs: number): number {
+    return this.#pauses.entries().reduce((sum, [atMs, ms]) => sum + (atMs >= sinceMs ? ms : 0), 0);
+  }
+
   async thaw(): Promise<void> {
+    this.#isPaused = false;
     this.#thawed?.resolve();
     this.#thawed = undefined;
     await this.advance(0);
@@ -69,7 +85,8 @@ export class Machine {
 
   /** Advances the clock at its own rate, in whole milliseconds, and carries the remainder over. */
   async advance(ms: number): Promise<void> {
-    this.#dueMs += ms * this.rate;
+    if (this.#isPaused) this.#pauses.set(this.nowMs, (this.#pauses.get(this.nowMs) ?? 0) + ms * this.rate);
+    else this.#dueMs += ms * this.rate;
     if (this.isFrozen) return;
     const wholeMs = Math.floor(this.#dueMs);
     this.#dueMs -= wholeMs;
@@ -78,6 +95,7 @@ export class Machine {
 
   begin(): Life {
     this.end();
+    this.#isPaused = false;
     for (const waiting of [this.#thawed, this.#powered]) waiting?.resolve();
     this.#thawed = undefined;
     this.#powered = undefined;

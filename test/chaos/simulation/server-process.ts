@@ -4,6 +4,7 @@
  * responds.
  */
 import { create } from "@bufbuild/protobuf";
+import { parseIp } from "../../../base/addr/index.ts";
 import { Deadlines } from "../../../base/clock/index.ts";
 import { FrameReader } from "../../../base/grpc/index.ts";
 import type { UnaryInput, UnaryName, UnaryOutput } from "../../../control/control-service.ts";
@@ -19,9 +20,11 @@ import { catalogViewSources } from "../../../control/server/views/catalog-view-s
 import { fabricViewSource } from "../../../control/server/views/fabric-view-source.ts";
 import { ViewHub } from "../../../control/server/views/view-hub.ts";
 import { toWireStatus } from "../../../control/wire-error.ts";
+import { nodeContact } from "../../../daemon/server/node-contact.ts";
 import { runSingletons } from "../../../daemon/server/singletons.ts";
-import { type EmptyBlocksRequest, PoolAuthority } from "../../../ipam/index.ts";
+import { type EmptyBlocksRequest, PoolAuthority, Recovery } from "../../../ipam/index.ts";
 import type { Store } from "../../../store/index.ts";
+import { asEarlierServer } from "./earlier-server.ts";
 import { KeysServer, type OpenRegistry } from "./keys-server.ts";
 import type { Life } from "./life.ts";
 import { quietLog } from "./quiet-log.ts";
@@ -60,10 +63,19 @@ export class ServerProcess {
       outlivesLease: bug === "no lease",
     });
     const ahead = { ...clock, monotonicMs: () => clock.monotonicMs() * clockSpeedup };
-    this.pools = new PoolAuthority(this.#store, bug === "early reclaim" ? ahead : clock, {
+    const isEarlier = simulation.random.chance(simulation.earlierChance);
+    const self = { name: life.machine.name, address: parseIp("192.0.2.1") };
+    const planStore = isEarlier ? asEarlierServer(this.#store, simulation.truth) : this.#store;
+    this.pools = new PoolAuthority(planStore, bug === "early reclaim" ? ahead : clock, {
       reclaimAfterMs: pace.reclaimAfterMs,
       askForEmptyBlocks: (request) => this.#askForEmptyBlocks(request),
+      ...(!isEarlier && {
+        isEphemeral: async (node) => simulation.ephemeral.includes(node),
+        contact: () => (this.keys.open ? nodeContact(this.keys.open.registry, self) : "none"),
+      }),
     });
+    // The real method imports a module, which would take a time that the seed does not decide.
+    this.pools.restate = (...report) => new Recovery(this.#store, clock).restate(...report);
     this.keys = new KeysServer(simulation, life, this.#store, (open) => this.#serve(open));
   }
 

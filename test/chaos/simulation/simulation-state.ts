@@ -17,6 +17,7 @@ import { Violation } from "./violation.ts";
 export const plantedBugs = [
   "no fence",
   "early reclaim",
+  "blind return",
   "no fsync",
   "late resume",
   "no lease",
@@ -27,8 +28,11 @@ export type PlantedBug = (typeof plantedBugs)[number];
 /** The time scale: minutes with shortened leases, or days with the lease durations of a real fabric. */
 export interface Pace {
   readonly name: "minutes" | "days";
+  /** The lease while the fabric has no setting, and the one that servers of 0.7.0 give. */
   readonly reclaimAfterMs: number;
-  readonly marginMs: number;
+  /** The lengths that the operator may set. */
+  readonly ordinaryMs: readonly number[];
+  readonly ephemeralMs: readonly number[];
   /** Overrides of the server defaults. */
   readonly server: Partial<ControlServerLimits>;
   /** Time steps: frequent, occasional and rare. */
@@ -47,7 +51,8 @@ const paces: Readonly<Record<Pace["name"], Pace>> = {
   minutes: {
     name: "minutes",
     reclaimAfterMs: 240_000,
-    marginMs: 20_000,
+    ordinaryMs: [60_000, 180_000, 300_000],
+    ephemeralMs: [20_000, 90_000],
     // As on a server with many agents, where heartbeats are slowest and silence takes longest to detect.
     server: { heartbeatMinMs: 2000 },
     waitsMs: [
@@ -63,7 +68,8 @@ const paces: Readonly<Record<Pace["name"], Pace>> = {
   days: {
     name: "days",
     reclaimAfterMs: 24 * hourMs,
-    marginMs: hourMs,
+    ordinaryMs: [12 * hourMs, 23 * hourMs, 14 * 24 * hourMs],
+    ephemeralMs: [4 * hourMs],
     server: { heartbeatIntervalMs: 10 * minuteMs, deadAfterMs: 30 * minuteMs, liveTtlMs: 50 * minuteMs },
     waitsMs: [
       [10, 500],
@@ -107,6 +113,10 @@ export class Simulation {
   readonly truth: Truth;
   readonly servers: readonly Machine[];
   readonly nodes: readonly Machine[];
+  /** Names of the nodes with the lease of ephemeral nodes. */
+  readonly ephemeral: readonly string[];
+  /** Probability that a server starts with release 0.7.0, so that upgrades and rollbacks occur. */
+  readonly earlierChance: number;
   #violation: Violation | undefined;
 
   constructor(seed: number, bug?: PlantedBug, pace?: Pace["name"]) {
@@ -126,6 +136,8 @@ export class Simulation {
     const rate = () => 0.97 + this.random.next() * 0.06;
     this.servers = ["s0", "s1"].map((name) => new Machine(name, rate()));
     this.nodes = ["n0", "n1", "n2"].map((name) => new Machine(name, rate()));
+    this.ephemeral = this.random.pick([[], ["n2"], ["n1", "n2"]]);
+    this.earlierChance = this.random.pick([0, 0, 0.5]);
   }
 
   get machines(): readonly Machine[] {

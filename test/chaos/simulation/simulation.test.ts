@@ -20,17 +20,19 @@ async function firstFailure(bug: PlantedBug, seedsMax: number): Promise<RunResul
 }
 
 test(`no invariant is violated under any of ${seeds.length} seeds`, { timeout: 600_000 }, async () => {
-  const done = { allocated: 0, written: 0, registered: 0, watched: 0 };
+  const done = { allocated: 0, written: 0, registered: 0, watched: 0, regained: 0, recovered: 0 };
   for (const seed of seeds) {
     const result = await simulate({ seed, steps, pace: "minutes" });
     expect(result.violation, `seed ${seed}:\n${result.trace.join("\n")}`).toBeUndefined();
-    for (const what of ["allocated", "written", "registered", "watched"] as const)
+    for (const what of ["allocated", "written", "registered", "watched", "regained", "recovered"] as const)
       done[what] += result.done[what];
   }
   expect(done.allocated).toBeGreaterThan(0.3 * seeds.length);
   expect(done.written).toBeGreaterThan(0.3 * seeds.length);
   expect(done.registered).toBeGreaterThan(0.3 * seeds.length);
   expect(done.watched).toBeGreaterThan(0.5 * seeds.length);
+  expect(done.regained).toBeGreaterThan(0.05 * seeds.length);
+  expect(done.recovered).toBeGreaterThan(0.01 * seeds.length);
 });
 
 test("no invariant is violated over the days that a real fabric takes to reclaim blocks of lost nodes", {
@@ -53,6 +55,7 @@ test("a seed gives the same run every time, and another seed another one", async
 const plantedBugs: readonly [PlantedBug, RegExp][] = [
   ["no fence", /is (held|leased) by|the kernels of/],
   ["early reclaim", /is (held|leased) by|the kernels of/],
+  ["blind return", /is (held|leased) by|the kernels of/],
   ["no fsync", /the restart of n\d lost the (lease|registration|deregistration)/],
   ["late resume", /shows kv\/|the watch of|the fabric converges/],
   ["no lease", /the lease of n\d ends/],

@@ -1,0 +1,207 @@
+/** A node that returns after its lease has ended, and one that finds a network removed. */
+import { describe, expect, test, vi } from "vitest";
+import { type Ip, parseCidr, parseIp } from "../../base/addr/index.ts";
+import { MemoryStore } from "../../store/index.ts";
+import { ManualClock } from "../../test/fakes/manual-clock.ts";
+import {
+  type BlockSource,
+  type NetworkRecord,
+  NodeIpam,
+  PoolAuthority,
+  storeLeaseJournal,
+} from "../index.ts";
+
+const hourMs = 3600 * 1000;
+const pool = parseCidr("10.9.0.0/24");
+
+async function fabric() {
+  const clock = new ManualClock();
+  const pools = new PoolAuthority(new MemoryStore({ clock }), clock, { reclaimAfterMs: hourMs });
+  const views = new Map<string, NetworkRecord>();
+  const createNetwork = async () =>
+    views.set("web", await pools.createNetwork({ name: "web", pools: [{ cidr: pool, blockPrefix: 28 }] }));
+  await createNetwork();
+  /** `budget` counts the claims and commits that succeed; the next one takes effect and loses its answer. */
+  const machine = (name: string) => {
+    const disk = storeLeaseJournal(new MemoryStore({ clock }), "leases/");
+    const self = {
+      budget: Number.POSITIVE_INFINITY,
+      disk,
+      onExpired: vi.fn(),
+      start,
+      join,
+      allocate,
+      addresses,
+    };
+    let ipam: NodeIpam;
+    async function counted<T>(act: () => Promise<T>): Promise<T> {
+      if (self.budget < 0) throw new Error("dead");
+      const result = await act();
+      if (--self.budget < 0) throw new Error("answer lost");
+      return result;
+    }
+    async function start() {
+      ipam?.stop();
+      self.budget = Number.POSITIVE_INFINITY;
+      const direct = pools.asBlockSource(name, () => ipam.epoch() ?? 0, views);
+      const source: BlockSource = {
+        ...direct,
+        claimBlock: (request) => counted(() => direct.claimBlock(request)),
+        claimStatic: (request) => counted(() => direct.claimStatic(request)),
+      };
+      ipam = await NodeIpam.open({
+        journal: { load: disk.load, commit: (changes) => counted(() => disk.commit(changes)) },
+        source,
+        clock,
+        bootClock: {
+          now: () => ({ bootId: "b", steadyMs: clock.monotonicMs(), uptimeMs: clock.monotonicMs() }),
+        },
+        knowsNetworks: () => true,
+        onExpired: self.onExpired,
+      });
+      return ipam;
+    }
+    /** Returns the addresses that the node has lost. */
+    async function join() {
+      const lost = await ipam.joined(clock.monotonicMs(), await pools.joinNode(name, ipam.epoch()));
+      return lost.map(({ ip }) => ip);
+    }
+    async function allocate(containerId: string, ip?: string) {
+      const addresses = ip === undefined ? [] : [parseIp(ip)];
+      const [lease] = await ipam.allocate({
+        network: "web",
+        owner: { containerId, ifname: "eth0" },
+        addresses,
+      });
+      return lease?.ip as Ip;
+    }
+    function addresses() {
+      return ipam
+        .leases()
+        .map(({ ip }) => ip)
+        .toSorted();
+    }
+    return self;
+  };
+  const joined = async (name: string) => {
+    const node = machine(name);
+    const ipam = await node.start();
+    await node.join();
+    return Object.assign(node, { ipam });
+  };
+  const expire = async () => {
+    await pools.reclaimTick();
+    await clock.advance(hourMs);
+    expect(await pools.reclaimTick()).not.toEqual([]);
+  };
+  const claimed = async () => (await pools.poolUse("web"))[0];
+  return { clock, pools, views, createNetwork, joined, expire, claimed };
+}
+
+describe("a node that returns after its lease", () => {
+  test("keeps all addresses if nobody has taken its blocks", async () => {
+    const { joined, expire, claimed } = await fabric();
+    const node = await joined("n1");
+    const first = await node.allocate("c1");
+    await node.allocate("fixed", "10.9.0.200");
+    const [before, epoch] = [node.addresses(), node.ipam.epoch()];
+    await expire();
+    await (await joined("n2")).allocate("other");
+    expect([await node.join(), node.addresses()]).toEqual([[], before]);
+    expect(node.ipam.epoch()).toBeGreaterThan(epoch ?? 0);
+    expect(await node.allocate("c1")).toBe(first);
+    expect(before).not.toContain(await node.allocate("c2"));
+    expect((await claimed())?.statics).toEqual([{ ip: "10.9.0.200", node: "n1" }]);
+  });
+
+  test("loses only the addresses of a block that another node has taken", async () => {
+    const { joined, expire, pools } = await fabric();
+    const node = await joined("n1");
+    const ips = [];
+    for (let i = 0; i < 20; i++) ips.push(await node.allocate(`c${i}`));
+    const [, second] = node.ipam.holdings().blocks;
+    await expire();
+    const { epoch } = await pools.joinNode("n2");
+    await pools.claimBlock("n2", epoch, { network: "web", pool, ...(second && { within: second.cidr }) });
+    const kept = 16 - (node.ipam.holdings().blocks[0]?.reserved.length ?? 0);
+    expect(await node.join()).toEqual(ips.slice(kept));
+    expect(node.addresses()).toEqual(ips.slice(0, kept).toSorted());
+    expect(node.ipam.holdings().blocks).toHaveLength(1);
+  });
+
+  test("loses an address of a free block that another node has requested, and cannot request it either", async () => {
+    const { joined, expire } = await fabric();
+    const node = await joined("n1");
+    const [kept, taken, released] = [
+      await node.allocate("c1"),
+      await node.allocate("c2"),
+      await node.allocate("c3"),
+    ];
+    await expire();
+    await node.ipam.release("web", { containerId: "c3", ifname: "eth0" });
+    const other = await joined("n2");
+    for (const ip of [taken, released]) await other.allocate(`other-${ip}`, ip);
+    expect([await node.join(), node.addresses()]).toEqual([[taken], [kept]]);
+    for (const ip of [taken, released])
+      await expect(node.allocate("c4", ip)).rejects.toMatchObject({ code: "IPAM_ADDRESS_IN_USE" });
+  });
+
+  test("is fenced and keeps its addresses, wherever its return is interrupted", async () => {
+    let interruptions = 0;
+    for (let budget = 0, isDone = false; !isDone && budget < 50; budget++) {
+      const { joined, expire, claimed } = await fabric();
+      const node = await joined("n1");
+      for (let i = 0; i < 20; i++) await node.allocate(`c${i}`);
+      await node.allocate("fixed", "10.9.0.254");
+      const [before, epoch] = [node.addresses(), node.ipam.epoch()];
+      await expire();
+      node.budget = budget;
+      isDone = await node.join().then(
+        () => true,
+        () => false,
+      );
+      const ipam = await node.start();
+      const records = await node.disk.load();
+      if (records.some((record) => record.kind === "term" && record.nextEpoch !== undefined)) {
+        interruptions++;
+        expect(ipam.fenceStatus().kind).toBe("fenced");
+        for (const each of [epoch, ipam.epoch()])
+          await expect(ipam.renewed(hourMs, each ?? 0)).rejects.toMatchObject({ code: "IPAM_STALE_EPOCH" });
+      }
+      expect([await node.join(), node.addresses()]).toEqual([[], before]);
+      const blocks = ipam.holdings().blocks.map(({ cidr }) => cidr);
+      expect((await claimed())?.byNode).toEqual([
+        { node: "n1", epoch: ipam.epoch(), blocks: blocks.toSorted() },
+      ]);
+    }
+    expect(interruptions).toBeGreaterThan(6);
+  });
+
+  test("asks for a renewal at each tick while it is fenced", async () => {
+    const { joined, clock } = await fabric();
+    const node = await joined("n1");
+    await clock.advance(57 * 60_000);
+    expect(node.onExpired).not.toHaveBeenCalled();
+    await clock.advance(45_000);
+    expect(node.onExpired.mock.calls.length).toBeGreaterThan(1);
+  });
+});
+
+describe("a network that was removed by force", () => {
+  test.each(["is gone", "was created again"])(
+    "and %s leaves no block once its addresses are released",
+    async (state) => {
+      const { joined, clock, pools, views, createNetwork } = await fabric();
+      const node = await joined("n1");
+      const ip = await node.allocate("c1");
+      await pools.deleteNetwork("web", { force: true });
+      views.delete("web");
+      if (state === "was created again") await createNetwork();
+      await clock.advance(60_000);
+      expect(node.ipam.remains()).toMatchObject({ blocks: [{ network: "web" }], leases: [{ ip }] });
+      await node.ipam.release("web", { containerId: "c1", ifname: "eth0" });
+      await clock.advance(40_000);
+      expect(node.ipam.status()).toEqual([]);
+    },
+  );
+});

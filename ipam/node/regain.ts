@@ -1,0 +1,82 @@
+/**
+ * Carries a node's addresses from an ended lease into the next one, as far as nobody has taken them. Pure.
+ *
+ * The servers owe a returning node nothing. It claims each block and static address of its journal like a free one, in
+ * the new epoch, so the transaction of every claim decides (authority/block-claims.ts). A machine without that journal
+ * therefore inherits nothing, whatever its name.
+ *
+ * Invariants:
+ * - From `beginRegain` to the last `endRegain` the node is fenced, also after a restart, and no renewal opens the fence.
+ * - An address lease enters the new epoch only if a claim of that epoch covers it. All others are dropped first.
+ * - The journal names the new epoch before the first claim, so that an interrupted node continues that lease.
+ * - `epoch` in the journal changes last. An earlier release ignores `nextEpoch`, and so drops everything at its join.
+ */
+import type { Ip } from "../../base/addr/index.ts";
+import type { AddressLease, BlockClaim, StaticClaim } from "../plan/claims.ts";
+import type { JournalChange } from "./lease-journal.ts";
+import type { NodeEffect } from "./node-messages.ts";
+import { blockHolding, type NodeState, type StateDraft } from "./node-state.ts";
+
+/** Maximum number of changes per step, because the journal limits a commit. */
+const changesPerStepMax = 16;
+
+export function beginRegain(draft: StateDraft, nextEpoch: number): void {
+  const { nodeLease } = draft.state;
+  if (!nodeLease || nodeLease.nextEpoch === nextEpoch) return;
+  draft.put({ kind: "term", epoch: nodeLease.epoch, reclaimAfterMs: nodeLease.reclaimAfterMs, nextEpoch });
+}
+
+/** Returns the blocks that the node has not yet claimed in the new epoch. */
+export function blocksToRegain({ blocks }: NodeState, epoch: number): readonly BlockClaim[] {
+  return [...blocks.values()].flatMap(({ claim, releasing }) =>
+    releasing || claim.epoch === epoch ? [] : claim,
+  );
+}
+
+/** Returns the leases that need a claim of their own: static ones, and those that a regained block reserves. */
+export function staticsToRegain(state: NodeState, epoch: number): readonly AddressLease[] {
+  return [...state.leases.values()].filter(
+    (lease) =>
+      !isCovered(state, lease, epoch) &&
+      (state.statics.has(lease.ip) || blockHolding(state, lease.ip)?.claim.epoch === epoch),
+  );
+}
+
+export function regained(draft: StateDraft, claim: BlockClaim | StaticClaim): void {
+  if (claim.epoch !== draft.state.nodeLease?.nextEpoch) return;
+  if ("cidr" in claim) draft.put({ kind: "block", claim, releasing: false });
+  else draft.put({ kind: "static", claim, releasing: false });
+}
+
+/** Makes the next changes, and answers with the leases that they drop. The last step enters the epoch. */
+export function endRegain(draft: StateDraft, epoch: number, reclaimAfterMs: number): readonly NodeEffect[] {
+  const { state } = draft;
+  if (state.nodeLease?.nextEpoch !== epoch) return [];
+  const changes = [...changesToEnter(state, epoch).take(changesPerStepMax)];
+  for (const change of changes) draft.apply(change);
+  if (changes.length < changesPerStepMax) draft.put({ kind: "term", epoch, reclaimAfterMs });
+  const leases = [...state.leases.values()].filter(({ ip }) => !draft.state.leases.has(ip));
+  return [{ kind: "answer", leases }];
+}
+
+function* changesToEnter(state: NodeState, epoch: number): Generator<JournalChange> {
+  for (const lease of state.leases.values()) {
+    if (!isCovered(state, lease, epoch)) yield { op: "drop", kind: "lease", id: lease.ip };
+    else if (lease.epoch !== epoch)
+      yield { op: "put", record: { kind: "lease", lease: { ...lease, epoch } } };
+  }
+  for (const quarantine of state.quarantined.values())
+    if (!isCovered(state, quarantine, epoch)) yield { op: "drop", kind: "rest", id: quarantine.ip };
+  for (const { claim } of state.statics.values())
+    if (claim.epoch !== epoch) yield { op: "drop", kind: "static", id: claim.ip };
+  for (const { claim } of state.blocks.values())
+    if (claim.epoch !== epoch) yield { op: "drop", kind: "block", id: claim.cidr };
+}
+
+/** A regained block may reserve an address that another node has claimed meanwhile. */
+function isCovered(state: NodeState, { ip, network }: { ip: Ip; network: string }, epoch: number): boolean {
+  const isCurrent = (claim: BlockClaim | StaticClaim | undefined) =>
+    claim?.epoch === epoch && claim.network === network;
+  const block = blockHolding(state, ip)?.claim;
+  return isCurrent(state.statics.get(ip)?.claim) || (isCurrent(block) && !block?.reserved.includes(ip));
+}

@@ -55,7 +55,7 @@ export async function forget(given: readonly string[], options: ForgetOptions): 
         if (isListed) await client.forgetNode(node.name, { force });
       });
       steps.push(
-        `removed node ${node.name}: its addresses ${force ? "are free" : "become free within 24 hours"}`,
+        `removed node ${node.name}: its addresses ${force ? "are free" : "become free when its lease ends"}`,
       );
     } else if (server) steps.push(`node ${node.name} stays, because its agent is running`);
     else

@@ -40,7 +40,7 @@ export function defineNode(program: Command): void {
     define(
       node,
       "forget",
-      "remove a node that is gone for good; its addresses become free 24 hours after its last contact",
+      "remove a node that is gone for good; its addresses become free when its lease ends (see `heddle lease`)",
       "heddle node forget node-3",
     ),
   )

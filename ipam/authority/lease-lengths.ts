@@ -48,7 +48,7 @@ export function reclaimTimesOf(snapshot: Snapshot, unsetMs: number): Readonly<Re
   };
 }
 
-/** Changes the given lengths, and keeps the other one. @throws IPAM_REQUEST_INVALID */
+/** Changes the given lengths, and keeps the other one. @throws IPAM_LEASE_LENGTH_INVALID */
 export async function setLeaseLengths(store: Store, changes: LeaseLengths): Promise<void> {
   assertLength("ordinary", changes.ordinaryMs, leaseLengthLimits.ordinaryLeaseMinMs);
   assertLength("ephemeral", changes.ephemeralMs, leaseLengthLimits.ephemeralLeaseMinMs);
@@ -69,7 +69,7 @@ function assertLength(kind: NodeKind, lengthMs: number | undefined, minMs: numbe
   if (lengthMs === undefined || (Number.isInteger(lengthMs) && lengthMs >= minMs && lengthMs <= maxMs))
     return;
   throw new FabricError(
-    "IPAM_REQUEST_INVALID",
+    "IPAM_LEASE_LENGTH_INVALID",
     `set the lease of ${kind} nodes: the length is too ${lengthMs > maxMs ? "long" : "short"}`,
     {
       fix: `choose a length from ${formatDuration(minMs)} to ${formatDuration(maxMs)}`,

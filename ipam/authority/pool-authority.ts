@@ -131,7 +131,7 @@ export class PoolAuthority {
     return reclaimTimesOf(await readTogether(this.#store, [ipamKeys.leaseLengths]), this.#policy.unsetMs);
   }
 
-  /** A longer length applies from a node's next renewal, a shorter one from its next lease. @throws IPAM_REQUEST_INVALID */
+  /** A longer length applies from a node's next renewal, a shorter one from its next lease. @throws IPAM_LEASE_LENGTH_INVALID */
   async setLeaseLengths(changes: LeaseLengths): Promise<void> {
     await setLeaseLengths(this.#store, changes);
     this.#watch.expect(await this.#shortestMs());

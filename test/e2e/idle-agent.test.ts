@@ -24,6 +24,7 @@ const lazy = [
   "features/fabric-status/routes.ts",
   "features/flow-log/agent/flow-log.ts",
   "features/kubernetes/client/",
+  "features/lease-lengths/routes.ts",
   "features/peers/agent/gateway.ts",
   "features/peers/server/directory.ts",
   "features/peers/server/routes.ts",

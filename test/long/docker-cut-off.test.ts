@@ -25,11 +25,11 @@ async function runWeb(): Promise<void> {
   await expect.poll(resolved).toBe(ipv4);
 }
 
-async function forgetNode(): Promise<void> {
+async function forgetNode(...options: readonly string[]): Promise<void> {
   await lab.fabric.agent(h2).killHard();
-  // The command is refused until the node lease has expired.
+  // With --force, the command is refused until the node is down.
   await expect
-    .poll(() => h1.tryRun(h1.heddle("node", "forget", "h2", "--force")), commandPoll)
+    .poll(() => h1.tryRun(h1.heddle("node", "forget", "h2", ...options)), commandPoll)
     .toMatchObject({ status: 0 });
 }
 
@@ -57,7 +57,7 @@ test("after `node forget`, the status names the container and DNS leaves it out,
 });
 
 test("so they do after the loss of the journal", async () => {
-  await forgetNode();
+  await forgetNode("--force");
   for (const suffix of ["", "-wal", "-shm"])
     rmSync(join(h2.dataDir, `agent.sqlite${suffix}`), { force: true });
   await lab.startAgent(h2);

@@ -61,7 +61,7 @@ export const daemonCodes = [
    * Fix: Start it with the name in the message.
    *
    * To rename the node, stop its containers first and start the agent with a new `--join-token`. Then run `heddle
-   * node forget OLD`, which frees the addresses of the old name after 24 h, or at once with `--force`.
+   * node forget OLD`, which frees the addresses of the old name after its lease, or at once with `--force`.
    */
   "DAEMON_NODE_RENAMED",
   /**

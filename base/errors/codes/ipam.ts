@@ -24,12 +24,17 @@ export const ipamCodes = [
    */
   "IPAM_CONTENDED",
   /**
-   * The node may not allocate addresses. It has not joined yet, or no server has renewed its node lease for 23 h
-   * (`reclaimAfterMs` minus `marginMs`), so another node may get its addresses. Running containers keep their
+   * The node may not allocate addresses. It has not joined yet, or no server has renewed its node lease for the time
+   * that `heddle lease` shows, so another node may get its addresses. Running containers keep their
    * connections on the node.
    * Fix: Make a server reachable for the agent.
    */
   "IPAM_FENCED",
+  /**
+   * The length of a node lease is out of range. Nothing was changed.
+   * Fix: Choose 2 hours to 28 days for ordinary nodes, and 15 seconds to 28 days for ephemeral ones.
+   */
+  "IPAM_LEASE_LENGTH_INVALID",
   /**
    * A limit of the address plan is reached (docs/reference/limits.md). The details contain its name and value.
    * Fix: Remove what the message names, or try again if it names a queue.

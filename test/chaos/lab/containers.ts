@@ -6,7 +6,7 @@
  *
  * A host that loses its disk forgets its containers, which become "ghosts". No journal records their
  * addresses, but no other container may get them during the run, because the node's previous blocks stay
- * claimed for 24 h.
+ * claimed until the node lease ends.
  */
 import type { Random } from "../../fuzz/mutate.ts";
 import type { Container } from "../../lab/container.ts";

@@ -300,7 +300,7 @@ const plan: Plan = {
     [7, "test/e2e/fast-path-older-kernel.test.ts"],
     [154, "test/e2e/recovery.test.ts", "timed"],
     [67, "test/long/addresses.test.ts"],
-    [20, "test/long/node-leases.test.ts"],
+    [45, "test/long/node-leases.test.ts"],
     [89, "test/long/advice-filters.test.ts", "timed"],
     [9, "test/long/advice-host.test.ts", "timed"],
     [32, "test/long/authority.test.ts"],

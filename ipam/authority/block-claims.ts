@@ -49,6 +49,13 @@ export interface BlockHold {
   readonly ips: readonly Ip[];
 }
 
+/** The state of one claim across its attempts. */
+interface Search {
+  readonly startedAtMs: number;
+  /** Attempts at vacated blocks. */
+  collisions: number;
+}
+
 export class BlockClaims {
   readonly #store: Store;
   readonly #clock: Clock;
@@ -62,15 +69,15 @@ export class BlockClaims {
   /** @throws IPAM_STALE_EPOCH, IPAM_NETWORK_NOT_FOUND, IPAM_REQUEST_INVALID, IPAM_POOL_EXHAUSTED, IPAM_CONTENDED */
   claim(node: string, epoch: number, request: ClaimBlockRequest): Promise<BlockClaim> {
     const action = `claim block of pool ${request.pool} for node "${node}"`;
-    const startedAtMs = this.#clock.monotonicMs();
-    return decide(this.#store, action, () => this.#attempt(node, epoch, request, startedAtMs));
+    const search: Search = { startedAtMs: this.#clock.monotonicMs(), collisions: 0 };
+    return decide(this.#store, action, () => this.#attempt(node, epoch, request, search));
   }
 
   async #attempt(
     node: string,
     epoch: number,
     request: ClaimBlockRequest,
-    startedAtMs: number,
+    search: Search,
   ): Promise<Decision<BlockClaim>> {
     const index = await this.#indexOf(request.network);
     const requestedPool = index.network.pools.find((pool) => pool.cidr === request.pool);
@@ -82,7 +89,7 @@ export class BlockClaims {
       return { kind: "again" };
     }
     const forgotten = request.held && index.forgottenBy(node, epoch, requestedPool.cidr, request.held);
-    const block = forgotten ?? index.nextFree(requestedPool, node, request.within);
+    const block = forgotten ?? index.nextFree(requestedPool, node, request.within, search.collisions);
     if (block === undefined) {
       if (this.#refresh(index)) return { kind: "again" };
       throw exhausted(request, requestedPool, index);
@@ -110,7 +117,9 @@ export class BlockClaims {
     if (index.setVacated(vacatedIn(snapshot, network)) && block !== forgotten) return { kind: "again" };
     // Another server may have freed a block that nobody waits for.
     const isLastResort = index.isVacated(block) && block !== forgotten && block !== request.within;
-    if (isLastResort && index.loadedAtMs < startedAtMs && this.#refresh(index)) return { kind: "again" };
+    if (isLastResort && index.loadedAtMs < search.startedAtMs && this.#refresh(index))
+      return { kind: "again" };
+    if (isLastResort) search.collisions++;
     const pinned = Object.keys(snapshot.get<BlockPins>(keys.pins) ?? {}) as Ip[];
     const holds = [...(snapshot.get<BlockHold>(keys.hold)?.ips ?? []), ...pinned];
     const holder = snapshot.get<BlockClaim>(keys.block);

@@ -71,28 +71,37 @@ export class BlockIndex {
     return undefined;
   }
 
-  /** Returns the next block to try for `node`, or undefined if the pool, or the part of it, appears full. */
-  nextFree(pool: PoolRecord, node: string, within?: Cidr): Cidr | undefined {
-    if (within !== undefined) return this.#nextFreeWithin(pool, node, within);
+  /**
+   * Returns the next block to try for `node`, or undefined if the pool, or the part of it, appears full. `collisions`: the
+   * vacated blocks that this claim has tried in vain.
+   */
+  nextFree(pool: PoolRecord, node: string, within?: Cidr, collisions = 0): Cidr | undefined {
+    if (within !== undefined) return this.#nextFreeWithin(pool, node, within, collisions);
     const count = subnetCount(pool.cidr, pool.blockPrefix);
     if (this.#full.has(pool.cidr) || BigInt(this.takenIn(pool.cidr)) >= count) return undefined;
-    const block = this.#search(pool, node);
+    const block = this.#search(pool, node, collisions);
     if (block === undefined) this.#full.add(pool.cidr);
     return block;
   }
 
-  #nextFreeWithin(pool: PoolRecord, node: string, within: Cidr): Cidr | undefined {
+  #nextFreeWithin(pool: PoolRecord, node: string, within: Cidr, collisions: number): Cidr | undefined {
     if (!cidrContainsCidr(pool.cidr, within) || cidrPrefix(within) > pool.blockPrefix) return undefined;
-    return this.#search({ ...pool, cidr: within }, node);
+    return this.#search({ ...pool, cidr: within }, node, collisions);
   }
 
-  #search(range: PoolRecord, node: string): Cidr | undefined {
+  #search(range: PoolRecord, node: string, collisions: number): Cidr | undefined {
     const count = subnetCount(range.cidr, range.blockPrefix);
     for (const block of blocksFrom(range, preferredStart(range.cidr, node, count)))
       if (!this.#holders.has(block) && !this.#vacated.has(block)) return block;
-    return this.#vacated
-      .values()
-      .find((block) => !this.#holders.has(block) && cidrContainsCidr(range.cidr, block));
+    // Concurrent claims all want the oldest block. Each collision doubles the choice, so that they spread quickly.
+    const isFree = (block: Cidr) => !this.#holders.has(block) && cidrContainsCidr(range.cidr, block);
+    const oldest = [
+      ...this.#vacated
+        .values()
+        .filter(isFree)
+        .take(2 ** collisions),
+    ];
+    return oldest[Number(preferredStart(range.cidr, node, BigInt(oldest.length || 1)))];
   }
 }
 

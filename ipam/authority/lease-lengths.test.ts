@@ -12,10 +12,9 @@ import { noteVacated, vacatedBlocksMax } from "./vacated-blocks.ts";
 const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;
 const dayMs = 24 * hourMs;
-const pool = parseCidr("10.9.0.0/28");
 
 /** Nodes whose name starts with `spot` are ephemeral. */
-function fabric() {
+function fabric(pool = parseCidr("10.9.0.0/28")) {
   const clock = new ManualClock();
   const store = new MemoryStore({ clock });
   const world = { contact: "other nodes" as Contact };
@@ -163,6 +162,17 @@ describe("the blocks of an expired lease", () => {
       await claim("n2"),
     ];
     expect(next.slice(2)).toEqual([first, second]);
+  });
+
+  test("go to fifty nodes that claim at once through two servers", async () => {
+    const { pass, claim, pools, server, createNetwork } = fabric(parseCidr("10.9.0.0/24"));
+    await createNetwork();
+    const names = (prefix: string, length: number) => Array.from({ length }, (_, at) => `${prefix}${at}`);
+    for (const node of names("spot", 64)) await claim(node);
+    await pass(70 * minuteMs);
+    const other = server();
+    const blocks = await Promise.all(names("n", 50).map((node, at) => claim(node, at % 2 ? other : pools)));
+    expect(new Set(blocks).size).toBe(50);
   });
 
   test("are remembered in one bounded record, which goes with the network", async () => {

@@ -67,7 +67,7 @@ export class PoolAuthority {
   /** Network → the request for empty blocks that is in progress. */
   readonly #rounds = new Map<string, Promise<void>>();
   /**
-   * True after the first sweep, which frees claims left by a server that died between two transactions of a
+   * False while a sweep is due. The first one frees claims left by a server that died between two transactions of a
    * reclaim.
    */
   #swept = false;
@@ -270,7 +270,7 @@ export class PoolAuthority {
       ended.push(nodeLease.record);
       freed.push(...blocks);
     }
-    if (ended.length > 0 || !this.#swept) freed.push(...(await this.#sweep(store)));
+    if (!this.#swept) freed.push(...(await this.#sweep(store)));
     await this.#storeSilences(store, nodeLeases);
     return ended.map(({ node, epoch }) => ({
       node,
@@ -318,6 +318,7 @@ export class PoolAuthority {
     store: Store,
     nodeLease: Parameters<typeof endNodeLease>[1],
   ): Promise<readonly BlockClaim[] | undefined> {
+    this.#swept = false;
     const freed = await endNodeLease(store, nodeLease);
     for (const block of freed ?? []) await this.#blocks.noteFreed(block);
     return freed;

@@ -15,7 +15,8 @@ export function remainsOf(state: NodeState, networkOf: (name: string) => Network
   const isInVoidBlock = ({ ip }: AddressLease) =>
     !state.statics.has(ip) && blocks.some((claim) => claim === blockHolding(state, ip)?.claim);
   const leases = [...state.leases.values()].filter(
-    (lease) => !networkOf(lease.network) || isInVoidBlock(lease),
+    (lease) =>
+      !networkOf(lease.network)?.pools.some(({ cidr }) => cidr === lease.pool) || isInVoidBlock(lease),
   );
   return { blocks, leases };
 }

@@ -1,11 +1,13 @@
-/** The length of node leases, the return after the end of one, and a network that is removed by force. */
+/** The length of node leases, the return after the end of one, the wait for a node without a server, and a network that is removed by force. */
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { askApi } from "../lab/local-api.ts";
+import { loseTunnels } from "../lab/site-traffic.ts";
 import { type Member, TestCluster } from "../lab/test-cluster.ts";
 
 const dayMs = 24 * 3600_000;
+const agentOptions = ["--no-docker", "--wireguard-go"];
 const poll = { interval: 500, timeout: 60_000 };
 let cluster: TestCluster;
 let h1: Host, h2: Host;
@@ -17,14 +19,17 @@ const epochOfH2 = () =>
   askApi<{ name: string; epoch: number }[]>(h1, "nodes").find(({ name }) => name === "h2")?.epoch;
 
 beforeAll(async () => {
-  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 }, agent: () => ["--no-docker"] });
+  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 }, agent: () => agentOptions });
   [h1, h2] = cluster.hosts as [Host, Host];
   near = await cluster.attach(h1);
   far = await cluster.attach(h2);
   await talk();
 }, 120_000);
 beforeEach(({ onTestFailed }) => onTestFailed(() => void process.stderr.write(cluster.fabric.logs())));
-afterAll(() => cluster?.dispose());
+afterAll(async () => {
+  for (const host of cluster.hosts) await loseTunnels(cluster, host);
+  await cluster.dispose();
+});
 
 test("`heddle lease` shows the lengths of a new fabric, changes them, and names the nodes that keep a longer lease", () => {
   expect(h2.run(h2.heddle("lease"))).toMatch(/ordinary +14 days +14 days 15 h\nephemeral +1 h +1 h 3 min\n$/);
@@ -50,6 +55,19 @@ test("a node whose lease has ended returns with its containers, under a lease of
   expect(cluster.fabric.component(h2, "containers")).toBeUndefined();
   expect(h1.run(h1.heddle("lease"))).toContain("until it expires or they leave the fabric: h1 (14 days)\n");
 }, 120_000);
+
+test("a planned change of a WireGuard key waits for a node that reaches no server", async () => {
+  const row = () => cluster.fabric.component(h1, "wireguard");
+  const key = () => (row()?.details as { publicKey?: string } | undefined)?.publicKey;
+  cluster.fabric.ask(h1, "network", "create", "secret", "--pool", "10.91.0.0/16", "--encrypt");
+  const first = await waitFor("the key", key);
+  for (const host of [h2, h1]) await cluster.fabric.agent(host).stop();
+  await cluster.fabric.startAgent(h1, ...agentOptions, "--wireguard-key-lifetime", "10s");
+  await expect.poll(() => row()?.summary, poll).toContain("the next key waits for h2");
+  expect(key()).toBe(first);
+  await cluster.startAgent(h2);
+  await expect.poll(key, poll).not.toBe(first);
+}, 180_000);
 
 test("the status names the containers of a network that was removed by force, until they are removed", async () => {
   cluster.fabric.ask(h1, "network", "rm", "demo", "--force");

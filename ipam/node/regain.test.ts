@@ -104,7 +104,8 @@ describe("a node that returns after its lease", () => {
     const node = await joined("n1");
     const first = await node.allocate("c1");
     await node.allocate("fixed", "10.9.0.200");
-    const [before, epoch] = [node.addresses(), node.ipam.epoch()];
+    const before = node.addresses();
+    const epoch = node.ipam.epoch();
     await expire();
     await (await joined("n2")).allocate("other");
     expect([await node.join(), node.addresses()]).toEqual([[], before]);
@@ -132,11 +133,9 @@ describe("a node that returns after its lease", () => {
   test("loses an address of a free block that another node has requested, and cannot request it either", async () => {
     const { joined, expire } = await fabric();
     const node = await joined("n1");
-    const [kept, taken, released] = [
-      await node.allocate("c1"),
-      await node.allocate("c2"),
-      await node.allocate("c3"),
-    ];
+    const kept = await node.allocate("c1");
+    const taken = await node.allocate("c2");
+    const released = await node.allocate("c3");
     await expire();
     await node.ipam.release("web", { containerId: "c3", ifname: "eth0" });
     const other = await joined("n2");
@@ -153,7 +152,8 @@ describe("a node that returns after its lease", () => {
       const node = await joined("n1");
       for (let i = 0; i < 20; i++) await node.allocate(`c${i}`);
       await node.allocate("fixed", "10.9.0.254");
-      const [before, epoch] = [node.addresses(), node.ipam.epoch()];
+      const before = node.addresses();
+      const epoch = node.ipam.epoch();
       await expire();
       node.budget = budget;
       isDone = await node.join().then(

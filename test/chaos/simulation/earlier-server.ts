@@ -11,7 +11,8 @@ export function asEarlierServer(store: Store, truth: Truth): Store {
   const withUnknownFields = (operation: Operation): Operation => {
     if (operation.op !== "put" || !operation.key.startsWith(ipamKeys.nodes)) return operation;
     const stored = truth.at(operation.key, truth.revision);
-    const [before, next] = [stored && leaseOf(stored.value), leaseOf(operation.value)];
+    const before = stored && leaseOf(stored.value);
+    const next = leaseOf(operation.value);
     return before?.epoch === next.epoch ? putRecord(operation.key, { ...before, ...next }) : operation;
   };
   return {

@@ -1,7 +1,15 @@
 /** The operator's commands that act on the address plan: changes of the lease lengths, and recoveries. */
 import { ipamKeys, Recovery } from "../../../ipam/index.ts";
 import { putRecord } from "../../../store/index.ts";
-import type { Fabric } from "./fabric.ts";
+import type { AgentNode } from "./agent-node.ts";
+import type { Machine } from "./life.ts";
+import type { Simulation } from "./simulation-state.ts";
+
+interface Fabric {
+  readonly simulation: Simulation;
+  readonly nodes: readonly AgentNode[];
+  startServer(machine: Machine): void;
+}
 
 export class Operator {
   readonly #fabric: Fabric;

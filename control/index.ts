@@ -14,6 +14,7 @@ export { forwardWithoutSession, withOwnChannel } from "./agent/own-channel.ts";
 export type { RegistrationSource } from "./agent/registration-sync.ts";
 export { reportDeparture } from "./agent/report-departure.ts";
 export { fixedServers, type ServerList } from "./agent/server-choice.ts";
+export { isRejection } from "./agent/unavailable.ts";
 export { storeViewCache } from "./agent/view-cache.ts";
 export type { ViewChange, ViewHandle } from "./agent/view-handle.ts";
 export type { AgentIdentity } from "./agent-identity.ts";
@@ -77,7 +78,6 @@ export {
 export {
   AgentTrust,
   type AgentTrustEvent,
-  authorityOfToken,
   type ClusterProof,
 } from "./trust/agent-trust.ts";
 export { fabricOfAuthorities } from "./trust/authority.ts";
@@ -85,10 +85,12 @@ export { AuthorityRotation } from "./trust/authority-rotation.ts";
 export { stepOf, trustedAuthorities, waitedFor } from "./trust/authority-state.ts";
 export { CertificateIssuer } from "./trust/certificate-issuer.ts";
 export { ClusterMembers, clusterRefused } from "./trust/cluster-members.ts";
-export { isEphemeral } from "./trust/ephemeral-nodes.ts";
+export { authorityOfToken, isPassingRefusal } from "./trust/enrollment.ts";
+export { EphemeralNodes, type EphemeralRecord, type Evict, isEphemeral } from "./trust/ephemeral-nodes.ts";
 export { certifiedIdentity, certifiedNode } from "./trust/identity-files.ts";
 export { fingerprintOf, isServerToken, parseServerToken, parseToken } from "./trust/join-token.ts";
 export type { TokenRecord } from "./trust/join-tokens.ts";
+export { ephemeralTokensPrefix } from "./trust/keys.ts";
 export { trustLimits } from "./trust/limits.ts";
 export { linkOfHolder } from "./trust/link-holder.ts";
 export { askToAdmitServer, type JoiningServer } from "./trust/server-admission.ts";

@@ -61,6 +61,7 @@ export const nodeSchema = z.object({
       wireguard: wireguardSchema.exactOptional(),
       release: z.object({ version: z.string(), capabilities: texts }).exactOptional(),
       isRevoked: z.literal(true).exactOptional(),
+      isEphemeral: z.literal(true).exactOptional(),
       epoch: z.int(),
     })
     .exactOptional(),
@@ -192,6 +193,7 @@ export function encodeNode(node: NodeRecord): Uint8Array {
         ...(fabric.wireguard && { wireguard: fabric.wireguard }),
         ...(fabric.release && { release: fabric.release }),
         ...(fabric.isRevoked && { isRevoked: true }),
+        ...(fabric.isEphemeral && { isEphemeral: true }),
         epoch: fabric.epoch,
       },
     }),

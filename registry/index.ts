@@ -199,7 +199,7 @@ export {
 } from "./wireguard/encryption-setting.ts";
 export { refusedWireguardKey } from "./wireguard/key-claims.ts";
 export { wireguardPeerKeys } from "./wireguard/peer-keys.ts";
-export { readRelayList, relayListKey } from "./wireguard/relay-list.ts";
+export { type RelayList, readRelayList, relayListKey } from "./wireguard/relay-list.ts";
 export { hasPublicAddress, isPublic, isWireguardKey, type WireguardIdentity } from "./wireguard-identity.ts";
 export type { KvPutOptions, NodeSync, RegistryWrites } from "./writes.ts";
 

@@ -31,6 +31,8 @@ export interface FabricIdentity {
   readonly release?: Release;
   /** Present from a revocation until the node joins again. It only informs; the certificates decide about access. */
   readonly isRevoked?: true;
+  /** The node is expected to vanish. Servers take this from its certificate. */
+  readonly isEphemeral?: true;
   /** Epoch of the node lease; a writer with a lower epoch is an outdated process of the same node. */
   readonly epoch: number;
 }

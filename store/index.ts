@@ -11,6 +11,7 @@ export type { EtcdAdmin, EtcdStatus, ListedMember } from "./etcd/admin.ts";
 export type { EtcdStore } from "./etcd/etcd-store.ts";
 export { etcdLimits } from "./etcd/limits.ts";
 export { etcdPorts, etcdTableName } from "./etcd-ports.ts";
+export { fencedStore } from "./fenced-store.ts";
 export { eachPut, type Follower, follow } from "./follow.ts";
 export { MemoryStore } from "./memory/memory-store.ts";
 export { cannotMove, MovableStore, moveLimits } from "./movable-store.ts";

@@ -68,6 +68,7 @@ export interface TrustBackend {
     readonly node?: string;
     readonly datacenter?: string;
     readonly readmits?: boolean;
+    readonly ephemeral?: boolean;
     readonly uses?: number;
     readonly ttlMs?: number;
   }): Promise<NewJoinToken>;
@@ -148,6 +149,7 @@ export interface JoinTokenInfo {
   readonly datacenter?: string;
   /** Nodes of the catalog can join with it even without the key of their last certificate. */
   readonly readmits?: boolean;
+  readonly ephemeral?: boolean;
   readonly usesLeft: number;
   readonly createdAtMs: number;
   readonly expiresAtMs: number;

@@ -54,7 +54,9 @@ const node = z.strictObject({
   name: z.string(),
   address: z.string(),
   version: z.string().describe("Empty if the node joined through a server of release 0.2.0 or earlier."),
-  state: z.enum(["ok", "degraded", "down", "maintenance", "unobserved"]),
+  state: z
+    .enum(["ok", "degraded", "down", "away", "maintenance", "unobserved"])
+    .describe("An ephemeral node that is down is `away`."),
   sinceMs,
 });
 

@@ -42,6 +42,7 @@ export interface FabricNode {
   readonly id: string;
   readonly address: string;
   readonly alive: boolean;
+  readonly ephemeral?: boolean;
   readonly zone?: string;
   readonly underlay: readonly string[];
   readonly epoch?: number;
@@ -56,6 +57,7 @@ export const nodeShape = z
     id: z.string(),
     address: z.string(),
     alive: z.boolean(),
+    ephemeral: z.boolean().exactOptional().describe("Present if the node is expected to vanish."),
     zone: z.string().exactOptional(),
     underlay: z.array(z.string()),
     epoch: z.int().exactOptional(),
@@ -127,6 +129,7 @@ export function nodeOf({ name, id, address, meta, fabric }: NodeEntry, alive: bo
     id,
     address: addressOfNode({ address }),
     alive,
+    ...(fabric?.isEphemeral && { ephemeral: true }),
     meta,
     underlay: fabric?.underlay ?? [],
     ...(fabric && { zone: fabric.zone, epoch: fabric.epoch }),

@@ -22,6 +22,10 @@ const tokenSpec = z
       .describe(
         "Known nodes can join without the key of their last certificate, unless they were revoked. Use it after restoring an older copy of the store.",
       ),
+    ephemeral: z
+      .boolean()
+      .exactOptional()
+      .describe("Admits nodes that are expected to vanish. The defaults are then a million uses and a year."),
     uses: z
       .int()
       .min(1)
@@ -38,6 +42,7 @@ const token = z
     node: z.string().exactOptional(),
     datacenter: z.string().exactOptional(),
     readmits: z.boolean().exactOptional(),
+    ephemeral: z.boolean().exactOptional(),
     usesLeft: z.int(),
     createdAtMs: z.int(),
     expiresAtMs: z.int(),

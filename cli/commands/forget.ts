@@ -3,7 +3,7 @@
  * as each machine needs it. After a failure, repeat it with the machines that are still listed.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ApiClient, ServerList } from "../../api/index.ts";
+import type { ApiClient, FabricStatus, ServerList } from "../../api/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { connect, connectServer, isLocal } from "../connection.ts";
@@ -11,7 +11,7 @@ import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 import { changeTimeoutMs } from "./servers.ts";
 
-type ForgetOptions = RemoteOptions & { readonly force?: boolean };
+type ForgetOptions = RemoteOptions & { readonly force?: boolean; readonly down?: boolean };
 
 /** Maximum time for which a machine that was just lost still counts as running. */
 const deathWaitMs = 20_000;
@@ -21,14 +21,17 @@ const stallWaitMs = 30_000;
 const delistWaitMs = 3000;
 const pollMs = 500;
 
-export async function forget(given: readonly string[], options: ForgetOptions): Promise<void> {
-  const { force = false } = options;
+export async function forget(named: readonly string[], options: ForgetOptions): Promise<void> {
+  const { force = false, down = false } = options;
+  if (named.length === 0 && !down)
+    throw new FabricError("CLI_USAGE", "forget machines: none is named", { fix: "name them, or add --down" });
   // An agent has no server during a recovery, so the server of this host comes first.
   const client = (isLocal(options) ? connectServer : connect)({ ...options, timeoutMs: changeTimeoutMs });
   const listServers = () => client.json<ServerList>("GET", "/v1/heddle/servers");
   const { servers, hasQuorum } = await listServers();
-  if (!hasQuorum) throw refused(given, "the store has no quorum; `heddle server ls` names the first step");
+  if (!hasQuorum) throw refused(named, "the store has no quorum; `heddle server ls` names the first step");
   const nodes = await client.nodes();
+  const given = [...named, ...(down ? await downNodes(client, servers) : [])];
   const machines = [...new Set(given.map((name) => name.toLowerCase()))].map((name) => ({
     name,
     server: servers.find((each) => each.name.toLowerCase() === name),
@@ -41,7 +44,7 @@ export async function forget(given: readonly string[], options: ForgetOptions): 
       `forget ${JSON.stringify(unknown.name)}: no server and no node has this name; see \`heddle server ls\` and \`heddle node ls\``,
     );
   const gone = machines.flatMap(({ node }) => node?.name ?? []);
-  const steps = await finishRecovery(client, gone, force);
+  const steps = given.length === 0 ? ["no node is down"] : await finishRecovery(client, gone, force);
   for (const { name, server, node } of machines) {
     if (server) {
       await despiteStall(() => forgetServer(client, name));
@@ -58,8 +61,7 @@ export async function forget(given: readonly string[], options: ForgetOptions): 
         `removed node ${node.name}: its addresses ${force ? "are free" : "become free when its lease ends"}`,
       );
     } else if (server) steps.push(`node ${node.name} stays, because its agent is running`);
-    else
-      throw refused([name], "its agent is running; switch the machine off, or run `heddle node leave` there");
+    else throw agentRuns(name);
   }
   const isForgotten = ({ name }: { name: string }) => machines.some(({ server }) => server?.name === name);
   let list = await despiteStall(listServers);
@@ -71,6 +73,15 @@ export async function forget(given: readonly string[], options: ForgetOptions): 
   print(options, { forgotten: given, steps, problems }, () =>
     [...steps, ...problems.map((each) => `problem: ${printable(each)}`)].join("\n"),
   );
+}
+
+/** Leaves out the machines that are expected back, and those that the fabric forgets by itself. */
+async function downNodes(client: ApiClient, servers: ServerList["servers"]): Promise<readonly string[]> {
+  const { nodes, problems } = await client.json<FabricStatus>("GET", "/v1/heddle/status/fabric");
+  if (problems.some(({ code }) => code === "recovery-running"))
+    throw refused([], "no node counts as alive during a recovery; name the machines that are lost");
+  const isServer = (node: string) => servers.some(({ name }) => name.toLowerCase() === node.toLowerCase());
+  return nodes.flatMap(({ name, state }) => (state === "down" && !isServer(name) ? name : []));
 }
 
 /** Waits for the reports of the nodes that still run. Returns the step; none without a recovery. */
@@ -109,7 +120,8 @@ async function forgetServer(client: ApiClient, name: string): Promise<void> {
   }
 }
 
-async function hasStopped(client: ApiClient, node: string): Promise<boolean> {
+/** Waits for a node that was lost a moment ago. Returns false if it is still alive. */
+export async function hasStopped(client: ApiClient, node: string): Promise<boolean> {
   const endMs = performance.now() + deathWaitMs;
   for (; performance.now() < endMs; await sleep(pollMs))
     if (!(await client.nodes()).some(({ name, alive }) => name === node && alive)) return true;
@@ -128,6 +140,13 @@ async function despiteStall<T>(step: () => Promise<T>): Promise<T> {
   }
 }
 
+export function agentRuns(node: string): FabricError {
+  return refused([node], "its agent is running; switch the machine off, or run `heddle node leave` there");
+}
+
 function refused(names: readonly string[], why: string): FabricError {
-  return new FabricError("CLI_FORGET_REFUSED", `forget ${names.join(", ")}: ${why}`);
+  return new FabricError(
+    "CLI_FORGET_REFUSED",
+    `forget ${names.join(", ") || "the nodes that are down"}: ${why}`,
+  );
 }

@@ -1,21 +1,25 @@
 /**
  * `heddle join TOKEN`: sets up an installed package as a further node. The command itself exchanges the token for the
- * node's certificate, before it writes a setting. A refused token therefore changes nothing, and no file ever has the token.
+ * node's certificate, before it writes a setting. A refused token therefore changes nothing. Only an ephemeral node keeps its
+ * token, beside its key.
  */
 import { join as joinPath } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { systemClock } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { readText } from "../../base/files/index.ts";
-import { shellWord } from "../../base/text/index.ts";
 import {
   AgentTrust,
   authorityOfToken,
   fabricOfAuthorities,
+  isPassingRefusal,
   isServerToken,
   parseToken,
 } from "../../control/index.ts";
 import { loadMemberPurge } from "../../daemon/index.ts";
+import { duration } from "../options.ts";
 import { carryOut, hostName, nodeName, type SetupOptions } from "../setup/carry-out.ts";
+import { JoinRetry } from "../setup/join-retry.ts";
 import { type JoinWord, parseJoinWord } from "../setup/join-word.ts";
 import { addressNotes, locationSettings } from "../setup/location.ts";
 import { addressOf, assertPortsFree, observeMachine } from "../setup/machine.ts";
@@ -36,12 +40,16 @@ const backupsStay =
 
 export async function join(
   text: string,
-  options: SetupOptions & { readonly force?: boolean },
+  options: SetupOptions & { readonly force?: boolean; readonly retryFor?: string },
 ): Promise<void> {
   const word = parseJoinWord(text.startsWith("@") ? readText("the token", text.slice(1)) : text);
   if (isServerToken(word.token)) return (await import("./join-server.ts")).joinServer(word, options);
   const { server } = word;
-  parseToken(word.token);
+  if (parseToken(word.token).isEphemeral && options.relay)
+    throw new FabricError("CLI_USAGE", "read --relay: an ephemeral node cannot be a relay", {
+      fix: "omit the option, or use a token without --ephemeral",
+    });
+  const retry = retryOf(options);
   const machine = await observeMachine("join");
   const { settings, certified, status } = machine;
   assertSuits("join", machine);
@@ -59,7 +67,7 @@ export async function join(
   });
   if (machine.roles.length === 0) await assertPortsFree("join", listenersOf(desired));
   // A connected node needs no token, so the command can be repeated with one that has expired.
-  const fabric = isListed && isConnected(status) ? certified?.fabric : await fabricOf(word);
+  const fabric = isListed && isConnected(status) ? certified?.fabric : await retry.run(() => fabricOf(word));
   const isOtherFabric = certified !== undefined && certified.fabric !== fabric;
   if (isOtherFabric && !options.force) throw otherFabric(node);
   const known = poolsIn(status);
@@ -75,9 +83,11 @@ export async function join(
         ...(machine.isFormerServer ? [backupsStay] : []),
       ],
       apply: {
-        certificate: () => enroll(machine, node, word, !isOtherFabric),
+        certificate: () => enroll(machine, node, word, !isOtherFabric, retry),
         store: async () => (await loadMemberPurge()).dropRemovedMember(machine.dataDir),
       },
+      // A node with an earlier certificate may be revoked, which no wait cures.
+      connectMs: () => (certified ? 0 : retry.leftMs),
       async conclude(ready) {
         const ranges = poolsIn(ready);
         const rows = ranges.map(({ value, purpose }) => [value, purpose]);
@@ -94,17 +104,29 @@ export async function join(
   );
 }
 
+function retryOf({
+  retryFor = "0",
+  dryRun,
+}: {
+  readonly retryFor?: string;
+  readonly dryRun?: boolean;
+}): JoinRetry {
+  const forMs = /^0[smh]?$/.test(retryFor) ? 0 : duration("--retry-for", retryFor);
+  // The timers of the system clock do not keep a process alive.
+  const clock = { monotonicMs: () => systemClock.monotonicMs(), sleep: (ms: number) => sleep(ms) };
+  return new JoinRetry(dryRun ? 0 : forMs, clock, (line) => process.stderr.write(`heddle: ${line}\n`));
+}
+
 /** Verifies the server by the token, without sending its secret. @throws CONTROL_UNAVAILABLE, CONTROL_IDENTITY_REFUSED */
 async function fabricOf({ server, token }: JoinWord): Promise<string | undefined> {
   try {
     return fabricOfAuthorities(await authorityOfToken(server, parseToken(token)));
   } catch (cause) {
     if (!isFabricError(cause, "CONTROL_UNAVAILABLE")) throw cause;
-    throw new FabricError(
-      cause.code,
-      `${cause.message.split(";", 1)[0]}; check the address after the @, which \`heddle init --advertise\` or \`--public-address\` chooses, open that TCP port at the server's provider, and run \`heddle doctor\` on the server to find a firewall that blocks the port; at the server's own site, try its private address`,
-      { cause },
-    );
+    throw new FabricError(cause.code, cause.message.split(";", 1)[0] ?? "", {
+      fix: "check the address after the @, which `heddle init --advertise` or `--public-address` chooses, open that TCP port at the server's provider, and run `heddle doctor` on the server to find a firewall that blocks the port; at the server's own site, try its private address",
+      cause,
+    });
   }
 }
 
@@ -117,6 +139,7 @@ async function enroll(
   node: string,
   { server, token }: JoinWord,
   mayKeep: boolean,
+  retry: JoinRetry,
 ): Promise<void> {
   let refusal: unknown;
   const trust = await AgentTrust.open({
@@ -130,16 +153,11 @@ async function enroll(
     },
   });
   try {
-    await trust.credentials(server);
-    if (refusal && !mayKeep) throw refusal;
-  } catch (cause) {
-    if (!isFabricError(cause, "CONTROL_TOKEN_REFUSED") || !cause.message.includes("in the catalog"))
-      throw cause;
-    throw new FabricError(
-      cause.code,
-      `join as node "${node}": the fabric has a node of this name; choose another with --node, or replace that node with a token from \`heddle token create --node ${shellWord(node)}\``,
-      { cause },
-    );
+    await retry.run(async () => {
+      refusal = undefined;
+      await trust.credentials(server);
+      if (refusal && (!mayKeep || isPassingRefusal(refusal))) throw refusal;
+    });
   } finally {
     await trust.close();
   }

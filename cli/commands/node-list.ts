@@ -19,9 +19,9 @@ export async function list(options: RemoteOptions & { readonly history?: boolean
       ? historyTable(paths)
       : table(
           ["NODE", "ALIVE", "ADDRESS", "ZONE", "EPOCH", "VERSION", "PATH", "REASON"],
-          rows.map(({ name, alive, underlay, address, zone, epoch, version, path, probe }) => [
+          rows.map(({ name, alive, underlay, address, zone, epoch, version, ephemeral, path, probe }) => [
             name,
-            alive ? "yes" : "no",
+            `${alive ? "yes" : "no"}${ephemeral ? " (ephemeral)" : ""}`,
             underlay.join(" ") || address,
             zone,
             epoch,

@@ -4,21 +4,45 @@ import { shellWord } from "../../base/text/index.ts";
 import { connect, connectServer } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
+import { agentRuns, hasStopped } from "./forget.ts";
 
+/** With `force`, the server decides about a node that is alive. */
 export async function forget(
-  name: string,
+  given: readonly string[],
   options: RemoteOptions & { readonly force?: boolean },
 ): Promise<void> {
-  await connect(options).forgetNode(name, { force: options.force ?? false });
-  const when = options.force
+  const { force = false } = options;
+  const client = connect(options);
+  const before = await client.nodes();
+  const nodeOf = (word: string) =>
+    before.find(({ name, id }) => [name.toLowerCase(), id].includes(word.toLowerCase()));
+  const names = [...new Set(given.map((word) => nodeOf(word)?.name ?? word))];
+  for (const name of force ? [] : names)
+    if (nodeOf(name)?.epoch !== undefined && !(await hasStopped(client, name))) throw agentRuns(name);
+  // A name that the catalog lacks is most likely mistyped, so it fails before the others are removed.
+  for (const name of names.toSorted((a, b) => Number(Boolean(nodeOf(a))) - Number(Boolean(nodeOf(b)))))
+    await client.forgetNode(name, { force });
+  const staying = new Set((await client.nodes()).flatMap(({ name, alive }) => (alive ? name : [])));
+  const removed = names.filter((name) => !staying.has(name));
+  const when = force
     ? "its addresses are free"
     : "any addresses that it still has are freed when its lease expires";
-  print(
-    options,
-    { forgotten: name },
-    () =>
-      `removed node ${name}: ${when}\nThis ends no certificate; to keep the machine out, run \`heddle node revoke ${shellWord(name)}\` on a server's host, unless you have done so.`,
+  const lines = names.map((name) =>
+    staying.has(name)
+      ? `node ${name} stays, because its agent is running: only the addresses of its earlier leases are free`
+      : `removed node ${name}: ${when}`,
   );
+  const ordinary = removed.filter((name) => !nodeOf(name)?.ephemeral);
+  const [first] = ordinary;
+  if (first !== undefined)
+    lines.push(
+      `This ends no certificate; to keep the machine out, run \`heddle node revoke ${ordinary.length > 1 ? "NAME" : shellWord(first)}\` on a server's host, unless you have done so.`,
+    );
+  if (ordinary.length < removed.length)
+    lines.push(
+      "An ephemeral machine that still has a valid token can join again, unless you have revoked it before.",
+    );
+  print(options, { forgotten: given.length === 1 ? given[0] : given, removed }, () => lines.join("\n"));
 }
 
 export async function revoke(name: string, options: RemoteOptions): Promise<void> {

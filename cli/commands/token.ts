@@ -1,6 +1,7 @@
 /** `heddle token create | ls | rm`: manages join tokens through a server's socket, so only on its host. */
 import type { ApiClient, NewJoinToken } from "../../api/index.ts";
 import { count } from "../../base/text/index.ts";
+import { trustLimits } from "../../control/index.ts";
 import { type HostPort, printHostPort } from "../../daemon/index.ts";
 import { connectServer } from "../connection.ts";
 import { duration, type RemoteOptions, wholeNumber } from "../options.ts";
@@ -13,22 +14,26 @@ interface CreateOptions extends RemoteOptions {
   readonly node?: string;
   readonly datacenter?: string;
   readonly readmit?: boolean;
-  readonly uses: string;
-  readonly ttl: string;
+  readonly ephemeral?: boolean;
+  readonly uses?: string;
+  readonly ttl?: string;
 }
 
 export async function create(options: CreateOptions): Promise<void> {
   const client = connectServer(options);
+  const usesMax = options.ephemeral ? trustLimits.ephemeralUsesMax : trustLimits.tokenUsesMax;
   const token = await client.createToken({
-    uses: wholeNumber("--uses", options.uses, 1, 10_000),
-    ttlMs: duration("--ttl", options.ttl),
+    ...(options.uses !== undefined && { uses: wholeNumber("--uses", options.uses, 1, usesMax) }),
+    ...(options.ttl !== undefined && { ttlMs: duration("--ttl", options.ttl) }),
+    ...(options.ephemeral && { ephemeral: true }),
     ...(options.role === "server" && { role: options.role }),
     ...(options.node !== undefined && { node: options.node }),
     ...(options.datacenter !== undefined && { datacenter: options.datacenter }),
     ...(options.readmit && { readmits: true }),
   });
   const { usesLeft, expiresAtMs, node, datacenter } = token;
-  const nodes = node === undefined ? count(usesLeft, options.role) : `node ${node}`;
+  const nodes =
+    node === undefined ? count(usesLeft, token.ephemeral ? "ephemeral node" : options.role) : `node ${node}`;
   const whom = datacenter === undefined ? nodes : `a link from datacenter ${datacenter}`;
   const { server, advice } = await tokenAdvice(client, token);
   const join = server && datacenter === undefined && printJoinWord(token.token, server);
@@ -76,11 +81,12 @@ export async function list(options: RemoteOptions): Promise<void> {
   print(options, tokens, () =>
     table(
       ["ID", "NODE", "USES LEFT", "UNTIL"],
-      tokens.map(({ id, role, node, datacenter, readmits, usesLeft, expiresAtMs }) => [
+      tokens.map(({ id, role, node, datacenter, readmits, ephemeral, usesLeft, expiresAtMs }) => [
         id,
         node ??
           (role && "any server") ??
           (datacenter && `datacenter ${datacenter}`) ??
+          (ephemeral ? "any, as ephemeral" : undefined) ??
           (readmits ? "any, including known nodes" : "any"),
         usesLeft,
         timeOf(expiresAtMs),

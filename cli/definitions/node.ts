@@ -42,14 +42,15 @@ export function defineNode(program: Command): void {
       "forget",
       "remove a node that is gone for good; its addresses become free when its lease ends (see `heddle lease`)",
       "heddle node forget node-3",
+      "heddle node forget node-3 node-4",
     ),
   )
-    .argument("<name>", "name of the node")
+    .argument("<name...>", "names of the nodes")
     .option(
       "--force",
       "free the addresses at once; you confirm that none of the node's containers is running",
     )
-    .action(async (name, options) => (await import("../commands/node.ts")).forget(name, options));
+    .action(async (names, options) => (await import("../commands/node.ts")).forget(names, options));
 
   remote(
     define(

@@ -43,6 +43,11 @@ export function defineSetup(program: Command): void {
     )
       .argument("<token>", "join token with the server's address, as `heddle init` prints it, or @FILE")
       .option(
+        "--retry-for <time>",
+        "how long a node retries while no server answers, or while its name is still in use; 0 tries once",
+        "5m",
+      )
+      .option(
         "--force",
         "replace a certificate of another fabric; needed after `heddle ca reset` has replaced a lost CA",
       ),

@@ -16,6 +16,7 @@ export function defineToken(program: Command): void {
       "create a token for `heddle join`, `heddle agent --join-token` or `heddle link add`",
       "heddle token create",
       "heddle token create --uses 10 --ttl 24h",
+      "heddle token create --ephemeral --ttl 17520h",
       "heddle token create --role server",
       "heddle token create --datacenter dc1",
     ),
@@ -40,8 +41,18 @@ export function defineToken(program: Command): void {
       "--datacenter <name>",
       "create the token for `heddle link add` in the datacenter of this name, instead of for a node",
     )
-    .option("--uses <count>", "number of machines that may join with the token", "1")
-    .option("--ttl <time>", "lifetime of the token", "1h")
+    .option(
+      "--ephemeral",
+      "create the token for a machine template: the fabric forgets its nodes when they vanish",
+    )
+    .option(
+      "--uses <count>",
+      "number of machines that may join with the token (default: 1; with --ephemeral, a million)",
+    )
+    .option(
+      "--ttl <time>",
+      "lifetime of the token, at most 30 days (default: 1h); with --ephemeral, at most ten years (default: 8760h)",
+    )
     .action(async (options) => (await import("../commands/token.ts")).create(options));
   remote(define(token, "ls", "list valid tokens", "heddle token ls")).action(async (options) =>
     (await import("../commands/token.ts")).list(options),

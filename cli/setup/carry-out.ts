@@ -38,6 +38,8 @@ export interface Setup {
   readonly notes: readonly string[];
   /** Makes the changes that only one of the commands has. */
   readonly apply: Partial<Record<Change["kind"], () => Promise<void> | void>>;
+  /** Returns the time that the agent may take to reach its server, if that is longer than usual. */
+  connectMs?(): number;
   /** Returns the fields and the text of the result, when the node is connected. */
   conclude(status: ProcessStatus): Promise<{ readonly fields: object; readonly text: string }>;
 }
@@ -60,7 +62,7 @@ export async function carryOut(setup: Setup, options: SetupOptions): Promise<voi
     return print(options, plan, () => `${planText(setup)}\nThis was a dry run, which changed nothing.`);
   if (!options.json) print({}, plan, () => planText(setup));
   for (const change of changes) await make(change, setup);
-  const status = await whenReady(machine);
+  const status = await whenReady(machine, Math.max(connectMaxMs, setup.connectMs?.() ?? 0));
   const { fields, text } = await setup.conclude(status);
   const doctor = await examine(machine);
   const result = { ...plan, node: status.node, ...fields, doctor };
@@ -134,7 +136,7 @@ export function causeIn(stderr: string): string {
 }
 
 /** @throws CLI_SETUP_FAILED if the agent reaches no server */
-async function whenReady({ runDir, certified }: Machine): Promise<ProcessStatus> {
+async function whenReady({ runDir, certified }: Machine, connectMs: number): Promise<ProcessStatus> {
   const startMs = performance.now();
   let connectedMs: number | undefined;
   for (;;) {
@@ -144,7 +146,7 @@ async function whenReady({ runDir, certified }: Machine): Promise<ProcessStatus>
     if (status && isConnected(status)) {
       connectedMs ??= nowMs;
       if (!notReady(status.components) || nowMs - connectedMs > settleMaxMs) return status;
-    } else if (nowMs - startMs > connectMaxMs) {
+    } else if (nowMs - startMs > connectMs) {
       const why =
         status?.components.find(({ name }) => name === "server")?.summary ?? "the agent does not respond";
       const fix = certified
@@ -152,7 +154,7 @@ async function whenReady({ runDir, certified }: Machine): Promise<ProcessStatus>
         : "`heddle status` shows whether it connects later";
       throw new FabricError(
         "CLI_SETUP_FAILED",
-        `wait ${formatDuration(connectMaxMs)} for the node: ${why}; ${fix}`,
+        `wait ${formatDuration(connectMs)} for the node: ${why}; ${fix}`,
       );
     }
     await sleep(pollMs);

@@ -43,3 +43,11 @@ export function interrupted(
   const message = `${actionOf(request)}: the connection to server ${server} ended before its answer; ${advice}`;
   return new FabricError("CONTROL_UNAVAILABLE", message, { cause, details: { server } });
 }
+
+/**
+ * Returns true if a server may have rejected the node's certificate. Servers that are down or busy cause other errors, so
+ * their return does not make every node ask for a certificate.
+ */
+export function isRejection({ code, details }: FabricError): boolean {
+  return code === "CONTROL_IDENTITY_REFUSED" || details["isAfterHandshake"] === true;
+}

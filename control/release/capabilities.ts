@@ -25,6 +25,7 @@ export interface FabricUse {
   readonly hasLinks?: boolean;
   readonly hasRelayList?: boolean;
   readonly hasPeers?: boolean;
+  readonly hasEphemeralTokens?: boolean;
   readonly encryptsPublicPaths?: boolean;
   readonly hasLeaseLengths?: boolean;
 }
@@ -60,6 +61,12 @@ const features = {
     title: "the list of relays",
     since: "0.3.0",
     isUsed: (use) => use.hasRelayList,
+    isServerOnly: true,
+  },
+  "ephemeral-nodes": {
+    title: "ephemeral nodes",
+    since: "0.8.0",
+    isUsed: (use) => use.hasEphemeralTokens || use.nodes?.some(({ fabric }) => fabric?.isEphemeral),
     isServerOnly: true,
   },
   "node-leave": { title: "nodes that leave by themselves", since: "0.4.0", isServerOnly: true },

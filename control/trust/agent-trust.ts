@@ -1,29 +1,33 @@
 /**
  * A node's own certificate. The node gets it with a join token or the token of its pod, keeps it beside the journal, and renews it before it
  * expires. If it expired while no server was reachable, the node gets a new one by proving that it has the same key.
+ * An ephemeral node keeps its token, and joins with it again after the fabric has forgotten the node.
  *
  * Always holds: the private key never leaves the node. The node trusts a server only if its certificate identifies a
  * server of the same fabric and is signed by a trusted authority: first the one named in the token or by its cluster, later the one that
  * admitted the node. Host names and addresses are not checked, so servers may move.
  */
 
-import { X509Certificate } from "node:crypto";
 import { type Clock, type Timer, waitAtMost } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
-import { createKeyPair, createRequest, fabricOfAuthorities, type KeyPair } from "./authority.ts";
-import {
-  askForAuthorities,
-  askForServing,
-  askToEnroll,
-  askToRenew,
-  askToReturn,
-} from "./certificate-calls.ts";
+import { createKeyPair, fabricOfAuthorities } from "./authority.ts";
+import { askForServing, askToEnroll, askToRenew, askToReturn } from "./certificate-calls.ts";
 import type { IssuedCertificate } from "./certificate-issuer.ts";
+import { Enrollment, isPassingRefusal } from "./enrollment.ts";
 import { type IdentityFiles, loadIdentity, type NodeCertificate, saveIdentity } from "./identity-files.ts";
-import { fingerprintOf, type JoinToken, parseToken } from "./join-token.ts";
+import { fingerprintOf, parseToken } from "./join-token.ts";
 import { trustLimits } from "./limits.ts";
-import { identityOf, type PeerIdentity } from "./peer-identity.ts";
+import {
+  authoritiesOf,
+  currentKeyPair,
+  generationOf,
+  isFromRotation,
+  lifeOf,
+  nodeOf,
+  signerOf,
+} from "./node-certificate.ts";
+import { dismissed } from "./refusals.ts";
 import { type ServerTls, serverTls } from "./server-tls.ts";
 import type { TrustSummary } from "./trust-summary.ts";
 
@@ -66,6 +70,7 @@ const renewSpreadMs = 10_000;
 
 export class AgentTrust {
   readonly #options: AgentTrustOptions;
+  readonly #enrollment: Enrollment;
   #current: NodeCertificate | undefined;
   #obtaining: Promise<NodeCertificate> | undefined;
   #renewing: Promise<void> | undefined;
@@ -91,6 +96,7 @@ export class AgentTrust {
 
   private constructor(options: AgentTrustOptions, current: NodeCertificate | undefined) {
     this.#options = options;
+    this.#enrollment = new Enrollment(options.node);
     this.#current = current;
     this.#fabric = current && nodeOf(current)?.fabric;
   }
@@ -100,7 +106,7 @@ export class AgentTrust {
    * @throws CONTROL_NO_IDENTITY, the server's refusal
    */
   async credentials(server: string): Promise<ServerTls> {
-    const current = this.#isValid() && !this.#hasNewToken() ? this.#current : undefined;
+    const current = this.#isValid() && this.#newToken() === undefined ? this.#current : undefined;
     this.#obtaining ??= current
       ? undefined
       : this.#obtain(server).finally(() => (this.#obtaining = undefined));
@@ -164,6 +170,20 @@ export class AgentTrust {
     return this.#keep({ ...current, ...reply, key, cluster }, "enrolled");
   }
 
+  /**
+   * Lets an ephemeral node join again after a server has rejected its certificate. Returns true if the fabric had forgotten it.
+   * @throws CONTROL_RETURN_REFUSED, the errors of a join
+   */
+  async rejoin(server: string): Promise<boolean> {
+    const before = this.#current;
+    if (before?.ephemeralToken === undefined || before.dismissal) return false;
+    return generationOf(await this.#enroll(server, before.ephemeralToken)) !== generationOf(before);
+  }
+
+  get isEphemeral(): boolean {
+    return this.#current?.ephemeralToken !== undefined;
+  }
+
   /** The cluster of which the node is a member. */
   get cluster(): string | undefined {
     return this.#current?.cluster;
@@ -187,57 +207,55 @@ export class AgentTrust {
     if (this.#renewing) await waitAtMost(this.#options.clock, trustLimits.renewalWaitMs, this.#renewing);
   }
 
-  #hasNewToken(): boolean {
+  #newToken(): string | undefined {
     const { token } = this.#options;
-    if (token === undefined) return false;
-    return !this.#current || (!this.#tokenRefused && parseToken(token).id !== this.#current.tokenId);
+    if (token === undefined || !this.#current) return token;
+    return !this.#tokenRefused && parseToken(token).id !== this.#current.tokenId ? token : undefined;
   }
 
   #isValid(): boolean {
-    return this.#current !== undefined && lifeOf(this.#current).toMs > this.#options.clock.wallMs();
+    const current = this.#current;
+    return current !== undefined && !current.dismissal && lifeOf(current).toMs > this.#options.clock.wallMs();
   }
 
   /** An unused token comes first, because with it an operator asks for a new join. Then the node's certificate is used. */
   async #obtain(server: string): Promise<NodeCertificate> {
-    const { log } = this.#options;
+    const { node, log } = this.#options;
     const current = this.#current;
+    const token = this.#newToken();
     let refusal: unknown;
-    if (this.#hasNewToken()) {
+    if (token !== undefined) {
       try {
-        return await this.#enroll(server, current);
+        return await this.#enroll(server, token);
       } catch (error) {
         if (!current) throw error;
         refusal = error;
-        this.#tokenRefused = !isFabricError(error, "CONTROL_UNAVAILABLE");
+        this.#tokenRefused = !isPassingRefusal(error);
         log?.({ kind: "token refused", error });
       }
     }
     if (!current) return this.joinCluster(server);
     if (this.#isValid()) return current;
-    return this.#readmit(server, current).catch((error: unknown) => {
+    const { dismissal, ephemeralToken } = current;
+    if (dismissal) throw refusal ?? dismissed(node, dismissal);
+    const returning =
+      ephemeralToken === undefined ? this.#readmit(server, current) : this.#enroll(server, ephemeralToken);
+    return returning.catch((error: unknown) => {
       throw refusal ?? error;
     });
   }
 
-  /** Enrolls with the node's previous key where a token alone does not admit its name. */
-  async #enroll(server: string, current: NodeCertificate | undefined): Promise<NodeCertificate> {
-    const { node, token: text = "" } = this.#options;
-    const token = parseToken(text);
-    const tls = serverTls(await authorityOfToken(server, token));
-    const join = async ({ key, request }: KeyPair) => {
-      const reply = await askToEnroll(server, tls, {
-        node,
-        tokenId: token.id,
-        secret: token.secret,
-        request,
-      });
-      return this.#keep({ ...reply, key, tokenId: token.id }, "enrolled");
-    };
+  async #enroll(server: string, token: string): Promise<NodeCertificate> {
+    const current = this.#current;
     try {
-      return await join(await createKeyPair());
+      return await this.#keep(await this.#enrollment.enroll(server, token, current), "enrolled");
     } catch (error) {
-      if (!current || !isFabricError(error, "CONTROL_TOKEN_REFUSED")) throw error;
-      return join(currentKeyPair(current));
+      if (current && isFabricError(error, "CONTROL_RETURN_REFUSED")) {
+        const dismissal = error.details["dismissal"] === "revoked" ? "revoked" : "replaced";
+        this.#current = { ...current, dismissal };
+        await saveIdentity(this.#options.directory, this.#current);
+      }
+      throw error;
     }
   }
 
@@ -306,52 +324,6 @@ export class AgentTrust {
   }
 }
 
-/**
- * Returns the server's authority (PEM) that the token names. Sends no secret.
- * @throws CONTROL_UNAVAILABLE, CONTROL_IDENTITY_REFUSED
- */
-export async function authorityOfToken(server: string, token: JoinToken): Promise<string> {
-  const authorities = await askForAuthorities(server);
-  const authority = authorities.find((each) => fingerprintOf(each) === token.fingerprint);
-  if (authority === undefined) throw wrongAuthority(server);
-  return authority;
-}
-
-/** Creates a request signed with the node's current key. */
-function currentKeyPair({ key }: NodeCertificate): KeyPair {
-  return { key, request: createRequest(key) };
-}
-
-/** Each in PEM. */
-function authoritiesOf({ authority }: NodeCertificate): readonly string[] {
-  return authority.match(/-----BEGIN CERTIFICATE-----[\s\S]*?-----END CERTIFICATE-----/g) ?? [];
-}
-
-/** Fingerprint of the authority that signed the certificate, if it is still trusted. */
-function signerOf(current: NodeCertificate): string | undefined {
-  const certificate = new X509Certificate(current.chain);
-  const signer = authoritiesOf(current).find((each) =>
-    certificate.verify(new X509Certificate(each).publicKey),
-  );
-  return signer === undefined ? undefined : fingerprintOf(signer);
-}
-
-function nodeOf({ chain }: NodeCertificate): PeerIdentity | undefined {
-  return identityOf(new X509Certificate(chain));
-}
-
-/** Every report of the node asks for these times. */
-const lives = new WeakMap<NodeCertificate, { readonly fromMs: number; readonly toMs: number }>();
-
-function lifeOf(certificate: NodeCertificate): { readonly fromMs: number; readonly toMs: number } {
-  const known = lives.get(certificate);
-  if (known) return known;
-  const { validFrom, validTo } = new X509Certificate(certificate.chain);
-  const life = { fromMs: Date.parse(validFrom), toMs: Date.parse(validTo) };
-  lives.set(certificate, life);
-  return life;
-}
-
 function noIdentity(node: string): FabricError {
   return new FabricError(
     "CONTROL_NO_IDENTITY",
@@ -374,20 +346,4 @@ function otherFabric(cluster: string, directory: string): FabricError {
     `join cluster ${cluster}: it belongs to another fabric than this node`,
     { fix: `restore the servers' store, or remove ${directory} and restart the agent`, details: { cluster } },
   );
-}
-
-function wrongAuthority(server: string): FabricError {
-  return new FabricError(
-    "CONTROL_IDENTITY_REFUSED",
-    `join through server ${server}: its authority does not match the join token`,
-    { fix: "check the network for interception, or use a token of this fabric", details: { server } },
-  );
-}
-
-/**
- * True if the certificate was issued during a rotation. Servers drop its authority once they have issued a successor. If a
- * crash or a lost reply kept that from the node, only its key still admits it.
- */
-function isFromRotation(certificate: NodeCertificate): boolean {
-  return authoritiesOf(certificate).length > 1;
 }

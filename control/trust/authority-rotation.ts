@@ -19,7 +19,8 @@ export class AuthorityRotation extends Runner {
     const pass = async () => {
       const after = await issuer.authorities.advance();
       if (after) onStep(stepOf(after));
-      if (polls++ % pollsPerCleanup === 0) await issuer.dropEnded();
+      if (polls++ % pollsPerCleanup === 0)
+        await Promise.all([issuer.dropEnded(), issuer.tokens.dropRevokedMachines()]);
     };
     const action = "continue the rotation of the certificate authority";
     super({ action, clock, pass, intervalMs: pollIntervalMs, onFailure });

@@ -13,6 +13,7 @@
 import type { AuthorityRecord } from "./authority.ts";
 import type { IssuedRecord } from "./issued.ts";
 import { fingerprintOf } from "./join-token.ts";
+import type { Succession } from "./succession.ts";
 
 /** Stored at `trust/authority`, and in backups. */
 export interface AuthorityState extends AuthorityRecord {
@@ -23,6 +24,8 @@ export interface AuthorityState extends AuthorityRecord {
   readonly stepSinceMs?: number;
   /** Newest first. */
   readonly bridges?: readonly Bridge[];
+  /** The past rotations, oldest first. */
+  readonly successions?: readonly Succession[];
   /** Incremented by each reset, which invalidates every earlier certificate. */
   readonly resets?: number;
 }

@@ -33,6 +33,7 @@ import type { IssuedRecord } from "./issued.ts";
 import { fingerprintOf } from "./join-token.ts";
 import { authorityKey, issuedPrefix } from "./keys.ts";
 import type { TrustLimits } from "./limits.ts";
+import { signSuccession } from "./succession.ts";
 
 /** The authority as read; writes based on it compare the revision. */
 export interface StoredAuthority {
@@ -129,9 +130,11 @@ export class AuthorityStore {
   }
 
   async #move(state: AuthorityState, nowMs: number): Promise<AuthorityState> {
-    const { bridgeMs } = this.#limits;
-    const certificate = await createBridge(state, state.next?.certificate ?? "", bridgeMs, nowMs);
-    return withNextSigner(state, { certificate, untilMs: nowMs + bridgeMs }, nowMs);
+    const { bridgeMs, successionsMax } = this.#limits;
+    const next = state.next?.certificate ?? "";
+    const certificate = await createBridge(state, next, bridgeMs, nowMs);
+    const successions = [...(state.successions ?? []), signSuccession(state, next)].slice(-successionsMax);
+    return withNextSigner({ ...state, successions }, { certificate, untilMs: nowMs + bridgeMs }, nowMs);
   }
 
   #open(item: StoreItem): StoredAuthority {

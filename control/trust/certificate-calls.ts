@@ -4,7 +4,13 @@ import { allowanceMs } from "../../base/clock/index.ts";
 import { enrollmentService, renewalService } from "../control-service.ts";
 import type { CalledMethod } from "../grpc/client-call.ts";
 import { GrpcClient } from "../grpc/grpc-client.ts";
-import { AuthoritiesRequestSchema, EnrollRequestSchema, RenewRequestSchema } from "../proto/gen/fabric_pb.ts";
+import {
+  type AuthoritiesReply,
+  AuthoritiesRequestSchema,
+  type EnrollRequest,
+  EnrollRequestSchema,
+  RenewRequestSchema,
+} from "../proto/gen/fabric_pb.ts";
 import type { IssuedCertificate } from "./certificate-issuer.ts";
 import { type ServerTls, unverifiedTls } from "./server-tls.ts";
 
@@ -13,20 +19,19 @@ const callMs = 10_000;
 const messageMaxBytes = 1024 * 1024;
 
 /**
- * Returns the authorities (PEM) that may verify a server's certificate. The connection itself is not verified.
+ * Returns the authorities that may verify a server's certificate. The connection itself is not verified.
+ * @param since fingerprint of an authority whose successors are wanted
  * @throws CONTROL_UNAVAILABLE
  */
-export async function askForAuthorities(server: string): Promise<readonly string[]> {
-  const message = create(AuthoritiesRequestSchema, {});
-  const method = enrollmentService.authorities;
-  const { certificates } = await ask(
+export function askForAuthorities(server: string, since = ""): Promise<AuthoritiesReply> {
+  const message = create(AuthoritiesRequestSchema, { since });
+  return ask(
     server,
     unverifiedTls(),
-    method,
+    enrollmentService.authorities,
     message,
     `join through server ${server}`,
   );
-  return certificates;
 }
 
 export function askToReturn(
@@ -42,7 +47,9 @@ export function askToEnroll(
   server: string,
   tls: ServerTls,
   join: { readonly node: string; readonly secret: string; readonly request: string } & (
-    | { readonly tokenId: string }
+    | ({ readonly tokenId: string } & Partial<
+        Pick<EnrollRequest, "isEphemeral" | "earlierGeneration" | "earlierUntilMs">
+      >)
     | { readonly cluster: string }
   ),
 ): Promise<IssuedCertificate> {

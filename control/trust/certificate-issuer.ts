@@ -8,39 +8,33 @@
  */
 import type { Clock } from "../../base/clock/index.ts";
 import { canonicalNodeName, liveKey, nodeKey, readRelayList, relayListKey } from "../../registry/index.ts";
-import {
-  again,
-  type Compare,
-  type Operation,
-  parseRecord,
-  putRecord,
-  readKeys,
-  retry,
-  type Store,
-  update,
-} from "../../store/index.ts";
+import { again, parseRecord, putRecord, readKeys, retry, type Store, update } from "../../store/index.ts";
+import type { Join } from "./admission.ts";
 import { createKeyPair, requestedKey } from "./authority.ts";
 import { type AuthorityState, bridgesOf, trustedAuthorities } from "./authority-state.ts";
 import { AuthorityStore, type StoredAuthority } from "./authority-store.ts";
 import { admitMember, type ClusterNode, type MemberRecord } from "./cluster-members.ts";
 import { contention } from "./contention.ts";
+import { EphemeralNodes, type Evict } from "./ephemeral-nodes.ts";
 import { checkReturn, type IssuedRecord } from "./issued.ts";
-import { fingerprintOf, isSecret } from "./join-token.ts";
+import { fingerprintOf } from "./join-token.ts";
 import { JoinTokens, type TokenRecord, type TokenSpec } from "./join-tokens.ts";
 import {
   authorityKey,
+  ephemeralNodesPrefix,
   forgottenPrefix,
   generationsPrefix,
   issuedPrefix,
   membersPrefix,
-  tokensPrefix,
 } from "./keys.ts";
 import { type TrustLimits, trustLimits } from "./limits.ts";
 import { linkOfHolder } from "./link-holder.ts";
 import { assertCanonical } from "./node-name.ts";
-import { refused, returnRefused, revoked } from "./refusals.ts";
+import { type Preconditions, planJoin } from "./plan-join.ts";
+import { returnRefused, revoked } from "./refusals.ts";
 import { type ServerTls, serverTls } from "./server-tls.ts";
 import type { ServingNames } from "./serving-names.ts";
+import { TokenUses } from "./token-uses.ts";
 
 export interface IssuedCertificate {
   /** PEM of the certificate, followed by bridge certificates to earlier authorities. */
@@ -53,21 +47,27 @@ export interface CertificateIssuerOptions {
   readonly store: Store;
   readonly clock: Clock;
   readonly limits?: Partial<TrustLimits>;
+  /** Needed wherever ephemeral nodes are in a catalog. */
+  readonly evict?: Evict;
 }
 
 export class CertificateIssuer {
   readonly authorities: AuthorityStore;
   readonly tokens: JoinTokens;
+  readonly ephemeral: EphemeralNodes;
+  readonly #uses: TokenUses;
   readonly #store: Store;
   readonly #clock: Clock;
   readonly #limits: TrustLimits;
 
-  constructor({ store, clock, limits }: CertificateIssuerOptions) {
+  constructor({ store, clock, limits, evict }: CertificateIssuerOptions) {
     this.#store = store;
     this.#clock = clock;
     this.#limits = { ...trustLimits, ...limits };
     this.authorities = new AuthorityStore(store, clock, this.#limits);
     this.tokens = new JoinTokens(store, clock, this.#limits);
+    this.ephemeral = new EphemeralNodes(store, evict);
+    this.#uses = new TokenUses(store);
   }
 
   /**
@@ -79,62 +79,16 @@ export class CertificateIssuer {
     return this.tokens.create(spec, fingerprintOf(state.certificate));
   }
 
-  /** Issues the first certificate of a node. @throws CONTROL_TOKEN_REFUSED, CONTROL_REQUEST_INVALID */
-  async enroll(join: {
-    readonly tokenId: string;
-    readonly secret: string;
-    readonly node: string;
-    readonly request: string;
-    /** Whether the catalog finds a node under this name, which may be its id or differ in case. */
-    readonly isInCatalog?: boolean;
-  }): Promise<IssuedCertificate> {
-    const { tokenId, secret, node, request, isInCatalog = false } = join;
+  /**
+   * Issues a certificate in exchange for a join token.
+   * @throws CONTROL_TOKEN_REFUSED, CONTROL_NODE_NAME_TAKEN, CONTROL_RETURN_REFUSED, CONTROL_REQUEST_INVALID
+   */
+  async enroll(join: Join): Promise<IssuedCertificate> {
+    const { node, request } = join;
     assertCanonical(node);
     const shown = await requestedKey(request);
-    const key = tokensPrefix + tokenId;
-    return this.#issue(node, request, `admit node "${node}"`, async () => {
-      const keys = [key, nodeKey(node), generationsPrefix + node, issuedPrefix + node, relayListKey];
-      const [token, known, generationItem, last, relays] = await readKeys(this.#store, keys);
-      const record = token && parseRecord<TokenRecord>(token);
-      if (!token || !record || !isSecret(secret, record.hash) || this.tokens.isOver(record))
-        throw refused(node, "the token is unknown, used up or expired");
-      if (record.node !== undefined && canonicalNodeName(record.node) !== node)
-        throw refused(node, `the token is for node "${record.node}"`);
-      const generation = generationItem ? parseRecord<number>(generationItem) : 0;
-      // The key of the last certificate proves the node's identity, and the token permits the join.
-      const before = last && parseRecord<IssuedRecord>(last);
-      const isItself = before?.generation === generation && before.keys.includes(shown);
-      // A generation newer than the last certificate means that the node was revoked.
-      const isReadmitted = record.readmits === true && generation === (before?.generation ?? 0);
-      const mayUseName = record.node !== undefined || isItself || isReadmitted;
-      if ((known || isInCatalog) && !mayUseName)
-        throw refused(
-          node,
-          "a node of this name is in the catalog",
-          "create a token with `heddle token create --node NAME`",
-        );
-      if (readRelayList(relays)?.includes(node) && !mayUseName)
-        throw refused(
-          node,
-          "this name is reserved for a relay",
-          "create a token with `heddle token create --node NAME`",
-        );
-      const left = { ...record, usesLeft: record.usesLeft - 1 };
-      return {
-        generation,
-        keys: [shown],
-        compare: [
-          { key, modRevision: token.modRevision },
-          { key: generationsPrefix + node, modRevision: generationItem?.modRevision ?? 0 },
-        ],
-        writes: [
-          left.usesLeft > 0 ? putRecord(key, left) : { op: "delete", key },
-          // The record of the cluster member with this name is deleted, because the token may be used by another
-          // machine.
-          { op: "delete", key: membersPrefix + node },
-        ],
-      };
-    });
+    const context = { store: this.#store, clock: this.#clock, limits: this.#limits, nodes: this.ephemeral };
+    return this.#issue(node, request, `admit node "${node}"`, () => planJoin(context, join, shown));
   }
 
   /**
@@ -150,11 +104,16 @@ export class CertificateIssuer {
     const { claim, node, request, isInCatalog } = join;
     assertCanonical(node);
     const shown = await requestedKey(request);
-    const compared = [membersPrefix + node, issuedPrefix + node, generationsPrefix + node];
+    const compared = [
+      membersPrefix + node,
+      issuedPrefix + node,
+      generationsPrefix + node,
+      ephemeralNodesPrefix + node,
+    ];
     return this.#issue(node, request, `admit node "${node}"`, async () => {
       const keys = [...compared, nodeKey(node), liveKey(node), relayListKey];
       const items = await readKeys(this.#store, keys);
-      const [member, issued, generationItem, known, live, relays] = items;
+      const [member, issued, generationItem, mark, known, live, relays] = items;
       const before = generationItem ? parseRecord<number>(generationItem) : 0;
       const generation = admitMember(node, claim, shown, {
         member: member && parseRecord<MemberRecord>(member),
@@ -162,6 +121,7 @@ export class CertificateIssuer {
         generation: before,
         isListed: isInCatalog || known !== undefined || (readRelayList(relays)?.includes(node) ?? false),
         isLive: live !== undefined,
+        isEphemeral: mark !== undefined,
       });
       return {
         generation,
@@ -252,6 +212,7 @@ export class CertificateIssuer {
     for (const token of await this.tokens.list())
       if (token.node !== undefined && canonicalNodeName(token.node) === canonical)
         await this.tokens.remove(token.id);
+    await this.ephemeral.markRevoked(canonical);
     const { items } = await this.#store.range(issuedPrefix);
     const spellings = items
       .map(({ key }) => key.slice(issuedPrefix.length))
@@ -278,6 +239,7 @@ export class CertificateIssuer {
 
   /** Forgets the node's key, so that the node needs a join token once its certificate has expired. That can still be revoked. */
   async forget(node: string): Promise<void> {
+    if (await this.ephemeral.markLeft(node)) return;
     const [item] = await readKeys(this.#store, [issuedPrefix + node]);
     if (!item) return;
     await this.#store.txn({
@@ -303,11 +265,12 @@ export class CertificateIssuer {
     node: string,
     request: string,
     action: string,
-    decide: () => Promise<Preconditions>,
+    decide: () => Promise<Preconditions | typeof again>,
   ): Promise<IssuedCertificate> {
     return retry(contention(action), async () => {
-      const now = await this.authorities.now();
-      const { generation, keys, compare, writes } = await decide();
+      const [now, decided] = await Promise.all([this.authorities.now(), decide()]);
+      if (decided === again) return again;
+      const { generation, keys, tokenId, token } = decided;
       const nowMs = this.#clock.wallMs();
       const { nodeCertificateMs } = this.#limits;
       const record: IssuedRecord = {
@@ -316,11 +279,13 @@ export class CertificateIssuer {
         untilMs: nowMs + nodeCertificateMs,
         by: fingerprintOf(now.state.certificate),
         believes: trustedAuthorities(now.state).map(fingerprintOf),
+        ...(tokenId !== undefined && { tokenId }),
       };
-      const { succeeded } = await this.#store.txn({
-        compare: [...compare, { key: authorityKey, modRevision: now.modRevision }],
-        success: [...writes, putRecord(issuedPrefix + node, record)],
-      });
+      const compare = [...decided.compare, { key: authorityKey, modRevision: now.modRevision }];
+      const writes = [...decided.writes, putRecord(issuedPrefix + node, record)];
+      const succeeded = token
+        ? await this.#uses.spend({ node, token, compare, writes })
+        : (await this.#store.txn({ compare, success: writes })).succeeded;
       return succeeded ? this.#sign(now, node, generation, request, nowMs) : again;
     });
   }
@@ -337,14 +302,6 @@ export class CertificateIssuer {
     const leaf = await authority.issue(request, identity, this.#limits.nodeCertificateMs, nowMs);
     return withTrust(leaf, state, nowMs);
   }
-}
-
-/** The preconditions of a certificate; it is issued only if all still hold. */
-interface Preconditions {
-  readonly generation: number;
-  readonly keys: readonly string[];
-  readonly compare: readonly Compare[];
-  readonly writes: readonly Operation[];
 }
 
 function withTrust(leaf: string, state: AuthorityState, nowMs: number): IssuedCertificate {

@@ -40,6 +40,7 @@ export interface NameRecords {
   /** The catalog or the list of relays has the name. */
   readonly isListed: boolean;
   readonly isLive: boolean;
+  readonly isEphemeral?: boolean;
 }
 
 /**
@@ -51,6 +52,7 @@ export interface NameRecords {
 export function admitMember(node: string, claim: ClusterNode, key: string, records: NameRecords): number {
   const { member, issued, generation, isListed, isLive } = records;
   const refuse = (why: string, fix?: string) => clusterRefused(node, why, fix);
+  if (records.isEphemeral) throw refuse("an ephemeral node has this name; the agent retries automatically");
   if (member?.isDeleted)
     throw refuse("its deleted predecessor is being forgotten; the agent retries automatically");
   if (member && member.generation !== generation)

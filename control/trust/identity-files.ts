@@ -10,6 +10,7 @@ import { FabricError } from "../../base/errors/index.ts";
 import { makeDirectory } from "../../base/files/index.ts";
 import { KeyedQueue } from "../../base/queue/index.ts";
 import { identityOf, type PeerIdentity } from "./peer-identity.ts";
+import type { Dismissal } from "./refusals.ts";
 
 /** Path of the directory. */
 export type IdentityFiles = string;
@@ -20,6 +21,8 @@ const schema = z.object({
   authority: z.string(),
   tokenId: z.string().exactOptional(),
   cluster: z.string().exactOptional(),
+  ephemeralToken: z.string().exactOptional(),
+  dismissal: z.enum(["revoked", "replaced"]).exactOptional(),
 });
 
 /** PEM. */
@@ -32,6 +35,10 @@ export interface NodeCertificate {
   readonly tokenId?: string;
   /** The Kubernetes cluster of which the node is a member. */
   readonly cluster?: string;
+  /** The token of an ephemeral node, with which it joins again after the fabric has forgotten it. */
+  readonly ephemeralToken?: string;
+  /** The reason why that token no longer admits this machine. The servers may have no record of it any more. */
+  readonly dismissal?: Dismissal;
 }
 
 /** `serving` is the certificate for HTTPS on the node; it is not an identity. */

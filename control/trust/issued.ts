@@ -15,6 +15,8 @@ export interface IssuedRecord {
   readonly by: string;
   /** Fingerprints of the authorities that were sent to the node as trusted. */
   readonly believes: readonly string[];
+  /** The join token that it was issued for; absent after a renewal. */
+  readonly tokenId?: string;
 }
 
 /** Reason for refusing a new certificate to a node with `key`; "unknown" reveals nothing to an attacker who guesses. */

@@ -2,7 +2,7 @@
  * The join token that an operator copies from a server to a new node: `heddle1.<id>.<secret>.<fingerprint>`. The secret
  * admits the node. The fingerprint is that of the authority's key, so the node can verify its servers from the first
  * connection. The store has only the secret's SHA-256: 256 random bits need no slow hash. The token of a server begins
- * with `heddle1-server`.
+ * with `heddle1-server`, and an ephemeral one with `heddle1-ephemeral`, which earlier releases refuse.
  */
 import { createHash, randomBytes, timingSafeEqual, X509Certificate } from "node:crypto";
 import { FabricError } from "../../base/errors/index.ts";
@@ -12,11 +12,13 @@ export interface JoinToken {
   readonly secret: string;
   /** See `fingerprintOf`. */
   readonly fingerprint: string;
+  readonly isEphemeral?: true;
 }
 
 const version = "heddle1";
 const serverVersion = "heddle1-server";
-const form = /^heddle1\.([0-9a-f]{12})\.([A-Za-z0-9_-]{43})\.([A-Za-z0-9_-]{43})$/;
+const ephemeralVersion = "heddle1-ephemeral";
+const form = /^(heddle1(?:-ephemeral)?)\.([0-9a-f]{12})\.([A-Za-z0-9_-]{43})\.([A-Za-z0-9_-]{43})$/;
 
 export function createToken(fingerprint: string): JoinToken {
   return {
@@ -26,8 +28,9 @@ export function createToken(fingerprint: string): JoinToken {
   };
 }
 
-export function printToken({ id, secret, fingerprint }: JoinToken, role?: "server"): string {
-  return [role ? serverVersion : version, id, secret, fingerprint].join(".");
+export function printToken({ id, secret, fingerprint, isEphemeral }: JoinToken, role?: "server"): string {
+  const kind = isEphemeral ? ephemeralVersion : version;
+  return [role ? serverVersion : kind, id, secret, fingerprint].join(".");
 }
 
 /** @throws CONTROL_TOKEN_INVALID; the message does not contain the text, which may be a secret */
@@ -37,14 +40,14 @@ export function parseToken(text: string): JoinToken {
       "CONTROL_TOKEN_INVALID",
       "read join token: it admits a server; give it to `heddle server` or `heddle up`, or create one without --role",
     );
-  const [, id, secret, fingerprint] = form.exec(text.trim()) ?? [];
+  const [, kind, id, secret, fingerprint] = form.exec(text.trim()) ?? [];
   if (id === undefined || secret === undefined || fingerprint === undefined) {
     throw new FabricError(
       "CONTROL_TOKEN_INVALID",
       "read join token: the format is not heddle1.ID.SECRET.FINGERPRINT; copy the complete token from `heddle token create`",
     );
   }
-  return { id, secret, fingerprint };
+  return { id, secret, fingerprint, ...(kind === ephemeralVersion && { isEphemeral: true }) };
 }
 
 export function isServerToken(text: string): boolean {

@@ -2,9 +2,10 @@
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { KeyedQueue } from "../../base/queue/index.ts";
-import { parseRecord, putRecord, type Store, type StoreItem } from "../../store/index.ts";
+import { formatDuration, formatNumber } from "../../base/text/index.ts";
+import { parseRecord, putRecord, type Store, type StoreItem, type Write } from "../../store/index.ts";
 import { createToken, hashSecret, printToken } from "./join-token.ts";
-import { serverTokensPrefix, tokensPrefix } from "./keys.ts";
+import { ephemeralTokensPrefix, revokedMachinesPrefix, serverTokensPrefix, tokensPrefix } from "./keys.ts";
 import type { TrustLimits } from "./limits.ts";
 
 export interface TokenRecord {
@@ -15,6 +16,8 @@ export interface TokenRecord {
   readonly node?: string;
   /** Admits nodes in the catalog without the key of their last certificate, unless they were revoked. */
   readonly readmits?: boolean;
+  /** Admits nodes that are expected to vanish (ephemeral-nodes.ts). */
+  readonly ephemeral?: boolean;
   /** Absent in the token of a node. */
   readonly role?: "server";
   /** Hashes of the claims of the servers that have used the token (server-tokens.ts). */
@@ -29,14 +32,21 @@ export interface TokenSpec {
   readonly node?: string;
   /** For a store that was restored from an older copy, which has outdated node keys. */
   readonly readmits?: boolean;
-  /** Default 1. */
+  readonly ephemeral?: boolean;
+  /** Default 1; for an ephemeral token, the maximum. */
   readonly uses?: number;
-  /** Default 1 h. */
+  /** Default 1 h; for an ephemeral token, a year. */
   readonly ttlMs?: number;
 }
 
-const usesDefault = 1;
 const ttlDefaultMs = 3600_000;
+const ephemeralTtlDefaultMs = 365 * 24 * 3600_000;
+/** Each kind has its own, so that an earlier release takes none for the token of an ordinary node. */
+const prefixes = [tokensPrefix, serverTokensPrefix, ephemeralTokensPrefix];
+
+export function isUsable({ usesLeft, expiresAtMs }: TokenRecord, nowMs: number): boolean {
+  return usesLeft > 0 && nowMs < expiresAtMs;
+}
 
 export class JoinTokens {
   readonly #store: Store;
@@ -60,11 +70,25 @@ export class JoinTokens {
     spec: TokenSpec,
     fingerprint: string,
   ): Promise<{ readonly text: string; readonly record: TokenRecord }> {
-    const { role, node, readmits = false, uses = usesDefault, ttlMs = ttlDefaultMs } = spec;
-    const { tokensMax, tokenUsesMax, tokenTtlMaxMs } = this.#limits;
-    if (!isIntegerUpTo(uses, tokenUsesMax)) throw invalidSpec(`uses must be 1 to ${tokenUsesMax}`);
-    if (!isIntegerUpTo(ttlMs, tokenTtlMaxMs))
-      throw invalidSpec(`its lifetime must be 1 to ${tokenTtlMaxMs} ms`);
+    const { role, node, readmits = false, ephemeral = false } = spec;
+    const { tokensMax, tokenUsesMax, tokenTtlMaxMs, ephemeralUsesMax, ephemeralTtlMaxMs } = this.#limits;
+    if (ephemeral && (role || node !== undefined || readmits))
+      throw new FabricError(
+        "CONTROL_TOKEN_INVALID",
+        "create an ephemeral token: it admits only new nodes of any name",
+        { fix: "omit --role, --node, --readmit and --datacenter" },
+      );
+    const [usesMax, ttlMaxMs] = ephemeral
+      ? [ephemeralUsesMax, ephemeralTtlMaxMs]
+      : [tokenUsesMax, tokenTtlMaxMs];
+    const { uses = ephemeral ? usesMax : 1, ttlMs = ephemeral ? ephemeralTtlDefaultMs : ttlDefaultMs } = spec;
+    if (!isIntegerUpTo(uses, usesMax))
+      throw invalidSpec(`it can have 1 to ${formatNumber(usesMax)} uses`, "change --uses");
+    if (!isIntegerUpTo(ttlMs, ttlMaxMs))
+      throw invalidSpec(
+        `it can last at most ${formatDuration(ttlMaxMs)}`,
+        ephemeral || role ? "shorten --ttl" : "shorten --ttl, or add --ephemeral for a machine template",
+      );
     await this.#dropExpired();
     if ((await this.list()).length >= tokensMax) {
       throw new FabricError(
@@ -73,56 +97,53 @@ export class JoinTokens {
         { details: { limit: "tokensMax", max: tokensMax } },
       );
     }
-    const token = createToken(fingerprint);
+    const token = { ...createToken(fingerprint), ...(ephemeral && { isEphemeral: true as const }) };
     const createdAtMs = this.#clock.wallMs();
     const record: TokenRecord = {
       id: token.id,
       hash: hashSecret(token.secret),
       ...(node !== undefined && { node }),
       ...(readmits && { readmits }),
+      ...(ephemeral && { ephemeral }),
       ...(role && { role }),
       usesLeft: uses,
       createdAtMs,
       expiresAtMs: createdAtMs + ttlMs,
     };
-    await this.#store.txn({
-      success: [putRecord((role ? serverTokensPrefix : tokensPrefix) + token.id, record)],
-    });
+    const prefix = ephemeral ? ephemeralTokensPrefix : tokensPrefix;
+    await this.#store.txn({ success: [putRecord((role ? serverTokensPrefix : prefix) + token.id, record)] });
     return { text: printToken(token, role), record };
   }
 
   /** Returns the valid tokens. */
   async list(): Promise<readonly TokenRecord[]> {
     const items = await this.#items();
-    return items.map((item) => parseRecord<TokenRecord>(item)).filter((record) => !this.isOver(record));
+    return items
+      .map((item) => parseRecord<TokenRecord>(item))
+      .filter((record) => isUsable(record, this.#clock.wallMs()));
   }
 
   /** Returns true if the token existed. */
   async remove(id: string): Promise<boolean> {
-    for (const key of [tokensPrefix + id, serverTokensPrefix + id]) {
+    for (const key of prefixes.map((prefix) => prefix + id)) {
       const { succeeded } = await this.#store.txn({
         compare: [{ key, exists: true }],
-        success: [{ op: "delete", key }],
+        success: [{ op: "delete", key }, forgetRevokedMachines(id)],
       });
       if (succeeded) return true;
     }
     return false;
   }
 
-  isOver({ usesLeft, expiresAtMs }: TokenRecord): boolean {
-    return usesLeft < 1 || this.#clock.wallMs() >= expiresAtMs;
-  }
-
   /** Also removes the used tokens of servers, with which these could repeat their request. */
   async revokeAll(): Promise<void> {
-    const prefixes = [tokensPrefix, serverTokensPrefix];
-    await this.#store.txn({ success: prefixes.map((prefix) => ({ op: "deletePrefix", prefix })) });
+    await this.#store.txn({
+      success: [...prefixes, revokedMachinesPrefix].map((prefix) => ({ op: "deletePrefix", prefix })),
+    });
   }
 
   async #items(): Promise<readonly StoreItem[]> {
-    const ranges = await Promise.all(
-      [tokensPrefix, serverTokensPrefix].map((each) => this.#store.range(each)),
-    );
+    const ranges = await Promise.all(prefixes.map((each) => this.#store.range(each)));
     return ranges.flatMap(({ items }) => items);
   }
 
@@ -134,10 +155,26 @@ export class JoinTokens {
       await this.#store.txn({ compare: [{ key, modRevision }], success: [{ op: "delete", key }] });
     }
   }
+
+  /** Deletes the records of revoked machines whose token was deleted after its last use or its expiry. */
+  async dropRevokedMachines(): Promise<void> {
+    const { items } = await this.#store.range(revokedMachinesPrefix, { keysOnly: true });
+    for (const id of new Set(
+      items.map(({ key }) => key.slice(revokedMachinesPrefix.length).replace(/\/.*/, "")),
+    ))
+      await this.#store.txn({
+        compare: [{ key: ephemeralTokensPrefix + id, exists: false }],
+        success: [forgetRevokedMachines(id)],
+      });
+  }
 }
 
-function invalidSpec(why: string): FabricError {
-  return new FabricError("CONTROL_TOKEN_INVALID", `create join token: ${why}; change the value`);
+function forgetRevokedMachines(tokenId: string): Write {
+  return { op: "deletePrefix", prefix: `${revokedMachinesPrefix}${tokenId}/` };
+}
+
+function invalidSpec(why: string, fix: string): FabricError {
+  return new FabricError("CONTROL_TOKEN_INVALID", `create join token: ${why}`, { fix });
 }
 
 function isIntegerUpTo(value: number, max: number): boolean {

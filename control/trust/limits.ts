@@ -8,6 +8,16 @@ export const trustLimits = {
   tokenUsesMax: 10_000,
   /** Lifetime of a token. */
   tokenTtlMaxMs: 30 * dayMs,
+  /** Joins that one ephemeral token can admit; also the default. */
+  ephemeralUsesMax: 1_000_000,
+  /** Lifetime of an ephemeral token. */
+  ephemeralTtlMaxMs: 3650 * dayMs,
+  /** Rotations of the authority that an ephemeral token survives. */
+  successionsMax: 128,
+  /** Time after its admission in which an ephemeral node counts as alive, although it has not connected yet. */
+  firstSessionMs: 60_000,
+  /** Time after which an ephemeral node that has never connected is forgotten. */
+  unconnectedMaxMs: 5 * 60_000,
   /** Lifetime of a node's certificate; renewed after two thirds. */
   nodeCertificateMs: dayMs,
   /** Maximum time for which a renewal delays the stop of an agent. */

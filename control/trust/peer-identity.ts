@@ -14,6 +14,13 @@ export type PeerIdentity =
   | { readonly kind: "link"; readonly fabric: string; readonly name: string; readonly generation: number }
   | { readonly kind: "server"; readonly fabric: string; readonly name: string };
 
+/** The first generations of ephemeral nodes. No ordinary node is revoked that often, and all have nine digits. */
+export const ephemeralGenerations = { min: 100_000_000, max: 999_000_000 } as const;
+
+export function isEphemeralIdentity(identity: PeerIdentity | undefined): boolean {
+  return identity?.kind === "node" && identity.generation >= ephemeralGenerations.min;
+}
+
 const form =
   /^spiffe:\/\/([a-z0-9-]{1,64})\/(?:(node|link)\/([^/?#]{1,255})\/(\d{1,9})|server\/([^/?#]{1,255}))$/;
 const uriName = /^URI:(.*)$/;

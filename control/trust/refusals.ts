@@ -19,6 +19,40 @@ export function refused(
   return new FabricError("CONTROL_TOKEN_REFUSED", `admit node "${node}": ${why}`, { fix, details: { node } });
 }
 
+export function tokenUnusable(node: string, isEphemeral: boolean): FabricError {
+  const fix = isEphemeral ? "create another token with `heddle token create --ephemeral`" : undefined;
+  return refused(node, "the token is unknown, used up or expired", fix);
+}
+
+export function nameKnown(node: string, why: string): FabricError {
+  const token = `\`heddle token create --node ${shellWord(node)}\``;
+  return refused(node, why, `choose another name with --node, or take this one with a token from ${token}`);
+}
+
+export function nameInUse(node: string, why = "a living ephemeral node has this name"): FabricError {
+  return new FabricError("CONTROL_NODE_NAME_TAKEN", `admit node "${node}": ${why}`, {
+    fix: "wait until that node counts as down, or choose another name with --node",
+    details: { node },
+  });
+}
+
+export type Dismissal = "revoked" | "replaced";
+
+/** The machine was an ephemeral node, and its token no longer admits it. */
+export function dismissed(node: string, dismissal: Dismissal): FabricError {
+  const [why, fix] =
+    dismissal === "revoked"
+      ? ["this machine was revoked", "join it with a new token from `heddle token create --ephemeral`"]
+      : [
+          "another machine has taken this name",
+          "discard this machine, or start its agent with another --node and --join-token",
+        ];
+  return new FabricError("CONTROL_RETURN_REFUSED", `readmit node "${node}": ${why}`, {
+    fix,
+    details: { node, dismissal },
+  });
+}
+
 export function returnRefused(node: string, refusal: ReturnRefusal, withinMs: number): FabricError {
   if (refusal === "revoked") return revoked(node);
   const days = Math.round(withinMs / (24 * 3600_000));

@@ -2,8 +2,8 @@
 import { create } from "@bufbuild/protobuf";
 import { enrollmentService } from "../control-service.ts";
 import { AdmitServerRequestSchema } from "../proto/gen/fabric_pb.ts";
-import { authorityOfToken } from "./agent-trust.ts";
 import { ask } from "./certificate-calls.ts";
+import { authorityOfToken } from "./enrollment.ts";
 import type { JoinToken } from "./join-token.ts";
 import { serverTls } from "./server-tls.ts";
 

@@ -15,7 +15,7 @@ test.each([false, true])(
     onTestFinished(() => registry.close());
     const writer = new RegistryWriter({ store, registry, clock });
     const pools = new PoolAuthority(store, clock, { liveKeyOf: liveKey });
-    const issuer = { forget: vi.fn(async () => {}) };
+    const issuer = { forget: vi.fn(async () => {}), validUntilMs: async () => undefined };
     const backend = fabricBackend(pools, registry, writer, issuer, { share: () => undefined });
     const { fabric: _, ...external } = nodeRecord("db");
     await writer.upsertNode(external);

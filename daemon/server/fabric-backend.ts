@@ -13,7 +13,7 @@ export function fabricBackend(
   pools: PoolAuthority,
   registry: RegistryReads,
   writer: RegistryWrites,
-  issuer: Pick<CertificateIssuer, "forget">,
+  issuer: Pick<CertificateIssuer, "forget" | "validUntilMs">,
   reports: Pick<NodeReports, "share">,
 ): FabricBackend {
   return {
@@ -52,9 +52,12 @@ export function fabricBackend(
     nodes: async () => registry.nodes().map((node) => nodeOf(node, registry.isLive(node.name))),
     async forgetNode(nameOrId, options) {
       const name = fabricNodeName(registry, nameOrId);
-      const isGone = await pools.forgetNode(name, options).catch((error: unknown) => {
+      const isGone = await pools.forgetNode(name, options).catch(async (error: unknown) => {
         // A recovery or an expired lease removes a node from the address plan, but not from the catalog.
-        if (isFabricError(error, "IPAM_NODE_NOT_FOUND") && registry.node(name)?.fabric) return true;
+        // A node that has never connected has only its certificate.
+        if (!isFabricError(error, "IPAM_NODE_NOT_FOUND")) throw error;
+        const node = registry.node(name);
+        if (node ? node.fabric : await issuer.validUntilMs(name)) return true;
         throw error;
       });
       if (!isGone) return;

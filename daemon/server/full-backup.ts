@@ -4,7 +4,8 @@
  * into the same fabric, so anyone who has it can impersonate any node.
  *
  * It excludes data that would be wrong or dangerous later: sessions and other data with leases, data that agents report
- * again, join tokens (a used one would become valid again), and history.
+ * again, join tokens (a used one would become valid again), and history. Ephemeral tokens are included, because machine
+ * templates have them for years.
  *
  * Always holds: a backup is restored only into a store that has no user data and serves no node, such as the one that
  * servers leave behind when they start on an emptied engine. The servers then recover the address plan from the nodes

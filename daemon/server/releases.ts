@@ -7,6 +7,7 @@ import {
   assertOffered,
   capabilities,
   describeShortfall,
+  ephemeralTokensPrefix,
   type FabricUse,
   type Federation,
   findShortfalls,
@@ -100,12 +101,13 @@ export async function serverReleaseComponents(parts: FabricParts): Promise<reado
 }
 
 async function readUse({ registry, writer, pools, federation, store }: FabricParts): Promise<FabricUse> {
-  const [networks, peers, relays, gateways, encryption] = await Promise.all([
+  const [networks, peers, relays, gateways, encryption, ephemeralTokens] = await Promise.all([
     pools.networks(),
     new BgpPeerStore(store).list(),
     writer.relayList(),
     store.range(wireguardPeerKeys.gateways, { limit: 1, keysOnly: true }),
     store.range(encryptionKey, { limit: 1, keysOnly: true }),
+    store.range(ephemeralTokensPrefix, { limit: 1, keysOnly: true }),
   ]);
   return {
     networks,
@@ -114,6 +116,7 @@ async function readUse({ registry, writer, pools, federation, store }: FabricPar
     bgpPeers: peers,
     hasServiceAddresses: registry.addressedServices().length > 0,
     hasRelayList: relays !== undefined,
+    hasEphemeralTokens: ephemeralTokens.items.length > 0,
     hasPeers: gateways.items.length > 0,
     encryptsPublicPaths:
       encryption.items.length > 0 && registry.nodes().some(({ fabric }) => hasPublicAddress(fabric)),

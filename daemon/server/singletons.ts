@@ -1,7 +1,8 @@
 /**
- * The tasks that one server performs for all: reclaiming the blocks of lost nodes, expiring sessions and keys, trimming
- * the key history, giving addresses to services, and advancing a rotation of the authority. On a store shared by several
- * servers they elect one, and its writes are fenced. An embedded store has only one server, because its file is locked.
+ * The tasks that one server performs for all: reclaiming the blocks of lost nodes, forgetting ephemeral ones, expiring
+ * sessions and keys, trimming the key history, giving addresses to services, and advancing a rotation of the authority. On
+ * a store shared by several servers they elect one, and its writes are fenced. An embedded store has only one server,
+ * because its file is locked.
  */
 import type { Cidr } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
@@ -19,6 +20,7 @@ import {
 } from "../../registry/index.ts";
 import { Election, type Store, type Work } from "../../store/index.ts";
 import type { Log } from "../process/log.ts";
+import { sweepEphemeralNodes } from "./ephemeral-sweep.ts";
 import { chooseServiceRanges } from "./service-ranges.ts";
 
 const lockKey = "lock/singletons";
@@ -81,6 +83,13 @@ function startWork(options: SingletonsOptions, store: Store): Work {
   const workers = [
     expireSessions({ ...common, onFailure: failed("expire a session") }),
     expireKeys({ ...common, onFailure: failed("expire a key") }),
+    sweepEphemeralNodes({
+      store,
+      registry,
+      clock,
+      onForgotten: (node) => log.info({ node }, "the ephemeral node is gone, and is forgotten"),
+      onFailure: failed("forget an ephemeral node"),
+    }),
     new AclSweeper({
       ...common,
       writer: new AclWriter({ store, registry, clock }),

@@ -62,7 +62,13 @@ export function trustBackend(options: TrustBackendOptions): TrustBackend {
   return {
     backup,
     async createToken({ datacenter, ...spec }) {
-      if (spec.role === "server") {
+      if (spec.ephemeral)
+        assertOffered(
+          "create an ephemeral token",
+          { hasEphemeralTokens: true },
+          membersOf([], registry.servers()),
+        );
+      else if (spec.role === "server") {
         if (datacenter !== undefined || spec.node !== undefined || spec.readmits)
           throw new FabricError(
             "CONTROL_TOKEN_INVALID",

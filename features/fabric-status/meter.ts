@@ -22,8 +22,8 @@ export function fabricMetrics(status: FabricStatus): readonly Metric[] {
     ),
     gauge(
       "heddle.fabric.nodes",
-      "Nodes that are ok, degraded, down, in maintenance or unobserved",
-      byState(nodes, ["ok", "degraded", "down", "maintenance", "unobserved"]),
+      "Nodes that are ok, degraded, down, away (ephemeral and down), in maintenance or unobserved",
+      byState(nodes, ["ok", "degraded", "down", "away", "maintenance", "unobserved"]),
     ),
     gauge(
       "heddle.fabric.paths",

@@ -16,6 +16,7 @@ export interface NodeFacts {
   /** It is live, but its first report is overdue (node-absences.ts). */
   readonly isOverdue: boolean;
   readonly isRevoked?: boolean;
+  readonly isEphemeral?: boolean;
   /** False if its release sends no reports. */
   readonly canReport: boolean;
   /** The time at which it stopped serving. */
@@ -30,7 +31,7 @@ export function examineNodes(
   isCurrent: boolean,
   causes: Causes,
 ): Findings<"nodes"> {
-  const down = nodes.filter(({ isLive, isInMaintenance }) => !isLive && !isInMaintenance);
+  const down = nodes.filter((node) => stateOf(node, isCurrent) === "down");
   const overdue = nodes.filter(({ isOverdue, isInMaintenance }) => isOverdue && !isInMaintenance);
   const unreported = nodes.filter(({ isLive, status }) => isLive && !status);
   return {
@@ -78,7 +79,7 @@ export function examineWaitingNodes(nodes: readonly NodeFacts[]): Findings<"node
 function stateOf(node: NodeFacts, isCurrent: boolean): FabricStatus["nodes"][number]["state"] {
   const { isLive, isOverdue, isInMaintenance, status } = node;
   if (isInMaintenance) return "maintenance";
-  if (!isLive) return "down";
+  if (!isLive) return node.isEphemeral ? "away" : "down";
   if (isOverdue) return "degraded";
   if (!status || !isCurrent) return "unobserved";
   return status.rows.length > 0 || status.paths?.failing.length ? "degraded" : "ok";

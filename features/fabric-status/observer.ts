@@ -235,6 +235,7 @@ export class FabricObserver {
         isInMaintenance: registry.checkOfNode(name, nodeMaintenanceCheck) !== undefined,
         isOverdue: overdue.has(name),
         isRevoked: fabric.isRevoked === true,
+        isEphemeral: fabric.isEphemeral === true,
         canReport: offers(release, "reports"),
         ...(!status && watch.absences.since(name)),
         status,

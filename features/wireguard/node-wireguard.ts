@@ -75,6 +75,7 @@ export class NodeWireguard {
   #networks: NodeDesired["networks"] = [];
   /** This node in the fabric view. Servers may have refused its role of a relay. */
   #published: WireguardIdentity | undefined;
+  #isEphemeral = false;
   /** Another node with the published key, which a server of an earlier release has accepted. */
   #keySharedWith: string | undefined;
   #keyCheck: Timer | undefined;
@@ -181,7 +182,7 @@ export class NodeWireguard {
 
   components(): readonly ComponentStatus[] {
     const refusal = this.#published?.isRelayRefused
-      ? [refusedRelayComponent(this.#options.identity.name)]
+      ? [refusedRelayComponent(this.#options.identity.name, this.#isEphemeral)]
       : [];
     const { engine, problem } = this.#mesh?.status ?? {};
     const fault = problem && faultOfMessage(problem);
@@ -252,6 +253,7 @@ export class NodeWireguard {
   #follow(self: FabricSelf, view: FabricView, isMember: boolean): void {
     this.#seen = { view, isMember };
     this.#published = view.nodes.get(self.name)?.fabric?.wireguard;
+    this.#isEphemeral = view.nodes.get(self.name)?.fabric?.isEphemeral === true;
     const key = this.#published?.publicKey;
     this.#keySharedWith =
       key &&

@@ -39,8 +39,10 @@ export function wireguardComponents(facts: WireguardFacts): readonly ComponentSt
   return [{ name: "wireguard", state: "ok", summary, details }];
 }
 
-export function refusedRelayComponent(node: string): ComponentStatus {
+export function refusedRelayComponent(node: string, isEphemeral = false): ComponentStatus {
   const summary = "the servers do not allow this node to be a relay";
-  const fix = `add ${node} to \`heddle node relays --only\` on a server's host, or start without --relay`;
+  const fix = isEphemeral
+    ? "start without --relay, because the node is ephemeral"
+    : `add ${node} to \`heddle node relays --only\` on a server's host, or start without --relay`;
   return statusRow("relay", [{ code: "relay-refused", summary, fix }]);
 }

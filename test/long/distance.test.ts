@@ -100,6 +100,20 @@ test("with 250 ms and 5 % loss, writes succeed, and no node loses a name or a lo
   expect(faults.map((read) => read())).toEqual(["", ""]);
 }, 240_000);
 
+test("at 100 ms, fifty simultaneous joins at three servers succeed, and the token counts each once", async () => {
+  lab.setDistance({ roundTripMs: 100 });
+  const s1 = cluster.host("s1");
+  const ask = (...args: readonly string[]) => cluster.fabric.ask(s1, "token", ...args);
+  const { id, token } = ask("create", "--ephemeral", "--uses", "60") as { id: string; token: string };
+  const servers = ["s1", "s2", "s3"].map((name) => `${cluster.host(name).publicAddress}:8502`);
+  const script = [process.execPath, join(import.meta.dirname, "../lab/many-joins.ts")];
+  const joins = await node.runAsync([...script, join(node.dataDir, "many"), token, "50", ...servers], {
+    timeoutMs: 150_000,
+  });
+  expect(joins.status, joins.stderr).toBe(0);
+  expect(ask("ls")).toContainEqual(expect.objectContaining({ id, usesLeft: 10 }));
+}, 180_000);
+
 test("at 100 ms, the others write again and keep their names and locks when the leader's site is cut off", async () => {
   lab.setDistance({ roundTripMs: 100 });
   const address = await waitFor(

@@ -88,7 +88,7 @@ export const controlCodes = [
   "CONTROL_LISTEN_FAILED",
   /**
    * A live node with another ID has this name, or another machine runs as this node because it has a copy of this
-   * node's data directory. The message says which.
+   * node's data directory. Or a new machine asks for the name of an ephemeral node that may be alive. The message says which.
    * Fix: For two nodes of one name, rename one. If the other node is gone for good, wait until it counts as dead
    * (10 s by default; on etcd, a leader election restarts this time); the agent retries by itself. For a copy,
    * empty its data directory and join it with a new token.
@@ -121,6 +121,13 @@ export const controlCodes = [
    * Fix: Install the same release on agent and server.
    */
   "CONTROL_REQUEST_INVALID",
+  /**
+   * An ephemeral node cannot join again with its token, because an operator has revoked it or another machine has taken
+   * its name.
+   * Fix: Discard the machine. To keep a revoked one, join it with a new token. To keep a replaced one, start its agent with
+   * another `--node` and `--join-token`.
+   */
+  "CONTROL_RETURN_REFUSED",
   /**
    * A rotation of the authority is already running, or another server changed the authority at the same moment.
    * Fix: Wait: the rotation ends by itself within two days. `heddle ca status` shows the progress.

@@ -34,7 +34,7 @@ export async function enrollLink(servers: readonly string[], token: string): Pro
     const [server, offered] = await Promise.any(
       servers.map(async (each) => [each, await askForAuthorities(each)] as const),
     );
-    const trusted = offered.find((each) => fingerprintOf(each) === fingerprint);
+    const trusted = offered.certificates.find((each) => fingerprintOf(each) === fingerprint);
     if (trusted === undefined) {
       throw new FabricError(
         "CONTROL_LINK_REFUSED",

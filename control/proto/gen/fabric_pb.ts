@@ -15,12 +15,18 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file fabric.proto.
  */
 export const file_fabric: GenFile = /*@__PURE__*/
-  fileDesc("CgxmYWJyaWMucHJvdG8SEWhlZGRsZS5jb250cm9sLnYxIhQKEkF1dGhvcml0aWVzUmVxdWVzdCIoChBBdXRob3JpdGllc1JlcGx5EhQKDGNlcnRpZmljYXRlcxgBIAMoCSJhCg1FbnJvbGxSZXF1ZXN0EgwKBG5vZGUYASABKAkSEAoIdG9rZW5faWQYAiABKAkSDgoGc2VjcmV0GAMgASgJEg8KB3JlcXVlc3QYBCABKAkSDwoHY2x1c3RlchgFIAEoCSKgAQoSQWRtaXRTZXJ2ZXJSZXF1ZXN0EhAKCHRva2VuX2lkGAEgASgJEg4KBnNlY3JldBgCIAEoCRINCgVjbGFpbRgDIAEoCRIMCgRuYW1lGAQgASgJEg8KB2FkZHJlc3MYBSABKAkSEAoIaXNfcHJvYmUYBiABKAgSFgoOcHVibGljX2FkZHJlc3MYByABKAkSEAoIZ3JlZXRpbmcYCCABKAkiIAoQQWRtaXRTZXJ2ZXJSZXBseRIMCgRqc29uGAEgASgJIi0KDFJlbmV3UmVxdWVzdBIMCgRub2RlGAEgASgJEg8KB3JlcXVlc3QYAiABKAkiNAoQQ2VydGlmaWNhdGVSZXBseRINCgVjaGFpbhgBIAEoCRIRCglhdXRob3JpdHkYAiABKAkipgMKDEFnZW50TWVzc2FnZRIpCgVoZWxsbxgBIAEoCzIYLmhlZGRsZS5jb250cm9sLnYxLkhlbGxvSAASMQoJaGVhcnRiZWF0GAIgASgLMhwuaGVkZGxlLmNvbnRyb2wudjEuSGVhcnRiZWF0SAASMQoJc3Vic2NyaWJlGAMgASgLMhwuaGVkZGxlLmNvbnRyb2wudjEuU3Vic2NyaWJlSAASNQoLdW5zdWJzY3JpYmUYBCABKAsyHi5oZWRkbGUuY29udHJvbC52MS5VbnN1YnNjcmliZUgAEjkKDXJlZ2lzdHJhdGlvbnMYBSABKAsyIC5oZWRkbGUuY29udHJvbC52MS5SZWdpc3RyYXRpb25zSAASLQoHZ29vZGJ5ZRgGIAEoCzIaLmhlZGRsZS5jb250cm9sLnYxLkdvb2RieWVIABIvCgZhbnN3ZXIYByABKAsyHS5oZWRkbGUuY29udHJvbC52MS5Ob2RlQW5zd2VySAASKwoGcmVwb3J0GAggASgLMhkuaGVkZGxlLmNvbnRyb2wudjEuUmVwb3J0SABCBgoEa2luZCL0AwoNU2VydmVyTWVzc2FnZRItCgd3ZWxjb21lGAEgASgLMhouaGVkZGxlLmNvbnRyb2wudjEuV2VsY29tZUgAEjEKCWhlYXJ0YmVhdBgCIAEoCzIcLmhlZGRsZS5jb250cm9sLnYxLkhlYXJ0YmVhdEgAEi0KBHZpZXcYAyABKAsyHS5oZWRkbGUuY29udHJvbC52MS5WaWV3VXBkYXRlSAASQAoRcmVnaXN0cmF0aW9uc19hY2sYBCABKAsyIy5oZWRkbGUuY29udHJvbC52MS5SZWdpc3RyYXRpb25zQWNrSAASLQoHcmVuZXdlZBgFIAEoCzIaLmhlZGRsZS5jb250cm9sLnYxLlJlbmV3ZWRIABJDChNlbXB0eV9ibG9ja3Nfd2FudGVkGAYgASgLMiQuaGVkZGxlLmNvbnRyb2wudjEuRW1wdHlCbG9ja3NXYW50ZWRIABIyCgpzdG9yZV9sb3N0GAcgASgLMhwuaGVkZGxlLmNvbnRyb2wudjEuU3RvcmVMb3N0SAASMwoIcXVlc3Rpb24YCCABKAsyHy5oZWRkbGUuY29udHJvbC52MS5Ob2RlUXVlc3Rpb25IABIrCgZyZXBvcnQYCSABKAsyGS5oZWRkbGUuY29udHJvbC52MS5SZXBvcnRIAEIGCgRraW5kIoQECgVIZWxsbxIQCghwcm90b2NvbBgBIAEoDRIMCgRub2RlGAIgASgJEgoKAmlkGAMgASgJEg8KB3ZlcnNpb24YBCABKAkSDwoHYWRkcmVzcxgFIAEoCRIMCgR6b25lGAYgASgJEhAKCHVuZGVybGF5GAcgAygJEhAKCHZ0ZXBfbWFjGAggASgJEhIKCnZ4bGFuX3BvcnQYCSABKA0SMAoEbWV0YRgKIAMoCzIiLmhlZGRsZS5jb250cm9sLnYxLkhlbGxvLk1ldGFFbnRyeRJHChB0YWdnZWRfYWRkcmVzc2VzGAsgAygLMi0uaGVkZGxlLmNvbnRyb2wudjEuSGVsbG8uVGFnZ2VkQWRkcmVzc2VzRW50cnkSEAoIc3RvcmVfaWQYDCABKAkSDQoFZXBvY2gYDSABKAQSDgoGa2VybmVsGA4gASgJEg8KB2Fuc3dlcnMYDyABKAgSFAoMY2FwYWJpbGl0aWVzGBAgAygJEi8KCXdpcmVndWFyZBgoIAEoCzIcLmhlZGRsZS5jb250cm9sLnYxLldpcmVndWFyZBorCglNZXRhRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ARo2ChRUYWdnZWRBZGRyZXNzZXNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIqIBCglXaXJlZ3VhcmQSEgoKcHVibGljX2tleRgBIAEoCRIMCgRwb3J0GAIgASgNEhAKCGlzX3JlbGF5GAMgASgIEjwKDnB1YmxpY19hZGRyZXNzGAQgASgLMiQuaGVkZGxlLmNvbnRyb2wudjEuV2lyZWd1YXJkLkFkZHJlc3MaIwoHQWRkcmVzcxIKCgJpcBgBIAEoCRIMCgRwb3J0GAIgASgNIusBCgdXZWxjb21lEg4KBnNlcnZlchgBIAEoCRIPCgd2ZXJzaW9uGAIgASgJEhIKCmRhdGFjZW50ZXIYAyABKAkSEAoIc3RvcmVfaWQYBCABKAkSEAoIcmV2aXNpb24YBSABKAQSDQoFZXBvY2gYBiABKAQSHQoVaGVhcnRiZWF0X2ludGVydmFsX21zGAcgASgNEhUKDWRlYWRfYWZ0ZXJfbXMYCCABKA0SGAoQcmVjbGFpbV9hZnRlcl9tcxgJIAEoBBISCgp0YWtlbl9vdmVyGAogASgIEhQKDGNhcGFiaWxpdGllcxgLIAMoCSJNCglIZWFydGJlYXQSEAoIc2VxdWVuY2UYASABKAQSFQoNcm91bmRfdHJpcF9tcxgCIAEoDRIXCg9hbGxvd3NfZGlzdGFuY2UYAyABKAgiHgoJU3RvcmVMb3N0EhEKCXNpbGVudF9tcxgBIAEoBCJECgdSZW5ld2VkEhAKCHNlcXVlbmNlGAEgASgEEg0KBWVwb2NoGAIgASgEEhgKEHJlY2xhaW1fYWZ0ZXJfbXMYAyABKAQiNgoRRW1wdHlCbG9ja3NXYW50ZWQSDwoHbmV0d29yaxgBIAEoCRIQCghkZWxldGluZxgCIAEoCCI7CglTdWJzY3JpYmUSDAoEdmlldxgBIAEoCRIQCghyZXZpc2lvbhgCIAEoBBIOCgZkaWdlc3QYAyABKAYiGwoLVW5zdWJzY3JpYmUSDAoEdmlldxgBIAEoCSL5AQoKVmlld1VwZGF0ZRIMCgR2aWV3GAEgASgJEhAKCHJldmlzaW9uGAIgASgEEg4KBmRpZ2VzdBgDIAEoBhIMCgRsYXN0GAQgASgIEjEKCXVuY2hhbmdlZBgFIAEoCzIcLmhlZGRsZS5jb250cm9sLnYxLlVuY2hhbmdlZEgAEjAKCHNuYXBzaG90GAYgASgLMhwuaGVkZGxlLmNvbnRyb2wudjEuVmlld0l0ZW1zSAASLQoFZGVsdGEYByABKAsyHC5oZWRkbGUuY29udHJvbC52MS5WaWV3SXRlbXNIABIRCgdyZWZ1c2VkGAggASgJSABCBgoEYm9keSILCglVbmNoYW5nZWQiRwoJVmlld0l0ZW1zEikKBHB1dHMYASADKAsyGy5oZWRkbGUuY29udHJvbC52MS5WaWV3SXRlbRIPCgdkZWxldGVzGAIgAygJIiUKCFZpZXdJdGVtEgsKA2tleRgBIAEoCRIMCgRqc29uGAIgASgJIqMBCg1SZWdpc3RyYXRpb25zEhAKCHNlcXVlbmNlGAEgASgEEg8KBXByb2JlGAIgASgGSAASMgoEZnVsbBgDIAEoCzIiLmhlZGRsZS5jb250cm9sLnYxLlJlZ2lzdHJhdGlvblNldEgAEjMKBWRlbHRhGAQgASgLMiIuaGVkZGxlLmNvbnRyb2wudjEuUmVnaXN0cmF0aW9uU2V0SABCBgoEYm9keSJlCg9SZWdpc3RyYXRpb25TZXQSEAoIc2VydmljZXMYASADKAkSDgoGY2hlY2tzGAIgAygJEhgKEHJlbW92ZWRfc2VydmljZXMYAyADKAkSFgoOcmVtb3ZlZF9jaGVja3MYBCADKAkiVgoQUmVnaXN0cmF0aW9uc0FjaxIQCghzZXF1ZW5jZRgBIAEoBBIQCghyZXZpc2lvbhgCIAEoBBIPCgdpbl9zeW5jGAMgASgIEg0KBWVycm9yGAQgASgJIhYKBlJlcG9ydBIMCgRqc29uGAEgASgJIiwKDE5vZGVRdWVzdGlvbhIOCgZudW1iZXIYASABKAQSDAoEanNvbhgCIAEoCSI5CgpOb2RlQW5zd2VyEg4KBm51bWJlchgBIAEoBBIMCgRqc29uGAIgASgJEg0KBWVycm9yGAMgASgJIjwKDkFza05vZGVSZXF1ZXN0EgwKBG5vZGUYASABKAkSDgoGdGFyZ2V0GAIgASgJEgwKBGpzb24YAyABKAkiHAoMQXNrTm9kZVJlcGx5EgwKBGpzb24YASABKAkiCQoHR29vZGJ5ZSJtChFDbGFpbUJsb2NrUmVxdWVzdBIMCgRub2RlGAEgASgJEg0KBWVwb2NoGAIgASgEEg8KB25ldHdvcmsYAyABKAkSDAoEcG9vbBgEIAEoCRIMCgRoZWxkGAUgAygJEg4KBndpdGhpbhgGIAEoCSJ0ChJDbGFpbVN0YXRpY1JlcXVlc3QSDAoEbm9kZRgBIAEoCRINCgVlcG9jaBgCIAEoBBIPCgduZXR3b3JrGAMgASgJEgoKAmlwGAQgASgJEhQKDGNvbnRhaW5lcl9pZBgFIAEoCRIOCgZpZm5hbWUYBiABKAkiPAoOUmVsZWFzZVJlcXVlc3QSDAoEbm9kZRgBIAEoCRINCgVlcG9jaBgCIAEoBBINCgVjbGFpbRgDIAEoCSIwChFSZWxpbnF1aXNoUmVxdWVzdBIMCgRub2RlGAEgASgJEg0KBWVwb2NoGAIgASgEIloKDlJlc3RhdGVSZXF1ZXN0EgwKBG5vZGUYASABKAkSJwoFaGVsbG8YAiABKAsyGC5oZWRkbGUuY29udHJvbC52MS5IZWxsbxIRCglzdGF0ZW1lbnQYAyABKAkiGwoKQ2xhaW1SZXBseRINCgVjbGFpbRgBIAEoCSIOCgxSZWxlYXNlUmVwbHkijQEKC0h0dHBSZXF1ZXN0EgwKBG5vZGUYASABKAkSDgoGbWV0aG9kGAIgASgJEg4KBnRhcmdldBgDIAEoCRIuCgdoZWFkZXJzGAQgAygLMh0uaGVkZGxlLmNvbnRyb2wudjEuSHR0cEhlYWRlchIMCgRib2R5GAUgASgMEhIKCmJhdGNoZWRfaWQYBiABKA0iOAoJSHR0cEJhdGNoEgwKBG5vZGUYASABKAkSDQoFaGVhZHMYAiABKAkSDgoGYm9kaWVzGAMgASgMIlwKDEh0dHBSZXNwb25zZRIOCgZzdGF0dXMYASABKA0SLgoHaGVhZGVycxgCIAMoCzIdLmhlZGRsZS5jb250cm9sLnYxLkh0dHBIZWFkZXISDAoEYm9keRgDIAEoDCJZCg9IdHRwUmVxdWVzdFBhcnQSLgoEaGVhZBgBIAEoCzIeLmhlZGRsZS5jb250cm9sLnYxLkh0dHBSZXF1ZXN0SAASDgoEZGF0YRgCIAEoDEgAQgYKBGtpbmQiWwoQSHR0cFJlc3BvbnNlUGFydBIvCgRoZWFkGAEgASgLMh8uaGVkZGxlLmNvbnRyb2wudjEuSHR0cFJlc3BvbnNlSAASDgoEZGF0YRgCIAEoDEgAQgYKBGtpbmQiKQoKSHR0cEhlYWRlchIMCgRuYW1lGAEgASgJEg0KBXZhbHVlGAIgASgJMuIHCgdDb250cm9sElAKB1Nlc3Npb24SHy5oZWRkbGUuY29udHJvbC52MS5BZ2VudE1lc3NhZ2UaIC5oZWRkbGUuY29udHJvbC52MS5TZXJ2ZXJNZXNzYWdlKAEwARJRCgpDbGFpbUJsb2NrEiQuaGVkZGxlLmNvbnRyb2wudjEuQ2xhaW1CbG9ja1JlcXVlc3QaHS5oZWRkbGUuY29udHJvbC52MS5DbGFpbVJlcGx5ElIKDFJlbGVhc2VCbG9jaxIhLmhlZGRsZS5jb250cm9sLnYxLlJlbGVhc2VSZXF1ZXN0Gh8uaGVkZGxlLmNvbnRyb2wudjEuUmVsZWFzZVJlcGx5ElMKC0NsYWltU3RhdGljEiUuaGVkZGxlLmNvbnRyb2wudjEuQ2xhaW1TdGF0aWNSZXF1ZXN0Gh0uaGVkZGxlLmNvbnRyb2wudjEuQ2xhaW1SZXBseRJTCg1SZWxlYXNlU3RhdGljEiEuaGVkZGxlLmNvbnRyb2wudjEuUmVsZWFzZVJlcXVlc3QaHy5oZWRkbGUuY29udHJvbC52MS5SZWxlYXNlUmVwbHkSUwoKUmVsaW5xdWlzaBIkLmhlZGRsZS5jb250cm9sLnYxLlJlbGlucXVpc2hSZXF1ZXN0Gh8uaGVkZGxlLmNvbnRyb2wudjEuUmVsZWFzZVJlcGx5Ek4KBUxlYXZlEiQuaGVkZGxlLmNvbnRyb2wudjEuUmVsaW5xdWlzaFJlcXVlc3QaHy5oZWRkbGUuY29udHJvbC52MS5SZWxlYXNlUmVwbHkSTQoHUmVzdGF0ZRIhLmhlZGRsZS5jb250cm9sLnYxLlJlc3RhdGVSZXF1ZXN0Gh8uaGVkZGxlLmNvbnRyb2wudjEuUmVsZWFzZVJlcGx5EkcKBEh0dHASHi5oZWRkbGUuY29udHJvbC52MS5IdHRwUmVxdWVzdBofLmhlZGRsZS5jb250cm9sLnYxLkh0dHBSZXNwb25zZRJZCgpIdHRwU3RyZWFtEiIuaGVkZGxlLmNvbnRyb2wudjEuSHR0cFJlcXVlc3RQYXJ0GiMuaGVkZGxlLmNvbnRyb2wudjEuSHR0cFJlc3BvbnNlUGFydCgBMAESTQoLSHR0cEJhdGNoZXMSHC5oZWRkbGUuY29udHJvbC52MS5IdHRwQmF0Y2gaHC5oZWRkbGUuY29udHJvbC52MS5IdHRwQmF0Y2goATABEk0KB0Fza05vZGUSIS5oZWRkbGUuY29udHJvbC52MS5Bc2tOb2RlUmVxdWVzdBofLmhlZGRsZS5jb250cm9sLnYxLkFza05vZGVSZXBseTLjAgoKRW5yb2xsbWVudBJZCgtBdXRob3JpdGllcxIlLmhlZGRsZS5jb250cm9sLnYxLkF1dGhvcml0aWVzUmVxdWVzdBojLmhlZGRsZS5jb250cm9sLnYxLkF1dGhvcml0aWVzUmVwbHkSTwoGRW5yb2xsEiAuaGVkZGxlLmNvbnRyb2wudjEuRW5yb2xsUmVxdWVzdBojLmhlZGRsZS5jb250cm9sLnYxLkNlcnRpZmljYXRlUmVwbHkSTgoGUmV0dXJuEh8uaGVkZGxlLmNvbnRyb2wudjEuUmVuZXdSZXF1ZXN0GiMuaGVkZGxlLmNvbnRyb2wudjEuQ2VydGlmaWNhdGVSZXBseRJZCgtBZG1pdFNlcnZlchIlLmhlZGRsZS5jb250cm9sLnYxLkFkbWl0U2VydmVyUmVxdWVzdBojLmhlZGRsZS5jb250cm9sLnYxLkFkbWl0U2VydmVyUmVwbHkyqQEKB1JlbmV3YWwSTQoFUmVuZXcSHy5oZWRkbGUuY29udHJvbC52MS5SZW5ld1JlcXVlc3QaIy5oZWRkbGUuY29udHJvbC52MS5DZXJ0aWZpY2F0ZVJlcGx5Ek8KB1NlcnZpbmcSHy5oZWRkbGUuY29udHJvbC52MS5SZW5ld1JlcXVlc3QaIy5oZWRkbGUuY29udHJvbC52MS5DZXJ0aWZpY2F0ZVJlcGx5YgZwcm90bzM");
+  fileDesc("CgxmYWJyaWMucHJvdG8SEWhlZGRsZS5jb250cm9sLnYxIiMKEkF1dGhvcml0aWVzUmVxdWVzdBINCgVzaW5jZRgBIAEoCSI6CgpTdWNjZXNzaW9uEgsKA2tleRgBIAEoCRIMCgRuZXh0GAIgASgJEhEKCXNpZ25hdHVyZRgDIAEoCSJ2ChBBdXRob3JpdGllc1JlcGx5EhQKDGNlcnRpZmljYXRlcxgBIAMoCRIyCgtzdWNjZXNzaW9ucxgCIAMoCzIdLmhlZGRsZS5jb250cm9sLnYxLlN1Y2Nlc3Npb24SGAoQYWRtaXRzX2VwaGVtZXJhbBgDIAEoCCKtAQoNRW5yb2xsUmVxdWVzdBIMCgRub2RlGAEgASgJEhAKCHRva2VuX2lkGAIgASgJEg4KBnNlY3JldBgDIAEoCRIPCgdyZXF1ZXN0GAQgASgJEg8KB2NsdXN0ZXIYBSABKAkSFAoMaXNfZXBoZW1lcmFsGAYgASgIEhoKEmVhcmxpZXJfZ2VuZXJhdGlvbhgHIAEoDRIYChBlYXJsaWVyX3VudGlsX21zGAggASgEIqABChJBZG1pdFNlcnZlclJlcXVlc3QSEAoIdG9rZW5faWQYASABKAkSDgoGc2VjcmV0GAIgASgJEg0KBWNsYWltGAMgASgJEgwKBG5hbWUYBCABKAkSDwoHYWRkcmVzcxgFIAEoCRIQCghpc19wcm9iZRgGIAEoCBIWCg5wdWJsaWNfYWRkcmVzcxgHIAEoCRIQCghncmVldGluZxgIIAEoCSIgChBBZG1pdFNlcnZlclJlcGx5EgwKBGpzb24YASABKAkiLQoMUmVuZXdSZXF1ZXN0EgwKBG5vZGUYASABKAkSDwoHcmVxdWVzdBgCIAEoCSI0ChBDZXJ0aWZpY2F0ZVJlcGx5Eg0KBWNoYWluGAEgASgJEhEKCWF1dGhvcml0eRgCIAEoCSKmAwoMQWdlbnRNZXNzYWdlEikKBWhlbGxvGAEgASgLMhguaGVkZGxlLmNvbnRyb2wudjEuSGVsbG9IABIxCgloZWFydGJlYXQYAiABKAsyHC5oZWRkbGUuY29udHJvbC52MS5IZWFydGJlYXRIABIxCglzdWJzY3JpYmUYAyABKAsyHC5oZWRkbGUuY29udHJvbC52MS5TdWJzY3JpYmVIABI1Cgt1bnN1YnNjcmliZRgEIAEoCzIeLmhlZGRsZS5jb250cm9sLnYxLlVuc3Vic2NyaWJlSAASOQoNcmVnaXN0cmF0aW9ucxgFIAEoCzIgLmhlZGRsZS5jb250cm9sLnYxLlJlZ2lzdHJhdGlvbnNIABItCgdnb29kYnllGAYgASgLMhouaGVkZGxlLmNvbnRyb2wudjEuR29vZGJ5ZUgAEi8KBmFuc3dlchgHIAEoCzIdLmhlZGRsZS5jb250cm9sLnYxLk5vZGVBbnN3ZXJIABIrCgZyZXBvcnQYCCABKAsyGS5oZWRkbGUuY29udHJvbC52MS5SZXBvcnRIAEIGCgRraW5kIvQDCg1TZXJ2ZXJNZXNzYWdlEi0KB3dlbGNvbWUYASABKAsyGi5oZWRkbGUuY29udHJvbC52MS5XZWxjb21lSAASMQoJaGVhcnRiZWF0GAIgASgLMhwuaGVkZGxlLmNvbnRyb2wudjEuSGVhcnRiZWF0SAASLQoEdmlldxgDIAEoCzIdLmhlZGRsZS5jb250cm9sLnYxLlZpZXdVcGRhdGVIABJAChFyZWdpc3RyYXRpb25zX2FjaxgEIAEoCzIjLmhlZGRsZS5jb250cm9sLnYxLlJlZ2lzdHJhdGlvbnNBY2tIABItCgdyZW5ld2VkGAUgASgLMhouaGVkZGxlLmNvbnRyb2wudjEuUmVuZXdlZEgAEkMKE2VtcHR5X2Jsb2Nrc193YW50ZWQYBiABKAsyJC5oZWRkbGUuY29udHJvbC52MS5FbXB0eUJsb2Nrc1dhbnRlZEgAEjIKCnN0b3JlX2xvc3QYByABKAsyHC5oZWRkbGUuY29udHJvbC52MS5TdG9yZUxvc3RIABIzCghxdWVzdGlvbhgIIAEoCzIfLmhlZGRsZS5jb250cm9sLnYxLk5vZGVRdWVzdGlvbkgAEisKBnJlcG9ydBgJIAEoCzIZLmhlZGRsZS5jb250cm9sLnYxLlJlcG9ydEgAQgYKBGtpbmQihAQKBUhlbGxvEhAKCHByb3RvY29sGAEgASgNEgwKBG5vZGUYAiABKAkSCgoCaWQYAyABKAkSDwoHdmVyc2lvbhgEIAEoCRIPCgdhZGRyZXNzGAUgASgJEgwKBHpvbmUYBiABKAkSEAoIdW5kZXJsYXkYByADKAkSEAoIdnRlcF9tYWMYCCABKAkSEgoKdnhsYW5fcG9ydBgJIAEoDRIwCgRtZXRhGAogAygLMiIuaGVkZGxlLmNvbnRyb2wudjEuSGVsbG8uTWV0YUVudHJ5EkcKEHRhZ2dlZF9hZGRyZXNzZXMYCyADKAsyLS5oZWRkbGUuY29udHJvbC52MS5IZWxsby5UYWdnZWRBZGRyZXNzZXNFbnRyeRIQCghzdG9yZV9pZBgMIAEoCRINCgVlcG9jaBgNIAEoBBIOCgZrZXJuZWwYDiABKAkSDwoHYW5zd2VycxgPIAEoCBIUCgxjYXBhYmlsaXRpZXMYECADKAkSLwoJd2lyZWd1YXJkGCggASgLMhwuaGVkZGxlLmNvbnRyb2wudjEuV2lyZWd1YXJkGisKCU1ldGFFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBGjYKFFRhZ2dlZEFkZHJlc3Nlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiogEKCVdpcmVndWFyZBISCgpwdWJsaWNfa2V5GAEgASgJEgwKBHBvcnQYAiABKA0SEAoIaXNfcmVsYXkYAyABKAgSPAoOcHVibGljX2FkZHJlc3MYBCABKAsyJC5oZWRkbGUuY29udHJvbC52MS5XaXJlZ3VhcmQuQWRkcmVzcxojCgdBZGRyZXNzEgoKAmlwGAEgASgJEgwKBHBvcnQYAiABKA0i6wEKB1dlbGNvbWUSDgoGc2VydmVyGAEgASgJEg8KB3ZlcnNpb24YAiABKAkSEgoKZGF0YWNlbnRlchgDIAEoCRIQCghzdG9yZV9pZBgEIAEoCRIQCghyZXZpc2lvbhgFIAEoBBINCgVlcG9jaBgGIAEoBBIdChVoZWFydGJlYXRfaW50ZXJ2YWxfbXMYByABKA0SFQoNZGVhZF9hZnRlcl9tcxgIIAEoDRIYChByZWNsYWltX2FmdGVyX21zGAkgASgEEhIKCnRha2VuX292ZXIYCiABKAgSFAoMY2FwYWJpbGl0aWVzGAsgAygJIk0KCUhlYXJ0YmVhdBIQCghzZXF1ZW5jZRgBIAEoBBIVCg1yb3VuZF90cmlwX21zGAIgASgNEhcKD2FsbG93c19kaXN0YW5jZRgDIAEoCCIeCglTdG9yZUxvc3QSEQoJc2lsZW50X21zGAEgASgEIkQKB1JlbmV3ZWQSEAoIc2VxdWVuY2UYASABKAQSDQoFZXBvY2gYAiABKAQSGAoQcmVjbGFpbV9hZnRlcl9tcxgDIAEoBCI2ChFFbXB0eUJsb2Nrc1dhbnRlZBIPCgduZXR3b3JrGAEgASgJEhAKCGRlbGV0aW5nGAIgASgIIjsKCVN1YnNjcmliZRIMCgR2aWV3GAEgASgJEhAKCHJldmlzaW9uGAIgASgEEg4KBmRpZ2VzdBgDIAEoBiIbCgtVbnN1YnNjcmliZRIMCgR2aWV3GAEgASgJIvkBCgpWaWV3VXBkYXRlEgwKBHZpZXcYASABKAkSEAoIcmV2aXNpb24YAiABKAQSDgoGZGlnZXN0GAMgASgGEgwKBGxhc3QYBCABKAgSMQoJdW5jaGFuZ2VkGAUgASgLMhwuaGVkZGxlLmNvbnRyb2wudjEuVW5jaGFuZ2VkSAASMAoIc25hcHNob3QYBiABKAsyHC5oZWRkbGUuY29udHJvbC52MS5WaWV3SXRlbXNIABItCgVkZWx0YRgHIAEoCzIcLmhlZGRsZS5jb250cm9sLnYxLlZpZXdJdGVtc0gAEhEKB3JlZnVzZWQYCCABKAlIAEIGCgRib2R5IgsKCVVuY2hhbmdlZCJHCglWaWV3SXRlbXMSKQoEcHV0cxgBIAMoCzIbLmhlZGRsZS5jb250cm9sLnYxLlZpZXdJdGVtEg8KB2RlbGV0ZXMYAiADKAkiJQoIVmlld0l0ZW0SCwoDa2V5GAEgASgJEgwKBGpzb24YAiABKAkiowEKDVJlZ2lzdHJhdGlvbnMSEAoIc2VxdWVuY2UYASABKAQSDwoFcHJvYmUYAiABKAZIABIyCgRmdWxsGAMgASgLMiIuaGVkZGxlLmNvbnRyb2wudjEuUmVnaXN0cmF0aW9uU2V0SAASMwoFZGVsdGEYBCABKAsyIi5oZWRkbGUuY29udHJvbC52MS5SZWdpc3RyYXRpb25TZXRIAEIGCgRib2R5ImUKD1JlZ2lzdHJhdGlvblNldBIQCghzZXJ2aWNlcxgBIAMoCRIOCgZjaGVja3MYAiADKAkSGAoQcmVtb3ZlZF9zZXJ2aWNlcxgDIAMoCRIWCg5yZW1vdmVkX2NoZWNrcxgEIAMoCSJWChBSZWdpc3RyYXRpb25zQWNrEhAKCHNlcXVlbmNlGAEgASgEEhAKCHJldmlzaW9uGAIgASgEEg8KB2luX3N5bmMYAyABKAgSDQoFZXJyb3IYBCABKAkiFgoGUmVwb3J0EgwKBGpzb24YASABKAkiLAoMTm9kZVF1ZXN0aW9uEg4KBm51bWJlchgBIAEoBBIMCgRqc29uGAIgASgJIjkKCk5vZGVBbnN3ZXISDgoGbnVtYmVyGAEgASgEEgwKBGpzb24YAiABKAkSDQoFZXJyb3IYAyABKAkiPAoOQXNrTm9kZVJlcXVlc3QSDAoEbm9kZRgBIAEoCRIOCgZ0YXJnZXQYAiABKAkSDAoEanNvbhgDIAEoCSIcCgxBc2tOb2RlUmVwbHkSDAoEanNvbhgBIAEoCSIJCgdHb29kYnllIm0KEUNsYWltQmxvY2tSZXF1ZXN0EgwKBG5vZGUYASABKAkSDQoFZXBvY2gYAiABKAQSDwoHbmV0d29yaxgDIAEoCRIMCgRwb29sGAQgASgJEgwKBGhlbGQYBSADKAkSDgoGd2l0aGluGAYgASgJInQKEkNsYWltU3RhdGljUmVxdWVzdBIMCgRub2RlGAEgASgJEg0KBWVwb2NoGAIgASgEEg8KB25ldHdvcmsYAyABKAkSCgoCaXAYBCABKAkSFAoMY29udGFpbmVyX2lkGAUgASgJEg4KBmlmbmFtZRgGIAEoCSI8Cg5SZWxlYXNlUmVxdWVzdBIMCgRub2RlGAEgASgJEg0KBWVwb2NoGAIgASgEEg0KBWNsYWltGAMgASgJIjAKEVJlbGlucXVpc2hSZXF1ZXN0EgwKBG5vZGUYASABKAkSDQoFZXBvY2gYAiABKAQiWgoOUmVzdGF0ZVJlcXVlc3QSDAoEbm9kZRgBIAEoCRInCgVoZWxsbxgCIAEoCzIYLmhlZGRsZS5jb250cm9sLnYxLkhlbGxvEhEKCXN0YXRlbWVudBgDIAEoCSIbCgpDbGFpbVJlcGx5Eg0KBWNsYWltGAEgASgJIg4KDFJlbGVhc2VSZXBseSKNAQoLSHR0cFJlcXVlc3QSDAoEbm9kZRgBIAEoCRIOCgZtZXRob2QYAiABKAkSDgoGdGFyZ2V0GAMgASgJEi4KB2hlYWRlcnMYBCADKAsyHS5oZWRkbGUuY29udHJvbC52MS5IdHRwSGVhZGVyEgwKBGJvZHkYBSABKAwSEgoKYmF0Y2hlZF9pZBgGIAEoDSI4CglIdHRwQmF0Y2gSDAoEbm9kZRgBIAEoCRINCgVoZWFkcxgCIAEoCRIOCgZib2RpZXMYAyABKAwiXAoMSHR0cFJlc3BvbnNlEg4KBnN0YXR1cxgBIAEoDRIuCgdoZWFkZXJzGAIgAygLMh0uaGVkZGxlLmNvbnRyb2wudjEuSHR0cEhlYWRlchIMCgRib2R5GAMgASgMIlkKD0h0dHBSZXF1ZXN0UGFydBIuCgRoZWFkGAEgASgLMh4uaGVkZGxlLmNvbnRyb2wudjEuSHR0cFJlcXVlc3RIABIOCgRkYXRhGAIgASgMSABCBgoEa2luZCJbChBIdHRwUmVzcG9uc2VQYXJ0Ei8KBGhlYWQYASABKAsyHy5oZWRkbGUuY29udHJvbC52MS5IdHRwUmVzcG9uc2VIABIOCgRkYXRhGAIgASgMSABCBgoEa2luZCIpCgpIdHRwSGVhZGVyEgwKBG5hbWUYASABKAkSDQoFdmFsdWUYAiABKAky4gcKB0NvbnRyb2wSUAoHU2Vzc2lvbhIfLmhlZGRsZS5jb250cm9sLnYxLkFnZW50TWVzc2FnZRogLmhlZGRsZS5jb250cm9sLnYxLlNlcnZlck1lc3NhZ2UoATABElEKCkNsYWltQmxvY2sSJC5oZWRkbGUuY29udHJvbC52MS5DbGFpbUJsb2NrUmVxdWVzdBodLmhlZGRsZS5jb250cm9sLnYxLkNsYWltUmVwbHkSUgoMUmVsZWFzZUJsb2NrEiEuaGVkZGxlLmNvbnRyb2wudjEuUmVsZWFzZVJlcXVlc3QaHy5oZWRkbGUuY29udHJvbC52MS5SZWxlYXNlUmVwbHkSUwoLQ2xhaW1TdGF0aWMSJS5oZWRkbGUuY29udHJvbC52MS5DbGFpbVN0YXRpY1JlcXVlc3QaHS5oZWRkbGUuY29udHJvbC52MS5DbGFpbVJlcGx5ElMKDVJlbGVhc2VTdGF0aWMSIS5oZWRkbGUuY29udHJvbC52MS5SZWxlYXNlUmVxdWVzdBofLmhlZGRsZS5jb250cm9sLnYxLlJlbGVhc2VSZXBseRJTCgpSZWxpbnF1aXNoEiQuaGVkZGxlLmNvbnRyb2wudjEuUmVsaW5xdWlzaFJlcXVlc3QaHy5oZWRkbGUuY29udHJvbC52MS5SZWxlYXNlUmVwbHkSTgoFTGVhdmUSJC5oZWRkbGUuY29udHJvbC52MS5SZWxpbnF1aXNoUmVxdWVzdBofLmhlZGRsZS5jb250cm9sLnYxLlJlbGVhc2VSZXBseRJNCgdSZXN0YXRlEiEuaGVkZGxlLmNvbnRyb2wudjEuUmVzdGF0ZVJlcXVlc3QaHy5oZWRkbGUuY29udHJvbC52MS5SZWxlYXNlUmVwbHkSRwoESHR0cBIeLmhlZGRsZS5jb250cm9sLnYxLkh0dHBSZXF1ZXN0Gh8uaGVkZGxlLmNvbnRyb2wudjEuSHR0cFJlc3BvbnNlElkKCkh0dHBTdHJlYW0SIi5oZWRkbGUuY29udHJvbC52MS5IdHRwUmVxdWVzdFBhcnQaIy5oZWRkbGUuY29udHJvbC52MS5IdHRwUmVzcG9uc2VQYXJ0KAEwARJNCgtIdHRwQmF0Y2hlcxIcLmhlZGRsZS5jb250cm9sLnYxLkh0dHBCYXRjaBocLmhlZGRsZS5jb250cm9sLnYxLkh0dHBCYXRjaCgBMAESTQoHQXNrTm9kZRIhLmhlZGRsZS5jb250cm9sLnYxLkFza05vZGVSZXF1ZXN0Gh8uaGVkZGxlLmNvbnRyb2wudjEuQXNrTm9kZVJlcGx5MuMCCgpFbnJvbGxtZW50ElkKC0F1dGhvcml0aWVzEiUuaGVkZGxlLmNvbnRyb2wudjEuQXV0aG9yaXRpZXNSZXF1ZXN0GiMuaGVkZGxlLmNvbnRyb2wudjEuQXV0aG9yaXRpZXNSZXBseRJPCgZFbnJvbGwSIC5oZWRkbGUuY29udHJvbC52MS5FbnJvbGxSZXF1ZXN0GiMuaGVkZGxlLmNvbnRyb2wudjEuQ2VydGlmaWNhdGVSZXBseRJOCgZSZXR1cm4SHy5oZWRkbGUuY29udHJvbC52MS5SZW5ld1JlcXVlc3QaIy5oZWRkbGUuY29udHJvbC52MS5DZXJ0aWZpY2F0ZVJlcGx5ElkKC0FkbWl0U2VydmVyEiUuaGVkZGxlLmNvbnRyb2wudjEuQWRtaXRTZXJ2ZXJSZXF1ZXN0GiMuaGVkZGxlLmNvbnRyb2wudjEuQWRtaXRTZXJ2ZXJSZXBseTKpAQoHUmVuZXdhbBJNCgVSZW5ldxIfLmhlZGRsZS5jb250cm9sLnYxLlJlbmV3UmVxdWVzdBojLmhlZGRsZS5jb250cm9sLnYxLkNlcnRpZmljYXRlUmVwbHkSTwoHU2VydmluZxIfLmhlZGRsZS5jb250cm9sLnYxLlJlbmV3UmVxdWVzdBojLmhlZGRsZS5jb250cm9sLnYxLkNlcnRpZmljYXRlUmVwbHliBnByb3RvMw");
 
 /**
  * @generated from message heddle.control.v1.AuthoritiesRequest
  */
 export type AuthoritiesRequest = Message<"heddle.control.v1.AuthoritiesRequest"> & {
+  /**
+   * Fingerprint of an authority whose successors are wanted.
+   *
+   * @generated from field: string since = 1;
+   */
+  since: string;
 };
 
 /**
@@ -29,6 +35,35 @@ export type AuthoritiesRequest = Message<"heddle.control.v1.AuthoritiesRequest">
  */
 export const AuthoritiesRequestSchema: GenMessage<AuthoritiesRequest> = /*@__PURE__*/
   messageDesc(file_fabric, 0);
+
+/**
+ * An authority's signature of the fingerprint of the next one. All fields are base64url.
+ *
+ * @generated from message heddle.control.v1.Succession
+ */
+export type Succession = Message<"heddle.control.v1.Succession"> & {
+  /**
+   * @generated from field: string key = 1;
+   */
+  key: string;
+
+  /**
+   * @generated from field: string next = 2;
+   */
+  next: string;
+
+  /**
+   * @generated from field: string signature = 3;
+   */
+  signature: string;
+};
+
+/**
+ * Describes the message heddle.control.v1.Succession.
+ * Use `create(SuccessionSchema)` to create a new message.
+ */
+export const SuccessionSchema: GenMessage<Succession> = /*@__PURE__*/
+  messageDesc(file_fabric, 1);
 
 /**
  * PEM.
@@ -40,6 +75,20 @@ export type AuthoritiesReply = Message<"heddle.control.v1.AuthoritiesReply"> & {
    * @generated from field: repeated string certificates = 1;
    */
   certificates: string[];
+
+  /**
+   * Oldest first.
+   *
+   * @generated from field: repeated heddle.control.v1.Succession successions = 2;
+   */
+  successions: Succession[];
+
+  /**
+   * False up to 0.7.0.
+   *
+   * @generated from field: bool admits_ephemeral = 3;
+   */
+  admitsEphemeral: boolean;
 };
 
 /**
@@ -47,7 +96,7 @@ export type AuthoritiesReply = Message<"heddle.control.v1.AuthoritiesReply"> & {
  * Use `create(AuthoritiesReplySchema)` to create a new message.
  */
 export const AuthoritiesReplySchema: GenMessage<AuthoritiesReply> = /*@__PURE__*/
-  messageDesc(file_fabric, 1);
+  messageDesc(file_fabric, 2);
 
 /**
  * @generated from message heddle.control.v1.EnrollRequest
@@ -81,6 +130,23 @@ export type EnrollRequest = Message<"heddle.control.v1.EnrollRequest"> & {
    * @generated from field: string cluster = 5;
    */
   cluster: string;
+
+  /**
+   * @generated from field: bool is_ephemeral = 6;
+   */
+  isEphemeral: boolean;
+
+  /**
+   * The generation and the end of the last certificate of a machine that has joined with this ephemeral token before.
+   *
+   * @generated from field: uint32 earlier_generation = 7;
+   */
+  earlierGeneration: number;
+
+  /**
+   * @generated from field: uint64 earlier_until_ms = 8;
+   */
+  earlierUntilMs: bigint;
 };
 
 /**
@@ -88,7 +154,7 @@ export type EnrollRequest = Message<"heddle.control.v1.EnrollRequest"> & {
  * Use `create(EnrollRequestSchema)` to create a new message.
  */
 export const EnrollRequestSchema: GenMessage<EnrollRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 2);
+  messageDesc(file_fabric, 3);
 
 /**
  * @generated from message heddle.control.v1.AdmitServerRequest
@@ -148,7 +214,7 @@ export type AdmitServerRequest = Message<"heddle.control.v1.AdmitServerRequest">
  * Use `create(AdmitServerRequestSchema)` to create a new message.
  */
 export const AdmitServerRequestSchema: GenMessage<AdmitServerRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 3);
+  messageDesc(file_fabric, 4);
 
 /**
  * @generated from message heddle.control.v1.AdmitServerReply
@@ -165,7 +231,7 @@ export type AdmitServerReply = Message<"heddle.control.v1.AdmitServerReply"> & {
  * Use `create(AdmitServerReplySchema)` to create a new message.
  */
 export const AdmitServerReplySchema: GenMessage<AdmitServerReply> = /*@__PURE__*/
-  messageDesc(file_fabric, 4);
+  messageDesc(file_fabric, 5);
 
 /**
  * @generated from message heddle.control.v1.RenewRequest
@@ -187,7 +253,7 @@ export type RenewRequest = Message<"heddle.control.v1.RenewRequest"> & {
  * Use `create(RenewRequestSchema)` to create a new message.
  */
 export const RenewRequestSchema: GenMessage<RenewRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 5);
+  messageDesc(file_fabric, 6);
 
 /**
  * PEM. The chain is the certificate plus those that link its authority to an earlier one. `authority` lists
@@ -212,7 +278,7 @@ export type CertificateReply = Message<"heddle.control.v1.CertificateReply"> & {
  * Use `create(CertificateReplySchema)` to create a new message.
  */
 export const CertificateReplySchema: GenMessage<CertificateReply> = /*@__PURE__*/
-  messageDesc(file_fabric, 6);
+  messageDesc(file_fabric, 7);
 
 /**
  * @generated from message heddle.control.v1.AgentMessage
@@ -277,7 +343,7 @@ export type AgentMessage = Message<"heddle.control.v1.AgentMessage"> & {
  * Use `create(AgentMessageSchema)` to create a new message.
  */
 export const AgentMessageSchema: GenMessage<AgentMessage> = /*@__PURE__*/
-  messageDesc(file_fabric, 7);
+  messageDesc(file_fabric, 8);
 
 /**
  * @generated from message heddle.control.v1.ServerMessage
@@ -348,7 +414,7 @@ export type ServerMessage = Message<"heddle.control.v1.ServerMessage"> & {
  * Use `create(ServerMessageSchema)` to create a new message.
  */
 export const ServerMessageSchema: GenMessage<ServerMessage> = /*@__PURE__*/
-  messageDesc(file_fabric, 8);
+  messageDesc(file_fabric, 9);
 
 /**
  * Must be the agent's first message.
@@ -460,7 +526,7 @@ export type Hello = Message<"heddle.control.v1.Hello"> & {
  * Use `create(HelloSchema)` to create a new message.
  */
 export const HelloSchema: GenMessage<Hello> = /*@__PURE__*/
-  messageDesc(file_fabric, 9);
+  messageDesc(file_fabric, 10);
 
 /**
  * @generated from message heddle.control.v1.Wireguard
@@ -494,7 +560,7 @@ export type Wireguard = Message<"heddle.control.v1.Wireguard"> & {
  * Use `create(WireguardSchema)` to create a new message.
  */
 export const WireguardSchema: GenMessage<Wireguard> = /*@__PURE__*/
-  messageDesc(file_fabric, 10);
+  messageDesc(file_fabric, 11);
 
 /**
  * @generated from message heddle.control.v1.Wireguard.Address
@@ -516,7 +582,7 @@ export type Wireguard_Address = Message<"heddle.control.v1.Wireguard.Address"> &
  * Use `create(Wireguard_AddressSchema)` to create a new message.
  */
 export const Wireguard_AddressSchema: GenMessage<Wireguard_Address> = /*@__PURE__*/
-  messageDesc(file_fabric, 10, 0);
+  messageDesc(file_fabric, 11, 0);
 
 /**
  * The node is joined, written to the catalog and alive.
@@ -591,7 +657,7 @@ export type Welcome = Message<"heddle.control.v1.Welcome"> & {
  * Use `create(WelcomeSchema)` to create a new message.
  */
 export const WelcomeSchema: GenMessage<Welcome> = /*@__PURE__*/
-  messageDesc(file_fabric, 11);
+  messageDesc(file_fabric, 12);
 
 /**
  * The server answers each heartbeat with its own number. Before the welcome, a server with a distant store sends the
@@ -625,7 +691,7 @@ export type Heartbeat = Message<"heddle.control.v1.Heartbeat"> & {
  * Use `create(HeartbeatSchema)` to create a new message.
  */
 export const HeartbeatSchema: GenMessage<Heartbeat> = /*@__PURE__*/
-  messageDesc(file_fabric, 12);
+  messageDesc(file_fabric, 13);
 
 /**
  * Sent with each heartbeat while the server has lost its store and cannot keep the node alive. Another server
@@ -647,7 +713,7 @@ export type StoreLost = Message<"heddle.control.v1.StoreLost"> & {
  * Use `create(StoreLostSchema)` to create a new message.
  */
 export const StoreLostSchema: GenMessage<StoreLost> = /*@__PURE__*/
-  messageDesc(file_fabric, 13);
+  messageDesc(file_fabric, 14);
 
 /**
  * The node lease was renewed some time after the agent sent this heartbeat.
@@ -676,7 +742,7 @@ export type Renewed = Message<"heddle.control.v1.Renewed"> & {
  * Use `create(RenewedSchema)` to create a new message.
  */
 export const RenewedSchema: GenMessage<Renewed> = /*@__PURE__*/
-  messageDesc(file_fabric, 14);
+  messageDesc(file_fabric, 15);
 
 /**
  * The pool is exhausted: nodes should release their empty blocks of it.
@@ -702,7 +768,7 @@ export type EmptyBlocksWanted = Message<"heddle.control.v1.EmptyBlocksWanted"> &
  * Use `create(EmptyBlocksWantedSchema)` to create a new message.
  */
 export const EmptyBlocksWantedSchema: GenMessage<EmptyBlocksWanted> = /*@__PURE__*/
-  messageDesc(file_fabric, 15);
+  messageDesc(file_fabric, 16);
 
 /**
  * Digest and revision of the agent's current copy of the view, if it has one.
@@ -731,7 +797,7 @@ export type Subscribe = Message<"heddle.control.v1.Subscribe"> & {
  * Use `create(SubscribeSchema)` to create a new message.
  */
 export const SubscribeSchema: GenMessage<Subscribe> = /*@__PURE__*/
-  messageDesc(file_fabric, 16);
+  messageDesc(file_fabric, 17);
 
 /**
  * @generated from message heddle.control.v1.Unsubscribe
@@ -748,7 +814,7 @@ export type Unsubscribe = Message<"heddle.control.v1.Unsubscribe"> & {
  * Use `create(UnsubscribeSchema)` to create a new message.
  */
 export const UnsubscribeSchema: GenMessage<Unsubscribe> = /*@__PURE__*/
-  messageDesc(file_fabric, 17);
+  messageDesc(file_fabric, 18);
 
 /**
  * A snapshot or a delta of a view. A long update comes in parts; only the last part has `last` set, and
@@ -814,7 +880,7 @@ export type ViewUpdate = Message<"heddle.control.v1.ViewUpdate"> & {
  * Use `create(ViewUpdateSchema)` to create a new message.
  */
 export const ViewUpdateSchema: GenMessage<ViewUpdate> = /*@__PURE__*/
-  messageDesc(file_fabric, 18);
+  messageDesc(file_fabric, 19);
 
 /**
  * @generated from message heddle.control.v1.Unchanged
@@ -827,7 +893,7 @@ export type Unchanged = Message<"heddle.control.v1.Unchanged"> & {
  * Use `create(UnchangedSchema)` to create a new message.
  */
 export const UnchangedSchema: GenMessage<Unchanged> = /*@__PURE__*/
-  messageDesc(file_fabric, 19);
+  messageDesc(file_fabric, 20);
 
 /**
  * @generated from message heddle.control.v1.ViewItems
@@ -849,7 +915,7 @@ export type ViewItems = Message<"heddle.control.v1.ViewItems"> & {
  * Use `create(ViewItemsSchema)` to create a new message.
  */
 export const ViewItemsSchema: GenMessage<ViewItems> = /*@__PURE__*/
-  messageDesc(file_fabric, 20);
+  messageDesc(file_fabric, 21);
 
 /**
  * @generated from message heddle.control.v1.ViewItem
@@ -871,7 +937,7 @@ export type ViewItem = Message<"heddle.control.v1.ViewItem"> & {
  * Use `create(ViewItemSchema)` to create a new message.
  */
 export const ViewItemSchema: GenMessage<ViewItem> = /*@__PURE__*/
-  messageDesc(file_fabric, 21);
+  messageDesc(file_fabric, 22);
 
 /**
  * The node's registrations. A probe asks whether the server's copy matches the digest.
@@ -913,7 +979,7 @@ export type Registrations = Message<"heddle.control.v1.Registrations"> & {
  * Use `create(RegistrationsSchema)` to create a new message.
  */
 export const RegistrationsSchema: GenMessage<Registrations> = /*@__PURE__*/
-  messageDesc(file_fabric, 22);
+  messageDesc(file_fabric, 23);
 
 /**
  * @generated from message heddle.control.v1.RegistrationSet
@@ -945,7 +1011,7 @@ export type RegistrationSet = Message<"heddle.control.v1.RegistrationSet"> & {
  * Use `create(RegistrationSetSchema)` to create a new message.
  */
 export const RegistrationSetSchema: GenMessage<RegistrationSet> = /*@__PURE__*/
-  messageDesc(file_fabric, 23);
+  messageDesc(file_fabric, 24);
 
 /**
  * @generated from message heddle.control.v1.RegistrationsAck
@@ -983,7 +1049,7 @@ export type RegistrationsAck = Message<"heddle.control.v1.RegistrationsAck"> & {
  * Use `create(RegistrationsAckSchema)` to create a new message.
  */
 export const RegistrationsAckSchema: GenMessage<RegistrationsAck> = /*@__PURE__*/
-  messageDesc(file_fabric, 24);
+  messageDesc(file_fabric, 25);
 
 /**
  * The state of the sender as a JSON object, which replaces its previous one. It follows the welcome and every change.
@@ -1003,7 +1069,7 @@ export type Report = Message<"heddle.control.v1.Report"> & {
  * Use `create(ReportSchema)` to create a new message.
  */
 export const ReportSchema: GenMessage<Report> = /*@__PURE__*/
-  messageDesc(file_fabric, 25);
+  messageDesc(file_fabric, 26);
 
 /**
  * A question of another node, as JSON. The number is the server's.
@@ -1027,7 +1093,7 @@ export type NodeQuestion = Message<"heddle.control.v1.NodeQuestion"> & {
  * Use `create(NodeQuestionSchema)` to create a new message.
  */
 export const NodeQuestionSchema: GenMessage<NodeQuestion> = /*@__PURE__*/
-  messageDesc(file_fabric, 26);
+  messageDesc(file_fabric, 27);
 
 /**
  * @generated from message heddle.control.v1.NodeAnswer
@@ -1056,7 +1122,7 @@ export type NodeAnswer = Message<"heddle.control.v1.NodeAnswer"> & {
  * Use `create(NodeAnswerSchema)` to create a new message.
  */
 export const NodeAnswerSchema: GenMessage<NodeAnswer> = /*@__PURE__*/
-  messageDesc(file_fabric, 27);
+  messageDesc(file_fabric, 28);
 
 /**
  * @generated from message heddle.control.v1.AskNodeRequest
@@ -1085,7 +1151,7 @@ export type AskNodeRequest = Message<"heddle.control.v1.AskNodeRequest"> & {
  * Use `create(AskNodeRequestSchema)` to create a new message.
  */
 export const AskNodeRequestSchema: GenMessage<AskNodeRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 28);
+  messageDesc(file_fabric, 29);
 
 /**
  * @generated from message heddle.control.v1.AskNodeReply
@@ -1102,7 +1168,7 @@ export type AskNodeReply = Message<"heddle.control.v1.AskNodeReply"> & {
  * Use `create(AskNodeReplySchema)` to create a new message.
  */
 export const AskNodeReplySchema: GenMessage<AskNodeReply> = /*@__PURE__*/
-  messageDesc(file_fabric, 29);
+  messageDesc(file_fabric, 30);
 
 /**
  * The agent is shutting down deliberately: its node is no longer alive.
@@ -1117,7 +1183,7 @@ export type Goodbye = Message<"heddle.control.v1.Goodbye"> & {
  * Use `create(GoodbyeSchema)` to create a new message.
  */
 export const GoodbyeSchema: GenMessage<Goodbye> = /*@__PURE__*/
-  messageDesc(file_fabric, 30);
+  messageDesc(file_fabric, 31);
 
 /**
  * @generated from message heddle.control.v1.ClaimBlockRequest
@@ -1164,7 +1230,7 @@ export type ClaimBlockRequest = Message<"heddle.control.v1.ClaimBlockRequest"> &
  * Use `create(ClaimBlockRequestSchema)` to create a new message.
  */
 export const ClaimBlockRequestSchema: GenMessage<ClaimBlockRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 31);
+  messageDesc(file_fabric, 32);
 
 /**
  * @generated from message heddle.control.v1.ClaimStaticRequest
@@ -1206,7 +1272,7 @@ export type ClaimStaticRequest = Message<"heddle.control.v1.ClaimStaticRequest">
  * Use `create(ClaimStaticRequestSchema)` to create a new message.
  */
 export const ClaimStaticRequestSchema: GenMessage<ClaimStaticRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 32);
+  messageDesc(file_fabric, 33);
 
 /**
  * @generated from message heddle.control.v1.ReleaseRequest
@@ -1235,7 +1301,7 @@ export type ReleaseRequest = Message<"heddle.control.v1.ReleaseRequest"> & {
  * Use `create(ReleaseRequestSchema)` to create a new message.
  */
 export const ReleaseRequestSchema: GenMessage<ReleaseRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 33);
+  messageDesc(file_fabric, 34);
 
 /**
  * The node no longer uses any address of this earlier node lease.
@@ -1259,7 +1325,7 @@ export type RelinquishRequest = Message<"heddle.control.v1.RelinquishRequest"> &
  * Use `create(RelinquishRequestSchema)` to create a new message.
  */
 export const RelinquishRequestSchema: GenMessage<RelinquishRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 34);
+  messageDesc(file_fabric, 35);
 
 /**
  * @generated from message heddle.control.v1.RestateRequest
@@ -1288,7 +1354,7 @@ export type RestateRequest = Message<"heddle.control.v1.RestateRequest"> & {
  * Use `create(RestateRequestSchema)` to create a new message.
  */
 export const RestateRequestSchema: GenMessage<RestateRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 35);
+  messageDesc(file_fabric, 36);
 
 /**
  * @generated from message heddle.control.v1.ClaimReply
@@ -1305,7 +1371,7 @@ export type ClaimReply = Message<"heddle.control.v1.ClaimReply"> & {
  * Use `create(ClaimReplySchema)` to create a new message.
  */
 export const ClaimReplySchema: GenMessage<ClaimReply> = /*@__PURE__*/
-  messageDesc(file_fabric, 36);
+  messageDesc(file_fabric, 37);
 
 /**
  * @generated from message heddle.control.v1.ReleaseReply
@@ -1318,7 +1384,7 @@ export type ReleaseReply = Message<"heddle.control.v1.ReleaseReply"> & {
  * Use `create(ReleaseReplySchema)` to create a new message.
  */
 export const ReleaseReplySchema: GenMessage<ReleaseReply> = /*@__PURE__*/
-  messageDesc(file_fabric, 37);
+  messageDesc(file_fabric, 38);
 
 /**
  * One request to the HTTP API, made on another node.
@@ -1366,7 +1432,7 @@ export type HttpRequest = Message<"heddle.control.v1.HttpRequest"> & {
  * Use `create(HttpRequestSchema)` to create a new message.
  */
 export const HttpRequestSchema: GenMessage<HttpRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 38);
+  messageDesc(file_fabric, 39);
 
 /**
  * Requests or answers; see http-batch.ts.
@@ -1401,7 +1467,7 @@ export type HttpBatch = Message<"heddle.control.v1.HttpBatch"> & {
  * Use `create(HttpBatchSchema)` to create a new message.
  */
 export const HttpBatchSchema: GenMessage<HttpBatch> = /*@__PURE__*/
-  messageDesc(file_fabric, 39);
+  messageDesc(file_fabric, 40);
 
 /**
  * @generated from message heddle.control.v1.HttpResponse
@@ -1428,7 +1494,7 @@ export type HttpResponse = Message<"heddle.control.v1.HttpResponse"> & {
  * Use `create(HttpResponseSchema)` to create a new message.
  */
 export const HttpResponseSchema: GenMessage<HttpResponse> = /*@__PURE__*/
-  messageDesc(file_fabric, 40);
+  messageDesc(file_fabric, 41);
 
 /**
  * The head comes first and its body is empty.
@@ -1459,7 +1525,7 @@ export type HttpRequestPart = Message<"heddle.control.v1.HttpRequestPart"> & {
  * Use `create(HttpRequestPartSchema)` to create a new message.
  */
 export const HttpRequestPartSchema: GenMessage<HttpRequestPart> = /*@__PURE__*/
-  messageDesc(file_fabric, 41);
+  messageDesc(file_fabric, 42);
 
 /**
  * @generated from message heddle.control.v1.HttpResponsePart
@@ -1488,7 +1554,7 @@ export type HttpResponsePart = Message<"heddle.control.v1.HttpResponsePart"> & {
  * Use `create(HttpResponsePartSchema)` to create a new message.
  */
 export const HttpResponsePartSchema: GenMessage<HttpResponsePart> = /*@__PURE__*/
-  messageDesc(file_fabric, 42);
+  messageDesc(file_fabric, 43);
 
 /**
  * @generated from message heddle.control.v1.HttpHeader
@@ -1510,7 +1576,7 @@ export type HttpHeader = Message<"heddle.control.v1.HttpHeader"> & {
  * Use `create(HttpHeaderSchema)` to create a new message.
  */
 export const HttpHeaderSchema: GenMessage<HttpHeader> = /*@__PURE__*/
-  messageDesc(file_fabric, 43);
+  messageDesc(file_fabric, 44);
 
 /**
  * @generated from service heddle.control.v1.Control

@@ -17,6 +17,7 @@ import {
   AdmitServerReplySchema,
   type AdmitServerRequest,
   AuthoritiesReplySchema,
+  type AuthoritiesRequest,
   CertificateReplySchema,
   type EnrollRequest,
   type RenewRequest,
@@ -24,11 +25,13 @@ import {
 import { trustedAuthorities } from "../../trust/authority-state.ts";
 import type { CertificateIssuer } from "../../trust/certificate-issuer.ts";
 import { clusterRefused } from "../../trust/cluster-members.ts";
+import { isEphemeral } from "../../trust/ephemeral-nodes.ts";
 import { assertOwnName } from "../../trust/node-name.ts";
 import { Revocations } from "../../trust/revocations.ts";
 import type { JoiningServer } from "../../trust/server-admission.ts";
 import { checkServerToken, spendServerToken } from "../../trust/server-tokens.ts";
 import { namesOfNode } from "../../trust/serving-names.ts";
+import { successionsSince } from "../../trust/succession.ts";
 import { type Admission, TlsListener, tlsListenerLimits } from "../../trust/tls-listener.ts";
 import { readNodeName } from "../session/read-hello.ts";
 
@@ -129,9 +132,13 @@ export async function listenSecurely(
 
 function serveEnrollment(grpc: GrpcServer, { trust, clusters, registry, log }: SecureListenerOptions): void {
   const failed = (error: unknown) => log({ kind: "enrollFailed", error });
-  const authorities = unary(async () => {
-    const certificates = [...trustedAuthorities(await trust.authorities.state())];
-    return create(AuthoritiesReplySchema, { certificates });
+  const authorities = unary(async ({ since }: AuthoritiesRequest) => {
+    const state = await trust.authorities.state();
+    return create(AuthoritiesReplySchema, {
+      certificates: [...trustedAuthorities(state)],
+      successions: [...successionsSince(state.successions ?? [], since)],
+      admitsEphemeral: true,
+    });
   }, failed);
   const claimOf = async (node: string, cluster: string, token: string) => {
     const review = clusters?.get(cluster);
@@ -142,10 +149,15 @@ function serveEnrollment(grpc: GrpcServer, { trust, clusters, registry, log }: S
       "use the same name in --kubernetes on both",
     );
   };
-  const enroll = unary(async ({ node, tokenId, cluster, secret, request }: EnrollRequest) => {
-    const join = { node: readNodeName(node), request, isInCatalog: registry.node(node) !== undefined };
+  const enroll = unary(async (message: EnrollRequest) => {
+    const { node, tokenId, cluster, secret, request, earlierGeneration: generation } = message;
+    const found = registry.node(node);
+    // The issuer reads an ephemeral node from the store, where it may be gone already.
+    const isInCatalog = found !== undefined && !(found.name === node && found.fabric?.isEphemeral);
+    const join = { node: readNodeName(node), request, isInCatalog };
+    const earlier = generation > 0 ? { generation, untilMs: Number(message.earlierUntilMs) } : undefined;
     const issued = await (cluster === ""
-      ? trust.enroll({ ...join, tokenId, secret })
+      ? trust.enroll({ ...join, tokenId, secret, isEphemeral: message.isEphemeral, earlier })
       : trust.enrollMember({ ...join, claim: await claimOf(join.node, cluster, secret) }));
     log({ kind: "enrolled", node });
     return create(CertificateReplySchema, issued);
@@ -166,7 +178,7 @@ function serveAdmission(grpc: GrpcServer, { admitServer, store, clock, log }: Se
   const admit = async (request: AdmitServerRequest, { caller }: { readonly caller: { address: string } }) => {
     const { name, address, publicAddress, greeting, isProbe, ...proof } = request;
     await checkServerToken(store, clock, proof);
-    readNodeName(name);
+    if (await isEphemeral(store, readNodeName(name).toLowerCase())) throw ephemeralServer(name);
     const json = await admitServer?.({
       name,
       address,
@@ -219,7 +231,7 @@ export function serveRenewal(
 
 /**
  * Returns the node's addresses from the catalog, where the node itself reported them. An address that another node also
- * has is not certified.
+ * has is not certified, unless that node is ephemeral and down.
  * @throws CONTROL_UNAVAILABLE
  */
 function addressesOf(name: string, registry: RegistryReads): readonly Ip[] {
@@ -232,8 +244,17 @@ function addressesOf(name: string, registry: RegistryReads): readonly Ip[] {
     );
   }
   const all = (record: NodeRecord) => [record.address, ...(record.fabric?.underlay ?? [])];
-  const foreign = new Set(registry.nodes().flatMap((other) => (other.name === node.name ? [] : all(other))));
+  const isRival = (other: NodeRecord) =>
+    other.name !== node.name && (!other.fabric?.isEphemeral || registry.isLive(other.name));
+  const foreign = new Set(registry.nodes().filter(isRival).flatMap(all));
   return [...new Set(all(node))].filter((ip) => !foreign.has(ip));
+}
+
+function ephemeralServer(name: string): FabricError {
+  return new FabricError("CONTROL_TOKEN_REFUSED", `admit server "${name}": an ephemeral node has this name`, {
+    fix: "run `heddle node leave` on that node, and try again in some seconds",
+    details: { node: name },
+  });
 }
 
 function withoutCertificate(node: string): FabricError {

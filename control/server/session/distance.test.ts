@@ -43,6 +43,7 @@ async function joining({ roundTripMs, storeMs = 0, isHeld = false }: Conditions)
     void clock.setTimer(Math.max(roundTripMs / 2, stalledUntilMs - clock.monotonicMs()), deliver);
   let agent: Parameters<SessionCall["read"]>[0] | undefined;
   const stream: Partial<SessionStream> = {
+    caller: { address: "unix", certified: undefined },
     read: ignore,
     writeFrame(frame) {
       const message = controlService.session.responseDeserialize(

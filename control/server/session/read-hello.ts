@@ -9,8 +9,10 @@ import { interned } from "../../../base/memory/index.ts";
 import type { NodeRecord, Release } from "../../../registry/index.ts";
 import type { AgentIdentity } from "../../agent-identity.ts";
 import { protocolVersion } from "../../control-service.ts";
+import type { Certified } from "../../grpc/caller.ts";
 import type { Hello } from "../../proto/gen/fabric_pb.ts";
 import { releaseOfHello } from "../../release/peer-release.ts";
+import { isEphemeralIdentity } from "../../trust/peer-identity.ts";
 import { readWireguard } from "./read-wireguard.ts";
 
 const uuid = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
@@ -22,10 +24,11 @@ const capabilityName = /^[a-z0-9-]{1,32}$/;
 /** A node as its hello describes it. */
 export interface HelloNode extends AgentIdentity {
   readonly release: Release;
+  readonly isEphemeral?: true;
 }
 
 /** @throws CONTROL_PROTOCOL, CONTROL_INVALID_NODE */
-export function readHello(hello: Hello): HelloNode {
+export function readHello(hello: Hello, certified?: Certified): HelloNode {
   if (hello.protocol !== protocolVersion) {
     throw new FabricError(
       "CONTROL_PROTOCOL",
@@ -48,8 +51,18 @@ export function readHello(hello: Hello): HelloNode {
   if (hello.vxlanPort < 1 || hello.vxlanPort > 65_535) refuse(name, "its VXLAN port is outside of 1-65535");
   if (hello.underlay.length < 1 || hello.underlay.length > 2)
     refuse(name, "it must have one or two underlay addresses");
+  const isEphemeral = isEphemeralIdentity(certified?.identity);
+  if (isEphemeral && !hello.capabilities.includes("ephemeral-nodes"))
+    throw new FabricError(
+      "CONTROL_PROTOCOL",
+      `join node "${name}": its release does not know ephemeral nodes`,
+      {
+        fix: "upgrade its agent",
+      },
+    );
   try {
     return {
+      ...(isEphemeral && { isEphemeral }),
       name,
       id: hello.id.toLowerCase(),
       version: hello.version,
@@ -80,6 +93,7 @@ export function nodeRecordOf(agent: HelloNode, datacenter: string, epoch: number
     release: agent.release,
     epoch,
     ...(wireguard && { wireguard }),
+    ...(agent.isEphemeral && { isEphemeral: agent.isEphemeral }),
   };
   return { name, id, address, datacenter, meta, taggedAddresses, fabric };
 }

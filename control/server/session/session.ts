@@ -279,7 +279,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
 
   async #join(hello: Hello): Promise<void> {
     const { table, pools, writer, registry, store, pulse, clock, limits, random } = this.#context;
-    const agent = readHello(hello);
+    const agent = readHello(hello, this.#stream.caller.certified);
     table.add(agent, this);
     this.#agent = agent;
     this.#answersQuestions = hello.answers;

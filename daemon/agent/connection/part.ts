@@ -21,6 +21,7 @@ import { journalPart, nodePart, underlayPart } from "../node/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
 import type { Registrations } from "../registrations/registrations.ts";
 import { agentIdentity } from "./agent-identity.ts";
+import { EphemeralReturn } from "./ephemeral-return.ts";
 import { Failover } from "./failover.ts";
 import type { ConnectionHooks, JoinProof } from "./hooks.ts";
 import { KnownServers } from "./known-servers.ts";
@@ -90,6 +91,8 @@ export const connectionPart = agentPart({
     /** The other servers of the fabric, if this node has joined through a socket. It has no certificate for them. */
     let besideOwn: readonly string[] = [];
     const published = withRecords(registrations, parts.hooks, recordChanges);
+    const returning =
+      trust && new EphemeralReturn(trust, log, () => client.state.connected || client.rejoin());
     const client: ControlClient = new ControlClient({
       servers,
       limits: options.limits?.controlClient ?? {},
@@ -129,6 +132,7 @@ export const connectionPart = agentPart({
         logEvent(event);
         servers.follow(event);
         failover.follow(event);
+        returning?.follow(event);
         if (trust) joinProof?.follow(event, trust);
       },
     });
@@ -168,7 +172,7 @@ export const connectionPart = agentPart({
       },
       serve: () => reporter.start(),
       status: () => [
-        serverComponent(client, joinProof?.refusalOf(client.state.address)),
+        serverComponent(client, returning?.refusal ?? joinProof?.refusalOf(client.state.address)),
         ...watchersRows(client),
       ],
       metrics: () => connectionMetrics({ client, trust, clock }),

@@ -34,9 +34,14 @@ const namesShownMax = 5;
 export class Departure {
   readonly #options: DepartureOptions;
   #begun: { readonly epoch: number; readonly left: LeftNode } | undefined;
+  #hasLeft = false;
 
   constructor(options: DepartureOptions) {
     this.#options = options;
+  }
+
+  get hasLeft(): boolean {
+    return this.#hasLeft;
   }
 
   /** @throws DAEMON_LEAVE_REFUSED, DAEMON_LEAVE_FAILED */
@@ -64,6 +69,7 @@ export class Departure {
         { cause },
       );
     }
+    this.#hasLeft = true;
     log.info({ blocks: left.blocks.length, detached: left.detached.length }, "the node has left the fabric");
     return left;
   }

@@ -1,4 +1,4 @@
-/** The part for `heddle node leave`. Its value takes the node out of the fabric. */
+/** The part for `heddle node leave`. Its value takes the node out of the fabric, as the stop of an ephemeral node does. */
 import { agentPart } from "../agent-part.ts";
 import { connectionPart } from "../connection/part.ts";
 import { ownServerPart } from "../connection/rights-part.ts";
@@ -14,7 +14,7 @@ export const leavePart = agentPart({
     names: containerNamesPart,
     server: ownServerPart,
   },
-  open({ log }, { connection: { client, trust, servers }, dataplane, names, server }) {
+  open({ log, clock, teardown }, { connection: { client, trust, servers }, dataplane, names, server }) {
     let departure: Departure | undefined;
     const serverAdvice = () => {
       if (!server) return undefined;
@@ -33,6 +33,17 @@ export const leavePart = agentPart({
       });
       return departure.leave(request);
     };
-    return { value: leave };
+    let isServing = false;
+    teardown.add("leave", async () => {
+      if (!isServing || !trust?.isEphemeral || departure?.hasLeft) return;
+      const { jobsOfSystemd, leaveAtStop } = await import("./at-stop.ts");
+      await leaveAtStop({ leave, jobs: await jobsOfSystemd(), clock, log });
+    });
+    return {
+      value: leave,
+      serve: () => {
+        isServing = true;
+      },
+    };
   },
 });

@@ -1,6 +1,7 @@
 /** Removes a node at its own request, which its certificate proves. Its agent has ended its session and its endpoints. */
 import type { FabricBackend } from "../../../api/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import type { PoolAuthority } from "../../../ipam/index.ts";
 import type { RegistryReads } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 
@@ -8,11 +9,12 @@ export interface DepartureParts {
   readonly store: Pick<Store, "revokeLease">;
   readonly registry: Pick<RegistryReads, "barrier" | "node" | "liveness">;
   readonly fabric: Pick<FabricBackend, "forgetNode">;
+  readonly pools: Pick<PoolAuthority, "relinquish">;
 }
 
 /** Succeeds for a node that is gone, so that a request can be repeated. @throws IPAM_STALE_EPOCH, IPAM_NODE_ALIVE */
 export async function removeLeavingNode(
-  { store, registry, fabric }: DepartureParts,
+  { store, registry, fabric, pools }: DepartureParts,
   name: string,
   epoch: number,
 ) {
@@ -31,7 +33,10 @@ export async function removeLeavingNode(
     await store.revokeLease(lease).catch((error: unknown) => {
       if (!isFabricError(error, "STORE_LEASE_NOT_FOUND")) throw error;
     });
-  await fabric.forgetNode(name, { force: true });
+  // The earlier leases of an ephemeral name may belong to replaced machines, whose containers can still run.
+  const force = !node.fabric.isEphemeral;
+  await fabric.forgetNode(name, { force });
+  if (!force) await pools.relinquish(name, epoch);
   if (registry.node(name))
     throw new FabricError("IPAM_NODE_ALIVE", `remove node "${name}": it still has a session; try again`);
 }

@@ -9,6 +9,7 @@ import { linksComponents } from "../../process/federation-component.ts";
 import type { ServerOptions } from "../../process/options.ts";
 import { createInitialToken, serverAcl } from "../acl.ts";
 import { logControl } from "../control-log.ts";
+import { evictionFrom } from "../ephemeral-sweep.ts";
 import { fabricBackend } from "../fabric-backend.ts";
 import { recoveryBackend } from "../recovery.ts";
 import { serverPart } from "../server-part.ts";
@@ -22,7 +23,7 @@ export const issuerPart = serverPart({
   name: "certificate authority",
   needs: { storage: storePart, catalog: registryPart, watch: serverWatchPart },
   open({ clock, parts }, { storage: { store }, catalog: { registry, writer }, watch }) {
-    const issuer = new CertificateIssuer({ store, clock });
+    const issuer = new CertificateIssuer({ store, clock, evict: evictionFrom(registry, clock) });
     const trust = trustBackend({
       issuer,
       registry,

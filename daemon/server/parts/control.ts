@@ -73,7 +73,8 @@ export const controlPart = serverPart({
       registry,
       writer,
       pools: foreign.watching(guardedPools(plan.pools, registry)),
-      leave: (node, epoch) => removeLeavingNode({ store, registry, fabric: api.fabric }, node, epoch),
+      leave: (node, epoch) =>
+        removeLeavingNode({ store, registry, fabric: api.fabric, pools: plan.pools }, node, epoch),
       store,
       pulse,
       askElsewhere,

@@ -3,7 +3,13 @@ import * as z from "zod";
 import { FabricError, type Fault, faultOf } from "../../../base/errors/index.ts";
 import { readValue } from "../../../base/files/index.ts";
 import { parseJson } from "../../../base/text/index.ts";
-import { type AgentTrust, type ClusterProof, type ControlEvent, isSocket } from "../../../control/index.ts";
+import {
+  type AgentTrust,
+  type ClusterProof,
+  type ControlEvent,
+  isRejection,
+  isSocket,
+} from "../../../control/index.ts";
 import type { Log } from "../../../daemon/process/index.ts";
 import type { KubernetesClient } from "../client/client.ts";
 import { authorityMap } from "../cluster-access.ts";
@@ -60,10 +66,14 @@ export class ClusterJoin {
 
   /**
    * Joins again after a server has rejected the certificate, as it does after the Node was deleted. A node that came with a
-   * join token becomes a member once it is connected. Connections never wait for either, so they work without the API server.
+   * join token becomes a member once it is connected, unless it is ephemeral. Connections never wait for either, so they work
+   * without the API server.
    */
-  follow(event: ControlEvent, trust: Pick<AgentTrust, "cluster" | "untilMs" | "joinCluster">): void {
-    if (!("address" in event) || isSocket(event.address)) return;
+  follow(
+    event: ControlEvent,
+    trust: Pick<AgentTrust, "cluster" | "untilMs" | "joinCluster" | "isEphemeral">,
+  ): void {
+    if (trust.isEphemeral || !("address" in event) || isSocket(event.address)) return;
     const isRejected = event.kind === "refused" && trust.untilMs !== undefined && isRejection(event.error);
     if (!isRejected) this.#refusals.delete(event.address);
     if (isRejected || (event.kind === "connected" && trust.cluster !== this.#client.name))
@@ -84,9 +94,4 @@ export class ClusterJoin {
       this.#asked.delete(server);
     }
   }
-}
-
-/** Servers that are down or busy cause other errors, so their return does not make every node ask for a certificate. */
-function isRejection({ code, details }: FabricError): boolean {
-  return code === "CONTROL_IDENTITY_REFUSED" || details["isAfterHandshake"] === true;
 }

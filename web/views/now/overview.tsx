@@ -74,7 +74,12 @@ function figuresOf({
       title: "Nodes",
       link: href("nodes"),
       kinds: ["node", "component", "names"],
-      value: having(nodes, "ok", "degraded", "maintenance"),
+      value: having(
+        nodes.filter(({ state }) => state !== "away"),
+        "ok",
+        "degraded",
+        "maintenance",
+      ),
       unit: degraded > 0 ? `up, ${formatNumber(degraded)} degraded` : "up",
       unobserved: unseen(nodes),
       isAffected: degraded > 0,

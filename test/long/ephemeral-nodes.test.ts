@@ -1,0 +1,74 @@
+/** Real agents that vanish, return and stop, and the commands that forget ordinary nodes. Each test builds on the previous one. */
+import { afterAll, beforeAll, beforeEach, expect, onTestFailed, test } from "vitest";
+import type { FabricNode, FabricStatus } from "../../api/index.ts";
+import { reaches } from "../e2e/conditions.ts";
+import { waitFor } from "../lab/command.ts";
+import type { Host } from "../lab/host.ts";
+import { askApi } from "../lab/local-api.ts";
+import { type Member, TestCluster } from "../lab/test-cluster.ts";
+
+let cluster: TestCluster;
+let h1: Host;
+let spot: Host;
+let member: Member;
+
+const heddle = (...args: readonly string[]) => h1.run(h1.heddle(...args));
+const nodes = () =>
+  askApi<FabricNode[]>(h1, "nodes", { prefer: "server" }).filter(({ epoch }) => epoch !== undefined);
+const nodeOf = (wanted: string) => nodes().find(({ name }) => name === wanted);
+const slowly = { timeout: 90_000, interval: 500 };
+
+beforeAll(async () => {
+  let token: string | undefined;
+  const agent = (host: Host) => {
+    if (host.name === "h1") h1 = host;
+    if (host.name !== "spot") return [];
+    if (token === undefined) heddle("lease", "--ephemeral", "30s");
+    token ??= heddle("token", "create", "--ephemeral").trim();
+    return ["--join-token", token];
+  };
+  cluster = await TestCluster.open({ hosts: { h1: 1, spot: 1, db1: 1, db2: 1, db3: 1 }, agent });
+  spot = cluster.host("spot");
+}, 300_000);
+afterAll(() => cluster?.dispose());
+beforeEach(() => onTestFailed(() => void process.stderr.write(cluster.fabric.logs())));
+
+test("node forget takes several names, and forget --down takes the other ordinary nodes", async () => {
+  for (const name of ["db1", "db2", "db3"]) await cluster.fabric.agent(cluster.host(name)).stop();
+  expect(h1.tryRun(h1.heddle("node", "forget", "db1", "typo")).stderr).toContain('forget node "typo"');
+  expect(nodes()).toHaveLength(5);
+  expect(heddle("node", "forget", "db1", "db2")).toMatch(/^removed node db1: .*\nremoved node db2: /);
+  await expect.poll(() => heddle("forget", "--down"), slowly).toMatch(/^removed node db3: /);
+  expect(nodes().map(({ name }) => name)).toEqual(["h1", "spot"]);
+}, 200_000);
+
+test("a node that is cut off is no problem, is forgotten after its lease, and returns with its container", async () => {
+  member = await cluster.attach(spot);
+  expect(heddle("node", "ls")).toMatch(/^spot +yes \(ephemeral\) /m);
+  // This command waits 20 s for the node's end.
+  const forgetting = h1.runAsync(h1.heddle("node", "forget", "h1"), { timeoutMs: 90_000 });
+  cluster.lab.cable(spot, false);
+  const states = () => {
+    const status = askApi<FabricStatus>(h1, "status/fabric");
+    return [status.problems, status.nodes.find(({ name }) => name === "spot")?.state];
+  };
+  await expect.poll(states, slowly).toEqual([[], "away"]);
+  await waitFor("the node to be forgotten", () => !nodeOf("spot"), 90_000);
+  expect((await forgetting).stderr).toContain("forget h1: its agent is running");
+
+  cluster.lab.cable(spot, true);
+  await expect.poll(() => nodeOf("spot"), slowly).toMatchObject({ alive: true, ephemeral: true });
+  await cluster.connected([spot]);
+  await reaches(await cluster.attach(h1), member);
+}, 300_000);
+
+test("a stopped agent stays while a container is attached, and otherwise leaves", async () => {
+  await cluster.fabric.agent(spot).stop();
+  expect(nodeOf("spot")).toBeDefined();
+  await cluster.startAgent(spot);
+  await cluster.connected([spot]);
+  await cluster.cni(spot).del(member.container.attachment);
+  await cluster.fabric.agent(spot).stop();
+  expect(nodeOf("spot")).toBeUndefined();
+  expect(heddle("ipam", "show")).not.toContain("spot");
+}, 200_000);

@@ -3,11 +3,15 @@
  * output and documentation.
  */
 
+import { leaseLengthLimits } from "./authority/lease-lengths.ts";
+import { reclaimEveryMs, silenceStoredEveryMs } from "./authority/lease-watch.ts";
 import { networksMax } from "./authority/network-plan.ts";
 import { retiredNodeLeasesMax } from "./authority/node-leases.ts";
-import { marginDefaultMs, reclaimAfterDefaultMs } from "./fence.ts";
+import { vacatedBlocksMax } from "./authority/vacated-blocks.ts";
+import { reclaimAfterDefaultMs, shortMarginMs } from "./fence.ts";
 import { waitingStepsMax } from "./node/commit-queue.ts";
 import { ownerTextMax } from "./node/node-allocate.ts";
+import { regainsAtOnceMax } from "./node/node-claims.ts";
 import { claimsPerAllocationMax, quarantineDefaultMs, tickIntervalMs } from "./node/node-ipam.ts";
 import { renewalJournalIntervalMs } from "./node/node-step.ts";
 import { blockAddressesMax, excludesMax, poolsMax } from "./plan/network.ts";
@@ -24,12 +28,17 @@ export const ipamLimits = {
   ownerTextMax,
   waitingStepsMax,
   claimsPerAllocationMax,
+  regainsAtOnceMax,
   attemptsMax,
   retiredTermsMax: retiredNodeLeasesMax,
   peersMax,
   statementBytesMax: inventoryBytesMax,
   reclaimAfterMs: reclaimAfterDefaultMs,
-  marginMs: marginDefaultMs,
+  ...leaseLengthLimits,
+  shortMarginMs,
+  reclaimEveryMs,
+  silenceStoredEveryMs,
+  vacatedBlocksMax,
   quarantineMs: quarantineDefaultMs,
   tickIntervalMs,
   renewalJournalIntervalMs,

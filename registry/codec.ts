@@ -62,6 +62,7 @@ export const nodeSchema = z.object({
       release: z.object({ version: z.string(), capabilities: texts }).exactOptional(),
       isRevoked: z.literal(true).exactOptional(),
       isDisplaced: z.literal(true).exactOptional(),
+      isEphemeral: z.literal(true).exactOptional(),
       epoch: z.int(),
     })
     .exactOptional(),
@@ -194,6 +195,7 @@ export function encodeNode(node: NodeRecord): Uint8Array {
         ...(fabric.release && { release: fabric.release }),
         ...(fabric.isRevoked && { isRevoked: true }),
         ...(fabric.isDisplaced && { isDisplaced: true }),
+        ...(fabric.isEphemeral && { isEphemeral: true }),
         epoch: fabric.epoch,
       },
     }),

@@ -36,6 +36,8 @@ export interface FabricIdentity {
   readonly isRevoked?: true;
   /** The node is down, and another node has taken its address (catalog/displacement.ts). */
   readonly isDisplaced?: true;
+  /** The node is expected to vanish. Servers take this from its certificate. */
+  readonly isEphemeral?: true;
   /** Epoch of the node lease; a writer with a lower epoch is an outdated process of the same node. */
   readonly epoch: number;
 }

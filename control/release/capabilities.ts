@@ -25,7 +25,9 @@ export interface FabricUse {
   readonly hasLinks?: boolean;
   readonly hasRelayList?: boolean;
   readonly hasPeers?: boolean;
+  readonly hasEphemeralTokens?: boolean;
   readonly encryptsPublicPaths?: boolean;
+  readonly hasLeaseLengths?: boolean;
 }
 
 interface Feature {
@@ -59,6 +61,12 @@ const features = {
     title: "the list of relays",
     since: "0.3.0",
     isUsed: (use) => use.hasRelayList,
+    isServerOnly: true,
+  },
+  "ephemeral-nodes": {
+    title: "ephemeral nodes",
+    since: "0.8.0",
+    isUsed: (use) => use.hasEphemeralTokens || use.nodes?.some(({ fabric }) => fabric?.isEphemeral),
     isServerOnly: true,
   },
   "node-leave": { title: "nodes that leave by themselves", since: "0.4.0", isServerOnly: true },
@@ -106,6 +114,12 @@ const features = {
     title: "encryption between sites",
     since: "0.8.0",
     isUsed: (use) => use.encryptsPublicPaths,
+    isServerOnly: true,
+  },
+  "lease-lengths": {
+    title: "settings for the length of node leases",
+    since: "0.8.0",
+    isUsed: (use) => use.hasLeaseLengths,
     isServerOnly: true,
   },
   flows: { title: "flows", since: "0.4.0" },

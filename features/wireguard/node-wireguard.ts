@@ -30,6 +30,7 @@ import {
 import { refusedWireguardKey, type WireguardIdentity } from "../../registry/index.ts";
 import { encryptionComponents } from "./encryption-status.ts";
 import { FirewallWatch } from "./firewall-watch.ts";
+import type { KeyChange } from "./key-change.ts";
 import { Sites } from "./sites.ts";
 import { refusedRelayComponent, wireguardComponents } from "./status.ts";
 
@@ -47,6 +48,7 @@ interface MeshEvents {
   onChange(): void;
   /** Called when the servers need `identity` again. */
   onNewKey(): void;
+  readonly keyChange: Pick<KeyChange, "isDue" | "awaited" | "close">;
   /** Returns the address of the server, while one is connected. */
   server(): string | undefined;
 }
@@ -73,6 +75,7 @@ export class NodeWireguard {
   #networks: NodeDesired["networks"] = [];
   /** This node in the fabric view. Servers may have refused its role of a relay. */
   #published: WireguardIdentity | undefined;
+  #isEphemeral = false;
   /** Another node with the published key, which a server of an earlier release has accepted. */
   #keySharedWith: string | undefined;
   #keyCheck: Timer | undefined;
@@ -179,7 +182,7 @@ export class NodeWireguard {
 
   components(): readonly ComponentStatus[] {
     const refusal = this.#published?.isRelayRefused
-      ? [refusedRelayComponent(this.#options.identity.name)]
+      ? [refusedRelayComponent(this.#options.identity.name, this.#isEphemeral)]
       : [];
     const { engine, problem } = this.#mesh?.status ?? {};
     const fault = problem && faultOfMessage(problem);
@@ -199,6 +202,7 @@ export class NodeWireguard {
       engine,
       link: this.#link,
       keyCreatedAtMs: this.#key.createdAtMs,
+      keyWaitsFor: this.#events?.keyChange.awaited ?? [],
       problem: fault ?? this.#keyProblem ?? this.#publicationProblem,
     });
     return [...components, ...encryption, ...refusal];
@@ -249,6 +253,7 @@ export class NodeWireguard {
   #follow(self: FabricSelf, view: FabricView, isMember: boolean): void {
     this.#seen = { view, isMember };
     this.#published = view.nodes.get(self.name)?.fabric?.wireguard;
+    this.#isEphemeral = view.nodes.get(self.name)?.fabric?.isEphemeral === true;
     const key = this.#published?.publicKey;
     this.#keySharedWith =
       key &&
@@ -279,6 +284,7 @@ export class NodeWireguard {
     if (!this.#mesh) return;
     this.#stopping = this.#mesh.stop();
     this.#keyCheck?.cancel();
+    this.#events?.keyChange.close();
     this.#mesh = undefined;
     this.#opening = undefined;
   }
@@ -312,7 +318,9 @@ export class NodeWireguard {
     this.#changeKey(() => {
       const published = this.#published?.publicKey;
       this.#key.settle(published);
-      const isOld = Math.abs(clock.wallMs() - this.#key.createdAtMs) >= wireguard.keyLifetimeMs;
+      const ageMs = Math.abs(clock.wallMs() - this.#key.createdAtMs);
+      const isOld =
+        this.#seen && this.#events?.keyChange.isDue(this.#seen.view, ageMs, wireguard.keyLifetimeMs);
       const isDue = isOld || this.#keySharedWith !== undefined;
       if (!isDue || !this.#isNeeded || published !== this.#key.publicKey) return;
       this.#key.rotate(clock.wallMs());

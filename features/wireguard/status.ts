@@ -2,6 +2,7 @@
 import { type ComponentStatus, problemRows, statusRow } from "../../api/index.ts";
 import type { Fault } from "../../base/errors/index.ts";
 import { problemOfFault } from "../../base/problems/index.ts";
+import { someOf } from "../../base/text/index.ts";
 import { printEndpoint } from "../../kernel/index.ts";
 import type { WireguardIdentity } from "../../registry/index.ts";
 
@@ -9,6 +10,8 @@ export interface WireguardFacts {
   readonly identity: WireguardIdentity;
   readonly link: string;
   readonly keyCreatedAtMs: number;
+  /** The nodes that delay a planned change of the key. */
+  readonly keyWaitsFor: readonly string[];
   /** Undefined until the device works. */
   readonly engine: string | undefined;
   readonly problem: Fault | undefined;
@@ -18,7 +21,7 @@ export const silentPathFix =
   "check that its agent runs, and that both nodes reach the UDP port of a node with --public-address and --relay";
 
 export function wireguardComponents(facts: WireguardFacts): readonly ComponentStatus[] {
-  const { identity, link, keyCreatedAtMs, engine, problem } = facts;
+  const { identity, link, keyCreatedAtMs, keyWaitsFor, engine, problem } = facts;
   const details = { ...identity, link, engine, keyCreatedAtMs };
   if (problem !== undefined || engine === undefined)
     return problemRows(
@@ -31,12 +34,15 @@ export function wireguardComponents(facts: WireguardFacts): readonly ComponentSt
     `${link} (${engine}) on UDP port ${port}`,
     ...(publicAddress ? [`public address ${printEndpoint(publicAddress)}`] : []),
     ...(isRelay ? ["relay"] : []),
+    ...(keyWaitsFor.length > 0 ? [`the next key waits for ${someOf(keyWaitsFor)}`] : []),
   ].join(", ");
   return [{ name: "wireguard", state: "ok", summary, details }];
 }
 
-export function refusedRelayComponent(node: string): ComponentStatus {
+export function refusedRelayComponent(node: string, isEphemeral = false): ComponentStatus {
   const summary = "the servers do not allow this node to be a relay";
-  const fix = `add ${node} to \`heddle node relays --only\` on a server's host, or start without --relay`;
+  const fix = isEphemeral
+    ? "start without --relay, because the node is ephemeral"
+    : `add ${node} to \`heddle node relays --only\` on a server's host, or start without --relay`;
   return statusRow("relay", [{ code: "relay-refused", summary, fix }]);
 }

@@ -30,6 +30,7 @@ import { offsetOf } from "../recovery/index.ts";
 import { BlockIndex } from "./block-index.ts";
 import { checkNodeLease } from "./node-leases.ts";
 import type { BlockPins } from "./pins.ts";
+import { vacatedIn } from "./vacated-blocks.ts";
 
 /** Minimum time between two reloads of an outdated index from the store. */
 const indexRefreshMs = 1000;
@@ -48,6 +49,13 @@ export interface BlockHold {
   readonly ips: readonly Ip[];
 }
 
+/** The state of one claim across its attempts. */
+interface Search {
+  readonly startedAtMs: number;
+  /** Attempts at vacated blocks. */
+  collisions: number;
+}
+
 export class BlockClaims {
   readonly #store: Store;
   readonly #clock: Clock;
@@ -61,10 +69,16 @@ export class BlockClaims {
   /** @throws IPAM_STALE_EPOCH, IPAM_NETWORK_NOT_FOUND, IPAM_REQUEST_INVALID, IPAM_POOL_EXHAUSTED, IPAM_CONTENDED */
   claim(node: string, epoch: number, request: ClaimBlockRequest): Promise<BlockClaim> {
     const action = `claim block of pool ${request.pool} for node "${node}"`;
-    return decide(this.#store, action, () => this.#attempt(node, epoch, request));
+    const search: Search = { startedAtMs: this.#clock.monotonicMs(), collisions: 0 };
+    return decide(this.#store, action, () => this.#attempt(node, epoch, request, search));
   }
 
-  async #attempt(node: string, epoch: number, request: ClaimBlockRequest): Promise<Decision<BlockClaim>> {
+  async #attempt(
+    node: string,
+    epoch: number,
+    request: ClaimBlockRequest,
+    search: Search,
+  ): Promise<Decision<BlockClaim>> {
     const index = await this.#indexOf(request.network);
     const requestedPool = index.network.pools.find((pool) => pool.cidr === request.pool);
     if (!requestedPool) {
@@ -75,7 +89,7 @@ export class BlockClaims {
       return { kind: "again" };
     }
     const forgotten = request.held && index.forgottenBy(node, epoch, requestedPool.cidr, request.held);
-    const block = forgotten ?? index.nextFree(requestedPool, node, request.within);
+    const block = forgotten ?? index.nextFree(requestedPool, node, request.within, search.collisions);
     if (block === undefined) {
       if (this.#refresh(index)) return { kind: "again" };
       throw exhausted(request, requestedPool, index);
@@ -88,7 +102,11 @@ export class BlockClaims {
       pins: ipamKeys.pins(request.network, block),
       recovery: ipamKeys.recovery,
     };
-    const snapshot = await readTogether(this.#store, Object.values(keys));
+    // The vacated blocks only order the search, so the transaction does not compare them.
+    const snapshot = await readTogether(this.#store, [
+      ...Object.values(keys),
+      ipamKeys.vacated(request.network),
+    ]);
     const offset = offsetOf(snapshot, `claim block of pool ${request.pool} for node "${node}"`);
     checkNodeLease(snapshot.get<NodeLease>(keys.nodeLease), node, epoch);
     const network = liveNetwork(snapshot, request.network);
@@ -96,6 +114,12 @@ export class BlockClaims {
       this.#indexes.delete(request.network);
       return { kind: "again" };
     }
+    if (index.setVacated(vacatedIn(snapshot, network)) && block !== forgotten) return { kind: "again" };
+    // Another server may have freed a block that nobody waits for.
+    const isLastResort = index.isVacated(block) && block !== forgotten && block !== request.within;
+    if (isLastResort && index.loadedAtMs < search.startedAtMs && this.#refresh(index))
+      return { kind: "again" };
+    if (isLastResort) search.collisions++;
     const pinned = Object.keys(snapshot.get<BlockPins>(keys.pins) ?? {}) as Ip[];
     const holds = [...(snapshot.get<BlockHold>(keys.hold)?.ips ?? []), ...pinned];
     const holder = snapshot.get<BlockClaim>(keys.block);
@@ -181,9 +205,12 @@ export class BlockClaims {
 
   async #load(name: string): Promise<BlockIndex> {
     const loadedAtMs = this.#clock.monotonicMs();
-    const network = liveNetwork(await readTogether(this.#store, [ipamKeys.network(name)]), name);
+    const snapshot = await readTogether(this.#store, [ipamKeys.network(name), ipamKeys.vacated(name)]);
+    const network = liveNetwork(snapshot, name);
     const claims = await readRecords<BlockClaim>(this.#store, ipamKeys.blocksOf(name));
-    return new BlockIndex(network, claims, loadedAtMs);
+    const index = new BlockIndex(network, claims, loadedAtMs);
+    index.setVacated(vacatedIn(snapshot, network));
+    return index;
   }
 }
 

@@ -4,8 +4,8 @@
  * and a wrong entry costs one more attempt. Memory: one entry per claimed block.
  *
  * The search starts at a position derived from the node's name and takes the first free block from there. So
- * concurrent claims of different nodes rarely collide, and a returning node is likely to find its previous
- * block.
+ * concurrent claims of different nodes rarely collide. Blocks of expired leases come last, the oldest first
+ * (vacated-blocks.ts).
  */
 import { createHash } from "node:crypto";
 import { type Cidr, cidrContainsCidr, cidrPrefix, subnetCount } from "../../base/addr/index.ts";
@@ -23,6 +23,8 @@ export class BlockIndex {
   readonly #taken = new Map<Cidr, number>();
   /** Pools in which a complete search has found nothing since a block was last freed. */
   readonly #full = new Set<Cidr>();
+
+  #vacated: ReadonlySet<Cidr> = new Set();
 
   constructor(network: NetworkRecord, claims: readonly BlockClaim[], loadedAtMs: number) {
     this.network = network;
@@ -43,6 +45,18 @@ export class BlockIndex {
     this.#full.delete(holder.pool);
   }
 
+  /** Adopts the current list of vacated blocks. Returns true if it has changed. */
+  setVacated(blocks: readonly Cidr[]): boolean {
+    const known = [...this.#vacated];
+    if (known.length === blocks.length && known.every((block, at) => block === blocks[at])) return false;
+    this.#vacated = new Set(blocks);
+    return true;
+  }
+
+  isVacated(block: Cidr): boolean {
+    return this.#vacated.has(block);
+  }
+
   takenIn(pool: Cidr): number {
     return this.#taken.get(pool) ?? 0;
   }
@@ -57,25 +71,37 @@ export class BlockIndex {
     return undefined;
   }
 
-  /** Returns the next block to try for `node`, or undefined if the pool, or the part of it, appears full. */
-  nextFree(pool: PoolRecord, node: string, within?: Cidr): Cidr | undefined {
-    if (within !== undefined) return this.#nextFreeWithin(pool, node, within);
+  /**
+   * Returns the next block to try for `node`, or undefined if the pool, or the part of it, appears full. `collisions`: the
+   * vacated blocks that this claim has tried in vain.
+   */
+  nextFree(pool: PoolRecord, node: string, within?: Cidr, collisions = 0): Cidr | undefined {
+    if (within !== undefined) return this.#nextFreeWithin(pool, node, within, collisions);
     const count = subnetCount(pool.cidr, pool.blockPrefix);
     if (this.#full.has(pool.cidr) || BigInt(this.takenIn(pool.cidr)) >= count) return undefined;
-    for (const block of blocksFrom(pool, preferredStart(pool.cidr, node, count))) {
-      if (!this.#holders.has(block)) return block;
-    }
-    this.#full.add(pool.cidr);
-    return undefined;
+    const block = this.#search(pool, node, collisions);
+    if (block === undefined) this.#full.add(pool.cidr);
+    return block;
   }
 
-  #nextFreeWithin(pool: PoolRecord, node: string, within: Cidr): Cidr | undefined {
+  #nextFreeWithin(pool: PoolRecord, node: string, within: Cidr, collisions: number): Cidr | undefined {
     if (!cidrContainsCidr(pool.cidr, within) || cidrPrefix(within) > pool.blockPrefix) return undefined;
-    const part = { ...pool, cidr: within };
-    const count = subnetCount(within, pool.blockPrefix);
-    for (const block of blocksFrom(part, preferredStart(within, node, count)))
-      if (!this.#holders.has(block)) return block;
-    return undefined;
+    return this.#search({ ...pool, cidr: within }, node, collisions);
+  }
+
+  #search(range: PoolRecord, node: string, collisions: number): Cidr | undefined {
+    const count = subnetCount(range.cidr, range.blockPrefix);
+    for (const block of blocksFrom(range, preferredStart(range.cidr, node, count)))
+      if (!this.#holders.has(block) && !this.#vacated.has(block)) return block;
+    // Concurrent claims all want the oldest block. Each collision doubles the choice, so that they spread quickly.
+    const isFree = (block: Cidr) => !this.#holders.has(block) && cidrContainsCidr(range.cidr, block);
+    const oldest = [
+      ...this.#vacated
+        .values()
+        .filter(isFree)
+        .take(2 ** collisions),
+    ];
+    return oldest[Number(preferredStart(range.cidr, node, BigInt(oldest.length || 1)))];
   }
 }
 

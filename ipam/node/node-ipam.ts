@@ -5,23 +5,18 @@
  *
  * The agent joins and renews. It calls `joined()` after each join and `renewed()` after each renewal, both with
  * the time before the request was sent. After a join into another epoch it first removes the endpoints of the
- * returned leases from the fabric; then it may `relinquish` the old epoch at the server. At its start it
+ * leases that it could not regain (regain.ts); then it may `relinquish` the old epoch at the server. At its start it
  * removes endpoints that have no lease here and checks `fenceStatus()`, because the previous process may have
  * died in between.
  */
 
 import type { Ip } from "../../base/addr/index.ts";
-import { type Clock, every, type Timer } from "../../base/clock/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { BlockSource } from "../block-source.ts";
 import type { BootClock } from "../boot-clock.ts";
-import {
-  type FenceStatus,
-  fencedError,
-  fenceStatus,
-  marginDefaultMs,
-  reclaimAfterDefaultMs,
-} from "../fence.ts";
+import { type FenceStatus, fencedError, fenceStatus, marginOf, reclaimAfterDefaultMs } from "../fence.ts";
+import { Pace } from "../pace.ts";
 import {
   type AddressLease,
   type AllocateRequest,
@@ -40,6 +35,7 @@ import type { LeaseJournal } from "./lease-journal.ts";
 import { NodeClaims } from "./node-claims.ts";
 import type { NodeEffect, NodeInput } from "./node-messages.ts";
 import { poolStatus } from "./pool-status.ts";
+import { type Remains, remainsOf } from "./removed-networks.ts";
 
 export interface NodeIpamOptions {
   readonly journal: LeaseJournal;
@@ -48,15 +44,19 @@ export interface NodeIpamOptions {
   readonly bootClock: BootClock;
   /** Quarantine of a released address. The default is 30 s, also the minimum by design; tests may use less. */
   readonly quarantineMs?: number;
-  /** How long before its blocks can be freed the node stops allocating. Default 1 h. */
+  /** How long before its blocks can be freed the node stops allocating. Default: what fits the lease. */
   readonly marginMs?: number;
   /** Called once each time the node lease expires, with the leases whose endpoints must be removed from the fabric. */
   readonly onFenced?: (leases: readonly AddressLease[]) => void;
+  /** Called at each tick while the node lease is expired. */
+  readonly onExpired?: () => void;
+  /** Returns true while `source` knows all networks, so that a missing one was removed. Absent: never. */
+  readonly knowsNetworks?: () => boolean;
 }
 
 /** Quarantine of a released address. */
 export const quarantineDefaultMs = 30_000;
-/** Interval at which quarantines end, releases are retried and the fence is checked. */
+/** Interval at which quarantines end, releases are retried and the fence is checked; at most a quarter of the margin. */
 export const tickIntervalMs = 5_000;
 /** Maximum number of claims per allocation: other allocations may use up a new block first. */
 export const claimsPerAllocationMax = 8;
@@ -65,6 +65,7 @@ export class NodeIpam {
   readonly #options: NodeIpamOptions;
   readonly #queue: CommitQueue;
   readonly #claims: NodeClaims;
+  readonly #pace: Pace;
   #wasOpen: boolean;
   #timer: Timer | undefined;
 
@@ -72,12 +73,13 @@ export class NodeIpam {
     this.#options = options;
     this.#queue = queue;
     this.#claims = new NodeClaims(options.source, queue);
+    this.#pace = new Pace(options.clock, this.#tickMs());
     this.#wasOpen = this.fenceStatus().kind === "open";
   }
 
   /** Reads the journal. @throws what the journal throws */
   static async open(options: NodeIpamOptions): Promise<NodeIpam> {
-    const { clock, bootClock, quarantineMs = quarantineDefaultMs, marginMs = marginDefaultMs } = options;
+    const { clock, bootClock, quarantineMs = quarantineDefaultMs, marginMs } = options;
     const context = () => ({
       nowMs: clock.monotonicMs(),
       wallMs: clock.wallMs(),
@@ -86,7 +88,7 @@ export class NodeIpam {
       marginMs,
     });
     const ipam = new NodeIpam(options, await CommitQueue.open(options.journal, context));
-    ipam.#timer = every(tickIntervalMs, options.clock, () => void ipam.tick().catch(() => undefined));
+    ipam.#timer = ipam.#pace.repeat(() => void ipam.tick().catch(() => undefined));
     return ipam;
   }
 
@@ -154,11 +156,25 @@ export class NodeIpam {
 
   /** The epoch in the journal, which the agent sends when it joins. */
   epoch(): number | undefined {
-    return this.#queue.state.nodeLease?.epoch;
+    const { nodeLease } = this.#queue.state;
+    return nodeLease?.nextEpoch ?? nodeLease?.epoch;
+  }
+
+  /** Returns the epochs under which the journal may hold addresses: two while the node enters a new one. */
+  epochs(): readonly number[] {
+    const { epoch, nextEpoch } = this.#queue.state.nodeLease ?? {};
+    return [epoch, nextEpoch].filter((each) => each !== undefined);
+  }
+
+  /** Returns the blocks and leases of networks that no longer exist. The tick releases such blocks once they are empty. */
+  remains(): Remains {
+    const { source, knowsNetworks } = this.#options;
+    if (!knowsNetworks?.()) return { blocks: [], leases: [] };
+    return remainsOf(this.#queue.state, (name) => source.network(name));
   }
 
   fenceStatus(): FenceStatus {
-    const { clock, marginMs = marginDefaultMs } = this.#options;
+    const { clock, marginMs } = this.#options;
     return fenceStatus(this.#queue.state.nodeLease, clock.monotonicMs(), marginMs);
   }
 
@@ -199,6 +215,7 @@ export class NodeIpam {
     reclaimAfterMs: number = reclaimAfterDefaultMs,
   ): Promise<void> {
     answerOf(await this.#submit({ kind: "renewed", atMs: atMonotonicMs, epoch, reclaimAfterMs }));
+    this.#pace.set(this.#tickMs());
     this.#checkFence();
   }
 
@@ -213,12 +230,30 @@ export class NodeIpam {
     return answerOf(await this.#submit({ kind: "fence", epoch, reclaimAfterMs })) ?? [];
   }
 
+  /**
+   * Enters a new epoch of the same store, with the addresses that nobody has taken. Returns the other leases, whose
+   * endpoints must be removed now. After a failure the node stays fenced until a later call succeeds.
+   * @throws IPAM_UNAVAILABLE, IPAM_STALE_EPOCH, IPAM_RECOVERING, IPAM_CONTENDED
+   */
+  async enter(epoch: number, reclaimAfterMs: number): Promise<readonly AddressLease[]> {
+    const { blocks, statics } = this.#queue.state;
+    if (blocks.size + statics.size === 0 || this.epochs().every((own) => own === epoch))
+      return this.fence(epoch, reclaimAfterMs);
+    await this.#queue.run({ kind: "begin regain", epoch });
+    this.#checkFence();
+    await this.#claims.regain(epoch);
+    const lost: AddressLease[] = [];
+    while (this.#queue.state.nodeLease?.nextEpoch === epoch)
+      lost.push(...(answerOf(await this.#queue.run({ kind: "end regain", epoch, reclaimAfterMs })) ?? []));
+    return lost;
+  }
+
   /** Records a confirmed join: enters the epoch if it is another one, then counts as a renewal. */
   async joined(
     atMonotonicMs: number,
     nodeLease: { readonly epoch: number; readonly reclaimAfterMs: number },
   ): Promise<readonly AddressLease[]> {
-    const gone = await this.fence(nodeLease.epoch, nodeLease.reclaimAfterMs);
+    const gone = await this.enter(nodeLease.epoch, nodeLease.reclaimAfterMs);
     await this.renewed(atMonotonicMs, nodeLease.epoch, nodeLease.reclaimAfterMs);
     return gone;
   }
@@ -239,11 +274,18 @@ export class NodeIpam {
   /** Ends quarantines, retries releases and reports an expired node lease. Also called by its own timer. */
   async tick(): Promise<void> {
     this.#checkFence();
-    await this.#submit({ kind: "tick" });
+    const fence = this.fenceStatus();
+    if (fence.kind === "fenced" && fence.why === "expired") this.#options.onExpired?.();
+    await this.#submit({ kind: "tick", removed: this.remains().blocks });
   }
 
   stop(): void {
     this.#timer?.cancel();
+  }
+
+  #tickMs(): number {
+    const { reclaimAfterMs = reclaimAfterDefaultMs } = this.#queue.state.nodeLease ?? {};
+    return Math.min(tickIntervalMs, Math.ceil(marginOf(reclaimAfterMs) / 4));
   }
 
   #checkFence(): void {

@@ -90,6 +90,7 @@ export {
 export { fixedRefusals, refusalCountsSet, refusalLogGroup } from "./nft/refusals.ts";
 export { readSourceDrops, type SourceDrops } from "./nft/source-drops.ts";
 export { kernelHasIpv6 } from "./observed/kernel-entries.ts";
+export type { DemandSource } from "./path/path-demand.ts";
 export type { PathChoice, PathWithHistory } from "./path/path-history.ts";
 export { type PathReport, probePorts } from "./path/path-prober.ts";
 export { answerLogGroup } from "./path/probe-marks.ts";

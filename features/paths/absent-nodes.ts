@@ -2,11 +2,11 @@
  * Tells whether a node is expected not to answer probes. The view `nodes` is subscribed only while some path is silent,
  * so a healthy fabric costs the servers nothing.
  */
-import type { Clock, Timer } from "../../base/clock/index.ts";
+import { type Clock, every, type Timer } from "../../base/clock/index.ts";
 import type { ControlClient, NodeListItem, ViewHandle } from "../../control/index.ts";
 import type { MonitoredPath } from "../../overlay/index.ts";
 
-/** Time after the last question for which the view stays open. */
+/** Minimum time after the last question for which the view stays open. */
 const lingerMs = 5 * 60_000;
 
 export const nodeIsDown = "the node is down";
@@ -16,19 +16,24 @@ export class AbsentNodes {
   readonly #clock: Clock;
   #view: ViewHandle | undefined;
   #linger: Timer | undefined;
+  #wasAsked = false;
 
   constructor(client: Pick<ControlClient, "subscribe">, clock: Clock) {
     this.#client = client;
     this.#clock = clock;
   }
 
+  /** Returns false if no server has said so. */
+  isDown(name: string): boolean {
+    const view = this.#open();
+    return view.confirmed && !(view.items.get(name) as NodeListItem | undefined)?.up;
+  }
+
   /** Returns undefined if the node should answer, or if no server has said otherwise. */
   excuse({ remote, backend }: MonitoredPath): string | undefined {
-    this.#view ??= this.#client.subscribe("nodes");
-    this.#linger?.cancel();
-    this.#linger = this.#clock.setTimer(lingerMs, () => this.close());
-    if (!this.#view.confirmed) return undefined;
-    const node = this.#view.items.get(remote.name) as NodeListItem | undefined;
+    const view = this.#open();
+    if (!view.confirmed) return undefined;
+    const node = view.items.get(remote.name) as NodeListItem | undefined;
     if (!node?.up) return nodeIsDown;
     return backend === "bgp" && node.inMaintenance
       ? "the node is in maintenance and withdraws its blocks"
@@ -39,5 +44,16 @@ export class AbsentNodes {
     this.#linger?.cancel();
     this.#view?.forget();
     this.#view = undefined;
+  }
+
+  #open(): ViewHandle {
+    this.#wasAsked = true;
+    if (this.#view) return this.#view;
+    this.#linger = every(lingerMs, this.#clock, () => {
+      if (!this.#wasAsked) this.close();
+      this.#wasAsked = false;
+    });
+    this.#view = this.#client.subscribe("nodes");
+    return this.#view;
   }
 }

@@ -41,6 +41,7 @@ export const pathsPart = agentPart({
         hasTable: () =>
           !dataplane.reconciler.status.problems.some(({ what }) => what.startsWith("nft table")),
         paths: () => watch?.answering() ?? [],
+        isIdle: () => watch?.isIdle ?? true,
       });
     const watch =
       socket &&
@@ -51,7 +52,7 @@ export const pathsPart = agentPart({
         neighbours: kernel,
         clock,
         log,
-        mesh: () => wireguard.paths,
+        mesh: (name) => wireguard.pathTo(name),
         isUnassigned: (ip) => dataplane.reconciler.isUnassigned(ip).catch(() => false),
         excuse(path) {
           if (probes?.disturbsPaths)
@@ -73,6 +74,11 @@ export const pathsPart = agentPart({
             containerMtus: new Map(mtus),
           };
         },
+      });
+    if (watch)
+      dataplane.reconciler.demand.follow({
+        isWanted: (name) => watch.isWanted(name),
+        isDown: (name) => absent.isDown(name),
       });
     teardown.add("paths", async () => {
       await probes?.close();

@@ -31,7 +31,7 @@ export interface PathWatchOptions {
   readonly describe: (state: NodeDesired) => Promise<MonitoredFabric>;
   readonly excuse: (path: MonitoredPath) => string | undefined;
   readonly isUnassigned: (destination: Ip) => Promise<boolean>;
-  readonly mesh: () => readonly MeshPath[];
+  readonly mesh: (node: string) => MeshPath | undefined;
 }
 
 export class PathWatch {
@@ -41,8 +41,6 @@ export class PathWatch {
   /** The applied state, until the monitor has it. */
   #news: NodeDesired | undefined;
   #turns = 0;
-  /** The mesh's paths by node, for one turn. */
-  #mesh: ReadonlyMap<string, MeshPath> | undefined;
   readonly #changed = new Set<string>();
   /** The cause that the log has named last, by node. */
   readonly #logged = new Map<string, string>();
@@ -69,7 +67,16 @@ export class PathWatch {
     const observations = this.#observations();
     return observations.length === 0
       ? []
-      : [pathsComponent(observations, this.#options.mesh(), circumstances)];
+      : [pathsComponent(observations, (node) => this.#isRelayed(node), circumstances)];
+  }
+
+  /** True while no path carries traffic or misses answers. */
+  get isIdle(): boolean {
+    return this.#monitor?.isIdle ?? true;
+  }
+
+  isWanted(node: string): boolean {
+    return this.#monitor?.isWanted(node) ?? true;
   }
 
   /** Returns the paths that answer. */
@@ -93,23 +100,26 @@ export class PathWatch {
     this.#monitor ??= await openPathMonitor({
       ...this.#options,
       meshBytes: (node) => this.#meshBytes(node),
+      isRelayed: (node) => this.#isRelayed(node),
       onChange: (node) => this.#changed.add(node),
     });
     const news = this.#news;
     if (news) this.#monitor.follow(await this.#options.describe(news));
     if (this.#news === news) this.#news = undefined;
     this.#monitor.turn();
-    this.#mesh = undefined;
     if (this.#changed.size > 0 || (this.#logged.size > 0 && this.#turns % monitorLimits.neighbourTurns === 0))
       await this.#monitor.readNeighbours(this.#options.neighbours);
     if (this.#changed.size > 0) this.#logChanges();
-    if (this.#turns++ % monitorLimits.trafficTurns === 0)
-      await this.#monitor.readTraffic(this.#options.traffic);
+    this.#turns++;
+    await this.#monitor.readTraffic(this.#options.traffic);
+  }
+
+  #isRelayed(node: string): boolean {
+    return this.#options.mesh(node)?.wireguard.way === "relay";
   }
 
   #meshBytes(node: string): number {
-    this.#mesh ??= new Map(this.#options.mesh().map((path) => [path.node, path]));
-    const { way = "silent", mtu = Number.POSITIVE_INFINITY } = this.#mesh.get(node)?.wireguard ?? {};
+    const { way = "silent", mtu = Number.POSITIVE_INFINITY } = this.#options.mesh(node)?.wireguard ?? {};
     return way === "silent" ? 0 : mtu;
   }
 

@@ -12,7 +12,7 @@ const silent = {
 } as unknown as PathObservation;
 
 test("a silent path blames the firewall only while a server says that the node runs", () => {
-  const summary = (lacksServer: boolean) => pathsComponent([silent], [], { lacksServer }).summary;
+  const summary = (lacksServer: boolean) => pathsComponent([silent], () => false, { lacksServer }).summary;
   expect(summary(false)).toContain("is silent; let UDP 4789 pass");
   expect(summary(true)).toContain("is silent; start s3 if it is down; if it runs, let UDP 4789 pass");
 });

@@ -2,7 +2,7 @@
 import { type ComponentStatus, counter, gauge, type Metric, statusRow } from "../../api/index.ts";
 import { count, formatNumber, someOf } from "../../base/text/index.ts";
 import { nodePathsMax } from "../../daemon/agent/index.ts";
-import { type FailingPath, failingPath, type MeshPath, type PathObservation } from "../../overlay/index.ts";
+import { type FailingPath, failingPath, type PathObservation } from "../../overlay/index.ts";
 import { nodeIsDown } from "./absent-nodes.ts";
 
 /** Maximum number of failing paths in the status; all are counted. */
@@ -36,7 +36,7 @@ export interface Circumstances {
 
 export function pathsComponent(
   observations: readonly PathObservation[],
-  mesh: readonly MeshPath[],
+  isRelayed: (node: string) => boolean,
   { isHostAtFault, lacksServer }: Circumstances,
 ): ComponentStatus {
   const { working, failing, unprobed } = byState(observations);
@@ -61,7 +61,7 @@ export function pathsComponent(
   const [first] = listed;
   if (!first)
     return statusRow("paths", [], {
-      ok: [...workingText(working, mesh), ...unprobedText(unprobed)].join("; "),
+      ok: [...workingText(working, isRelayed), ...unprobedText(unprobed)].join("; "),
       details,
     });
   const { node: subject, cause, summary } = first;
@@ -95,11 +95,10 @@ function byState(observations: readonly PathObservation[]) {
   };
 }
 
-function workingText(working: readonly PathObservation[], mesh: readonly MeshPath[]): string[] {
+function workingText(working: readonly PathObservation[], isRelayed: (node: string) => boolean): string[] {
   if (working.length === 0) return [];
-  const relayed = new Set(mesh.filter(({ wireguard }) => wireguard.way === "relay").map(({ node }) => node));
   const byKind = Map.groupBy(working, ({ path: { backend, remote } }) =>
-    backend === "wireguard" && relayed.has(remote.name) ? "relay" : backend,
+    backend === "wireguard" && isRelayed(remote.name) ? "relay" : backend,
   );
   const kinds = [...byKind].map(([kind, { length }]) => `${formatNumber(length)} ${kind}`).join(", ");
   return [`${count(working.length, "working path")} to ${count(nodesOf(working).length, "node")}: ${kinds}`];

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { familyOf } from "../../base/addr/index.ts";
-import type { Clock, Timer } from "../../base/clock/index.ts";
+import { type Clock, nextPassMs, type Timer } from "../../base/clock/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
 import type { Log } from "../../daemon/process/index.ts";
 import type { ProbeFindings } from "../../host/index.ts";
@@ -28,6 +28,8 @@ export interface ProbeWatchOptions {
   /** False while the rules that log and end the probes may be absent. */
   readonly hasTable: () => boolean;
   readonly paths: () => Iterable<MonitoredPath>;
+  /** True while no path carries traffic or misses answers. */
+  readonly isIdle: () => boolean;
 }
 
 export class ProbeWatch {
@@ -81,7 +83,7 @@ export class ProbeWatch {
         .then(() => {
           this.#timer = undefined;
           this.#turning = undefined;
-          this.#continue(monitorLimits.monitorTurnMs);
+          this.#continue(nextPassMs(clock, monitorLimits.monitorTurnMs));
         });
     });
   }
@@ -91,7 +93,8 @@ export class ProbeWatch {
     if (!this.#options.hasTable()) {
       this.#watch.close();
       this.#publish({ lost: [], obstacle: "the node's nftables table is not loaded" });
-    } else if (this.#state) this.#publish(await this.#watch.turn(this.#state, this.#options.paths()));
+    } else if (this.#state)
+      this.#publish(await this.#watch.turn(this.#state, this.#options.paths(), this.#options.isIdle()));
   }
 
   #publish({ lost, ...rest }: ContainerFindings): void {

@@ -16,6 +16,7 @@ import type { Log, WireguardOptions } from "../../daemon/process/index.ts";
 import type { Kernel, Route } from "../../kernel/index.ts";
 import {
   backendOf,
+  type DemandSource,
   type FabricSelf,
   type Mesh,
   type MeshPath,
@@ -43,6 +44,7 @@ export interface NodeWireguardOptions {
 }
 
 interface MeshEvents {
+  readonly demand: DemandSource;
   /** Called when `extend` has another result. */
   onChange(): void;
   /** Called when the servers need `identity` again. */
@@ -118,6 +120,10 @@ export class NodeWireguard {
 
   get paths(): readonly MeshPath[] {
     return this.#isNeeded && this.#mesh ? this.#mesh.paths : [];
+  }
+
+  pathTo(node: string): MeshPath | undefined {
+    return this.#isNeeded ? this.#mesh?.pathTo(node) : undefined;
   }
 
   /**
@@ -291,6 +297,10 @@ export class NodeWireguard {
       node: identity.name,
       dataDir,
       link: { name: this.#link, port: wireguard.port, allowsWireguardGo: wireguard.allowsWireguardGo },
+      demand: {
+        isWanted: (node) => this.#events?.demand.isWanted(node) ?? false,
+        isDown: (node) => this.#events?.demand.isDown(node) ?? false,
+      },
       isFiltered: () => this.#firewall.verdict !== "passes",
       onChange: () => this.#events?.onChange(),
       onPath: ({ node, way, relay, reason }) =>

@@ -12,6 +12,7 @@ export const wireguardPart = agentPart({
       value: wireguard,
       start: () =>
         wireguard.start({
+          demand: dataplane.reconciler.demand,
           onChange: () => dataplane.apply(),
           onNewKey: () => connection.client.rejoin(),
           server: () => (connection.client.state.connected ? connection.client.state.address : undefined),

@@ -11,15 +11,22 @@ const remotes = Object.entries({
 }).map(([name, cidr]) => ({ name, prefixes: [{ network: "shop", cidr: parseCidr(cidr) }] }));
 
 function connection(source: string, destination: string, idleMs = 0) {
-  return { source: parseIp(source), destination: parseIp(destination), idleMs };
+  return {
+    source: parseIp(source),
+    sourcePort: 40_000,
+    destination: parseIp(destination),
+    destinationPort: 80,
+    idleMs,
+  };
 }
 
-test("busyNodes() returns the nodes at either end of a connection with recent packets", async () => {
+test("busyNodes() returns the nodes at either end of a connection with recent packets, unless it is a probe", async () => {
   async function* pages() {
     yield [connection("10.0.1.7", "10.0.0.1"), connection("fd00::1", "fd00::41")];
     yield [connection("10.0.0.1", "10.0.9.9"), connection("10.0.0.1", "10.0.2.1", monitorLimits.busyMs)];
+    yield [{ ...connection("10.0.0.0", "10.0.2.0"), sourcePort: 7273, destinationPort: 7272 }];
   }
-  expect([...(await busyNodes(pages(), remotes))]).toEqual(["client", "server", "fixed"]);
+  expect([...(await busyNodes(pages(), remotes)).names]).toEqual(["client", "server", "fixed"]);
 });
 
 test("busyNodes() reads only the start of a large table", async () => {

@@ -5,15 +5,23 @@
 import { type Cidr, cidrFamily, cidrFromIp, cidrPrefix, familyOf } from "../../base/addr/index.ts";
 import type { TrackedConnection } from "../../kernel/index.ts";
 import type { RemoteNode } from "../desired.ts";
+import { probePorts } from "../path/path-prober.ts";
 import { monitorLimits } from "./limits.ts";
 
-type Pages = AsyncIterable<readonly Pick<TrackedConnection, "source" | "destination" | "idleMs">[]>;
+type Flow = Pick<TrackedConnection, "source" | "destination" | "sourcePort" | "destinationPort" | "idleMs">;
+type Pages = AsyncIterable<readonly Flow[]>;
+
+export interface BusyNodes {
+  readonly names: ReadonlySet<string>;
+  /** Number of connections that were read. From `trafficConnectionsMax` on, `names` may be incomplete. */
+  readonly read: number;
+}
 
 /** @throws KERNEL_REFUSED */
 export async function busyNodes(
   pages: Pages,
   remotes: readonly Pick<RemoteNode, "name" | "prefixes">[],
-): Promise<Set<string>> {
+): Promise<BusyNodes> {
   const owners = new Map<Cidr, string>();
   const lengths = { 4: new Set<number>(), 6: new Set<number>() };
   for (const { name, prefixes } of remotes)
@@ -24,14 +32,19 @@ export async function busyNodes(
   const busy = new Set<string>();
   let read = 0;
   for await (const page of pages) {
-    const recent = page.filter(({ idleMs }) => idleMs < monitorLimits.busyMs);
+    const recent = page.filter((flow) => flow.idleMs < monitorLimits.busyMs && !isProbe(flow));
     for (const ip of new Set(recent.flatMap(({ source, destination }) => [source, destination])))
       for (const length of lengths[familyOf(ip)]) {
         const owner = owners.get(cidrFromIp(ip, length));
         if (owner !== undefined) busy.add(owner);
       }
     read += page.length;
-    if (read >= monitorLimits.trafficConnectionsMax) break;
+    if (read >= monitorLimits.trafficConnectionsMax || busy.size === remotes.length) break;
   }
-  return busy;
+  return { names: busy, read };
+}
+
+/** Probes of direct paths have addresses of the blocks, and would keep their own path busy. */
+function isProbe({ sourcePort, destinationPort }: Flow): boolean {
+  return sourcePort === probePorts.sourcePort && destinationPort === probePorts.port;
 }

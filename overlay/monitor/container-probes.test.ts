@@ -23,6 +23,7 @@ class Rig {
     destination.endsWith(".0") ? "left" : "delivered";
   followsInvitation = (_node: Ip) => true;
   hasRoutes = true;
+  isIdle = false;
   paths = [pathTo(1)];
   readonly seen: Sighting[] = [];
   readonly sent: SynSegment[] = [];
@@ -39,7 +40,12 @@ class Rig {
   /** Returns the lost probes. */
   run(turns: number): string[] {
     for (let turn = 0; turn < turns; turn++)
-      this.#probes.turn([{ network: "shop", ip: container }], this.paths, [parseCidr("10.0.0.0/24")]);
+      this.#probes.turn(
+        [{ network: "shop", ip: container }],
+        this.paths,
+        [parseCidr("10.0.0.0/24")],
+        this.isIdle,
+      );
     return this.#probes.lost.map(({ kind, cause }) => `${kind} ${cause}`).sort();
   }
 
@@ -98,6 +104,16 @@ test("the invitations move on until a node follows them", () => {
   rig.fate = (source, destination) => (source === blockOf(3) ? undefined : fate(source, destination));
   expect(rig.run(20)).toEqual(["inbound dropped"]);
   expect(rig.sent).toHaveLength(20);
+});
+
+test("an idle node invites in every fourth turn, and in every turn after a miss", () => {
+  const rig = new Rig();
+  const { fate } = rig;
+  rig.isIdle = true;
+  rig.run(20);
+  expect(rig.sent).toHaveLength(20 / monitorLimits.idleInvitationTurns);
+  rig.fate = (source, destination) => (source === blockOf(1) ? undefined : fate(source, destination));
+  expect(rig.run(containerMissesMax + 1)).toEqual(["inbound dropped"]);
 });
 
 test("a node follows a bounded number of invitations, and only from addresses of its own blocks", () => {

@@ -11,7 +11,8 @@
  * `inbound` is judged only while it arrives, and `outbound` only while it has a route, so a cut path is never blamed on
  * this host. The caller runs the turns.
  *
- * Cost per turn: at most `containerProbesMax` probes and as many for other nodes. Only invitations and those leave the host.
+ * Cost per turn: at most `containerProbesMax` probes and as many for other nodes. Only invitations and those leave the host,
+ * so an idle node invites only once in `idleInvitationTurns`.
  */
 import { type Cidr, cidrContains, familyOf, type Ip } from "../../base/addr/index.ts";
 import { type ProbeLink, refusedErrno, type SynSegment, type SynSocket } from "../../kernel/index.ts";
@@ -64,6 +65,7 @@ export class ContainerProbes {
   /** The probes that have missed in consecutive turns, by `keyOf`. */
   #missed = new Map<string, { readonly turns: number; readonly probe: LostProbe }>();
   #portOffset = 0;
+  #turns = 0;
   /** Number of invitations after which no probe arrived, per group of paths. As it grows, other nodes are invited. */
   readonly #ignored = new Map<string, number>();
 
@@ -102,11 +104,13 @@ export class ContainerProbes {
    * @param containers one per network and family
    * @param paths those that work
    * @param blocks those of this node
+   * @param isIdle true while no path carries traffic or misses answers
    */
   turn(
     containers: readonly ProbedContainer[],
     paths: Iterable<MonitoredPath>,
     blocks: readonly Cidr[],
+    isIdle: boolean,
   ): boolean {
     const seen = new Map<string, Set<string | undefined>>();
     const sightings = this.#options.link.sightings();
@@ -122,7 +126,8 @@ export class ContainerProbes {
     }
     const placesOf = (key: string): Places => seen.get(key) ?? new Set();
     for (const probe of this.#sent) this.#conclude(probe, placesOf(keyOf(probe)));
-    const planned = plan(containers, paths, (group) => this.#choice(group)).slice(
+    const invites = this.#turns++ % monitorLimits.idleInvitationTurns === 0 || !isIdle || this.isDoubtful;
+    const planned = plan(containers, invites ? paths : [], (group) => this.#choice(group)).slice(
       0,
       monitorLimits.containerProbesMax,
     );

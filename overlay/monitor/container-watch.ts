@@ -71,7 +71,7 @@ export class ContainerWatch {
     this.#opened = undefined;
   }
 
-  async turn(state: State, paths: Iterable<MonitoredPath>): Promise<ContainerFindings> {
+  async turn(state: State, paths: Iterable<MonitoredPath>, isIdle: boolean): Promise<ContainerFindings> {
     const { kernel } = this.#options;
     try {
       const isDoubtful = this.#opened?.probes.isDoubtful;
@@ -82,7 +82,7 @@ export class ContainerWatch {
       if (containers.length === 0) this.close();
       const probes = containers.length === 0 ? undefined : (this.#opened?.probes ?? (await this.#open()));
       if (!probes) return { lost: [] };
-      if (!probes.turn(containers, paths, state.self.blocks ?? [])) this.close();
+      if (!probes.turn(containers, paths, state.self.blocks ?? [], isIdle)) this.close();
       const { lost } = probes;
       const astray =
         lost.find(({ cause }) => cause === "diverted") ?? lost.find(({ kind }) => kind === "local");

@@ -2,8 +2,8 @@
  * Decides from the answers to probes whether one path works. Pure; time is counted in turns, so a suspended process does
  * not mistake its own pause for silence.
  *
- * A working path gets one probe of full size per turn. After a miss it also gets a small one, which tells a silent path
- * from a narrow one. While only smaller probes are answered, each turn divides the range of possible limits by eight.
+ * A working path gets one probe per turn, small or of full size. After a miss it gets both, which tells a silent path
+ * from a narrow one. A silent path gets only small ones. While only smaller probes are answered, each turn divides the range of possible limits by eight.
  * One answer of full size ends a fault, however late it arrives, unless loss-count.ts has found that many are lost.
  */
 import { LossCount } from "./loss-count.ts";
@@ -48,6 +48,7 @@ export class PathCheck {
   #doubt: Doubt | undefined;
   #sent: readonly number[] = [];
   #largest = 0;
+  #fullBytes = 0;
 
   /** True once a probe of full size was answered. */
   get hasWorked(): boolean {
@@ -70,9 +71,18 @@ export class PathCheck {
     return this.#hasWorked && !this.#doubt?.cause && (this.losses.isCounting || this.missedTurns === 1);
   }
 
-  /** Begins a turn, and returns the sizes to send. They ascend, because a stateful firewall tracks only the last one. */
-  begin(fullBytes: number): readonly number[] {
+  /**
+   * Begins a turn, and returns the sizes to send. They ascend, because a stateful firewall tracks only the last one.
+   * @param isFullDue false if a small probe is enough for a path that works or is silent
+   */
+  begin(fullBytes: number, isFullDue: boolean): readonly number[] {
     const doubt = this.#doubt;
+    this.#fullBytes = fullBytes;
+    const isKnown = doubt ? doubt.cause === "silent" && doubt.silentTurns > 0 : this.#hasWorked;
+    if (isKnown && !isFullDue) {
+      this.#sent = [smallProbeBytes];
+      return this.#sent;
+    }
     const smaller = doubt ? new Set([smallProbeBytes, ...searchSizes(doubt)]) : [];
     // After a miss, two probes of full size are sent, so that a random loss is not mistaken for a limit on the size.
     this.#sent = [
@@ -91,9 +101,9 @@ export class PathCheck {
   end(turnsMax: number, beganAtMs: number): void {
     this.losses.end(beganAtMs);
     const largest = this.#largest;
-    const fullBytes = this.#sent.at(-1) ?? 0;
+    const fullBytes = this.#fullBytes;
     this.#largest = 0;
-    if (largest >= fullBytes) {
+    if (largest >= (this.#doubt ? fullBytes : (this.#sent.at(-1) ?? 0))) {
       this.#hasWorked = true;
       this.#doubt = undefined;
       return;
@@ -105,7 +115,7 @@ export class PathCheck {
     doubt.silentTurns = largest > 0 ? 0 : doubt.silentTurns + 1;
     if (largest > 0) narrow(doubt, largest, this.#sent);
     if (doubt.silentTurns >= turnsMax) Object.assign(doubt, { cause: "silent", narrowTurns: 0, passes: 0 });
-    // The first missed turn sent no small probe, so it cannot be among the narrow turns.
+    // The first missed turn sent only one probe, so it cannot be among the narrow turns.
     else if (doubt.narrowTurns >= turnsMax - 1) doubt.cause = "size";
   }
 }

@@ -1,99 +1,11 @@
-/** The monitor of one node, on a network in memory. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import {
-  type Cidr,
-  cidrFirst,
-  cidrNth,
-  familyOf,
-  parseCidr,
-  parseIp,
-  parseMac,
-  parseVni,
-  subnetAt,
-} from "../../base/addr/index.ts";
-import { FabricError } from "../../base/errors/index.ts";
-import type { ReceivedReset, SynSegment } from "../../kernel/index.ts";
-import type { RemoteNode } from "../desired.ts";
+import { cidrNth, familyOf, parseCidr, parseIp, parseMac } from "../../base/addr/index.ts";
+import { addressOf, blockOf, fabricOf, node, Rig, refuse } from "../../test/fakes/monitor-rig.ts";
 import { monitorLimits } from "./limits.ts";
-import { type MonitoredFabric, monitoredPaths } from "./monitored-paths.ts";
-import { PathMonitor } from "./path-monitor.ts";
+import { monitoredPaths } from "./monitored-paths.ts";
 
-const { missedTurnsMax, newPathTurnsMax, workingPathsMax, doubtfulProbesMax } = monitorLimits;
-const pool = parseCidr("10.0.0.0/8");
-const pool6 = parseCidr("fd00::/64");
-const host = {
-  underlay: [parseIp("192.0.2.1")],
-  vtepMac: parseMac("02:00:00:00:00:01"),
-  vxlanPort: 4789,
-  zone: "",
-};
-const blockOf = (number: number) => subnetAt(pool, 26, BigInt(number));
-const addressOf = (number: number) => cidrFirst(blockOf(number));
-
-function node(number: number, blocks: readonly Cidr[] = [blockOf(number)]): RemoteNode {
-  return {
-    ...host,
-    name: `n${number}`,
-    answersProbes: true,
-    prefixes: blocks.map((cidr) => ({ network: "shop", cidr })),
-  };
-}
-
-function fabricOf(remotes: readonly RemoteNode[], backend = "vxlan"): MonitoredFabric {
-  return {
-    self: { ...host, name: "n0", vni: parseVni(1), blocks: [blockOf(0), parseCidr("fd00::/122")] },
-    networks: [{ name: "shop", pools: [pool, pool6], backend, masquerade: true, policy: "open" }],
-    remotes,
-    proven: new Set(),
-    underlayMtu: 1500,
-    containerMtus: new Map([["shop", 1450]]),
-  };
-}
-
-class Rig {
-  passes = (_segment: SynSegment) => true;
-  excuse: string | undefined;
-  isUnassigned = false;
-  meshBytes = 1420;
-  /** The probes of the last turn. */
-  sent: SynSegment[] = [];
-  readonly changes: string[] = [];
-  readonly monitor = new PathMonitor({
-    node: "n0",
-    clock: { wallMs: () => this.#turns * 1000 },
-    socket: { send: (segment) => this.#send(segment), resets: () => this.#resets.splice(0) },
-    excuse: () => this.excuse,
-    isUnassigned: async () => this.isUnassigned,
-    meshBytes: () => this.meshBytes,
-    onChange: (name) => this.changes.push(name),
-  });
-  readonly #resets: ReceivedReset[] = [];
-  #turns = 0;
-
-  constructor(remotes: readonly RemoteNode[] = [node(1)], backend?: string) {
-    this.monitor.follow(fabricOf(remotes, backend));
-  }
-
-  /** Returns the observation of the first path. */
-  run(turns: number) {
-    for (let turn = 0; turn < turns; turn++) {
-      this.#turns++;
-      this.sent = [];
-      this.monitor.turn();
-    }
-    return this.monitor.observations().next().value;
-  }
-
-  #send(segment: SynSegment): void {
-    this.sent.push(segment);
-    if (this.passes(segment)) this.#resets.push({ source: segment.destination, ack: segment.ack });
-  }
-}
-
-function refuse(errnoName: string): never {
-  throw new FabricError("KERNEL_REFUSED", "send a packet: refused", { details: { errnoName } });
-}
+const { missedTurnsMax, newPathTurnsMax } = monitorLimits;
 
 describe("a permanent neighbour entry for the other node", () => {
   const ip = parseIp("192.0.2.1");
@@ -127,15 +39,18 @@ describe("a permanent neighbour entry for the other node", () => {
 });
 
 describe("a path", () => {
-  test("gets one probe of full size per turn, fails after six missed turns, and works after one answer", () => {
+  test("gets one probe per turn, fails after six missed turns, and works after one answer of full size", () => {
     const rig = new Rig();
-    expect(rig.run(2)).toMatchObject({ state: "working" });
+    rig.run(1);
     expect(rig.sent).toMatchObject([{ source: addressOf(0), destination: addressOf(1), bytes: 1450 }]);
+    expect(rig.run(1)).toMatchObject({ state: "working" });
+    expect(rig.sent).toHaveLength(1);
     rig.passes = () => false;
     expect(rig.run(missedTurnsMax)).toMatchObject({ state: "working" });
     expect(rig.run(1)).toMatchObject({ state: "failing", fault: { cause: "silent", sinceMs: 3000 } });
+    expect(rig.sent).toMatchObject([{ bytes: 64 }]);
     rig.passes = () => true;
-    expect(rig.run(2)).toMatchObject({ state: "working" });
+    expect(rig.run(3)).toMatchObject({ state: "working" });
     expect(rig.changes).toEqual(["n1", "n1"]);
   });
 
@@ -146,6 +61,7 @@ describe("a path", () => {
         const rig = new Rig();
         rig.run(2);
         rig.passes = ({ bytes }) => bytes <= first;
+        for (let turn = 0; turn < 2 && rig.sent.every(rig.passes); turn++) rig.run(1);
         expect(rig.run(missedTurnsMax + 1)).toMatchObject({ fault: { cause: "size", sizeBytes: first } });
         rig.passes = ({ bytes }) => bytes <= second;
         expect(rig.run(10)).toMatchObject({ fault: { cause: "size", sizeBytes: second } });
@@ -199,7 +115,7 @@ describe("a path", () => {
     rig.excuse = "the node is down";
     expect(rig.run(100)).toMatchObject({ state: "unprobed", reason: "the node is down" });
     rig.excuse = undefined;
-    expect(rig.run(newPathTurnsMax - 1)).toMatchObject({ state: "unprobed" });
+    expect(rig.run(newPathTurnsMax)).toMatchObject({ state: "unprobed" });
     expect(rig.run(1)).toMatchObject({ state: "failing" });
   });
 
@@ -297,40 +213,5 @@ describe("monitoredPaths()", () => {
   test("avoids an address of a block that is a static address on another node", () => {
     const [path] = monitoredPaths(fabricOf([node(1), node(2, [parseCidr(`${addressOf(1)}/32`)])]));
     expect(path?.ends?.destinations).toEqual([cidrNth(blockOf(1), 1)]);
-  });
-});
-
-describe("with 10,000 nodes", () => {
-  const remotes = Array.from({ length: 10_000 }, (_, i) => node(i + 1));
-  const failing = (rig: Rig) => [...rig.monitor.observations()].filter(({ state }) => state === "failing");
-
-  test("a busy path is named as fast as in a small fabric, and every idle one gets its turn", async () => {
-    const rig = new Rig(remotes);
-    const ends = { source: addressOf(0), sourcePort: 1, destination: addressOf(9000), destinationPort: 80 };
-    await rig.monitor.readTraffic({
-      async *connections() {
-        yield [{ ...ends, protocol: "tcp", id: 1, isReplied: true, isOpen: true, idleMs: 0 }];
-      },
-    });
-    rig.run(2);
-    expect(rig.sent).toHaveLength(workingPathsMax);
-    rig.passes = ({ destination }) => destination !== addressOf(9000);
-    rig.run(missedTurnsMax + 1);
-    expect(rig.changes).toEqual(["n9000"]);
-    rig.run(100);
-    expect([...rig.monitor.observations()].filter(({ state }) => state === "working")).toHaveLength(9999);
-  });
-
-  test("the rate stays bounded while half of them are cut off, and all of those are named", () => {
-    const rig = new Rig(remotes);
-    rig.run(101);
-    const cut = new Set(remotes.flatMap((_, i) => (i % 2 === 0 ? [addressOf(i + 1)] : [])));
-    rig.passes = ({ destination }) => !cut.has(destination);
-    for (let turn = 0; turn < 700; turn++) {
-      rig.run(1);
-      expect(rig.sent.length).toBeLessThanOrEqual(workingPathsMax + doubtfulProbesMax + 3);
-      if (turn === 10) expect(failing(rig).length).toBeGreaterThan(0);
-    }
-    expect(failing(rig)).toHaveLength(5000);
   });
 });

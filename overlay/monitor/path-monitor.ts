@@ -3,19 +3,13 @@
  * takes the routes, tunnels and source rules of containers' packets. The other node's kernel answers it (nft/probes.ts).
  * The caller runs the turns; an answer counts in the turn in which it is read.
  *
- * Each path is in one queue, and each queue has a share of a turn. A share that is not used goes to its neighbour.
- * - `suspect` paths have missed an answer. The oldest get every turn until they work or fail.
- * - `failing` paths take turns, so that a large outage hides no new one.
- * - `busy` paths carry traffic, and precede `idle` ones.
- *
- * Cost per turn: `workingPathsMax` probes, and about `doubtfulProbesMax` more during an outage, whatever the size of the fabric.
+ * path-queues.ts decides which paths get probes in a turn, and states the cost.
  */
 import type { Ip } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import { refusedErrno, type SynSocket, type Traffic } from "../../kernel/index.ts";
 import { probePorts } from "../path/path-prober.ts";
 import { probeMarks, specialAcks } from "../path/probe-marks.ts";
-import { busyNodes } from "./busy-nodes.ts";
 import { monitorLimits } from "./limits.ts";
 import {
   type MonitoredFabric,
@@ -24,6 +18,8 @@ import {
   type PathEnds,
 } from "./monitored-paths.ts";
 import { PathCheck, type PathFault, smallProbeBytes } from "./path-check.ts";
+import { PathQueues, type QueueName } from "./path-queues.ts";
+import { PathUse } from "./path-use.ts";
 import {
   type NeighbourSource,
   nextHopOf,
@@ -31,7 +27,7 @@ import {
   pinnedNeighbours,
 } from "./pinned-neighbours.ts";
 
-const { workingPathsMax, idlePathsMin, doubtfulProbesMax, failingProbesMin, missedTurnsMax } = monitorLimits;
+const { failingProbesMax, missedTurnsMax, excusedTurnsMax, wantedTurnsMax } = monitorLimits;
 
 export interface MonitorOptions {
   readonly node: string;
@@ -43,6 +39,7 @@ export interface MonitorOptions {
   readonly isUnassigned: (destination: Ip) => Promise<boolean>;
   /** Returns the largest packet that passes WireGuard according to the mesh; 0 if none does. */
   readonly meshBytes: (node: string) => number;
+  readonly isRelayed: (node: string) => boolean;
   /** Called when a path begins or ceases to fail, or fails for another cause. */
   readonly onChange: (node: string) => void;
 }
@@ -74,14 +71,16 @@ interface Target {
   errno?: string | undefined;
   /** The reason why probes cannot be answered at present. While there is one, missed answers are no fault. */
   excuse: string | undefined;
+  /** Turns in which the path was probed despite an excuse. */
+  excusedTurns: number;
+  /** The turn of the first miss, while answers are missing. */
+  missedSinceTurn?: number | undefined;
   /**
    * The last fault of a path through WireGuard, until the next answer of full size. Unlike the check, it outlasts an
    * excuse, because the mesh may take longer to repair a path than the other node takes to reach a server again.
    */
   lastFault?: PathFault | undefined;
 }
-
-type QueueName = "suspect" | "failing" | "busy" | "idle";
 
 /** Missed turns after which the monitor asks whether the other node can answer at all. A single miss is too common. */
 const excuseAfterTurns = 2;
@@ -92,14 +91,13 @@ export class PathMonitor {
   readonly #options: MonitorOptions;
   readonly #ackBase: number;
   #targets = new Map<string, Target>();
-  readonly #queues: Readonly<Record<QueueName, Set<Target>>> = {
-    suspect: new Set(),
-    failing: new Set(),
-    busy: new Set(),
-    idle: new Set(),
-  };
+  #byNode: ReadonlyMap<string, readonly Target[]> = new Map();
+  readonly #queues: PathQueues<Target>;
+  readonly #use = new PathUse();
   #remotes: MonitoredFabric["remotes"] = [];
-  #busyNodes: ReadonlySet<string> = new Set();
+  /** The nodes with a path that has recently begun to miss answers. */
+  #doubted: ReadonlySet<string> = new Set();
+  #turns = 0;
   /** The targets that were probed in the current turn. `#awaited` finds them by the address that will answer. */
   #probed: Target[] = [];
   readonly #awaited = new Map<Ip, Target>();
@@ -110,6 +108,20 @@ export class PathMonitor {
   constructor(options: MonitorOptions) {
     this.#options = options;
     this.#ackBase = probeMarks(options.node).ackBase;
+    this.#queues = new PathQueues({
+      isRelayed: options.isRelayed,
+      probe: (target, isFullDue) => this.#probe(target, isFullDue),
+    });
+  }
+
+  /** True while no path carries traffic or has recently begun to miss answers. */
+  get isIdle(): boolean {
+    return this.#use.isIdle && this.#doubted.size === 0;
+  }
+
+  /** See `DemandSource`. */
+  isWanted(node: string): boolean {
+    return this.#use.isBusy(node) || this.#doubted.has(node);
   }
 
   /** Probes since the start. */
@@ -148,13 +160,17 @@ export class PathMonitor {
     for (const path of monitoredPaths(fabric)) {
       const known = gone.get(path.key);
       const isKept = known !== undefined && canAnswer(known.path) === canAnswer(path);
+      const hasChanged = known?.path.backend !== path.backend || known.path.fullBytes !== path.fullBytes;
       const target = isKept ? Object.assign(known, { path }) : newTarget(path);
       this.#targets.set(path.key, target);
       if (isKept) gone.delete(path.key);
       else if (canAnswer(path)) this.#enqueue(target);
+      // Another backend or size has not been tested yet.
+      if (isKept && hasChanged) this.#queues.hurry(target);
     }
+    this.#byNode = Map.groupBy(this.#targets.values(), ({ path }) => path.remote.name);
     for (const target of gone.values()) {
-      for (const queue of Object.values(this.#queues)) queue.delete(target);
+      this.#queues.delete(target);
       if (faultOf(target)) this.#options.onChange(target.path.remote.name);
     }
     if (gone.size === 0) return;
@@ -163,18 +179,20 @@ export class PathMonitor {
     for (const [ip, target] of this.#awaited) if (!isCurrent(target)) this.#awaited.delete(ip);
   }
 
-  /** Finds the busy paths, unless all paths fit into one turn. @throws KERNEL_REFUSED */
+  /** Finds the busy paths, if a reading is due in this turn. @throws KERNEL_REFUSED, once per series of failures */
   async readTraffic(traffic: Pick<Traffic, "connections">): Promise<void> {
-    if (this.#targets.size <= workingPathsMax) return;
-    this.#busyNodes = await busyNodes(traffic.connections(), this.#remotes);
-    const { busy, idle } = this.#queues;
-    for (const target of [...busy, ...idle]) this.#enqueue(target);
+    const fitsOneTurn = this.#targets.size <= monitorLimits.busyPathsMax;
+    await this.#use.read(traffic, this.#remotes, fitsOneTurn, (node) => {
+      for (const target of this.#byNode.get(node) ?? []) if (canAnswer(target.path)) this.#enqueue(target);
+    });
   }
 
   /** Looks for permanent neighbour entries that may explain the silent paths. @throws KERNEL_REFUSED */
   async readNeighbours(kernel: NeighbourSource): Promise<void> {
-    const hops = [...this.#queues.failing].filter(isSilent).flatMap(({ path }) => nextHopOf(path) ?? []);
-    const found = await pinnedNeighbours(kernel, [...new Set(hops)].slice(0, failingProbesMin));
+    const hops = [...this.#queues.of("failing")]
+      .filter(isSilent)
+      .flatMap(({ path }) => nextHopOf(path) ?? []);
+    const found = await pinnedNeighbours(kernel, [...new Set(hops)].slice(0, failingProbesMax));
     this.#pinned = new Map(found.map((entry) => [entry.ip, entry]));
   }
 
@@ -189,32 +207,37 @@ export class PathMonitor {
     for (const target of this.#probed) this.#conclude(target);
     this.#probed = [];
     this.#beganAtMs = clock.wallMs();
-    const { suspect, failing, busy, idle } = this.#queues;
-    const doubtful = this.#probeFrom(
-      suspect,
-      doubtfulProbesMax - Math.min(failingProbesMin, failing.size * 3),
+    this.#turns++;
+    for (const target of this.#queues.of("absent")) this.#reconsider(target);
+    const troubled = [...this.#queues.of("suspect"), ...this.#queues.of("failing")];
+    const recent = troubled.filter(
+      ({ missedSinceTurn: since }) => since !== undefined && this.#turns - since < wantedTurnsMax,
     );
-    const left = doubtfulProbesMax - doubtful - this.#probeFrom(failing, doubtfulProbesMax - doubtful);
+    this.#doubted = new Set(recent.map(({ path }) => path.remote.name));
+    const left = this.#queues.turn(this.#byNode.size);
     const counted = this.#probed.filter(({ check }) => check.wantsSamples);
     for (const target of counted.slice(0, Math.max(0, left) / monitorLimits.lossSamples))
       this.#sample(target);
-    const working = this.#probeFrom(busy, workingPathsMax - Math.min(idlePathsMin, idle.size));
-    this.#probeFrom(idle, workingPathsMax - working);
   }
 
-  /** Returns the number of probes sent. It can exceed `probesMax`, because the last path still gets all its probes. */
-  #probeFrom(queue: ReadonlySet<Target>, probesMax: number): number {
-    let probes = 0;
-    for (const target of queue) {
-      if (probes >= probesMax) break;
-      const { path, check } = target;
-      const sizes = check.begin(path.fullBytes);
-      if (path.ends) this.#send(target, path.ends, sizes);
-      else check.answered(this.#options.meshBytes(path.remote.name));
-      this.#probed.push(target);
-      probes += sizes.length;
-    }
-    return probes;
+  /** Returns the number of probes. */
+  #probe(target: Target, isFullDue: boolean): number {
+    const { path, check } = target;
+    const sizes = check.begin(path.fullBytes, isFullDue || !path.ends);
+    if (path.ends) this.#send(target, path.ends, sizes);
+    else check.answered(this.#options.meshBytes(path.remote.name));
+    this.#probed.push(target);
+    return sizes.length;
+  }
+
+  /** Resumes the probes as soon as the other node should answer again. */
+  #reconsider(target: Target): void {
+    const excuse = this.#options.excuse(target.path);
+    target.excuse = excuse;
+    if (excuse !== undefined) return;
+    target.excusedTurns = 0;
+    this.#enqueue(target);
+    if (faultOf(target)) this.#options.onChange(target.path.remote.name);
   }
 
   #sample(target: Target): void {
@@ -255,14 +278,26 @@ export class PathMonitor {
   #conclude(target: Target): void {
     const { path, check } = target;
     const before = faultOf(target)?.cause;
-    check.end(turnsMaxOf(target), this.#beganAtMs);
+    const wasSilent = target.missedSinceTurn !== undefined || target.excuse !== undefined;
+    const hadWorked = check.hasWorked;
+    check.end(turnsMaxOf(target, this.#use.isBusy(path.remote.name)), this.#beganAtMs);
     if (check.missedTurns === 0) target.block++;
     const keepsFault = path.backend === "wireguard" && check.missedTurns > 0;
     target.lastFault = keepsFault ? (check.fault ?? target.lastFault) : undefined;
     const isDoubtful = check.missedTurns >= (target.excuse === undefined ? excuseAfterTurns : 1);
     target.excuse = isDoubtful ? this.#excuseOf(target) : undefined;
     if (target.excuse !== undefined) target.check = new PathCheck();
-    this.#enqueue(target, true);
+    target.excusedTurns = target.excuse === undefined ? 0 : target.excusedTurns + 1;
+    const isMissing = check.missedTurns > 0 && target.excuse === undefined;
+    target.missedSinceTurn = isMissing ? (target.missedSinceTurn ?? this.#turns) : undefined;
+    this.#enqueue(target);
+    // The paths to one node mostly fail and return together. A single miss is too common to say so.
+    if ((hadWorked && check.missedTurns === excuseAfterTurns) || (wasSilent && check.missedTurns === 0))
+      for (const other of this.#byNode.get(path.remote.name) ?? []) {
+        const isAlike =
+          (other.excuse === undefined && other.check.missedTurns === 0) === (check.missedTurns === 0);
+        if (other !== target && !isAlike) this.#queues.hurry(other);
+      }
     if (faultOf(target)?.cause !== before) this.#options.onChange(path.remote.name);
   }
 
@@ -275,27 +310,31 @@ export class PathMonitor {
     return this.#options.excuse(path) ?? (lacksIpv6 ? "IPv6 is off on one of the two nodes" : undefined);
   }
 
-  /** Puts a target into the queue for its state. After its turn it goes to the end, but a suspect keeps its place. */
-  #enqueue(target: Target, hadTurn = false): void {
-    const name = this.#queueOf(target);
-    for (const [each, queue] of Object.entries(this.#queues))
-      if (each !== name || (hadTurn && name !== "suspect")) queue.delete(target);
-    this.#queues[name].add(target);
+  #enqueue(target: Target): void {
+    this.#queues.place(target, this.#queueOf(target));
   }
 
   #queueOf(target: Target): QueueName {
-    const { check, path } = target;
+    const { check, path, excuse, excusedTurns } = target;
     if (faultOf(target)) return "failing";
+    if (excuse !== undefined) {
+      if (excusedTurns < excusedTurnsMax) return "excused";
+      return this.#options.excuse(path) === undefined ? "unanswerable" : "absent";
+    }
     if (check.missedTurns > 0 || check.losses.isCounting) return "suspect";
-    return this.#busyNodes.has(path.remote.name) ? "busy" : "idle";
+    if (!check.hasWorked) return "busy";
+    if (!path.ends) return "mesh";
+    return this.#use.isBusy(path.remote.name) ? "busy" : "idle";
   }
 }
 
 /** Returns the number of unanswered turns after which the path fails. After an excuse, the path counts as a new one. */
-function turnsMaxOf({ path, check }: Target): number {
+function turnsMaxOf({ path, check }: Target, isBusy: boolean): number {
   if (!check.hasWorked && path.remote.tunnel?.isVxlanClosed) return monitorLimits.handshakeTurnsMax;
   // The mesh's probes stop while the other agent restarts, so their silence needs more time.
-  return path.ends && check.hasWorked ? missedTurnsMax : monitorLimits.newPathTurnsMax;
+  if (!path.ends || !check.hasWorked) return monitorLimits.newPathTurnsMax;
+  const isChosen = path.backend === "direct" || path.remote.tunnel !== undefined;
+  return missedTurnsMax + (isChosen && !isBusy ? monitorLimits.wakeTurns : 0);
 }
 
 function faultOf({ check, excuse, lastFault }: Target): PathFault | undefined {
@@ -314,5 +353,5 @@ function canAnswer({ ends, remote }: MonitoredPath): boolean {
 
 function newTarget(path: MonitoredPath): Target {
   const excuse = canAnswer(path) ? undefined : "its release answers no probes";
-  return { path, check: new PathCheck(), block: 0, excuse };
+  return { path, check: new PathCheck(), block: 0, excuse, excusedTurns: 0 };
 }

@@ -34,6 +34,10 @@ class Segment {
   readonly clock = new StalledClock();
   passes: (packet: OutgoingPacket) => boolean = () => true;
   sent = 0;
+  /** The nodes that see traffic, with the other end, such as `1 n2`. */
+  readonly wanted = new Set<string>();
+  /** These nodes' packets look like those of release 0.7.0, and their paths never rest. */
+  readonly earlier = new Set<number>();
   readonly #sockets = new Map<string, (source: Ip, payload: Uint8Array) => void>();
   readonly #nodes = new Map<number, Node>();
 
@@ -43,11 +47,16 @@ class Segment {
       openPacketPort: (at, receive) => {
         const key = `${n} ${at.link} ${at.ip}`;
         this.#sockets.set(key, receive);
-        return { send: (packet) => this.#carry(at.link, packet), close: () => this.#sockets.delete(key) };
+        return { send: (packet) => this.#carry(n, at.link, packet), close: () => this.#sockets.delete(key) };
       },
     };
     const node: Node = {
-      prober: new PathProber({ kernel, clock: this.clock, onChange: () => node.changes++ }),
+      prober: new PathProber({
+        kernel,
+        clock: this.clock,
+        demand: { isWanted: (name) => this.earlier.has(n) || this.wanted.has(`${n} ${name}`) },
+        onChange: () => node.changes++,
+      }),
       changes: 0,
     };
     this.#nodes.set(n, node);
@@ -59,11 +68,18 @@ class Segment {
     return node;
   }
 
-  #carry(over: string, packet: OutgoingPacket): void {
+  #carry(from: number, over: string, packet: OutgoingPacket): void {
     this.sent++;
     if (over === "eth0" && !this.passes(packet)) return;
     const n = packet.nextHop.split(".").at(-1);
-    this.#sockets.get(`${n} ${over} ${packet.destination}`)?.(packet.source, packet.payload);
+    const {
+      asks: _asks,
+      lost: _lost,
+      isStale: _isStale,
+      ...known
+    } = JSON.parse(Buffer.from(packet.payload).toString());
+    const payload = this.earlier.has(from) ? Buffer.from(JSON.stringify(known)) : packet.payload;
+    this.#sockets.get(`${n} ${over} ${packet.destination}`)?.(packet.source, payload);
   }
 
   stop(): void {
@@ -204,9 +220,80 @@ describe("PathProber", () => {
       0,
       Array.from({ length: 5000 }, (_, i) => i + 1),
     );
-    await segment.clock.advance(10_000);
+    await segment.clock.advance(9999);
     expect(segment.sent).toBeGreaterThan(900);
     expect(segment.sent).toBeLessThan(1100);
+  });
+
+  describe("among 30 nodes", () => {
+    const numbers = Array.from({ length: 30 }, (_, i) => i + 1);
+    const start = (n: number) =>
+      segment.node(
+        n,
+        numbers.filter((other) => other !== n),
+      );
+    const rested = async () => {
+      const nodes = numbers.map(start);
+      await segment.clock.advance(60_000);
+      return nodes;
+    };
+    const between = (nodes: readonly Node[]) => [
+      nodes[0]?.prober.proven.has("4 n2 web"),
+      nodes[1]?.prober.proven.has("4 n1 web"),
+    ];
+    const oneWay = ({ source, destination }: OutgoingPacket) =>
+      source !== "10.1.1.0" || destination !== "10.1.2.0";
+
+    test("an idle node sends two packets per second, and keeps its paths although some are lost", async () => {
+      const nodes = await rested();
+      const changes = nodes.map((node) => node.changes);
+      segment.sent = 0;
+      await segment.clock.advance(100_000);
+      expect(segment.sent / 100 / nodes.length).toBeLessThanOrEqual(2.05);
+      let packets = 0;
+      segment.passes = () => packets++ % 50 !== 0;
+      await segment.clock.advance(100_000);
+      expect(nodes.map(({ prober }) => prober.proven.size)).toEqual(numbers.map(() => 29));
+      expect(nodes.map((node) => node.changes)).toEqual(changes);
+    });
+
+    test.each(["1 n2", "2 n1"])(
+      "both nodes leave a broken path within five seconds of traffic at %s",
+      async (end) => {
+        const nodes = await rested();
+        segment.passes = oneWay;
+        segment.wanted.add(end);
+        await segment.clock.advance(5000);
+        expect(between(nodes)).toEqual([false, false]);
+      },
+    );
+
+    test("both nodes leave a broken path without traffic within one round, and return to it", async () => {
+      const nodes = await rested();
+      segment.passes = oneWay;
+      await segment.clock.advance(22_000);
+      expect(between(nodes)).toEqual([false, false]);
+      await segment.clock.advance(60_000);
+      segment.passes = () => true;
+      await segment.clock.advance(45_000);
+      expect(between(nodes)).toEqual([true, true]);
+    });
+
+    test("a restarted node proves all its paths within seconds", async () => {
+      (await rested())[0]?.prober.stop();
+      const again = start(1);
+      await segment.clock.advance(5000);
+      expect(again.prober.proven.size).toBe(29);
+    });
+
+    test("a node of release 0.7.0 gets a probe in every turn", async () => {
+      segment.earlier.add(2);
+      await rested();
+      let probes = 0;
+      segment.passes = (packet) => oneWay(packet) || ++probes > 0;
+      await segment.clock.advance(20_000);
+      expect(probes).toBe(20);
+    });
   });
 
   test("reports why it cannot probe", async () => {

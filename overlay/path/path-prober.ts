@@ -9,32 +9,47 @@
  * replies to the other's. Sockets are bound to a link and an address, so they cannot be reached from outside
  * the fabric.
  *
- * Cost: one packet per node, network and family every `probeEveryMs`, and at most `probesPerSecondMax` packets
- * per second however many nodes share the link. Beyond that limit each node is probed less often, and a lost
- * path is noticed later.
+ * A path gets a probe in every turn while it is wanted (path-demand.ts), while it is being proven, and while a packet is
+ * overdue. Those probes ask for an answer, because the other node may see no reason to hurry. All other paths rest. A node
+ * of a release before 0.8.0 answers no requests and trusts the announced interval, so the path to it never rests.
+ *
+ * Cost per turn: `restingProbesMax` probes on an idle node, and at most `quickProbesMax` more, however many nodes share the link.
  */
 import { randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { type Family, familyOf, type Ip } from "../../base/addr/index.ts";
-import type { Clock, Timer } from "../../base/clock/index.ts";
+import { type Clock, nextPassMs, type Timer } from "../../base/clock/index.ts";
 import type { Kernel, Link } from "../../kernel/index.ts";
 import type { FabricSelf } from "../desired.ts";
 import { vxlanDevice } from "../entry/ownership.ts";
 import { firstOf } from "../underlay.ts";
+import type { DemandSource } from "./path-demand.ts";
 import { type PathChoice, type PathWithHistory, recordPath } from "./path-history.ts";
-import { afterPacket, afterSilence, newPathState, type PathState, pathStateDefaults } from "./path-state.ts";
+import {
+  afterLoss,
+  afterPacket,
+  afterSilence,
+  isOverdue,
+  newPathState,
+  type PathState,
+  pathStateDefaults,
+  type Requests,
+} from "./path-state.ts";
 import { decodeProbe, encodeProbe, type ProbeMessage } from "./probe-message.ts";
 import { type ProbePlace, ProbePorts } from "./probe-ports.ts";
+import { type Booking, newBooking, type Pace, ProbeSchedule } from "./probe-schedule.ts";
 
 export const pathDefaults = {
   ...pathStateDefaults,
-  /** Interval of probes to a node on the same link. */
+  /** Direct paths: interval between turns. */
   probeEveryMs: 1000,
-  /** Probes per second; with more nodes the interval grows. */
-  probesPerSecondMax: 100,
-  /** Time without an answer after which a node gets fewer probes. */
+  /** Probes per turn on direct paths that are in use or in doubt; with more such paths the interval grows. */
+  quickProbesMax: 100,
+  /** Probes per turn on all other direct paths together. */
+  restingProbesMax: 2,
+  /** Time after which a path that is not proven gets fewer probes. */
   quietAfterMs: 30_000,
-  /** Such a node gets one probe in this many turns. */
+  /** Such a path gets at most one probe in this many turns. */
   quietTurns: 10,
 };
 
@@ -45,8 +60,8 @@ const assumed: PathChoice = { way: "direct", reason: "its release routes directl
 export const probePorts = { sourcePort: 7273, port: 7272 } as const;
 const protocol = { ...probePorts, encode: encodeProbe, decode: decodeProbe };
 
-/** Minimum time between two turns, because a wake-up costs more than a packet. */
-const tickMinMs = 100;
+/** Age from which a received packet no longer shows that the other node's requests arrive. */
+const staleTurns = 2;
 
 /** A possible path without tunnel, according to the routing table. */
 export interface DirectCandidate {
@@ -77,6 +92,7 @@ export interface PathReport extends PathWithHistory {
 export interface PathProberOptions {
   readonly kernel: Pick<Kernel, "openPacketPort">;
   readonly clock: Clock;
+  readonly demand: Pick<DemandSource, "isWanted">;
   readonly limits?: Partial<PathLimits>;
   /** Called when `proven` has changed. */
   readonly onChange: () => void;
@@ -89,7 +105,11 @@ interface Target {
   state: PathState;
   /** In use without proof: while the node lacks probes, and after its upgrade until its VXLAN device works. */
   isAssumed: boolean;
-  turns: number;
+  readonly booking: Booking;
+  /** Defined while the probes ask for answers. */
+  requests?: Requests | undefined;
+  /** A request was answered in this turn. */
+  hasAnswered: boolean;
   recorded: PathWithHistory;
   /** Why the last probe was not sent. */
   failure?: string | undefined;
@@ -100,12 +120,13 @@ export class PathProber {
   readonly #limits: PathLimits;
   readonly #ports: ProbePorts<ProbeMessage>;
   readonly #targets = new Map<string, Target>();
+  #byNode: ReadonlyMap<string, readonly Target[]> = new Map();
   /** Addresses on which the other nodes listen, by `addressKey`. */
   readonly #addresses = new Map<string, Ip>();
   #self: FabricSelf | undefined;
   #candidates: readonly DirectCandidate[] = [];
   #proven: ReadonlySet<string> = new Set();
-  #queue: string[] = [];
+  readonly #turns: ProbeSchedule;
   #timer: Timer | undefined;
   #dueMs = 0;
   #stalledMs = 0;
@@ -113,6 +134,7 @@ export class PathProber {
   constructor(options: PathProberOptions) {
     this.#options = options;
     this.#limits = { ...pathDefaults, ...options.limits };
+    this.#turns = new ProbeSchedule(this.#limits.quickProbesMax, this.#limits.restingProbesMax);
     this.#ports = new ProbePorts(options.kernel, protocol, (message, { ip }) =>
       this.#receive(message, familyOf(ip)),
     );
@@ -143,6 +165,7 @@ export class PathProber {
     this.#ports.close();
     this.#candidates = [];
     this.#targets.clear();
+    this.#byNode = new Map();
     this.#proven = new Set();
   }
 
@@ -178,8 +201,18 @@ export class PathProber {
       const state = newPathState(this.#limits, nowMs);
       const isAssumed = candidate.lacksProbes ?? this.#targets.get(key)?.isAssumed ?? false;
       const recorded = recordPath(undefined, isAssumed ? assumed : unproven, this.#options.clock.wallMs());
-      this.#targets.set(key, { candidate, nonce, startedAtMs: nowMs, state, isAssumed, turns: 0, recorded });
+      this.#targets.set(key, {
+        candidate,
+        nonce,
+        startedAtMs: nowMs,
+        state,
+        isAssumed,
+        recorded,
+        booking: newBooking(),
+        hasAnswered: false,
+      });
     }
+    this.#byNode = Map.groupBy(this.#targets.values(), ({ candidate }) => candidate.node);
     const nodes = new Set(this.#candidates.map(addressKey));
     for (const key of this.#addresses.keys()) if (!nodes.has(key)) this.#addresses.delete(key);
     this.#settle();
@@ -188,25 +221,41 @@ export class PathProber {
   #receive(message: ProbeMessage, family: Family): void {
     const { from: node } = message;
     if (message.to !== this.#self?.name) return;
-    if (this.#candidates.some((candidate) => candidate.node === node))
-      for (const ip of message.addresses) this.#addresses.set(addressKey({ node, family: familyOf(ip) }), ip);
+    const targets = this.#byNode.get(node);
+    if (!targets) return;
+    for (const ip of message.addresses) this.#addresses.set(addressKey({ node, family: familyOf(ip) }), ip);
+    const nowMs = this.#nowMs();
     if (message.kind === "greeting") {
-      this.#endAssumption(node);
+      for (const target of targets) {
+        const { state } = target;
+        if (state.isProven && message.lost !== undefined && message.lost === state.received?.nonce)
+          this.#update(target, afterLoss(state, this.#limits, nowMs));
+        this.#endAssumption(target);
+        // An earlier release cannot ask, and needs this node's addresses after its start.
+        if (message.asks !== false) this.#answer(target);
+      }
       return;
     }
     const target = this.#targets.get(pathKey({ node, network: message.network, family }));
     if (!target) return;
-    this.#update(target, afterPacket(target.state, message, target.nonce, this.#limits, this.#nowMs()));
+    this.#update(target, afterPacket(target.state, message, target.nonce, this.#limits, nowMs));
+    if (message.asks) this.#answer(target);
+  }
+
+  /** Sends a probe out of turn, unless the next turn has one. */
+  #answer(target: Target): void {
+    const turns = this.#turns.turnsUntil(target.booking);
+    if (target.hasAnswered || turns <= 1 || !Number.isFinite(turns)) return;
+    target.hasAnswered = true;
+    this.#probe(target, false);
   }
 
   /** A greeting comes through the tunnel, so the tunnel to that node works. */
-  #endAssumption(node: string): void {
-    for (const target of this.#targets.values()) {
-      if (!target.isAssumed || target.candidate.node !== node || target.candidate.lacksProbes) continue;
-      target.isAssumed = false;
-      target.recorded = recordPath(target.recorded, unproven, this.#options.clock.wallMs());
-      this.#settle();
-    }
+  #endAssumption(target: Target): void {
+    if (!target.isAssumed || target.candidate.lacksProbes) return;
+    target.isAssumed = false;
+    target.recorded = recordPath(target.recorded, unproven, this.#options.clock.wallMs());
+    this.#settle();
   }
 
   /**
@@ -226,48 +275,59 @@ export class PathProber {
   #tick(): void {
     this.#timer = undefined;
     this.#stalledMs += Math.max(0, this.#nowMs() - this.#dueMs);
-    const count = this.#targets.size;
-    if (count === 0) return;
-    const { probeEveryMs, probesPerSecondMax, quietTurns } = this.#limits;
-    const everyMs = Math.max(probeEveryMs, (count * 1000) / probesPerSecondMax);
-    const tickMs = Math.max(tickMinMs, everyMs / count);
+    if (this.#targets.size === 0) return;
+    const { probeEveryMs } = this.#limits;
     const nowMs = this.#nowMs();
-    for (let due = Math.ceil((count * tickMs) / everyMs); due > 0; due--) {
-      if (this.#queue.length === 0) this.#queue = [...this.#targets.keys()];
-      const target = this.#targets.get(this.#queue.pop() ?? "");
-      if (!target) continue;
-      this.#update(target, afterSilence(target.state, this.#limits, nowMs));
-      const turns = this.#isQuiet(target, nowMs) ? quietTurns : 1;
-      if (target.turns++ % turns === 0) this.#probe(target, everyMs * turns);
+    const targets = [...this.#targets.values()];
+    for (const target of targets) {
+      target.hasAnswered = false;
+      this.#update(target, afterSilence(target.state, this.#limits, nowMs, target.requests));
+      if (!this.#needsAnswers(target, nowMs)) target.requests = undefined;
     }
-    this.#schedule(tickMs);
+    for (const target of this.#turns.advance(targets, (each) => this.#paceOf(each, nowMs))) {
+      const asks = this.#needsAnswers(target, nowMs);
+      const everyMs = this.#turns.turnsUntil(target.booking) * probeEveryMs;
+      if (asks) target.requests = { sinceMs: target.requests?.sinceMs ?? nowMs, everyMs };
+      this.#probe(target, asks);
+    }
+    this.#schedule(nextPassMs(this.#options.clock, probeEveryMs));
   }
 
-  #isQuiet({ state, startedAtMs }: Target, nowMs: number): boolean {
-    return (
-      state.received === undefined && nowMs - Math.max(startedAtMs, state.sinceMs) > this.#limits.quietAfterMs
-    );
+  #needsAnswers({ state, startedAtMs, candidate }: Target, nowMs: number): boolean {
+    if (isOverdue(state, nowMs)) return true;
+    if (state.isProven) return this.#options.demand.isWanted(candidate.node);
+    return state.answers > 0 || nowMs - Math.max(startedAtMs, state.sinceMs) <= this.#limits.quietAfterMs;
   }
 
-  #probe(target: Target, everyMs: number): void {
+  #paceOf(target: Target, nowMs: number): Pace {
+    const { received, isProven } = target.state;
+    if (received?.answersRequests === false || this.#needsAnswers(target, nowMs)) return "quick";
+    return isProven ? 1 : this.#limits.quietTurns;
+  }
+
+  #probe(target: Target, asks: boolean): void {
     const self = this.#self;
     if (!self) return;
     const { state, nonce, candidate } = target;
     const { fabric = [], underlay } = self;
-    const sender = { from: self.name, to: candidate.node, addresses: fabric };
+    const sender = { from: self.name, to: candidate.node, addresses: fabric, asks };
     const greeter = firstOf(4, underlay);
     target.failure = undefined;
     if (!state.isProven && greeter !== undefined) {
       // No route covers this path, so Linux treats the destination itself as the neighbour.
       const to = { source: greeter, destination: candidate.tunnelHop, nextHop: candidate.tunnelHop };
       const from = { link: vxlanDevice, ip: greeter };
-      target.failure = this.#ports.send(from, to, { ...sender, kind: "greeting" });
+      const lost = state.answeredAtMs !== undefined && !state.received && { lost: nonce };
+      target.failure = this.#ports.send(from, to, { ...sender, kind: "greeting", ...lost });
     }
     const ip = firstOf(candidate.family, fabric);
     const destination = this.#addresses.get(addressKey(candidate));
     if (ip === undefined || destination === undefined) return;
     const { link, network, source, via } = candidate;
-    const heard = state.received ? { heard: state.received.nonce } : {};
+    const everyMs = this.#turns.turnsUntil(target.booking) * this.#limits.probeEveryMs;
+    const { received } = state;
+    const isStale = received && this.#nowMs() - received.atMs > staleTurns * this.#limits.probeEveryMs;
+    const heard = received && { heard: received.nonce, ...(isStale && { isStale }) };
     const message: ProbeMessage = { ...sender, kind: "probe", network, nonce, everyMs, ...heard };
     target.failure ??= this.#ports.send({ link, ip }, { source, destination, nextHop: via }, message);
   }

@@ -8,7 +8,8 @@
  * replies in a row prove the path.
  *
  * A path is lost when replies stop, or at once when the other node reports that it receives nothing. Each loss
- * doubles the number of replies that prove the path again, so an unstable path stays unused.
+ * doubles the number of replies that prove the path again, so an unstable path stays unused. A node that answers requests
+ * may pause for long between its packets, so only unanswered requests count as its silence.
  */
 
 export interface PathState {
@@ -20,7 +21,16 @@ export interface PathState {
   readonly answersNeeded: number;
   readonly answeredAtMs?: number;
   /** The other node's last packet; absent while it is silent. */
-  readonly received?: { readonly atMs: number; readonly nonce: string; readonly everyMs: number };
+  readonly received?: Pick<ProbePacket, "nonce" | "everyMs"> & {
+    readonly atMs: number;
+    readonly answersRequests: boolean;
+  };
+}
+
+/** An unbroken series of this node's requests for a packet. */
+export interface Requests {
+  readonly sinceMs: number;
+  readonly everyMs: number;
 }
 
 export interface ProbePacket {
@@ -28,8 +38,12 @@ export interface ProbePacket {
   readonly nonce: string;
   /** The last nonce received, while packets arrive. */
   readonly heard?: string;
-  /** Interval between the sender's packets. */
+  /** The packet with that nonce is too old to be one of the receiver's current requests. */
+  readonly isStale?: true;
+  /** Time until the sender's next packet. */
   readonly everyMs: number;
+  /** Present if the sender answers requests. */
+  readonly asks?: boolean;
 }
 
 export const pathStateDefaults = {
@@ -55,9 +69,11 @@ export function afterPacket(
   limits: PathStateLimits,
   nowMs: number,
 ): PathState {
-  const received = { atMs: nowMs, nonce: packet.nonce, everyMs: packet.everyMs };
+  const { nonce, everyMs, asks } = packet;
+  const received = { atMs: nowMs, nonce, everyMs, answersRequests: asks !== undefined };
   if (packet.heard === ownNonce) {
-    const next = { ...state, received, answers: state.answers + 1, answeredAtMs: nowMs };
+    const answeredAtMs = packet.isStale ? (state.answeredAtMs ?? nowMs) : nowMs;
+    const next = { ...state, received, answers: state.answers + 1, answeredAtMs };
     const hasChanged = !state.isProven && next.answers >= state.answersNeeded;
     return hasChanged ? { ...next, isProven: true, sinceMs: nowMs } : next;
   }
@@ -69,18 +85,34 @@ export function afterPacket(
 /** The state after time without a packet. */
 export function afterSilence(
   state: PathState,
-  { missingMax, ...limits }: PathStateLimits,
+  limits: PathStateLimits,
   nowMs: number,
+  requests: Requests | undefined,
 ): PathState {
   const { received, answeredAtMs = nowMs } = state;
   if (received === undefined) return state;
-  const timeoutMs = missingMax * received.everyMs;
-  if (nowMs - received.atMs > timeoutMs) {
-    const { received: _silent, ...rest } = lost(state, limits, nowMs);
-    return rest;
-  }
-  return state.isProven && nowMs - answeredAtMs > timeoutMs ? lost(state, limits, nowMs) : state;
+  const expected = received.answersRequests ? requests : { sinceMs: 0, everyMs: received.everyMs };
+  if (!expected) return state;
+  const timeoutMs = limits.missingMax * expected.everyMs;
+  // The packet that was missing before the first request counts too.
+  const isTimedOut = (lastMs: number) =>
+    nowMs - Math.max(lastMs, expected.sinceMs - expected.everyMs) >= timeoutMs;
+  const isLost = isTimedOut(received.atMs) || (state.isProven && isTimedOut(answeredAtMs));
+  return isLost ? afterLoss(state, limits, nowMs) : state;
 }
+
+/** The state after packets have stopped in one of the two directions. */
+export function afterLoss(state: PathState, limits: PathStateLimits, nowMs: number): PathState {
+  const { received: _silent, ...rest } = lost(state, limits, nowMs);
+  return rest;
+}
+
+/** Returns true if the packet that the other node has announced is late. Its turns last a little longer than it says. */
+export function isOverdue({ received }: PathState, nowMs: number): boolean {
+  return received !== undefined && nowMs - received.atMs > 1.05 * received.everyMs + overdueAfterMs;
+}
+
+const overdueAfterMs = 500;
 
 function lost(
   state: PathState,

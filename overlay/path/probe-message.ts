@@ -7,10 +7,12 @@ export type ProbeMessage = {
   readonly to: string;
   /** The sender's fabric addresses, where it receives probes. */
   readonly addresses: readonly Ip[];
+  /** The sender wants a probe at once. Releases before 0.8.0 neither send the field nor answer it. */
+  readonly asks?: boolean;
 } & (
   | ({ readonly kind: "probe"; readonly network: string } & ProbePacket)
-  /** Sent through the tunnel. */
-  | { readonly kind: "greeting" }
+  /** Sent through the tunnel. `lost` is the sender's nonce of a path that it has left, because nothing arrives on it. */
+  | { readonly kind: "greeting"; readonly lost?: string }
 );
 
 const messageBytesMax = 1024;
@@ -26,19 +28,19 @@ export function decodeProbe(bytes: Uint8Array): ProbeMessage | undefined {
     const { kind, from, to, ...rest } = JSON.parse(Buffer.from(bytes).toString()) as Record<string, unknown>;
     if (typeof from !== "string" || typeof to !== "string") return undefined;
     const addresses = addressesOf(rest["addresses"]);
-    if (kind === "greeting") return { kind, from, to, addresses };
-    const { network, nonce, heard, everyMs } = rest;
+    const { network, nonce, heard, everyMs, asks, lost, isStale } = rest;
+    const sender = { from, to, addresses, ...(typeof asks === "boolean" && { asks }) };
+    if (kind === "greeting") return { kind, ...sender, ...(typeof lost === "string" && { lost }) };
     if (kind !== "probe" || typeof network !== "string" || typeof nonce !== "string") return undefined;
     if (typeof everyMs !== "number" || !(everyMs > 0)) return undefined;
     return {
       kind,
-      from,
-      to,
-      addresses,
+      ...sender,
       network,
       nonce,
       everyMs,
       ...(typeof heard === "string" ? { heard } : {}),
+      ...(isStale === true && { isStale }),
     };
   } catch {
     return undefined;

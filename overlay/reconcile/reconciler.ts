@@ -18,6 +18,7 @@ import type { HostStateJournal } from "../host/host-state.ts";
 import type { UnmarkedForwarding } from "../host/unmarked-forwarding.ts";
 import { frameFamily } from "../nft/segment.ts";
 import { ownUdpPorts } from "../nft/source-scope.ts";
+import { PathDemand } from "../path/path-demand.ts";
 import { type PathLimits, PathProber, type PathReport } from "../path/path-prober.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
 import { type AttachmentLimits, Attachments } from "./attachments.ts";
@@ -97,6 +98,7 @@ const emptyResult: PassResult = {
 
 export class Reconciler {
   readonly churn: EndpointChurn;
+  readonly demand = new PathDemand();
   readonly #kernel: Kernel;
   readonly #clock: Clock;
   readonly #limits: Readonly<typeof reconcilerDefaults>;
@@ -144,7 +146,13 @@ export class Reconciler {
     this.#onPass = onPass;
     this.#attachments = new Attachments(kernel, clock, limits);
     const { orphanGraceMs } = this.#limits;
-    const prober = new PathProber({ kernel, clock, limits, onChange: () => this.#changePath() });
+    const prober = new PathProber({
+      kernel,
+      clock,
+      limits,
+      demand: this.demand,
+      onChange: () => this.#changePath(),
+    });
     this.#prober = prober;
     this.#pass = new NodePass({
       kernel,

@@ -2,8 +2,22 @@
 export const wireguardLimits = {
   /** WireGuard: interval between turns. A turn probes all paths to a node. */
   turnEveryMs: 1000,
-  /** Nodes that get a turn per interval. */
+  /** Nodes that get a turn per interval because their paths are in use, in doubt or new. */
   turnNodesMax: 100,
+  /** Other nodes that get a turn per interval. */
+  restingNodesMax: 1,
+  /** Turns without a rest after a direct path has changed. */
+  settleTurns: 8,
+  /** The same for a path that is relayed or silent, which tries other endpoints meanwhile. */
+  searchTurns: 40,
+  /** A node that is down gets one turn in this many intervals per member of the mesh. */
+  downRestTurns: 10,
+  /** Rest from which a peer that has sent nothing loses its keepalive, so that WireGuard stops repeating the handshake. */
+  parkTurns: 20,
+  /** Peers per interval that an idle node reads from the device; it reads all at once, and so less often. */
+  peersReadPerTurn: 4,
+  /** Maximum number of intervals between two such readings. */
+  readTurnsMax: 60,
   /** Turns without an answer after which a path is left. */
   silentTurnsMax: 3,
   /** Probes per turn on a path that has missed an answer, so that random losses do not add up to silence. */

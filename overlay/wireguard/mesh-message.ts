@@ -23,6 +23,8 @@ export interface MeshMessage {
   readonly isSameSite?: true;
   /** The sender of a ping routes the receiver's prefixes through VXLAN. */
   readonly usesVxlan?: true;
+  /** The sender of a ping misses answers, so the receiver should end its rest. */
+  readonly isUrgent?: true;
 }
 
 /** IPv4 and UDP. */
@@ -36,7 +38,7 @@ export function encodeMessage(message: MeshMessage): Uint8Array {
 }
 
 export function decodeMessage(payload: Uint8Array): MeshMessage | undefined {
-  const { kind, from, to, nonce, sentAtMs, relay, bytes, seenAt, isSameSite, usesVxlan } = fieldsOf(
+  const { kind, from, to, nonce, sentAtMs, relay, bytes, seenAt, isSameSite, usesVxlan, isUrgent } = fieldsOf(
     parseJson(payload),
   );
   if ((kind !== "ping" && kind !== "pong") || typeof sentAtMs !== "number") return undefined;
@@ -53,6 +55,7 @@ export function decodeMessage(payload: Uint8Array): MeshMessage | undefined {
     ...(isText(ip) && isIp(ip) && isWithin(port, 1, 65_535) && { seenAt: { ip: parseIp(ip), port } }),
     ...(isSameSite === true && { isSameSite }),
     ...(usesVxlan === true && { usesVxlan }),
+    ...(isUrgent === true && { isUrgent }),
   };
 }
 

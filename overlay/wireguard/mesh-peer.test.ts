@@ -62,7 +62,8 @@ class Pair {
   }
 
   #turn(from: MeshPeer, to: MeshPeer): void {
-    for (const [channel, ping] of from.turn([], 1420)) {
+    from.end([]);
+    for (const [channel, ping] of from.begin([], 1420)) {
       const { tunnel } = channel;
       if (tunnel === "vxlan") this.vxlanPackets++;
       const pong = this.passes(tunnel) && to.receive({ tunnel, hop: ping.from }, ping);

@@ -1,9 +1,11 @@
 /** One other member of the mesh: the answers of the current turn, and the searches for its path, endpoint and MTU. */
 import { randomBytes } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../base/clock/index.ts";
 import { printEndpoint, type UdpEndpoint, type WireguardPeer } from "../../kernel/index.ts";
 import type { RemoteTunnel } from "../desired.ts";
 import { type PathWithHistory, recordPath } from "../path/path-history.ts";
+import { newBooking } from "../path/probe-schedule.ts";
 import type { Contacts } from "./contacts.ts";
 import { EndpointSearch } from "./endpoint-search.ts";
 import { wireguardLimits } from "./limits.ts";
@@ -12,6 +14,7 @@ import type { Member } from "./members.ts";
 import type { MeshMessage } from "./mesh-message.ts";
 import { isNarrow, MtuSearch } from "./mtu-search.ts";
 import { type PathStart, PeerPath } from "./peer-path.ts";
+import { PeerRest } from "./peer-rest.ts";
 import type { Permission } from "./vxlan-use.ts";
 
 /** Larger packets would pass the internet too, but as fragments. */
@@ -54,6 +57,8 @@ export interface PeerContext {
 
 export class MeshPeer {
   readonly path: PeerPath;
+  readonly rest = new PeerRest();
+  readonly booking = newBooking();
   readonly #context: PeerContext;
   #member: Member;
   #turns = 0;
@@ -94,6 +99,8 @@ export class MeshPeer {
   }
 
   set member(member: Member) {
+    if (!isDeepStrictEqual({ ...member, prefixes: [] }, { ...this.#member, prefixes: [] }))
+      this.rest.search();
     this.#member = member;
     this.path.vxlan.permit(this.#permission);
   }
@@ -101,6 +108,16 @@ export class MeshPeer {
   /** True while the member answers through WireGuard without a relay. */
   get isDirect(): boolean {
     return this.path.encrypted.way === "wireguard";
+  }
+
+  /** True while the member answers through neither tunnel. */
+  get isSilent(): boolean {
+    return this.path.encrypted.way === "silent" && !this.path.vxlan.isNear;
+  }
+
+  /** True if the device has received a packet from the member since the peer was created. */
+  get hasSession(): boolean {
+    return (this.#current?.receivedBytes ?? 0) > 0;
   }
 
   get endpoint(): UdpEndpoint | undefined {
@@ -145,20 +162,30 @@ export class MeshPeer {
 
   /** Notes the peer as the device has it. After a new key or a new device, the last known endpoint is set again. */
   observe(current: WireguardPeer | undefined): void {
+    const before = this.#current;
+    if (before && !current) this.rest.search();
+    else if (current && before?.receivedBytes === 0 && current.receivedBytes > 0) this.rest.doubt();
     this.#current = current;
     this.#endpoint = current?.endpoint ?? this.#endpoint;
-    this.#nextEndpoint = current?.endpoint ? undefined : this.#endpoint;
+    this.#nextEndpoint ??= current?.endpoint ? undefined : this.#endpoint;
   }
 
-  /** The endpoint to set on the device, until the next `observe`. */
+  /** Returns `nextEndpoint` once. */
+  takeEndpoint(): UdpEndpoint | undefined {
+    const next = this.#nextEndpoint;
+    this.#nextEndpoint = undefined;
+    return next;
+  }
+
+  /** The endpoint to set on the device. */
   get nextEndpoint(): UdpEndpoint | undefined {
     return this.#nextEndpoint;
   }
 
-  /** Ends a turn and returns the pings of the next one. `relays` are those that this node reaches directly. */
-  turn(relays: readonly string[], linkMtu: number): (readonly [Channel, MeshMessage])[] {
+  /** Ends a turn. `relays` are those that this node reaches directly. */
+  end(relays: readonly string[]): void {
     const { path, member: node } = this;
-    const { self, clock, contacts, hasDevice } = this.#context;
+    const { contacts } = this.#context;
     const { vxlan } = path;
     const wasNear = vxlan.isNear;
     const address = node.far?.address;
@@ -168,9 +195,9 @@ export class MeshPeer {
     vxlan.permit(this.#permission);
     path.advance({ ...this.#answers, isNarrow: isNarrow(this.#mtus.mtu) });
     this.#rttMs = this.#answers.rttMs.get(path.hop);
+    const { byVxlan, rttMs } = this.#answers;
     this.#answers = { byVxlan: false, rttMs: new Map() };
     this.#record();
-    const { hop } = path;
     const { isNear } = vxlan;
     if (isNear !== wasNear) this.#mtus.restart();
     for (const relay of this.#seenAt.keys()) if (!relays.includes(relay)) this.#seenAt.delete(relay);
@@ -181,7 +208,31 @@ export class MeshPeer {
       peer: this.#current,
       seenAt: [...this.#seenAt.values()],
     });
-    const bytesMax = isNear && this.isDirect ? linkMtu : Math.min(linkMtu, internetMtu);
+    this.rest.end({
+      answers: [byVxlan, rttMs.has(node.name), rttMs.has(path.hop)].join(),
+      state: [
+        this.#encrypted.way,
+        path.hop,
+        isNear,
+        vxlan.isAvoided,
+        vxlan.isUsed,
+        vxlan.isAccepted,
+        this.#permission,
+        this.#mtus.mtu,
+      ].join(),
+      isDirect: this.isDirect,
+      isUnfinished: rttMs.has(node.name) && (!this.isDirect || this.#nextEndpoint !== undefined),
+    });
+  }
+
+  /** Begins a turn, and returns its pings. */
+  begin(relays: readonly string[], linkMtu: number): (readonly [Channel, MeshMessage])[] {
+    const { path, member: node } = this;
+    const { self, clock, contacts, hasDevice } = this.#context;
+    const { vxlan, hop } = path;
+    this.#answers = { byVxlan: false, rttMs: new Map() };
+    if (this.rest.begin(this.booking.isQuick)) this.#mtus.restart();
+    const bytesMax = vxlan.isNear && this.isDirect ? linkMtu : Math.min(linkMtu, internetMtu);
     const sizes = this.#mtus.advance(bytesMax, this.#rttMs !== undefined);
     const ping: MeshMessage = {
       kind: "ping",
@@ -191,11 +242,12 @@ export class MeshPeer {
       sentAtMs: clock.monotonicMs(),
       ...(hop !== node.name && { relay: hop }),
       ...(vxlan.isUsed && { usesVxlan: true }),
+      ...((path.isDoubtful || vxlan.isDoubtful) && { isUrgent: true }),
     };
     const pings = (channel: Channel, isDoubtful: boolean) =>
       Array.from({ length: isDoubtful ? wireguardLimits.doubtProbes : 1 }, () => [channel, ping] as const);
     // An address that has never answered may be a stranger's, or lead to the Internet.
-    const isGuess = node.far?.rule !== "open" && address !== contacts.of(node.name).answeredAt;
+    const isGuess = node.far?.rule !== "open" && node.far?.address !== contacts.of(node.name).answeredAt;
     const byVxlan =
       vxlan.isProbed && !(isGuess && vxlan.isBackingOff)
         ? pings({ tunnel: "vxlan", hop: node.name }, vxlan.isDoubtful)
@@ -224,8 +276,9 @@ export class MeshPeer {
     if (hop !== from && message.isSameSite) this.#isSameSite = true;
     if (tunnel === "wireguard") this.#context.contacts.note(from, { hasMet: true });
     if (kind === "ping") {
-      if (tunnel === "wireguard") this.#follow(message);
+      if (tunnel === "wireguard") this.#follow(message, hop);
       else if (!this.path.vxlan.isAccepted) return undefined;
+      if (message.isUrgent) this.rest.doubt();
       return { kind: "pong", from: to, to: from, nonce, sentAtMs, ...(bytes && { bytes }) };
     }
     if (nonce !== this.#nonce) return undefined;
@@ -266,8 +319,13 @@ export class MeshPeer {
   }
 
   /** Ignores old pings, which WireGuard queues during a handshake. */
-  #follow(ping: MeshMessage): void {
+  #follow(ping: MeshMessage, hop: string): void {
     if (ping.nonce === this.#lastPing?.nonce && ping.sentAtMs <= this.#lastPing.sentAtMs) return;
+    const last = this.#lastPing;
+    if (ping.nonce !== last?.nonce || ping.relay !== last.relay || ping.usesVxlan !== last.usesVxlan)
+      this.rest.settle(this.isDirect);
+    // The member looks for another path, which this node may have to choose.
+    else if (hop !== this.path.hop || this.#encrypted.way === "silent") this.rest.glance();
     this.#lastPing = ping;
     this.path.vxlan.hear(ping.usesVxlan === true);
     this.path.follow(ping.relay ?? ping.from);

@@ -179,6 +179,136 @@ describe("MeshProber", () => {
   });
 });
 
+describe("a mesh of 30 nodes", () => {
+  const many = Array.from({ length: 30 }, (_, i) => `n${10 + i}`);
+  const all = membersOf(
+    many.map((name, i) => ({
+      name,
+      epoch: i,
+      publicKey: name,
+      port: 1,
+      isRelay: i >= 28,
+      underlay: [parseIp(`192.0.2.${i}`)],
+      prefixes: [parseCidr(`10.0.${i}.0/24`)],
+    })),
+  );
+  const nameAt = new Map([...all.values()].map(({ name, probeAddress }) => [probeAddress, name]));
+
+  /** Only WireGuard passes. A device has a session with each peer that it can reach. */
+  class Mesh {
+    isCut = (_pair: string) => false;
+    down: readonly string[] = [];
+    /** The nodes that see traffic, with the other end, such as `n10 n11`. */
+    wanted: readonly string[] = [];
+    readonly sent = new Map<string, number>();
+    readonly #clock = new ManualClock();
+    readonly #probers = new Map(many.map((name) => [name, this.#open(name)]));
+    #turns = 0;
+
+    at(name: string): MeshProber {
+      return this.#probers.get(name) ?? expect.unreachable();
+    }
+
+    hops(a: string, b: string) {
+      return [this.at(a).peers.get(b)?.path.hop, this.at(b).peers.get(a)?.path.hop];
+    }
+
+    /** `sent` then has the packets of these turns. */
+    async turns(count: number): Promise<this> {
+      this.sent.clear();
+      for (let i = 0; i < count; i++) {
+        await this.#clock.advance(1000);
+        this.#turns++;
+        for (const name of many.filter((each) => !this.down.includes(each))) {
+          const endpoint = { ip: parseIp("198.51.100.1"), port: 1 };
+          const peer = { endpoint, keepaliveSeconds: 25, allowed: [] };
+          this.at(name).observe(
+            many.map((publicKey) => ({
+              ...peer,
+              publicKey,
+              receivedBytes: this.#passes(name, publicKey) ? this.#turns : 0,
+            })),
+          );
+          for (const outgoing of this.at(name).turn(1420)) this.#deliver(name, outgoing);
+          this.at(name).desiredPeers();
+        }
+      }
+      return this;
+    }
+
+    #open(name: string): MeshProber {
+      const prober = new MeshProber(name, this.#clock, () => undefined, undefined, {
+        isWanted: (other) => this.wanted.includes(`${name} ${other}`),
+        isDown: (other) => this.down.includes(other),
+      });
+      prober.follow(all, (member) => ({ hop: member.name, avoidsVxlan: true }));
+      return prober;
+    }
+
+    #passes(from: string, to: string): boolean {
+      return !this.down.includes(to) && !this.isCut([from, to].toSorted().join("-"));
+    }
+
+    #deliver(from: string, { tunnel, to: address, message }: Outgoing): void {
+      if (tunnel === "vxlan") return;
+      const to = nameAt.get(address) ?? "";
+      this.sent.set(from, (this.sent.get(from) ?? 0) + 1);
+      const source = all.get(from)?.probeAddress ?? expect.unreachable();
+      const reply = this.#passes(from, to) && this.at(to).receive(tunnel, source, message);
+      if (reply) this.#deliver(to, reply);
+    }
+  }
+
+  test("costs an idle node one ping and one pong per turn, and no reading of the device", async () => {
+    const mesh = await (await new Mesh().turns(20)).turns(58);
+    expect(Math.max(...mesh.sent.values())).toBeLessThanOrEqual(2 * 58);
+    expect(mesh.at("n10").isCalm).toBe(true);
+    expect(
+      [...mesh.at("n10").peers.values()].filter(({ report }) => report.wireguard.mtu === 1420),
+    ).toHaveLength(29);
+  });
+
+  test.each(["n10 n11", "n11 n10"])(
+    "moves a broken path to a relay within six turns of traffic at %s",
+    async (end) => {
+      const mesh = await new Mesh().turns(20);
+      Object.assign(mesh, { isCut: (pair: string) => pair === "n10-n11", wanted: [end] });
+      expect((await mesh.turns(end === "n10 n11" ? 4 : 6)).hops("n10", "n11")).toEqual(["n38", "n38"]);
+    },
+  );
+
+  test("moves a broken path without traffic within one round", async () => {
+    const mesh = await new Mesh().turns(20);
+    mesh.isCut = (pair) => pair === "n10-n11";
+    expect((await mesh.turns(29 + 5)).hops("n10", "n11")).toEqual(["n38", "n38"]);
+  });
+
+  test("parks the peers of nodes that are down, and searches them as soon as they return", async () => {
+    const mesh = await new Mesh().turns(20);
+    const parked = () =>
+      mesh
+        .at("n10")
+        .desiredPeers()
+        .filter(({ isParked }) => isParked);
+    mesh.down = many.slice(5, 25);
+    await (await mesh.turns(90)).turns(100);
+    expect(mesh.sent.get("n10")).toBeLessThanOrEqual(2.2 * 100);
+    expect(parked()).toHaveLength(20);
+    mesh.down = [];
+    await mesh.turns(3);
+    expect(parked()).toEqual([]);
+    expect([...mesh.at("n10").peers.values()].filter(({ isDirect }) => isDirect)).toHaveLength(29);
+  });
+
+  test("costs a relay a few packets per turn while it carries all paths", async () => {
+    const mesh = new Mesh();
+    mesh.isCut = (pair) => !/n3[89]/.test(pair);
+    await (await mesh.turns(70)).turns(232);
+    expect(mesh.hops("n10", "n11")).toEqual(["n38", "n38"]);
+    expect((mesh.sent.get("n38") ?? 0) / 232).toBeLessThan(12);
+  });
+});
+
 test("membersOf() leaves out a later node with the key of another", () => {
   const copies = nodes.map((node) => ({ ...node, name: `0${node.name}`, epoch: 9 }));
   expect([...membersOf([...copies, ...nodes]).keys()]).toEqual(names);

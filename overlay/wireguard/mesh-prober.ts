@@ -6,11 +6,14 @@
  * forwards probes between two members only while its kernel would forward their traffic directly to both.
  *
  * Cost per member and turn: 2 pings, 3 by a relay, and one more per relay while the path is silent. A path that has
- * missed an answer gets `doubtProbes` pings in each of the next two turns.
+ * missed an answer gets `doubtProbes` pings in each of the next two turns. An idle node gives `restingNodesMax` members
+ * a turn per interval (peer-rest.ts). A ping is answered at once, so the other node need not rest at the same times.
  */
 import { type Cidr, hostCidr, type Ip, isPublicIp } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import type { WireguardPeer } from "../../kernel/index.ts";
+import { type DemandSource, PathDemand } from "../path/path-demand.ts";
+import { type Pace, ProbeSchedule, relayedRestFactor } from "../path/probe-schedule.ts";
 import { Contacts } from "./contacts.ts";
 import { type InheritedPaths, newPath } from "./inherited-paths.ts";
 import { wireguardLimits } from "./limits.ts";
@@ -19,7 +22,7 @@ import type { MeshMessage } from "./mesh-message.ts";
 import { type Channel, MeshPeer, type PeerContext } from "./mesh-peer.ts";
 import type { DesiredPeer } from "./plan-peers.ts";
 
-const { turnNodesMax, relaysMax } = wireguardLimits;
+const { turnNodesMax, restingNodesMax, downRestTurns, relaysMax } = wireguardLimits;
 
 export interface Outgoing {
   readonly tunnel: Channel["tunnel"];
@@ -34,7 +37,13 @@ export class MeshProber {
   #self: Member | undefined;
   #peers = new Map<string, MeshPeer>();
   #byAddress = new Map<Ip, MeshPeer>();
-  #queue: string[] = [];
+  readonly #demand: DemandSource;
+  readonly #schedule = new ProbeSchedule(turnNodesMax, restingNodesMax);
+  /** The members whose turn has begun. */
+  #probed: readonly MeshPeer[] = [];
+  /** The facts about this node on which all paths depend, and the relays that it reaches, at the last turn. */
+  #seen = { self: "", relays: "" };
+  #isCalm = false;
 
   /** `onHopChange` is called when another member's choice has changed `desiredPeers`. */
   constructor(
@@ -45,7 +54,9 @@ export class MeshProber {
       contacts: new Contacts(),
       isFiltered: () => false,
     },
+    demand: DemandSource = new PathDemand(),
   ) {
+    this.#demand = demand;
     this.#name = name;
     this.#context = { self: name, clock, ...host, hasDevice: true, hasRelay: false };
     this.#onHopChange = onHopChange;
@@ -57,6 +68,11 @@ export class MeshProber {
 
   get peers(): ReadonlyMap<string, MeshPeer> {
     return this.#peers;
+  }
+
+  /** True if the last turn has changed no path and no peer, and the next one needs no fresh `observe`. */
+  get isCalm(): boolean {
+    return this.#isCalm;
   }
 
   /** Replaces the members. A node that is not one of them has no peers. */
@@ -88,14 +104,24 @@ export class MeshProber {
     for (const peer of this.#peers.values()) peer.observe(byKey.get(peer.member.publicKey));
   }
 
-  /** Takes the turns of the next `turnNodesMax` members, and returns their pings. */
+  /** Ends the turns that have begun, begins those that are due, and returns their pings. */
   turn(linkMtu: number): Outgoing[] {
-    if (this.#queue.length === 0) this.#queue = [...this.#peers.keys()];
-    const reached = this.#peers.values().filter((peer) => peer.member.isRelay && peer.isDirect);
-    const relays = [...reached.take(relaysMax)].map(({ member }) => member.name);
-    return this.#queue
-      .splice(0, turnNodesMax)
-      .flatMap((name) => this.#peers.get(name)?.turn(relays, linkMtu) ?? [])
+    const peers = [...this.#peers.values()];
+    const reached = peers.filter((peer) => peer.member.isRelay && peer.isDirect);
+    const relays = reached.slice(0, relaysMax).map(({ member }) => member.name);
+    this.#wakeAfterChanges(peers, relays, linkMtu);
+    // The end of a turn chooses the endpoint, so a new member needs one before its first pings.
+    const ended = [...this.#probed, ...peers.filter(({ rest }) => rest.isNew)];
+    for (const peer of ended) peer.end(relays);
+    this.#isCalm = ended.every(({ nextEndpoint }) => nextEndpoint === undefined);
+    this.#probed = this.#schedule.advance(peers, (peer) => {
+      const pace = this.#paceOf(peer);
+      if (peer.rest.follow(pace, peer.hasSession) || pace === "quick") this.#isCalm = false;
+      return pace;
+    });
+    if (this.#probed.some(({ rest }) => rest.isParked)) this.#isCalm = false;
+    return this.#probed
+      .flatMap((peer) => peer.begin(relays, linkMtu))
       .flatMap(([{ tunnel, hop }, message]) => {
         const to = this.#peers.get(hop)?.member.probeAddress;
         return to === undefined ? [] : [{ tunnel, to, message }];
@@ -117,7 +143,7 @@ export class MeshProber {
     return reply && { tunnel, to: source, message: reply };
   }
 
-  /** Only a relay may carry the prefixes of another member. */
+  /** Returns a new endpoint or a reset only once. Only a relay may carry the prefixes of another member. */
   desiredPeers(): DesiredPeer[] {
     const peers = [...this.#peers.values()];
     const carried = Map.groupBy(peers, (peer) => {
@@ -128,8 +154,30 @@ export class MeshProber {
       const { publicKey, probeAddress } = peer.member;
       const prefixes: Cidr[] = carried.get(peer)?.flatMap(({ member }) => member.prefixes) ?? [];
       const allowed = [hostCidr(probeAddress), ...prefixes];
-      return { publicKey, allowed, endpoint: peer.nextEndpoint, needsReset: peer.needsReset };
+      const { isParked } = peer.rest;
+      const needsReset = peer.rest.takeReset() || peer.needsReset;
+      return { publicKey, allowed, endpoint: peer.takeEndpoint(), needsReset, isParked };
     });
+  }
+
+  #paceOf(peer: MeshPeer): Pace {
+    const { member, rest, path, isSilent } = peer;
+    rest.noteDown(isSilent && this.#demand.isDown(member.name));
+    if (rest.isAwake || this.#demand.isWanted(member.name)) return "quick";
+    const { size } = this.#peers;
+    if (rest.isDown) return downRestTurns * size;
+    // A member gets no more than its share, or a relay would get the turns that all other nodes save.
+    return size * (path.hop === member.name ? 1 : relayedRestFactor(size));
+  }
+
+  #wakeAfterChanges(peers: readonly MeshPeer[], relays: readonly string[], linkMtu: number): void {
+    const { hasDevice, hasRelay, isFiltered } = this.#context;
+    const { publicKey, underlay } = this.#self ?? {};
+    const self = [hasDevice, hasRelay, isFiltered(), publicKey, underlay, linkMtu].join();
+    const seen = this.#seen;
+    this.#seen = { self, relays: relays.join() };
+    if (self === seen.self && this.#seen.relays === seen.relays) return;
+    for (const { rest, isDirect } of peers) if (self !== seen.self || !isDirect) rest.settle(isDirect);
   }
 
   #forward({ isDirect, endpoint: seenAt }: MeshPeer, message: MeshMessage): Outgoing | undefined {

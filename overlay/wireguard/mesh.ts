@@ -2,12 +2,16 @@
  * The node's part in the WireGuard mesh: the I/O around mesh-prober.ts. A pass reads the device, applies the difference
  * to the desired peers and sends the probes that are due. Passes run one at a time: every `turnEveryMs`, and after a
  * change of members or hops. The device keeps working while no agent runs. Without a device, the probes through VXLAN go on.
+ *
+ * Cost: while all paths rest, most passes only send their probes, so that an idle node reads `peersReadPerTurn` peers per
+ * interval on average.
  */
 import { isDeepStrictEqual } from "node:util";
-import type { Clock, Timer } from "../../base/clock/index.ts";
+import { type Clock, nextPassMs, type Timer } from "../../base/clock/index.ts";
 import type { Kernel, Link, WireguardDevice } from "../../kernel/index.ts";
 import type { FabricSelf, RemoteTunnel, SelfTunnel } from "../desired.ts";
 import { vxlanDevice } from "../entry/ownership.ts";
+import type { DemandSource } from "../path/path-demand.ts";
 import { ProbePorts } from "../path/probe-ports.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
 import { UnderlayMtu } from "../underlay-mtu.ts";
@@ -22,7 +26,7 @@ import type { MeshPath } from "./mesh-peer.ts";
 import { MeshProber, type Outgoing } from "./mesh-prober.ts";
 import { planPeers } from "./plan-peers.ts";
 
-const { turnEveryMs, deviceRetryMs } = wireguardLimits;
+const { turnEveryMs, deviceRetryMs, peersReadPerTurn, readTurnsMax } = wireguardLimits;
 /** Both nodes send between the same two ports, so a stateful host firewall accepts the other's probes as replies. */
 const protocol = {
   sourcePort: meshProbePort,
@@ -40,6 +44,8 @@ export interface MeshOptions {
   readonly link: Omit<LinkSettings, "mtu" | "privateKey">;
   /** True if the host may not forward the packets of containers from WireGuard. Paths on VXLAN then stay there. */
   readonly isFiltered?: () => boolean;
+  /** Without it, no path rests. */
+  readonly demand?: DemandSource;
   /** Called when `tunnels` has changed. */
   readonly onChange: () => void;
   readonly onPath: (path: MeshPath) => void;
@@ -75,6 +81,8 @@ export class Mesh {
   #notified: unknown;
   #passes: Promise<void> = Promise.resolve();
   #isPassQueued = false;
+  /** The MTU of the link at the last reading, and the number of turns for which that reading is still used. */
+  #read = { mtu: 0, turnsLeft: 0 };
   #timer: Timer | undefined;
 
   static async open(options: MeshOptions): Promise<Mesh> {
@@ -86,10 +94,16 @@ export class Mesh {
     this.#startOf = inherited;
     this.#underlayMtu = new UnderlayMtu(options.kernel);
     this.#contacts = new Contacts(options.dataDir);
-    this.#prober = new MeshProber(options.node, options.clock, () => this.#queuePass(), {
-      contacts: this.#contacts,
-      isFiltered: options.isFiltered ?? (() => false),
-    });
+    this.#prober = new MeshProber(
+      options.node,
+      options.clock,
+      () => this.#queuePass(),
+      {
+        contacts: this.#contacts,
+        isFiltered: options.isFiltered ?? (() => false),
+      },
+      options.demand,
+    );
     this.#ports = new ProbePorts(options.kernel, protocol, (message, { link }, source) => {
       const reply = this.#prober.receive(link === vxlanDevice ? "vxlan" : "wireguard", source, message);
       if (reply) this.#send(reply);
@@ -114,6 +128,10 @@ export class Mesh {
 
   get paths(): MeshPath[] {
     return [...this.#prober.peers.values()].map(({ report }) => report);
+  }
+
+  pathTo(node: string): MeshPath | undefined {
+    return this.#prober.peers.get(node)?.report;
   }
 
   /** Replaces the desired state, and starts the passes if they are stopped. */
@@ -143,11 +161,19 @@ export class Mesh {
   #scheduleTurn(delayMs: number): void {
     const timer = this.#options.clock.setTimer(delayMs, () => {
       this.#passes = this.#passes.then(async () => {
-        await this.#pass(true);
-        if (this.#timer === timer) this.#scheduleTurn(turnEveryMs);
+        await this.#turn();
+        if (this.#timer === timer) this.#scheduleTurn(nextPassMs(this.#options.clock, turnEveryMs));
       });
     });
     this.#timer = timer;
+  }
+
+  async #turn(): Promise<void> {
+    const prober = this.#prober;
+    if (!this.#desired || this.#problem || !prober.isCalm || --this.#read.turnsLeft <= 0)
+      return this.#pass(true);
+    for (const ping of prober.turn(this.#read.mtu)) this.#send(ping);
+    if (!prober.isCalm) await this.#pass(false);
   }
 
   #queuePass(): void {
@@ -172,6 +198,7 @@ export class Mesh {
               this.#fail(error, deviceRetryMs),
             );
       await this.#reconcile(opened, mtu, isTurn);
+      this.#read = { mtu, turnsLeft: Math.min(readTurnsMax, this.#prober.peers.size / peersReadPerTurn) };
       this.#contacts.save();
       if (opened) this.#problem = undefined;
     } catch (error) {

@@ -57,7 +57,8 @@ export class MtuSearch {
     const smaller = commonSizes.filter((size) => size < bytesMax);
     // The present size gets further probes, so that random losses do not lower it.
     const repeats = Array.from({ length: doubtProbes - 1 }, () => Math.min(this.#mtu ?? bytesMax, bytesMax));
-    const sizes = turn === 0 ? [bytesMax] : [bytesMax, ...smaller, ...repeats];
+    // An answer to the present size in the first turn spares all smaller probes.
+    const sizes = turn === 0 ? [...new Set([bytesMax, ...repeats])] : [bytesMax, ...smaller, ...repeats];
     return sizes.filter((size) => size > this.#largest);
   }
 }

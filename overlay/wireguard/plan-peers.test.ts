@@ -17,6 +17,11 @@ test("changes nothing on a device in the desired state", () => {
   expect(planPeers([relay], [relay])).toEqual([]);
 });
 
+test("ends the keepalive of a parked peer, and restores it", () => {
+  expect(planPeers([{ ...relay, isParked: true }], [relay])).toMatchObject([{ keepaliveSeconds: 0 }]);
+  expect(planPeers([relay], [{ ...relay, keepaliveSeconds: 0 }])).toMatchObject([{ keepaliveSeconds: 25 }]);
+});
+
 test("removes prefixes and peers that have left the fabric", () => {
   expect(planPeers([{ ...relay, allowed: [one] }], [relay])).toMatchObject([
     { allowed: [one], replacesAllowed: true },

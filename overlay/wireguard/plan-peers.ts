@@ -8,8 +8,6 @@ import type { Cidr } from "../../base/addr/index.ts";
 import type { UdpEndpoint, WireguardPeer, WireguardPeerChange } from "../../kernel/index.ts";
 import { wireguardLimits } from "./limits.ts";
 
-const { keepaliveSeconds } = wireguardLimits;
-
 export interface DesiredPeer {
   readonly publicKey: string;
   readonly allowed: readonly Cidr[];
@@ -20,6 +18,8 @@ export interface DesiredPeer {
    * paper, section 5.1), which locks out a node whose clock went back.
    */
   readonly needsReset?: boolean;
+  /** The peer gets no keepalive. */
+  readonly isParked?: boolean;
 }
 
 export function planPeers(
@@ -29,7 +29,8 @@ export function planPeers(
   const remaining = new Map(current.map((peer) => [peer.publicKey, peer]));
   const inUse = new Set(desired.flatMap(({ allowed }) => allowed));
   const changes: WireguardPeerChange[] = [];
-  for (const { publicKey, allowed: all, endpoint: next, needsReset } of desired) {
+  for (const { publicKey, allowed: all, endpoint: next, needsReset, isParked } of desired) {
+    const keepaliveSeconds = isParked ? 0 : wireguardLimits.keepaliveSeconds;
     const found = remaining.get(publicKey);
     remaining.delete(publicKey);
     if (needsReset) changes.push({ publicKey, isRemoved: true });

@@ -96,6 +96,17 @@ const benches: Readonly<Record<string, Bench>> = {
     },
     measure: async (options) => (await import("./servers.ts")).measureServers(options),
   },
+  size: {
+    title: "an idle node among 5, 20 and 40 agents, beside 20 dead nodes, and calculated for 300",
+    options: {
+      sizes: "5,20,40",
+      backends: "vxlan,wireguard",
+      dead: "20",
+      seconds: "60",
+      "settle-seconds": "90",
+    },
+    measure: async (options) => (await import("./size.ts")).measureSize(options),
+  },
   distance: {
     title: "requests in round trips, with three servers at three sites and the client at a fourth",
     options: { "round-trip-ms": "200", rounds: "7" },

@@ -65,7 +65,7 @@ export function beginUsage(pids: BenchFabric["pids"]): () => Readonly<Record<str
 }
 
 /** Includes the programs that the process has run, such as `nft`. */
-function cpuMsOf(pid: number): number {
+export function cpuMsOf(pid: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   return sum(fields.slice(11, 15).map(Number)) * tickMs;

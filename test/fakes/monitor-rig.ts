@@ -1,0 +1,127 @@
+/** The path monitor of one node, on a network in memory. */
+import {
+  type Cidr,
+  cidrFirst,
+  parseCidr,
+  parseIp,
+  parseMac,
+  parseVni,
+  subnetAt,
+} from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import type { ReceivedReset, SynSegment } from "../../kernel/index.ts";
+import type { RemoteNode } from "../../overlay/desired.ts";
+import { monitorLimits } from "../../overlay/monitor/limits.ts";
+import type { MonitoredFabric } from "../../overlay/monitor/monitored-paths.ts";
+import { PathMonitor } from "../../overlay/monitor/path-monitor.ts";
+
+const pool = parseCidr("10.0.0.0/8");
+const pool6 = parseCidr("fd00::/64");
+const host = {
+  underlay: [parseIp("192.0.2.1")],
+  vtepMac: parseMac("02:00:00:00:00:01"),
+  vxlanPort: 4789,
+  zone: "",
+};
+export const blockOf = (number: number) => subnetAt(pool, 26, BigInt(number));
+export const addressOf = (number: number) => cidrFirst(blockOf(number));
+
+export function node(number: number, blocks: readonly Cidr[] = [blockOf(number)]): RemoteNode {
+  return {
+    ...host,
+    name: `n${number}`,
+    answersProbes: true,
+    prefixes: blocks.map((cidr) => ({ network: "shop", cidr })),
+  };
+}
+
+export function fabricOf(remotes: readonly RemoteNode[], backend = "vxlan"): MonitoredFabric {
+  return {
+    self: { ...host, name: "n0", vni: parseVni(1), blocks: [blockOf(0), parseCidr("fd00::/122")] },
+    networks: [{ name: "shop", pools: [pool, pool6], backend, masquerade: true, policy: "open" }],
+    remotes,
+    proven: new Set(),
+    underlayMtu: 1500,
+    containerMtus: new Map([["shop", 1450]]),
+  };
+}
+
+export class Rig {
+  passes = (_segment: SynSegment) => true;
+  excuse: string | undefined;
+  isUnassigned = false;
+  meshBytes = 1420;
+  isRelayed = false;
+  /** The probes of the last turn. */
+  sent: SynSegment[] = [];
+  readonly changes: string[] = [];
+  readonly monitor = new PathMonitor({
+    node: "n0",
+    clock: { wallMs: () => this.#turns * 1000 },
+    socket: { send: (segment) => this.#send(segment), resets: () => this.#resets.splice(0) },
+    excuse: () => this.excuse,
+    isUnassigned: async () => this.isUnassigned,
+    meshBytes: () => this.meshBytes,
+    isRelayed: () => this.isRelayed,
+    onChange: (name) => this.changes.push(name),
+  });
+  readonly #resets: ReceivedReset[] = [];
+  #turns = 0;
+
+  constructor(remotes: readonly RemoteNode[] = [node(1)], backend?: string) {
+    this.monitor.follow(fabricOf(remotes, backend));
+  }
+
+  /** Returns the observation of the first path. */
+  run(turns: number) {
+    for (let turn = 0; turn < turns; turn++) {
+      this.#turns++;
+      this.sent = [];
+      this.monitor.turn();
+    }
+    return this.monitor.observations().next().value;
+  }
+
+  /** Lets conntrack have a connection to each of these nodes. */
+  async use(...numbers: readonly number[]): Promise<void> {
+    const rest = {
+      protocol: "tcp",
+      sourcePort: 1,
+      destinationPort: 80,
+      id: 1,
+      isReplied: true,
+      isOpen: true,
+      idleMs: 0,
+    };
+    const page = numbers.map((number) => ({ ...rest, source: addressOf(0), destination: addressOf(number) }));
+    for (let turn = 0; turn < monitorLimits.trafficTurns; turn++)
+      await this.monitor.readTraffic({
+        async *connections() {
+          yield page;
+        },
+      });
+  }
+
+  /** Returns the bytes per turn in VXLAN, with an answer to each probe. */
+  bytesPerTurn(turns: number): number {
+    let bytes = 0;
+    for (let turn = 0; turn < turns; turn++) {
+      this.run(1);
+      for (const segment of this.sent) bytes += segment.bytes + 40 + 2 * 64;
+    }
+    return bytes / turns;
+  }
+
+  count(state: string): number {
+    return [...this.monitor.observations()].filter((each) => each.state === state).length;
+  }
+
+  #send(segment: SynSegment): void {
+    this.sent.push(segment);
+    if (this.passes(segment)) this.#resets.push({ source: segment.destination, ack: segment.ack });
+  }
+}
+
+export function refuse(errnoName: string): never {
+  throw new FabricError("KERNEL_REFUSED", "send a packet: refused", { details: { errnoName } });
+}

@@ -4,6 +4,8 @@ import { addressOf, node, Rig, refuse } from "../../test/fakes/monitor-rig.ts";
 import { monitorLimits } from "./limits.ts";
 
 const { missedTurnsMax, busyPathsMax, doubtfulProbesMax, idleBytesPerTurn, idlePathsMax } = monitorLimits;
+/** The rate in a large fabric. */
+const smallPerTurn = idlePathsMax / 2;
 const nodes = (count: number) => Array.from({ length: count }, (_, i) => node(i + 1));
 
 describe("the cost of an idle node", () => {
@@ -21,7 +23,7 @@ describe("the cost of an idle node", () => {
     rig.run(2);
     rig.passes = ({ destination }) => !dead.has(destination);
     rig.excuse = "the node is down";
-    rig.run(60);
+    rig.run(80);
     rig.passes = ({ destination }) => !dead.has(destination) || expect.unreachable();
     expect(rig.bytesPerTurn(300)).toBeLessThanOrEqual(idleBytesPerTurn * 1.01);
     expect([rig.count("unprobed"), rig.monitor.isIdle]).toEqual([20, true]);
@@ -60,7 +62,7 @@ describe("among 300 nodes", () => {
     const rig = new Rig(nodes(300));
     rig.run(5);
     rig.passes = ({ destination }) => destination !== addressOf(7);
-    for (let turn = 0; turn <= 300 / idlePathsMax && !rig.monitor.isWanted("n7"); turn++) rig.run(1);
+    for (let turn = 0; turn <= 300 / smallPerTurn && !rig.monitor.isWanted("n7"); turn++) rig.run(1);
     expect([rig.monitor.isWanted("n7"), rig.monitor.isWanted("n8"), rig.changes]).toEqual([true, false, []]);
     rig.run(missedTurnsMax);
     expect(rig.changes).toEqual(["n7"]);
@@ -101,7 +103,7 @@ describe("with 10,000 nodes", () => {
     expect(rig.changes).toEqual(["n9000"]);
     const probed = new Set<string>();
     rig.passes = ({ destination }) => Boolean(probed.add(destination));
-    rig.run(10_000 / idlePathsMax);
+    rig.run(10_000 / smallPerTurn);
     expect(probed.size).toBe(10_000);
   });
 
@@ -110,7 +112,7 @@ describe("with 10,000 nodes", () => {
     rig.run(101);
     const cut = new Set(remotes.flatMap((_, i) => (i % 2 === 0 ? [addressOf(i + 1)] : [])));
     rig.passes = ({ destination }) => !cut.has(destination);
-    for (let turn = 0; turn < 10_000 / idlePathsMax + 10; turn++) {
+    for (let turn = 0; turn < 10_000 / smallPerTurn + 10; turn++) {
       rig.run(1);
       expect(rig.sent.length).toBeLessThanOrEqual(idlePathsMax + 1 + doubtfulProbesMax + 3);
       if (turn === 10) expect(failing(rig).length).toBeGreaterThan(0);

@@ -13,7 +13,7 @@
  * Cost per turn, whatever the size of the fabric: `idleBytesPerTurn` on an idle node, at most `busyPathsMax` more probes
  * with traffic, and about `doubtfulProbesMax` more at the beginning of an outage.
  */
-import { relayedRestFactor } from "../path/probe-schedule.ts";
+import { relayedRestFactor, restFactor } from "../path/probe-schedule.ts";
 import { monitorLimits } from "./limits.ts";
 import type { MonitoredPath } from "./monitored-paths.ts";
 import { smallProbeBytes } from "./path-check.ts";
@@ -101,7 +101,7 @@ export class PathQueues<Target extends { readonly path: MonitoredPath }> {
     const fullTurns = Math.min(fullTurnsMax, Math.max(fullTurnsMin, this.of("busy").size / busyFullProbes));
     this.#probeFrom("busy", busyPathsMax - hurried, ({ fullTurn }) => this.#turn - fullTurn >= fullTurns);
     this.#probeFrom("mesh", meshPathsMax, () => true);
-    this.#probeIdle(relayedRestFactor(otherNodes));
+    if (this.#turn % restFactor(otherNodes) === 0) this.#probeIdle(relayedRestFactor(otherNodes));
     return doubtfulProbesMax - suspect - failing;
   }
 

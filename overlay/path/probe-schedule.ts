@@ -76,13 +76,22 @@ export class ProbeSchedule {
   }
 }
 
-/** Number of other nodes up to which a path through a relay rests no longer than a direct one. */
-const relayedNodesMax = 4;
+export const restLimits = {
+  /** Other nodes up to which unused paths get their whole budget. In a larger fabric they wait anyway, and get half. */
+  smallFabricNodesMax: 8,
+  /** Other nodes up to which a path through a relay rests no longer than a direct one. */
+  relayedNodesMax: 4,
+} as const;
+
+/** Returns the factor by which all unused paths rest longer than their budget requires. */
+export function restFactor(otherNodes: number): number {
+  return otherNodes > restLimits.smallFabricNodesMax ? 2 : 1;
+}
 
 /**
  * Returns the factor by which an unused path through a relay rests longer than a direct one. A relay forwards the probes
  * of all nodes, so its cost stays flat only if each node sends fewer in a larger fabric.
  */
 export function relayedRestFactor(otherNodes: number): number {
-  return Math.max(1, Math.ceil(otherNodes / relayedNodesMax));
+  return Math.max(1, Math.ceil(otherNodes / restLimits.relayedNodesMax));
 }

@@ -259,9 +259,9 @@ describe("a mesh of 30 nodes", () => {
     }
   }
 
-  test("costs an idle node one ping and one pong per turn, and no reading of the device", async () => {
+  test("costs an idle node one packet per turn, and no reading of the device", async () => {
     const mesh = await (await new Mesh().turns(20)).turns(58);
-    expect(Math.max(...mesh.sent.values())).toBeLessThanOrEqual(2 * 58);
+    expect(Math.max(...mesh.sent.values())).toBeLessThanOrEqual(58 + 1);
     expect(mesh.at("n10").isCalm).toBe(true);
     expect(
       [...mesh.at("n10").peers.values()].filter(({ report }) => report.wireguard.mtu === 1420),
@@ -280,7 +280,7 @@ describe("a mesh of 30 nodes", () => {
   test("moves a broken path without traffic within one round", async () => {
     const mesh = await new Mesh().turns(20);
     mesh.isCut = (pair) => pair === "n10-n11";
-    expect((await mesh.turns(29 + 5)).hops("n10", "n11")).toEqual(["n38", "n38"]);
+    expect((await mesh.turns(2 * 29 + 5)).hops("n10", "n11")).toEqual(["n38", "n38"]);
   });
 
   test("parks the peers of nodes that are down, and searches them as soon as they return", async () => {
@@ -291,8 +291,8 @@ describe("a mesh of 30 nodes", () => {
         .desiredPeers()
         .filter(({ isParked }) => isParked);
     mesh.down = many.slice(5, 25);
-    await (await mesh.turns(90)).turns(100);
-    expect(mesh.sent.get("n10")).toBeLessThanOrEqual(2.2 * 100);
+    await (await mesh.turns(120)).turns(100);
+    expect(mesh.sent.get("n10")).toBeLessThanOrEqual(1.2 * 100);
     expect(parked()).toHaveLength(20);
     mesh.down = [];
     await mesh.turns(3);
@@ -303,9 +303,9 @@ describe("a mesh of 30 nodes", () => {
   test("costs a relay a few packets per turn while it carries all paths", async () => {
     const mesh = new Mesh();
     mesh.isCut = (pair) => !/n3[89]/.test(pair);
-    await (await mesh.turns(70)).turns(232);
+    await (await mesh.turns(70)).turns(464);
     expect(mesh.hops("n10", "n11")).toEqual(["n38", "n38"]);
-    expect((mesh.sent.get("n38") ?? 0) / 232).toBeLessThan(12);
+    expect((mesh.sent.get("n38") ?? 0) / 464).toBeLessThan(6);
   });
 });
 

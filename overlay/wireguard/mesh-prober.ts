@@ -13,7 +13,7 @@ import { type Cidr, hostCidr, type Ip, isPublicIp } from "../../base/addr/index.
 import type { Clock } from "../../base/clock/index.ts";
 import type { WireguardPeer } from "../../kernel/index.ts";
 import { type DemandSource, PathDemand } from "../path/path-demand.ts";
-import { type Pace, ProbeSchedule, relayedRestFactor } from "../path/probe-schedule.ts";
+import { type Pace, ProbeSchedule, relayedRestFactor, restFactor } from "../path/probe-schedule.ts";
 import { Contacts } from "./contacts.ts";
 import { type InheritedPaths, newPath } from "./inherited-paths.ts";
 import { wireguardLimits } from "./limits.ts";
@@ -167,7 +167,7 @@ export class MeshProber {
     const { size } = this.#peers;
     if (rest.isDown) return downRestTurns * size;
     // A member gets no more than its share, or a relay would get the turns that all other nodes save.
-    return size * (path.hop === member.name ? 1 : relayedRestFactor(size));
+    return size * restFactor(size) * (path.hop === member.name ? 1 : relayedRestFactor(size));
   }
 
   #wakeAfterChanges(peers: readonly MeshPeer[], relays: readonly string[], linkMtu: number): void {

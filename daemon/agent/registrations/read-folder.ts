@@ -2,6 +2,7 @@
  * Reads the definition files of a folder: `*.json` and `*.hcl`, in lexical order, without hidden files and subfolders.
  * A missing folder has no files.
  */
+import { existsSync } from "node:fs";
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { type DefinitionFile, loadDefinitionReader } from "../../../api/index.ts";
@@ -18,6 +19,8 @@ export interface ReadFile extends DefinitionFile {
 
 /** Changes whenever a file is added, removed or written. @throws FILES_READ_FAILED */
 export async function signatureOf(folder: string): Promise<string> {
+  // Most nodes have no such folder, and a failed listing per second would wake a thread and create an error.
+  if (!existsSync(folder)) return "missing";
   const found = await Promise.all(
     (await pathsIn(folder)).map(async (path) => {
       const { mtimeMs, ctimeMs, size, ino } = await stat(path).catch(() => ({}) as Record<string, undefined>);

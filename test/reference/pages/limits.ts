@@ -122,6 +122,7 @@ const sections: readonly Section[] = [
       "linkReaperDefaults",
       "pathDefaults",
       "pathHistoryMax",
+      "restLimits",
       "monitorLimits",
       "wireguardLimits",
       "attachmentsMaxDefault",

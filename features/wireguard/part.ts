@@ -15,6 +15,7 @@ export const wireguardPart = agentPart({
       value: wireguard,
       start: () =>
         wireguard.start({
+          demand: dataplane.reconciler.demand,
           onChange: () => dataplane.apply(),
           onNewKey: () => connection.client.rejoin(),
           keyChange,

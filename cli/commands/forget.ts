@@ -61,7 +61,8 @@ export async function forget(named: readonly string[], options: ForgetOptions): 
         `removed node ${node.name}: its addresses ${force ? "are free" : "become free when its lease ends"}`,
       );
     } else if (server) steps.push(`node ${node.name} stays, because its agent is running`);
-    else throw agentRuns(name);
+    else
+      throw refused([name], "its agent is running; switch the machine off, or run `heddle node leave` there");
   }
   const isForgotten = ({ name }: { name: string }) => machines.some(({ server }) => server?.name === name);
   let list = await despiteStall(listServers);
@@ -121,7 +122,7 @@ async function forgetServer(client: ApiClient, name: string): Promise<void> {
 }
 
 /** Waits for a node that was lost a moment ago. Returns false if it is still alive. */
-export async function hasStopped(client: ApiClient, node: string): Promise<boolean> {
+async function hasStopped(client: ApiClient, node: string): Promise<boolean> {
   const endMs = performance.now() + deathWaitMs;
   for (; performance.now() < endMs; await sleep(pollMs))
     if (!(await client.nodes()).some(({ name, alive }) => name === node && alive)) return true;
@@ -138,10 +139,6 @@ async function despiteStall<T>(step: () => Promise<T>): Promise<T> {
       if (!isStall || performance.now() > endMs) throw error;
     }
   }
-}
-
-export function agentRuns(node: string): FabricError {
-  return refused([node], "its agent is running; switch the machine off, or run `heddle node leave` there");
 }
 
 function refused(names: readonly string[], why: string): FabricError {

@@ -4,9 +4,8 @@ import { shellWord } from "../../base/text/index.ts";
 import { connect, connectServer } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
-import { agentRuns, hasStopped } from "./forget.ts";
 
-/** With `force`, the server decides about a node that is alive. */
+/** Without `force`, this also ends the lease of a node that is alive, which is the cure for `blocks-unknown`. */
 export async function forget(
   given: readonly string[],
   options: RemoteOptions & { readonly force?: boolean },
@@ -17,12 +16,12 @@ export async function forget(
   const nodeOf = (word: string) =>
     before.find(({ name, id }) => [name.toLowerCase(), id].includes(word.toLowerCase()));
   const names = [...new Set(given.map((word) => nodeOf(word)?.name ?? word))];
-  for (const name of force ? [] : names)
-    if (nodeOf(name)?.epoch !== undefined && !(await hasStopped(client, name))) throw agentRuns(name);
   // A name that the catalog lacks is most likely mistyped, so it fails before the others are removed.
   for (const name of names.toSorted((a, b) => Number(Boolean(nodeOf(a))) - Number(Boolean(nodeOf(b)))))
     await client.forgetNode(name, { force });
-  const staying = new Set((await client.nodes()).flatMap(({ name, alive }) => (alive ? name : [])));
+  const staying = new Set(
+    (force ? await client.nodes() : []).flatMap(({ name, alive }) => (alive ? name : [])),
+  );
   const removed = names.filter((name) => !staying.has(name));
   const when = force
     ? "its addresses are free"
@@ -32,6 +31,10 @@ export async function forget(
       ? `node ${name} stays, because its agent is running: only the addresses of its earlier leases are free`
       : `removed node ${name}: ${when}`,
   );
+  for (const name of force ? [] : names.filter((each) => nodeOf(each)?.alive))
+    lines.push(
+      `Node ${name} counted as alive. If its agent runs, it joins again within ten minutes, and its containers lose their addresses; \`heddle node leave\` there removes it for good.`,
+    );
   const ordinary = removed.filter((name) => !nodeOf(name)?.ephemeral);
   const [first] = ordinary;
   if (first !== undefined)

@@ -69,5 +69,5 @@ export class KeyChange {
 function waitMaxMs({ name, fabric }: NodeRecord, { prefixes }: Members): number {
   if (!fabric?.wireguard) return 0;
   if (!prefixes.get(name)?.length) return fabric.wireguard.isRelay ? wireguardLimits.keyWaitRelayMs : 0;
-  return "isEphemeral" in fabric ? wireguardLimits.keyWaitEphemeralMs : Number.POSITIVE_INFINITY;
+  return fabric.isEphemeral ? wireguardLimits.keyWaitEphemeralMs : Number.POSITIVE_INFINITY;
 }

@@ -33,6 +33,14 @@ beforeAll(async () => {
 afterAll(() => cluster?.dispose());
 beforeEach(() => onTestFailed(() => void process.stderr.write(cluster.fabric.logs())));
 
+test("node forget says that a running node joins again, which it does with a new lease", async () => {
+  const epoch = nodeOf("db1")?.epoch ?? expect.unreachable();
+  expect(heddle("node", "forget", "db1")).toContain("it joins again");
+  await cluster.fabric.agent(cluster.host("db1")).stop();
+  await cluster.startAgent(cluster.host("db1"));
+  await expect.poll(() => nodeOf("db1")?.epoch ?? 0, slowly).toBeGreaterThan(epoch);
+}, 200_000);
+
 test("node forget takes several names, and forget --down takes the other ordinary nodes", async () => {
   for (const name of ["db1", "db2", "db3"]) await cluster.fabric.agent(cluster.host(name)).stop();
   expect(h1.tryRun(h1.heddle("node", "forget", "db1", "typo")).stderr).toContain('forget node "typo"');
@@ -45,8 +53,6 @@ test("node forget takes several names, and forget --down takes the other ordinar
 test("a node that is cut off is no problem, is forgotten after its lease, and returns with its container", async () => {
   member = await cluster.attach(spot);
   expect(heddle("node", "ls")).toMatch(/^spot +yes \(ephemeral\) /m);
-  // This command waits 20 s for the node's end.
-  const forgetting = h1.runAsync(h1.heddle("node", "forget", "h1"), { timeoutMs: 90_000 });
   cluster.lab.cable(spot, false);
   const states = () => {
     const status = askApi<FabricStatus>(h1, "status/fabric");
@@ -54,7 +60,6 @@ test("a node that is cut off is no problem, is forgotten after its lease, and re
   };
   await expect.poll(states, slowly).toEqual([[], "away"]);
   await waitFor("the node to be forgotten", () => !nodeOf("spot"), 90_000);
-  expect((await forgetting).stderr).toContain("forget h1: its agent is running");
 
   cluster.lab.cable(spot, true);
   await expect.poll(() => nodeOf("spot"), slowly).toMatchObject({ alive: true, ephemeral: true });

@@ -1,8 +1,7 @@
 /** The command line. */
 export const cliCodes = [
   /**
-   * `heddle forget` or `heddle node forget` cannot remove a machine now: its agent runs, the store has no quorum, or a
-   * recovery is in progress.
+   * `heddle forget` cannot remove a machine now: its agent runs, the store has no quorum, or a recovery is in progress.
    * Fix: Do what the message says, and repeat the command.
    */
   "CLI_FORGET_REFUSED",

@@ -69,8 +69,7 @@ export class PathQueues<Target extends { readonly path: MonitoredPath }> {
     const known = this.#places.get(target);
     if (known?.queue === queue) return;
     if (known) this.#queue(known.queue).delete(target);
-    const fresh = { probedTurn: 0, fullTurn: 0, passed: { small: 0, full: 0 } };
-    this.#places.set(target, { ...(known ?? fresh), queue });
+    this.#places.set(target, { ...this.#placeOf(target), queue });
     this.#queue(queue).add(target);
     if (queue === "idle" || queue === "unanswerable") this.#awaitingFull.add(target);
     else this.#awaitingFull.delete(target);
@@ -158,9 +157,9 @@ export class PathQueues<Target extends { readonly path: MonitoredPath }> {
   }
 
   #placeOf(target: Target): Place {
-    const place = this.#places.get(target);
-    if (!place) throw new RangeError(`path ${target.path.key} is in no queue`);
-    return place;
+    return (
+      this.#places.get(target) ?? { queue: "busy", probedTurn: 0, fullTurn: 0, passed: { small: 0, full: 0 } }
+    );
   }
 
   #queue(name: QueueName): Set<Target> {

@@ -145,23 +145,16 @@ export class Reconciler {
     this.#onVxlan = onVxlan;
     this.#onPass = onPass;
     this.#attachments = new Attachments(kernel, clock, limits);
-    const { orphanGraceMs } = this.#limits;
-    const prober = new PathProber({
-      kernel,
-      clock,
-      limits,
-      demand: this.demand,
-      onChange: () => this.#changePath(),
-    });
-    this.#prober = prober;
+    const { demand } = this;
+    this.#prober = new PathProber({ kernel, clock, limits, demand, onChange: () => this.#changePath() });
     this.#pass = new NodePass({
       kernel,
       clock,
       journal,
       attachments: this.#attachments,
-      orphanGraceMs,
-      provenPaths: () => prober.proven,
-      onPlanned: (...planned) => this.#running && prober.follow(...planned),
+      orphanGraceMs: this.#limits.orphanGraceMs,
+      provenPaths: () => this.#prober.proven,
+      onPlanned: (...planned) => this.#running && this.#prober.follow(...planned),
     });
   }
 

@@ -20,6 +20,8 @@ export const monitorLimits = {
   doubtfulProbesMax: 200,
   /** The share of those for paths that are known to fail. */
   failingProbesMax: 16,
+  /** The part of that share for silent paths to nodes that are down. */
+  excusedProbesMax: 4,
   /** Turns for which a silent path to a node that is down is still probed. */
   excusedTurnsMax: 20,
   /** Turns after its first miss for which a path counts as wanted, so that `auto` and the mesh look for another one. */

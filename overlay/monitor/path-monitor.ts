@@ -71,8 +71,8 @@ interface Target {
   errno?: string | undefined;
   /** The reason why probes cannot be answered at present. While there is one, missed answers are no fault. */
   excuse: string | undefined;
-  /** Turns in which the path was probed despite an excuse. */
-  excusedTurns: number;
+  /** The turn from which the path has had an excuse. */
+  excusedSinceTurn?: number | undefined;
   /** The turn of the first miss, while answers are missing. */
   missedSinceTurn?: number | undefined;
   /**
@@ -235,7 +235,7 @@ export class PathMonitor {
     const excuse = this.#options.excuse(target.path);
     target.excuse = excuse;
     if (excuse !== undefined) return;
-    target.excusedTurns = 0;
+    target.excusedSinceTurn = undefined;
     this.#enqueue(target);
     if (faultOf(target)) this.#options.onChange(target.path.remote.name);
   }
@@ -287,7 +287,8 @@ export class PathMonitor {
     const isDoubtful = check.missedTurns >= (target.excuse === undefined ? excuseAfterTurns : 1);
     target.excuse = isDoubtful ? this.#excuseOf(target) : undefined;
     if (target.excuse !== undefined) target.check = new PathCheck();
-    target.excusedTurns = target.excuse === undefined ? 0 : target.excusedTurns + 1;
+    target.excusedSinceTurn =
+      target.excuse === undefined ? undefined : (target.excusedSinceTurn ?? this.#turns);
     const isMissing = check.missedTurns > 0 && target.excuse === undefined;
     target.missedSinceTurn = isMissing ? (target.missedSinceTurn ?? this.#turns) : undefined;
     this.#enqueue(target);
@@ -315,10 +316,10 @@ export class PathMonitor {
   }
 
   #queueOf(target: Target): QueueName {
-    const { check, path, excuse, excusedTurns } = target;
+    const { check, path, excuse, excusedSinceTurn = this.#turns } = target;
     if (faultOf(target)) return "failing";
     if (excuse !== undefined) {
-      if (excusedTurns < excusedTurnsMax) return "excused";
+      if (this.#turns - excusedSinceTurn < excusedTurnsMax) return "excused";
       return this.#options.excuse(path) === undefined ? "unanswerable" : "absent";
     }
     if (check.missedTurns > 0 || check.losses.isCounting) return "suspect";
@@ -353,5 +354,5 @@ function canAnswer({ ends, remote }: MonitoredPath): boolean {
 
 function newTarget(path: MonitoredPath): Target {
   const excuse = canAnswer(path) ? undefined : "its release answers no probes";
-  return { path, check: new PathCheck(), block: 0, excuse, excusedTurns: 0 };
+  return { path, check: new PathCheck(), block: 0, excuse };
 }

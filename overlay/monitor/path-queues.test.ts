@@ -23,7 +23,7 @@ describe("the cost of an idle node", () => {
     rig.run(2);
     rig.passes = ({ destination }) => !dead.has(destination);
     rig.excuse = "the node is down";
-    rig.run(80);
+    rig.run(45);
     rig.passes = ({ destination }) => !dead.has(destination) || expect.unreachable();
     expect(rig.bytesPerTurn(300)).toBeLessThanOrEqual(idleBytesPerTurn * 1.01);
     expect([rig.count("unprobed"), rig.monitor.isIdle]).toEqual([20, true]);

@@ -4,7 +4,7 @@
  *
  * - `suspect` paths have missed an answer. The oldest get every turn until they work or fail.
  * - `failing` paths take turns, so that a large outage hides no new one. `excused` ones, which have recently fallen
- *   silent for a known reason, get the rest of that share.
+ *   silent for a known reason, get a small part of that share.
  * - `busy` paths carry traffic or are new. They get a probe in every turn, and most of those are small.
  * - `idle` paths share `idleBytesPerTurn`. Small probes come first, and the remaining bytes are saved for those of full
  *   size. `unanswerable` paths, such as those of IPv6 to a host without it, get only the latter.
@@ -90,7 +90,11 @@ export class PathQueues<Target extends { readonly path: MonitoredPath }> {
     this.#turn++;
     const suspect = this.#probeFrom("suspect", doubtfulProbesMax - failingProbesMax, () => true);
     let failing = this.#probeFrom("failing", failingProbesMax, () => false);
-    failing += this.#probeFrom("excused", failingProbesMax - failing, () => true);
+    failing += this.#probeFrom(
+      "excused",
+      Math.min(monitorLimits.excusedProbesMax, failingProbesMax - failing),
+      () => true,
+    );
     let hurried = 0;
     for (const target of this.#hurried.values().take(busyPathsMax / 2)) {
       this.#hurried.delete(target);

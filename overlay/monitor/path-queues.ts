@@ -4,7 +4,7 @@
  *
  * - `suspect` paths have missed an answer. The oldest get every turn until they work or fail.
  * - `failing` paths take turns, so that a large outage hides no new one. `excused` ones, which have recently fallen
- *   silent for a known reason, get the rest of that share.
+ *   silent for a known reason, get a small part of that share.
  * - `busy` paths carry traffic or are new. They get a probe in every turn, and most of those are small.
  * - `idle` paths share `idleBytesPerTurn`. Small probes come first, and the remaining bytes are saved for those of full
  *   size. `unanswerable` paths, such as those of IPv6 to a host without it, get only the latter.
@@ -69,8 +69,7 @@ export class PathQueues<Target extends { readonly path: MonitoredPath }> {
     const known = this.#places.get(target);
     if (known?.queue === queue) return;
     if (known) this.#queue(known.queue).delete(target);
-    const fresh = { probedTurn: 0, fullTurn: 0, passed: { small: 0, full: 0 } };
-    this.#places.set(target, { ...(known ?? fresh), queue });
+    this.#places.set(target, { ...this.#placeOf(target), queue });
     this.#queue(queue).add(target);
     if (queue === "idle" || queue === "unanswerable") this.#awaitingFull.add(target);
     else this.#awaitingFull.delete(target);
@@ -91,7 +90,11 @@ export class PathQueues<Target extends { readonly path: MonitoredPath }> {
     this.#turn++;
     const suspect = this.#probeFrom("suspect", doubtfulProbesMax - failingProbesMax, () => true);
     let failing = this.#probeFrom("failing", failingProbesMax, () => false);
-    failing += this.#probeFrom("excused", failingProbesMax - failing, () => true);
+    failing += this.#probeFrom(
+      "excused",
+      Math.min(monitorLimits.excusedProbesMax, failingProbesMax - failing),
+      () => true,
+    );
     let hurried = 0;
     for (const target of this.#hurried.values().take(busyPathsMax / 2)) {
       this.#hurried.delete(target);
@@ -158,9 +161,9 @@ export class PathQueues<Target extends { readonly path: MonitoredPath }> {
   }
 
   #placeOf(target: Target): Place {
-    const place = this.#places.get(target);
-    if (!place) throw new RangeError(`path ${target.path.key} is in no queue`);
-    return place;
+    return (
+      this.#places.get(target) ?? { queue: "busy", probedTurn: 0, fullTurn: 0, passed: { small: 0, full: 0 } }
+    );
   }
 
   #queue(name: QueueName): Set<Target> {

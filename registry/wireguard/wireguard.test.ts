@@ -104,7 +104,10 @@ test("an ephemeral node is no relay, even if the list names it", async () => {
   const { first, relays } = await start();
   const spot = node("spot", "spot", true);
   await first.upsertNode(node("edge", "edge", true));
-  await first.upsertNode({ ...spot, fabric: { ...spot.fabric, isEphemeral: true } });
+  await first.upsertNode({
+    ...spot,
+    fabric: { ...(spot.fabric ?? expect.unreachable()), isEphemeral: true },
+  });
   expect(await relays()).toEqual(["edge"]);
   await first.setRelayList(["edge", "spot"]);
   expect(await relays()).toEqual(["edge"]);

@@ -84,10 +84,9 @@ describe("a new machine at a vanished node's address", { timeout: 4 * settleMs }
     await allTalk(earlier, arrived);
     const problemsAre = (expected: readonly string[]) => () => {
       const { problems } = askApi<FabricStatus>(h0, "status/fabric", { prefer: "server" });
-      const found = problems.filter(({ code }) => code !== "release-mixed");
       expect(
-        found.map(({ code, subject }) => `${code} ${subject}`),
-        JSON.stringify(found),
+        problems.map(({ code, subject }) => `${code} ${subject}`),
+        JSON.stringify(problems),
       ).toEqual(expected);
       return true;
     };

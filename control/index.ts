@@ -87,12 +87,13 @@ export { CertificateIssuer } from "./trust/certificate-issuer.ts";
 export { ClusterMembers, clusterRefused } from "./trust/cluster-members.ts";
 export { authorityOfToken, isPassingRefusal } from "./trust/enrollment.ts";
 export { EphemeralNodes, type EphemeralRecord, type Evict, isEphemeral } from "./trust/ephemeral-nodes.ts";
-export { certifiedIdentity, certifiedNode } from "./trust/identity-files.ts";
+export { certifiedIdentity } from "./trust/identity-files.ts";
 export { fingerprintOf, isServerToken, parseServerToken, parseToken } from "./trust/join-token.ts";
 export type { TokenRecord } from "./trust/join-tokens.ts";
 export { ephemeralTokensPrefix } from "./trust/keys.ts";
 export { trustLimits } from "./trust/limits.ts";
 export { linkOfHolder } from "./trust/link-holder.ts";
+export { isEphemeralIdentity } from "./trust/peer-identity.ts";
 export { askToAdmitServer, type JoiningServer } from "./trust/server-admission.ts";
 export {
   ServingCertificateRenewal,

@@ -44,7 +44,7 @@ export async function forget(named: readonly string[], options: ForgetOptions): 
       `forget ${JSON.stringify(unknown.name)}: no server and no node has this name; see \`heddle server ls\` and \`heddle node ls\``,
     );
   const gone = machines.flatMap(({ node }) => node?.name ?? []);
-  const steps = given.length === 0 ? ["no node is down"] : await finishRecovery(client, gone, force);
+  const steps = given.length === 0 ? ["no ordinary node is down"] : await finishRecovery(client, gone, force);
   for (const { name, server, node } of machines) {
     if (server) {
       await despiteStall(() => forgetServer(client, name));

@@ -1,11 +1,12 @@
 /** `heddle node forget | revoke`. */
 
+import { FabricError } from "../../base/errors/index.ts";
 import { shellWord } from "../../base/text/index.ts";
 import { connect, connectServer } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 
-/** Without `force`, this also ends the lease of a node that is alive, which is the cure for `blocks-unknown`. */
+/** Without `force`, this also ends the lease of an ordinary node that is alive, which is the cure for `blocks-unknown`. */
 export async function forget(
   given: readonly string[],
   options: RemoteOptions & { readonly force?: boolean },
@@ -16,6 +17,11 @@ export async function forget(
   const nodeOf = (word: string) =>
     before.find(({ name, id }) => [name.toLowerCase(), id].includes(word.toLowerCase()));
   const names = [...new Set(given.map((word) => nodeOf(word)?.name ?? word))];
+  const running = force ? undefined : names.find((name) => nodeOf(name)?.ephemeral && nodeOf(name)?.alive);
+  if (running !== undefined)
+    throw new FabricError("CLI_FORGET_REFUSED", `forget ${running}: a running ephemeral node has this name`, {
+      fix: "switch its machine off, or run `heddle node leave` there",
+    });
   // A name that the catalog lacks is most likely mistyped, so it fails before the others are removed.
   for (const name of names.toSorted((a, b) => Number(Boolean(nodeOf(a))) - Number(Boolean(nodeOf(b)))))
     await client.forgetNode(name, { force });

@@ -15,7 +15,13 @@ import { createKeyPair, fabricOfAuthorities } from "./authority.ts";
 import { askForServing, askToEnroll, askToRenew, askToReturn } from "./certificate-calls.ts";
 import type { IssuedCertificate } from "./certificate-issuer.ts";
 import { Enrollment, isPassingRefusal } from "./enrollment.ts";
-import { type IdentityFiles, loadIdentity, type NodeCertificate, saveIdentity } from "./identity-files.ts";
+import {
+  type IdentityFiles,
+  loadIdentity,
+  type NodeCertificate,
+  saveDismissal,
+  saveIdentity,
+} from "./identity-files.ts";
 import { fingerprintOf, parseToken } from "./join-token.ts";
 import { trustLimits } from "./limits.ts";
 import {
@@ -253,7 +259,7 @@ export class AgentTrust {
       if (current && isFabricError(error, "CONTROL_RETURN_REFUSED")) {
         const dismissal = error.details["dismissal"] === "revoked" ? "revoked" : "replaced";
         this.#current = { ...current, dismissal };
-        await saveIdentity(this.#options.directory, this.#current);
+        await saveDismissal(this.#options.directory, this.#current);
       }
       throw error;
     }

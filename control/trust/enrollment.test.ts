@@ -1,4 +1,6 @@
 /** Ephemeral tokens over real TLS. */
+import { statSync, utimesSync } from "node:fs";
+import { join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { EphemeralReturn } from "../../daemon/agent/connection/ephemeral-return.ts";
@@ -81,9 +83,13 @@ test("a replaced machine stays out, also after its successor is forgotten", asyn
   const disk = testDirectory();
   await joinAndStop(disk, template);
   await joinAndStop(testDirectory(), template);
+  const arrivedMs = () => Math.round(statSync(join(disk, "identity.json")).mtimeMs / 1000);
+  utimesSync(join(disk, "identity.json"), 1000, 1000);
   const replaced = await boot(disk);
   await replaced.refused("another machine has taken this name");
   await replaced.stop();
+  // `heddle doctor` compares this time with that in the certificate.
+  expect(arrivedMs()).toBe(1000);
   await forgetAll();
   await (await boot(disk, template)).refused("another machine has taken this name");
 });

@@ -3,7 +3,7 @@
  * atomically: after a crash either the old or the new identity is complete.
  */
 import { X509Certificate } from "node:crypto";
-import { open, readFile, rename } from "node:fs/promises";
+import { open, readFile, rename, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import * as z from "zod";
 import { FabricError } from "../../base/errors/index.ts";
@@ -73,11 +73,6 @@ export async function certifiedIdentity(directory: IdentityFiles): Promise<PeerI
   return certificate && identityOf(new X509Certificate(certificate.chain));
 }
 
-/** Returns the name of `certifiedIdentity`. */
-export async function certifiedNode(directory: IdentityFiles): Promise<string | undefined> {
-  return (await certifiedIdentity(directory))?.name;
-}
-
 /** Writes of one file take turns, because they share its temporary file. */
 const writes = new KeyedQueue();
 
@@ -92,10 +87,17 @@ export async function saveIdentity(
   await writes.run(path, () => replace(path, identity));
 }
 
-async function replace(path: string, identity: NodeCertificate): Promise<void> {
+/** Keeps the time of the file, from which `heddle doctor` learns when the certificate has arrived. */
+export async function saveDismissal(directory: IdentityFiles, identity: NodeCertificate): Promise<void> {
+  const path = join(directory, "identity.json");
+  await writes.run(path, async () => replace(path, identity, (await stat(path)).mtime));
+}
+
+async function replace(path: string, identity: NodeCertificate, writtenAt?: Date): Promise<void> {
   const file = await open(`${path}.new`, "w", 0o600);
   try {
     await file.writeFile(JSON.stringify(identity));
+    if (writtenAt) await file.utimes(writtenAt, writtenAt);
     await file.sync();
   } finally {
     await file.close();

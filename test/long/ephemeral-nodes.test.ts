@@ -53,6 +53,7 @@ test("node forget takes several names, and forget --down takes the other ordinar
 test("a node that is cut off is no problem, is forgotten after its lease, and returns with its container", async () => {
   member = await cluster.attach(spot);
   expect(heddle("node", "ls")).toMatch(/^spot +yes \(ephemeral\) /m);
+  expect(h1.tryRun(h1.heddle("node", "forget", "spot")).stderr).toContain("a running ephemeral node");
   cluster.lab.cable(spot, false);
   const states = () => {
     const status = askApi<FabricStatus>(h1, "status/fabric");

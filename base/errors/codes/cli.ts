@@ -2,6 +2,7 @@
 export const cliCodes = [
   /**
    * `heddle forget` cannot remove a machine now: its agent runs, the store has no quorum, or a recovery is in progress.
+   * `heddle node forget` refuses an ephemeral node whose agent runs.
    * Fix: Do what the message says, and repeat the command.
    */
   "CLI_FORGET_REFUSED",

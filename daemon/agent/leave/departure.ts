@@ -75,11 +75,14 @@ export class Departure {
   }
 
   #check(force: boolean) {
-    const { client, dataplane, names, serverAdvice } = this.#options;
+    const { client, dataplane, names, serverAdvice, trust } = this.#options;
     const node = client.node.name;
     const { connected, storeSilentMs, welcome } = client.state;
     const refused = (why: string) => new FabricError("DAEMON_LEAVE_REFUSED", `leave the fabric: ${why}`);
-    const instead = `run \`heddle down --purge\` here, then \`heddle node forget --force ${shellWord(node)}\` on another host`;
+    // The name of an ephemeral node may belong to its successor.
+    const instead = trust?.isEphemeral
+      ? "switch the machine off, so that the fabric forgets it when its lease ends"
+      : `run \`heddle down --purge\` here, then \`heddle node forget --force ${shellWord(node)}\` on another host`;
     const advice = serverAdvice();
     if (advice) throw refused(`this process is also a server; ${advice}`);
     if (!connected || !welcome || storeSilentMs !== undefined)

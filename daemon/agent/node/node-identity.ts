@@ -24,7 +24,7 @@ import { familyOf, type Ip, isHostLabel, type Mac, parseMac, privateMac } from "
 import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
 import { makeDirectory, writeWhole } from "../../../base/files/index.ts";
 import { shellWord } from "../../../base/text/index.ts";
-import { certifiedNode } from "../../../control/index.ts";
+import { certifiedIdentity, isEphemeralIdentity } from "../../../control/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
 import { isHostEnd } from "../../../overlay/index.ts";
 import type { Store } from "../../../store/index.ts";
@@ -72,7 +72,8 @@ export async function nodeIdentity(options: IdentityOptions): Promise<NodeIdenti
   const { dataDir, journal, kernel, log, insecure = false, host = thisHost() } = options;
   const kept = readNode(dataDir);
   const machine = readMachine(dataDir);
-  const certified = insecure ? undefined : await certifiedNode(identityPath(dataDir));
+  const certificate = insecure ? undefined : await certifiedIdentity(identityPath(dataDir));
+  const certified = certificate?.name;
   const known = kept?.name ?? (await nodeOfLease(journal)) ?? certified;
   const attached = (await kernel.links()).filter(isHostEnd).length;
   // Containers of this node in this kernel prove that it is the same machine, whatever else changed.
@@ -99,6 +100,9 @@ export async function nodeIdentity(options: IdentityOptions): Promise<NodeIdenti
       { node: name, before: known },
       "the data directory was copied from another machine; the node gets a new identity",
     );
+  // The old name of an ephemeral node may belong to its successor, and is forgotten by itself otherwise.
+  else if (isRenamed && isEphemeralIdentity(certificate))
+    log.info({ node: name, before: known }, "the new name creates a new node");
   else if (isRenamed)
     log.warn(
       { node: name, before: known },

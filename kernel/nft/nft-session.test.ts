@@ -3,6 +3,7 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { run, waitFor } from "../../test/lab/command.ts";
+import { freeze } from "../../test/lab/freeze.ts";
 import { requireSandbox } from "../../test/world.ts";
 import { withinNetns, withNetns } from "../libc/netns.ts";
 import type { NftOptions } from "./nft.ts";
@@ -56,7 +57,7 @@ test("replaces a process that hangs, and ends its process when closed", async ()
   vi.spyOn(systemClock, "setTimer").mockImplementation(clock.setTimer.bind(clock));
   const { started, ended } = open({ timeoutMs: 2000 });
   expect(await session.tryApply([{ add: table("a") }])).toBe(true);
-  for (const [pid] of started) process.kill(pid, "SIGSTOP");
+  for (const [pid] of started) freeze(pid);
   const hanging = session.tryApply([{ add: table("b") }]);
   await clock.advance(2000);
   expect(await hanging).toBe(false);

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { parse } from "yaml";
 import type { FabricStatus } from "../../api/index.ts";
 import { argumentsOf, sendSignal } from "../../base/process/index.ts";
+import { freeze } from "../lab/freeze.ts";
 import type { Host } from "../lab/host.ts";
 import { askApi } from "../lab/local-api.ts";
 import { openProduction, type ProductionCluster } from "../lab/production-fabric.ts";
@@ -153,7 +154,7 @@ test("a pause of all members costs no node its health or its lock, and a machine
   const health = () => Promise.all(["n1", "s2", "s3"].map((node) => get(`health/node/${node}`)));
   const before = await health();
   const members = cluster.fabric.servers.map((host) => cluster.fabric.etcdPid(host) as number);
-  for (const pid of members) sendSignal(pid, "SIGSTOP");
+  for (const pid of members) freeze(pid);
   const backup = s2.start(
     s2.heddle("snapshot", "save", "--all", "--every", "1h", join(s2.dataDir, "backup")),
   );

@@ -4,6 +4,7 @@
  */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { messageOf } from "../../base/errors/index.ts";
+import { freeze } from "./freeze.ts";
 import { OutputFile } from "./output-file.ts";
 
 // Both are generous for busy machines; neither is a limit under test.
@@ -102,7 +103,9 @@ export class Background {
   }
 
   kill(signal: NodeJS.Signals): void {
-    if (this.#running) this.#child.kill(signal);
+    if (!this.#running) return;
+    if (signal === "SIGSTOP") freeze(this.pid);
+    else this.#child.kill(signal);
   }
 
   /** Sends SIGTERM, then SIGKILL after `graceMs`. */

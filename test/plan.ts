@@ -367,7 +367,6 @@ const plan: Plan = {
     [49, "test/long/public-addresses.test.ts"],
     [7, "test/long/removed-files.test.ts"],
     [11, "test/long/rpm-package.test.ts"],
-    [330, "test/long/server-days.test.ts", "timed"],
     [70, "test/long/web.test.ts"],
   ],
   share5: [
@@ -387,6 +386,7 @@ const plan: Plan = {
     [245, "test/long/providers.test.ts", "timed"],
     [60, "test/long/reused-address.test.ts"],
   ],
+  share6: [[330, "test/long/server-days.test.ts", "timed"]],
 };
 
 /** Returns all test files, in the order of their tiers. @throws if a file has no tier, or a row has no file */

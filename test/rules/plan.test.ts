@@ -70,8 +70,15 @@ describe("the table of tiers", () => {
   });
 });
 
-test("five commits in a row run all shares", () => {
-  expect([10, 11, 12, 13, 14].map(shareOf)).toEqual(["share1", "share2", "share3", "share4", "share5"]);
+test("six commits in a row run all shares", () => {
+  expect([12, 13, 14, 15, 16, 17].map(shareOf)).toEqual([
+    "share1",
+    "share2",
+    "share3",
+    "share4",
+    "share5",
+    "share6",
+  ]);
 });
 
 test("the previous release is the changelog's latest before this version, and a node can return to it", () => {

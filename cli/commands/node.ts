@@ -55,12 +55,17 @@ export async function forget(
 }
 
 export async function revoke(name: string, options: RemoteOptions): Promise<void> {
-  await connectServer(options).revokeNode(name);
+  const client = connectServer(options);
+  await client.revokeNode(name);
+  // Only the advice depends on the list, which may need other rights.
+  const nodes = await client.nodes().catch(() => []);
+  const isEphemeral = nodes.some((each) => each.ephemeral && each.name.toLowerCase() === name.toLowerCase());
+  const kind = isEphemeral ? "--ephemeral" : `--node ${shellWord(name)}`;
   print(
     options,
     { revoked: name },
     () =>
-      `revoked the certificates of node ${name}; to admit it again, create a token with \`heddle token create --node ${shellWord(name)}\`
+      `revoked the certificates of node ${name}; to admit it again, create a token with \`heddle token create ${kind}\`
 Its machine can still use unencrypted networks until your firewalls block it, and any ACL token or general join token that it has.`,
   );
 }

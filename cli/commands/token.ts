@@ -1,5 +1,6 @@
 /** `heddle token create | ls | rm`: manages join tokens through a server's socket, so only on its host. */
 import type { ApiClient, NewJoinToken } from "../../api/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { count } from "../../base/text/index.ts";
 import { trustLimits } from "../../control/index.ts";
 import { type HostPort, printHostPort } from "../../daemon/index.ts";
@@ -22,7 +23,7 @@ interface CreateOptions extends RemoteOptions {
 export async function create(options: CreateOptions): Promise<void> {
   const client = connectServer(options);
   const usesMax = options.ephemeral ? trustLimits.ephemeralUsesMax : trustLimits.tokenUsesMax;
-  const token = await client.createToken({
+  const creation = client.createToken({
     ...(options.uses !== undefined && { uses: wholeNumber("--uses", options.uses, 1, usesMax) }),
     ...(options.ttl !== undefined && { ttlMs: duration("--ttl", options.ttl) }),
     ...(options.ephemeral && { ephemeral: true }),
@@ -30,6 +31,13 @@ export async function create(options: CreateOptions): Promise<void> {
     ...(options.node !== undefined && { node: options.node }),
     ...(options.datacenter !== undefined && { datacenter: options.datacenter }),
     ...(options.readmit && { readmits: true }),
+  });
+  const token = await creation.catch((cause: unknown) => {
+    if (!isFabricError(cause, "API_BAD_REQUEST") || !cause.message.includes("Unrecognized key")) throw cause;
+    throw new FabricError(cause.code, "create a token of this kind: the server runs an earlier release", {
+      fix: "upgrade all servers, and restart them",
+      cause,
+    });
   });
   const { usesLeft, expiresAtMs, node, datacenter } = token;
   const nodes =

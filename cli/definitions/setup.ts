@@ -44,7 +44,7 @@ export function defineSetup(program: Command): void {
       .argument("<token>", "join token with the server's address, as `heddle init` prints it, or @FILE")
       .option(
         "--retry-for <time>",
-        "how long a node retries while no server answers, or while its name is still in use; 0 tries once",
+        "how long a node retries while no server answers, or while its name is still in use; 0 tries once, as a server always does",
         "5m",
       )
       .option(

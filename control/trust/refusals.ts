@@ -29,11 +29,15 @@ export function nameKnown(node: string, why: string): FabricError {
   return refused(node, why, `choose another name with --node, or take this one with a token from ${token}`);
 }
 
-export function nameInUse(node: string, why = "a living ephemeral node has this name"): FabricError {
-  return new FabricError("CONTROL_NODE_NAME_TAKEN", `admit node "${node}": ${why}`, {
-    fix: "wait until that node counts as down, or choose another name with --node",
-    details: { node },
-  });
+export function nameInUse(node: string): FabricError {
+  return new FabricError(
+    "CONTROL_NODE_NAME_TAKEN",
+    `admit node "${node}": a living ephemeral node has this name`,
+    {
+      fix: "wait until that node counts as down, or choose another name with --node",
+      details: { node },
+    },
+  );
 }
 
 export type Dismissal = "revoked" | "replaced";

@@ -60,6 +60,8 @@ test("a node that is cut off is no problem, is forgotten after its lease, and re
     return [status.problems, status.nodes.find(({ name }) => name === "spot")?.state];
   };
   await expect.poll(states, slowly).toEqual([[], "away"]);
+  const leave = () => spot.tryRun(spot.heddle("node", "leave")).stderr;
+  await expect.poll(leave, slowly).toContain("switch the machine off");
   await waitFor("the node to be forgotten", () => !nodeOf("spot"), 90_000);
 
   cluster.lab.cable(spot, true);
@@ -77,4 +79,18 @@ test("a stopped agent stays while a container is attached, and otherwise leaves"
   await cluster.fabric.agent(spot).stop();
   expect(nodeOf("spot")).toBeUndefined();
   expect(heddle("ipam", "show")).not.toContain("spot");
+}, 200_000);
+
+test("the advice after a revocation keeps the node ephemeral, and a new name does not touch the old one", async () => {
+  await cluster.startAgent(spot);
+  await cluster.connected([spot]);
+  const [, create = ""] = /`heddle (token create .*?)`/.exec(heddle("node", "revoke", "spot")) ?? [];
+  await cluster.fabric.agent(spot).stop();
+  await cluster.fabric.startAgent(spot, "--join-token", heddle(...create.split(" ")).trim());
+  await expect.poll(() => nodeOf("spot"), slowly).toMatchObject({ alive: true, ephemeral: true });
+
+  await cluster.fabric.agent(spot).killHard();
+  const { stdout, stderr } = await cluster.fabric.startAgent(spot, "--node", "renamed");
+  expect(stdout + stderr).toContain("the new name creates a new node");
+  expect(stdout + stderr).not.toContain("node forget");
 }, 200_000);

@@ -104,7 +104,8 @@ describe("a new machine at a vanished node's address", { timeout: 4 * settleMs }
 
   test("works through VXLAN with a server of the previous release", async () => {
     const { cluster, fill, replace } = await open(["h0", "h1", "m2", "z2"], "h0", ["vxlan"]);
-    const [, h1, m2, z2] = cluster.hosts as [Host, Host, Host, Host];
+    const [h0, h1, m2, z2] = cluster.hosts as [Host, Host, Host, Host];
+    expect(h0.tryRun(h0.heddle("token", "create", "--ephemeral")).stderr).toContain("upgrade all servers");
     const clients = await fill(h1);
     await allTalk(clients, await fill(m2));
     await replace(m2, z2);

@@ -20,8 +20,15 @@ export class PingStream {
 
   /** Number of the requests after the first reply that got none, although a later one did. */
   get lost(): number {
-    const replies = new Set(this.replies);
-    return replies.size === 0 ? 0 : Math.max(...replies) - Math.min(...replies) + 1 - replies.size;
+    return this.missing.length;
+  }
+
+  /** Their sequence numbers, which tell one outage from scattered losses. */
+  get missing(): readonly number[] {
+    const replies = this.replies.toSorted((a, b) => a - b);
+    return replies.flatMap((number, at) =>
+      Array.from({ length: (replies[at + 1] ?? number) - number - 1 }, (_, gap) => number + gap + 1),
+    );
   }
 
   /** Resolves after ten more replies. */

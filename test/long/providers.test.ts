@@ -157,8 +157,8 @@ test.each(["cloud", "twin", "hosting"] as const)(
     expect(holders.map(({ stdout }) => stdout)).toEqual(["held\nkept\n", "held\nkept\n"]);
     for (const { stdout } of lookups) expect(stdout).toMatch(/^\.+$/);
     // A path that moves from a relay to the direct way may drop the packets in flight. An outage would cost 60 of them.
-    for (const { name, lost, replies } of pings) {
-      expect(lost, name).toBeLessThan(10);
+    for (const { name, missing, replies } of pings) {
+      expect(missing.length, `${name} lost ${missing.join()}`).toBeLessThan(10);
       expect(replies.length, name).toBeGreaterThan(100);
     }
     expect(await keys.readAll(clientAt(lost, 30_000))).toEqual([]);

@@ -52,8 +52,7 @@ const wireguard = [
 ];
 
 const distance = [
-  need("vde-switch", "vde_switch", "connects a simulated site to its long link"),
-  need("vde-wirefilter", "wirefilter", "delays the packets of that link"),
+  need("vde-wirefilter", "wirefilter", "delays the packets of a simulated site's link"),
 ];
 
 const compiler = [

@@ -46,6 +46,13 @@ test("only the first cloud has a hairpin, and nobody connects to the office", ()
   expect(lab.sent(sites.hosting)).toContainEqual(expect.objectContaining({ to: o1.address }));
 });
 
+test("a link loses nothing of a burst, such as that of a server that catches up", async () => {
+  const { c1, p1 } = hosts;
+  lab.resetCounters();
+  ping(c1, p1.address, "-c400", "-l400", "-s1200");
+  await expect.poll(() => lab.sent(sites.hosting)).toMatchObject([{ to: c1.publicAddress, packets: 400 }]);
+});
+
 test("delay, cuts and loss apply between sites, and can be changed", () => {
   const { c1, c2, t1, p1 } = hosts;
   expect(fastestMs(c1, p1.address)).toBeGreaterThan(85);

@@ -13,7 +13,7 @@
  *
  * The kernel of the tests may lack netem, so each site's link is a `wirefilter` between two tap devices.
  */
-import { appendFileSync } from "node:fs";
+import { appendFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { run } from "./command.ts";
 import type { Host } from "./host.ts";
@@ -213,9 +213,9 @@ export class DistantLab extends Lab {
     gateway.run(["sysctl", "-qw", "net.ipv4.ip_forward=1", ...redirects]);
     // Frames between two hosts of the site must not pass the gateway's rules.
     gateway.tryRun(["sysctl", "-qw", "net.bridge.bridge-nf-call-iptables=0"]);
+    this.#layCable(site, link);
     // Static neighbours, because ARP would add a round trip now and then.
     const end = (name: string, own: string, other: string, side: number) => [
-      `tuntap add ${name} mode tap`,
       `link set ${name} address 02:88:00:00:02:0${side} up`,
       `address add ${own}/30 dev ${name}`,
       `neighbour add ${other} dev ${name} lladdr 02:88:00:00:02:0${1 - side}`,
@@ -234,21 +234,22 @@ export class DistantLab extends Lab {
     ]);
     const maps = ["inward", "outward"].map((name) => `map ${name} { type ipv4_addr : ipv4_addr; }`);
     nft(gateway, `table ip gateway {\n${maps.join("\n")}\n${plan.nat}\n}`);
-    this.#layCable(site, link, router);
+    untilSucceeds(gateway, `ping -c1 -W0.1 ${router}`);
+    this.#delay(site);
     return site;
   }
 
-  #layCable(site: Site, link: string, router: string): void {
-    const { gateway, console } = site;
-    const hub = join(gateway.runDir, "hub");
-    const silent = join(gateway.runDir, "silent");
-    run(["mkfifo", console, silent]);
-    // Both programs end with their input, and a pipe that is open for both directions never ends.
-    gateway.start(["sh", "-c", `exec vde_switch --hub --tap eth0 --sock ${hub} <>${silent}`]);
-    untilSucceeds(gateway, `test -S ${hub}/ctl`);
-    this.router.start(["sh", "-c", `exec wirefilter -v ${hub}:tap://${link} <>${console} >/dev/null`]);
-    untilSucceeds(gateway, `ping -c1 -W0.1 ${router}`);
-    this.#delay(site);
+  /** wirefilter holds both ends itself. A switch between them would drop all but a hundred packets of a burst. */
+  #layCable({ gateway, console }: Site, link: string): void {
+    const far = `${link}-far`;
+    // Only the second end may have a colon in its name, so a file names the first.
+    const farFile = join(gateway.runDir, "far-end");
+    writeFileSync(farFile, `tap://${far}\n`);
+    run(["mkfifo", console]);
+    // The program ends with its input, and a pipe that is open for both directions never ends.
+    this.router.start(["sh", "-c", `exec wirefilter -v ${farFile}:tap://${link} <>${console} >/dev/null`]);
+    untilSucceeds(this.router, `ip link show ${far} && ip link show ${link}`);
+    ip(this.router, [`link set ${far} netns ${basename(gateway.netns)} name eth0`]);
   }
 
   /** A round trip passes two links, each of them twice. */

@@ -1,7 +1,9 @@
 /** The views of service addresses, from a server's registry to an agent. */
+
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { parseCidr, parseIp } from "../base/addr/index.ts";
 import { AddressAssigner } from "../registry/index.ts";
+import { RunningTime } from "../store/index.ts";
 import { service, TestFabric } from "../test/control/fabric.ts";
 import { serviceAddressesView, serviceAddressView } from "./index.ts";
 
@@ -26,6 +28,7 @@ test("contain services with an address and their healthy instances, one item eac
     registry,
     clock,
     onFailure: () => undefined,
+    ages: new RunningTime(store, clock),
     rangesAfter: async () => ranges,
   });
   const { client } = fabric.agent([address]);

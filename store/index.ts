@@ -19,6 +19,7 @@ export { isShared, movedTo, openStore } from "./open-store.ts";
 export { type PagedRead, pages, readAll } from "./pages.ts";
 export { PrefixMirror } from "./prefix-mirror.ts";
 export { encodeRecord, parseRecord, putRecord } from "./record.ts";
+export { type Ages, RunningTime, runningTimeKey, runningTimeLimits } from "./running-time.ts";
 export { withDiskThreads } from "./sqlite/disk.ts";
 export { placeMarker, readMarker, type StoreLocation, syncPath } from "./sqlite/move-marker.ts";
 export { SqliteStore } from "./sqlite/sqlite-store.ts";

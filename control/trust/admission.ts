@@ -57,7 +57,7 @@ export function admit(
   const { token, known, generation, issued, mark, relays } = records;
   if (token && !isSecret(secret, token.hash)) throw tokenUnusable(node, isEphemeral);
   // The key of the last certificate proves the node's identity, even if that certificate has spent the token's last use.
-  const mayReturn = !checkReturn(issued, generation, key, { nowMs, withinMs: limits.returnWithinMs });
+  const mayReturn = !checkReturn(issued, generation, key);
   if (mayReturn && (mark ?? issued)?.tokenId === tokenId) return "repeated";
   if (!token || !isUsable(token, nowMs)) throw tokenUnusable(node, isEphemeral);
   if (token.node !== undefined && canonicalNodeName(token.node) !== node)

@@ -88,6 +88,9 @@ export function nextStep(
   return state.next ? "move" : rest;
 }
 
+/** The newest bridges stay although they look expired, because the clock may be wrong. */
+const bridgesKeptMin = 4;
+
 /** Returns the state in which the next authority signs. */
 export function withNextSigner(state: AuthorityState, bridge: Bridge, nowMs: number): AuthorityState {
   const { next, bridges = [], ...rest } = state;
@@ -97,6 +100,6 @@ export function withNextSigner(state: AuthorityState, bridge: Bridge, nowMs: num
     ...next,
     former: state.certificate,
     stepSinceMs: nowMs,
-    bridges: [bridge, ...bridges.filter(({ untilMs }) => untilMs > nowMs)],
+    bridges: [bridge, ...bridges.filter(({ untilMs }, at) => at < bridgesKeptMin || untilMs > nowMs)],
   };
 }

@@ -11,6 +11,7 @@ import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
 import {
+  type Ages,
   eachPut,
   follow,
   parseRecord,
@@ -100,14 +101,24 @@ export class AuthorityStore {
     return rotating;
   }
 
-  /** Takes the next step of a rotation, if it is due, and returns the resulting state. */
-  async advance(): Promise<AuthorityState | undefined> {
+  /**
+   * Takes the next step of a rotation, if it is due, and returns the resulting state. A step ends by time, or without a node
+   * whose certificate has expired, only if `ages` confirms the wall clock.
+   */
+  async advance(ages?: Ages): Promise<AuthorityState | undefined> {
     const item = await this.#read();
     if (!item) return undefined;
     const { state } = this.#open(item);
     if (stepOf(state) === "steady") return undefined;
     const nowMs = this.#clock.wallMs();
-    const step = nextStep(state, await this.issued(), nowMs, this.#limits.rotationStepMs);
+    const { rotationStepMs, nodeCertificateMs } = this.#limits;
+    const never = Number.POSITIVE_INFINITY;
+    const stepMs = ages?.hasLasted(item.modRevision, rotationStepMs) ? rotationStepMs : never;
+    const issued = (await this.#store.range(issuedPrefix)).items.map((each) => ({
+      ...parseRecord<IssuedRecord>(each),
+      ...(!ages?.hasLasted(each.modRevision, nodeCertificateMs) && { untilMs: never }),
+    }));
+    const step = nextStep(state, issued, nowMs, stepMs);
     if (step === undefined) return undefined;
     const after = step === "move" ? await this.#move(state, nowMs) : step;
     return (await this.#replace(item.modRevision, after)) ? after : undefined;

@@ -8,26 +8,30 @@ import { followAuthorities } from "../../daemon/agent/connection/server-connecti
 import { MemoryStore } from "../../store/index.ts";
 import { type TestAgent, TestFabric, type TestServer } from "../../test/control/fabric.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
+import { runFor } from "../../test/fakes/running-time.ts";
 import { testDirectory } from "../../test/fixtures/directory.ts";
 import { AgentTrust } from "./agent-trust.ts";
 import { createKeyPair, createRequest, requestedKey } from "./authority.ts";
-import { nextStep, stepOf, trustedAuthorities, waitedFor } from "./authority-state.ts";
+import { bridgesOf, nextStep, stepOf, trustedAuthorities, waitedFor } from "./authority-state.ts";
 import { CertificateIssuer } from "./certificate-issuer.ts";
 import { fingerprintOf, parseToken } from "./join-token.ts";
 import { authorityKey } from "./keys.ts";
 
-const dayMs = 24 * 3600_000;
+const hourMs = 3600_000;
+const dayMs = 24 * hourMs;
 const code = (expected: string, message = /./) =>
   expect.objectContaining({ code: expected, message: expect.stringMatching(message) });
 
 describe("a node whose certificate has expired", () => {
   let clock: ManualClock;
   let issuer: CertificateIssuer;
+  let store: MemoryStore;
   let key: string;
 
   beforeEach(async () => {
     clock = new ManualClock(Date.now());
-    issuer = new CertificateIssuer({ store: new MemoryStore({ clock }), clock });
+    store = new MemoryStore({ clock });
+    issuer = new CertificateIssuer({ store, clock });
     const pair = await createKeyPair();
     ({ key } = pair);
     const { id, secret } = parseToken((await issuer.createToken({})).text);
@@ -36,15 +40,22 @@ describe("a node whose certificate has expired", () => {
 
   const readmit = async (withKey = key) => issuer.readmit("n1", createRequest(withKey));
 
+  /** Lets time pass on both clocks, and runs the cleanup. */
+  async function pass(ms: number): Promise<void> {
+    clock.jumpWall(ms);
+    await issuer.dropEnded(await runFor(store, ms));
+  }
+
   test("gets a new one for its key, for thirty days", async () => {
-    clock.jumpWall(20 * dayMs);
+    await pass(20 * dayMs);
     await expect(readmit()).resolves.toBeDefined();
-    clock.jumpWall(30 * dayMs);
+    await pass(31 * dayMs - 1);
     await expect(readmit()).resolves.toBeDefined();
-    clock.jumpWall(31 * dayMs);
+    await pass(31 * dayMs);
     await expect(readmit()).rejects.toEqual(
-      code("CONTROL_IDENTITY_REFUSED", /expired more than 30 days ago.*token create --node n1/),
+      code("CONTROL_IDENTITY_REFUSED", /does not know its key.*token create --node n1/),
     );
+    expect(await issuer.authorities.issued()).toEqual([]);
   });
 
   test("is refused with another key, and so is another node with its key", async () => {
@@ -73,12 +84,15 @@ describe("a node whose certificate has expired", () => {
     await expect(readmit()).rejects.toEqual(code("CONTROL_IDENTITY_REFUSED"));
   });
 
-  test("is deleted when it may not return any more", async () => {
-    await issuer.dropEnded();
-    expect(await issuer.authorities.issued()).toHaveLength(1);
-    clock.jumpWall(31 * dayMs + 1);
-    await issuer.dropEnded();
-    expect(await issuer.authorities.issued()).toEqual([]);
+  test("is not forgotten because the clock is ahead, or was behind at its last renewal", async () => {
+    for (const wrongMs of [730 * dayMs, -60 * dayMs]) {
+      clock.jumpWall(wrongMs);
+      await pass(dayMs);
+      await expect(readmit()).resolves.toBeDefined();
+      clock.jumpWall(-wrongMs);
+      await pass(dayMs);
+      await expect(readmit()).resolves.toBeDefined();
+    }
   });
 });
 
@@ -148,20 +162,41 @@ describe("a rotation", () => {
     expect(await step()).toBe("distributing");
   });
 
+  /** Lets time pass on both clocks, and returns the step after the next check. */
+  async function stepAfter(ms: number): Promise<string> {
+    clock.jumpWall(ms);
+    await issuer().authorities.advance(await runFor(store, ms));
+    return step();
+  }
+
   test("continues after a day without a node that is off", async () => {
     await enroll("n1");
     await issuer().authorities.rotate();
-    clock.jumpWall(dayMs - 1);
-    expect(await issuer().authorities.advance()).toBeUndefined();
+    expect(await stepAfter(dayMs - hourMs)).toBe("distributing");
     await enroll("n2");
-    clock.jumpWall(1);
-    await issuer().authorities.advance();
-    expect(await step()).toBe("moving");
-    clock.jumpWall(dayMs - 2);
-    expect(await issuer().authorities.advance()).toBeUndefined();
-    clock.jumpWall(1);
-    await issuer().authorities.advance();
-    expect(await step()).toBe("steady");
+    expect(await stepAfter(hourMs)).toBe("moving");
+    expect(await stepAfter(dayMs - 2 * hourMs)).toBe("moving");
+    expect(await stepAfter(2 * hourMs)).toBe("steady");
+  });
+
+  test("takes no step because the clock is far ahead", async () => {
+    await enroll("n1");
+    await issuer().authorities.rotate();
+    clock.jumpWall(730 * dayMs);
+    expect(await stepAfter(hourMs)).toBe("distributing");
+  });
+
+  test("sends a bridge for thirty days, and keeps the last ones beyond that", async () => {
+    for (let rotations = 0; rotations < 7; rotations++) {
+      await issuer().authorities.rotate();
+      while (await issuer().authorities.advance());
+      const state = await issuer().authorities.state();
+      expect([bridgesOf(state, clock.wallMs()).length, state.bridges?.length]).toEqual([
+        1,
+        Math.min(rotations + 1, 5),
+      ]);
+      clock.jumpWall(30 * dayMs);
+    }
   });
 
   test("never signs with an authority that a node does not trust, nor removes one that signed a valid certificate", () => {
@@ -246,7 +281,7 @@ describe("over the wire", () => {
     await issuer.authorities.rotate();
     await vi.waitFor(
       async () => {
-        await issuer.authorities.advance();
+        await issuer.authorities.advance({ hasLasted: () => true });
         expect(stepOf(await issuer.authorities.state())).toBe("steady");
       },
       { interval: 50 },

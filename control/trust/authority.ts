@@ -35,7 +35,7 @@ export interface KeyPair {
 }
 
 export const skewMs = 5 * 60_000;
-const authorityLifeMs = 10 * 365 * 24 * 3600_000;
+export const authorityLifeMs = 10 * 365 * 24 * 3600_000;
 
 export async function createAuthority(fabric: string, nowMs: number): Promise<AuthorityRecord> {
   const { signAuthority } = await x509();

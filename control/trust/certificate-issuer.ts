@@ -8,12 +8,21 @@
  */
 import type { Clock } from "../../base/clock/index.ts";
 import { canonicalNodeName, liveKey, nodeKey, readRelayList, relayListKey } from "../../registry/index.ts";
-import { again, parseRecord, putRecord, readKeys, retry, type Store, update } from "../../store/index.ts";
+import {
+  type Ages,
+  again,
+  parseRecord,
+  putRecord,
+  readKeys,
+  retry,
+  type Store,
+  update,
+} from "../../store/index.ts";
 import type { Join } from "./admission.ts";
 import { createKeyPair, requestedKey } from "./authority.ts";
 import { type AuthorityState, bridgesOf, trustedAuthorities } from "./authority-state.ts";
 import { AuthorityStore, type StoredAuthority } from "./authority-store.ts";
-import { admitMember, type ClusterNode, type MemberRecord } from "./cluster-members.ts";
+import { admitMember, ClusterMembers, type ClusterNode, type MemberRecord } from "./cluster-members.ts";
 import { contention } from "./contention.ts";
 import { EphemeralNodes, type Evict } from "./ephemeral-nodes.ts";
 import { checkReturn, type IssuedRecord } from "./issued.ts";
@@ -151,7 +160,7 @@ export class CertificateIssuer {
   }
 
   /**
-   * Issues a certificate to a node whose last one has expired or was lost, for the same key.
+   * Issues a certificate to a node whose last one has expired or was lost, for the same key, until `dropEnded` forgets it.
    * @throws CONTROL_IDENTITY_REFUSED, CONTROL_REQUEST_INVALID
    */
   async readmit(node: string, request: string): Promise<IssuedCertificate> {
@@ -161,9 +170,8 @@ export class CertificateIssuer {
       const [item, last] = await readKeys(this.#store, [key, issuedPrefix + node]);
       const generation = item ? parseRecord<number>(item) : 0;
       const record = last && parseRecord<IssuedRecord>(last);
-      const within = { nowMs: this.#clock.wallMs(), withinMs: this.#limits.returnWithinMs };
-      const refusal = checkReturn(record, generation, shown, within);
-      if (refusal) throw returnRefused(node, refusal, this.#limits.returnWithinMs);
+      const refusal = checkReturn(record, generation, shown);
+      if (refusal) throw returnRefused(node, refusal);
       const compare = [
         { key, modRevision: item?.modRevision ?? 0 },
         { key: issuedPrefix + node, modRevision: last?.modRevision ?? 0 },
@@ -250,15 +258,18 @@ export class CertificateIssuer {
     });
   }
 
-  /** Deletes the records of nodes that may not return with their old key any more. */
-  async dropEnded(): Promise<void> {
+  /** Deletes the records of nodes that have not returned within `returnWithinMs`, by the wall clock and by `ages`. */
+  async dropEnded(ages: Ages): Promise<void> {
+    const { nodeCertificateMs, returnWithinMs } = this.#limits;
     const nowMs = this.#clock.wallMs();
     const ranges = await Promise.all([issuedPrefix, forgottenPrefix].map((each) => this.#store.range(each)));
     for (const item of ranges.flatMap(({ items }) => items)) {
       const { key, modRevision } = item;
-      if (parseRecord<IssuedRecord>(item).untilMs + this.#limits.returnWithinMs > nowMs) continue;
+      if (!ages.hasLasted(modRevision, nodeCertificateMs + returnWithinMs)) continue;
+      if (parseRecord<IssuedRecord>(item).untilMs + returnWithinMs > nowMs) continue;
       await this.#store.txn({ compare: [{ key, modRevision }], success: [{ op: "delete", key }] });
     }
+    await new ClusterMembers(this.#store).dropDeparted(ages, nodeCertificateMs + returnWithinMs);
   }
 
   #issue(

@@ -2,6 +2,8 @@ import { beforeEach, expect, test } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { liveKey } from "../../registry/index.ts";
 import { MemoryStore, putRecord } from "../../store/index.ts";
+import { ManualClock } from "../../test/fakes/manual-clock.ts";
+import { runFor } from "../../test/fakes/running-time.ts";
 import { createKeyPair } from "./authority.ts";
 import { CertificateIssuer } from "./certificate-issuer.ts";
 import { ClusterMembers, type Member } from "./cluster-members.ts";
@@ -83,4 +85,22 @@ test("an interrupted removal blocks the name until another one completes it", as
   await expect(join(newDisk)).rejects.toThrow("is being forgotten");
   expect(await members.remove(await member(), nothing)).toBe(true);
   await join(newDisk);
+});
+
+test.each([
+  ["nothing follows", nothing, []],
+  ["an operator revokes its name", () => issuer.revoke("n1"), ["trust/nodes/n1"]],
+  ["its name joins again", () => join(newDisk), ["trust/members/n1", "trust/nodes/n1"]],
+])("the records that remain 31 days after the deletion of a member if %s", async (_, then, kept) => {
+  const dayMs = 24 * 3600_000;
+  const keysAfter = async (wallDays: number, ranDays: number) => {
+    const later = new CertificateIssuer({ store, clock: new ManualClock(Date.now() + wallDays * dayMs) });
+    await later.dropEnded(await runFor(store, ranDays * dayMs));
+    return (await store.range("trust/")).items.map(({ key }) => key).filter((key) => key.endsWith("/n1"));
+  };
+  await join();
+  await members.remove(await member(), () => issuer.forget("n1"));
+  await then();
+  expect(await keysAfter(700, 30)).toContain("trust/nodes/n1");
+  expect(await keysAfter(32, 2)).toEqual(kept);
 });

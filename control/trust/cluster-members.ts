@@ -6,10 +6,10 @@
  * operator lasts until the node is deleted in Kubernetes or joins with a join token.
  */
 import { FabricError } from "../../base/errors/index.ts";
-import { liveKey } from "../../registry/index.ts";
-import { parseRecord, putRecord, readKeys, type Store } from "../../store/index.ts";
+import { liveKey, nodeKey } from "../../registry/index.ts";
+import { type Ages, parseRecord, putRecord, readKeys, type Store } from "../../store/index.ts";
 import type { IssuedRecord } from "./issued.ts";
-import { generationsPrefix, issuedPrefix, membersPrefix } from "./keys.ts";
+import { departedPrefix, forgottenPrefix, generationsPrefix, issuedPrefix, membersPrefix } from "./keys.ts";
 
 /** A node as its cluster knows it. */
 export interface ClusterNode {
@@ -102,16 +102,14 @@ export class ClusterMembers {
     const key = membersPrefix + node;
     const generationKey = generationsPrefix + node;
     const [generation] = await readKeys(this.#store, [generationKey]);
+    const revoked = (generation ? parseRecord<number>(generation) : 0) + 1;
     const marked = await this.#store.txn({
       compare: [
         { key, modRevision },
         { key: generationKey, modRevision: generation?.modRevision ?? 0 },
         { key: liveKey(node), exists: false },
       ],
-      success: [
-        putRecord(key, { ...record, isDeleted: true }),
-        putRecord(generationKey, (generation ? parseRecord<number>(generation) : 0) + 1),
-      ],
+      success: [putRecord(key, { ...record, isDeleted: true }), putRecord(generationKey, revoked)],
     });
     if (!marked.succeeded) return false;
     await forget();
@@ -120,8 +118,30 @@ export class ClusterMembers {
       success: [
         { op: "delete", key },
         { op: "delete", key: issuedPrefix + node },
+        putRecord(departedPrefix + node, revoked),
       ],
     });
     return true;
+  }
+
+  /**
+   * Deletes the revocations that `remove` wrote `keptMs` ago, because a cluster that scales uses new names without end. A
+   * revocation stays if the name is in use again, or an operator has revoked it since.
+   */
+  async dropDeparted(ages: Ages, keptMs: number): Promise<void> {
+    for (const { key, value, modRevision } of (await this.#store.range(departedPrefix)).items) {
+      if (!ages.hasLasted(modRevision, keptMs)) continue;
+      const node = key.slice(departedPrefix.length);
+      const absent = (other: string) => ({ key: other, exists: false });
+      // That record ends when the wall clock, too, is past the node's last certificate.
+      const due = [{ key, modRevision }, absent(forgottenPrefix + node)];
+      const unused = [issuedPrefix + node, membersPrefix + node, nodeKey(node)].map(absent);
+      const drop = { op: "delete", key } as const;
+      const { succeeded } = await this.#store.txn({
+        compare: [...due, ...unused, { key: generationsPrefix + node, value }],
+        success: [drop, { op: "delete", key: generationsPrefix + node }],
+      });
+      if (!succeeded) await this.#store.txn({ compare: due, success: [drop] });
+    }
   }
 }

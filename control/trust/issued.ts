@@ -20,15 +20,14 @@ export interface IssuedRecord {
 }
 
 /** Reason for refusing a new certificate to a node with `key`; "unknown" reveals nothing to an attacker who guesses. */
-export type ReturnRefusal = "unknown" | "revoked" | "too late";
+export type ReturnRefusal = "unknown" | "revoked";
 
+/** Ignores `untilMs`, which a clock that was behind may have written. The right to return ends with the record. */
 export function checkReturn(
   record: IssuedRecord | undefined,
   generation: number,
   key: string,
-  { nowMs, withinMs }: { readonly nowMs: number; readonly withinMs: number },
 ): ReturnRefusal | undefined {
   if (!record?.keys.includes(key)) return "unknown";
-  if (record.generation !== generation) return "revoked";
-  return nowMs >= record.untilMs + withinMs ? "too late" : undefined;
+  return record.generation === generation ? undefined : "revoked";
 }

@@ -3,7 +3,14 @@ import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { KeyedQueue } from "../../base/queue/index.ts";
 import { formatDuration, formatNumber } from "../../base/text/index.ts";
-import { parseRecord, putRecord, type Store, type StoreItem, type Write } from "../../store/index.ts";
+import {
+  type Ages,
+  parseRecord,
+  putRecord,
+  type Store,
+  type StoreItem,
+  type Write,
+} from "../../store/index.ts";
 import { createToken, hashSecret, printToken } from "./join-token.ts";
 import { ephemeralTokensPrefix, revokedMachinesPrefix, serverTokensPrefix, tokensPrefix } from "./keys.ts";
 import type { TrustLimits } from "./limits.ts";
@@ -22,6 +29,8 @@ export interface TokenRecord {
   readonly role?: "server";
   /** Hashes of the claims of the servers that have used the token (server-tokens.ts). */
   readonly claims?: readonly string[];
+  /** The uses of an ephemeral token at its creation. */
+  readonly uses?: number;
   readonly usesLeft: number;
   readonly createdAtMs: number;
   readonly expiresAtMs: number;
@@ -89,7 +98,6 @@ export class JoinTokens {
         `it can last at most ${formatDuration(ttlMaxMs)}`,
         ephemeral || role ? "shorten --ttl" : "shorten --ttl, or add --ephemeral for a machine template",
       );
-    await this.#dropExpired();
     if ((await this.list()).length >= tokensMax) {
       throw new FabricError(
         "CONTROL_LIMIT",
@@ -104,7 +112,7 @@ export class JoinTokens {
       hash: hashSecret(token.secret),
       ...(node !== undefined && { node }),
       ...(readmits && { readmits }),
-      ...(ephemeral && { ephemeral }),
+      ...(ephemeral && { ephemeral, uses }),
       ...(role && { role }),
       usesLeft: uses,
       createdAtMs,
@@ -147,17 +155,22 @@ export class JoinTokens {
     return ranges.flatMap(({ items }) => items);
   }
 
-  /** The last use deletes the token of a node. That of a server stays for its claims. */
-  async #dropExpired(): Promise<void> {
+  /**
+   * Deletes the tokens that have expired by the wall clock and by `ages`. The last use deletes the token of a node at once;
+   * that of a server stays for its claims.
+   */
+  async dropEnded(ages: Ages): Promise<void> {
     for (const item of await this.#items()) {
-      const { key, modRevision } = item;
-      if (this.#clock.wallMs() < parseRecord<TokenRecord>(item).expiresAtMs) continue;
-      await this.#store.txn({ compare: [{ key, modRevision }], success: [{ op: "delete", key }] });
+      const { key, createRevision, modRevision } = item;
+      const { createdAtMs, expiresAtMs } = parseRecord<TokenRecord>(item);
+      if (ages.hasLasted(createRevision, expiresAtMs - createdAtMs) && this.#clock.wallMs() >= expiresAtMs)
+        await this.#store.txn({ compare: [{ key, modRevision }], success: [{ op: "delete", key }] });
     }
+    await this.#dropRevokedMachines();
   }
 
   /** Deletes the records of revoked machines whose token was deleted after its last use or its expiry. */
-  async dropRevokedMachines(): Promise<void> {
+  async #dropRevokedMachines(): Promise<void> {
     const { items } = await this.#store.range(revokedMachinesPrefix, { keysOnly: true });
     for (const id of new Set(
       items.map(({ key }) => key.slice(revokedMachinesPrefix.length).replace(/\/.*/, "")),

@@ -1,5 +1,6 @@
 /** Store keys of authorities, tokens and certificates. */
 export const authorityKey = "trust/authority";
+export const departedPrefix = "trust/departed/";
 export const ephemeralNodesPrefix = "trust/ephemeral-nodes/";
 export const ephemeralTokensPrefix = "trust/ephemeral-tokens/";
 export const forgottenPrefix = "trust/forgotten/";

@@ -53,13 +53,9 @@ export function dismissed(node: string, dismissal: Dismissal): FabricError {
   });
 }
 
-export function returnRefused(node: string, refusal: ReturnRefusal, withinMs: number): FabricError {
+export function returnRefused(node: string, refusal: ReturnRefusal): FabricError {
   if (refusal === "revoked") return revoked(node);
-  const days = Math.round(withinMs / (24 * 3600_000));
-  const why =
-    refusal === "too late"
-      ? `its certificate expired more than ${days} days ago`
-      : "its certificate has expired, and the fabric does not know its key";
+  const why = "its certificate has expired, and the fabric does not know its key";
   return new FabricError("CONTROL_IDENTITY_REFUSED", `readmit node "${node}": ${why}`, {
     fix: `start its agent with a token from \`heddle token create --node ${shellWord(node)}\``,
     details: { node },

@@ -166,6 +166,18 @@ test("a forgotten machine joins again; a revoked one stays out until its token e
   expect(await keys("trust/revoked-machines/")).toEqual([]);
 });
 
+test("the record of a revoked machine is deleted with its expired token", async () => {
+  const { join, issuer, keys, pass } = await openEphemeralFabric();
+  const { text } = await issuer.createToken({ ephemeral: true, ttlMs: 60_000 });
+  await join("revoked", text);
+  await issuer.revoke("revoked");
+  await pass(60_000);
+  for (const hasLasted of [false, true]) {
+    await issuer.tokens.dropEnded({ hasLasted: () => hasLasted });
+    expect(await keys("trust/revoked-machines/")).toHaveLength(hasLasted ? 0 : 1);
+  }
+});
+
 test("an ephemeral token gets no name of an ordinary node or a relay, and each fix of the refusal works", async () => {
   const { join, connect, issuer, writer, backend, pass, keys, startSweep } = await openEphemeralFabric();
   const { text: plain } = await issuer.createToken({ uses: 2 });

@@ -1,8 +1,8 @@
 /**
- * The tasks that one server performs for all: reclaiming the blocks of lost nodes, forgetting ephemeral ones, expiring
- * sessions and keys, trimming the key history, giving addresses to services, and advancing a rotation of the authority. On
- * a store shared by several servers they elect one, and its writes are fenced. An embedded store has only one server,
- * because its file is locked.
+ * The tasks that one server performs for all: counting the running time, reclaiming the blocks of lost nodes, forgetting
+ * ephemeral ones, expiring sessions and keys, trimming the key history, giving addresses to services, and advancing a
+ * rotation of the authority. On a store shared by several servers they elect one, and its writes are fenced. An embedded
+ * store has only one server, because its file is locked.
  */
 import type { Cidr } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
@@ -19,7 +19,7 @@ import {
   type Registry,
   RegistryWriter,
 } from "../../registry/index.ts";
-import { Election, type Store, type Work } from "../../store/index.ts";
+import { Election, RunningTime, type Store, type Work } from "../../store/index.ts";
 import type { Log } from "../process/log.ts";
 import { sweepEphemeralNodes } from "./ephemeral-sweep.ts";
 import { chooseServiceRanges } from "./service-ranges.ts";
@@ -81,7 +81,9 @@ function startWork(options: SingletonsOptions, store: Store): Work {
   const failed = (what: string) => (error: unknown) => log.error({ error }, `${what}; retrying`);
   const writer = new RegistryWriter({ store, registry, clock });
   const common = { registry, writer, clock };
+  const ages = new RunningTime(store, clock);
   const workers = [
+    ages.keep(failed("save the running time")),
     expireSessions({ ...common, onFailure: failed("expire a session") }),
     expireKeys({ ...common, onFailure: failed("expire a key") }),
     sweepEphemeralNodes({
@@ -93,6 +95,7 @@ function startWork(options: SingletonsOptions, store: Store): Work {
     }),
     new AclSweeper({
       ...common,
+      ages,
       writer: new AclWriter({ store, registry, clock }),
       onFailure: failed("delete an expired token"),
     }),
@@ -107,6 +110,7 @@ function startWork(options: SingletonsOptions, store: Store): Work {
     new HistoryPruner({
       store,
       history: registry.history,
+      ages,
       clock,
       onFailure: failed("trim the key history"),
     }),
@@ -114,6 +118,7 @@ function startWork(options: SingletonsOptions, store: Store): Work {
       store,
       registry,
       clock,
+      ages,
       rangesAfter: async (current) =>
         current.length > 0 ? current : chooseServiceRanges({ pools, current, desired: serviceRanges }),
       onFailure: failed("give a service its address"),
@@ -122,6 +127,7 @@ function startWork(options: SingletonsOptions, store: Store): Work {
   const authority = new AuthorityRotation({
     issuer: new CertificateIssuer({ store, clock }),
     clock,
+    ages,
     onStep: (step) => log.info({ step }, "the rotation of the certificate authority reached its next step"),
     onFailure: failed("continue the rotation of the certificate authority"),
   });

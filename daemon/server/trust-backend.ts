@@ -182,7 +182,7 @@ async function authorityStatus(issuer: CertificateIssuer, nowMs: number): Promis
   };
 }
 
-function infoOf({ hash: _, claims: __, ...info }: TokenRecord): JoinTokenInfo {
+function infoOf({ hash: _, claims: __, uses: ___, ...info }: TokenRecord): JoinTokenInfo {
   const { node = "", ...rest } = info;
   const datacenter = linkOfHolder(node);
   return datacenter === undefined ? info : { ...rest, datacenter };

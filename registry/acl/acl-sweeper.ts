@@ -1,23 +1,30 @@
 /**
  * Deletes expired tokens, and the tokens and binding rules of deleted auth methods. Requests ignore these records
  * already; the deletion frees their place and ends the blocking reads of agents. Runs on one server per store at a time.
+ * An expired token stays until the servers have also run for its lifetime, so it works again after a wrong clock is corrected.
  *
  * Cost: one pass over the tokens per `aclSweepMs` while any of them has an expiry, else one after a change.
  */
 import { Runner } from "../../base/clock/index.ts";
+import type { Ages } from "../../store/index.ts";
 import { type ExpiryWorkerOptions, endsInFlightMax } from "../expiry-worker.ts";
+import type { TokenEntry } from "./acl-model.ts";
 import type { AclWriter } from "./acl-writer.ts";
-import { isValidToken } from "./token-rights.ts";
+import { hasExpired } from "./rights.ts";
 
 /** Interval between deletions of expired tokens. */
 export const aclSweepMs = 1000;
 
+export interface AclSweeperOptions extends ExpiryWorkerOptions<AclWriter> {
+  readonly ages: Ages;
+}
+
 export class AclSweeper {
-  readonly #options: ExpiryWorkerOptions<AclWriter>;
+  readonly #options: AclSweeperOptions;
   readonly #unsubscribe: () => void;
   readonly #runner: Runner;
 
-  constructor(options: ExpiryWorkerOptions<AclWriter>) {
+  constructor(options: AclSweeperOptions) {
     const { clock, onFailure } = options;
     this.#options = options;
     this.#runner = new Runner({
@@ -38,10 +45,18 @@ export class AclSweeper {
     return this.#runner.close();
   }
 
+  #hasEnded(token: TokenEntry): boolean {
+    const { registry, ages, clock } = this.#options;
+    const { authMethod, createIndex, createdAtMs, expiresAtMs } = token;
+    if (authMethod !== undefined && !registry.acl.authMethods.get(authMethod)) return true;
+    if (expiresAtMs === undefined) return false;
+    return ages.hasLasted(createIndex, expiresAtMs - createdAtMs) && hasExpired(token, clock);
+  }
+
   async #sweep(): Promise<void> {
-    const { registry, writer, clock } = this.#options;
+    const { registry, writer } = this.#options;
     const { acl } = registry;
-    const tokens = acl.tokens.list().filter((token) => !isValidToken(token, acl, clock));
+    const tokens = acl.tokens.list().filter((token) => this.#hasEnded(token));
     const rules = acl.bindingRules.list().filter(({ authMethod }) => !acl.authMethods.get(authMethod));
     const deletions = [
       ...tokens.map((token) => () => writer.deleteToken(token)),

@@ -2,10 +2,10 @@
  * Background worker that keeps the key history within its limits. It deletes versions that are too old, too many or
  * without a rule. Runs on one server per store at a time (daemon/server/singletons.ts); deleting twice is harmless.
  * A version is deleted when its successor is older than the rule's age, so that every revision within that age can be
- * answered.
+ * answered. Both the wall clock and the servers' running time must show that age.
  */
 import { type Clock, Runner } from "../../base/clock/index.ts";
-import type { Store, Write } from "../../store/index.ts";
+import type { Ages, Store, Write } from "../../store/index.ts";
 import { writesPerTxnMax } from "../catalog/catalog-writer.ts";
 import { historyCutKey, historyKey } from "../keys.ts";
 import { transaction } from "../transaction.ts";
@@ -19,6 +19,7 @@ export interface HistoryPrunerOptions {
   readonly store: Store;
   readonly history: HistoryReads;
   readonly clock: Clock;
+  readonly ages: Ages;
   readonly onFailure: (error: unknown) => void;
   readonly bytesMax?: number;
 }
@@ -38,18 +39,22 @@ export class HistoryPruner extends Runner {
 }
 
 async function trim(options: HistoryPrunerOptions): Promise<void> {
-  const { store, history, clock, bytesMax = historyBytesMax } = options;
-  const gone = surplus(history, clock.wallMs(), bytesMax);
+  const { store, history, clock, ages, bytesMax = historyBytesMax } = options;
+  const nowMs = clock.wallMs();
+  const isOlder: IsOlder = ({ revision, atMs }, ms) => ages.hasLasted(revision, ms) && atMs < nowMs - ms;
+  const gone = surplus(history, isOlder, bytesMax);
   for (let at = 0; at < gone.length; at += writesPerTxnMax) {
     const writes = gone.slice(at, at + writesPerTxnMax).map((key): Write => ({ op: "delete", key }));
     await store.txn(transaction([], writes));
   }
 }
 
+type IsOlder = (change: Pick<KvVersion, "revision" | "atMs">, ms: number) => boolean;
+
 /** Returns the store keys of the versions to delete. */
-export function surplus(history: HistoryReads, nowMs: number, bytesMax: number): readonly string[] {
+function surplus(history: HistoryReads, isOlder: IsOlder, bytesMax: number): readonly string[] {
   const gone: string[] = [];
-  const kept: { readonly key: string; readonly name: string; readonly atMs: number }[] = [];
+  const kept: { readonly key: string; readonly name: string; readonly revision: number }[] = [];
   let bytes = history.bytes;
   const drop = (key: string, name: string) => {
     bytes -= history.bytesOf(key, name);
@@ -62,15 +67,15 @@ export function surplus(history: HistoryReads, nowMs: number, bytesMax: number):
     for (const [at, name] of names.entries()) {
       const version = history.stored(key, name);
       const place = version ? known.indexOf(version) : -1;
-      const end = place < 0 ? undefined : endOf(known, place, nowMs);
+      const end = place < 0 ? undefined : endOf(known, place);
       const isKept =
-        rule && end !== undefined && names.length - at <= rule.versions && end >= nowMs - rule.ageMs;
-      if (isKept) kept.push({ key, name, atMs: version?.atMs ?? 0 });
+        rule && place >= 0 && names.length - at <= rule.versions && !(end && isOlder(end, rule.ageMs));
+      if (isKept) kept.push({ key, name, revision: version?.revision ?? 0 });
       else drop(key, name);
     }
   }
   if (bytes > bytesMax) {
-    kept.sort((a, b) => a.atMs - b.atMs);
+    kept.sort((a, b) => a.revision - b.revision);
     for (const { key, name } of kept) {
       if (bytes <= bytesMax) break;
       drop(key, name);
@@ -78,21 +83,17 @@ export function surplus(history: HistoryReads, nowMs: number, bytesMax: number):
   }
   const cuts = history.cuts();
   for (const [at, { name, prefix, revision, atMs }] of cuts.entries()) {
-    if (cuts.length - at <= historyCutsMax && atMs >= nowMs - historyAgeMaxMs) continue;
+    if (cuts.length - at <= historyCutsMax && !isOlder({ revision, atMs }, historyAgeMaxMs)) continue;
     // Without the deletion, the version that it ended would still appear to be current.
     for (const version of kept)
-      if (
-        version.key.startsWith(prefix) &&
-        (history.stored(version.key, version.name)?.revision ?? 0) < revision
-      )
-        drop(version.key, version.name);
+      if (version.key.startsWith(prefix) && version.revision < revision) drop(version.key, version.name);
     gone.push(historyCutKey(name));
   }
   return [...new Set(gone)];
 }
 
-/** Time at which a successor replaced the version; a deletion without successor ends at its own time. */
-function endOf(known: readonly KvVersion[], at: number, nowMs: number): number {
+/** Returns the change that ended a version: its successor, or itself for a deletion. The current value has none. */
+function endOf(known: readonly KvVersion[], at: number): KvVersion | undefined {
   const version = known[at];
-  return known[at + 1]?.atMs ?? (version?.action === "put" ? nowMs : (version?.atMs ?? 0));
+  return known[at + 1] ?? (version?.action === "put" ? undefined : version);
 }

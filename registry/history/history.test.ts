@@ -1,7 +1,7 @@
 /** Compares the history with a complete list of all values of each key, whatever caused the changes. */
 import fc from "fast-check";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { MemoryStore } from "../../store/index.ts";
+import { MemoryStore, RunningTime } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { gated } from "../../test/fixtures/gated-store.ts";
 import { expireKeys } from "../kv/expire-keys.ts";
@@ -24,7 +24,14 @@ async function open(options: { readonly bytesMax?: number } = {}) {
     throw error;
   };
   const times = expireKeys({ registry, writer, clock, onFailure });
-  const pruner = new HistoryPruner({ store, history: registry.history, clock, onFailure, ...options });
+  const pruner = new HistoryPruner({
+    ages: new RunningTime(store, clock),
+    store,
+    history: registry.history,
+    clock,
+    onFailure,
+    ...options,
+  });
   onTestFinished(async () => {
     await times.close();
     await pruner.close();

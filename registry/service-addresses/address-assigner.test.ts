@@ -1,9 +1,10 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { parseCidr } from "../../base/addr/index.ts";
-import { MemoryStore } from "../../store/index.ts";
+import { MemoryStore, RunningTime } from "../../store/index.ts";
 import { service } from "../../test/control/fabric.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { planNode } from "../catalog/plan-node.ts";
+import { assignedOffsetKey } from "../keys.ts";
 import { Registry } from "../registry.ts";
 import { RegistryWriter } from "../registry-writer.ts";
 import { AddressAssigner, serviceAddressHoldMs, serviceRangesWrite } from "./address-assigner.ts";
@@ -25,6 +26,7 @@ async function fabric(range = ranges) {
       store,
       registry,
       clock,
+      ages: new RunningTime(store, clock),
       rangesAfter: async (stored) => (stored.length > 0 ? stored : range),
       onFailure: (error) => failures.push(error),
     });
@@ -100,7 +102,7 @@ test("the address of a removed service is free after a day", async () => {
   await vi.waitFor(() => expect(registry.serviceAddresses("web")).toEqual([]));
   const records = async () => (await store.range("service-addresses/names/")).items.length;
   expect(await records()).toBe(1);
-  await clock.advance(serviceAddressHoldMs + sweepMs);
+  await clock.advance(serviceAddressHoldMs + 2 * sweepMs);
   await vi.waitFor(async () => expect(await records()).toBe(0));
 });
 
@@ -111,4 +113,19 @@ test("the assigner follows ranges that another server has stored", async () => {
   await addressOf("web");
   await store.txn({ success: [serviceRangesWrite([parseCidr("100.98.0.0/28")])] });
   await expect.poll(() => addressOf("web")).toEqual([expect.stringMatching(/^100\.98\.0\.(\d|1[0-4])$/)]);
+});
+
+test("a clock that is far ahead does not end the reservation of a removed service's address", async () => {
+  const { clock, store, writer, start, register, addressOf } = await fabric();
+  const reserved = async () => (await store.range(assignedOffsetKey("web"))).items.length;
+  start();
+  await register("web");
+  await addressOf("web");
+  await writer.removeNode("n1");
+  await clock.advance(1);
+  clock.jumpWall(100 * serviceAddressHoldMs);
+  await clock.advance(2 * sweepMs);
+  expect(await reserved()).toBe(1);
+  await clock.advance(serviceAddressHoldMs);
+  expect(await reserved()).toBe(0);
 });

@@ -9,7 +9,7 @@
 import type { Cidr } from "../../base/addr/index.ts";
 import { type Clock, Runner } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import type { Store, Write } from "../../store/index.ts";
+import type { Ages, Store, Write } from "../../store/index.ts";
 import {
   decodeAssignedOffset,
   decodeServiceRanges,
@@ -25,6 +25,7 @@ export interface AddressAssignerOptions {
   readonly store: Store;
   readonly registry: RegistryReads;
   readonly clock: Clock;
+  readonly ages: Ages;
   /** Returns the ranges to use, given those in the store. */
   readonly rangesAfter: (stored: readonly Cidr[]) => Promise<readonly Cidr[]>;
   /** Called when a write failed; it is retried. */
@@ -57,6 +58,8 @@ export class AddressAssigner {
   readonly #unsubscribe: () => void;
   /** By service. */
   readonly #assigned = new Map<string, AssignedOffset>();
+  /** The revision of each record, by its key. */
+  readonly #revisions = new Map<string, number>();
   readonly #taken = new Set<number>();
   readonly #dirty = new Set<string>();
   /** Services for which no address was free. */
@@ -108,7 +111,11 @@ export class AddressAssigner {
       // The last write to a key counts: a service may disappear and lose its address in the same step.
       const writes = new Map<string, Write>();
       for (const name of names) for (const write of this.#planWrites(name)) writes.set(write.key, write);
-      if (writes.size > 0) await this.#options.store.txn({ success: [...writes.values()] });
+      if (writes.size === 0) continue;
+      const { revision } = await this.#options.store.txn({ success: [...writes.values()] });
+      for (const [key, { op }] of writes)
+        if (op === "put") this.#revisions.set(key, revision);
+        else this.#revisions.delete(key);
     }
   }
 
@@ -117,10 +124,12 @@ export class AddressAssigner {
     const { store, registry, rangesAfter } = this.#options;
     const { items } = await store.range(serviceAddressPrefix);
     this.#assigned.clear();
+    this.#revisions.clear();
     this.#taken.clear();
     this.#waiting.clear();
     let stored: readonly Cidr[] = [];
-    for (const { key, value } of items) {
+    for (const { key, value, modRevision } of items) {
+      this.#revisions.set(key, modRevision);
       const assigned = key === serviceRangesKey ? undefined : decodeAssignedOffset(value);
       if (key === serviceRangesKey) stored = decodeServiceRanges(value) ?? [];
       else if (assigned) this.#keep(assigned);
@@ -145,7 +154,9 @@ export class AddressAssigner {
     if (!known) return [];
     const nowMs = this.#options.clock.wallMs();
     if (known.goneAtMs === undefined) return [this.#put({ ...known, goneAtMs: nowMs })];
-    return nowMs - known.goneAtMs < serviceAddressHoldMs ? [] : [this.#drop(known)];
+    const revision = this.#revisions.get(assignedOffsetKey(name));
+    const hasLasted = revision !== undefined && this.#options.ages.hasLasted(revision, serviceAddressHoldMs);
+    return hasLasted && nowMs - known.goneAtMs >= serviceAddressHoldMs ? [this.#drop(known)] : [];
   }
 
   /** When all addresses are in use, that of the service that has been gone for longest is used again. */

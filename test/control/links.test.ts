@@ -14,7 +14,8 @@ import { parseToken } from "../../control/trust/join-token.ts";
 import { linkHolder } from "../../control/trust/link-holder.ts";
 import { serverTls } from "../../control/trust/server-tls.ts";
 import { failbackLimits } from "../../registry/index.ts";
-import { parseRecord, putRecord } from "../../store/index.ts";
+import { parseRecord, putRecord, RunningTime } from "../../store/index.ts";
+import { runFor } from "../fakes/running-time.ts";
 import { type DatacenterServer, TestDatacenter } from "./datacenter.ts";
 
 const web = "/v1/health/service/web?dc=dc2";
@@ -365,6 +366,11 @@ describe("failover", () => {
       expect(await stored()).toEqual([{ policy: "dc2,typo", goneAtMs: expect.any(Number) }]),
     );
     dc1.ahead.wallMs = linkLimits.failoverRememberMs;
+    const reads = vi.spyOn(RunningTime.prototype, "hasLasted");
+    await vi.waitFor(() => expect(reads.mock.calls.length).toBeGreaterThan(1));
+    reads.mockRestore();
+    expect(await stored(), "the wall clock alone").toHaveLength(1);
+    await runFor(dc1.store, linkLimits.failoverRememberMs);
     await vi.waitFor(async () => expect(await stored()).toEqual([]));
   });
 });

@@ -1,10 +1,11 @@
 /**
  * Keeps the `heddle-failover` of each service in the store. Stopped containers are deregistered with their metadata,
  * exactly when the policy is needed. A record ends when the service has instances without a policy, or
- * `failoverRememberMs` after its last instance. Every server does this work; equal records are not written again.
+ * `failoverRememberMs` after its last instance, by the wall clock and by the servers' running time. Every server does
+ * this work; equal records are not written again.
  */
 import { failoverPolicyOf } from "../../../registry/index.ts";
-import { SharedRound } from "../../../store/index.ts";
+import { RunningTime, SharedRound } from "../../../store/index.ts";
 import { RefreshPace } from "../../server/views/refresh-pace.ts";
 import { servicesIn } from "../../server/views/service-items.ts";
 import type { FederationContext } from "../federation-context.ts";
@@ -31,11 +32,23 @@ export class FailoverMemory {
     this.#mark([...registry.serviceNames().keys(), ...records.failovers.keys()]);
   }
 
-  /** Deletes expired records and retries failed writes. */
-  sweep(): void {
-    this.#mark(
-      [...this.#context.records.failovers].flatMap(([name, { goneAtMs }]) => (goneAtMs ? name : [])),
-    );
+  /** Deletes expired records and retries failed writes. Never rejects. */
+  async sweep(): Promise<void> {
+    const { store, records, clock, limits, log } = this.#context;
+    const isOld = (record: FailoverRecord | undefined) =>
+      record?.goneAtMs !== undefined && clock.wallMs() - record.goneAtMs >= limits.failoverRememberMs;
+    this.#mark([...records.failovers].flatMap(([name, { goneAtMs }]) => (goneAtMs ? name : [])));
+    if (![...records.failovers.values()].some(isOld)) return;
+    try {
+      const ages = await new RunningTime(store, clock).load();
+      for (const item of (await store.range(records.failovers.prefix)).items) {
+        const { key, modRevision } = item;
+        if (isOld(records.failovers.parse(item)) && ages.hasLasted(modRevision, limits.failoverRememberMs))
+          await store.txn({ compare: [{ key, modRevision }], success: [{ op: "delete", key }] });
+      }
+    } catch (error) {
+      log({ kind: "failoverSaveFailed", error });
+    }
   }
 
   #mark(names: readonly string[]): void {
@@ -55,8 +68,7 @@ export class FailoverMemory {
     const policy = failoverPolicyOf(instances);
     if (policy !== undefined) return { policy };
     if (instances.length > 0 || !stored) return undefined;
-    const { goneAtMs = clock.wallMs() } = stored;
-    return clock.wallMs() - goneAtMs < limits.failoverRememberMs ? { ...stored, goneAtMs } : undefined;
+    return { ...stored, goneAtMs: stored.goneAtMs ?? clock.wallMs() };
   }
 
   async #save(): Promise<void> {

@@ -32,8 +32,8 @@ export class Importer {
         listener.measured();
       },
     };
-    this.#timer = every(context.limits.linkRangesMs, context.clock, () => {
-      this.#memory.sweep();
+    this.#timer = every(context.limits.linkRangesMs, context.clock, async () => {
+      await this.#memory.sweep();
       return this.#refreshRanges().catch((error: unknown) =>
         context.log({ kind: "linkUpdateFailed", error }),
       );

@@ -3,6 +3,7 @@ import { FabricError } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import type { ControlClient } from "../../../control/index.ts";
 import { AddressAssigner, drawServiceRanges, type ServiceRecord } from "../../../registry/index.ts";
+import { RunningTime } from "../../../store/index.ts";
 import { service, TestFabric, type TestServer } from "../../../test/control/fabric.ts";
 import type { AgentHooks } from "../../agent/agent-part.ts";
 import { answerBarrier } from "../../agent/barrier/catch-up.ts";
@@ -97,6 +98,7 @@ test("wait() names the servers until one of them gives a service its address", a
     store: fabric.store,
     registry: first.registry,
     clock: fabric.clock,
+    ages: new RunningTime(fabric.store, fabric.clock),
     rangesAfter: async () => drawServiceRanges(() => true),
     onFailure: (error) => expect.unreachable(String(error)),
   });

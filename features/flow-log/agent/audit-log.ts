@@ -31,8 +31,7 @@ export class AuditLog {
   }
 
   records(): readonly FlowRecord[] {
-    this.#table.forgetBefore(this.#oldestMs);
-    return this.#table.records();
+    return this.#table.recordsSince(this.#oldestMs);
   }
 
   gaps(): readonly string[] {

@@ -131,9 +131,9 @@ export class FlowLog {
       asking && this.#followers.advance(asking.id, asking.round, { wantsAllowed, wantsAudits, sieve });
     const batch = follower?.answered ?? new FlowBatch(sieve);
     const isRecent = limit > 0 && (asking?.round ?? 0) === 0;
-    this.#refused.forgetBefore(this.#options.clock.wallMs() - flowLogLimits.refusalKeepMs);
+    const oldestMs = this.#options.clock.wallMs() - flowLogLimits.refusalKeepMs;
     const sampled = isRecent
-      ? [...this.#refused.records(), ...(wantsAudits ? this.#audits.records() : [])]
+      ? [...this.#refused.recordsSince(oldestMs), ...(wantsAudits ? this.#audits.records() : [])]
       : [];
     if (limit > 0) this.#hostAddresses = await this.#options.hostAddresses();
     if (isRecent && wantsAllowed) await this.#readConnections(batch, follower);

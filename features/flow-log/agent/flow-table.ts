@@ -39,6 +39,8 @@ export class FlowTable {
   #sieved = 0;
   /** By share, the time of its newest flow that was dropped. */
   readonly #droppedAtMs = new Map<string, number>();
+  /** Records before this time are not shown any more. */
+  #oldestMs = Number.NEGATIVE_INFINITY;
   /** Number of wanted flows that were dropped for lack of room. */
   evicted = 0;
 
@@ -49,7 +51,9 @@ export class FlowTable {
   add(record: FlowRecord): void {
     const key = keyOf(record);
     const known = this.#records.get(key);
-    this.#records.set(key, known ? merged(known, record) : record);
+    this.#records.set(key, known && known.atMs >= this.#oldestMs ? merged(known, record) : record);
+    if (this.#records.size <= flowLogLimits.flowsKeptMax) return;
+    for (const [other, { atMs }] of this.#records) if (atMs < this.#oldestMs) this.#records.delete(other);
     if (this.#records.size <= flowLogLimits.flowsKeptMax) return;
     const all = this.records();
     const wanted = [...all.slice(0, this.#sieved), ...this.#sieve(all.slice(this.#sieved))];
@@ -91,8 +95,10 @@ export class FlowTable {
     };
   }
 
-  forgetBefore(atMs: number): void {
-    for (const [key, record] of this.#records) if (record.atMs < atMs) this.#records.delete(key);
+  /** Older records stay until their room is needed, because the clock that makes them look old may be wrong. */
+  recordsSince(atMs: number): FlowRecord[] {
+    this.#oldestMs = atMs;
+    return this.records().filter((record) => record.atMs >= atMs);
   }
 }
 

@@ -8,7 +8,7 @@ import {
   Registry,
   RegistryWriter,
 } from "../../../registry/index.ts";
-import { MemoryStore } from "../../../store/index.ts";
+import { MemoryStore, RunningTime } from "../../../store/index.ts";
 import { service } from "../../../test/control/fabric.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { ServiceClaims } from "./service-claims.ts";
@@ -33,6 +33,7 @@ async function fabric(range: string) {
     registry,
     clock,
     onFailure,
+    ages: new RunningTime(store, clock),
     rangesAfter: async () => drawServiceRanges(() => true),
   });
   onTestFinished(() => assigner.close());

@@ -1,5 +1,6 @@
 /** Logins with JWTs that node:crypto signs, and with an HTTPS server on loopback as the identity provider. */
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: binding rules have this syntax
+
 import { execFileSync } from "node:child_process";
 import { generateKeyPairSync, sign } from "node:crypto";
 import { once } from "node:events";
@@ -8,6 +9,7 @@ import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { AclSweeper, AclWriter } from "../../../../registry/index.ts";
+import { RunningTime } from "../../../../store/index.ts";
 import { ManualClock } from "../../../../test/fakes/manual-clock.ts";
 import { aclApi, refusal } from "../../../../test/fixtures/acl-api.ts";
 import { loginLimits } from "../../../access/login/verifier.ts";
@@ -92,7 +94,13 @@ test("tokens and rules end with their auth method, even if its name is used agai
   expect(await acl("GET", "binding-rules")).toEqual([]);
   expect(await attempt()).toEqual(refusal(403, "no binding rule"));
   const writer = new AclWriter({ store, registry, clock });
-  const sweeper = new AclSweeper({ registry, writer, clock, onFailure: () => expect.unreachable() });
+  const sweeper = new AclSweeper({
+    ages: new RunningTime(store, clock),
+    registry,
+    writer,
+    clock,
+    onFailure: () => expect.unreachable(),
+  });
   await clock.advance(1000);
   await sweeper.close();
   expect([registry.acl.tokens.size, registry.acl.bindingRules.size]).toEqual([2, 0]);

@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { systemClock } from "../../../../base/clock/index.ts";
 import { fullBackup, restoreFullBackup } from "../../../../daemon/server/full-backup.ts";
 import { AclSweeper, AclWriter, anonymousTokenId } from "../../../../registry/index.ts";
-import { MemoryStore } from "../../../../store/index.ts";
+import { MemoryStore, RunningTime } from "../../../../store/index.ts";
 import { aclApi, refusal } from "../../../../test/fixtures/acl-api.ts";
 import { startApi } from "../../../../test/fixtures/api.ts";
 
@@ -103,7 +103,13 @@ describe("a token with an expiry", () => {
     const writer = new AclWriter({ store, registry, clock });
     vi.spyOn(writer, "deleteToken").mockRejectedValueOnce(new Error("no store"));
     const onFailure = vi.fn();
-    const sweeper = new AclSweeper({ registry, writer, clock, onFailure });
+    const sweeper = new AclSweeper({
+      ages: new RunningTime(store, clock),
+      registry,
+      writer,
+      clock,
+      onFailure,
+    });
     onTestFinished(() => sweeper.close());
     await clock.advance(5000);
     await acl("PUT", "token", { ExpirationTTL: "3s" });

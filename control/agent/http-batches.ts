@@ -6,7 +6,9 @@
  *
  * Always holds: every request settles once, at the latest when the call ends.
  */
+
 import type { FabricError } from "../../base/errors/index.ts";
+import { nextId } from "../../base/queue/index.ts";
 import type { ClientCall } from "../grpc/client-call.ts";
 import { tooLate } from "../grpc/grpc-client.ts";
 import {
@@ -86,7 +88,7 @@ export class HttpBatches {
   /** @throws the server's error, CONTROL_UNAVAILABLE, CONTROL_TIMEOUT, the signal's reason */
   send(request: BatchedRequest): Promise<ForwardedResponse | StreamedResponse> {
     const { method, target, headers, body, takesStream } = request;
-    const id = (this.#lastId % 0xffff_ffff) + 1;
+    const id = nextId(this.#lastId);
     this.#lastId = id;
     this.#sweep ??= setTimeout(this.#watchSlowOnes, unwatchedMs).unref();
     return new Promise((resolve, reject) => {

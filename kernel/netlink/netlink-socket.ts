@@ -8,6 +8,7 @@
  */
 
 import { FabricError } from "../../base/errors/index.ts";
+import { nextId } from "../../base/queue/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
 import { bindSocket, closeDescriptor, openSocket, receive, send, setSocketOption } from "../libc/libc.ts";
 import { refusal } from "../refusal.ts";
@@ -122,7 +123,7 @@ export class NetlinkSocket {
   }
 
   nextSequence(): number {
-    this.#sequence = (this.#sequence + 1) >>> 0;
+    this.#sequence = nextId(this.#sequence);
     return this.#sequence;
   }
 

@@ -1,7 +1,9 @@
 /** The loaded programs and maps of bpf/flow-cache.c. A new instance starts with an empty cache. */
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ipToBytes } from "../../base/addr/index.ts";
+import { nextId } from "../../base/queue/index.ts";
 import type { LinkHook, LoadedObject, Program, TrafficControl } from "../../kernel/index.ts";
 import type { Tunnel } from "./placement.ts";
 
@@ -35,7 +37,7 @@ export class FlowCache {
 
   /** Sends the next packet of every flow along the normal path. Costs one system call. */
   forget(): void {
-    this.#generation = (this.#generation + 1) >>> 0;
+    this.#generation = nextId(this.#generation);
     this.#settings.writeUInt32LE(this.#generation, layout.generation);
     this.#object.write("settings", this.#settings);
   }

@@ -33,7 +33,7 @@ import {
   statusPart,
   underlayPart,
 } from "../daemon/agent/index.ts";
-import { configurationPart, filesPart, httpsCertificatePart } from "../daemon/process/index.ts";
+import { certificateFilesPart, configurationPart, filesPart } from "../daemon/process/index.ts";
 import { bgpPart } from "./bgp/agent/part.ts";
 import { gapPart } from "./conntrack/gap-part.ts";
 import { flowsPart } from "./conntrack/part.ts";
@@ -107,7 +107,7 @@ export const agentParts: readonly AgentPart[] = [
   filesPart,
   memoryPart,
   configurationPart,
-  httpsCertificatePart,
+  certificateFilesPart,
   httpPart,
   barrierPart,
 ];

@@ -2,7 +2,7 @@
  * The parts of the server, in order. A part stands after the parts that it needs. Parts open, start and serve from top to
  * bottom, and stop from bottom to top.
  */
-import { configurationPart, filesPart, httpsCertificatePart } from "../daemon/process/index.ts";
+import { certificateFilesPart, configurationPart, filesPart } from "../daemon/process/index.ts";
 import {
   addressPart,
   admissionPart,
@@ -26,10 +26,12 @@ import {
   releasesPart,
   replicationPart,
   type ServerPart,
+  serverClocksPart,
   serverWatchPart,
   settingsPart,
   singletonsPart,
   storePart,
+  tokensPart,
 } from "../daemon/server/index.ts";
 import { bgpPart } from "./bgp/server/part.ts";
 import { encryptionPart } from "./encryption/part.ts";
@@ -51,16 +53,18 @@ export const serverParts: readonly ServerPart[] = [
   descriptorsPart,
   filesPart,
   configurationPart,
-  httpsCertificatePart,
+  certificateFilesPart,
   registryPart,
   nodeReportsPart,
   serverWatchPart,
+  serverClocksPart,
   poolsPart,
   podNetworkPart,
   publicAddressesPart,
   settingsPart,
   announcementsPart,
   issuerPart,
+  tokensPart,
   federationPart,
   questionsPart,
   barrierPart,

@@ -24,6 +24,10 @@ const rightsShape = z
     defaultAccess: z.enum(["deny", "write"]).describe("Access where no rule applies."),
     rules: z.array(rule),
     expiresAtMs: z.number().exactOptional().describe("Unix time in milliseconds at which the token expires."),
+    createdAtMs: z
+      .number()
+      .exactOptional()
+      .describe("Unix time in milliseconds at which a token that expires was created."),
   })
   .register(models, { id: "Rights" });
 

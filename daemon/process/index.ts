@@ -23,9 +23,10 @@ export {
   type WireguardOptions,
 } from "./options.ts";
 export type { ProcessContext } from "./part.ts";
-export { clockFinding, clockRow, type NodeClock, nodeClockShape } from "./status/clocks.ts";
+export { certificateFilesPart } from "./status/certificate-files-part.ts";
+export { clockFinding, clockRow, type NodeClock, nodeClockShape, serverClockRow } from "./status/clocks.ts";
 export { filesPart } from "./status/files-part.ts";
-export { httpsCertificatePart } from "./status/https-part.ts";
+export { nearEnd } from "./status/near-end.ts";
 export { type FailingRow, failingRows, shortened } from "./status/row-watch.ts";
 export {
   type Announced,

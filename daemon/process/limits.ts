@@ -86,8 +86,12 @@ export const observationLimits = {
   conflictOverMs: 3500,
   /** Precision of the time that a server reports to its agents. */
   clockStepMs: 30_000,
-  /** Difference between the clocks of a node and its server from which it is a problem. */
+  /** Difference between the clocks of two machines from which it is a problem. */
   clockDifferenceMaxMs: 120_000,
+  /** Interval at which a server of a shared store writes its time for the other servers. */
+  serverClockEveryMs: 600_000,
+  /** Time for which the clocks of servers must differ before that is a problem. */
+  serverClockConfirmMs: 10_000,
   /** Time for which clients must ask in vain for a known name before it is a problem. */
   lostAfterMs: 3000,
   /** Time after the last such question in which it remains a problem. */
@@ -128,8 +132,12 @@ export const fabricStatusLimits = {
   certificateWarningMs: 4 * 3600_000,
   /** The same for the fabric's authority. */
   authorityWarningMs: 90 * 24 * 3600_000,
-  /** The same for `--https-cert`, or a sixth of its lifetime if that is less. */
-  httpsWarningMs: 14 * 24 * 3600_000,
+  /** The same for a certificate or token that only a person can replace, or a sixth of its lifetime if that is less. */
+  endWarningMs: 90 * 24 * 3600_000,
+  /** Lifetime from which a token of ephemeral nodes gets that warning. */
+  templateTokenMinMs: 30 * 24 * 3600_000,
+  /** Uses from which such a token also gets it for the last sixth of them. */
+  templateTokenUsesMin: 1000,
 } as const;
 
 /** Limits of the look-ups of addresses and containers, and the interval of a node's care for its blocks. */

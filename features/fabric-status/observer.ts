@@ -26,6 +26,7 @@ import {
   lostNamesShare,
   nodeClockShape,
   nodeStatusShape,
+  serverClockRow,
   standbyShape,
   standbyShare,
   statusShare,
@@ -204,8 +205,11 @@ export class FabricObserver {
           : [{ subject: "pools, backups and the certificate authority", reason: tooSlow }]),
       ],
     };
+    // The other servers have shown that this server's clock is wrong, which explains the differences of its nodes.
+    const isBlamed = (server: string) =>
+      servers.some(({ name, rows }) => name === server && rows?.some((row) => row.name === serverClockRow));
     const problems = [
-      ...clockProblems(clocks),
+      ...clockProblems(clocks.filter(({ server }) => !isBlamed(server))),
       ...aspects.flatMap((aspect) => aspect.problems),
       ...ofBackups.problems.filter(({ code, subject }) => !causes.explain(code, subject)),
       ...this.#stored.releases.flatMap(failingRows).map((row) => rowProblem(row, "the fabric")),

@@ -4,9 +4,11 @@
  */
 import { type ComponentStatus, problemRows } from "../../api/index.ts";
 import { every } from "../../base/clock/index.ts";
+import type { Problem } from "../../base/problems/index.ts";
 import { ago, count, someOf } from "../../base/text/index.ts";
+import { nearEnd } from "../../daemon/process/index.ts";
 import { backendsPart, serverPart, storePart } from "../../daemon/server/index.ts";
-import { setsPrefix } from "../../registry/index.ts";
+import { type RegistryReads, setsPrefix } from "../../registry/index.ts";
 import { PrefixMirror } from "../../store/index.ts";
 import { bgpPart } from "../bgp/server/part.ts";
 import { peersPart } from "../peers/server/part.ts";
@@ -14,7 +16,7 @@ import { policyPart } from "../policy/server/part.ts";
 import type { SetMember } from "./declaration/planner.ts";
 import { setLimits } from "./limits.ts";
 import type { openSets } from "./open-sets.ts";
-import { currentReport, readSets } from "./records.ts";
+import { accessorOf, currentReport, readSets } from "./records.ts";
 
 export const setsPart = serverPart({
   name: "sets",
@@ -67,16 +69,37 @@ export const setsPart = serverPart({
         );
         teardown.add("check of sets", () => timer.cancel());
       },
-      status: () => setsComponent(mirror.records, clock.wallMs()),
+      status: () => setsComponent(mirror.records, api.registry.acl.tokens, clock.wallMs()),
     };
   },
 });
 
+type Tokens = Pick<RegistryReads["acl"]["tokens"], "get">;
+
+/** The servers restore a set with the rights of the token that applied it. */
+function tokenProblems(set: string, declared: string, tokens: Tokens, nowMs: number): Problem[] {
+  const token = tokens.get(accessorOf(declared));
+  const end =
+    token?.expiresAtMs === undefined
+      ? undefined
+      : nearEnd({ ...token, expiresAtMs: token.expiresAtMs }, nowMs);
+  if (end === undefined) return [];
+  const summary = `the ACL token that applied set ${set} ${end}`;
+  const fix = "run `heddle apply` with its file again, and with a token that does not expire";
+  return [{ code: "acl-token-expiring", subject: set, summary, fix }];
+}
+
 /** `records` are those of records.ts, by their key after `sets/`. */
-function setsComponent(records: ReadonlyMap<string, string>, nowMs: number): readonly ComponentStatus[] {
+export function setsComponent(
+  records: ReadonlyMap<string, string>,
+  tokens: Tokens,
+  nowMs: number,
+): readonly ComponentStatus[] {
   const sets = [...records].flatMap(([key, text]) => {
     const [kind, name = ""] = key.split("/");
-    return kind === "declared" ? [{ name, ...currentReport(text, records.get(`reports/${name}`)) }] : [];
+    return kind === "declared"
+      ? [{ name, text, ...currentReport(text, records.get(`reports/${name}`)) }]
+      : [];
   });
   if (sets.length === 0) return [];
   const problems = sets.flatMap(({ name, problem }) => (problem ? `set ${name}: ${problem}` : []));
@@ -88,6 +111,8 @@ function setsComponent(records: ReadonlyMap<string, string>, nowMs: number): rea
         fix: "run `heddle apply` with its file again",
       },
     ]);
+  const ending = sets.flatMap(({ name, text }) => tokenProblems(name, text, tokens, nowMs));
+  if (ending.length > 0) return problemRows("sets", ending);
   const [last] = sets
     .flatMap(({ name, restored }) => (restored ? { name, ...restored } : []))
     .toSorted((a, b) => b.atMs - a.atMs);

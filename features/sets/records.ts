@@ -35,6 +35,11 @@ export function currentReport(declared: string, report = "{}"): SetReport {
   return { ...(declared.includes('"leaving":[') && pending), ...JSON.parse(report) };
 }
 
+/** Returns `accessor` from the text of a set's record, at whose end it stands. */
+export function accessorOf(declared: string): string {
+  return /"accessor":"([^"]*)"/.exec(declared.slice(declared.lastIndexOf('"accessor":')))?.[1] ?? "";
+}
+
 export interface StoredSet extends SetRecord {
   /** As stored. */
   readonly report: SetReport;

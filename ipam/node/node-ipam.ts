@@ -178,6 +178,17 @@ export class NodeIpam {
     return fenceStatus(this.#queue.state.nodeLease, clock.monotonicMs(), marginMs);
   }
 
+  /** Returns the rest and the whole length of the node lease; undefined while the node is fenced. */
+  leaseTime(): { readonly leftMs: number; readonly lengthMs: number } | undefined {
+    const fence = this.fenceStatus();
+    const renewedAtMs = this.#queue.state.nodeLease?.renewedAtMs;
+    if (fence.kind === "fenced" || renewedAtMs === undefined) return undefined;
+    return {
+      leftMs: fence.untilMs - this.#options.clock.monotonicMs(),
+      lengthMs: fence.untilMs - renewedAtMs,
+    };
+  }
+
   /** The node's share of each pool, including pools of networks that its view no longer contains. */
   status(network?: string): PoolStatus[] {
     const known = network === undefined ? undefined : this.#options.source.network(network);

@@ -26,6 +26,8 @@ export interface RightsSpec {
   readonly defaultAccess: "deny" | "write";
   readonly rules: readonly Rule[];
   readonly expiresAtMs?: number;
+  /** Only with `expiresAtMs`, and not from servers before 0.8.0. */
+  readonly createdAtMs?: number;
 }
 
 export function hasExpired({ expiresAtMs }: Pick<RightsSpec, "expiresAtMs">, clock: Clock): boolean {

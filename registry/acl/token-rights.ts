@@ -70,10 +70,10 @@ export class TokenRights {
   }
 
   #compile(token: TokenEntry): Rights {
-    const { id, expiresAtMs } = token;
+    const { id, createdAtMs, expiresAtMs } = token;
     const holder = {
       accessor: id === anonymousTokenId ? "" : id,
-      ...(expiresAtMs !== undefined && { expiresAtMs }),
+      ...(expiresAtMs !== undefined && { expiresAtMs, createdAtMs }),
     };
     try {
       const { roles, policies } = expandToken(token, this.#acl);

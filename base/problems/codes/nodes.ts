@@ -11,12 +11,14 @@ export const nodeProblems = {
   "not-connected": { explainedBy: ["clock-differs"] },
   /** This agent's server has lost its store. */
   "server-without-store": {},
-  /** The clocks of a node and its server differ. */
+  /** The clocks of a node and its server differ, or those of two servers. */
   "clock-differs": { isForDoctor: true },
   /** The host has no address at which other nodes reach it. */
   "address-missing": {},
   /** Another machine has the IPv4 address of a node. */
   "address-taken": { isForDoctor: true },
+  /** Half of the node's lease has passed without a renewal. */
+  "lease-ending": {},
   /** The node gives out no addresses, because its lease was not renewed in time. */
   "ipam-fenced": {},
   /** The servers do not know some blocks of this node. */

@@ -10,6 +10,10 @@ export const processProblems = {
   "watchers-refused": {},
   /** The certificate of `--https-cert` ends soon. */
   "https-expiring": {},
+  /** The certificate of `--https-client-ca`, `--dns-tls-cert`, `--store-cert` or `--store-ca` ends soon. */
+  "certificate-file-expiring": {},
+  /** The ACL token of an agent, or the one that applied a set, ends soon. */
+  "acl-token-expiring": {},
   /** A removed file or socket cannot be made again. */
   "file-gone": { isForDoctor: true },
   /** A background task keeps failing. */

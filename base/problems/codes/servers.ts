@@ -94,6 +94,8 @@ export const serverProblems = {
   "backup-overdue": {},
   /** The certificate of the fabric's authority, of a link or of a node ends soon. */
   "certificate-expiring": {},
+  /** A long-lived token of ephemeral nodes ends soon, or is nearly used up. */
+  "join-token-expiring": {},
   /** The link to another datacenter is stale, unreachable or refused. */
   "link-broken": {},
   /** A link reaches only one of the other datacenter's servers, so it depends on that one. */

@@ -203,6 +203,19 @@ test("without a server, tokens still expire, including the agent's own", async (
   expect((await rights.own).spec.rules).toEqual([]);
 });
 
+test("without a server, the agent's own token works again when the clock that ended it is corrected", async () => {
+  const yearMs = 365 * 24 * 3600_000;
+  const { rights, clock } = await agent({
+    "": { ...reading, expiresAtMs: new ManualClock().wallMs() + yearMs },
+  });
+  expect(await reads(rights, "")).toBe(true);
+  for (const jumpMs of [2 * yearMs, -2 * yearMs]) {
+    clock.jumpWall(jumpMs);
+    await clock.advance(60_000);
+    expect(await reads(rights, "")).toBe(jumpMs < 0);
+  }
+});
+
 test("without a server, requests do not inherit the rights of the agent's previous token", async () => {
   const { rights, says, ownToken, journal } = await agent({ "": denying, t: reading });
   await rights.own;

@@ -95,6 +95,11 @@ export class NodeRights {
     return this.#beside?.own ?? this.#own ?? this.#first(this.#options.ownToken.current);
   }
 
+  /** Like `own`, without waiting. */
+  get known(): Rights | undefined {
+    return this.#beside?.own ?? this.#own;
+  }
+
   onChange(listener: () => void): () => void {
     return this.#listeners.add(listener);
   }
@@ -271,8 +276,20 @@ export class NodeRights {
     this.#expiry?.cancel();
     if (answer.expiresAtMs === undefined) return;
     const leftMs = answer.expiresAtMs - clock.wallMs();
-    if (leftMs <= 0) this.#set(refusing, this.#ownSecret);
-    else this.#expiry = clock.setTimer(Math.min(leftMs, tokenTtlMs), () => this.#expireOwn(answer));
+    if (leftMs > 0)
+      this.#expiry = clock.setTimer(Math.min(leftMs, tokenTtlMs), () => this.#expireOwn(answer));
+    else {
+      this.#set(refusing, this.#ownSecret);
+      this.#reviveOwn(answer);
+    }
+  }
+
+  /** Restores the own rights if the clock that ended them is corrected before a server answers. */
+  #reviveOwn(answer: RightsAnswer): void {
+    const { clock } = this.#options;
+    this.#expiry = clock.setTimer(tokenTtlMs, () =>
+      hasExpired(answer, clock) ? this.#reviveOwn(answer) : this.#set(answer, this.#ownSecret),
+    );
   }
 }
 

@@ -20,6 +20,7 @@ function facts(leases: readonly string[]): IpamFacts {
     epoch: () => 4,
     fenceStatus: () => ({ kind: "open", epoch: 4, untilMs: 1000 }),
     leases: () => leases.map(lease),
+    leaseTime: () => ({ leftMs: 1000, lengthMs: 1000 }),
     remains: () => ({ blocks: [], leases: [] }),
     shortages: () => [],
     status: () => [
@@ -47,4 +48,14 @@ test("the blocks of a removed network are no problem, but its containers are", (
   const remains = () => ({ blocks, leases: [lease("10.9.0.1")] });
   const { problems } = ipamComponent({ ...facts(["10.9.0.1"]), remains }, []);
   expect(problems).toMatchObject([{ code: "network-removed", summary: expect.stringContaining("(web)") }]);
+});
+
+test("the row warns when half of the node lease has passed without a renewal", () => {
+  const dayMs = 24 * 3600_000;
+  const row = (leftMs: number) =>
+    ipamComponent({ ...facts([]), leaseTime: () => ({ leftMs, lengthMs: 14 * dayMs }) }, undefined);
+  expect(row(7 * dayMs + 1).state).toBe("ok");
+  expect(row(7 * dayMs).problems).toMatchObject([
+    { code: "lease-ending", summary: expect.stringContaining("ends in 7 days") },
+  ]);
 });

@@ -7,13 +7,13 @@
 import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import { type Cidr, cidrContains, hostCidr } from "../../../base/addr/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
-import { count, shellWord, someOf } from "../../../base/text/index.ts";
+import { count, formatAge, shellWord, someOf } from "../../../base/text/index.ts";
 import type { AddressLease, NodeIpam, Shortage } from "../../../ipam/index.ts";
 import { isNodeAddress } from "./node-address.ts";
 
 export type IpamFacts = Pick<
   NodeIpam,
-  "epoch" | "fenceStatus" | "leases" | "remains" | "shortages" | "status"
+  "epoch" | "fenceStatus" | "leases" | "leaseTime" | "remains" | "shortages" | "status"
 >;
 
 /** `claimed` has this node's prefixes from the fabric view; undefined while the view is not up to date. */
@@ -42,6 +42,7 @@ export function ipamComponent(ipam: IpamFacts, claimed: readonly Cidr[] | undefi
   const shortages = ipam.shortages();
   const stranded = remains.leases.filter((lease) => !isNodeAddress(lease));
   const problems = [
+    ...leaseProblems(ipam.leaseTime()),
     ...(stranded.length > 0 ? [removedNetworkProblem(stranded)] : []),
     ...shortages.map(shortageProblem),
   ];
@@ -49,6 +50,13 @@ export function ipamComponent(ipam: IpamFacts, claimed: readonly Cidr[] | undefi
     ok: used,
     details: { ...details, ...(shortages.length > 0 && { shortages }) },
   });
+}
+
+/** A connected node renews its lease after a tenth at the latest. */
+function leaseProblems(time: ReturnType<NodeIpam["leaseTime"]>): Problem[] {
+  if (!time || time.leftMs > time.lengthMs / 2) return [];
+  const summary = `the node lease ends in ${formatAge(time.leftMs)}, and the containers then lose their connections to other nodes`;
+  return [{ code: "lease-ending", summary, fix: "restore the connection to a server" }];
 }
 
 function removedNetworkProblem(leases: readonly AddressLease[]): Problem {

@@ -35,3 +35,13 @@ test("a difference counts when it lasts, and its share then stays the same", asy
   update(30_000);
   expect(watch.share).toBe(share);
 });
+
+test("a report that is old, as after a pause of either side, shows no difference", async () => {
+  const clock = new ManualClock();
+  const watch = new ClockWatch(clock, 0);
+  const server = { name: "s1", clock: { atMs: clock.wallMs(), movedMs: 0 } };
+  for (const pauseMs of [0, hourMs, 4000, 4000]) {
+    await clock.advance(pauseMs);
+    expect(watch.update({ server })).toEqual([]);
+  }
+});

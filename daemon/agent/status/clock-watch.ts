@@ -26,6 +26,8 @@ export class ClockWatch {
   readonly #lastRunMs: number;
   #share: NodeClock | undefined;
   #differsSinceMs: number | undefined;
+  /** The server's last time, and the monotonic time at which it was first seen. */
+  #reported = { atMs: 0, seenAtMs: 0 };
   /** `movedMs` of both sides when their clocks last agreed. */
   #agreed: { readonly own: number; readonly server: number; readonly name: string } | undefined;
 
@@ -52,6 +54,11 @@ export class ClockWatch {
   #compare(name: string, server: ClockReading): NodeClock {
     const own = this.#read();
     const aheadMs = own.atMs - server.atMs;
+    const nowMs = this.#clock.monotonicMs();
+    if (server.atMs !== this.#reported.atMs) this.#reported = { atMs: server.atMs, seenAtMs: nowMs };
+    // After a pause of either side, or on a congested link, the report is old and shows nothing new.
+    if (nowMs - this.#reported.seenAtMs > 2 * observationLimits.clockStepMs)
+      return this.#share ?? { server: name };
     if (isSmall(aheadMs)) {
       this.#agreed = { own: own.movedMs, server: server.movedMs, name };
       this.#differsSinceMs = undefined;

@@ -21,6 +21,7 @@ import { connectionPart } from "../connection/part.ts";
 import { rightsPart } from "../connection/rights-part.ts";
 import { ClockWatch } from "./clock-watch.ts";
 import { nodeStatus } from "./node-status.ts";
+import { ownTokenProblems } from "./own-token.ts";
 
 /** These rows repeat what servers know themselves. */
 const ofServers = ["server", "redundancy", "links", "releases", "public addresses", clockRow];
@@ -84,7 +85,11 @@ export const statusPart = agentPart({
       status() {
         // A server in the same process reports this row itself.
         const row = startServer ? undefined : serverReport()?.redundancy;
-        return [...serversOwnRow("redundancy", row), ...problemRows(clockRow, clockFindings())];
+        return [
+          ...serversOwnRow("redundancy", row),
+          ...problemRows(clockRow, clockFindings()),
+          ...problemRows("acl token", ownTokenProblems(rights.own.known?.spec, clock.wallMs())),
+        ];
       },
     };
   },

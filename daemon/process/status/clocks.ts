@@ -13,6 +13,9 @@ import { observationLimits } from "../limits.ts";
 /** Name of the row, and of the share in a node's report. */
 export const clockRow = "clock";
 
+/** Name of the row in which a server compares its clock with those of the other servers. */
+export const serverClockRow = "server clock";
+
 export const clockReadingShape = z.object({ atMs: z.number(), movedMs: z.number() });
 export type ClockReading = z.infer<typeof clockReadingShape>;
 

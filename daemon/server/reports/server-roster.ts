@@ -89,6 +89,11 @@ export class ServerRoster {
     return this.update(this.#rows);
   }
 
+  /** Undefined before `join` and after `leave`. */
+  get self(): ServerRecord | undefined {
+    return this.#hasLeft ? undefined : this.#self;
+  }
+
   /** Stops storing this server, so that the others can forget it. */
   leave(): void {
     this.#hasLeft = true;

@@ -237,6 +237,7 @@ const plan: Plan = {
     [3, "test/rules/errors.test.ts"],
     [3, "test/rules/files.test.ts"],
     [3, "test/rules/imports.test.ts"],
+    [2, "test/rules/lifetimes.test.ts"],
     [3, "test/rules/listed-names.test.ts"],
     [3, "test/rules/manual.test.ts"],
     [3, "test/rules/metrics.test.ts"],
@@ -386,7 +387,10 @@ const plan: Plan = {
     [245, "test/long/providers.test.ts", "timed"],
     [60, "test/long/reused-address.test.ts"],
   ],
-  share6: [[330, "test/long/server-days.test.ts", "timed"]],
+  share6: [
+    [100, "test/long/clocks-and-ends.test.ts"],
+    [330, "test/long/server-days.test.ts", "timed"],
+  ],
 };
 
 /** Returns all test files, in the order of their tiers. @throws if a file has no tier, or a row has no file */

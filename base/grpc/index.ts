@@ -1,3 +1,4 @@
-/** The parts of gRPC's wire format that the control protocol and the client of etcd share. */
+/** The parts of gRPC that the control protocol and the client of etcd share. */
+export { CallSessions } from "./call-sessions.ts";
 export { allocateFrame, encodeFrame, FrameReader } from "./frames.ts";
 export { type CallStatus, errorKey, fromHeaders, statusCode, toHeaders } from "./status.ts";

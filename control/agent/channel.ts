@@ -35,20 +35,27 @@ export interface Channel {
     request: UnaryInput<Name>,
     options: CallOptions,
   ): Promise<UnaryOutput<Name>>;
-  httpStream(): HttpStreamCall;
+  /** The server hands a long answer of a batch only to a call on the same connection, so that call names it in `beside`. */
+  httpStream(beside?: HttpBatchesCall): HttpStreamCall;
   httpBatches?(): HttpBatchesCall;
+  /** True if new calls no longer use the connection of this call. */
+  hasMovedFrom?(call: HttpBatchesCall): boolean;
   close(): void;
 }
 
-/** `tls` holds the credentials for this server; undefined means plain text. */
-export type OpenChannel = (server: string, tls: ServerTls | undefined) => Channel;
+/** `tls` holds the credentials for this server; undefined means plain text. `currentTls` returns them later again. */
+export type OpenChannel = (
+  server: string,
+  tls: ServerTls | undefined,
+  currentTls?: () => Promise<ServerTls | undefined>,
+) => Channel;
 
 type Limits = Pick<ControlClientLimits, "messageMaxBytes" | "connectTimeoutMs">;
 
 export function grpcChannels({ messageMaxBytes, connectTimeoutMs }: Limits): OpenChannel {
   const connectTimeouts = new ConnectTimeouts(connectTimeoutMs);
-  return (server, tls) => {
-    const client = new GrpcClient({ server, tls, messageMaxBytes, connectTimeouts });
+  return (server, tls, currentTls) => {
+    const client = new GrpcClient({ server, tls, currentTls, messageMaxBytes, connectTimeouts });
     return {
       reached: (timeoutMs) => client.reached(timeoutMs),
       onData: (listener) => {
@@ -61,8 +68,10 @@ export function grpcChannels({ messageMaxBytes, connectTimeoutMs }: Limits): Ope
           request,
           options,
         ),
-      httpStream: () => client.open(controlService.httpStream, "forward a request"),
+      httpStream: (beside) =>
+        client.open(controlService.httpStream, "forward a request", {}, beside?.session),
       httpBatches: () => client.open(controlService.httpBatches, "forward a request"),
+      hasMovedFrom: (call) => client.hasMovedFrom(call),
       close: () => client.close(),
     };
   };

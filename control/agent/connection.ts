@@ -13,7 +13,7 @@ import { inParts, type StreamedRequest, type StreamedResponse } from "../http-ex
 import type { ControlClientLimits } from "../limits.ts";
 import type { AgentMessage, Heartbeat, Hello, ServerMessage, Welcome } from "../proto/gen/fabric_pb.ts";
 import type { Channel, HttpStreamCall, SessionCall } from "./channel.ts";
-import { HttpBatches } from "./http-batches.ts";
+import { HttpBatches, type HttpBatchesCall } from "./http-batches.ts";
 import { exchangeStreams } from "./http-stream.ts";
 
 export interface ConnectionEvents {
@@ -149,18 +149,21 @@ export class Connection {
   async stream(
     request: StreamedRequest & { readonly batchedId?: number },
     signal: AbortSignal | undefined,
+    beside?: HttpBatchesCall,
   ): Promise<StreamedResponse> {
     if (this.#lost) throw this.#lost;
-    const stream = this.#channel.httpStream();
+    const stream = this.#channel.httpStream(beside);
     this.#httpStreams.add(stream);
     stream.signal.addEventListener("abort", () => this.#httpStreams.delete(stream), { once: true });
     return exchangeStreams(stream, request, this.server, signal);
   }
 
-  /** Opens the call at the first use. The server must have it. @throws CONTROL_UNAVAILABLE */
+  /** Opens the call at the first use, and again on a further connection. The server must have it. @throws CONTROL_UNAVAILABLE */
   batches(node: string): HttpBatches | undefined {
     if (this.#lost) throw this.#lost;
-    if (this.#batches?.isOver === false) return this.#batches;
+    const earlier = this.#batches;
+    if (earlier?.isOver === false && !this.#channel.hasMovedFrom?.(earlier.call)) return earlier;
+    earlier?.retire();
     const call = this.#channel.httpBatches?.();
     this.#batches =
       call &&
@@ -170,7 +173,11 @@ export class Connection {
         server: this.server,
         timeoutMs: this.#limits.httpTimeoutMs,
         collect: (batchedId, { method, target, client }) =>
-          this.stream({ node, method, target, headers: {}, body: inParts(""), batchedId }, client.signal),
+          this.stream(
+            { node, method, target, headers: {}, body: inParts(""), batchedId },
+            client.signal,
+            call,
+          ),
       });
     return this.#batches;
   }

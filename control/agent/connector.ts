@@ -83,7 +83,8 @@ export class Connector {
   async #channelTo(address: string): Promise<Channel | undefined> {
     const { trust, onRefused } = this.#options;
     try {
-      return this.#channels(address, await (isSocket(address) ? undefined : trust?.credentials(address)));
+      const credentials = async () => (isSocket(address) ? undefined : trust?.credentials(address));
+      return this.#channels(address, await credentials(), credentials);
     } catch (error) {
       onRefused(address, joinFailure(error));
       return undefined;

@@ -63,6 +63,9 @@ export class HttpBatches {
   readonly #writer: BatchWriter<RequestHead>;
   readonly #open = new Map<number, Open>();
   #lastId = 0;
+  /** Long answers that the server still holds for this call. */
+  #collecting = 0;
+  #isRetired = false;
   #sweep: NodeJS.Timeout | undefined;
 
   constructor(options: HttpBatchesOptions) {
@@ -74,6 +77,16 @@ export class HttpBatches {
       ended: () => undefined,
       gone: (error) => this.#end(error),
     });
+  }
+
+  get call(): HttpBatchesCall {
+    return this.#options.call;
+  }
+
+  /** Ends the call once its requests are answered. The caller sends no further one. */
+  retire(): void {
+    this.#isRetired = true;
+    this.#endIfDrained();
   }
 
   /** A request that would only queue behind others is better off in a call of its own, which can be taken back. */
@@ -107,7 +120,13 @@ export class HttpBatches {
   #collect(id: number, request: BatchedRequest): Promise<StreamedResponse> {
     const response = this.#options.collect(id, request);
     // If the answer cannot be collected, the request is cancelled, so that the server does not keep the answer.
-    response.catch(() => this.#writer.add([id]));
+    this.#collecting++;
+    void response
+      .catch(() => this.#writer.add([id]))
+      .finally(() => {
+        this.#collecting--;
+        this.#endIfDrained();
+      });
     return response;
   }
 
@@ -137,7 +156,13 @@ export class HttpBatches {
     const open = this.#open.get(id);
     this.#open.delete(id);
     open?.unwatch?.();
+    // Later, because the caller may begin to collect this answer.
+    if (this.#isRetired) queueMicrotask(() => this.#endIfDrained());
     return open;
+  }
+
+  #endIfDrained(): void {
+    if (this.#isRetired && this.#open.size + this.#collecting === 0) this.call.cancel();
   }
 
   #end(error: FabricError | undefined): void {

@@ -5,7 +5,7 @@
  * Source: gRPC over HTTP/2.
  */
 
-import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from "node:http2";
+import { type ClientHttp2Stream, constants, type Http2Session, type IncomingHttpHeaders } from "node:http2";
 import { FabricError, isFabricError, messageOf } from "../../base/errors/index.ts";
 import { type CallStatus, fromHeaders, statusCode } from "../../base/grpc/index.ts";
 import { fromServiceError } from "../wire-error.ts";
@@ -50,6 +50,11 @@ export class ClientCall<Out, In> extends MessageStream<In, Out, ClientHttp2Strea
     http2.on("error", ({ message }) => {
       this.#error ??= this.#errorOf({ code: statusCode.unavailable, details: message });
     });
+  }
+
+  /** The connection that carries the call, until the call is over. */
+  get session(): Http2Session | undefined {
+    return this.http2.session;
   }
 
   override read(reader: MessageReader<In>): void {

@@ -1,5 +1,5 @@
 /**
- * A gRPC client with one HTTP/2 session to one server.
+ * A gRPC client with one HTTP/2 session to one server. When its stream ids run low, new calls move to a further session.
  *
  * Each step of connecting has its own timeout, so a slow step takes no time from the next. The resolver may wait for a
  * silent name server. A reachable machine usually accepts a connection within a second. The server itself may have ten
@@ -10,10 +10,11 @@
  * and costs ten times as much per attempt. Thousands of agents make such attempts together when a server is down.
  */
 
-import { type ClientHttp2Session, connect as connectHttp2, constants } from "node:http2";
+import { type ClientHttp2Session, connect as connectHttp2, constants, type Http2Session } from "node:http2";
 import { connect as connectTcp, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { CallSessions } from "../../base/grpc/index.ts";
 import { type ServerTls, serverName } from "../trust/server-tls.ts";
 import { isUnknownAuthority } from "../trust/unknown-authority.ts";
 import { socketAddress } from "./address.ts";
@@ -26,6 +27,8 @@ export interface GrpcClientOptions {
   readonly server: string;
   /** Credentials for this server; undefined means plain text. */
   readonly tls: ServerTls | undefined;
+  /** Returns the credentials for a further session, which may begin months later. Default: `tls`. */
+  readonly currentTls?: (() => Promise<ServerTls | undefined>) | undefined;
   readonly messageMaxBytes: number;
   /** For callers that retry. Without it, the TCP connection gets as much time as the handshake. */
   readonly connectTimeouts?: ConnectTimeouts;
@@ -40,6 +43,8 @@ export interface CallOptions {
 
 /** TLS 1.3 lets a server refuse a certificate only after the client has finished its handshake. */
 const afterHandshake = "it closed the connection, as it does for a revoked certificate (see its log)";
+/** Timeout for each step of a further session and for its pings, and the delay after a failed attempt. */
+const successorMs = 10_000;
 
 export class GrpcClient {
   /** IP address of the server, once it has accepted the TCP connection. */
@@ -50,7 +55,10 @@ export class GrpcClient {
   onData: (() => void) | undefined;
   readonly #options: GrpcClientOptions;
   #socket: Socket | undefined;
-  #session: ClientHttp2Session | undefined;
+  readonly #sessions = new CallSessions(() => void this.#addSuccessor());
+  /** Makes the connection of a further session, while that is in progress. */
+  #successor: GrpcClient | undefined;
+  #successorNotBeforeMs = 0;
   #step: NodeJS.Timeout | undefined;
   #isClosed = false;
 
@@ -60,8 +68,36 @@ export class GrpcClient {
 
   /** Resolves when the server is reachable. @throws CONTROL_UNAVAILABLE when it is not, or a step takes too long */
   async reached(handshakeTimeoutMs: number): Promise<void> {
+    this.#sessions.add(await this.#openSession(handshakeTimeoutMs));
+  }
+
+  /** True if new calls no longer use the connection of this call. */
+  hasMovedFrom(call: { readonly session: Http2Session | undefined }): boolean {
+    return call.session !== (this.#sessions.current ?? call.session);
+  }
+
+  async #addSuccessor(): Promise<void> {
+    if (performance.now() < this.#successorNotBeforeMs) return;
+    this.#successorNotBeforeMs = Number.POSITIVE_INFINITY;
+    try {
+      const tls = (await this.#options.currentTls?.()) ?? this.#options.tls;
+      if (this.#isClosed) return;
+      this.#successor = new GrpcClient({ ...this.#options, tls });
+      // The heartbeats of the first session do not show whether this one works.
+      this.#sessions.add(await this.#successor.#openSession(successorMs), () => successorMs);
+      this.#successorNotBeforeMs = 0;
+    } catch {
+      // The worn session still has half of its ids, and a later call causes the next attempt.
+      this.#successorNotBeforeMs = performance.now() + successorMs;
+    } finally {
+      this.#successor = undefined;
+    }
+  }
+
+  async #openSession(handshakeTimeoutMs: number): Promise<ClientHttp2Session> {
     const { tls } = this.#options;
     let isAfterHandshake = false;
+    let session: ClientHttp2Session;
     try {
       const tcp = await this.#connect(handshakeTimeoutMs);
       this.remoteAddress = tcp.remoteAddress;
@@ -70,7 +106,7 @@ export class GrpcClient {
       this.#socket = socket;
       isAfterHandshake = tls !== undefined;
       this.#beginStep(handshakeTimeoutMs, "it does not answer");
-      this.#session = await settled(socket, tls ? afterHandshake : "the connection ended");
+      session = await settled(socket, tls ? afterHandshake : "the connection ended");
     } catch (error) {
       this.close();
       throw this.#unreachable(error, isAfterHandshake);
@@ -78,23 +114,28 @@ export class GrpcClient {
       clearTimeout(this.#step);
     }
     if (this.#isClosed) throw this.#unreachable();
+    return session;
   }
 
-  /** Starts a call with any number of messages. @throws CONTROL_UNAVAILABLE */
+  /** Starts a call with any number of messages, on the connection `on` if one is given. @throws CONTROL_UNAVAILABLE */
   open<Out, In>(
     method: CalledMethod<Out, In>,
     action: string,
     headers: Readonly<Record<string, string>> = {},
+    on?: Http2Session,
   ): ClientCall<Out, In> {
-    if (!this.#session || this.#session.destroyed || this.#session.closed) throw this.#unreachable();
     const { server, messageMaxBytes } = this.#options;
-    const http2 = this.#session.request({
-      [constants.HTTP2_HEADER_METHOD]: "POST",
-      [constants.HTTP2_HEADER_PATH]: method.path,
-      "content-type": "application/grpc",
-      te: "trailers",
-      ...headers,
-    });
+    const http2 = this.#sessions.request(
+      {
+        [constants.HTTP2_HEADER_METHOD]: "POST",
+        [constants.HTTP2_HEADER_PATH]: method.path,
+        "content-type": "application/grpc",
+        te: "trailers",
+        ...headers,
+      },
+      on,
+    );
+    if (!http2) throw this.#unreachable();
     return new ClientCall({ http2, method, messageMaxBytes, action, server, onData: () => this.onData?.() });
   }
 
@@ -129,7 +170,8 @@ export class GrpcClient {
 
   close(): void {
     this.#isClosed = true;
-    this.#session?.destroy();
+    this.#sessions.destroy();
+    this.#successor?.close();
     this.#socket?.destroy();
   }
 

@@ -4,18 +4,24 @@
  *
  * An attempt has no time limit, because it may only be slow. But the kernel repeats a lost SYN after up to a minute, so a
  * second attempt starts again and again beside the first one. The one that connects is kept.
+ *
+ * A connection whose stream ids run low gets a successor in the same way, while it goes on carrying calls.
  */
-import { type ClientHttp2Session, connect as connectHttp2 } from "node:http2";
+import {
+  type ClientHttp2Session,
+  type ClientHttp2Stream,
+  connect as connectHttp2,
+  type OutgoingHttpHeaders,
+} from "node:http2";
 import { connect as connectTcp, isIP, type Socket, type TcpNetConnectOpts } from "node:net";
 import { connect as connectTls, type SecureContext } from "node:tls";
 import { Backoff } from "../../base/clock/index.ts";
 import { messageOf } from "../../base/errors/index.ts";
+import { CallSessions } from "../../base/grpc/index.ts";
 import { unreachable } from "./call-failure.ts";
 import type { EtcdLimits } from "./limits.ts";
 
 const retryMs = { min: 100, max: 2000 } as const;
-/** etcd ends a connection that pings more often than every 5 s, or while it has no call. */
-const pingEveryMs = 10_000;
 /** Never applies, because the number of calls and the size of replies are limited already. */
 const sessionMemoryMiB = 16 * 1024;
 
@@ -27,7 +33,7 @@ export class Channel {
   readonly #secondAttemptMs: number;
   readonly #backoff = new Backoff(retryMs.min, retryMs.max);
   readonly #waiting = new Set<(failure?: string) => void>();
-  #session: ClientHttp2Session | undefined;
+  readonly #sessions = new CallSessions(() => this.#isClosed || this.#attemptIfDue());
   /** The first attempt, and the latest beside it. */
   #attempts: Socket[] = [];
   #attemptedAtMs = 0;
@@ -52,16 +58,18 @@ export class Channel {
 
   /** Undefined while there is no connection that takes new calls. */
   get session(): ClientHttp2Session | undefined {
-    const session = this.#session;
-    return this.#isClosed || session?.closed || session?.destroyed ? undefined : session;
+    return this.#isClosed ? undefined : this.#sessions.current;
+  }
+
+  /** Starts a call. Returns undefined while there is no connection. */
+  request(headers: OutgoingHttpHeaders): ClientHttp2Stream | undefined {
+    return this.#isClosed ? undefined : this.#sessions.request(headers);
   }
 
   /** Rejects as soon as the member is known to be unreachable. @throws STORE_UNAVAILABLE */
   async connected(timeoutMs: number): Promise<void> {
     if (this.session) return;
-    const isOverdue =
-      this.#attempts.length > 0 && performance.now() - this.#attemptedAtMs >= this.#secondAttemptMs;
-    if (isOverdue || (this.#attempts.length === 0 && this.#failure === undefined)) this.#attempt();
+    this.#attemptIfDue();
     const failure = this.#failure ?? (await this.#outcome(timeoutMs));
     if (failure !== undefined) throw unreachable(this.#address, failure);
   }
@@ -70,7 +78,7 @@ export class Channel {
   count(change: 1 | -1): void {
     this.#calls += change;
     if (this.#calls === 0) this.#idle();
-    else if (change === 1 && this.#calls === 1) this.#session?.ref();
+    else if (change === 1 && this.#calls === 1) this.#sessions.current?.ref();
   }
 
   /** Calls in progress may finish. */
@@ -82,8 +90,14 @@ export class Channel {
 
   #idle(): void {
     // A graceful end would wait for the member, which may be frozen.
-    if (this.#isClosed) this.#session?.destroy();
-    else this.#session?.unref();
+    if (this.#isClosed) this.#sessions.destroy();
+    else this.#sessions.current?.unref();
+  }
+
+  #attemptIfDue(): void {
+    const isOverdue =
+      this.#attempts.length > 0 && performance.now() - this.#attemptedAtMs >= this.#secondAttemptMs;
+    if (isOverdue || (this.#attempts.length === 0 && this.#failure === undefined)) this.#attempt();
   }
 
   #outcome(timeoutMs: number): Promise<string | undefined> {
@@ -138,11 +152,8 @@ export class Channel {
 
   #use(session: ClientHttp2Session, socket: Socket): void {
     this.#attempts = this.#attempts.filter((other) => other !== socket);
-    this.#session = session;
+    this.#sessions.add(session, () => this.#limits.pingWaitMs);
     if (this.#calls > 0) session.ref();
-    const check = () => this.#calls > 0 && checkByPing(session, this.#limits);
-    const pings = setInterval(check, pingEveryMs).unref();
-    session.once("close", () => clearInterval(pings));
     this.#backoff.reset();
     this.#settle(undefined);
   }
@@ -154,10 +165,4 @@ export class Channel {
     this.#failure = failure;
     for (const done of this.#waiting) done(failure);
   }
-}
-
-function checkByPing(session: ClientHttp2Session, { pingWaitMs }: EtcdLimits): void {
-  if (session.destroyed) return;
-  const late = setTimeout(() => session.destroy(new Error("the member answers no ping")), pingWaitMs).unref();
-  session.ping(() => clearTimeout(late));
 }

@@ -109,7 +109,7 @@ export class Member {
   }
 
   #begin({ path }: { readonly path: string }, metadata: Metadata): ClientHttp2Stream | undefined {
-    return this.#channel.session?.request({
+    return this.#channel.request({
       ":method": "POST",
       ":path": path,
       ":authority": this.address,

@@ -84,6 +84,7 @@ export { fabricOfAuthorities } from "./trust/authority.ts";
 export { AuthorityRotation } from "./trust/authority-rotation.ts";
 export { stepOf, trustedAuthorities, waitedFor } from "./trust/authority-state.ts";
 export { CertificateIssuer } from "./trust/certificate-issuer.ts";
+export { invalidCertificates } from "./trust/certificate-keeper.ts";
 export { ClusterMembers, clusterRefused } from "./trust/cluster-members.ts";
 export { authorityOfToken, isPassingRefusal } from "./trust/enrollment.ts";
 export { EphemeralNodes, type EphemeralRecord, type Evict, isEphemeral } from "./trust/ephemeral-nodes.ts";

@@ -1,6 +1,6 @@
 /**
  * A node's own certificate. The node gets it with a join token or the token of its pod, keeps it beside the journal, and renews it before it
- * expires. If it expired while no server was reachable, the node gets a new one by proving that it has the same key.
+ * expires. If it has expired or is not valid yet, the node gets a new one by proving that it has the same key.
  * An ephemeral node keeps its token, and joins with it again after the fabric has forgotten the node.
  *
  * Always holds: the private key never leaves the node. The node trusts a server only if its certificate identifies a
@@ -14,6 +14,7 @@ import { Listeners } from "../../base/listeners/index.ts";
 import { createKeyPair, fabricOfAuthorities } from "./authority.ts";
 import { askForServing, askToEnroll, askToRenew, askToReturn } from "./certificate-calls.ts";
 import type { IssuedCertificate } from "./certificate-issuer.ts";
+import { CertificateKeeper, isValidAt } from "./certificate-keeper.ts";
 import { Enrollment, isPassingRefusal } from "./enrollment.ts";
 import {
   type IdentityFiles,
@@ -68,9 +69,8 @@ export type AgentTrustEvent =
   | { readonly kind: "certified"; readonly how: Certified; readonly untilMs: number }
   | { readonly kind: "renewal failed" | "token refused"; readonly error: unknown };
 
-/** Fraction of its lifetime after which a certificate is renewed, and the delay after a failure. */
+/** Fraction of its lifetime after which a certificate is renewed. */
 const renewAfter = 2 / 3;
-const renewRetryMs = 60_000;
 /** Period over which nodes spread their renewals when the authority changes, so that servers do not sign for all at once. */
 const renewSpreadMs = 10_000;
 
@@ -79,13 +79,15 @@ export class AgentTrust {
   readonly #enrollment: Enrollment;
   #current: NodeCertificate | undefined;
   #obtaining: Promise<NodeCertificate> | undefined;
-  #renewing: Promise<void> | undefined;
+  readonly #keeper: CertificateKeeper;
+  #isRenewing = false;
   /** Authorities announced during the current renewal, whose result may be older than they are. */
   #announced: TrustSummary | undefined;
   #fabric: string | undefined;
   #tokenRefused = false;
   #closed = false;
   readonly #listeners = new Listeners();
+  /** Delays a renewal after a change of the authorities. */
   #timer: Timer | undefined;
 
   /** Reads the certificate of an earlier run. @throws CONTROL_TOKEN_INVALID, CONTROL_IDENTITY_REFUSED */
@@ -96,7 +98,6 @@ export class AgentTrust {
     if (identity && identity.name !== options.node) throw otherName(identity.name, options);
     const trust = new AgentTrust(options, current);
     if (current && isFromRotation(current)) trust.#renewSoon();
-    else trust.#arm();
     return trust;
   }
 
@@ -105,6 +106,13 @@ export class AgentTrust {
     this.#enrollment = new Enrollment(options.node);
     this.#current = current;
     this.#fabric = current && nodeOf(current)?.fabric;
+    this.#keeper = new CertificateKeeper({
+      title: "the node's certificate",
+      clock: options.clock,
+      renewAfter,
+      life: () => (this.#current && !this.#current.dismissal ? lifeOf(this.#current) : undefined),
+      renew: () => this.#replace(),
+    });
   }
 
   /**
@@ -113,10 +121,7 @@ export class AgentTrust {
    */
   async credentials(server: string): Promise<ServerTls> {
     const current = this.#isValid() && this.#newToken() === undefined ? this.#current : undefined;
-    this.#obtaining ??= current
-      ? undefined
-      : this.#obtain(server).finally(() => (this.#obtaining = undefined));
-    const { authority, key, chain } = current ?? (await (this.#obtaining as Promise<NodeCertificate>));
+    const { authority, key, chain } = current ?? (await this.#obtainOnce(server));
     return serverTls(authority, { key, chain });
   }
 
@@ -125,7 +130,7 @@ export class AgentTrust {
    * node renews its certificate after a random delay.
    */
   applySummary({ signs, believed }: TrustSummary): void {
-    if (this.#renewing) {
+    if (this.#isRenewing) {
       this.#announced = { signs, believed };
       return;
     }
@@ -210,7 +215,8 @@ export class AgentTrust {
     this.#closed = true;
     this.#timer?.cancel();
     this.#listeners.clear();
-    if (this.#renewing) await waitAtMost(this.#options.clock, trustLimits.renewalWaitMs, this.#renewing);
+    const closing = this.#keeper.close();
+    if (this.#isRenewing) await waitAtMost(this.#options.clock, trustLimits.renewalWaitMs, closing);
   }
 
   #newToken(): string | undefined {
@@ -221,7 +227,14 @@ export class AgentTrust {
 
   #isValid(): boolean {
     const current = this.#current;
-    return current !== undefined && !current.dismissal && lifeOf(current).toMs > this.#options.clock.wallMs();
+    return (
+      current !== undefined && !current.dismissal && isValidAt(lifeOf(current), this.#options.clock.wallMs())
+    );
+  }
+
+  #obtainOnce(server: string): Promise<NodeCertificate> {
+    this.#obtaining ??= this.#obtain(server).finally(() => (this.#obtaining = undefined));
+    return this.#obtaining;
   }
 
   /** An unused token comes first, because with it an operator asks for a new join. Then the node's certificate is used. */
@@ -247,6 +260,8 @@ export class AgentTrust {
     const returning =
       ephemeralToken === undefined ? this.#readmit(server, current) : this.#enroll(server, ephemeralToken);
     return returning.catch((error: unknown) => {
+      // The server may still accept a certificate that is early only by the clock of this host.
+      if (!this.#current?.dismissal && lifeOf(current).fromMs > this.#options.clock.wallMs()) return current;
       throw refusal ?? error;
     });
   }
@@ -276,36 +291,44 @@ export class AgentTrust {
     if (this.#closed) return;
     const { clock, random = Math.random } = this.#options;
     this.#timer?.cancel();
-    this.#timer = clock.setTimer(random() * renewSpreadMs, () => this.#startRenewal());
+    this.#timer = clock.setTimer(random() * renewSpreadMs, () => void this.#keeper.renew());
   }
 
-  #startRenewal(): void {
-    this.#renewing ??= this.#renew().finally(() => {
+  /** Tries each server in turn. @throws the last failure */
+  async #replace(): Promise<void> {
+    let failure: unknown = noIdentity(this.#options.node);
+    this.#isRenewing = true;
+    try {
+      for (const server of this.#options.servers) {
+        const current = this.#current;
+        if (this.#closed || !current || current.dismissal) return;
+        try {
+          await (this.#isValid() ? this.#renew(server, current) : this.#obtainOnce(server));
+          return;
+        } catch (error) {
+          failure = error;
+        }
+      }
+      throw failure;
+    } finally {
       const announced = this.#announced;
-      this.#renewing = undefined;
+      this.#isRenewing = false;
       this.#announced = undefined;
       if (announced) this.applySummary(announced);
-    });
+    }
   }
 
-  async #renew(): Promise<void> {
-    const { node, servers, log } = this.#options;
-    const current = this.#current;
-    if (!current || !this.#isValid()) return;
-    const { key, request } = await createKeyPair();
-    for (const server of servers) {
-      if (this.#closed) return;
-      try {
-        const tls = serverTls(current.authority, current);
-        const reply = await askToRenew(server, tls, { node, request });
-        await this.#keep({ ...current, ...reply, key }, "renewed");
-        return;
-      } catch (error) {
-        if (isFromRotation(current) && (await this.#readmit(server, current).catch(() => undefined))) return;
-        log?.({ kind: "renewal failed", error });
-      }
+  async #renew(server: string, current: NodeCertificate): Promise<void> {
+    const { node, log } = this.#options;
+    try {
+      const { key, request } = await createKeyPair();
+      const reply = await askToRenew(server, serverTls(current.authority, current), { node, request });
+      await this.#keep({ ...current, ...reply, key }, "renewed");
+    } catch (error) {
+      if (isFromRotation(current) && (await this.#readmit(server, current).catch(() => undefined))) return;
+      log?.({ kind: "renewal failed", error });
+      throw error;
     }
-    if (!this.#closed) this.#timer = this.#options.clock.setTimer(renewRetryMs, () => this.#startRenewal());
   }
 
   async #keep(certificate: NodeCertificate, how: Certified): Promise<NodeCertificate> {
@@ -313,20 +336,11 @@ export class AgentTrust {
     const before = this.#current;
     this.#current = certificate;
     this.#fabric = nodeOf(certificate)?.fabric;
-    this.#arm();
+    this.#timer?.cancel();
+    this.#keeper.look();
     if (before && signerOf(before) !== signerOf(certificate)) this.#listeners.notify();
     this.#options.log?.({ kind: "certified", how, untilMs: lifeOf(certificate).toMs });
     return certificate;
-  }
-
-  #arm(): void {
-    this.#timer?.cancel();
-    // An expired certificate is replaced with the next connection.
-    if (!this.#current || !this.#isValid() || this.#closed) return;
-    const { fromMs, toMs } = lifeOf(this.#current);
-    const dueMs = fromMs + (toMs - fromMs) * renewAfter;
-    const delayMs = Math.max(0, dueMs - this.#options.clock.wallMs());
-    this.#timer = this.#options.clock.setTimer(delayMs, () => this.#startRenewal());
   }
 }
 

@@ -35,12 +35,15 @@ export interface KeyPair {
 }
 
 export const skewMs = 5 * 60_000;
+/** An authority cannot be replaced within a minute, so it must be valid even if the clock was ahead at its creation. */
+const authorityNotBefore = new Date("1970-01-02T00:00:00Z");
 const authorityLifeMs = 10 * 365 * 24 * 3600_000;
 
 export async function createAuthority(fabric: string, nowMs: number): Promise<AuthorityRecord> {
   const { signAuthority } = await x509();
   const key = await newKey();
-  const certificate = await signAuthority(`Heddle fabric ${fabric}`, key, validFrom(nowMs, authorityLifeMs));
+  const validity = { notBefore: authorityNotBefore, notAfter: new Date(nowMs + authorityLifeMs) };
+  const certificate = await signAuthority(`Heddle fabric ${fabric}`, key, validity);
   return { fabric, certificate, key: printKey(key) };
 }
 

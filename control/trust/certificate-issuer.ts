@@ -16,7 +16,7 @@ import { AuthorityStore, type StoredAuthority } from "./authority-store.ts";
 import { admitMember, type ClusterNode, type MemberRecord } from "./cluster-members.ts";
 import { contention } from "./contention.ts";
 import { EphemeralNodes, type Evict } from "./ephemeral-nodes.ts";
-import { checkReturn, type IssuedRecord } from "./issued.ts";
+import { checkReturn, type IssuedRecord, latestEndOf } from "./issued.ts";
 import { fingerprintOf } from "./join-token.ts";
 import { JoinTokens, type TokenRecord, type TokenSpec } from "./join-tokens.ts";
 import {
@@ -143,10 +143,16 @@ export class CertificateIssuer {
     const shown = await requestedKey(request);
     const key = generationsPrefix + node;
     return this.#issue(node, request, `renew the certificate of node "${node}"`, async () => {
-      const [item] = await readKeys(this.#store, [key]);
+      const [item, last] = await readKeys(this.#store, [key, issuedPrefix + node]);
       if (generation !== (item ? parseRecord<number>(item) : 0)) throw revoked(node);
       const compare = [{ key, modRevision: item?.modRevision ?? 0 }];
-      return { generation, keys: [...new Set([shown, by])], compare, writes: [] };
+      return {
+        generation,
+        keys: [...new Set([shown, by])],
+        compare,
+        writes: [],
+        previous: last && parseRecord<IssuedRecord>(last),
+      };
     });
   }
 
@@ -168,7 +174,7 @@ export class CertificateIssuer {
         { key, modRevision: item?.modRevision ?? 0 },
         { key: issuedPrefix + node, modRevision: last?.modRevision ?? 0 },
       ];
-      return { generation, keys: record?.keys ?? [shown], compare, writes: [] };
+      return { generation, keys: record?.keys ?? [shown], compare, writes: [], previous: record };
     });
   }
 
@@ -256,7 +262,7 @@ export class CertificateIssuer {
     const ranges = await Promise.all([issuedPrefix, forgottenPrefix].map((each) => this.#store.range(each)));
     for (const item of ranges.flatMap(({ items }) => items)) {
       const { key, modRevision } = item;
-      if (parseRecord<IssuedRecord>(item).untilMs + this.#limits.returnWithinMs > nowMs) continue;
+      if (latestEndOf(parseRecord<IssuedRecord>(item)) + this.#limits.returnWithinMs > nowMs) continue;
       await this.#store.txn({ compare: [{ key, modRevision }], success: [{ op: "delete", key }] });
     }
   }
@@ -265,18 +271,19 @@ export class CertificateIssuer {
     node: string,
     request: string,
     action: string,
-    decide: () => Promise<Preconditions | typeof again>,
+    decide: () => Promise<(Preconditions & { readonly previous?: IssuedRecord | undefined }) | typeof again>,
   ): Promise<IssuedCertificate> {
     return retry(contention(action), async () => {
       const [now, decided] = await Promise.all([this.authorities.now(), decide()]);
       if (decided === again) return again;
-      const { generation, keys, tokenId, token } = decided;
+      const { generation, keys, tokenId, token, previous } = decided;
       const nowMs = this.#clock.wallMs();
-      const { nodeCertificateMs } = this.#limits;
+      const untilMs = nowMs + this.#limits.nodeCertificateMs;
       const record: IssuedRecord = {
         generation,
         keys,
-        untilMs: nowMs + nodeCertificateMs,
+        untilMs,
+        ...(previous && latestEndOf(previous) > untilMs && { latestUntilMs: latestEndOf(previous) }),
         by: fingerprintOf(now.state.certificate),
         believes: trustedAuthorities(now.state).map(fingerprintOf),
         ...(tokenId !== undefined && { tokenId }),

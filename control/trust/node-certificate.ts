@@ -1,6 +1,7 @@
 /** Reads the facts of a node's own certificate. Pure. */
 import { X509Certificate } from "node:crypto";
 import { createRequest, type KeyPair } from "./authority.ts";
+import { type Life, lifeOfChain } from "./certificate-keeper.ts";
 import type { NodeCertificate } from "./identity-files.ts";
 import { fingerprintOf } from "./join-token.ts";
 import { identityOf, type PeerIdentity } from "./peer-identity.ts";
@@ -34,13 +35,12 @@ export function generationOf(certificate: NodeCertificate): number {
 }
 
 /** Every report of the node asks for these times. */
-const lives = new WeakMap<NodeCertificate, { readonly fromMs: number; readonly toMs: number }>();
+const lives = new WeakMap<NodeCertificate, Life>();
 
-export function lifeOf(certificate: NodeCertificate): { readonly fromMs: number; readonly toMs: number } {
+export function lifeOf(certificate: NodeCertificate): Life {
   const known = lives.get(certificate);
   if (known) return known;
-  const { validFrom, validTo } = new X509Certificate(certificate.chain);
-  const life = { fromMs: Date.parse(validFrom), toMs: Date.parse(validTo) };
+  const life = lifeOfChain(certificate.chain);
   lives.set(certificate, life);
   return life;
 }

@@ -7,11 +7,13 @@
  */
 
 import { X509Certificate } from "node:crypto";
-import { Backoff, type Clock, type Timer } from "../../base/clock/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
 import { createKeyPair } from "./authority.ts";
 import type { IssuedCertificate } from "./certificate-issuer.ts";
+import { CertificateKeeper } from "./certificate-keeper.ts";
 import { type IdentityFiles, loadIdentity, type NodeCertificate, saveIdentity } from "./identity-files.ts";
+import { lifeOf } from "./node-certificate.ts";
 
 export interface ServingCertificateRenewalOptions {
   /** @throws the reason for a failure; the request is retried */
@@ -26,15 +28,12 @@ export interface ServingCertificateRenewalOptions {
 
 /** Fraction of its lifetime after which it is renewed. */
 const renewAfter = 1 / 4;
-const retryMinMs = 1000;
-const retryMaxMs = 60_000;
 
 export class ServingCertificateRenewal {
   readonly #options: ServingCertificateRenewalOptions;
   readonly #listeners = new Listeners();
   #current: NodeCertificate | undefined;
-  #timer: Timer | undefined;
-  readonly #backoff = new Backoff(retryMinMs, retryMaxMs);
+  readonly #keeper: CertificateKeeper;
   #closed = false;
 
   /** Loads a stored certificate; a missing one is requested in the background. @throws CONTROL_IDENTITY_REFUSED */
@@ -42,14 +41,21 @@ export class ServingCertificateRenewal {
     const { directory, clock, mustName } = options;
     const kept = directory === undefined ? undefined : await loadIdentity(directory, "serving");
     const renewal = new ServingCertificateRenewal(options);
-    if (kept && Date.parse(certificateOf(kept).validTo) > clock.wallMs()) renewal.#current = kept;
-    if (renewal.#current && containsNames(renewal.#current, mustName)) renewal.#arm(renewal.#current);
-    else void renewal.renew();
+    if (kept && lifeOf(kept).toMs > clock.wallMs()) renewal.#current = kept;
+    if (!renewal.#current || !containsNames(renewal.#current, mustName)) void renewal.renew();
     return renewal;
   }
 
   private constructor(options: ServingCertificateRenewalOptions) {
     this.#options = options;
+    this.#keeper = new CertificateKeeper({
+      title: "the certificate for HTTPS",
+      clock: options.clock,
+      renewAfter,
+      life: () => this.#current && lifeOf(this.#current),
+      renew: () => this.#replace(),
+      onFailure: options.onFailure,
+    });
   }
 
   /** PEM. */
@@ -62,47 +68,28 @@ export class ServingCertificateRenewal {
   }
 
   /** Requests a new certificate now, even if the current one is valid. */
-  async renew(): Promise<void> {
-    const { issue, directory, clock, onFailure } = this.#options;
-    this.#timer?.cancel();
-    try {
-      const { key, request } = await createKeyPair();
-      const certificate = { ...(await issue(request)), key };
-      if (this.#closed) return;
-      if (directory !== undefined) await saveIdentity(directory, certificate, "serving");
-      this.#current = certificate;
-      this.#backoff.reset();
-      this.#arm(certificate);
-      this.#listeners.notify();
-    } catch (error) {
-      if (this.#closed) return;
-      onFailure(error);
-      this.#timer = clock.setTimer(this.#backoff.nextMs(), () => void this.renew());
-    }
+  renew(): Promise<void> {
+    return this.#keeper.renew();
   }
 
   close(): void {
     this.#closed = true;
-    this.#timer?.cancel();
+    void this.#keeper.close();
     this.#listeners.clear();
   }
 
-  #arm(certificate: NodeCertificate): void {
-    const { validFrom, validTo } = certificateOf(certificate);
-    const fromMs = Date.parse(validFrom);
-    const toMs = Date.parse(validTo);
-    const dueMs = fromMs + (toMs - fromMs) * renewAfter;
-    const delayMs = Math.max(0, dueMs - this.#options.clock.wallMs());
-    this.#timer?.cancel();
-    this.#timer = this.#options.clock.setTimer(delayMs, () => void this.renew());
+  async #replace(): Promise<void> {
+    const { issue, directory } = this.#options;
+    const { key, request } = await createKeyPair();
+    const certificate = { ...(await issue(request)), key };
+    if (this.#closed) return;
+    if (directory !== undefined) await saveIdentity(directory, certificate, "serving");
+    this.#current = certificate;
+    this.#listeners.notify();
   }
 }
 
-function certificateOf({ chain }: NodeCertificate): X509Certificate {
-  return new X509Certificate(chain);
-}
-
 function containsNames(certificate: NodeCertificate, names: readonly string[]): boolean {
-  const shown = certificateOf(certificate);
+  const shown = new X509Certificate(certificate.chain);
   return names.every((name) => shown.checkIP(name) ?? shown.checkHost(name));
 }

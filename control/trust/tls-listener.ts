@@ -4,7 +4,7 @@
  *
  * Always holds: a peer with a valid node certificate reaches only the control service. A peer without a certificate
  * reaches only the service that accepts join tokens. A certificate that is expired, revoked, from another authority or
- * of a server is refused. A connection lasts no longer than its certificate.
+ * of a server is refused. A connection lasts no longer than its holder's last certificate.
  *
  * The server's own certificate is kept in memory. It is renewed at half its lifetime, and when the authority changes.
  */
@@ -16,9 +16,11 @@ import {
   type Server as TcpServer,
 } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
-import type { Clock, Timer } from "../../base/clock/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import { listenFailed } from "../grpc/address.ts";
 import { createKeyPair } from "./authority.ts";
+import { CertificateKeeper, type Life, lifeOfChain } from "./certificate-keeper.ts";
+import { watchTerm } from "./connection-term.ts";
 import { fingerprintOf } from "./join-token.ts";
 import { identityOf, type PeerIdentity } from "./peer-identity.ts";
 import type { Revocations } from "./revocations.ts";
@@ -47,6 +49,8 @@ export interface TlsListenerOptions {
   /** Gets the first certificate when a client connects or `renew` is called, instead of before listening. */
   readonly onDemand?: boolean;
   readonly revocations: Pick<Revocations, "isGood">;
+  /** Returns the end of the last certificate that was issued to a node or link, if one is on record. */
+  readonly renewedUntilMs: (holder: string) => Promise<number | undefined>;
   /** The control service, for nodes. */
   readonly nodes: ConnectionSink;
   /** The service that shows exports, for links of other datacenters. */
@@ -88,10 +92,6 @@ export const tlsListenerLimits = {
 
 export type TlsListenerLimits = Readonly<typeof tlsListenerLimits>;
 
-const renewRetryMs = 10_000;
-/** Maximum delay of a Node timer. */
-const timerMaxMs = 2 ** 31 - 1;
-
 export class TlsListener {
   readonly #options: TlsListenerOptions;
   readonly #limits: TlsListenerLimits;
@@ -99,10 +99,10 @@ export class TlsListener {
   readonly #tls: Server;
   readonly #byNode = new Map<string, Set<TLSSocket>>();
   readonly #sockets = new Set<Socket>();
+  readonly #keeper: CertificateKeeper;
   #unauthenticated = 0;
   #renewing: Promise<void> | undefined;
-  #renewal: Timer | undefined;
-  #certificate: Pick<ServerCertificate, "fabric" | "resets"> | undefined;
+  #certificate: (Pick<ServerCertificate, "fabric" | "resets"> & { readonly life: Life }) | undefined;
   #closed = false;
 
   /** Listens immediately; until the server has a certificate, each handshake fails. @throws CONTROL_LISTEN_FAILED */
@@ -114,6 +114,9 @@ export class TlsListener {
       listener.#tcp.once("error", (cause) => reject(listenFailed(`${host}:${port}`, cause.message, cause)));
       const { acceptQueueMax: backlog } = listener.#limits;
       listener.#tcp.listen({ port, host, backlog }, resolve);
+    }).catch((error: unknown) => {
+      void listener.#keeper.close();
+      throw error;
     });
     return listener;
   }
@@ -122,6 +125,14 @@ export class TlsListener {
     const limits = { ...tlsListenerLimits, ...options.limits };
     this.#options = options;
     this.#limits = limits;
+    this.#keeper = new CertificateKeeper({
+      title: "the server's certificate",
+      clock: options.clock,
+      renewAfter: 1 / 2,
+      life: () => this.#certificate?.life,
+      renew: () => this.#certify(),
+      onFailure: (error) => options.onUncertified?.(error),
+    });
     this.#tls = createServer({
       minVersion: "TLSv1.3",
       ALPNProtocols: ["h2"],
@@ -154,7 +165,7 @@ export class TlsListener {
 
   async close(): Promise<void> {
     this.#closed = true;
-    this.#renewal?.cancel();
+    void this.#keeper.close();
     for (const socket of this.#sockets) socket.destroy();
     await new Promise<void>((resolve) => this.#tcp.close(() => resolve()));
   }
@@ -205,12 +216,12 @@ export class TlsListener {
   }
 
   #track(node: string, socket: TLSSocket, untilMs: number): void {
-    const { clock } = this.#options;
+    const { clock, renewedUntilMs } = this.#options;
     const sockets = this.#byNode.get(node) ?? new Set();
     this.#byNode.set(node, sockets);
     sockets.add(socket);
     const end = () => void socket.destroy();
-    const timer = clock.setTimer(Math.min(Math.max(0, untilMs - clock.wallMs()), timerMaxMs), end);
+    const timer = watchTerm({ clock, untilMs, renewedUntilMs: () => renewedUntilMs(node), end });
     socket.once("close", () => {
       timer.cancel();
       sockets.delete(socket);
@@ -225,30 +236,18 @@ export class TlsListener {
 
   /** Renews the certificate and the list of authorities; existing connections stay open. */
   renew(): Promise<void> {
-    // One at a time, so that a slow renewal cannot replace the authorities of a later one.
-    this.#renewing = Promise.resolve(this.#renewing).then(() => this.#certify());
+    this.#renewing = this.#keeper.renew();
     return this.#renewing;
   }
 
   async #certify(): Promise<void> {
-    const { certify, clock, onUncertified } = this.#options;
-    this.#renewal?.cancel();
-    let againMs = this.#limits.serverCertificateMs / 2;
-    try {
-      const { key, request } = await createKeyPair();
-      const { chain, authority, fabric, resets } = await certify(request);
-      if (this.#closed) return;
-      this.#tls.setSecureContext({ key, cert: chain, ca: authority, minVersion: "TLSv1.3" });
-      if (this.#certificate && this.#certificate.resets !== resets)
-        for (const socket of this.#sockets) this.#refuse(socket, "the fabric's authority was reset");
-      this.#certificate = { fabric, resets };
-    } catch (error) {
-      if (this.#closed) return;
-      onUncertified?.(error);
-      againMs = Math.min(againMs, renewRetryMs);
-    }
-    this.#renewal?.cancel();
-    this.#renewal = clock.setTimer(againMs, () => void this.renew());
+    const { key, request } = await createKeyPair();
+    const { chain, authority, fabric, resets } = await this.#options.certify(request);
+    if (this.#closed) return;
+    this.#tls.setSecureContext({ key, cert: chain, ca: authority, minVersion: "TLSv1.3" });
+    if (this.#certificate && this.#certificate.resets !== resets)
+      for (const socket of this.#sockets) this.#refuse(socket, "the fabric's authority was reset");
+    this.#certificate = { fabric, resets, life: lifeOfChain(chain) };
   }
 }
 

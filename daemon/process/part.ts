@@ -24,6 +24,7 @@ import { type Clock, failingRunners, waitInBackground } from "../../base/clock/i
 import { FabricError, faultOf, messageOf } from "../../base/errors/index.ts";
 import { problemOfFault } from "../../base/problems/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
+import { invalidCertificates } from "../../control/index.ts";
 import { fabricStatusLimits } from "./limits.ts";
 import type { Log } from "./log.ts";
 import type { Teardown } from "./teardown.ts";
@@ -153,7 +154,10 @@ export class Parts<Context extends ProcessContext, Hooks> implements PartsView<H
         rows.unshift(failedRow(name, { code: "part-unreadable", summary, fix: "see the log" }));
       }
     }
-    rows.push(...backgroundWork(this.#clock));
+    rows.push(
+      ...backgroundWork(this.#clock),
+      ...problemRows("certificates", invalidCertificates(this.#clock)),
+    );
     const unmeasured = [...this.#metricFailures].map(([name, message]) => `${name} (${message})`);
     if (unmeasured.length === 0) return rows;
     const summary = `the last request lacked the metrics of ${unmeasured.join(", ")}`;

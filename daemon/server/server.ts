@@ -110,7 +110,7 @@ export function startServer(
       {
         names: [self.node, ...names.names],
         sockets: [apiSockets.server],
-        fabric: serverIssuer(server.certificates, () => names),
+        fabric: serverIssuer(server.certificates, () => names, systemClock),
       },
       teardown,
     );

@@ -280,7 +280,9 @@ describe("a link's certificate", () => {
     for (const server of [here, second]) {
       await becomes(server, "connected");
       await vi.waitFor(() =>
-        expect(server.federation.find("dc2")?.certificate.untilMs).toBeGreaterThan(Date.now() + 23 * hourMs),
+        expect(server.federation.find("dc2")?.certificate.life.toMs).toBeGreaterThan(
+          Date.now() + 23 * hourMs,
+        ),
       );
     }
     await vi.waitUntil(async () =>

@@ -8,6 +8,8 @@ export const processProblems = {
   "descriptors-exhausted": {},
   /** An agent or a server has its maximum of watchers, and refuses further blocking queries. */
   "watchers-refused": {},
+  /** A certificate of the process is not valid now, and its replacement has not succeeded yet. */
+  "certificate-invalid": {},
   /** The certificate of `--https-cert` ends soon. */
   "https-expiring": {},
   /** A removed file or socket cannot be made again. */

@@ -9,6 +9,7 @@ import { FabricError, isFabricError, messageOf } from "../../../base/errors/inde
 import { EnrollRequestSchema, RenewRequestSchema } from "../../proto/gen/fabric_pb.ts";
 import { createKeyPair, createRequest } from "../../trust/authority.ts";
 import { ask, askForAuthorities } from "../../trust/certificate-calls.ts";
+import { isValidAt, type Life, lifeOfChain } from "../../trust/certificate-keeper.ts";
 import { fingerprintOf, parseToken } from "../../trust/join-token.ts";
 import { linkOfHolder } from "../../trust/link-holder.ts";
 import { identityOf } from "../../trust/peer-identity.ts";
@@ -18,8 +19,6 @@ import type { FederationContext } from "../federation-context.ts";
 import type { LinkRecord } from "../federation-records.ts";
 import { linkService } from "../link-protocol.ts";
 
-/** Fraction of its lifetime after which a certificate is renewed. */
-const renewAfter = 2 / 3;
 /** Captures the reason among the codes and source locations. */
 const openSslError = /\w+:error:\w+:SSL routines:\w*:([^:]+):.*$/s;
 
@@ -87,20 +86,23 @@ export class LinkCertificate {
     return this.#record;
   }
 
-  get untilMs(): number {
-    return this.#facts.untilMs;
+  get life(): Life {
+    return this.#facts.life;
   }
 
-  /** Takes over a certificate that another server has renewed. */
+  /** Takes over a certificate that another server has renewed. A valid one is better than a later one from a wrong clock. */
   adopt(record: LinkRecord): void {
-    if (record.chain !== this.#record.chain && factsOf(record).untilMs > this.untilMs) this.#set(record);
+    if (record.chain === this.#record.chain) return;
+    const nowMs = this.#context.clock.wallMs();
+    const { life } = factsOf(record);
+    const isValid = isValidAt(life, nowMs);
+    if (isValid === isValidAt(this.life, nowMs) ? life.toMs > this.life.toMs : isValid) this.#set(record);
   }
 
-  /** Whether the certificate is old, or the other datacenter is rotating its authority. */
-  isDue(authorities: TrustSummary | undefined): boolean {
-    const { dueMs, believed: trusted } = this.#facts;
+  /** Whether the other datacenter is rotating its authority. */
+  isOutdatedBy(authorities: TrustSummary | undefined): boolean {
     // The signing authority comes first in both lists, so the lists also differ when only the signer has changed.
-    return this.#context.clock.wallMs() >= dueMs || (authorities?.believed.join() ?? trusted) !== trusted;
+    return authorities !== undefined && authorities.believed.join() !== this.#facts.believed;
   }
 
   /** Renews at most once per `linkRenewRetryMs`, also after expiry. @throws CONTROL_LINK_REFUSED, CONTROL_UNAVAILABLE */
@@ -140,12 +142,9 @@ function usable(record: LinkRecord): LinkRecord {
 
 function factsOf({ chain, authority }: LinkRecord) {
   const certificate = new X509Certificate(chain);
-  const fromMs = Date.parse(certificate.validFrom);
-  const untilMs = Date.parse(certificate.validTo);
   return {
     name: linkOfHolder(identityOf(certificate)?.name ?? "") ?? "",
-    untilMs,
-    dueMs: fromMs + (untilMs - fromMs) * renewAfter,
+    life: lifeOfChain(chain),
     believed: authority
       .split(/(?=-----BEGIN)/)
       .map(fingerprintOf)

@@ -15,6 +15,7 @@ import { ConnectTimeouts } from "../../grpc/connect-timeouts.ts";
 import { GrpcClient } from "../../grpc/grpc-client.ts";
 import { controlClientLimits } from "../../limits.ts";
 import { onlyServer } from "../../server-routes.ts";
+import { CertificateKeeper } from "../../trust/certificate-keeper.ts";
 import { serverTls } from "../../trust/server-tls.ts";
 import type { FederationContext } from "../federation-context.ts";
 import type { LinkRecord } from "../federation-records.ts";
@@ -41,6 +42,7 @@ export class Link implements LinkedDatacenter {
   readonly #context: FederationContext;
   readonly #listener: LinkListener;
   readonly #ending = new AbortController();
+  readonly #keeper: CertificateKeeper;
   readonly #replica: Replica;
   readonly #servers: LinkServers;
   readonly #connectTimeouts: ConnectTimeouts;
@@ -56,6 +58,8 @@ export class Link implements LinkedDatacenter {
   #working = new AbortController();
   #client: GrpcClient | undefined;
   #session: ImportSession | undefined;
+  /** The server of the current or last connection. */
+  #server = "";
   #timer: Timer | undefined;
   #confirmedAtMs = Number.NEGATIVE_INFINITY;
   /** Connections that ended or failed since the last confirmation. */
@@ -97,6 +101,14 @@ export class Link implements LinkedDatacenter {
         const client = this.#connect(address, server);
         await client.reached(context.limits.linkSilenceMs).finally(() => client.close());
       },
+    });
+    this.#keeper = new CertificateKeeper({
+      title: `the certificate of the link to ${name}`,
+      clock: context.clock,
+      renewAfter: 2 / 3,
+      life: () => this.certificate.life,
+      // Without a session, each attempt to connect renews.
+      renew: async () => this.#session && this.#renew(this.#server),
     });
     this.#working.abort();
     void this.#run();
@@ -159,7 +171,7 @@ export class Link implements LinkedDatacenter {
       ...(Number.isFinite(ageMs) && { ageMs }),
       services: this.catalog?.serviceNames().size ?? 0,
       overlaps: this.#replica.about?.pools.filter((pool) => this.#border.overlaps(pool)) ?? [],
-      certificateUntilMs: certificate.untilMs,
+      certificateUntilMs: certificate.life.toMs,
       ...(error !== undefined && { error }),
     };
   }
@@ -169,6 +181,7 @@ export class Link implements LinkedDatacenter {
     this.#ending.abort();
     this.#timer?.cancel();
     this.#client?.close();
+    void this.#keeper.close();
     this.#servers.close();
     this.#attempted.resolve();
   }
@@ -202,10 +215,11 @@ export class Link implements LinkedDatacenter {
     const { clock, limits } = this.#context;
     const client = this.#connect(server);
     this.#client = client;
+    this.#server = server;
     try {
       await client.reached(limits.linkSilenceMs).catch((error: unknown) => {
         // A server closes the connection of an expired or revoked certificate without a reason. Renewal reveals it.
-        if (client.remoteAddress !== undefined) this.#renew(server);
+        if (client.remoteAddress !== undefined) void this.#renew(server);
         throw error;
       });
       await this.#noteAddress(server, client.remoteAddress);
@@ -236,12 +250,12 @@ export class Link implements LinkedDatacenter {
     this.#shortestTrip.note(roundTripMs);
     this.#listener.measured();
     this.#attempted.resolve();
-    if (this.certificate.isDue(this.#replica.about)) this.#renew(server);
+    if (this.certificate.isOutdatedBy(this.#replica.about)) void this.#renew(server);
   }
 
-  #renew(server: string): void {
+  async #renew(server: string): Promise<void> {
     if (this.#ending.signal.aborted) return;
-    this.certificate.renew(server).catch((error: unknown) => {
+    await this.certificate.renew(server).catch((error: unknown) => {
       if (!this.#refusal) this.#context.log({ kind: "linkRenewalFailed", link: this.name, error });
       if (!isFabricError(error, "CONTROL_LINK_REFUSED") || this.#session) return;
       this.#refusal = error.message;

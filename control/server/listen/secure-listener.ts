@@ -101,6 +101,7 @@ export async function listenSecurely(
       // Certificates cost 100 ms and 10 MB, which a server without other nodes does not need to spend.
       onDemand: await trust.authorities.isUnused(),
       revocations,
+      renewedUntilMs: (holder) => trust.validUntilMs(holder),
       nodes: grpc,
       links: options.links,
       unauthenticated,

@@ -10,11 +10,14 @@ import { whenConnected } from "./server-connection.ts";
 export function agentIssuer(
   trust: AgentTrust | undefined,
   servers: readonly string[],
-  { client, ...files }: Pick<FabricIssuer, "directory" | "mustName"> & { readonly client: ControlClient },
+  {
+    client,
+    ...rest
+  }: Pick<FabricIssuer, "directory" | "mustName" | "clock"> & { readonly client: ControlClient },
 ): FabricIssuer | undefined {
   if (!trust || servers.every(isSocket)) return undefined;
   return {
-    ...files,
+    ...rest,
     onAuthority: (listener) => trust.onAuthority(listener),
     issue: async (request) => {
       await whenConnected(client);

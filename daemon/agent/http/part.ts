@@ -102,8 +102,8 @@ export const httpPart = agentPart({
       return server ? joinNames(ofNode, serverNames(options)) : ofNode;
     };
     const issuer = server
-      ? serverIssuer(server.certificates, names)
-      : agentIssuer(trust, options.servers, { directory, mustName: underlay.addresses, client });
+      ? serverIssuer(server.certificates, names, clock)
+      : agentIssuer(trust, options.servers, { directory, mustName: underlay.addresses, client, clock });
     const fabric = issuer && followingAddress(issuer, underlay, client);
     const sockets = server ? Object.values(apiSockets) : [apiSockets.agent];
     await listenHttp(handlers, options, { names: names().names, sockets, fabric }, teardown);

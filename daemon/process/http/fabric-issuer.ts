@@ -1,6 +1,7 @@
 /** The source of a process's HTTPS certificate when the operator gives no files, and the names in that of a server. */
 import { hostname, networkInterfaces } from "node:os";
 import { type Ip, parseIp } from "../../../base/addr/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
 import {
   type CertificateIssuer,
   namesOfServer,
@@ -11,7 +12,7 @@ import type { ProcessOptions } from "../options.ts";
 
 /** Issues the fabric's certificates: on a server its own authority, on an agent its servers. */
 export interface FabricIssuer
-  extends Pick<ServingCertificateRenewalOptions, "issue" | "directory" | "mustName"> {
+  extends Pick<ServingCertificateRenewalOptions, "issue" | "directory" | "mustName" | "clock"> {
   /** Notifies the listener when another authority signs, so that a new certificate is requested. */
   onAuthority(listener: () => void): () => void;
 }
@@ -21,10 +22,12 @@ const unspecified: readonly string[] = ["0.0.0.0", "::"];
 export function serverIssuer(
   issuer: Pick<CertificateIssuer, "issueServing" | "authorities">,
   names: () => ServingNames,
+  clock: Clock,
 ): FabricIssuer {
   return {
     issue: (request) => issuer.issueServing(names(), request),
     mustName: [],
+    clock,
     onAuthority: (listener) => issuer.authorities.onChange(listener),
   };
 }

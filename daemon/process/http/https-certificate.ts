@@ -46,7 +46,6 @@ export async function openHttpsCertificate(
     if (!fabric) throw withoutAuthority();
     const renewal = await ServingCertificateRenewal.open({
       ...fabric,
-      clock: systemClock,
       onFailure: (error) => log.warn({ error }, "get a certificate for HTTPS; retrying"),
     });
     const stop = fabric.onAuthority(() => void renewal.renew());

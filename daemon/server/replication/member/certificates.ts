@@ -24,7 +24,8 @@ const x509 = () => import("../../../../base/x509/index.ts");
 const notBefore = new Date("1970-01-02T00:00:00Z");
 /** Means "no expiry" (RFC 5280 section 4.1.2.5). A new authority would need a restart of all members (etcd#11555). */
 const never = new Date("9999-12-31T23:59:59Z");
-const lifeMs = 20 * 365 * 24 * 3600_000;
+/** A certificate of release 0.7.0 or earlier lasts twenty years, and is replaced when this much is left. */
+const leftMinMs = 10 * 365 * 24 * 3600_000;
 const addressesMax = 64;
 const authorityName = "Heddle etcd";
 /** As many as fit into a common name. */
@@ -89,7 +90,7 @@ export interface CertificateNeeds {
   readonly nowMs: number;
 }
 
-/** Returns false for a certificate that is damaged, does not meet the needs, or is in the second half of its life. */
+/** Returns false for a certificate that is damaged, does not meet the needs, or ends within ten years. */
 export function isCurrent(pem: string, { authority, key, addresses, nowMs }: CertificateNeeds): boolean {
   try {
     const certificate = new X509Certificate(pem);
@@ -97,7 +98,7 @@ export function isCurrent(pem: string, { authority, key, addresses, nowMs }: Cer
       certificate.verify(new X509Certificate(authority.certificate).publicKey) &&
       certificate.checkPrivateKey(createPrivateKey(key)) &&
       addresses.every((address) => certificate.checkIP(address) !== undefined) &&
-      Date.parse(certificate.validTo) - nowMs > lifeMs / 2
+      Date.parse(certificate.validTo) - nowMs > leftMinMs
     );
   } catch {
     return false;
@@ -108,7 +109,8 @@ export async function issueCertificate(name: string, needs: CertificateNeeds): P
   const { openSigner, signLeaf } = await x509();
   return signLeaf(openSigner(needs.authority.certificate, createPrivateKey(needs.authority.key)), {
     notBefore,
-    notAfter: new Date(needs.nowMs + lifeMs),
+    // The authority's key lies beside this certificate, so an end would protect nothing.
+    notAfter: never,
     subject: name,
     uses: ["clientAuth", "serverAuth"],
     names: needs.addresses.map((value) => ({ type: "ip", value })),

@@ -95,6 +95,7 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
     need("docker-compose", "docker-compose", "starts docker-compose.yml"),
     need("haproxy", "haproxy", "balances load over the services in DNS"),
     need("strace", "strace", "delays the flushes of etcd, as a stalled disk does"),
+    need("faketime", "faketime", "gives each host of a test its own wall clock"),
     need("openssl", "openssl", "creates certificates"),
     need("qemu-user-static", "qemu-aarch64-static", "runs the CNI plugin of the other architecture"),
     need("nginx-light", "nginx", "is a web server to compare with"),

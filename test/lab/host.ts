@@ -33,6 +33,8 @@ export class Host {
   readonly enter: readonly string[];
   /** The ACL token that the operator needs here. `askApi`, `allApplied` and `fabric.ask` send it; `heddle` does not. */
   token: string | undefined;
+  /** Variables for every program that `start` runs here. */
+  environment: Readonly<Record<string, string>> = {};
   readonly #root: HostRoot | undefined;
   readonly #prefix: string;
   readonly #processes: Background[] = [];
@@ -67,7 +69,7 @@ export class Host {
 
   /** Starts a program in the background of this host; it ends with the host at the latest. */
   start(command: readonly string[], env: Readonly<Record<string, string>> = {}): Background {
-    const process = new Background([...this.enter, ...command], env);
+    const process = new Background([...this.enter, ...command], { ...this.environment, ...env });
     this.#processes.push(process);
     return process;
   }

@@ -4,9 +4,10 @@ import type { NodePath } from "../../daemon/index.ts";
 import { wireguardLinkOf } from "./cloud-fabric.ts";
 import { waitFor } from "./command.ts";
 import type { DistantLab } from "./distant-lab.ts";
+import type { LabFabric } from "./fabric.ts";
 import type { Host } from "./host.ts";
 import { componentOf } from "./local-api.ts";
-import { addressesOf, type Member, type TestCluster } from "./test-cluster.ts";
+import { addressesOf, type Member } from "./test-cluster.ts";
 
 /** Covers several handshakes, the delay of the fallback, and the proof of a path that was lost before. */
 export const settleMs = 90_000;
@@ -107,7 +108,7 @@ export function abuse(lab: DistantLab, hosts: readonly Host[]): string[] {
 }
 
 /** Ends the agent and deletes its tunnels, as a reboot does. `wireguard-go` exits with its link. */
-export async function loseTunnels({ fabric }: TestCluster, host: Host): Promise<void> {
+export async function loseTunnels({ fabric }: { readonly fabric: LabFabric }, host: Host): Promise<void> {
   await fabric.agent(host).killHard();
   for (const link of [wireguardLinkOf(host), "heddle0"]) host.tryRun(["ip", "link", "delete", link]);
 }

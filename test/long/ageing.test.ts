@@ -1,0 +1,164 @@
+/**
+ * Real processes live through a healthy week, the end of an authority, wrong clocks and months of outages. Nobody runs a
+ * command, except the fix of the one warning. The tests follow each other in one history.
+ */
+import { copyFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import type { FabricStatus } from "../../api/index.ts";
+import { AgedFabrics } from "../lab/ageing/aged-fabrics.ts";
+import { type AgeingLab, dayMs, hourMs } from "../lab/ageing/ageing-lab.ts";
+import { waitFor } from "../lab/command.ts";
+import type { Host } from "../lab/host.ts";
+import { askApi } from "../lab/local-api.ts";
+import { PingStream } from "../lab/ping-stream.ts";
+import type { Member } from "../lab/test-cluster.ts";
+
+const poll = { interval: 1000, timeout: 60_000 };
+/** Less than the third of its life that a node's certificate has left when it becomes due. */
+const healthyStepMs = 7 * hourMs;
+const outageMs = 30 * dayMs;
+/** The warning begins at 90 days. */
+const authorityLeftMs = 110 * dayMs;
+let fabrics: AgedFabrics;
+let lab: AgeingLab;
+
+const named = (...names: readonly string[]) => fabrics.hosts.filter(({ name }) => names.includes(name));
+const others = (hosts: readonly Host[]) => fabrics.hosts.filter((host) => !hosts.includes(host));
+const onEach = (hosts: readonly Host[], act: (host: Host) => Promise<void>) => Promise.all(hosts.map(act));
+
+beforeAll(async () => {
+  fabrics = await AgedFabrics.open(3650 * dayMs - authorityLeftMs);
+  lab = fabrics.lab;
+  await fabrics.well("at the start");
+}, 300_000);
+beforeEach(({ onTestFailed }) => onTestFailed(() => void process.stderr.write(fabrics.logs())));
+afterAll(() => fabrics?.dispose(), 60_000);
+
+test("a week passes, and half of all stream ids, without a failed request, stream, lock or packet", async () => {
+  const [near, far] = fabrics.members as [Member, Member];
+  const program = join(import.meta.dirname, "../lab/ageing/steady-client.ts");
+  const clients = named("n1", "s2", "h2").map((host) => {
+    const access = host === fabrics.h2 ? [""] : [fabrics.cluster.fabric.adminToken, "dc2"];
+    const kinds = ["write", "read", "query", "event", "lock", ...(host === fabrics.h2 ? [] : ["link"])];
+    return { kinds, running: host.start([process.execPath, program, host.name, ...access]) };
+  });
+  const failures = () => clients.flatMap(({ running }) => running.stdout.match(/^failed.*/gm) ?? []);
+  const allSucceed = async () => {
+    const seen = clients.map(({ running }) => running.stdout.length);
+    const missing = () =>
+      clients.flatMap(({ kinds, running }, index) =>
+        kinds.filter((kind) => !running.stdout.includes(`ok ${kind}`, seen[index])),
+      );
+    await expect.poll(() => [...failures(), ...missing()], poll).toEqual([]);
+  };
+  const pings = new PingStream("the encrypted network", near.container, far.ipv4);
+  const connections = () => fabrics.logs().match(/"(?:dis)?connected"/g)?.length;
+  const socketsOf = (host: Host) => {
+    const filter = ["state", "established", "dst", `${fabrics.h1.address}:8502`];
+    return host.run(["ss", "-Htn", ...filter]).match(/[\d.]+:\d+(?= +[\d.]+:8502)/g) ?? [];
+  };
+  await allSucceed();
+  const before = connections();
+  const ofLinks = fabrics.cluster.fabric.servers.map((host) => [host, socketsOf(host)] as const);
+  for (let hours = 0; hours < 7 * 24; hours += healthyStepMs / hourMs) {
+    await lab.move(fabrics.hosts, { wallMs: healthyStepMs });
+    await expect.poll(() => fabrics.unfitCertificates(healthyStepMs + hourMs / 2), poll).toEqual([]);
+    await lab.move(fabrics.hosts, { timersMs: healthyStepMs, wears: hours % 70 === 35 ? 1 : 0 });
+    expect(failures(), `before hour ${hours + 7}`).toEqual([]);
+  }
+  await allSucceed();
+  await pings.flows();
+  expect({ lost: pings.lost, connections: connections() }).toEqual({ lost: 0, connections: before });
+  // The first connection keeps the session and the stream. The second one has been replaced and closed.
+  await expect.poll(() => socketsOf(fabrics.h2), poll).toHaveLength(2);
+  for (const [host, first] of ofLinks)
+    expect(socketsOf(host).filter((socket) => first.includes(socket))).toHaveLength(1);
+  await pings.stop();
+  for (const { running } of clients) await running.killHard();
+  await fabrics.well("after a week");
+}, 600_000);
+
+test("a server accepts a node's certificate only within its life", async () => {
+  const { h1, h2 } = fabrics;
+  const copy = join(h2.dataDir, "..", "copy.json");
+  const isServed = () => fabrics.handshakes(h2, [`${h1.address}:8502`], copy)[0]?.isServed;
+  copyFileSync(fabrics.identityFile(h2), copy);
+  expect(isServed()).toBe(true);
+  await lab.move([h1], { wallMs: -2 * dayMs });
+  expect(isServed()).toBe(false);
+  await lab.move([h1], { wallMs: 4 * dayMs });
+  expect(isServed()).toBe(false);
+  await lab.move([h1], { wallMs: -2 * dayMs });
+  await fabrics.well("after the correction");
+}, 120_000);
+
+test("the status warns months before the authority ends, and its fix is all that a person must do", async () => {
+  const { h1 } = fabrics;
+  await lab.move(fabrics.hosts, { wallMs: outageMs, timersMs: outageMs });
+  await fabrics.well("a month later", (problem) => problem.includes("certificate authority"));
+  expect(askApi<FabricStatus>(h1, "status/fabric").problems).toMatchObject([
+    {
+      summary: expect.stringMatching(/authority expires in 7\d days/),
+      fix: expect.stringContaining("heddle ca rotate"),
+    },
+  ]);
+  h1.run(h1.heddle("ca", "rotate"));
+  await waitFor("the rotation", () => askApi<{ step: string }>(h1, "authority").step === "steady", 120_000);
+  await fabrics.well("after the rotation");
+}, 300_000);
+
+// The two fabrics take their turns together. These months also pass the end of the first authority.
+describe.each([
+  ["the first servers", ["s1", "h1"]],
+  ["the nodes", ["n1", "h2"]],
+  ["the second server", ["s2"]],
+  ["the third server", ["s3"]],
+  ["all machines", ["s1", "s2", "s3", "n1", "h1", "h2"]],
+])("%s", { timeout: 240_000 }, (_, names) => {
+  const passElsewhere = () => lab.move(others(named(...names)), { wallMs: outageMs, timersMs: outageMs });
+
+  test.each([
+    ["20 days ahead", 20 * dayMs],
+    ["three years behind", -1095 * dayMs],
+  ])("recover from a clock that is %s", async (_, wallMs) => {
+    const hosts = named(...names);
+    const hasNoticed = (host: Host) => {
+      const [shown] = fabrics.handshakes(host, [`${host.address}:8501`]);
+      const isAdapted = Math.abs((shown?.fromMs ?? 0) - lab.wallMs(host)) < dayMs;
+      return isAdapted || JSON.stringify(askApi(host, "status")).includes("certificate-invalid");
+    };
+    await lab.move(hosts, { wallMs });
+    await waitFor("certificates for the wrong time, or a status that says so", () => hosts.every(hasNoticed));
+    if (hosts.length === fabrics.hosts.length)
+      await expect.poll(() => fabrics.unfitCertificates(0), poll).toEqual([]);
+    await lab.move(hosts, { wallMs: -wallMs });
+    await fabrics.well("after the correction");
+  });
+
+  test("recover from a suspend of 30 days", async () => {
+    const hosts = named(...names);
+    for (const host of hosts) fabrics.signal(host, "SIGSTOP");
+    await Promise.all([lab.move(hosts, { wallMs: outageMs, uptimeMs: outageMs }), passElsewhere()]);
+    for (const host of hosts) fabrics.signal(host, "SIGCONT");
+    await fabrics.well("after the suspend");
+  });
+
+  test("recover from 30 days without a network", async () => {
+    const hosts = named(...names);
+    const repairs = hosts.map((host) => lab.cutOff(host));
+    const passed = { wallMs: outageMs, uptimeMs: outageMs, timersMs: outageMs };
+    await Promise.all([lab.move(hosts, passed), passElsewhere()]);
+    for (const repair of repairs) repair();
+    await fabrics.well("after the outage");
+  });
+
+  test("recover from 30 days without power, and a start with a clock that is two hours ahead", async () => {
+    const hosts = named(...names);
+    await onEach(hosts, (host) => fabrics.switchOff(host));
+    await Promise.all([lab.move(hosts, { wallMs: outageMs + 2 * hourMs }), passElsewhere()]);
+    await onEach(hosts, (host) => fabrics.switchOn(host));
+    await lab.move(hosts, { wallMs: -2 * hourMs });
+    await fabrics.well("after the start");
+  });
+});

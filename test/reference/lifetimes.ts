@@ -6,6 +6,7 @@ import { formatDuration, formatNumber } from "../../base/text/index.ts";
 import { linkLimits } from "../../control/federation/limits.ts";
 import { authorityLifeMs } from "../../control/trust/authority.ts";
 import { trustLimits as trust } from "../../control/trust/limits.ts";
+import { tlsListenerLimits } from "../../control/trust/tls-listener.ts";
 import { fabricStatusLimits as status } from "../../daemon/process/limits.ts";
 import { backupLimits } from "../../daemon/server/backups/limits.ts";
 import { memberLimits } from "../../daemon/server/replication/member/limits.ts";
@@ -67,11 +68,18 @@ const needingAPerson = [
 
 const ofTrust = [
   row(
-    "the certificate of a node",
+    "the certificate of a node or a link",
     time(trust.nodeCertificateMs),
-    "The agent renews it before.",
-    "control/trust/trust",
-    "certificates are renewed before they expire, and the node stays connected",
+    "It is [renewed](../operations/certificates.md) before, or as soon as a wrong clock makes it invalid. Connections stay open.",
+    "test/long/ageing",
+    "a week passes, and half of all stream ids, without a failed request, stream, lock or packet",
+  ),
+  row(
+    "the certificates of a server, and of HTTPS and DNS over TLS",
+    `${time(tlsListenerLimits.serverCertificateMs)} and ${time(trust.servingCertificateMs)}`,
+    "The same.",
+    "test/long/ageing",
+    "a week passes, and half of all stream ids, without a failed request, stream, lock or packet",
   ),
   row(
     "the record of a node's key (`trust/issued/`, `trust/forgotten/`)",
@@ -330,6 +338,13 @@ const ofMemory = [
 ];
 
 const ofCounters = [
+  row(
+    "the stream ids of a connection to a server or to etcd",
+    "2^30 calls",
+    "After half of them, new calls move to a new connection.",
+    "base/grpc/call-sessions",
+    "new calls move to the successor of a worn session, which closes after its last call",
+  ),
   row(
     "revisions, indexes and epochs",
     "2^53",

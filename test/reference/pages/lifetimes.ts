@@ -13,7 +13,7 @@ export function page(): string {
       ["what", "lasts", "at its end"],
       lifetimes.map(({ what, lasts, end }) => [what, lasts, end]),
     ),
-    "Heddle writes its log to standard error, so the service manager limits it. BIRD's log has a [fixed size](limits.md#bgp). " +
+    "The certificates of the etcd that Heddle runs have no end. Heddle writes its log to standard error, so the service manager limits it. BIRD's log has a [fixed size](limits.md#bgp). " +
       "An ordinary node that vanishes stays in the catalog until you forget it, so machines that come and go should be [ephemeral](../guides/autoscaling.md).",
     "## Deletions by age",
     "A wrong clock deletes nothing. A server refuses a token that looks expired, but it deletes a record only when two clocks agree. The wall clock must be " +

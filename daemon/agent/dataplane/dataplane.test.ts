@@ -81,6 +81,18 @@ test("a node whose node lease expired leaves the fabric, and returns as soon as 
   await teardown.run();
 });
 
+test("a node warns after half of its lease without a server, until a server renews it", async () => {
+  const { dataplane, clock, teardown } = await start();
+  const problems = () => dataplane.components().find(({ name }) => name === "ipam")?.problems ?? [];
+  await dataplane.joined({ ...welcome, ...nodeLease, sentAtMs: 0 });
+  const before = problems();
+  await clock.advance(12 * 3600_000);
+  expect(problems()).toMatchObject([{ code: "lease-ending", summary: expect.stringContaining("in 11 h") }]);
+  await dataplane.renewed({ ...nodeLease, sentAtMs: clock.monotonicMs() });
+  expect([before, problems()]).toEqual([[], []]);
+  await teardown.run();
+});
+
 test.each([
   ["names its container if the journal is new", { hasJoined: false, isRouted: true }, ["0123456789ab/eth0"]],
   ["was detached if it has no route", { hasJoined: false, isRouted: false }, undefined],

@@ -11,12 +11,13 @@
 import { type Clock, type Timer, waitAtMost } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
-import { createKeyPair, fabricOfAuthorities } from "./authority.ts";
+import { createKeyPair, fabricOfAuthorities, skewMs } from "./authority.ts";
 import { askForServing, askToEnroll, askToRenew, askToReturn } from "./certificate-calls.ts";
 import type { IssuedCertificate } from "./certificate-issuer.ts";
 import { CertificateKeeper, isValidAt } from "./certificate-keeper.ts";
 import { Enrollment, isPassingRefusal } from "./enrollment.ts";
 import {
+  arrivalOf,
   type IdentityFiles,
   loadIdentity,
   type NodeCertificate,
@@ -83,6 +84,8 @@ export class AgentTrust {
   #isRenewing = false;
   /** Authorities announced during the current renewal, whose result may be older than they are. */
   #announced: TrustSummary | undefined;
+  /** The last certificate whose arrival was compared with its date. */
+  #compared: NodeCertificate | undefined;
   #fabric: string | undefined;
   #tokenRefused = false;
   #closed = false;
@@ -139,6 +142,19 @@ export class AgentTrust {
     const known = authoritiesOf(current).map(fingerprintOf);
     const isSame = known.length === believed.length && believed.every((one) => known.includes(one));
     if (!isSame || signerOf(current) !== signs) this.#renewSoon();
+  }
+
+  /**
+   * Notes that the clocks of node and server now differ by less than `withinMs`. A certificate that arrived while they
+   * differed by more is replaced, because `heddle doctor` concludes from it that this clock is wrong.
+   */
+  async clocksAgree(withinMs: number): Promise<void> {
+    const current = this.#current;
+    if (!current || current === this.#compared) return;
+    this.#compared = current;
+    const issuedMs = lifeOf(current).fromMs + skewMs;
+    const arrivedMs = (await arrivalOf(this.#options.directory)) ?? issuedMs;
+    if (current === this.#current && Math.abs(arrivedMs - issuedMs) > withinMs) this.#renewSoon();
   }
 
   /** Notifies the listener when another authority has signed the node's certificate. */
@@ -273,8 +289,9 @@ export class AgentTrust {
     } catch (error) {
       if (current && isFabricError(error, "CONTROL_RETURN_REFUSED")) {
         const dismissal = error.details["dismissal"] === "revoked" ? "revoked" : "replaced";
-        this.#current = { ...current, dismissal };
-        await saveDismissal(this.#options.directory, this.#current);
+        const ended = { ...current, dismissal } as const;
+        // Stored first, so that a restart after the refusal has shown still knows it.
+        await saveDismissal(this.#options.directory, ended).finally(() => (this.#current = ended));
       }
       throw error;
     }

@@ -25,7 +25,7 @@ import { AuthorityStore, type StoredAuthority } from "./authority-store.ts";
 import { admitMember, ClusterMembers, type ClusterNode, type MemberRecord } from "./cluster-members.ts";
 import { contention } from "./contention.ts";
 import { EphemeralNodes, type Evict } from "./ephemeral-nodes.ts";
-import { checkReturn, type IssuedRecord, latestEndOf } from "./issued.ts";
+import { checkReturn, type IssuedRecord } from "./issued.ts";
 import { fingerprintOf } from "./join-token.ts";
 import { JoinTokens, type TokenRecord, type TokenSpec } from "./join-tokens.ts";
 import {
@@ -152,16 +152,10 @@ export class CertificateIssuer {
     const shown = await requestedKey(request);
     const key = generationsPrefix + node;
     return this.#issue(node, request, `renew the certificate of node "${node}"`, async () => {
-      const [item, last] = await readKeys(this.#store, [key, issuedPrefix + node]);
+      const [item] = await readKeys(this.#store, [key]);
       if (generation !== (item ? parseRecord<number>(item) : 0)) throw revoked(node);
       const compare = [{ key, modRevision: item?.modRevision ?? 0 }];
-      return {
-        generation,
-        keys: [...new Set([shown, by])],
-        compare,
-        writes: [],
-        previous: last && parseRecord<IssuedRecord>(last),
-      };
+      return { generation, keys: [...new Set([shown, by])], compare, writes: [] };
     });
   }
 
@@ -182,7 +176,7 @@ export class CertificateIssuer {
         { key, modRevision: item?.modRevision ?? 0 },
         { key: issuedPrefix + node, modRevision: last?.modRevision ?? 0 },
       ];
-      return { generation, keys: record?.keys ?? [shown], compare, writes: [], previous: record };
+      return { generation, keys: record?.keys ?? [shown], compare, writes: [] };
     });
   }
 
@@ -272,7 +266,7 @@ export class CertificateIssuer {
     for (const item of ranges.flatMap(({ items }) => items)) {
       const { key, modRevision } = item;
       if (!ages.hasLasted(modRevision, nodeCertificateMs + returnWithinMs)) continue;
-      if (latestEndOf(parseRecord<IssuedRecord>(item)) + returnWithinMs > nowMs) continue;
+      if (parseRecord<IssuedRecord>(item).untilMs + returnWithinMs > nowMs) continue;
       await this.#store.txn({ compare: [{ key, modRevision }], success: [{ op: "delete", key }] });
     }
     await new ClusterMembers(this.#store).dropDeparted(ages, nodeCertificateMs + returnWithinMs);
@@ -282,19 +276,18 @@ export class CertificateIssuer {
     node: string,
     request: string,
     action: string,
-    decide: () => Promise<(Preconditions & { readonly previous?: IssuedRecord | undefined }) | typeof again>,
+    decide: () => Promise<Preconditions | typeof again>,
   ): Promise<IssuedCertificate> {
     return retry(contention(action), async () => {
       const [now, decided] = await Promise.all([this.authorities.now(), decide()]);
       if (decided === again) return again;
-      const { generation, keys, tokenId, token, previous } = decided;
+      const { generation, keys, tokenId, token } = decided;
       const nowMs = this.#clock.wallMs();
-      const untilMs = nowMs + this.#limits.nodeCertificateMs;
+      const { nodeCertificateMs } = this.#limits;
       const record: IssuedRecord = {
         generation,
         keys,
-        untilMs,
-        ...(previous && latestEndOf(previous) > untilMs && { latestUntilMs: latestEndOf(previous) }),
+        untilMs: nowMs + nodeCertificateMs,
         by: fingerprintOf(now.state.certificate),
         believes: trustedAuthorities(now.state).map(fingerprintOf),
         ...(tokenId !== undefined && { tokenId }),

@@ -118,3 +118,8 @@ function unreadable(path: string, cause: unknown): FabricError {
     { cause, details: { path } },
   );
 }
+
+/** Returns the time at which the node's certificate arrived, by the clock of this host; undefined if it has none. */
+export async function arrivalOf(directory: IdentityFiles): Promise<number | undefined> {
+  return (await stat(join(directory, "identity.json")).catch(() => undefined))?.mtimeMs;
+}

@@ -11,19 +11,12 @@ export interface IssuedRecord {
    */
   readonly keys: readonly string[];
   readonly untilMs: number;
-  /** The end of an earlier certificate, if that is later. A server whose clock is behind must not shorten the time for a return. */
-  readonly latestUntilMs?: number;
   /** Fingerprint of the authority that signed it. */
   readonly by: string;
   /** Fingerprints of the authorities that were sent to the node as trusted. */
   readonly believes: readonly string[];
   /** The join token that it was issued for; absent after a renewal. */
   readonly tokenId?: string;
-}
-
-/** Returns the time from which the period for a return counts. */
-export function latestEndOf({ untilMs, latestUntilMs = untilMs }: IssuedRecord): number {
-  return latestUntilMs;
 }
 
 /** Reason for refusing a new certificate to a node with `key`; "unknown" reveals nothing to an attacker who guesses. */

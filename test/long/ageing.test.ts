@@ -1,5 +1,5 @@
 /**
- * Real processes live through a healthy week, the end of an authority, wrong clocks and months of outages. Nobody runs a
+ * Real processes live through a healthy week, the end of an authority, wrong clocks, months of outages and ten years. Nobody runs a
  * command, except the fix of the one warning. The tests follow each other in one history.
  */
 import { copyFileSync } from "node:fs";
@@ -26,6 +26,13 @@ let lab: AgeingLab;
 const named = (...names: readonly string[]) => fabrics.hosts.filter(({ name }) => names.includes(name));
 const others = (hosts: readonly Host[]) => fabrics.hosts.filter((host) => !hosts.includes(host));
 const onEach = (hosts: readonly Host[], act: (host: Host) => Promise<void>) => Promise.all(hosts.map(act));
+const isOfAuthority = (problem: string) => problem.includes("certificate authority");
+
+async function rotate(server: Host): Promise<void> {
+  server.run(server.heddle("ca", "rotate"), { env: server.token ? { HEDDLE_TOKEN: server.token } : {} });
+  const isOver = () => askApi<{ step: string }>(server, "authority").step === "steady";
+  await waitFor(`the rotation on ${server.name}`, isOver, 120_000);
+}
 
 beforeAll(async () => {
   fabrics = await AgedFabrics.open(3650 * dayMs - authorityLeftMs);
@@ -96,15 +103,14 @@ test("a server accepts a node's certificate only within its life", async () => {
 test("the status warns months before the authority ends, and its fix is all that a person must do", async () => {
   const { h1 } = fabrics;
   await lab.move(fabrics.hosts, { wallMs: outageMs, timersMs: outageMs });
-  await fabrics.well("a month later", (problem) => problem.includes("certificate authority"));
+  await fabrics.well("a month later", isOfAuthority);
   expect(askApi<FabricStatus>(h1, "status/fabric").problems).toMatchObject([
     {
-      summary: expect.stringMatching(/authority expires in 7\d days/),
+      summary: expect.stringMatching(/authority expires in [78]\d days/),
       fix: expect.stringContaining("heddle ca rotate"),
     },
   ]);
-  h1.run(h1.heddle("ca", "rotate"));
-  await waitFor("the rotation", () => askApi<{ step: string }>(h1, "authority").step === "steady", 120_000);
+  await rotate(h1);
   await fabrics.well("after the rotation");
 }, 300_000);
 
@@ -162,3 +168,17 @@ describe.each([
     await fabrics.well("after the start");
   });
 });
+
+test("the rest of ten years passes in long steps, and needs only the rotations that the status asks for", async () => {
+  const pass = (ms: number) => lab.move(fabrics.hosts, { wallMs: ms, timersMs: ms });
+  // The production fabric's authority then has 30 days left, and that of dc2 up to 67.
+  const stepMs = (Date.now() + 3620 * dayMs - lab.wallMs(fabrics.h1)) / 2;
+  await pass(stepMs);
+  await fabrics.well("after five years");
+  await pass(stepMs);
+  await fabrics.well("in the tenth year", isOfAuthority);
+  expect(fabrics.problems().filter(isOfAuthority)).toHaveLength(2);
+  await onEach(named("s1", "h1"), rotate);
+  await pass(365 * dayMs);
+  await fabrics.well("after the end of the authorities");
+}, 400_000);

@@ -6,7 +6,7 @@
 import { statSync } from "node:fs";
 import { type ApiOptions, problemRows } from "../../../api/index.ts";
 import { every } from "../../../base/clock/index.ts";
-import { reportLimits } from "../../process/limits.ts";
+import { observationLimits, reportLimits } from "../../process/limits.ts";
 import { clockRow } from "../../process/status/clocks.ts";
 import { RowWatch } from "../../process/status/row-watch.ts";
 import {
@@ -46,6 +46,9 @@ export const statusPart = agentPart({
     };
     const read = async () => {
       const rows = (await parts.status("report")).filter(({ name }) => !ofServers.includes(name));
+      // The margin keeps a difference at the limit from causing one renewal after another.
+      if (clocks.share && !clocks.share.difference)
+        void trust?.clocksAgree(1.25 * observationLimits.clockDifferenceMaxMs);
       const failing = watch.update(rows, clock.wallMs());
       // A row counts from its second reading. A report before that would call a node well that is not.
       if (++readings === 1 && rows.some(({ state }) => state === "degraded" || state === "failed")) return;

@@ -61,7 +61,7 @@ test("a week passes, and half of all stream ids, without a failed request, strea
   };
   const pings = new PingStream("the encrypted network", near.container, far.ipv4);
   const connections = () => fabrics.logs().match(/"(?:dis)?connected"/g)?.length;
-  const socketsOf = (host: Host) => {
+  const socketsOf = (host: Host): readonly string[] => {
     const filter = ["state", "established", "dst", `${fabrics.h1.address}:8502`];
     return host.run(["ss", "-Htn", ...filter]).match(/[\d.]+:\d+(?= +[\d.]+:8502)/g) ?? [];
   };

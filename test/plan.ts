@@ -390,7 +390,7 @@ const plan: Plan = {
   share6: [
     [100, "test/long/clocks-and-ends.test.ts"],
     [330, "test/long/server-days.test.ts", "timed"],
-    [560, "test/long/ageing.test.ts", "timed"],
+    [700, "test/long/ageing.test.ts", "timed"],
   ],
 };
 

@@ -16,7 +16,8 @@ import { ipv4Of, type Member } from "../test-cluster.ts";
 import { AgeingLab } from "./ageing-lab.ts";
 import type { Handshake } from "./handshake.ts";
 
-const [httpsPort, grpcPort] = [8501, 8502];
+const httpsPort = 8501;
+const grpcPort = 8502;
 const https = ["--https", `0.0.0.0:${httpsPort}`];
 
 export class AgedFabrics {

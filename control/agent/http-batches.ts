@@ -6,7 +6,9 @@
  *
  * Always holds: every request settles once, at the latest when the call ends.
  */
+
 import type { FabricError } from "../../base/errors/index.ts";
+import { nextId } from "../../base/queue/index.ts";
 import type { ClientCall } from "../grpc/client-call.ts";
 import { tooLate } from "../grpc/grpc-client.ts";
 import {
@@ -63,6 +65,9 @@ export class HttpBatches {
   readonly #writer: BatchWriter<RequestHead>;
   readonly #open = new Map<number, Open>();
   #lastId = 0;
+  /** Long answers that the server still holds for this call. */
+  #collecting = 0;
+  #isRetired = false;
   #sweep: NodeJS.Timeout | undefined;
 
   constructor(options: HttpBatchesOptions) {
@@ -76,6 +81,16 @@ export class HttpBatches {
     });
   }
 
+  get call(): HttpBatchesCall {
+    return this.#options.call;
+  }
+
+  /** Ends the call once its requests are answered. The caller sends no further one. */
+  retire(): void {
+    this.#isRetired = true;
+    this.#endIfDrained();
+  }
+
   /** A request that would only queue behind others is better off in a call of its own, which can be taken back. */
   hasRoomFor({ target, headers, body }: BatchedRequest): boolean {
     let bytes = target.length + body.length;
@@ -86,7 +101,7 @@ export class HttpBatches {
   /** @throws the server's error, CONTROL_UNAVAILABLE, CONTROL_TIMEOUT, the signal's reason */
   send(request: BatchedRequest): Promise<ForwardedResponse | StreamedResponse> {
     const { method, target, headers, body, takesStream } = request;
-    const id = (this.#lastId % 0xffff_ffff) + 1;
+    const id = nextId(this.#lastId);
     this.#lastId = id;
     this.#sweep ??= setTimeout(this.#watchSlowOnes, unwatchedMs).unref();
     return new Promise((resolve, reject) => {
@@ -107,7 +122,13 @@ export class HttpBatches {
   #collect(id: number, request: BatchedRequest): Promise<StreamedResponse> {
     const response = this.#options.collect(id, request);
     // If the answer cannot be collected, the request is cancelled, so that the server does not keep the answer.
-    response.catch(() => this.#writer.add([id]));
+    this.#collecting++;
+    void response
+      .catch(() => this.#writer.add([id]))
+      .finally(() => {
+        this.#collecting--;
+        this.#endIfDrained();
+      });
     return response;
   }
 
@@ -137,7 +158,13 @@ export class HttpBatches {
     const open = this.#open.get(id);
     this.#open.delete(id);
     open?.unwatch?.();
+    // Later, because the caller may begin to collect this answer.
+    if (this.#isRetired) queueMicrotask(() => this.#endIfDrained());
     return open;
+  }
+
+  #endIfDrained(): void {
+    if (this.#isRetired && this.#open.size + this.#collecting === 0) this.call.cancel();
   }
 
   #end(error: FabricError | undefined): void {

@@ -24,8 +24,9 @@ export { readQuery } from "./consul/json/query-json.ts";
 export type { MesosBackend } from "./consul/mesos-backend.ts";
 export type { AgentTokenBackend } from "./consul/routes/acl/agent-token.ts";
 export type { LogEntry } from "./consul/routes/monitor.ts";
-export { packSnapshot, unpackSnapshot } from "./consul/snapshot/archive.ts";
+export { assertSnapshotSize, packSnapshot, unpackSnapshot } from "./consul/snapshot/archive.ts";
 export type { Snapshot } from "./consul/snapshot/snapshot.ts";
+export { Spool } from "./consul/snapshot/spool.ts";
 export { createApi } from "./create-api.ts";
 export type {
   AddressBackend,

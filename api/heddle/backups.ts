@@ -8,9 +8,10 @@ import {
   type Selection,
   type SnapshotRecord,
 } from "../../registry/index.ts";
-import { snapshotBytesMax, unpackSnapshot } from "../consul/snapshot/archive.ts";
+import { snapshotBytesMax } from "../consul/snapshot/archive.ts";
+import { unpackUpload } from "../consul/snapshot/upload.ts";
 import { badRequest } from "../http/query.ts";
-import { empty, uploadedBytes } from "../http/request.ts";
+import { empty } from "../http/request.ts";
 import { type Call, json } from "../http/route.ts";
 import type { TrustBackend } from "./fabric-backend.ts";
 import { type Operation, operation } from "./operation.ts";
@@ -83,7 +84,7 @@ export function backupOperations(
       throw new FabricError("API_LIMIT", `restore a backup: ${running} restores are in progress; try again`);
     running++;
     try {
-      const { records } = await unpackSnapshot(uploadedBytes(call.request), bytesMax);
+      const { records } = await unpackUpload(call.request, bytesMax);
       return json(call, await backend.restore({ ...request, records }));
     } finally {
       running--;

@@ -75,13 +75,16 @@ export class IncomingRequest implements ApiRequest {
 /** A body that only its handler limits. @throws API_BAD_REQUEST when the client leaves before its end */
 export async function* uploadOf(message: IncomingMessage): ByteStream {
   try {
-    yield* message as AsyncIterable<Uint8Array>;
+    // A handler that has read enough still answers on this connection.
+    yield* message.iterator({ destroyOnReturn: false }) as AsyncIterable<Uint8Array>;
   } catch (cause) {
     throw new FabricError(
       "API_BAD_REQUEST",
       "read the body of the request: the connection closed before its end; send it again",
       { cause },
     );
+  } finally {
+    message.resume();
   }
 }
 

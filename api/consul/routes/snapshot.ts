@@ -7,9 +7,10 @@ import type { RouteBackends } from "../../access/route-backends.ts";
 import { type ReadContext, readHeaders } from "../../blocking/blocking.ts";
 import { assertDatacenter, readMode } from "../../blocking/read-mode.ts";
 import { badRequest } from "../../http/query.ts";
-import { type ApiResponse, empty, uploadedBytes } from "../../http/request.ts";
+import { type ApiResponse, empty } from "../../http/request.ts";
 import type { Call, Route } from "../../http/route.ts";
-import { packForConsul, packSnapshot, unpackSnapshot } from "../snapshot/archive.ts";
+import { packForConsul, packSnapshot } from "../snapshot/archive.ts";
+import { unpackUpload } from "../snapshot/upload.ts";
 
 /** The routes read and replace everything, so they use the unfiltered registry and check for that right. */
 export interface SnapshotContext
@@ -42,7 +43,7 @@ export function snapshotRoute(context: SnapshotContext): Route {
     const { query, request } = call;
     call.rights().assert("acl", "", "write");
     assertDatacenter(query, registry.datacenter);
-    const { head, records } = await unpackSnapshot(uploadedBytes(request));
+    const { head, records } = await unpackUpload(request);
     if (head.version === 2) throw backupRefused();
     await context.writes(call).restoreSnapshot(records);
     return empty();

@@ -4,7 +4,8 @@
  * compressed once more with gzip, or has unpacked.
  *
  * Always holds: a truncated, modified or foreign archive is rejected before any of it is used. A reader accepts at
- * most `snapshotBytesMax` of unpacked text, because a small archive can unpack to a large one.
+ * most `snapshotBytesMax` of unpacked text, because a small archive can unpack to a large one. Wrong input
+ * costs little memory, because the records of a large archive are kept only in a second pass, after its checksum.
  */
 
 import { Readable } from "node:stream";
@@ -14,7 +15,18 @@ import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import type { SnapshotRecord } from "../../../registry/index.ts";
 import type { ByteStream } from "../../http/request.ts";
 import { readLines, writeLines } from "./line-archive.ts";
-import { type AboutSnapshot, atMost, damaged, type Snapshot } from "./snapshot.ts";
+import {
+  type AboutSnapshot,
+  atMost,
+  damaged,
+  partBytes,
+  type Snapshot,
+  type SnapshotHead,
+  snapshotLimits,
+  type TakeRecord,
+  tooLarge,
+} from "./snapshot.ts";
+import { type Rereadable, Spool } from "./spool.ts";
 
 /** Maximum unpacked size. It holds a full store, whose values take a third more as text. */
 export const snapshotBytesMax = 2 * 1024 ** 3;
@@ -32,6 +44,8 @@ const wrappers = [
   ["BZh", "bzip2 -dc"],
 ] as const;
 const startBytes = 32;
+/** Memory of a record beyond its key and value. */
+const recordOverheadBytes = 256;
 
 /** Packs JSON lines. */
 export function packSnapshot(about: AboutSnapshot, records: Iterable<SnapshotRecord>): ByteStream {
@@ -51,11 +65,37 @@ function compressed(parts: Iterable<Uint8Array> | ByteStream): ByteStream {
   return gzip;
 }
 
+/** For input whose size is known before it is read. @throws API_SNAPSHOT_DAMAGED */
+export function assertSnapshotSize(bytes: number): void {
+  if (bytes > snapshotBytesMax) throw tooLarge(snapshotBytesMax);
+}
+
 /**
- * Reads either format.
+ * Reads either format, and stops at the first fault.
  * @throws API_SNAPSHOT_FOREIGN, API_SNAPSHOT_NEWER, API_SNAPSHOT_DAMAGED, and any error from reading the archive
  */
-export async function unpackSnapshot(archive: ByteStream, bytesMax = snapshotBytesMax): Promise<Snapshot> {
+export async function unpackSnapshot(
+  archive: ByteStream | Rereadable,
+  bytesMax = snapshotBytesMax,
+): Promise<Snapshot> {
+  if (Symbol.asyncIterator in archive) {
+    const spool = new Spool(archive);
+    return unpackSnapshot(spool, bytesMax).finally(() => spool.close());
+  }
+  const { uncheckedBytesMax, snapshotRecordsMax } = snapshotLimits;
+  const records: SnapshotRecord[] = [];
+  let [count, bytes] = [0, 0];
+  const head = await readOnce(archive.read(), bytesMax, (record) => {
+    if (++count > snapshotRecordsMax) throw tooLarge(snapshotRecordsMax, "snapshotRecordsMax", "records");
+    bytes += record.key.length + record.value.length + recordOverheadBytes;
+    if (bytes <= uncheckedBytesMax) records.push(record);
+  });
+  if (records.length === count) return { head, records };
+  records.length = 0;
+  return { head: await readOnce(archive.read(), bytesMax, (record) => records.push(record)), records };
+}
+
+async function readOnce(archive: ByteStream, bytesMax: number, take: TakeRecord): Promise<SnapshotHead> {
   const parts = archive[Symbol.asyncIterator]();
   let cause: unknown;
   const next = () =>
@@ -63,31 +103,32 @@ export async function unpackSnapshot(archive: ByteStream, bytesMax = snapshotByt
       cause = error;
       throw error;
     });
-  // Has no `return`, so that the archive stays open when a reader gives up.
-  const source = { [Symbol.asyncIterator]: () => ({ next }) };
   try {
-    return await readAny(source, bytesMax, gzipLayersMax);
+    return await readAny({ [Symbol.asyncIterator]: () => ({ next }) }, bytesMax, gzipLayersMax, take);
   } catch (error) {
-    if (cause !== undefined) throw cause;
-    // A client that is still sending would see a broken connection instead of the reason.
-    await pipeline(atMost(bytesMax, source), discard).catch(() => undefined);
-    if (error instanceof FabricError) throw error;
-    throw damaged(messageOf(error), error);
+    throw cause ?? (error instanceof FabricError ? error : damaged(messageOf(error), error));
   } finally {
-    await parts.return?.();
+    // This waits for a pending read, which a silent sender never ends.
+    parts.return?.().catch(() => undefined);
   }
 }
 
-async function readAny(stream: ByteStream, bytesMax: number, layersMax: number): Promise<Snapshot> {
+async function readAny(
+  stream: ByteStream,
+  bytesMax: number,
+  layersMax: number,
+  take: TakeRecord,
+): Promise<SnapshotHead> {
   const { start, content } = await peek(atMost(bytesMax, stream));
   if (start === "") throw damaged("the file is empty");
   if (start.startsWith(gzipStart) && layersMax > 0) {
-    const gunzip = createGunzip();
+    const gunzip = createGunzip({ chunkSize: partBytes });
     pipeline(content, gunzip).catch(() => undefined);
-    return readAny(gunzip, bytesMax, layersMax - 1).finally(() => gunzip.destroy());
+    return readAny(gunzip, bytesMax, layersMax - 1, take).finally(() => gunzip.destroy());
   }
-  if (start.startsWith(tarStart)) return (await import("./consul-archive.ts")).readConsulArchive(content);
-  if (start.startsWith("{")) return readLines(content);
+  if (start.startsWith(tarStart))
+    return (await import("./consul-archive.ts")).readConsulArchive(content, take);
+  if (start.startsWith("{")) return readLines(content, take);
   const [, program] = wrappers.find(([magic]) => start.startsWith(magic)) ?? [];
   if (!program) throw damaged("the file is not a snapshot of Heddle");
   throw new FabricError(
@@ -109,8 +150,4 @@ async function peek(parts: AsyncGenerator<Uint8Array>) {
     yield* parts;
   }
   return { start: first.toString("latin1", 0, startBytes), content: content() };
-}
-
-async function discard(parts: ByteStream): Promise<void> {
-  for await (const _ of parts);
 }

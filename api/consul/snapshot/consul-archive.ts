@@ -21,12 +21,14 @@ import { catalogPrefix, kvPrefix, queriesPrefix, type SnapshotRecord } from "../
 import type { ByteStream } from "../../http/request.ts";
 import {
   type AboutSnapshot,
+  assertRecordSize,
   atMost,
   damaged,
   headOf,
   partBytes,
   readHead,
-  type Snapshot,
+  type SnapshotHead,
+  type TakeRecord,
 } from "./snapshot.ts";
 
 /** Raft accepts the versions 0 and 1. */
@@ -101,7 +103,20 @@ function checksums(meta: Uint8Array, state: Hash): string {
 }
 
 /** @throws API_SNAPSHOT_FOREIGN, API_SNAPSHOT_NEWER, API_SNAPSHOT_DAMAGED, and errors of the decoders */
-export async function readConsulArchive(tar: ByteStream): Promise<Snapshot> {
+export async function readConsulArchive(tar: ByteStream, take: TakeRecord): Promise<SnapshotHead> {
+  // The decoder collects extended headers of any size, so the input may be only so far ahead of the last record.
+  let aheadBytes = 0;
+  async function* paced() {
+    for await (const whole of tar)
+      for (let at = 0; at < whole.length; at += partBytes) {
+        const part = whole.subarray(at, at + partBytes);
+        aheadBytes += part.length;
+        assertRecordSize(aheadBytes);
+        yield part;
+        // Lets the records of this part be taken.
+        await setImmediate();
+      }
+  }
   const decoder = createTarDecoder({ strict: true });
   const entries = decoder.readable.values();
   const entry = async (name: string) => {
@@ -114,17 +129,20 @@ export async function readConsulArchive(tar: ByteStream): Promise<Snapshot> {
     const meta = await text("meta.json");
     const head = headIn(meta);
     const hash = createHash("sha256");
-    const records = await recordsIn(await entry("state.bin"), hash);
+    await readRecords(await entry("state.bin"), hash, (record) => {
+      aheadBytes = 0;
+      take(record);
+    });
     if ((await text("SHA256SUMS")).toString() !== checksums(meta, hash))
       throw damaged("the checksum does not match the content");
     if (!(await entries.next()).done) throw damaged("the archive has an unknown entry");
-    return { head, records };
+    return head;
   };
-  const [snapshot] = await Promise.all([read(), ReadableStream.from(tar).pipeTo(decoder.writable)]);
-  return snapshot;
+  const [head] = await Promise.all([read(), ReadableStream.from(paced()).pipeTo(decoder.writable)]);
+  return head;
 }
 
-function headIn(meta: Buffer): Snapshot["head"] {
+function headIn(meta: Buffer): SnapshotHead {
   const { data } = metaSchema.safeParse(JSON.parse(meta.toString()));
   if (!data || data.Heddle !== undefined) return readHead(data?.Heddle);
   throw new FabricError(
@@ -133,7 +151,7 @@ function headIn(meta: Buffer): Snapshot["head"] {
   );
 }
 
-async function recordsIn(state: ByteStream, hash: Hash): Promise<readonly SnapshotRecord[]> {
+async function readRecords(state: ByteStream, hash: Hash, take: TakeRecord): Promise<void> {
   async function* hashed() {
     for await (const part of state) {
       hash.update(part);
@@ -143,11 +161,11 @@ async function recordsIn(state: ByteStream, hash: Hash): Promise<readonly Snapsh
   const values = new Decoder({ maxArrayLength: 0, maxMapLength: 2 }).decodeStream(hashed());
   // Skips the header, which repeats the revision.
   await values.next();
-  const records: SnapshotRecord[] = [];
+  let count = 0;
   for await (const type of values) {
     const { data } = recordSchema.safeParse((await values.next()).value);
-    if (!data) throw damaged(`its record ${records.length + 1} is invalid`);
-    records.push({ key: type === types.kv ? kvPrefix + data.Key : data.Key, value: Buffer.from(data.Value) });
+    count++;
+    if (!data) throw damaged(`its record ${count} is invalid`);
+    take({ key: type === types.kv ? kvPrefix + data.Key : data.Key, value: Buffer.from(data.Value) });
   }
-  return records;
 }

@@ -12,12 +12,13 @@ import type { SnapshotRecord } from "../../../registry/index.ts";
 import type { ByteStream } from "../../http/request.ts";
 import {
   type AboutSnapshot,
+  assertRecordSize,
   damaged,
   headOf,
   partBytes,
   readHead,
-  type Snapshot,
   type SnapshotHead,
+  type TakeRecord,
 } from "./snapshot.ts";
 
 const recordSchema = z.strictObject({ key: z.string().min(1), value: z.base64() });
@@ -48,54 +49,61 @@ export function* writeLines(head: AboutSnapshot, records: Iterable<SnapshotRecor
 }
 
 /** @throws API_SNAPSHOT_DAMAGED, API_SNAPSHOT_NEWER */
-export async function readLines(text: ByteStream): Promise<Snapshot> {
-  const reader = new LineReader();
+export async function readLines(text: ByteStream, take: TakeRecord): Promise<SnapshotHead> {
+  const reader = new LineReader(take);
   for await (const bytes of text) reader.add(bytes);
   return reader.finish();
 }
 
-/** Holds back the latest line, because only the end of the input shows which line is the last. */
 class LineReader {
   readonly #hash = createHash("sha256");
-  readonly #records: SnapshotRecord[] = [];
+  readonly #take: TakeRecord;
+  #count = 0;
   #head: SnapshotHead | undefined;
+  #end: z.output<typeof endSchema> | undefined;
   /** The parts of an unfinished line. They are joined once, because a line can have a megabyte. */
   #rest: Uint8Array[] = [];
-  #pending: Buffer | undefined;
+  #restBytes = 0;
 
-  add(bytes: Uint8Array): void {
-    let start = 0;
-    for (let end = bytes.indexOf(10); end >= 0; end = bytes.indexOf(10, start)) {
-      this.#line(Buffer.concat([...this.#rest, bytes.subarray(start, end + 1)]));
-      this.#rest = [];
-      start = end + 1;
-    }
-    if (start < bytes.length) this.#rest.push(bytes.subarray(start));
+  constructor(take: TakeRecord) {
+    this.#take = take;
   }
 
-  finish(): Snapshot {
-    const end = this.#pending && read(endSchema, this.#pending);
-    if (!this.#head || !end || this.#rest.length > 0) throw damaged("the file is incomplete");
-    if (end.records !== this.#records.length || end.sha256 !== this.#hash.digest("hex"))
+  add(bytes: Uint8Array): void {
+    for (let start = 0; start < bytes.length; ) {
+      if (this.#end) throw damaged("the file continues after its end");
+      const end = bytes.indexOf(10, start) + 1;
+      const part = bytes.subarray(start, end || bytes.length);
+      start += part.length;
+      this.#rest.push(part);
+      this.#restBytes += part.length;
+      assertRecordSize(this.#restBytes);
+      if (end === 0) return;
+      this.#line(Buffer.concat(this.#rest));
+      this.#rest = [];
+      this.#restBytes = 0;
+    }
+  }
+
+  finish(): SnapshotHead {
+    if (!this.#head || !this.#end) throw damaged("the file is incomplete");
+    if (this.#end.records !== this.#count || this.#end.sha256 !== this.#hash.digest("hex"))
       throw damaged("the checksum does not match the content");
-    return { head: this.#head, records: this.#records };
+    return this.#head;
   }
 
   #line(line: Buffer): void {
-    const before = this.#pending;
-    this.#pending = line;
-    if (!before) return;
-    this.#hash.update(before);
-    if (!this.#head) {
-      this.#head = readHead(read(z.unknown(), before));
-      return;
+    const json = parseJson(line.toString("utf8"));
+    const record = this.#head && recordSchema.safeParse(json).data;
+    if (this.#head && !record) {
+      this.#end = endSchema.safeParse(json).data;
+      if (this.#end) return;
+      throw damaged(`its line ${this.#count + 2} is not a record`);
     }
-    const record = read(recordSchema, before);
-    if (!record) throw damaged(`its line ${this.#records.length + 2} is not a record`);
-    this.#records.push({ key: record.key, value: Buffer.from(record.value, "base64") });
+    this.#hash.update(line);
+    this.#head ??= readHead(json);
+    if (!record) return;
+    this.#count++;
+    this.#take({ key: record.key, value: Buffer.from(record.value, "base64") });
   }
-}
-
-function read<T extends z.ZodType>(schema: T, line: Buffer): z.output<T> | undefined {
-  return schema.safeParse(parseJson(line.toString("utf8"))).data;
 }

@@ -1,4 +1,5 @@
 /** Snapshots over HTTP: what they restore, what they leave unchanged, and that a damaged one has no effect. */
+import { randomBytes } from "node:crypto";
 import { gunzipSync, gzipSync } from "node:zlib";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
@@ -190,6 +191,34 @@ describe.each([packSnapshot, packForConsul])("an archive of %o", (pack) => {
     const packed = await bytesOf(pack(head, [{ key: "kv/a", value: Buffer.from("value") }]));
     for (const changed of [gzipSync(packed), gunzipSync(packed)])
       expect(await unpackSnapshot(parts(changed, 1))).toMatchObject({ records: [{ key: "kv/a" }] });
+  });
+
+  test("that is too large for one pass and for the memory of the spool is read completely", async () => {
+    const records = Array.from({ length: 30 }, (_, n) => ({ key: `kv/${n}`, value: randomBytes(1024 ** 2) }));
+    const read = (await unpackSnapshot(pack(head, records))).records;
+    expect(read.map(({ key }) => key)).toEqual(records.map(({ key }) => key));
+    expect(read.every(({ value }, n) => records[n]?.value.equals(value))).toBe(true);
+  }, 30_000);
+
+  test("is read from a disk that has zeros and older data behind it", async () => {
+    const packed = await bytesOf(pack(head, [{ key: "kv/a", value: Buffer.from("value") }]));
+    const disk = Buffer.concat([packed, Buffer.alloc(512), packed.subarray(20)]);
+    for (const size of [packed.length, disk.length])
+      expect(await unpackSnapshot(parts(disk, size))).toMatchObject({ records: [{ key: "kv/a" }] });
+  });
+
+  test("with an endless record or an endless tail is rejected early", async () => {
+    const text = gunzipSync(await bytesOf(pack(head, [{ key: "kv/a", value: Buffer.alloc(5 * 1024 ** 2) }])));
+    const whole = gunzipSync(await bytesOf(pack(head, [])));
+    for (const start of [text.subarray(0, 4096), whole]) {
+      let sent = 0;
+      async function* endless() {
+        yield start;
+        for (; sent < 1000; sent++) yield Buffer.alloc(65_536);
+      }
+      await expect(unpackSnapshot(endless())).rejects.toMatchObject({ code: "API_SNAPSHOT_DAMAGED" });
+      expect(sent).toBeLessThan(40);
+    }
   });
 
   test("that unpacks to more than the limit is rejected early", async () => {

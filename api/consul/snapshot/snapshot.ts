@@ -7,6 +7,20 @@ import type { ByteStream } from "../../http/request.ts";
 /** Records are written in parts of about this size. */
 export const partBytes = 64 * 1024;
 
+/** Limits of reading a snapshot. */
+export const snapshotLimits = {
+  /** Maximum size of one record as the archive has it. The largest value of a store takes 1.4 MiB as text. */
+  snapshotRecordBytesMax: 2 * 1024 * 1024,
+  /** Maximum number of records. */
+  snapshotRecordsMax: 10_000_000,
+  /** Memory for records whose archive is not completely checked yet. A larger archive is read twice. */
+  uncheckedBytesMax: 24 * 1024 * 1024,
+  /** Size up to which an archive from a pipe or a request waits in memory. The rest waits in an encrypted temporary file. */
+  spooledInMemoryBytesMax: 16 * 1024 * 1024,
+  /** Time for which a server discards the rest of a refused upload before it answers. */
+  refusedUploadWaitMs: 1000,
+} as const;
+
 const about = { heddle: z.literal("snapshot"), datacenter: z.string(), revision: z.int(), at: z.string() };
 /** Version 2 contains the complete store. Programs that know only version 1 must not accept it. */
 const headSchema = z.union([
@@ -30,6 +44,9 @@ export interface Snapshot {
   readonly records: readonly SnapshotRecord[];
 }
 
+/** Gets each record of an archive that may still turn out to be damaged. */
+export type TakeRecord = (record: SnapshotRecord) => void;
+
 export function headOf(about: AboutSnapshot): object {
   return { heddle: "snapshot", version: about.content ? 2 : 1, ...about };
 }
@@ -46,15 +63,23 @@ export async function* atMost(bytesMax: number, parts: ByteStream): AsyncGenerat
   let bytes = 0;
   for await (const part of parts) {
     bytes += part.length;
-    if (bytes > bytesMax) {
-      throw new FabricError(
-        "API_SNAPSHOT_DAMAGED",
-        `read snapshot: the content exceeds ${bytesMax} bytes; nothing was changed`,
-        { details: { limit: "snapshotBytesMax", max: bytesMax } },
-      );
-    }
+    if (bytes > bytesMax) throw tooLarge(bytesMax);
     yield part;
   }
+}
+
+export function tooLarge(max: number, limit = "snapshotBytesMax", unit = "bytes"): FabricError {
+  return new FabricError(
+    "API_SNAPSHOT_DAMAGED",
+    `read snapshot: the content exceeds ${max} ${unit}; nothing was changed`,
+    { details: { limit, max } },
+  );
+}
+
+/** @throws API_SNAPSHOT_DAMAGED if a record that has this size so far cannot come from a store */
+export function assertRecordSize(bytes: number): void {
+  const max = snapshotLimits.snapshotRecordBytesMax;
+  if (bytes > max) throw tooLarge(max, "snapshotRecordBytesMax", "bytes in one record");
 }
 
 export function damaged(why: string, cause?: unknown): FabricError {

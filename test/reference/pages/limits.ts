@@ -34,6 +34,7 @@ const sections: readonly Section[] = [
       "profileSecondsMax",
       "heartbeatMs",
       "snapshotBytesMax",
+      "snapshotLimits",
       "restoreLimits",
       "needsMax",
       "filterCharsMax",

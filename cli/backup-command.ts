@@ -3,18 +3,22 @@
  * (docs/internals/decisions/recovery.md#backups-that-leave). It gets the checked file on standard input.
  *
  * Always holds: its standard output is discarded, because a mistaken command would print the fabric's secrets into the
- * journal. A failure of any program of a pipeline counts.
+ * journal. A failure of any program of a pipeline counts. So does a job in the background that outlasts the shell, because
+ * nobody would learn whether its copy has arrived. A daemon, such as the one of ssh or gpg, leaves the process group and may stay.
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, existsSync, openSync } from "node:fs";
 import { basename, resolve } from "node:path";
+import { systemClock, waitAtMost } from "../base/clock/index.ts";
 import { FabricError } from "../base/errors/index.ts";
 import { sendSignal } from "../base/process/index.ts";
 import { formatDuration } from "../base/text/index.ts";
 
 /** The end of the command's standard error that the failure quotes. */
 const quotedCharsMax = 300;
+/** Time in which the other programs of the command may end after its shell. */
+const backgroundWaitMs = 3000;
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /** @throws CLI_BACKUP_COMMAND */
@@ -43,8 +47,13 @@ export async function runBackupCommand(command: string, file: string, timeoutMs:
   const timer = setTimeout(stop, timeoutMs, `did not end within ${formatDuration(timeoutMs)}`);
   for (const signal of signals) process.on(signal, interrupt);
   try {
-    const [status, signal] = await once(child, "close");
-    if (status === 0) return;
+    const closed = new Promise((resolve) => child.once("close", () => resolve(true)));
+    const [status, signal] = await once(child, "exit");
+    const isClosed = await waitAtMost(systemClock, backgroundWaitMs, closed);
+    const hasJobs = !isClosed && child.pid !== undefined && hasMembers(child.pid);
+    if (hasJobs)
+      stop(stopped ?? "left a job in the background, which was ended; add `wait $!` after that job");
+    if (status === 0 && stopped === undefined) return;
     const quoted = output.trim().replace(/\s*\n\s*/g, " / ");
     throw new FabricError(
       "CLI_BACKUP_COMMAND",
@@ -52,6 +61,15 @@ export async function runBackupCommand(command: string, file: string, timeoutMs:
     );
   } finally {
     clearTimeout(timer);
+    child.stderr?.destroy();
     for (const signal of signals) process.off(signal, interrupt);
+  }
+}
+
+function hasMembers(group: number): boolean {
+  try {
+    return process.kill(-group, 0);
+  } catch {
+    return false;
   }
 }

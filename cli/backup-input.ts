@@ -1,14 +1,12 @@
-/** Reads a backup from a file, or from standard input for `-`. */
-import { createReadStream } from "node:fs";
-import { Readable } from "node:stream";
-import { type Snapshot, unpackSnapshot } from "../api/index.ts";
+/** Reads a backup from any path, or from standard input for `-`. */
+import { createReadStream, openSync } from "node:fs";
+import { Socket } from "node:net";
+import type { Readable } from "node:stream";
+import { isatty } from "node:tty";
+import { assertSnapshotSize, type Snapshot, unpackSnapshot } from "../api/index.ts";
 import { FabricError, isFabricError } from "../base/errors/index.ts";
 import { systemReason } from "../base/files/index.ts";
-
-export interface BackupInput extends Snapshot {
-  /** Returns the checked bytes again. */
-  bytes(): AsyncIterable<Uint8Array>;
-}
+import { resolveBackupPath } from "./backup-path.ts";
 
 /** Names the backup in messages. */
 export function inputName(file: string): string {
@@ -16,30 +14,34 @@ export function inputName(file: string): string {
 }
 
 /** Checks the whole backup. @throws CLI_USAGE, FILES_READ_FAILED, API_SNAPSHOT_DAMAGED, API_SNAPSHOT_NEWER */
-export async function readBackup(file: string): Promise<BackupInput> {
-  if (file === "-" && process.stdin.isTTY)
-    throw new FabricError(
-      "CLI_USAGE",
-      "read snapshot: standard input is a terminal; name a file, or use a pipe",
-    );
+export async function readBackup(file: string): Promise<Snapshot> {
+  let stream: Readable | undefined;
   try {
-    if (file === "-") return await keptInMemory(process.stdin);
-    return { ...(await unpackSnapshot(createReadStream(file))), bytes: () => createReadStream(file) };
+    const source = resolveBackupPath(file, 0);
+    if (source.stats?.isFile()) assertSnapshotSize(source.stats.size);
+    if (source.kind === "file") return await unpackFile(source.path);
+    const fd = source.kind === "descriptor" ? source.descriptor : openSync(source.path, "r");
+    if (isatty(fd))
+      throw new FabricError(
+        "CLI_USAGE",
+        `read snapshot: ${inputName(file)} is a terminal; name a file, or use a pipe`,
+      );
+    // A read of the file system cannot be cancelled, so a silent writer would keep the command from ending.
+    stream =
+      source.stats.isFIFO() || source.stats.isSocket()
+        ? new Socket({ fd, readable: true, writable: false })
+        : createReadStream("", { fd, autoClose: false });
+    return await unpackSnapshot(stream);
   } catch (cause) {
     if (isFabricError(cause)) throw cause;
     const why = `read snapshot ${inputName(file)}: ${systemReason(cause)}; name a file written by \`heddle snapshot save\``;
     throw new FabricError("FILES_READ_FAILED", why, { cause, details: { path: file } });
+  } finally {
+    stream?.destroy();
   }
 }
 
-/** For a stream that can be read only once. No secret reaches a disk. @throws as `unpackSnapshot` */
-export async function keptInMemory(archive: AsyncIterable<Uint8Array>): Promise<BackupInput> {
-  const parts: Uint8Array[] = [];
-  async function* kept() {
-    for await (const part of archive) {
-      parts.push(part);
-      yield part;
-    }
-  }
-  return { ...(await unpackSnapshot(kept())), bytes: () => Readable.from(parts) };
+/** For a regular file. @throws as `unpackSnapshot` */
+export function unpackFile(path: string): Promise<Snapshot> {
+  return unpackSnapshot({ read: () => createReadStream(path) });
 }

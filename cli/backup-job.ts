@@ -9,6 +9,7 @@ import { systemClock } from "../base/clock/index.ts";
 import { type ErrorCode, isFabricError, messageOf } from "../base/errors/index.ts";
 import { printable } from "../base/files/index.ts";
 import { runBackupCommand } from "./backup-command.ts";
+import type { BackupOutput } from "./backup-output.ts";
 import { connectServer } from "./connection.ts";
 import type { RemoteOptions } from "./options.ts";
 
@@ -18,16 +19,16 @@ const retryMs = 5000;
 const outageCodes: readonly ErrorCode[] = ["STORE_UNAVAILABLE", "API_UNREACHABLE", "API_SOCKET_ONLY"];
 
 export interface BackupJob {
-  /** `-` for standard output. */
+  /** As the operator has named it; `-` for standard output. */
   readonly file: string;
   /** Absent for a backup that a person makes, and whose failure that person sees. */
   readonly everyMs: number | undefined;
-  /** Needs `everyMs`, and gets half of that time. */
-  readonly command: string | undefined;
+  /** Returns the operator's command, which needs `everyMs` and gets half of that time. It is called after the backup. */
+  readonly command: () => Promise<string | undefined>;
 }
 
 /** @throws CLI_BACKUP_COMMAND, and what `save` throws */
-export async function runBackupJob<T>(
+export async function runBackupJob<T extends { readonly output: BackupOutput }>(
   options: RemoteOptions,
   { file, everyMs, command }: BackupJob,
   save: () => Promise<T>,
@@ -44,7 +45,13 @@ export async function runBackupJob<T>(
     throw error;
   };
   const saved = await afterOutage(save, everyMs ?? 0).catch(failed({}));
-  if (command && everyMs) await runBackupCommand(command, file, everyMs / 2).catch(failed({ isSaved: true }));
+  if (saved.output.discards) return saved;
+  const handOver = async (timeoutMs: number) => {
+    const line = await command();
+    if (line) await runBackupCommand(line, file, timeoutMs);
+  };
+  if (everyMs && saved.output.file !== undefined)
+    await handOver(everyMs / 2).catch(failed({ isSaved: true }));
   await report({}).catch((error: unknown) =>
     note(`the backup is good, but the status may lack it: ${messageOf(error)}`),
   );

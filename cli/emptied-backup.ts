@@ -4,13 +4,13 @@
  *
  * Cost: none for a fabric with nodes and user data. Otherwise the newest files with the same extension are read.
  */
-import { createReadStream, readdirSync, statSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
 import { dirname, extname, join } from "node:path";
-import { unpackSnapshot } from "../api/index.ts";
 import { FabricError } from "../base/errors/index.ts";
 import { shellOperands } from "../base/text/index.ts";
 import { ipamKeys, type NetworkRecord } from "../ipam/index.ts";
 import { isSnapshotRecord, type SnapshotRecord } from "../registry/index.ts";
+import { unpackFile } from "./backup-input.ts";
 
 /** Maximum number of files that are read in the search for the previous complete backup. */
 const filesReadMax = 5;
@@ -19,7 +19,7 @@ const filesReadMax = 5;
 export async function assertNotEmptied(file: string, records: readonly SnapshotRecord[]): Promise<void> {
   if (nodesOf(records).length > 0 && records.some(isSnapshotRecord)) return;
   for (const path of newestBeside(file)) {
-    const previous = await unpackSnapshot(createReadStream(path)).catch(() => undefined);
+    const previous = await unpackFile(path).catch(() => undefined);
     if (previous?.head.version !== 2) continue;
     if (!isEmptied(records, previous.records)) return;
     throw new FabricError(

@@ -1,10 +1,12 @@
 /** Writes a file under a temporary name. The temporary file is removed when the command ends, also after Ctrl-C or SIGHUP. */
 import { rmSync, statSync } from "node:fs";
-import { open, rename } from "node:fs/promises";
-import { dirname } from "node:path";
+import { copyFile, open, rename } from "node:fs/promises";
+import { basename, dirname } from "node:path";
 import { FabricError } from "../base/errors/index.ts";
 import { systemReason } from "../base/files/index.ts";
 
+/** Leaves room for the suffix in a name of 255 bytes. */
+const nameCharsMax = 64;
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /**
@@ -14,7 +16,7 @@ const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 export async function writeBeside<T>(file: string, write: (partial: string) => Promise<T>): Promise<T> {
   if (statSync(file, { throwIfNoEntry: false })?.isDirectory())
     throw unwritable(file, "is a directory; name a file");
-  const partial = `${file}.${process.pid}.partial`;
+  const partial = `${dirname(file)}/${basename(file).slice(0, nameCharsMax)}.${process.pid}.partial`;
   const remove = () => rmSync(partial, { force: true });
   const end = (signal: NodeJS.Signals) => {
     remove();
@@ -26,7 +28,12 @@ export async function writeBeside<T>(file: string, write: (partial: string) => P
   try {
     const result = await write(partial);
     await flush(partial);
-    await rename(partial, file);
+    await rename(partial, file).catch(async (error: NodeJS.ErrnoException) => {
+      // A file that is mounted into a container cannot be replaced.
+      if (error.code !== "EBUSY") throw error;
+      await copyFile(partial, file);
+      await flush(file);
+    });
     // A directory may be writable but not readable, and some file systems cannot flush one.
     await flush(dirname(file)).catch(() => undefined);
     return result;
@@ -52,7 +59,7 @@ async function flush(path: string): Promise<void> {
   }
 }
 
-function unwritable(file: string, why: string, cause?: unknown): FabricError {
+export function unwritable(file: string, why: string, cause?: unknown): FabricError {
   return new FabricError("FILES_WRITE_FAILED", `write ${file}: ${why}`, {
     cause,
     details: { path: file },

@@ -1,18 +1,18 @@
 /** `heddle snapshot save | restore | inspect | unwatch`: archives of user data or of a complete store. */
 
-import { createReadStream, createWriteStream, existsSync } from "node:fs";
-import { pipeline } from "node:stream/promises";
+import { existsSync } from "node:fs";
 import type { Command } from "commander";
-import { packSnapshot, unpackSnapshot } from "../../api/index.ts";
+import { packSnapshot } from "../../api/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import { printable, systemReason } from "../../base/files/index.ts";
+import { printable } from "../../base/files/index.ts";
 import { count, formatNumber, someOf } from "../../base/text/index.ts";
 import { fullBackup, restoreFullBackup } from "../../daemon/index.ts";
 import { declaredSetsPrefix, Registry, selectableNames } from "../../registry/index.ts";
 import { type EngineAccess, openStore, type Store } from "../../store/index.ts";
-import { type BackupInput, inputName, keptInMemory, readBackup } from "../backup-input.ts";
+import { inputName, readBackup } from "../backup-input.ts";
 import { type BackupJob, runBackupJob } from "../backup-job.ts";
+import { backupOutput, type Download } from "../backup-output.ts";
 import { configFileOf } from "../config/configured.ts";
 import { configuredStore } from "../config/configured-store.ts";
 import { backupCommandKey } from "../config/roles.ts";
@@ -21,7 +21,6 @@ import { storedSetNames } from "../declaration/stored-sets.ts";
 import { assertNotEmptied } from "../emptied-backup.ts";
 import { exitSoon } from "../exit.ts";
 import { duration, type RemoteOptions, type StoreFlags } from "../options.ts";
-import { writeBeside } from "../partial-file.ts";
 import { print } from "../print.ts";
 import { Progress } from "../progress.ts";
 import { restoreChosen, type SelectionFlags, selectionFlags, selectionOf } from "./snapshot-chosen.ts";
@@ -35,14 +34,16 @@ type SaveOptions = RestoreOptions & {
   readonly datacenter: string;
 };
 
-/** Checks the archive before it appears under its name or on standard output, so that no reader gets an incomplete one. */
 export async function save(file: string, command: Command): Promise<void> {
   const options = command.opts<SaveOptions>();
   const { store, all = false, datacenter } = options;
-  const job = await jobOf(file, options);
+  const job = jobOf(file, options);
   const progress = new Progress("saving");
-  const download = async (take: (archive: AsyncIterable<Uint8Array>) => Promise<void>) => {
-    const write = (archive: AsyncIterable<Uint8Array>) => take(progress.counted(archive));
+  const download: Download = async (take) => {
+    const write = async (archive: AsyncIterable<Uint8Array>) => {
+      await take(progress.counted(archive));
+      progress.step("checking the file");
+    };
     if (store !== undefined) {
       assertExists(store);
       const { access } = await configuredStore(command);
@@ -50,33 +51,26 @@ export async function save(file: string, command: Command): Promise<void> {
     } else if (all) await connectServer(options).download("/v1/heddle/backup", write);
     else await connect(options).download("/v1/snapshot?format=consul", write);
   };
-  const toFile = () =>
-    writeBeside(file, async (partial) => {
-      await download((archive) =>
-        pipeline(archive, createWriteStream(partial, { mode: 0o600, flags: "wx" })),
-      );
-      progress.step("checking the file");
-      const saved = await unpackSnapshot(createReadStream(partial));
-      if (all && !options.allowEmpty) await assertNotEmptied(file, saved.records);
-      return saved;
+  const write = async () => {
+    const output = backupOutput(file);
+    if (output.discards && options.every !== undefined)
+      throw new FabricError("CLI_USAGE", `save a regular backup: ${output.name} discards it; name a file`);
+    const saved = await output.save(download, async ({ records }, path) => {
+      if (all && !options.allowEmpty) await assertNotEmptied(path, records);
     });
-  const toOutput = async () => {
-    const checked = Promise.withResolvers<BackupInput>();
-    await download(async (archive) => checked.resolve(await keptInMemory(archive)));
-    const saved = await checked.promise;
-    await writeToOutput(saved.bytes());
-    return saved;
+    return { ...saved, output };
   };
-  const write = file === "-" ? toOutput : toFile;
   try {
-    const { head, records } = await (job ? runBackupJob(options, job, write) : write());
+    const { head, records, output } = await (job ? runBackupJob(options, job, write) : write());
     progress.done();
+    const outcome = output.discards
+      ? `checked, but not kept, because ${output.name} discards it`
+      : `saved ${output.file === undefined ? `to ${output.name}` : file}`;
     print(
       options,
       { file, ...head, records: records.length },
-      () =>
-        `saved ${file === "-" ? "to standard output" : file}: ${count(records.length, "record")} of revision ${head.revision}`,
-      file === "-" ? process.stderr : process.stdout,
+      () => `${outcome}: ${count(records.length, "record")} of revision ${head.revision}`,
+      output.isStandardOutput ? process.stderr : process.stdout,
     );
   } finally {
     progress.done();
@@ -85,35 +79,21 @@ export async function save(file: string, command: Command): Promise<void> {
 }
 
 /** Returns undefined for a backup that no server records. @throws CLI_USAGE */
-async function jobOf(file: string, options: SaveOptions): Promise<BackupJob | undefined> {
+function jobOf(file: string, options: SaveOptions): BackupJob | undefined {
   const { store, all = false, every } = options;
   const usage = (message: string) => new FabricError("CLI_USAGE", message);
-  if (file === "-" && process.stdout.isTTY)
-    throw usage("save a snapshot: standard output is a terminal; name a file, or use a pipe");
   if (store !== undefined && !all)
     throw usage(
       "save a snapshot of --store: only complete stores can be saved directly; add --all, or omit --store to use a running server",
     );
+  const command = async () => (await configFileOf(options))?.text(backupCommandKey);
   const isRecorded = all && store === undefined;
-  if (every === undefined) return isRecorded ? { file, everyMs: undefined, command: undefined } : undefined;
+  if (every === undefined) return isRecorded ? { file, everyMs: undefined, command } : undefined;
   if (!isRecorded)
     throw usage(
       `save ${file}: --every is for complete backups through a running server; add --all, and omit --store`,
     );
-  const command = file === "-" ? undefined : (await configFileOf(options))?.text(backupCommandKey);
   return { file, everyMs: duration("--every", every), command };
-}
-
-/** Unlike other output, a backup that its reader did not take completely is a failure. @throws FILES_WRITE_FAILED */
-async function writeToOutput(parts: AsyncIterable<Uint8Array>): Promise<void> {
-  // The handler for all commands would turn a full disk into a crash.
-  process.stdout.removeAllListeners("error").on("error", () => undefined);
-  for await (const part of parts) {
-    const cause = await new Promise((resolve) => process.stdout.write(part, resolve));
-    if (!cause) continue;
-    const why = `write to standard output: ${systemReason(cause)}; discard the incomplete backup`;
-    throw new FabricError("FILES_WRITE_FAILED", why, { cause });
-  }
 }
 
 export async function restore(file: string, command: Command): Promise<void> {
@@ -134,7 +114,7 @@ async function restoreFile(path: string, command: Command, progress: Progress) {
   const options = command.opts<RestoreOptions & SelectionFlags>();
   const selection = selectionOf(file, options);
   // Detects a damaged file before anything is sent.
-  const { head, records, bytes } = await readBackup(path);
+  const { head, records } = await readBackup(path);
   if (selection) {
     progress.step(options.dryRun ? "comparing" : "restoring");
     return restoreChosen(file, { head, records }, selection, options);
@@ -155,8 +135,11 @@ async function restoreFile(path: string, command: Command, progress: Progress) {
     (name) => !records.some(({ key }) => key === declaredSetsPrefix + name),
   );
   progress.step("restoring");
-  if (spec === undefined) await connect(options).upload("PUT", "/v1/snapshot", progress.counted(bytes()));
-  else {
+  if (spec === undefined) {
+    const { datacenter, revision, at } = head;
+    const archive = packSnapshot({ datacenter, revision, at }, records);
+    await connect(options).upload("PUT", "/v1/snapshot", progress.counted(archive));
+  } else {
     const { wasEmpty } = await withStore(spec, access, (store) =>
       restoreFullBackup(store, systemClock, records),
     );

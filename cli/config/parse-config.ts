@@ -9,6 +9,7 @@ import * as yaml from "yaml";
 import { FabricError } from "../../base/errors/index.ts";
 import { parseYaml } from "../../base/files/index.ts";
 import { nearest } from "./nearest.ts";
+import { backupCommandKey } from "./roles.ts";
 
 export interface ConfigEntry {
   /** A flag without its hyphens, or the key of a limit. */
@@ -25,12 +26,16 @@ export interface Config {
 
 /** @throws CLI_USAGE with `path` and the line */
 export function parseConfig(path: string, text: string): Config {
+  const withAdvice = (line: number, why: string) =>
+    text.split(/\r\n?|\n/)[line - 1]?.startsWith(`${backupCommandKey}:`) && !why.includes("quotes")
+      ? `${why}; put the whole command in single quotes, and double each single quote in it`
+      : why;
   // Text copied from a web page can have non-breaking spaces.
   const [document, second] = parseYaml(yaml, text.replaceAll("\u00a0", " "), {
     schema: "failsafe",
     // Earlier releases accept tabs, and the one nested block is not ambiguous with them.
     tolerated: ["TAB_AS_INDENT"],
-    fail: (line, why) => configError(path, line, why),
+    fail: (line, why) => configError(path, line, withAdvice(line, why)),
   });
   if (second)
     throw configError(

@@ -75,6 +75,8 @@ export interface ServerBackends {
   readonly autopilot?: AutopilotSettings;
   readonly datacenters?: Datacenters;
   readonly links?: LinkStore;
+  /** Returns true while clients may have indexes of a store that a restore has replaced. */
+  readonly isRestoredLately?: () => boolean;
   /** Returns the stored sets, for a snapshot. */
   readonly setRecords?: () => Promise<readonly SnapshotRecord[]>;
   /** Loads the operations of the features. `lazyApi` calls it, and passes the result as `featureOperations`. */

@@ -197,7 +197,7 @@ export function heddleOperations(
 
 function contextOf(
   { self, clock, random = Math.random, onWarning }: ApiOptions,
-  { registry, writer, acl }: ServerBackends,
+  { registry, writer, acl, isRestoredLately }: ServerBackends,
 ): ReadContext {
   return {
     registry,
@@ -211,6 +211,7 @@ function contextOf(
     },
     defaultPolicy: acl?.defaultPolicy ?? "allow",
     longPolls: new LongPolls(registry, clock, random),
+    isRestoredLately,
     answers: new SharedAnswers(clock),
     locks: new LockQueues(registry, clock),
     random,

@@ -18,8 +18,9 @@ import type { Query } from "../http/query.ts";
 import { type ApiResponse, pathOf } from "../http/request.ts";
 import type { Call } from "../http/route.ts";
 import { jsonList } from "./json-list.ts";
+import { fanoutLimits } from "./limits.ts";
 import type { LockQueues } from "./lock-queues.ts";
-import { type LongPolls, waitDefaultMs } from "./long-polls.ts";
+import { boundedWaitMs, type LongPolls, waitDefaultMs } from "./long-polls.ts";
 import { isTooStale, type ReadMode, readMode } from "./read-mode.ts";
 import type { Answer, SharedAnswers } from "./shared-answers.ts";
 import { maySkipQueue, turn } from "./turns.ts";
@@ -34,6 +35,7 @@ export interface ReadContext {
   readonly defaultPolicy: "allow" | "deny";
   readonly longPolls: LongPolls;
   readonly answers: SharedAnswers<ReadAnswer>;
+  readonly isRestoredLately?: (() => boolean) | undefined;
   readonly locks: LockQueues;
   readonly random: () => number;
   readonly warnings: Warnings;
@@ -76,8 +78,11 @@ export function blockingRead(
   if (index === 0) return answerPlain(read);
   if (registry.indexOf(topic) > index) return answerWatcher(read);
   query.release();
+  // The new store would take long to reach such an index, and the client would miss the restore and all changes until then.
+  const mayBeForeign = index > registry.indexOf(topic) && context.isRestoredLately?.();
+  const boundMs = mayBeForeign ? Math.min(boundedWaitMs(waitMs), fanoutLimits.foreignIndexWaitMs) : waitMs;
   return context.longPolls
-    .wait(topic, index, waitMs, request.signal, read.mode)
+    .wait(topic, index, boundMs, request.signal, read.mode)
     .then(() => answerAfterWait(read));
 }
 

@@ -18,4 +18,6 @@ export const fanoutLimits = {
   lockQuietMs: 100,
   /** Maximum delay for a reader of a lock that keeps changing. */
   lockWakeMaxMs: 1000,
+  /** Maximum wait of a blocking query soon after the restore of a store, if its index may come from the previous store. */
+  foreignIndexWaitMs: 5000,
 } as const;

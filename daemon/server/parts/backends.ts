@@ -8,6 +8,7 @@ import { AutopilotSettings, declaredSetsPrefix, type Registry } from "../../../r
 import { linksComponents } from "../../process/federation-component.ts";
 import type { ServerOptions } from "../../process/options.ts";
 import { createInitialToken, serverAcl } from "../acl.ts";
+import { restoredLately } from "../backups/restored-lately.ts";
 import { logControl } from "../control-log.ts";
 import { evictionFrom } from "../ephemeral-sweep.ts";
 import { fabricBackend } from "../fabric-backend.ts";
@@ -70,7 +71,7 @@ export const backendsPart = serverPart({
     settings: settingsPart,
   },
   async open(
-    { options, clock, log },
+    { options, clock, log, teardown },
     { storage: { store }, catalog, plan: { pools }, authority, federation, reports, questions, settings },
   ) {
     const { registry, writer } = catalog;
@@ -104,6 +105,7 @@ export const backendsPart = serverPart({
         links: federation.linkStore,
         recovery: recoveryBackend(async () => new (await loadRecovery())(store, clock), writer, store, clock),
         authorities,
+        isRestoredLately: await restoredLately(store, { clock, teardown }),
         ...options.limits?.api,
         ...(mesos && { mesos }),
         ...(acl && { acl }),

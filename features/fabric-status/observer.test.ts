@@ -1,5 +1,6 @@
 /** Each fault becomes one problem with its cause, and a healthy fabric has none. */
 import { describe, expect, onTestFinished, test } from "vitest";
+import { statusRow } from "../../api/index.ts";
 import { parseCidr } from "../../base/addr/index.ts";
 import { fabricStatusLimits, reportLimits } from "../../daemon/process/limits.ts";
 import { Recovery } from "../../ipam/index.ts";
@@ -34,6 +35,21 @@ test("a node of an earlier release is marked as not observed, and is no problem"
     nodes: [{ state: "ok" }, { name: "old", version: "0.3.0", state: "unobserved" }],
     unobserved: [{ nodes: ["old"], reason: expect.stringContaining("upgrade") }],
   });
+});
+
+test("a store that cannot be read is a problem, and a read outdates the advice on a lost quorum", async () => {
+  let isReadable = false;
+  const read = async () => (isReadable ? [] : Promise.reject(new Error("no leader")));
+  const fabric = await observedFabric({ backups: { read } });
+  onTestFinished(() => fabric.close());
+  expect(await fabric.read()).toMatchObject({ state: "degraded", problems: [{ code: "store-unread" }] });
+  fabric.serverRows.push(
+    statusRow("etcd", [{ code: "etcd-no-quorum", summary: "none", fix: "recover" }], { ok: "" }),
+  );
+  for (const _ of [1, 2, 3]) await fabric.clock.advance(reportLimits.reportEveryMs);
+  expect((await fabric.read()).problems).toMatchObject([{ code: "etcd-no-quorum" }]);
+  isReadable = true;
+  expect(await fabric.read()).toMatchObject({ state: "ok", problems: [] });
 });
 
 test("a recovery is the only problem from its first moment, and no node counts as well or as down", async () => {

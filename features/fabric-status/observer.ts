@@ -152,6 +152,8 @@ export class FabricObserver {
     const ofLinks = examineLinks(links, nowMs);
     // This server sees broken links itself, and the rows that repeat them lag behind.
     const isRepeated = ({ name, code }: FailingRow, isSelf: boolean) =>
+      // The read has needed a quorum.
+      (isRead && code !== undefined && ofLostStore.includes(code)) ||
       (name === "recovery" && isRecovering) ||
       (name === "links" && ofLinks.problems.length > 0) ||
       (code === "link-broken" && isSelf);
@@ -210,6 +212,7 @@ export class FabricObserver {
       ...ofBackups.problems.filter(({ code, subject }) => !causes.explain(code, subject)),
       ...this.#stored.releases.flatMap(failingRows).map((row) => rowProblem(row, "the fabric")),
     ];
+    if (!isRead && problems.length === 0) problems.push(unread(status));
     const lostNames = this.#shares(nodes, lostNamesShare, lostNamesShape).flatMap(({ node, value }) =>
       value.map((lost) => ({ ...lost, node })),
     );
@@ -301,6 +304,19 @@ export class FabricObserver {
     ]);
     return results.every(({ status }) => status === "fulfilled");
   }
+}
+
+/** Rows with these codes outlast the return of the store by some seconds, and their advice would then do harm. */
+const ofLostStore: readonly string[] = ["etcd-no-quorum", "store-lost"];
+
+function unread({ observedBy, store }: FabricStatus): FabricProblem {
+  return {
+    code: "store-unread",
+    kind: "store",
+    subject: store.engine,
+    summary: `server ${observedBy} could not read its store in time, so it may not know of other problems`,
+    fix: "run this command again; if the problem stays, check the disks and the load of the servers, and the network between them",
+  };
 }
 
 const tooSlow = "they could not be read from the store in time; this is their last known state";

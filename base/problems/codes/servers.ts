@@ -12,6 +12,8 @@ const ownReasons = [
 export const serverProblems = {
   /** A server cannot reach its store. */
   "store-lost": {},
+  /** A server could not read its store for the status, and knows no reason yet. */
+  "store-unread": {},
   /** The store, or the journal of an agent, refuses writes, for example on a full disk. */
   "writes-refused": { explainedBy: ["etcd-disk-unusable", "host-disk"] },
   /** Writes keep ending with an unknown outcome, for example because the leader of the store keeps changing. */

@@ -80,14 +80,14 @@ export {
   type AgentTrustEvent,
   type ClusterProof,
 } from "./trust/agent-trust.ts";
-export { fabricOfAuthorities } from "./trust/authority.ts";
+export { createKeyPair, fabricOfAuthorities } from "./trust/authority.ts";
 export { AuthorityRotation } from "./trust/authority-rotation.ts";
 export { stepOf, trustedAuthorities, waitedFor } from "./trust/authority-state.ts";
 export { CertificateIssuer } from "./trust/certificate-issuer.ts";
 export { ClusterMembers, clusterRefused } from "./trust/cluster-members.ts";
 export { authorityOfToken, isPassingRefusal } from "./trust/enrollment.ts";
 export { EphemeralNodes, type EphemeralRecord, type Evict, isEphemeral } from "./trust/ephemeral-nodes.ts";
-export { certifiedIdentity } from "./trust/identity-files.ts";
+export { certifiedIdentity, saveIdentity } from "./trust/identity-files.ts";
 export { fingerprintOf, isServerToken, parseServerToken, parseToken } from "./trust/join-token.ts";
 export type { TokenRecord } from "./trust/join-tokens.ts";
 export { ephemeralTokensPrefix } from "./trust/keys.ts";

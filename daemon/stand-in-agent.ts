@@ -1,6 +1,8 @@
 /**
  * The agent of `heddle up` while its server cannot open a replicated store. It works like any agent without a server: it
  * answers DNS from its cache and keeps the kernel's rules. The usual agent replaces it as soon as the server has started.
+ *
+ * If the server has lost its member of etcd, the store may well work, so the agent joins through the other servers.
  */
 import { failedRow } from "../api/index.ts";
 import { pause, systemClock } from "../base/clock/index.ts";
@@ -9,13 +11,14 @@ import { problemOfFault } from "../base/problems/index.ts";
 import { type RunningAgent, startAgent } from "./agent/agent.ts";
 import { type AgentPart, agentPart } from "./agent/agent-part.ts";
 import type { AgentOptions } from "./process/options.ts";
+import { spareAccess } from "./spare-access.ts";
 
 const retryMs = 1000;
 const interruption = new Error("the server needs a stand-in");
 
 export class StandInAgent {
   readonly #parts: readonly AgentPart[];
-  readonly #options: AgentOptions;
+  #options: AgentOptions;
   readonly #ending = new AbortController();
   readonly #first = Promise.withResolvers<RunningAgent>();
   #running: Promise<RunningAgent> | undefined;
@@ -48,6 +51,12 @@ export class StandInAgent {
       log.error({ error }, "start the agent without its server");
       this.#running = undefined;
     });
+  }
+
+  /** Like `begin`, for a server that cannot start until an operator repairs its member. */
+  beginElsewhere(why: () => Fault): void {
+    this.#options = { ...this.#options, ...spareAccess(this.#options.dataDir) };
+    this.begin(why);
   }
 
   /**

@@ -17,6 +17,7 @@ import { startOrUnwind } from "./process/teardown.ts";
 import type { LocalServer } from "./server/local-server.ts";
 import type { RunningServer } from "./server/server.ts";
 import type { ServerEvents, ServerPart } from "./server/server-part.ts";
+import { spareAccessPart } from "./spare-access.ts";
 import { StandInAgent } from "./stand-in-agent.ts";
 
 export type UpOptions = Omit<AgentOptions, "servers"> &
@@ -69,14 +70,15 @@ export async function startUp(
       };
       let starting: Promise<LocalServer> | undefined;
       const startServer = () => (starting ??= run());
+      const parts = options.grpc ? [...agentParts, spareAccessPart(startServer)] : agentParts;
       let agent = isDnsFirst
         ? await standIn.unlessNeeded((needed) =>
-            startAgent(agentParts, ofAgent, () => Promise.race([startServer(), needed])),
+            startAgent(parts, ofAgent, () => Promise.race([startServer(), needed])),
           )
         : undefined;
       const { containerPools, moveStore } = await startServer();
       await standIn.makeWay();
-      agent ??= await startAgent(agentParts, ofAgent, startServer);
+      agent ??= await startAgent(parts, ofAgent, startServer);
       teardown.add("agent", agent.stop);
       both = { ...agent, containerPools, moveStore, stop: () => teardown.stop(options.log) };
       return both;
@@ -85,7 +87,7 @@ export async function startUp(
   const agent = await Promise.race([
     first.catch((error: unknown) => {
       // Only the operator can repair a member, and the containers need their agent meanwhile. A refused join ends the process.
-      if (isFabricError(error, "ETCD_MEMBER_STATE") && !options.join) standIn.begin(() => error);
+      if (isFabricError(error, "ETCD_MEMBER_STATE") && !options.join) standIn.beginElsewhere(() => error);
       return standIn.instead(error);
     }),
     standIn.started,

@@ -180,6 +180,13 @@ export class CertificateIssuer {
     return withTrust(leaf, state, nowMs);
   }
 
+  /** Issues a certificate for the node of this server's own process, without a record. @throws CONTROL_AUTHORITY_LOST */
+  async issueUnrecorded(node: string, request: string): Promise<IssuedCertificate> {
+    const [item] = await readKeys(this.#store, [generationsPrefix + node]);
+    const generation = item ? parseRecord<number>(item) : 0;
+    return this.#sign(await this.authorities.now(), node, generation, request, this.#clock.wallMs());
+  }
+
   /** Issues a certificate for a server of the fabric. @throws CONTROL_AUTHORITY_LOST */
   async issueServer(
     name: string,

@@ -20,6 +20,10 @@ export const resourceLimits = {
 
 /** Limits and intervals by which agents learn the servers and spread over them. */
 export const learningLimits = {
+  /** Interval at which `heddle up` compares the other servers with those that it keeps for a start without its own. */
+  spareCheckMs: 10_000,
+  /** Age at which it replaces the certificate for such a start. */
+  spareRenewMs: 3600_000,
   /** Maximum number of servers that an agent learns; running servers come first. */
   learnedServersMax: 16,
   /** An agent verifies a new address after a random delay of up to this time per node. */

@@ -125,6 +125,8 @@ export interface AgentOptions extends ProcessOptions {
   readonly servers: readonly string[];
   /** False if the agent must use no other addresses than `servers`. Default: true. */
   readonly learnsServers?: boolean;
+  /** Directory of the node's certificate; default `identity` in the data directory. */
+  readonly identityDirectory?: string;
   /** Join token from `heddle token create`, for the first connection. */
   readonly joinToken?: string;
   /** The Kubernetes cluster of which this host is a node. */

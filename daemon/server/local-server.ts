@@ -15,7 +15,7 @@ export interface LocalServer {
   readonly api: NonNullable<ApiOptions["server"]>;
   readonly trust: TrustBackend;
   /** Certificates of the fabric's authority, for HTTPS of this process. */
-  readonly certificates: Pick<CertificateIssuer, "issueServing" | "authorities">;
+  readonly certificates: Pick<CertificateIssuer, "issueServing" | "issueUnrecorded" | "authorities">;
   readonly registry: Pick<Registry, "onChange">;
   /** Lists this server in the service `consul` until it stops. */
   announce(identity: Omit<ServerIdentity, "address">): Promise<void>;

@@ -69,7 +69,7 @@ export const connectionPart = agentPart({
     const learnsServers = hasRemoteServer && options.learnsServers !== false;
     const [wireguard] = parts.earlier("identity");
     const [joinProof] = parts.earlier("joinProof");
-    const identityDirectory = join(options.dataDir, "identity");
+    const { identityDirectory = join(options.dataDir, "identity") } = options;
     const trust: AgentTrust | undefined = options.insecure
       ? undefined
       : await openTrust(context, node.name, identityDirectory, joinProof, () =>

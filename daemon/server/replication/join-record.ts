@@ -33,6 +33,11 @@ export function memberDirectory(dataDir: string): string {
   return join(dataDir, "etcd");
 }
 
+/** The folder with which the agent of `heddle up` reaches the other servers (daemon/spare-access.ts). */
+export function spareDirectory(dataDir: string): string {
+  return join(dataDir, "spare");
+}
+
 /** True from the admission on, and on the first server from the first admission on. */
 export function runsEtcd(dataDir: string): boolean {
   return existsSync(memberDirectory(dataDir)) || isInvited(dataDir);

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { systemClock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { copiedMachine, isCopied } from "../../process/machine.ts";
-import { joinRecordPath, memberDirectory, writeJoinRecord } from "./join-record.ts";
+import { joinRecordPath, memberDirectory, spareDirectory, writeJoinRecord } from "./join-record.ts";
 import { InspectedMember } from "./member/inspected-member.ts";
 import { MemberDirectory } from "./member/member-directory.ts";
 import { etcdPhase, isOnlyVoter, purgeEtcd, stopEtcd } from "./member/member-host.ts";
@@ -66,6 +66,7 @@ export async function purgeMember(
   }
   if (!isDryRun) {
     writeJoinRecord(dataDir, {});
+    rmSync(spareDirectory(dataDir), { recursive: true, force: true });
     await purgeEtcd(directory, systemClock);
   }
   const listed =
@@ -104,6 +105,7 @@ export function isMemberRemoved(dataDir: string): boolean {
 
 /** Makes the data directory of a removed server that of a node. The member goes last, because it shows that a step remains. */
 export async function dropRemovedMember(dataDir: string): Promise<void> {
-  for (const path of [join(dataDir, "store.sqlite"), joinRecordPath(dataDir)]) rmSync(path, { force: true });
+  for (const path of [join(dataDir, "store.sqlite"), joinRecordPath(dataDir), spareDirectory(dataDir)])
+    rmSync(path, { recursive: true, force: true });
   await purgeEtcd(memberDirectory(dataDir), systemClock);
 }

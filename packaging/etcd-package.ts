@@ -1,6 +1,7 @@
 /**
  * Builds the package heddle-etcd, which has the programs that servers run for a replicated store, and their licences. It has
- * no unit, script or file in PATH, so it changes nothing by itself and can be installed beside the distribution's etcd.
+ * no unit or file in PATH, so it changes nothing by itself and can be installed beside the distribution's etcd. Its only script
+ * refuses a removal.
  */
 import {
   chmodSync,
@@ -28,6 +29,11 @@ them. This package contains that program, and etcd 3.5 for the upgrade from 3.4.
 It brings no service of its own.`;
 /** Heddle's version is the revision, so that a build with a later Go or dependency is an upgrade too. */
 const revision = versionOf(manifest.version);
+
+/** The shell script that runs before a removal, with the arguments of dpkg or rpm. */
+export function removalScript(): string {
+  return readFileSync(join(module, "keep-for-member"), "utf8");
+}
 
 export function pinnedEtcd(): string {
   const goMod = readFileSync(join(module, "go.mod"), "utf8");
@@ -64,6 +70,8 @@ ${description.replace(/^/gm, " ")}
     mkdirSync(join(payload, "DEBIAN"));
     chmodSync(join(payload, "DEBIAN"), 0o755);
     writeFileSync(join(payload, "DEBIAN/control"), control);
+    writeFileSync(join(payload, "DEBIAN/prerm"), `#!/bin/sh\n${removalScript()}`);
+    chmodSync(join(payload, "DEBIAN/prerm"), 0o755);
     return packDebian(payload, `heddle-etcd_${version}_${debian}.deb`, options);
   });
 }
@@ -85,6 +93,8 @@ ${description}
 %install
 cp -a ${payload}/. %{buildroot}
 
+%preun
+${removalScript()}
 %files
 ${filesOf(payload).join("\n")}
 `;

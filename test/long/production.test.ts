@@ -38,8 +38,12 @@ const packageAndUnits: Interlude = async (machine) => {
   );
   expect(JSON.parse(s3.sh(`heddle join ${word("server")} --json --dry-run`)).changes).toEqual([]);
 
-  // Neither the package nor a purge of the network deletes a voter.
-  for (const command of ["apt-get purge -y heddle", "heddle down --purge --delete-etcd-data"])
+  // Neither the packages nor a purge of the network delete a voter.
+  for (const command of [
+    "apt-get purge -y heddle",
+    "apt-get purge -y heddle-etcd",
+    "heddle down --purge --delete-etcd-data",
+  ])
     expect(s3.sh(`! ${command} 2>&1`)).toContain("run `heddle server leave` first");
   expect(s3.sh(etcdPid)).toBe(pid);
   s3.sh("heddle down --purge; test -d /var/lib/heddle/etcd/data");

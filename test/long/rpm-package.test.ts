@@ -36,7 +36,7 @@ test("its scripts are shell, and start no service", () => {
   expect(scripts).not.toMatch(/^ *systemctl .*\b(start|enable)\b/m);
 });
 
-test("heddle-etcd has only the programs and their licences, and no script", () => {
+test("heddle-etcd has only the programs and their licences, and a script that guards its removal", () => {
   const etcd = etcdPackage(buildEtcdRpm, directory);
   expect(run(["rpm", "-qp", "--queryformat", "[%{FILEMODES:perms} %{FILENAMES}\n]", etcd])).toBe(
     `drwxr-xr-x /usr/lib/heddle
@@ -46,7 +46,7 @@ drwxr-xr-x /usr/share/doc/heddle-etcd
 -rw-r--r-- /usr/share/doc/heddle-etcd/copyright
 `,
   );
-  expect(run(["rpm", "-qp", "--scripts", etcd])).toBe("");
+  expect(run(["rpm", "-qp", "--scripts", etcd])).toMatch(/^preuninstall scriptlet .*heddle server leave/s);
 });
 
 test("installed into an empty root, it runs with its bundled Node", () => {

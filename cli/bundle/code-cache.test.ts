@@ -5,6 +5,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   utimesSync,
   writeFileSync,
 } from "node:fs";
@@ -53,6 +54,32 @@ test("the first run uses precompiled chunks, and leaves a file that replaces the
   expect(cachedOf(["a"])).toEqual(["a"]);
   for (const file of globSync(`${parent}/*/*.pre`)) rmSync(file);
   expect(cachedOf(["a"])).toEqual(["a"]);
+});
+
+test("another kind of process gets no code of this one", () => {
+  new CodeCache(parent, "one", "agent").open("first.js")("a", '"a"', "a");
+  vi.runAllTimers();
+  expect(cachedOf(["a"])).toEqual([]);
+});
+
+test("the first run that lasts adds its functions to the file of a run that has ended at once", () => {
+  const run = (lasts: boolean) => {
+    const earlier = process.listeners("exit");
+    const source = `0, function work() { return [${"Math.random(),".repeat(200)}]; }`;
+    const work = new CodeCache(parent, "one").open("first.js")("a", source, "a").runInThisContext();
+    if (lasts) {
+      work();
+      vi.runAllTimers();
+    }
+    for (const atExit of process.listeners("exit")) if (!earlier.includes(atExit)) atExit(0);
+    const { size, ino } = statSync(globSync(`${parent}/*/first.js.*`)[0] ?? "");
+    return { size, ino };
+  };
+  const short = run(false);
+  expect(run(false)).toEqual(short);
+  const long = run(true);
+  expect(long.size).toBeGreaterThan(short.size + 1000);
+  expect(run(true)).toEqual(long);
 });
 
 test("another bundle gets no code of this one", () => {

@@ -2,6 +2,9 @@
  * Keeps V8's compiled code of a bundle's chunks between runs. Node's own cache holds only the top level of a file, and costs a
  * lookup per file. This one is written after the code has run, so it also holds the functions that were called.
  *
+ * Each kind of process has its own files, because it calls other functions. A run that ends at once, such as one with `--help`
+ * or a wrong option, has called few of them, so the next run that lasts replaces its files.
+ *
  * One file serves one `import()`, with all chunks that it loads: a CRC-32 of the rest, the length of the index, the index as JSON,
  * and the code. V8 trusts cached code, so a damaged file is ignored, and the cache stands beside the installed packages, never
  * in a directory that other users can write to. Without a cache, or without the right to write it, everything works more slowly.
@@ -33,23 +36,30 @@ const saveAfterMs = 2000;
 /** The cache of another bundle is removed after this time without a write. */
 const otherAgeMaxMs = 24 * 3600 * 1000;
 const prefix = "bundle-";
+/** An empty entry of this name marks the file of a run that has ended within `saveAfterMs`. */
+const shortRun = "";
 
 export class CodeCache {
   readonly #directory: string;
+  readonly #kind: string;
   /** Code to be written, by file. */
   readonly #unsaved = new Map<string, Code>();
+  /** Code that is written again if this run lasts. */
+  readonly #ofShortRuns = new Map<string, Code>();
   #timer: NodeJS.Timeout | undefined;
 
   /** `bundle` identifies the content and the place of the chunks, because V8 compares only the length of a source. */
-  constructor(parent: string, bundle: string) {
+  constructor(parent: string, bundle: string, kind = "command") {
+    this.#kind = kind;
     this.#directory = join(parent, `${prefix}${crc32(bundle).toString(16)}`);
   }
 
   /** Returns the compiler for the chunk `first` and the chunks that it loads. */
   readonly open = (first: string): Compile => {
     const tag = engineTag();
-    const file = `${this.#directory}/${first}.${tag}`;
+    const file = `${this.#directory}/${first}.${tag}.${this.#kind}`;
     const code = read(file);
+    if (code.delete(shortRun)) this.#saveLater(file, code, this.#ofShortRuns);
     return (name, source, filename) => {
       const isCached = code.has(name);
       const cachedData = (isCached ? code : read(this.#precompiled(name, tag))).get(name);
@@ -74,29 +84,36 @@ export class CodeCache {
     return `${this.#directory}/${name}.${tag}.pre`;
   }
 
-  #saveLater(file: string, code: Code): void {
-    this.#unsaved.set(file, code);
+  #saveLater(file: string, code: Code, files = this.#unsaved): void {
+    files.set(file, code);
     if (this.#timer) return;
-    this.#timer = setTimeout(this.#save, saveAfterMs).unref();
-    process.on("exit", this.#save);
+    this.#timer = setTimeout(() => this.#save([...this.#ofShortRuns, ...this.#unsaved]), saveAfterMs).unref();
+    process.on("exit", this.#saveAtExit);
   }
 
-  readonly #save = (): void => {
+  readonly #saveAtExit = (): void => {
+    const mark = (code: Code): Code => new Map(code).set(shortRun, Buffer.alloc(0));
+    this.#save([...this.#unsaved].map(([file, code]) => [file, mark(code)]));
+  };
+
+  #save(files: readonly (readonly [string, Code])[]): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
-    process.off("exit", this.#save);
+    process.off("exit", this.#saveAtExit);
+    this.#unsaved.clear();
+    this.#ofShortRuns.clear();
+    if (files.length === 0) return;
     try {
       if (!existsSync(this.#directory)) {
         makeDirectory(this.#directory, 0o755);
         removeOld(dirname(this.#directory));
       }
       accessSync(this.#directory, constants.W_OK);
-      for (const [file, code] of this.#unsaved) write(file, code);
+      for (const [file, code] of new Map(files)) write(file, code);
     } catch {
       // For example a read-only installation, or another user's.
     }
-    this.#unsaved.clear();
-  };
+  }
 }
 
 /** Cached code starts with V8's version and flags. Processes that differ in them would overwrite each other's files. */

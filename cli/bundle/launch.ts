@@ -54,7 +54,8 @@ async function precompile(entry: Entry): Promise<void> {
 
 function cacheOf({ filename, digest }: Entry): CodeCache {
   const bundle = dirname(filename);
-  return new CodeCache(compileCacheOf(join(bundle, "..", "..")), `${digest} ${bundle}`);
+  const kind = ["up", "agent", "server"].find((role) => role === process.argv[2]);
+  return new CodeCache(compileCacheOf(join(bundle, "..", "..")), `${digest} ${bundle}`, kind);
 }
 
 /** Returns the exports of the first chunk. */

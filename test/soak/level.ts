@@ -10,10 +10,16 @@ export interface Level {
   readonly isLevel: boolean;
 }
 
-/** `growthMax` returns the growth that still counts as level. */
-export function judgeLevel(series: readonly number[], growthMax: (before: number) => number): Level {
+export const lowest = (values: readonly number[]): number => Math.min(...values);
+
+/** `growthMax` returns the growth that still counts as level, and `typical` the value that stands for a quarter. */
+export function judgeLevel(
+  series: readonly number[],
+  growthMax: (before: number) => number,
+  typical: typeof lowest = median,
+): Level {
   const quarter = Math.max(1, Math.floor(series.length / 4));
-  const before = median(series.slice(-2 * quarter, -quarter));
-  const after = median(series.slice(-quarter));
+  const before = typical(series.slice(-2 * quarter, -quarter));
+  const after = typical(series.slice(-quarter));
   return { before, after, isLevel: after - before <= growthMax(before) };
 }

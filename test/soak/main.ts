@@ -7,17 +7,20 @@ import { insideSandbox, runInSandbox } from "../world.ts";
 import { soak } from "./soak.ts";
 
 const minutesMax = 1440;
-const usage = `usage: npm run soak -- [--minutes N] [--fast-path [--control]] [--json]
+const usage = `usage: npm run soak -- [--minutes N] [--servers 1|3] [--light] [--fast-path [--control]] [--json]
 
-Runs a server and two agents under a steady load of containers, connections, registrations, DNS queries and keys. Needs root.
-Exits with status 1 if an answer is wrong, an error is logged, or memory, open files or tracked flows still grow at the end.
+Runs a fabric under a steady load of containers, connections, services, DNS queries, keys, locks, policies and tokens, each
+with a name of its own. Needs root. Exits with status 1 if an answer is wrong, an error is logged, or heap, memory, open files,
+tracked flows or the size of the store still grow at the end.
 
   --minutes N  duration, 1 to ${minutesMax} (default 30); below 15, histories are still filling and memory may grow
+  --servers N  1: a server and two agents (default); 3: the production fabric, with etcd, ACLs and one more node
+  --light      use about a tenth of a core beyond an idle fabric; histories then take up to an hour to fill
   --fast-path  run the agents with the fast path
   --control    keep the fast path from closing reset connections in conntrack; tracked flows must then grow
   --json       print the verdicts as one JSON object in the last line
 
-Example: npm run soak -- --minutes 60`;
+Example: npm run soak -- --minutes 120 --servers 3 --light`;
 
 function print(line: string): void {
   process.stdout.write(`${line}\n`);
@@ -28,6 +31,8 @@ function readOptions() {
     const { values } = parseArgs({
       options: {
         minutes: { type: "string", default: "30" },
+        servers: { type: "string", default: "1" },
+        light: { type: "boolean", default: false },
         "fast-path": { type: "boolean", default: false },
         control: { type: "boolean", default: false },
         json: { type: "boolean" },
@@ -35,6 +40,7 @@ function readOptions() {
       },
     });
     const minutes = Number(values.minutes);
+    if (!["1", "3"].includes(values.servers)) throw new Error("--servers must be 1 or 3");
     if (values.control && !values["fast-path"]) throw new Error("--control needs --fast-path");
     if (minutes >= 1 && minutes <= minutesMax) return { ...values, minutes };
     throw new Error(`--minutes must be a number from 1 to ${minutesMax}`);
@@ -56,10 +62,13 @@ async function main(): Promise<number> {
     await bundle(projectRoot);
     return runInSandbox([process.execPath, import.meta.filename, ...process.argv.slice(2)]);
   }
-  const { minutes, "fast-path": hasFastPath, control: isControl } = options;
-  const verdicts = await soak({ minutes, hasFastPath, isControl }, print);
+  const { minutes, "fast-path": hasFastPath, control: isControl, light: isLight } = options;
+  const verdicts = await soak(
+    { minutes, hasFastPath, isControl, isLight, isProduction: options.servers === "3" },
+    print,
+  );
   for (const { subject, isMet, summary } of verdicts)
-    print(`${isMet ? "ok    " : "FAILED"}  ${subject.padEnd(24)}${summary}`);
+    print(`${isMet ? "ok    " : "FAILED"}  ${subject.padEnd(28)}${summary}`);
   if (options.json) print(JSON.stringify({ minutes, verdicts }));
   return verdicts.every(({ isMet }) => isMet) ? 0 : 1;
 }

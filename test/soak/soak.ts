@@ -1,11 +1,10 @@
-/** Runs the workloads against a server and two agents, samples the processes, and judges the run. */
+/** Runs the workloads against a fabric, samples the processes, and judges the run. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Background } from "../lab/command.ts";
 import { fastPathAttached } from "../lab/fast-path.ts";
-import { TestCluster } from "../lab/test-cluster.ts";
-import { judgeLevel } from "./level.ts";
+import { judgeLevel, type Level, lowest } from "./level.ts";
+import { apiOf, openSoaked, type Soaked, type SoakedProcess } from "./soaked-fabric.ts";
 import { type Usage, usageOf } from "./usage.ts";
-import { apiOf, openWorkloads, type Workload } from "./workloads.ts";
+import { openWorkloads, type Workload } from "./workloads.ts";
 
 export interface Verdict {
   readonly subject: string;
@@ -15,20 +14,25 @@ export interface Verdict {
 
 export interface SoakOptions {
   readonly minutes: number;
+  readonly isProduction: boolean;
+  readonly isLight: boolean;
   readonly hasFastPath: boolean;
   /** Shows that the load would fill conntrack without overlay/fast-path/bpf/resets.h. */
   readonly isControl: boolean;
 }
 
-interface Sampled {
-  readonly name: string;
-  readonly program: Background;
-  readonly samples: Usage[];
+interface Sampled extends SoakedProcess {
+  readonly samples: (Usage & { readonly heapMib: number | undefined })[];
 }
 
+const mib = 1024 * 1024;
 const sampleCount = 300;
-const samplesPerLine = 10;
+/** A short run takes fewer samples, so that they add little to its load. */
+const sampleEveryMinMs = 4000;
+const linesMax = 30;
 const memoryGrowthShareMax = 0.05;
+/** A database grows in steps, which are large beside a small store. */
+const storeStepMib = 1;
 const descriptorGrowthMax = 3;
 const flowGrowthShareMax = 0.05;
 /** Drops the fast path's packets for conntrack before conntrack sees them. */
@@ -36,26 +40,31 @@ const controlTable =
   "table inet control { chain early { type filter hook prerouting priority -250; meta priority 7273:1 meta l4proto tcp drop; }; }";
 
 export async function soak(options: SoakOptions, print: (line: string) => void): Promise<readonly Verdict[]> {
-  const { minutes, hasFastPath, isControl } = options;
+  const { minutes, hasFastPath, isControl, isLight } = options;
   const agent = () => ["--no-docker", ...(hasFastPath ? ["--fast-path"] : [])];
-  const cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 }, agent });
+  const soaked = await openSoaked(options.isProduction, agent);
+  const { cluster } = soaked;
   try {
     for (const host of cluster.hosts) {
       if (hasFastPath) await fastPathAttached(host);
       if (isControl) host.run(["nft", controlTable]);
     }
-    const processes: Sampled[] = [
-      { name: "server", program: cluster.fabric.server, samples: [] },
-      ...cluster.hosts.map((host) => ({ name: host.name, program: cluster.fabric.agent(host), samples: [] })),
-    ];
+    const processes = soaked.processes.map((each): Sampled => ({ ...each, samples: [] }));
     const ending = new AbortController();
-    const running = (await openWorkloads(cluster)).map((workload) => repeat(workload, ending));
-    await sample(processes, minutes, ending.signal, print);
-    const isComplete = !ending.signal.aborted && processes.every(({ program }) => program.running);
+    const running = (await openWorkloads(cluster, isLight)).map((workload) => repeat(workload, ending));
+    const stored = await sample(soaked, processes, minutes, ending.signal, print).catch((error: unknown) => {
+      print(`sampling has failed: ${String(error)}`);
+    });
     ending.abort();
-    const verdicts = [...(await Promise.all(running)), ...processes.map(judgeLog)];
-    if (!isComplete) return verdicts;
-    return [...verdicts, await judgeStatus(cluster), ...processes.flatMap(judgeUsage)];
+    const verdicts = [...(await Promise.all(running)), ...processes.flatMap(judgeLog)];
+    if (!stored) return [...verdicts, { subject: "duration", isMet: false, summary: "the run ended early" }];
+    const store = judgeLevel(stored, (before) => Math.max(storeStepMib, before * memoryGrowthShareMax));
+    return [
+      ...verdicts,
+      await judgeStatus(soaked),
+      ...processes.flatMap(judgeUsage),
+      verdictOf("store in MiB", store),
+    ];
   } finally {
     await cluster.dispose();
   }
@@ -74,63 +83,72 @@ async function repeat(workload: Workload, ending: AbortController): Promise<Verd
   }
 }
 
+/** Returns the sizes of the store in MiB, or undefined if the run was ended. @throws if a process has ended */
 async function sample(
+  soaked: Soaked,
   processes: readonly Sampled[],
   minutes: number,
   signal: AbortSignal,
   print: (line: string) => void,
-): Promise<void> {
-  const printRow = (cells: readonly string[]) => print(cells.map((cell) => cell.padStart(11)).join(""));
-  printRow(["minute", ...processes.flatMap(({ name }) => [`${name} MiB`, "open files", "flows", "CPU s"])]);
-  for (let count = 1; count <= sampleCount; count++) {
-    await sleep((minutes * 60_000) / sampleCount);
-    if (signal.aborted || processes.some(({ program }) => !program.running)) return;
-    const cells = [((count * minutes) / sampleCount).toFixed(1)];
-    for (const { program, samples } of processes) {
-      const usage = usageOf(program.pid);
+): Promise<readonly number[] | undefined> {
+  const printRow = (cells: readonly string[]) => print(cells.map((cell) => cell.padStart(12)).join(""));
+  printRow(["minute", "process", "heap MiB", "memory MiB", "open files", "flows", "CPU s", "store MiB"]);
+  const total = Math.min(sampleCount, Math.floor((minutes * 60_000) / sampleEveryMinMs));
+  const stored: number[] = [];
+  for (let count = 1; count <= total; count++) {
+    await sleep((minutes * 60_000) / total);
+    if (signal.aborted) return undefined;
+    const storeMib = (await soaked.storeBytes()) / mib;
+    stored.push(storeMib);
+    for (const [at, { name, pid, heapBytes, samples }] of processes.entries()) {
+      const usage = { ...usageOf(pid), heapMib: heapBytes && (await heapBytes()) / mib };
       samples.push(usage);
-      cells.push(
+      if (count % Math.ceil(total / linesMax) !== 0) continue;
+      printRow([
+        ((count * minutes) / total).toFixed(1),
+        name,
+        usage.heapMib?.toFixed(1) ?? "",
         usage.memoryMib.toFixed(1),
         `${usage.descriptors}`,
         `${usage.trackedFlows}`,
-        usage.cpuSeconds.toFixed(0),
-      );
+        usage.cpuSeconds.toFixed(1),
+        ...(at === 0 ? [storeMib.toFixed(1)] : []),
+      ]);
     }
-    if (count % samplesPerLine === 0) printRow(cells);
   }
+  return stored;
 }
 
-function judgeUsage({ name, samples }: Sampled): Verdict[] {
+function judgeUsage({ name, samples, program }: Sampled): Verdict[] {
+  const seriesOf = (field: keyof (typeof samples)[number]) => samples.map((each) => each[field] ?? 0);
+  const ofMemory = (before: number) => before * memoryGrowthShareMax;
   const levels = {
-    "memory in MiB": judgeLevel(
-      samples.map(({ memoryMib }) => memoryMib),
-      (before) => before * memoryGrowthShareMax,
-    ),
-    "open files": judgeLevel(
-      samples.map(({ descriptors }) => descriptors),
-      () => descriptorGrowthMax,
-    ),
-    "tracked flows": judgeLevel(
-      samples.map(({ trackedFlows }) => trackedFlows),
-      (before) => before * flowGrowthShareMax,
-    ),
+    // The heap is read without a collection, so only its low points show what is in use.
+    ...(program && { "heap in MiB": judgeLevel(seriesOf("heapMib"), ofMemory, lowest) }),
+    "memory in MiB": judgeLevel(seriesOf("memoryMib"), ofMemory),
+    "open files": judgeLevel(seriesOf("descriptors"), () => descriptorGrowthMax),
+    ...(program && {
+      "tracked flows": judgeLevel(seriesOf("trackedFlows"), (before) => before * flowGrowthShareMax),
+    }),
   };
-  return Object.entries(levels).map(([resource, { before, after, isLevel }]) => ({
-    subject: `${name} ${resource}`,
-    isMet: isLevel,
-    summary: `${isLevel ? "level" : "growing"}: ${before.toFixed(0)} in the third quarter, ${after.toFixed(0)} in the last`,
-  }));
+  return Object.entries(levels).map(([resource, level]) => verdictOf(`${name} ${resource}`, level));
 }
 
-function judgeLog({ name, program }: Sampled): Verdict {
+function verdictOf(subject: string, { before, after, isLevel }: Level): Verdict {
+  const summary = `${isLevel ? "level" : "growing"}: ${+before.toFixed(1)} in the third quarter, ${+after.toFixed(1)} in the last`;
+  return { subject, isMet: isLevel, summary };
+}
+
+function judgeLog({ name, program }: Sampled): Verdict[] {
   const subject = `${name} log`;
+  if (!program) return [];
   if (!program.running)
-    return { subject, isMet: false, summary: `the process ended: ${program.stderr.slice(-2000)}` };
+    return [{ subject, isMet: false, summary: `the process ended: ${program.stderr.slice(-2000)}` }];
   const error = program.stderr.split("\n").find((line) => line.startsWith('{"level":50'));
-  return { subject, isMet: error === undefined, summary: error ?? "no errors" };
+  return [{ subject, isMet: error === undefined, summary: error ?? "no errors" }];
 }
 
-async function judgeStatus(cluster: TestCluster): Promise<Verdict> {
+async function judgeStatus({ cluster }: Soaked): Promise<Verdict> {
   const statuses = await Promise.all(cluster.hosts.map((host) => apiOf(host).status()));
   const problems = statuses.flatMap(({ node, components }) =>
     components

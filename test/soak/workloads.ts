@@ -1,15 +1,14 @@
 /**
- * The load of the soak test. Each round changes something on one host and checks the result from the other. Containers,
- * instances and keys get new names, so that an entry that is never removed shows as growth; their number stays the same.
+ * The load of the soak test. Each round changes something on one host and checks the result from another. Everything
+ * gets a new name, so that an entry that is never removed shows as growth; their number stays the same.
  */
 import assert from "node:assert/strict";
-import { join } from "node:path";
-import { ApiClient } from "../../api/index.ts";
-import { apiSockets } from "../../daemon/index.ts";
+import type { ApiClient } from "../../api/index.ts";
 import { waitFor } from "../lab/command.ts";
 import { tcpFlows } from "../lab/fast-path.ts";
 import type { Host } from "../lab/host.ts";
-import type { Member, TestCluster } from "../lab/test-cluster.ts";
+import type { Member } from "../lab/test-cluster.ts";
+import { apiOf, type SoakedCluster } from "./soaked-fabric.ts";
 
 export interface Workload {
   readonly name: string;
@@ -20,29 +19,33 @@ export interface Workload {
 
 const containersKept = 20;
 const resetsPerRound = 30;
-const serviceNames = 15;
-const keysPerRound = 10;
+/** A light load has fewer rounds of keys with more keys in each, so that the histories still fill. */
+const keysPerRound = { full: 10, light: 60 };
+/** Factor by which a light load lengthens the intervals. */
+const lightSlowdown = 20;
 const queriesPerRound = 50;
 const answerWaitMs = 10_000;
 
-export async function openWorkloads(cluster: TestCluster): Promise<readonly Workload[]> {
-  return [
+export async function openWorkloads(cluster: SoakedCluster, isLight: boolean): Promise<readonly Workload[]> {
+  const all = [
     containers(cluster),
     await connections(cluster),
     registrations(cluster),
     await names(cluster),
-    keys(cluster),
+    keys(cluster, isLight ? keysPerRound.light : keysPerRound.full),
+    records(cluster),
   ];
+  return isLight ? all.map((each) => ({ ...each, intervalMs: each.intervalMs * lightSlowdown })) : all;
 }
 
-function containers(cluster: TestCluster): Workload {
+function containers(cluster: SoakedCluster): Workload {
   const members: Member[] = [];
   return {
     name: "containers",
     intervalMs: 1500,
     async round(number) {
       const [host] = hostsOf(cluster, number);
-      const added = await cluster.attach(host);
+      const added = await cluster.attach(host, `app=app-${number}`);
       assert(!members.some(({ ipv4 }) => ipv4 === added.ipv4), `${added.ipv4} is used twice`);
       const ping = ["ping", "-c1", "-W1", added.ipv4];
       const { container } = members.at(-1) ?? added;
@@ -57,10 +60,11 @@ function containers(cluster: TestCluster): Workload {
 }
 
 /** Long connections between two containers that stay, so that no sweep deletes their tracked flows. All end by a reset. */
-async function connections(cluster: TestCluster): Promise<Workload> {
+async function connections(cluster: SoakedCluster): Promise<Workload> {
   const port = 9000;
-  const { container: client } = await cluster.attach(cluster.host("h1"));
-  const { container, host, ipv4 } = await cluster.attach(cluster.host("h2"));
+  const [near, far] = hostsOf(cluster, cluster.hosts.length - 1);
+  const { container: client } = await cluster.attach(near);
+  const { container, host, ipv4 } = await cluster.attach(far);
   const server = container.start([...tcpFlows, "serve", `${port}`]);
   await cluster.registered(host, {
     Name: "echo",
@@ -85,14 +89,14 @@ async function connections(cluster: TestCluster): Promise<Workload> {
   };
 }
 
-function registrations(cluster: TestCluster): Workload {
+function registrations(cluster: SoakedCluster): Workload {
   return {
     name: "registrations",
     intervalMs: 1000,
     async round(number) {
       const [host, other] = hostsOf(cluster, number);
       const ID = `web-${number}`;
-      const Name = `web${number % serviceNames}`;
+      const Name = `web${number}`;
       const Address = `192.0.2.${1 + (number % 250)}`;
       const resolvesTo = (answer: string) =>
         waitFor(
@@ -104,7 +108,7 @@ function registrations(cluster: TestCluster): Workload {
       await api.send(
         "PUT",
         "/v1/agent/service/register",
-        JSON.stringify({ ID, Name, Address, Check: { TTL: "60s" } }),
+        JSON.stringify({ ID, Name, Address, Tags: [ID], Check: { TTL: "60s" } }),
       );
       await api.send("PUT", `/v1/agent/check/pass/service:${ID}`);
       await resolvesTo(Address);
@@ -114,9 +118,9 @@ function registrations(cluster: TestCluster): Workload {
   };
 }
 
-async function names(cluster: TestCluster): Promise<Workload> {
+async function names(cluster: SoakedCluster): Promise<Workload> {
   const Address = "198.51.100.1";
-  await cluster.registered(cluster.host("h1"), { Name: "steady", Address });
+  await cluster.registered(hostsOf(cluster, 0)[0], { Name: "steady", Address });
   await cluster.resolves("steady.service.consul", [Address]);
   const questions = Array.from({ length: queriesPerRound }, () => "steady");
   return {
@@ -125,7 +129,7 @@ async function names(cluster: TestCluster): Promise<Workload> {
     async round(number) {
       const [host] = hostsOf(cluster, number);
       assert.deepEqual(
-        await dig(host, [...questions, "absent"]),
+        await dig(host, [...questions, `absent${number}`]),
         questions.map(() => Address),
       );
     },
@@ -133,7 +137,7 @@ async function names(cluster: TestCluster): Promise<Workload> {
 }
 
 /** Writes enough to fill the server's histories of changes and deletions in about six minutes. */
-function keys(cluster: TestCluster): Workload {
+function keys(cluster: SoakedCluster, count: number): Workload {
   return {
     name: "keys",
     intervalMs: 200,
@@ -144,7 +148,7 @@ function keys(cluster: TestCluster): Workload {
       const folder = `soak/${number}/`;
       const path = `/v1/kv/${folder}?recurse`;
       const Value = btoa(`${number}`.padEnd(200, "."));
-      const writes = Array.from({ length: keysPerRound }, (_, at) => ({
+      const writes = Array.from({ length: count }, (_, at) => ({
         KV: { Verb: "set", Key: folder + at, Value },
       }));
       const { status, headers } = await reader.exchange("GET", path);
@@ -166,14 +170,51 @@ function keys(cluster: TestCluster): Workload {
   };
 }
 
-function hostsOf(cluster: TestCluster, round: number): readonly [acting: Host, other: Host] {
-  const first = cluster.host("h1");
-  const second = cluster.host("h2");
-  return round % 2 === 0 ? [first, second] : [second, first];
+/** Creates and deletes one of each other kind of record. */
+function records(cluster: SoakedCluster): Workload {
+  return {
+    name: "records",
+    intervalMs: 1000,
+    async round(number) {
+      const [writer, reader] = hostsOf(cluster, number).map(apiOf) as [ApiClient, ApiClient];
+      const Name = `soak-${number}`;
+      const create = async (method: string, path: string, body: object) =>
+        (await writer.json<{ ID: string }>(method, `/v1/${path}`, body)).ID;
+      const session = await create("PUT", "session/create", { Name, TTL: "60s", Behavior: "delete" });
+      assert.equal(await writer.json("PUT", `/v1/kv/locks/${Name}?acquire=${session}`), true);
+      assert(await reader.find("GET", `/v1/kv/locks/${Name}`));
+      await writer.send("PUT", `/v1/session/destroy/${session}`);
+      await create("PUT", "catalog/register", {
+        Node: Name,
+        Address: "198.51.100.2",
+        Service: { Service: Name },
+      });
+      const query = await create("POST", "query", { Name, Service: { Service: Name } });
+      assert.match(
+        (await writer.send("GET", `/v1/query/${Name}/execute`)).body.toString(),
+        /198\.51\.100\.2/,
+      );
+      await writer.send("DELETE", `/v1/query/${query}`);
+      await create("PUT", "catalog/deregister", { Node: Name });
+      const kind = { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy" };
+      const spec = { podSelector: { matchLabels: { app: Name } } };
+      await create("POST", "heddle/policies", [
+        { ...kind, metadata: { name: Name, namespace: "demo" }, spec },
+      ]);
+      await writer.send("DELETE", `/v1/heddle/policies/demo/${Name}`);
+      if (!cluster.fabric.adminToken) return;
+      const ID = await create("PUT", "acl/policy", { Name, Rules: `key "${Name}" { policy = "read" }` });
+      const { AccessorID } = await writer.json<{ AccessorID: string }>("PUT", "/v1/acl/token", {
+        Policies: [{ ID }],
+      });
+      await writer.send("DELETE", `/v1/acl/token/${AccessorID}`);
+      await writer.send("DELETE", `/v1/acl/policy/${ID}`);
+    },
+  };
 }
 
-export function apiOf(host: Host): ApiClient {
-  return new ApiClient({ kind: "unix", path: join(host.runDir, apiSockets.agent) });
+function hostsOf({ hosts }: SoakedCluster, round: number): readonly [acting: Host, other: Host] {
+  return [hosts[round % hosts.length] as Host, hosts[(round + 1) % hosts.length] as Host];
 }
 
 async function dig(host: Host, services: readonly string[]): Promise<string[]> {

@@ -245,6 +245,7 @@ const plan: Plan = {
     [3, "test/rules/readme.test.ts"],
     [3, "test/rules/reference.test.ts"],
     [0, "test/soak/level.test.ts"],
+    [0, "packaging/etcd-package.test.ts"],
   ],
   share1: [
     [70, "test/closed/nftables.test.ts"],
@@ -386,7 +387,11 @@ const plan: Plan = {
     [245, "test/long/providers.test.ts", "timed"],
     [60, "test/long/reused-address.test.ts"],
   ],
-  share6: [[330, "test/long/server-days.test.ts", "timed"]],
+  share6: [
+    [330, "test/long/server-days.test.ts", "timed"],
+    [70, "test/e2e/backup-paths.test.ts"],
+    [70, "test/e2e/server-without-member.test.ts"],
+  ],
 };
 
 /** Returns all test files, in the order of their tiers. @throws if a file has no tier, or a row has no file */

@@ -149,7 +149,6 @@ describe("with a server and an agent", () => {
       expect(sh(restore).stdout).toMatch(/^restored (from )?standard input/m);
       expect(request("GET", "kv/shop/color")).toContain(btoa("blue"));
     }
-    expect(sh("$heddle save --all - > /dev/full").stderr).toContain("FILES_WRITE_FAILED");
     for (const line of ["save --all -", "restore -"])
       expect(sh(`script -qec "$heddle ${line}" /dev/null < /dev/null`).stdout).toMatch(
         /heddle: .* is a terminal/,

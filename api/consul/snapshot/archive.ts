@@ -89,9 +89,9 @@ export async function unpackSnapshot(
     if (++count > snapshotRecordsMax) throw tooLarge(snapshotRecordsMax, "snapshotRecordsMax", "records");
     bytes += record.key.length + record.value.length + recordOverheadBytes;
     if (bytes <= uncheckedBytesMax) records.push(record);
+    else if (records.length > 0) records.length = 0;
   });
   if (records.length === count) return { head, records };
-  records.length = 0;
   return { head: await readOnce(archive.read(), bytesMax, (record) => records.push(record)), records };
 }
 

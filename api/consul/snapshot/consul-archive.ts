@@ -104,7 +104,7 @@ function checksums(meta: Uint8Array, state: Hash): string {
 
 /** @throws API_SNAPSHOT_FOREIGN, API_SNAPSHOT_NEWER, API_SNAPSHOT_DAMAGED, and errors of the decoders */
 export async function readConsulArchive(tar: ByteStream, take: TakeRecord): Promise<SnapshotHead> {
-  // The decoder collects extended headers of any size, so the input may be only so far ahead of the last record.
+  // The decoders would collect a value of any size, and skip any padding, so the input may be only so far ahead of the last record.
   let aheadBytes = 0;
   async function* paced() {
     for await (const whole of tar)

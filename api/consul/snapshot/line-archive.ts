@@ -79,7 +79,7 @@ class LineReader {
       this.#restBytes += part.length;
       assertRecordSize(this.#restBytes);
       if (end === 0) return;
-      this.#line(Buffer.concat(this.#rest));
+      this.#line(this.#rest.length > 1 ? Buffer.concat(this.#rest) : part);
       this.#rest = [];
       this.#restBytes = 0;
     }
@@ -92,8 +92,8 @@ class LineReader {
     return this.#head;
   }
 
-  #line(line: Buffer): void {
-    const json = parseJson(line.toString("utf8"));
+  #line(line: Uint8Array): void {
+    const json = parseJson(Buffer.from(line.buffer, line.byteOffset, line.length).toString("utf8"));
     const record = this.#head && recordSchema.safeParse(json).data;
     if (this.#head && !record) {
       this.#end = endSchema.safeParse(json).data;

@@ -15,7 +15,7 @@ tracked flows or the size of the store still grow at the end.
 
   --minutes N  duration, 1 to ${minutesMax} (default 30); below 15, histories are still filling and memory may grow
   --servers N  1: a server and two agents (default); 3: the production fabric, with etcd, ACLs and one more node
-  --light      use about a tenth of a core beyond an idle fabric; histories then take up to an hour to fill
+  --light      use about a tenth of a core beyond an idle fabric; histories then take about half an hour to fill
   --fast-path  run the agents with the fast path
   --control    keep the fast path from closing reset connections in conntrack; tracked flows must then grow
   --json       print the verdicts as one JSON object in the last line

@@ -95,8 +95,9 @@ async function sample(
   printRow(["minute", "process", "heap MiB", "memory MiB", "open files", "flows", "CPU s", "store MiB"]);
   const total = Math.min(sampleCount, Math.floor((minutes * 60_000) / sampleEveryMinMs));
   const stored: number[] = [];
+  const startMs = performance.now();
   for (let count = 1; count <= total; count++) {
-    await sleep((minutes * 60_000) / total);
+    await sleep(Math.max(0, startMs + (count * minutes * 60_000) / total - performance.now()));
     if (signal.aborted) return undefined;
     const storeMib = (await soaked.storeBytes()) / mib;
     stored.push(storeMib);

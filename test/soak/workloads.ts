@@ -198,9 +198,8 @@ function records(cluster: SoakedCluster): Workload {
       await create("PUT", "catalog/deregister", { Node: Name });
       const kind = { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy" };
       const spec = { podSelector: { matchLabels: { app: Name } } };
-      await create("POST", "heddle/policies", [
-        { ...kind, metadata: { name: Name, namespace: "demo" }, spec },
-      ]);
+      const policy = { ...kind, metadata: { name: Name, namespace: "demo" }, spec };
+      await writer.send("POST", "/v1/heddle/policies", JSON.stringify([policy]));
       await writer.send("DELETE", `/v1/heddle/policies/demo/${Name}`);
       if (!cluster.fabric.adminToken) return;
       const ID = await create("PUT", "acl/policy", { Name, Rules: `key "${Name}" { policy = "read" }` });

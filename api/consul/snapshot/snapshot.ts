@@ -10,11 +10,11 @@ export const partBytes = 64 * 1024;
 /** Limits of reading a snapshot. */
 export const snapshotLimits = {
   /** Maximum size of one record as the archive has it. The largest value of a store takes 1.4 MiB as text. */
-  snapshotRecordBytesMax: 2 * 108 * 1024,
+  snapshotRecordBytesMax: 2 * 1024 * 1024,
   /** Maximum number of records. */
   snapshotRecordsMax: 10_000_000,
   /** Memory for records whose archive is not completely checked yet. A larger archive is read twice. */
-  uncheckedBytesMax: 24 * 1024 * 1024,
+  uncheckedBytesMax: 8 * 1024 * 1024,
   /** Size up to which an archive from a pipe or a request waits in memory. The rest waits in an encrypted temporary file. */
   spooledInMemoryBytesMax: 16 * 1024 * 1024,
   /** Time for which a server discards the rest of a refused upload before it answers. */

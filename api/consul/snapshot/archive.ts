@@ -80,7 +80,11 @@ export async function unpackSnapshot(
 ): Promise<Snapshot> {
   if (Symbol.asyncIterator in archive) {
     const spool = new Spool(archive);
-    return unpackSnapshot(spool, bytesMax).finally(() => spool.close());
+    try {
+      return await unpackSnapshot(spool, bytesMax);
+    } finally {
+      await spool.close();
+    }
   }
   const { uncheckedBytesMax, snapshotRecordsMax } = snapshotLimits;
   const records: SnapshotRecord[] = [];

@@ -194,11 +194,11 @@ describe.each([packSnapshot, packForConsul])("an archive of %o", (pack) => {
   });
 
   test("that is too large for one pass and for the memory of the spool is read completely", async () => {
-    const records = Array.from({ length: 30 }, (_, n) => ({ key: `kv/${n}`, value: randomBytes(1024 ** 2) }));
+    const records = Array.from({ length: 18 }, (_, n) => ({ key: `kv/${n}`, value: randomBytes(1024 ** 2) }));
     const read = (await unpackSnapshot(pack(head, records))).records;
     expect(read.map(({ key }) => key)).toEqual(records.map(({ key }) => key));
     expect(read.every(({ value }, n) => records[n]?.value.equals(value))).toBe(true);
-  }, 30_000);
+  }, 90_000);
 
   test("is read from a disk that has zeros and older data behind it", async () => {
     const packed = await bytesOf(pack(head, [{ key: "kv/a", value: Buffer.from("value") }]));

@@ -68,7 +68,8 @@ test("with a damaged record or a lost folder of its member, a server's agent use
 });
 
 test("such a server can be forgotten as its status advises, and its node goes on working", async () => {
-  const [s1, s3] = [cluster.host("s1"), cluster.host("s3")];
+  const s1 = cluster.host("s1");
+  const s3 = cluster.host("s3");
   await cluster.fabric.kill(s3);
   rmSync(join(s3.dataDir, "etcd"), { recursive: true });
   await cluster.startAgent(s3);

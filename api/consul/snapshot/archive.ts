@@ -88,7 +88,8 @@ export async function unpackSnapshot(
   }
   const { uncheckedBytesMax, snapshotRecordsMax } = snapshotLimits;
   const records: SnapshotRecord[] = [];
-  let [count, bytes] = [0, 0];
+  let count = 0;
+  let bytes = 0;
   const head = await readOnce(archive.read(), bytesMax, (record) => {
     if (++count > snapshotRecordsMax) throw tooLarge(snapshotRecordsMax, "snapshotRecordsMax", "records");
     bytes += record.key.length + record.value.length + recordOverheadBytes;

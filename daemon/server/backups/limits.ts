@@ -12,6 +12,4 @@ export const backupLimits = {
   backupRecordRetryMs: 5000,
   /** Servers whose last backup is recorded. Beyond that, the oldest record is dropped. */
   backupServersMax: 16,
-  /** Time after the recovery that follows a restore in which `foreignIndexWaitMs` applies. */
-  restoredLatelyMs: 600_000,
 } as const;

@@ -8,11 +8,11 @@ import { AutopilotSettings, declaredSetsPrefix, type Registry } from "../../../r
 import { linksComponents } from "../../process/federation-component.ts";
 import type { ServerOptions } from "../../process/options.ts";
 import { createInitialToken, serverAcl } from "../acl.ts";
-import { restoredLately } from "../backups/restored-lately.ts";
 import { logControl } from "../control-log.ts";
 import { evictionFrom } from "../ephemeral-sweep.ts";
 import { fabricBackend } from "../fabric-backend.ts";
 import { recoveryBackend } from "../recovery.ts";
+import { restoredLately } from "../restored-lately.ts";
 import { serverPart } from "../server-part.ts";
 import { authorityBackend, trustBackend } from "../trust-backend.ts";
 import { questionsPart } from "./questions.ts";

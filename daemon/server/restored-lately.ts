@@ -1,9 +1,11 @@
 /** Tells the API for how long clients may still wait with indexes of the store that a restore has replaced. */
-import { Runner } from "../../../base/clock/index.ts";
-import { isGathering } from "../../../ipam/index.ts";
-import type { Store } from "../../../store/index.ts";
-import type { ServerContext } from "../server-part.ts";
-import { backupLimits } from "./limits.ts";
+import { Runner } from "../../base/clock/index.ts";
+import { isGathering } from "../../ipam/index.ts";
+import type { Store } from "../../store/index.ts";
+import type { ServerContext } from "./server-part.ts";
+
+/** Time after the recovery that follows a restore in which `foreignIndexWaitMs` applies. */
+const restoredLatelyMs = 600_000;
 
 /**
  * Every restore starts the servers again, and begins a recovery. Agents forward requests only after that recovery, so the
@@ -18,11 +20,11 @@ export async function restoredLately(
   const runner: Runner = new Runner({
     action: "notice the end of the recovery",
     clock,
-    intervalMs: backupLimits.restoredLatelyMs / 10,
+    intervalMs: restoredLatelyMs / 10,
     hasOwnStatus: true,
     async pass() {
       if (await isGathering(store)) return;
-      endMs = clock.monotonicMs() + backupLimits.restoredLatelyMs;
+      endMs = clock.monotonicMs() + restoredLatelyMs;
       void runner.close();
     },
   });

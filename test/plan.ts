@@ -246,6 +246,7 @@ const plan: Plan = {
     [3, "test/rules/readme.test.ts"],
     [3, "test/rules/reference.test.ts"],
     [0, "test/soak/level.test.ts"],
+    [0, "packaging/etcd-package.test.ts"],
   ],
   share1: [
     [70, "test/closed/nftables.test.ts"],
@@ -391,6 +392,8 @@ const plan: Plan = {
     [100, "test/long/clocks-and-ends.test.ts"],
     [330, "test/long/server-days.test.ts", "timed"],
     [700, "test/long/ageing.test.ts", "timed"],
+    [70, "test/e2e/backup-paths.test.ts"],
+    [70, "test/e2e/server-without-member.test.ts"],
   ],
 };
 

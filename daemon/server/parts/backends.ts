@@ -12,6 +12,7 @@ import { logControl } from "../control-log.ts";
 import { evictionFrom } from "../ephemeral-sweep.ts";
 import { fabricBackend } from "../fabric-backend.ts";
 import { recoveryBackend } from "../recovery.ts";
+import { restoredLately } from "../restored-lately.ts";
 import { serverPart } from "../server-part.ts";
 import { authorityBackend, trustBackend } from "../trust-backend.ts";
 import { questionsPart } from "./questions.ts";
@@ -70,7 +71,7 @@ export const backendsPart = serverPart({
     settings: settingsPart,
   },
   async open(
-    { options, clock, log },
+    { options, clock, log, teardown },
     { storage: { store }, catalog, plan: { pools }, authority, federation, reports, questions, settings },
   ) {
     const { registry, writer } = catalog;
@@ -104,6 +105,7 @@ export const backendsPart = serverPart({
         links: federation.linkStore,
         recovery: recoveryBackend(async () => new (await loadRecovery())(store, clock), writer, store, clock),
         authorities,
+        isRestoredLately: await restoredLately(store, { clock, teardown }),
         ...options.limits?.api,
         ...(mesos && { mesos }),
         ...(acl && { acl }),

@@ -1,6 +1,7 @@
 /**
  * Recent history and the watches that read it. A watch is a cursor into one shared, bounded history and has no queue of
- * its own. A slow reader therefore costs nothing; one that falls behind the history gets an error.
+ * its own. A slow reader therefore costs nothing; one that falls behind the history gets an error. A watch that waits
+ * receives the next batch directly, even one that is too large for the history.
  *
  * Always holds: history contains every batch from `floor` to `reached`; a watch gets each matching batch once and in
  * order, or ends with an error. Revisions rise, with gaps where an engine also serves other clients.
@@ -13,7 +14,8 @@ import { RevisionWaiters } from "./revision-waiters.ts";
 
 interface Sleeper {
   readonly prefix: string;
-  wake(revision?: number): void;
+  /** Without a batch, the watch must find out why it cannot continue. */
+  wake(batch?: WatchBatch): void;
 }
 
 export class WatchHub {
@@ -53,8 +55,8 @@ export class WatchHub {
     this.#bytes += eventBytes(batch.events);
     this.#trim();
     for (const sleeper of this.#sleepers) {
-      if (batch.events.some((event) => eventKey(event).startsWith(sleeper.prefix)))
-        sleeper.wake(batch.revision);
+      const matching = below(sleeper.prefix, batch);
+      if (matching) sleeper.wake(matching);
     }
     this.advance(batch.revision);
   }
@@ -142,9 +144,13 @@ export class WatchHub {
         } else {
           // No batch so far concerns this watch, and the first one that does will wake it, so sleeping does not count
           // as lag.
-          const { promise: woken, resolve } = Promise.withResolvers<number>();
-          sleeper = this.#sleep(prefix, this.#last + 1, resolve);
-          next = Math.max(next, await woken);
+          const { promise, resolve } = Promise.withResolvers<WatchBatch | undefined>();
+          next = Math.max(next, this.#last + 1);
+          sleeper = this.#sleep(prefix, resolve);
+          const woken = await promise;
+          if (!woken || woken.revision < next || signal.aborted || this.#ended) continue;
+          next = woken.revision + 1;
+          yield woken;
         }
       }
     } finally {
@@ -164,9 +170,8 @@ export class WatchHub {
       );
     }
     for (let index = this.#indexOf(revision); index < this.#history.length; index++) {
-      const batch = this.#history[index] as WatchBatch;
-      const events = batch.events.filter((event) => eventKey(event).startsWith(prefix));
-      if (events.length > 0) return events.length === batch.events.length ? batch : { ...batch, events };
+      const batch = below(prefix, this.#history[index] as WatchBatch);
+      if (batch) return batch;
     }
     if (this.#lost) throw this.#lost;
     return undefined;
@@ -177,13 +182,12 @@ export class WatchHub {
     return partitionPoint(this.#history, (batch) => batch.revision < revision, this.#head);
   }
 
-  /** `woken` gets the revision to read next: that of the batch that woke the watch, or `quiet` when it must end. */
-  #sleep(prefix: string, quiet: number, woken: (revision: number) => void): Sleeper {
+  #sleep(prefix: string, woken: Sleeper["wake"]): Sleeper {
     const sleeper: Sleeper = {
       prefix,
-      wake: (revision = quiet) => {
+      wake: (batch) => {
         this.#sleepers.delete(sleeper);
-        woken(revision);
+        woken(batch);
       },
     };
     this.#sleepers.add(sleeper);
@@ -207,6 +211,13 @@ export class WatchHub {
       this.#head = 0;
     }
   }
+}
+
+/** Returns the part of the batch below the prefix; undefined if it has none. */
+function below(prefix: string, batch: WatchBatch): WatchBatch | undefined {
+  const matches = (event: StoreEvent) => eventKey(event).startsWith(prefix);
+  if (!batch.events.some(matches)) return undefined;
+  return batch.events.every(matches) ? batch : { ...batch, events: batch.events.filter(matches) };
 }
 
 function eventKey(event: StoreEvent): string {

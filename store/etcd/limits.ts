@@ -38,8 +38,10 @@ export const etcdLimits = {
   pageBytes: 4 * 1024 * 1024,
   /** Maximum size of a page; a larger one is read again with fewer keys. */
   pageBytesMax: 64 * 1024 * 1024,
-  /** Maximum number of keys per page. */
-  pageItemsMax: 1000,
+  /** Maximum number of keys per page. etcd counts all remaining keys for each page, so short pages take quadratic time. */
+  pageItemsMax: 25_000,
+  /** Maximum size of the changes in one message of the watch; instead of larger ones, the server loads the state. */
+  watchBytesMax: 64 * 1024 * 1024,
   /** Maximum size of any other reply. */
   answerBytesMax: 256 * 1024 * 1024,
 } as const;

@@ -82,7 +82,7 @@ test("reports a gap caused by etcd's compaction to readers, and delivers the eve
   await close();
 });
 
-test("combines fragments of a response into whole revisions", async () => {
+test("divides a large response into its revisions", async () => {
   const from = put("feed/data/k", "5") + 1;
   const value = "x".repeat(100 * 1024);
   const revisions = Array.from({ length: 40 }, (_, index) => put(`feed/data/${index}`, value));
@@ -97,6 +97,16 @@ test("combines fragments of a response into whole revisions", async () => {
   await close();
 });
 
+test("reports a gap instead of changes that exceed its limit, and delivers the events after it", async () => {
+  const large = put("feed/data/k", "x".repeat(20_000));
+  const limits = { ...etcdLimits, watchBytesMax: 10_000 };
+  const { hub, close } = await fed(large, async () => large, { limits });
+  await expect(next(hub.watch("", large, forever))).rejects.toMatchObject({ code: "STORE_COMPACTED" });
+  const revision = put("feed/data/k", "small");
+  expect(await next(hub.watch("", large + 1, forever))).toMatchObject({ revision });
+  await close();
+});
+
 test("ignores keys of other programs below the prefix", async () => {
   const { hub, close } = await fed(put("feed/data/k", "5") + 1, async () => 0);
   put("feed/stranger", "x");
@@ -105,8 +115,8 @@ test("ignores keys of other programs below the prefix", async () => {
   await close();
 });
 
-/** Returns a further address of the member, which passes data only while it is open. */
-async function gate(isOpen: boolean) {
+/** Returns a further address of the member, which passes data only while it is open, and cuts a connection after `bytesMax`. */
+async function gate(isOpen: boolean, bytesMax = Number.POSITIVE_INFINITY) {
   const [host, port] = (etcd.addresses[0] ?? "").split(":");
   const server = createServer((client) => {
     const member = connect({ host, port: Number(port) });
@@ -118,6 +128,7 @@ async function gate(isOpen: boolean) {
         .on("data", (data) => state.isOpen && to.write(data))
         .on("error", () => undefined)
         .on("close", () => to.destroy());
+    member.on("data", () => member.bytesRead > bytesMax && client.end() && member.destroy());
     if (!state.isOpen) client.destroy();
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
@@ -125,6 +136,19 @@ async function gate(isOpen: boolean) {
   const state = { isOpen, address: `127.0.0.1:${(server.address() as AddressInfo).port}` };
   return state;
 }
+
+test("reports a gap when two watches are lost before the same revision", async () => {
+  const value = "x".repeat(100 * 1024);
+  const revisions = Array.from({ length: 5 }, () => put("feed/data/k", value));
+  const [first = 0, last = 0] = [revisions[0], revisions.at(-1)];
+  const narrow = await gate(true, value.length);
+  const { hub, close } = await fed(first, async () => last, { addresses: [narrow.address] });
+  await waitFor("the feed to give up", () => hub.reached === last);
+  await expect(next(hub.watch("", first, forever))).rejects.toMatchObject({ code: "STORE_COMPACTED" });
+  const revision = put("feed/data/k", "small");
+  expect(await waitFor("an event", () => next(hub.watch("", last + 1, forever)))).toMatchObject({ revision });
+  await close();
+});
 
 test("returns to the server's own member, so that the loss of another one delays no event", async () => {
   const own = await gate(false);

@@ -5,8 +5,12 @@
  * Always holds: every revision reaches the hub once and in order. A watch counts as lost when the stream ends, when the
  * member has no leader, when it stays silent for `silenceMaxMs` despite a progress request, or when a reader suspects
  * it. The hub is notified when no member serves a watch, so that no reader takes old data for current data. It is also
- * notified of a gap when etcd has compacted the missing history. The steps of a replacement reach the hub as one
- * revision (restore/).
+ * notified of a gap, after which readers load the state, when the missing history cannot be had: etcd has compacted it,
+ * it exceeds `watchBytesMax`, or two watches in a row were lost before it. The steps of a replacement reach the hub as
+ * one revision (restore/).
+ *
+ * The watch does not ask for fragments. etcd measures a fragment again after each event (`sendFragments`), which takes
+ * minutes for a revision with 60,000 events.
  *
  * The watch returns to the member on the server's own machine when the calls have returned there, so that the loss of
  * another machine does not cost the time in which a silent watch is noticed.
@@ -21,7 +25,7 @@ import { messageOf } from "../../base/errors/index.ts";
 import { RevisionWaiters } from "../core/revision-waiters.ts";
 import type { WatchHub } from "../core/watch-hub.ts";
 import type { StoreEvent } from "../store.ts";
-import { classify, unavailable } from "./call-failure.ts";
+import { classify, OversizedReply, unavailable } from "./call-failure.ts";
 import { calls } from "./calls.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Keyspace } from "./keyspace.ts";
@@ -63,8 +67,10 @@ export class WatchFeed {
   /** Time of the last event or progress report. */
   #dataAtMs = Number.NEGATIVE_INFINITY;
   readonly #reports = new RevisionWaiters();
-  #partial: Event[] = [];
-  #compacted = false;
+  /** True from when the history at `#next` is given up until the hub knows the gap. */
+  #hasGap = false;
+  /** The value of `#next` at which the previous watch was lost. */
+  #lostAt: number | undefined;
   #closed = false;
   readonly #torn = new TornHistory();
 
@@ -115,8 +121,9 @@ export class WatchFeed {
       let why = "";
       for (const member of cluster.inOrder()) {
         if (this.#closed) return;
-        const { served, reason } = await this.#follow(member, connectMs);
-        if (this.#compacted) await this.#skipHole();
+        const { served, reason } = this.#hasGap
+          ? await this.#skipGap()
+          : await this.#follow(member, connectMs);
         if (served) {
           why = "";
           backoff.reset();
@@ -125,6 +132,8 @@ export class WatchFeed {
           break;
         }
         why = reason;
+        // The search for the current revision has tried every member.
+        if (this.#hasGap) break;
       }
       if (why === "" || this.#closed) continue;
       hub.interrupt(unavailable("watch the store", `no member serves a watch (${why})`));
@@ -138,10 +147,11 @@ export class WatchFeed {
     const { cluster, space, hub, clock, limits } = this.#options;
     let served = false;
     let isReturning = false;
+    let wasBehind = false;
+    const from = this.#next;
     try {
       await cluster.admit(member, connectMs);
       const metadata = await cluster.metadata(member, connectMs);
-      this.#partial = [];
       const reason = await new Promise<string>((resolve) => {
         let silence: Timer;
         let isLost = false;
@@ -168,17 +178,18 @@ export class WatchFeed {
             listen("probed");
           });
         };
-        const stream = member.stream(calls.watch, metadata, {
+        const stream = member.stream({ ...calls.watch, replyBytesMax: limits.watchBytesMax }, metadata, {
           reply: (response) => {
             silence.cancel();
             listen("quiet");
             if (response.canceled) {
-              this.#compacted = response.compactRevision > 0n;
+              this.#hasGap = response.compactRevision > 0n;
               // An expired token is reported here, with a text that differs between versions.
-              if (!this.#compacted) cluster.forgetToken();
+              if (!this.#hasGap) cluster.forgetToken();
               lose(response.cancelReason || "etcd canceled it");
             } else if (response.created) {
               served = true;
+              wasBehind = Number(response.header?.revision) >= from;
               this.#requestProgress = requestProgress;
               this.#restartSilence = () => {
                 returnHome();
@@ -194,6 +205,7 @@ export class WatchFeed {
             }
           },
           ended: (failure) => {
+            this.#hasGap = failure instanceof OversizedReply;
             if (failure && classify(failure, "watch").kind === "token") cluster.forgetToken();
             lose(failure?.details ?? `${member.address} ended it`);
           },
@@ -203,7 +215,14 @@ export class WatchFeed {
         stream.write(this.#request(space));
         if (this.#closed) lose("the store is closed");
       });
-      if (!this.#closed && !this.#compacted && !isReturning) cluster.failed(member);
+      if (this.#hasGap) return { served: true, reason };
+      if (this.#closed || isReturning) return { served, reason };
+      cluster.failed(member);
+      if (served) {
+        // A third request for the same events would only add to the work that etcd has not finished.
+        this.#hasGap = wasBehind && this.#next === from && this.#lostAt === from;
+        this.#lostAt = this.#next;
+      }
       return { served, reason };
     } catch (error) {
       cluster.failed(member);
@@ -220,31 +239,23 @@ export class WatchFeed {
       ...space.all(),
       startRevision: BigInt(this.#next),
       progressNotify: true,
-      fragment: true,
     };
     return create(WatchRequestSchema, { requestUnion: { case: "createRequest", value } });
   }
 
-  #take({ events, fragment, watchId, header }: WatchResponse): void {
+  /** One response has up to 1,000 whole revisions. */
+  #take({ events, watchId, header }: WatchResponse): void {
     this.#dataAtMs = this.#options.clock.monotonicMs();
     if (watchId < 0n) this.#reports.reached(Number(header?.revision));
-    this.#partial.push(...events);
-    // One response has up to 1,000 revisions of any size. Only the last one of a fragment can continue in the next.
-    const openRevision = fragment ? this.#partial.at(-1)?.kv?.modRevision : undefined;
-    const complete = this.#partial.splice(
-      0,
-      this.#partial.findLastIndex(({ kv }) => kv?.modRevision !== openRevision) + 1,
-    );
-    for (let start = 0; start < complete.length; ) {
-      const revision = complete[start]?.kv?.modRevision;
+    for (let start = 0; start < events.length; ) {
+      const revision = events[start]?.kv?.modRevision;
       let end = start;
-      while (end < complete.length && complete[end]?.kv?.modRevision === revision) end++;
-      this.#publish(Number(revision), complete.slice(start, end));
+      while (end < events.length && events[end]?.kv?.modRevision === revision) end++;
+      this.#publish(Number(revision), events.slice(start, end));
       start = end;
     }
     // The progress of this watch; replies to progress requests have the id -1.
-    if (!fragment && complete.length === 0 && watchId >= 0n && header)
-      this.#publish(Number(header.revision), []);
+    if (events.length === 0 && watchId >= 0n && header) this.#publish(Number(header.revision), []);
   }
 
   #publish(revision: number, wire: readonly Event[]): void {
@@ -271,15 +282,21 @@ export class WatchFeed {
     return decodeMarker(event.kv.value).phase === "applying" ? "applying" : undefined;
   }
 
-  /** Events that etcd has compacted are lost for the readers, too. */
-  async #skipHole(): Promise<void> {
+  /** Continues at the current revision. The events before it are lost for the readers, too. */
+  async #skipGap(): Promise<{ served: boolean; reason: string }> {
     const { hub, currentRevision } = this.#options;
-    const revision = await currentRevision().catch(() => undefined);
-    if (revision === undefined) return;
-    this.#compacted = false;
-    this.#torn.reset();
-    hub.reset(revision);
-    this.#next = revision + 1;
+    try {
+      const revision = await currentRevision();
+      this.#hasGap = false;
+      if (revision >= this.#next) {
+        this.#torn.skip(this.#next, revision);
+        hub.reset(revision);
+        this.#next = revision + 1;
+      }
+      return { served: true, reason: "" };
+    } catch (error) {
+      return { served: false, reason: messageOf(error) };
+    }
   }
 }
 

@@ -119,6 +119,14 @@ export function watchContract(name: string, make: MakeStore): void {
       await expect(watch.next()).rejects.toMatchObject({ code: "STORE_COMPACTED" });
     });
 
+    test("gives a waiting reader a revision that is too large for the history", async () => {
+      const { store } = await open({ historyEventsMax: 10 });
+      const { revision } = await write(store, put("other", "0"));
+      const seen = take(store.watch("k", revision + 1, signal()), 1);
+      await write(store, ...Array.from({ length: 20 }, (_, at) => put(`k${at}`, "0")));
+      expect((await seen)[0]?.events).toHaveLength(20);
+    });
+
     test("does not treat a reader as slow while only other keys change", async () => {
       const { store } = await open({ historyEventsMax: 10 });
       const { revision } = await write(store, put("mine", "0"));

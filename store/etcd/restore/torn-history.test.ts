@@ -92,6 +92,14 @@ describe("a torn history", () => {
     );
   });
 
+  test("rejects reads that fell into a gap of the history", () => {
+    const torn = new TornHistory();
+    torn.take({ revision: 5, events: [] }, "applying");
+    torn.skip(7, 10);
+    expect([4, 5, 9, 10].map((each) => torn.isTorn(each))).toEqual([false, true, true, false]);
+    expect(torn.isOpen).toBe(false);
+  });
+
   test("passes on a marker that is created and deleted before anything is written", () => {
     const torn = new TornHistory();
     const batch = { revision: 2, events: [] };

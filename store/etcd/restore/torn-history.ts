@@ -44,14 +44,16 @@ export class TornHistory {
     for (const event of events) this.#withheld.push(event);
     if (marker !== "gone") return undefined;
     const combined = { revision, events: merged(this.#withheld) };
-    this.#past = [...this.#past.slice(1 - pastMax), { from: this.#from, to: revision }];
-    this.#from = undefined;
-    this.#withheld = [];
+    this.skip(revision, revision);
     return combined;
   }
 
-  /** Records a gap in the history; no replacement is in progress after it. */
-  reset(): void {
+  /**
+   * Records a gap in the history, after which no replacement is in progress. The gap may have contained one, so reads
+   * before its end count as torn.
+   */
+  skip(from: number, to: number): void {
+    this.#past = [...this.#past.slice(1 - pastMax), { from: this.#from ?? from, to }];
     this.#from = undefined;
     this.#withheld = [];
   }

@@ -4,12 +4,17 @@
  *
  * Pages may have different revisions. A key that exists during the whole read is returned exactly once, in key order.
  * A watch that continues after the revision of the first page misses no change, because later pages can only be newer.
+ *
+ * Cost: for each page, etcd counts all remaining keys of the range. Pages of small items are therefore long.
  */
+import { itemBytes } from "./core/limits.ts";
 import type { RangeOptions, RangeResult, Store, StoreItem } from "./store.ts";
 
-const pageItems = 1000;
+const pageItemsMin = 1000;
+const pageItemsMax = 100_000;
+const pageBytes = 16 * 1024 * 1024;
 
-/** `limit` is the size of a page. */
+/** `limit` is the size of a page. By default, each page is sized by the items of the previous one. */
 type PageOptions = Pick<RangeOptions, "limit" | "keysOnly">;
 
 export interface PagedRead {
@@ -25,13 +30,18 @@ export async function* pages(
   prefix: string,
   options?: PageOptions,
 ): AsyncGenerator<RangeResult> {
-  for (let next: RangeOptions = { limit: pageItems, ...options }; ; ) {
+  for (let next: RangeOptions = { limit: pageItemsMin, ...options }; ; ) {
     const page = await store.range(prefix, next);
     yield page;
     const last = page.items.at(-1);
     if (!page.more || !last) return;
-    next = { ...next, from: `${last.key}\0` };
+    next = { limit: nextLimit(page.items), ...options, from: `${last.key}\0` };
   }
+}
+
+function nextLimit(items: readonly StoreItem[]): number {
+  const meanBytes = items.reduce((sum, { key, value }) => sum + itemBytes(key, value), 0) / items.length;
+  return Math.max(pageItemsMin, Math.min(pageItemsMax, Math.floor(pageBytes / meanBytes)));
 }
 
 /** Returns the items of all pages, prefix after prefix. @throws errors of `Store.range` */
@@ -44,7 +54,7 @@ export async function readAll(
   const revisions: number[] = [];
   for (const prefix of prefixes)
     for await (const page of pages(store, prefix, options)) {
-      items.push(...page.items);
+      for (const item of page.items) items.push(item);
       revisions.push(page.revision);
     }
   return { items, first: revisions[0] ?? 0, last: revisions.at(-1) ?? 0 };

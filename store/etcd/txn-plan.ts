@@ -243,6 +243,10 @@ function rangeRequest({ key, rangeEnd = new Uint8Array(0) }: Span, limit?: numbe
   return create(RequestOpSchema, { request: { case: "requestRange", value } });
 }
 
+export function nestedRequest(success: RequestOp[]): RequestOp {
+  return create(RequestOpSchema, { request: { case: "requestTxn", value: { success } } });
+}
+
 export function deleteRequest({ key, rangeEnd = new Uint8Array(0) }: Span): RequestOp {
   return create(RequestOpSchema, { request: { case: "requestDeleteRange", value: { key, rangeEnd } } });
 }

@@ -55,7 +55,7 @@ function stallingAfter(ended: Promise<void>): Clock {
 }
 
 /** Simulates a crash: call number `lives` and all later calls are never made. */
-function crashable(prefix: string, lives: number) {
+function crashable(prefix: string, lives: number, stallMs = 60_000) {
   const cluster = new Cluster({
     addresses: etcd.addresses,
     storeKey: new Keyspace(prefix).storeKey,
@@ -72,7 +72,8 @@ function crashable(prefix: string, lives: number) {
     cluster: { call },
     space: new Keyspace(prefix),
     clock: systemClock,
-    stallMs: 60_000,
+    stallMs,
+    stepPartsMax: 1,
   });
   open.push({ close: () => cluster.close() });
   return { restorer, died: () => left < 0 };
@@ -126,6 +127,17 @@ async function filled(stallMs = restoreStallMs, clock = systemClock) {
   for (let at = 0; at < count; at += 100) ({ revision } = await write(store, ...old.slice(at, at + 100)));
   return { prefix, store, revision };
 }
+
+test("a replacement whose plan takes longer than a stall is not taken over", async () => {
+  const stallMs = 3000;
+  const { prefix, store } = await filled(stallMs);
+  const { restorer } = crashable(prefix, 1000, stallMs);
+  await restorer.replace(async () => {
+    await systemClock.sleep(2 * stallMs);
+    return replacementWrites((await store.range("")).items, replacement);
+  });
+  expect(new Set((await store.range("k/")).items.map((item) => text(item)))).toEqual(new Set(["new"]));
+});
 
 describe("a replacement whose server dies", () => {
   test("at any of its steps is rolled back or finished by another server, and never seen half done", async () => {

@@ -4,25 +4,27 @@
  *   1. The marker is created (`staging`). From now on no other write succeeds, as every write checks for the marker.
  *   2. The writes are computed from the current items and stored in parts beside the data.
  *   3. The marker changes to `applying`. From now on readers wait (see torn-history.ts).
- *   4. The parts are written one by one. Each transaction updates the marker and checks that no other server did.
+ *   4. The parts are written in their order. Each transaction updates the marker and checks that no other server did.
  *   5. The marker and the parts are deleted. That revision is the revision of the replacement.
  *
  * Always holds: at most one attempt writes, as each of its transactions compares the marker that the previous one
  * wrote. If a server fails, any other server undoes its attempt (before step 3) or completes it (after),
  * `restoreStallMs` after its last progress. An attempt that was taken over writes nothing more.
+ *
+ * Cost: other writers wait for the whole replacement, so each transaction carries as many parts as etcd accepts.
  */
 
 import { randomUUID } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
-import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { type Clock, type Timer, waitInBackground } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
-import { type ReplacementWrite, restoring } from "../../core/replacement.ts";
+import { inParts, type ReplacementWrite, restoring } from "../../core/replacement.ts";
 import { storeClosed } from "../../core/state-store.ts";
 import { calls } from "../calls.ts";
 import type { Cluster } from "../cluster.ts";
 import type { Keyspace } from "../keyspace.ts";
 import { RangeRequestSchema, type RequestOp, TxnRequestSchema } from "../proto/gen/etcd_pb.ts";
-import { deleteRequest, putRequest, wireCompare } from "../txn-plan.ts";
+import { deleteRequest, nestedRequest, putRequest, wireCompare } from "../txn-plan.ts";
 import {
   decodeMarker,
   decodePart,
@@ -33,6 +35,14 @@ import {
 } from "./restore-record.ts";
 
 const action = "restore";
+/**
+ * By default, etcd accepts 1.5 MiB and 128 operations. A nested transaction may have as many as the outer one leaves
+ * (`checkTxnRequest`), which are the 100 of a part beside 27 parts and the marker.
+ */
+const stepPartsMax = 27;
+const stepBytesMax = 1024 * 1024;
+/** Bytes of a write in a request, beside its key and value. */
+const writeOverheadBytes = 16;
 
 export interface StoredMarker {
   readonly marker: RestoreMarker;
@@ -45,11 +55,15 @@ export interface RestorerOptions {
   readonly clock: Clock;
   /** Time without progress after which this server takes over a replacement. */
   readonly stallMs: number;
+  /** Parts per transaction. Default: as many as etcd accepts. */
+  readonly stepPartsMax?: number;
 }
 
 export class Restorer {
   readonly #options: RestorerOptions;
   #timer: Timer | undefined;
+  /** The marker's revision for which the timer runs. */
+  #timed: bigint | undefined;
   #closed = false;
 
   constructor(options: RestorerOptions) {
@@ -62,16 +76,31 @@ export class Restorer {
    * @throws STORE_UNAVAILABLE (nothing was changed), STORE_AMBIGUOUS (any server that can will complete it)
    */
   async replace(plan: () => Promise<readonly ReplacementWrite[]>): Promise<number | undefined> {
+    const { space, clock, stallMs } = this.#options;
     const owner = randomUUID();
     const begun: RestoreMarker = { phase: "staging", owner, done: 0, parts: 0 };
     let current = await this.#step({ marker: undefined, modRevision: 0n }, begun, []);
     if (!current) throw restoring("restore a snapshot");
     try {
-      const parts = partsOf(await plan());
-      for (const [index, part] of parts.entries()) {
-        const next: RestoreMarker = { ...begun, done: index + 1, parts: parts.length };
-        const put = putRequest(this.#options.space.restoreChunk(index), encodePart(part));
-        current = await this.#step(current, next, [put]);
+      const planned = plan();
+      // The attempt may end before its plan does.
+      planned.catch(() => undefined);
+      let writes = await waitInBackground(clock, stallMs / 3, planned);
+      while (!writes) {
+        // The read of a large store must not look like a stall, or no attempt could ever succeed.
+        current = await this.#step(current, begun, []);
+        if (!current) throw restoring("restore a snapshot");
+        writes = await waitInBackground(clock, stallMs / 3, planned);
+      }
+      const parts = partsOf(writes).map(encodePart);
+      for (const step of this.#inSteps(parts, (part) => part.length)) {
+        const { done }: RestoreMarker = current.marker;
+        const puts = step.map((part, at) => putRequest(space.restoreChunk(done + at), part));
+        current = await this.#step(
+          current,
+          { ...begun, done: done + step.length, parts: parts.length },
+          puts,
+        );
         if (!current) throw restoring("restore a snapshot");
       }
       const applying: RestoreMarker = { phase: "applying", owner, done: 0, parts: parts.length };
@@ -103,12 +132,15 @@ export class Restorer {
 
   /** Called when any server wrote the marker; undefined: it was deleted. */
   saw(modRevision: bigint | undefined): void {
+    if (modRevision === this.#timed) return;
+    this.#timed = modRevision;
     this.#timer?.cancel();
     if (modRevision === undefined || this.#closed) return;
     const { clock, stallMs } = this.#options;
     this.#timer = clock.setTimer(stallMs, () => {
+      this.#timed = undefined;
       // A failure counts as another period without progress.
-      this.takeOver(modRevision).catch(() => this.saw(modRevision));
+      this.takeOver(modRevision).catch(() => this.saw(this.#timed ?? modRevision));
     });
   }
 
@@ -129,27 +161,36 @@ export class Restorer {
 
   async #apply(from: StoredMarker): Promise<number | undefined> {
     const { cluster, space } = this.#options;
+    const overhead = space.key("").length + writeOverheadBytes;
+    const request = (write: ReplacementWrite) =>
+      write.op === "put"
+        ? putRequest(space.key(write.key), write.value)
+        : deleteRequest({ key: space.key(write.key) });
     let current = from;
     while (current.marker.done < current.marker.parts) {
-      const { done } = current.marker;
+      const rest = { ...space.restoreChunks(), key: space.restoreChunk(current.marker.done) };
       const { kvs } = await cluster.call(
         calls.range,
-        create(RangeRequestSchema, { key: space.restoreChunk(done) }),
-        { action, repeatable: true },
+        create(RangeRequestSchema, { ...rest, limit: BigInt(stepPartsMax) }),
+        { action, repeatable: true, isLong: true },
       );
-      const [part] = kvs;
       // Parts are only deleted at the end.
-      if (!part) return undefined;
-      const writes = decodePart(part.value).map((write) =>
-        write.op === "put"
-          ? putRequest(space.key(write.key), write.value)
-          : deleteRequest({ key: space.key(write.key) }),
-      );
-      const next = await this.#step(current, { ...current.marker, done: done + 1 }, writes);
-      if (!next) return undefined;
-      current = next;
+      if (kvs.length === 0) return undefined;
+      const parts = kvs.map(({ value }) => ({ bytes: value.length, writes: decodePart(value) }));
+      for (const step of this.#inSteps(parts, ({ bytes, writes }) => bytes + writes.length * overhead)) {
+        const done = current.marker.done + step.length;
+        const nested = step.map(({ writes }) => nestedRequest(writes.map(request)));
+        const next = await this.#step(current, { ...current.marker, done }, nested);
+        if (!next) return undefined;
+        current = next;
+      }
     }
     return this.#end(current);
+  }
+
+  #inSteps<Part>(parts: readonly Part[], sizeOf: (part: Part) => number): readonly (readonly Part[])[] {
+    const { stepPartsMax: writesMax = stepPartsMax } = this.#options;
+    return inParts(parts, { writesMax, bytesMax: stepBytesMax, sizeOf });
   }
 
   /** Returns undefined when another server took over. */

@@ -21,13 +21,11 @@ import {
   spareVoters,
   votersOf,
 } from "./cluster-view.ts";
-import type { MemberLimits } from "./limits.ts";
+import { isNearQuota, type MemberLimits } from "./limits.ts";
 import type { KnownMember } from "./member-directory.ts";
 
 /** "heddle" in ASCII. */
 const lockId = 0x68_65_64_64_6c_65n;
-/** Share of the quota below which writes are allowed again. */
-const roomyShare = 0.9;
 
 type Probe = EtcdStatus | "silent" | "foreign";
 type Prober = (address: Ip) => Promise<Probe>;
@@ -185,16 +183,16 @@ export class ClusterClient {
     return this.#admin.defragment(this.#at(address), this.#limits.careMs);
   }
 
-  /** Frees the space of a full database, and allows writes again if that was enough. */
+  /** Frees the space of a full database, and allows writes again if that was enough. A learner looks after itself. */
   async reclaim(view: ClusterView): Promise<void> {
-    const { careMs, databaseBytesMax } = this.#limits;
+    const { careMs } = this.#limits;
     await this.#admin.compact(this.#via(view), careMs).catch((error: unknown) => {
       if (!messageOf(error).includes("has been compacted")) throw error;
     });
     let isRoomy = true;
-    for (const member of view.members.filter(isUp)) {
+    for (const member of votersOf(view.members).filter(isUp)) {
       const status = () => this.#admin.status(this.#at(member.address), careMs);
-      const isSmall = async () => (await status()).databaseBytes < databaseBytesMax * roomyShare;
+      const isSmall = async () => !isNearQuota((await status()).databaseBytes, this.#limits);
       if (!(await isSmall())) await this.defragment(member);
       if (!(await isSmall())) isRoomy = false;
     }

@@ -94,6 +94,18 @@ describe("stewardStep()", () => {
     expect(views.map((view) => text(steward(view, "s1")))).toEqual(["defragment s1", "none", "reclaim"]);
     expect(views.map((view) => text(steward(view, "s1", { care: false })))).toEqual(["none", "none", "none"]);
   });
+
+  test("never defragments a learner, and restarts it once when it nears the quota", () => {
+    const sized = (databaseBytes: number) => {
+      const view = viewOf("s1 (s2)");
+      return { ...view, members: view.members.map((each) => ({ ...each, databaseBytes, usedBytes: 1 })) };
+    };
+    const full = sized(memberLimits.databaseBytesMax);
+    expect(text(steward(sized(4 * memberLimits.unusedBytesMax), "s2"))).toBe("none");
+    expect(text(steward(full, "s2", { care: false }))).toBe("restart s2");
+    expect(text(steward(full, "s2", {}, { hasLearnerQuota: true }))).toBe("none");
+    expect(text(steward(full, "s1"))).toBe("defragment s1");
+  });
 });
 
 describe("joinStep()", () => {

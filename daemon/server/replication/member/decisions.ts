@@ -18,7 +18,7 @@ import {
   votersDown,
   votersOf,
 } from "./cluster-view.ts";
-import type { MemberLimits } from "./limits.ts";
+import { isNearQuota, type MemberLimits } from "./limits.ts";
 import type { Move } from "./member-directory.ts";
 
 export interface Self {
@@ -29,6 +29,8 @@ export interface Self {
   /** The version that a restart would run. */
   readonly installed?: string | undefined;
   readonly moves?: readonly Move[];
+  /** True if the running etcd has the larger quota of a learner. */
+  readonly hasLearnerQuota?: boolean;
 }
 
 /** Conditions that have lasted for their time limit. */
@@ -75,6 +77,10 @@ export function conditionsOf(view: ClusterView): Record<"learner" | "twoVoters",
 export function stewardStep(view: ClusterView, self: Self, overdue: Overdue, limits: MemberLimits): Step {
   const own = view.members.find(({ id }) => id === self.id);
   if (!view.hasQuorum || !own) return none;
+  const { databaseBytes = 0, usedBytes = 0 } = own;
+  // etcd cannot defragment a learner (etcd#21740), whose alarm would stop the voters too. A restart raises its quota.
+  if (own.isLearner && !self.hasLearnerQuota && isNearQuota(databaseBytes, limits))
+    return { kind: "restart", member: own };
   if (view.alarms.includes("NOSPACE") && overdue.care) return { kind: "reclaim" };
   const move = addressStep(view, own, self);
   if (move) return move;
@@ -96,9 +102,8 @@ export function stewardStep(view: ClusterView, self: Self, overdue: Overdue, lim
   if (!overdue.care) return none;
   const isOutdated = self.installed !== undefined && self.installed !== own.version;
   if (isOutdated && (own.isLearner || spareVoters(view.members) > 0)) return { kind: "restart", member: own };
-  const { databaseBytes = 0, usedBytes = 0 } = own;
   const isSparse = databaseBytes - usedBytes >= Math.max(limits.unusedBytesMax, usedBytes);
-  return isSparse ? { kind: "defragment", member: own } : none;
+  return isSparse && !own.isLearner ? { kind: "defragment", member: own } : none;
 }
 
 /** Returns the step that brings the cluster closer to the addresses at which its members are; undefined if it has them. */

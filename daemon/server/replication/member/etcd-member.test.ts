@@ -345,5 +345,26 @@ describe("members of etcd that join, leave and fail", () => {
       expect(lab.steps).toEqual(["s1: reclaim etcd's space"]);
       expect((await lab.server(1).members()).members[0]?.databaseBytes).toBeLessThan(1024 ** 2);
     });
+
+    test("a full database takes writes again beside a learner, which etcd cannot defragment", async () => {
+      await using lab = new EtcdMembers(29, { limits: { databaseBytesMax: 2 * 1024 ** 2, careMs: 5000 } });
+      await lab.found(1);
+      await lab.join(2, 1);
+      await lab.settled(1, "s1 (s2)");
+      for (const n of [1, 2]) await lab.server(n).close();
+      const store = await lab.store(1);
+      const fill = async () => {
+        for (let n = 0; n < 2000; n++) await put(store, "a", Buffer.alloc(100_000, n));
+      };
+      await expect(fill()).rejects.toMatchObject({ code: "STORE_LIMIT" });
+      for (const n of [1, 2]) await lab.open(n);
+      await until(() => expect(lab.steps).toContain("s2: restart the etcd member s2"));
+      // A learner that is still full would raise the alarm again after one write.
+      await until(async () => {
+        for (let n = 0; n < 50; n++) await put(store, "b");
+      });
+      for (const n of [1, 2]) await lab.settled(n, "s1 (s2)");
+      expect(lab.steps.filter((step) => step.includes("restart"))).toHaveLength(1);
+    });
   });
 });

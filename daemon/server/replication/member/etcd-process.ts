@@ -21,7 +21,7 @@ import { FabricError } from "../../../../base/errors/index.ts";
 import { argumentsOf, findProcess, sendSignal } from "../../../../base/process/index.ts";
 import { parseJson } from "../../../../base/text/index.ts";
 import { addressIn, assertPortsFree, clientUrl, peerUrl } from "./addresses.ts";
-import type { MemberLimits } from "./limits.ts";
+import { isNearQuota, type MemberLimits } from "./limits.ts";
 import { type KnownMember, type MemberDirectory, type TlsFiles, textOf } from "./member-directory.ts";
 import { etcdEnvironment } from "./program.ts";
 import { hostHas } from "./whereabouts.ts";
@@ -35,6 +35,7 @@ export interface Launch {
   readonly tls: TlsFiles;
   /** etcd reads these only while it has no data. */
   readonly others: readonly KnownMember[];
+  readonly isLearner: boolean;
   /** Further flags for this one start. */
   readonly flags: readonly string[];
   /** The URL of a proxy for the connections to other members. */
@@ -78,6 +79,10 @@ export class EtcdProcess {
   /** The proxy with which the running etcd was started. */
   get proxy(): string | undefined {
     return /HTTPS_PROXY=([^\0]+)/.exec(textOf(`/proc/${this.#pid}/environ`))?.[1];
+  }
+
+  get hasLearnerQuota(): boolean {
+    return this.#has(this.#quota(true));
   }
 
   /** True if the last run learned of its removal. The exit status, 0, is known only to the parent. */
@@ -177,7 +182,15 @@ export class EtcdProcess {
     }
   }
 
-  #arguments({ name, address, advertised, tls, others, flags }: Launch): string[] {
+  /**
+   * The file of a learner never shrinks, but etcd reuses its free pages, so the voters' quota bounds it too. Joining again
+   * would not help: the learner may replay the log that has filled it.
+   */
+  #quota(isFullLearner: boolean): string {
+    return `--quota-backend-bytes=${this.#limits.databaseBytesMax * (isFullLearner ? 2 : 1)}`;
+  }
+
+  #arguments({ name, address, advertised, tls, others, isLearner, flags }: Launch): string[] {
     const { caFile, certFile, keyFile } = tls;
     const peers = others.map((other) => `${other.id}=${peerUrl(other.address)}`);
     // A host may have a private link beside its public one.
@@ -202,7 +215,7 @@ export class EtcdProcess {
       "--snapshot-count=10000",
       "--auto-compaction-mode=periodic",
       `--auto-compaction-retention=${this.#limits.historyMinutes}m`,
-      `--quota-backend-bytes=${this.#limits.databaseBytesMax}`,
+      this.#quota(isLearner && isNearQuota(this.#directory.databaseBytes, this.#limits)),
       `--max-request-bytes=${this.#limits.requestBytesMax}`,
       "--logger=zap",
       "--log-outputs=stderr",

@@ -64,6 +64,11 @@ export const memberLimits = {
   logBytesMax: 4 * 1024 ** 2,
 } as const;
 
+/** Returns true if a database of this size leaves too little of the quota for writes to be allowed again. */
+export function isNearQuota(databaseBytes: number, { databaseBytesMax }: MemberLimits): boolean {
+  return databaseBytes >= databaseBytesMax * 0.9;
+}
+
 /** The round trips of the store by which limits grow, so that a lost packet does not make a distant member silent. */
 export const memberRoundTrips = { probeMs: 6, confirmedMs: 2 } as const;
 

@@ -280,6 +280,7 @@ export class LocalMember {
       advertised: this.address,
       tls: directory.tlsOf(this.#record),
       others,
+      isLearner: members.some((member) => member.id === id && member.isLearner),
       flags,
     };
     await this.process.start({ ...launch, proxy: this.#proxy?.url }, onExit);

@@ -175,6 +175,11 @@ export class MemberDirectory {
     return existsSync(wal) && readdirSync(wal).some((name) => name.endsWith(".wal"));
   }
 
+  /** The size of etcd's database file, which is at least the size that etcd reports. */
+  get databaseBytes(): number {
+    return statSync(join(this.data, "member", "snap", "db"), { throwIfNoEntry: false })?.size ?? 0;
+  }
+
   /** @throws ETCD_MEMBER_STATE */
   read(): MemberRecord | undefined {
     if (!existsSync(this.#record) && !this.hasData) return undefined;

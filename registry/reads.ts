@@ -152,8 +152,8 @@ export interface RegistryReads {
   keyTtl(lease: string): { readonly key: string | undefined; readonly lasts: boolean };
   /** Leases of all keys with a TTL, and leases that have lost their key. */
   keyLeases(): Iterable<string>;
-  /** Keys that the session has locked, sorted. */
-  kvLockedBy(session: string): readonly KvEntry[];
+  /** At most `max` of the keys that the session has locked. */
+  kvLockedBy(session: string, max: number): readonly KvEntry[];
   /** Whether the key is still in the lock delay after its last holder's session ended. */
   isLockDelayed(key: string): boolean;
   /** Includes sessions that are ending. */

@@ -297,8 +297,8 @@ export class Registry implements RegistryReads {
     return this.#state.kv.times.leases();
   }
 
-  kvLockedBy(session: string): readonly KvEntry[] {
-    return this.#state.kv.lockedBy(session);
+  kvLockedBy(session: string, max: number): readonly KvEntry[] {
+    return this.#state.kv.lockedBy(session, max);
   }
 
   isLockDelayed(key: string): boolean {

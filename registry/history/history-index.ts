@@ -21,6 +21,8 @@ export class HistoryIndex {
   /** Key → name → version. */
   readonly #versions = new Map<string, Map<string, Stored>>();
   readonly #cuts = new Map<string, StoredCut>();
+  /** The same by prefix, because the pruner asks for the versions of every key. */
+  readonly #cutsByPrefix = new PrefixTable<Set<StoredCut>>();
   #bytes = 0;
 
   get bytes(): number {
@@ -54,7 +56,9 @@ export class HistoryIndex {
   versions(key: string): readonly KvVersion[] {
     // Changes from times without a rule are not fully recorded.
     const since = this.#since(key);
-    const cuts = [...this.#cuts.values()].filter(({ prefix }) => key.startsWith(prefix));
+    const cuts = this.#cutsByPrefix
+      .prefixesOf(key)
+      .flatMap((prefix) => [...(this.#cutsByPrefix.get(prefix) ?? [])]);
     const ofTrees = cuts.map(({ revision, atMs }): KvVersion => ({ key, revision, atMs, action: "delete" }));
     const stored = [...(this.#versions.get(key)?.values() ?? [])].map(({ version }) => version);
     // In a transaction, the deletion of a tree precedes the writes: earlier writes of the same transaction left no
@@ -121,11 +125,22 @@ export class HistoryIndex {
   }
 
   putCut(name: string, cut: HistoryCut, revision: number): void {
-    this.#cuts.set(name, { ...cut, revision });
+    this.deleteCut(name);
+    const stored = { ...cut, revision };
+    this.#cuts.set(name, stored);
+    this.#cutsByPrefix.set(
+      cut.prefix,
+      (this.#cutsByPrefix.get(cut.prefix) ?? new Set<StoredCut>()).add(stored),
+    );
   }
 
   deleteCut(name: string): void {
+    const cut = this.#cuts.get(name);
+    if (!cut) return;
     this.#cuts.delete(name);
+    const alike = this.#cutsByPrefix.get(cut.prefix);
+    alike?.delete(cut);
+    if (alike?.size === 0) this.#cutsByPrefix.delete(cut.prefix);
   }
 
   cutRevision(name: string): number {

@@ -9,6 +9,7 @@ import type { Store, Write } from "../../store/index.ts";
 import { writesPerTxnMax } from "../catalog/catalog-writer.ts";
 import { historyCutKey, historyKey } from "../keys.ts";
 import { transaction } from "../transaction.ts";
+import { PrefixTable } from "../wait/prefix-table.ts";
 import type { HistoryReads } from "./history-index.ts";
 import { historyAgeMaxMs, historyBytesMax, historyCutsMax, type KvVersion } from "./history-model.ts";
 
@@ -77,17 +78,21 @@ export function surplus(history: HistoryReads, nowMs: number, bytesMax: number):
     }
   }
   const cuts = history.cuts();
+  const goneCuts: string[] = [];
+  /** Prefix → revision of its latest deletion that is dropped. */
+  const droppedCuts = new PrefixTable<number>();
   for (const [at, { name, prefix, revision, atMs }] of cuts.entries()) {
     if (cuts.length - at <= historyCutsMax && atMs >= nowMs - historyAgeMaxMs) continue;
-    // Without the deletion, the version that it ended would still appear to be current.
-    for (const version of kept)
-      if (
-        version.key.startsWith(prefix) &&
-        (history.stored(version.key, version.name)?.revision ?? 0) < revision
-      )
-        drop(version.key, version.name);
-    gone.push(historyCutKey(name));
+    droppedCuts.set(prefix, revision);
+    goneCuts.push(name);
   }
+  // Without the deletion, the version that it ended would still appear to be current.
+  for (const { key, name } of kept) {
+    const revision = history.stored(key, name)?.revision ?? 0;
+    if (droppedCuts.prefixesOf(key).some((prefix) => revision < (droppedCuts.get(prefix) ?? 0)))
+      drop(key, name);
+  }
+  for (const name of goneCuts) gone.push(historyCutKey(name));
   return [...new Set(gone)];
 }
 

@@ -93,11 +93,10 @@ export class KvIndex {
     return true;
   }
 
-  /** Sorted by key. */
-  lockedBy(session: string): KvEntry[] {
-    return [...(this.#keysBySession.get(session) ?? [])]
-      .sort()
-      .flatMap((key) => this.#entries.get(key) ?? []);
+  /** Returns at most `max` entries, in no particular order. */
+  lockedBy(session: string, max: number): KvEntry[] {
+    const keys = this.#keysBySession.get(session)?.values().take(max).toArray() ?? [];
+    return keys.flatMap((key) => this.#entries.get(key) ?? []);
   }
 
   /** Returns the first `max` entries, sorted by key. */

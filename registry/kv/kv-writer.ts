@@ -21,6 +21,7 @@ import { type KeyLease, KvLease } from "./kv-lease.ts";
 import { KvLocks } from "./kv-locks.ts";
 import { decideWrite } from "./kv-rules.ts";
 import { PipelinedPuts } from "./pipelined-puts.ts";
+import { assertDeletable } from "./tree-limit.ts";
 import { WriteGroups } from "./write-groups.ts";
 
 /** Key. */
@@ -92,6 +93,7 @@ export class KvWriter {
   }
 
   async deleteTree(prefix: string): Promise<KvWriteResult> {
+    assertDeletable(this.#registry, [prefix]);
     return this.#deleted(
       await this.#store.txn(transaction([], [{ op: "deletePrefix", prefix: kvKey(prefix) }])),
     );

@@ -73,8 +73,9 @@ export class LockDelays {
     const untilMs = this.#clock.monotonicMs() + Math.min(delayMs, lockDelayMaxMs);
     this.#delays.delete(key);
     this.#delays.set(key, { untilMs, record });
-    const [oldest] = this.#delays.keys();
-    if (this.#delays.size > this.#max && oldest !== undefined) this.#delays.delete(oldest);
+    if (this.#delays.size <= this.#max) return;
+    // A hundredth goes at once, because the search for a map's first entry passes all that were deleted before it.
+    for (const oldest of this.#delays.keys().take(Math.ceil(this.#max / 100))) this.#delays.delete(oldest);
   }
 
   has(key: string): boolean {

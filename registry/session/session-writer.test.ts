@@ -33,6 +33,19 @@ async function withNode(store: Store) {
   return first;
 }
 
+test("a server that loses every chunk of many locks to another server still reports the session's end", async () => {
+  const store = new MemoryStore();
+  const { writer } = await withNode(store);
+  const id = await writer.createSession(spec);
+  const keys = Array.from({ length: 1500 }, (_, at) => `k${at}`);
+  await Promise.all(keys.map((key) => writer.kvPut(key, Buffer.from("1"), { acquire: id })));
+  // The other server sends the same transaction a moment earlier.
+  const slow = await server(gated(store, { beforeTxn: async (txn) => void (await store.txn(txn)) }));
+  await slow.writer.endSession(id);
+  expect(slow.registry.session(id)).toBeUndefined();
+  expect(slow.registry.kvList("k").filter(({ session }) => session === undefined)).toHaveLength(keys.length);
+});
+
 test("a lock that was prepared before the session ended and sent afterwards is rejected", async () => {
   const store = new MemoryStore();
   const { writer } = await withNode(store);

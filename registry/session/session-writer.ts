@@ -157,22 +157,25 @@ export class SessionWriter {
     return update(this.#store, key, contentionOf("end", id), mark);
   }
 
-  /** Each chunk of keys has its own attempts. */
+  /** Each chunk of keys has its own attempts. Another server may end the session too, and its progress counts. */
   async #release(session: SessionRecord, marked: number): Promise<number> {
     const key = sessionKey(session.id);
     let known = marked;
-    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    let keys: readonly string[] = [];
+    for (let attempt = 0; ; attempt++) {
       await this.#registry.applied(known);
       if (!this.#registry.session(session.id)) return known;
+      if (keys.some((each) => this.#registry.kv(each)?.session !== session.id)) attempt = 0;
+      if (attempt === attemptsMax) throw contentionOf("end", session.id).error();
       await this.#dropQueries(session);
-      const locked = this.#registry.kvLockedBy(session.id);
+      const locked = this.#registry.kvLockedBy(session.id, writesPerTxnMax + 1);
       const chunk = firstChunk(locked, session);
       const isLast = chunk.length === locked.length;
       const gone: Write[] = [
         { op: "delete", key },
         { op: "delete", key: sessionTtlKey(session.id) },
       ];
-      const keys = chunk.map((entry) => entry.key);
+      keys = chunk.map((entry) => entry.key);
       const delay = await recordLockDelay(this.#store, keys, session.lockDelayMs);
       const { succeeded, revision } = await this.#store.txn(
         transaction(
@@ -181,13 +184,10 @@ export class SessionWriter {
         ),
       );
       known = revision;
-      if (!succeeded) continue;
-      attempt = -1;
-      if (!isLast) continue;
+      if (!succeeded || !isLast) continue;
       if (session.lease !== undefined) await this.#store.revokeLease(session.lease).catch(() => undefined);
       return revision;
     }
-    throw contentionOf("end", session.id).error();
   }
 
   /** Deletes the session's queries before the session, so that readers never see queries of a deleted session. */

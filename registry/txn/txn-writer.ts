@@ -7,6 +7,7 @@ import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { again, type OperationResult, retry, type Store } from "../../store/index.ts";
 import { assertKey, assertRoom, assertValue } from "../kv/kv-writer.ts";
+import { assertDeletable } from "../kv/tree-limit.ts";
 import type { RegistryReads } from "../reads.ts";
 import { contention } from "../transaction.ts";
 import { stepCheck, stepNode, stepService } from "./txn-catalog.ts";
@@ -32,6 +33,7 @@ export class TxnWriter {
   async run(operations: readonly TxnOperation[], authorize?: () => void): Promise<TxnAnswer> {
     assertAcceptable(operations, this.#valueBytesMax);
     assertRoom(this.#registry, operations.flatMap(valueWritten));
+    assertDeletable(this.#registry, operations.flatMap(treeDeleted));
     let isSure = false;
     return retry<TxnAnswer>(contention(`run a transaction of ${operations.length} operations`), async () => {
       authorize?.();
@@ -66,6 +68,10 @@ function valueWritten(operation: TxnOperation) {
   return operation.kind === "kv" && ["set", "cas", "lock", "unlock"].includes(operation.verb)
     ? [operation]
     : [];
+}
+
+function treeDeleted(operation: TxnOperation): readonly string[] {
+  return operation.kind === "kv" && operation.verb === "delete-tree" ? [operation.key] : [];
 }
 
 function plan(registry: RegistryReads, operations: readonly TxnOperation[], nowMs: number) {

@@ -4,7 +4,7 @@
  * close to its end gets its own timer.
  *
  * Always holds: `expire` is called once per lease, within a millisecond of its TTL having passed since the last
- * keep-alive.
+ * keep-alive, unless the leases are held.
  */
 import { type Clock, type Deadline, Deadlines, type Due, type Timer } from "../../base/clock/index.ts";
 import type { Lease } from "../store.ts";
@@ -12,6 +12,8 @@ import type { Lease } from "../store.ts";
 /** Fractions of the TTL: the remaining time at which a lease gets its own timer, and how much earlier it is checked. */
 const lastPart = 1 / 16;
 const earlier = 1 / 32;
+/** Time that a lease has at least after a hold, if its TTL is that long. */
+const afterHoldMs = 30_000;
 
 class Entry implements Due {
   readonly #clock: Clock;
@@ -37,6 +39,15 @@ class Entry implements Due {
     return true;
   }
 
+  /** Also revives a lease whose time has passed. */
+  extend(): void {
+    const leastMs = this.#clock.monotonicMs() + Math.min(this.#ttlMs, afterHoldMs);
+    if (this.#deadlineMs >= leastMs) return;
+    this.#deadlineMs = leastMs;
+    this.stop();
+    this.due();
+  }
+
   due(): void {
     const leftMs = this.#deadlineMs - this.#clock.monotonicMs();
     if (leftMs <= 0) this.#over();
@@ -55,6 +66,7 @@ export class LeaseTimers {
   readonly #deadlines: Deadlines;
   readonly #expire: (lease: string) => void;
   readonly #entries = new Map<string, Entry>();
+  #holds = 0;
 
   constructor(clock: Clock, expire: (lease: string) => void) {
     this.#clock = clock;
@@ -68,6 +80,7 @@ export class LeaseTimers {
 
   start({ id, ttlMs }: Lease): void {
     const over = () => {
+      if (this.#holds > 0) return;
       this.#entries.delete(id);
       this.#expire(id);
     };
@@ -76,7 +89,18 @@ export class LeaseTimers {
 
   /** Returns false when the lease has ended. */
   renew(lease: string): boolean {
-    return this.#entries.get(lease)?.renew() ?? false;
+    const entry = this.#entries.get(lease);
+    if (this.#holds > 0) entry?.extend();
+    return entry?.renew() ?? false;
+  }
+
+  /** Ends no lease until the returned function is called, after which every holder has time for a keep-alive. */
+  hold(): () => void {
+    this.#holds++;
+    return () => {
+      this.#holds--;
+      for (const entry of this.#entries.values()) entry.extend();
+    };
   }
 
   stop(lease: string): void {

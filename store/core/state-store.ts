@@ -3,7 +3,7 @@
  * the pure core. An engine adds `submit`, which defines when a step is complete.
  *
  * Always holds: reads and watches see only `committed`; a lease's timer runs while the lease is committed; an expiry
- * that the engine refused is retried.
+ * that the engine refused is retried. No lease ends while a large step keeps the process from reading keep-alives.
  */
 import { randomUUID } from "node:crypto";
 import { type Clock, systemClock } from "../../base/clock/index.ts";
@@ -36,6 +36,8 @@ import { WatchHub } from "./watch-hub.ts";
 
 /** Delay before an expiry that the engine refused is retried. */
 const expireRetryMs = 1000;
+/** Events from which a step and its readers can occupy the process for a noticeable part of a TTL. */
+const largeStepEvents = 10_000;
 
 /** The lease changes of a step, for engines that persist them. */
 export interface LeaseChange {
@@ -85,13 +87,13 @@ export abstract class StateStore implements Store {
     this.#assertOpen("store transaction");
     checkTxn(txn, this.limits);
     if (isReadOnly(txn)) return applyTxn(this.committed, txn, this.limits).result;
-    return this.submit((state) => applyTxn(state, txn, this.limits));
+    return this.#submitOfAnySize((state) => applyTxn(state, txn, this.limits));
   }
 
   async replace(replacement: Replacement): Promise<number> {
     this.#assertOpen("replace the content of the store");
     checkItems(replacement, this.limits);
-    return this.submit((state) => applyReplacement(state, replacement, this.limits));
+    return this.#submitOfAnySize((state) => applyReplacement(state, replacement, this.limits));
   }
 
   watch(prefix: string, fromRevision: number, signal: AbortSignal): AsyncIterable<WatchBatch> {
@@ -128,6 +130,20 @@ export abstract class StateStore implements Store {
     this.#leases.close();
     this.hub.close();
     await this.finish();
+  }
+
+  async #submitOfAnySize<Result>(apply: (state: StoreState) => Step<Result>): Promise<Result> {
+    let release: (() => void) | undefined;
+    try {
+      return await this.submit((state) => {
+        const step = apply(state);
+        if (step.events.length >= largeStepEvents) release = this.#leases.hold();
+        return step;
+      });
+    } finally {
+      // The watches apply the step before the next timer runs.
+      if (release) this.#clock.setTimer(0, release);
+    }
   }
 
   #expire(lease: string): void {

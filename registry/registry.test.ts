@@ -384,8 +384,9 @@ describe("following the store", () => {
     await writer.kvPut("gone", bytes("1"));
     const before = registry.indexOf(web);
     const woken = moved(registry, web, before);
-    // One synchronous burst: the registry's watch falls behind the history before it can read any of it.
+    // One synchronous burst: the registry's watch falls behind the history after the first write.
     const burst = [
+      store.txn(transaction([], [{ op: "put", key: kvKey("first"), value: new Uint8Array(0) }])),
       store.txn(transaction([], [{ op: "delete", key: serviceKey("n1", "web") }])),
       store.txn(transaction([], [{ op: "delete", key: kvKey("gone") }])),
       ...Array.from({ length: 10 }, (_, at) =>

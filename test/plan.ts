@@ -386,7 +386,10 @@ const plan: Plan = {
     [245, "test/long/providers.test.ts", "timed"],
     [60, "test/long/reused-address.test.ts"],
   ],
-  share6: [[330, "test/long/server-days.test.ts", "timed"]],
+  share6: [
+    [150, "test/long/bulk-changes.test.ts"],
+    [330, "test/long/server-days.test.ts", "timed"],
+  ],
 };
 
 /** Returns all test files, in the order of their tiers. @throws if a file has no tier, or a row has no file */

@@ -289,7 +289,7 @@ export class WatchFeed {
       const revision = await currentRevision();
       this.#hasGap = false;
       if (revision >= this.#next) {
-        this.#torn.skip(this.#next, revision);
+        this.#torn.endSpan(this.#next, revision);
         hub.reset(revision);
         this.#next = revision + 1;
       }

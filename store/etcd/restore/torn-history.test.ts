@@ -95,7 +95,7 @@ describe("a torn history", () => {
   test("rejects reads that fell into a gap of the history", () => {
     const torn = new TornHistory();
     torn.take({ revision: 5, events: [] }, "applying");
-    torn.skip(7, 10);
+    torn.endSpan(7, 10);
     expect([4, 5, 9, 10].map((each) => torn.isTorn(each))).toEqual([false, true, true, false]);
     expect(torn.isOpen).toBe(false);
   });

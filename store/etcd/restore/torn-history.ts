@@ -44,15 +44,15 @@ export class TornHistory {
     for (const event of events) this.#withheld.push(event);
     if (marker !== "gone") return undefined;
     const combined = { revision, events: merged(this.#withheld) };
-    this.skip(revision, revision);
+    this.endSpan(revision, revision);
     return combined;
   }
 
   /**
-   * Records a gap in the history, after which no replacement is in progress. The gap may have contained one, so reads
-   * before its end count as torn.
+   * Ends a replacement, or a gap in the history, which may have contained one. Reads from `from` on, or from the start of
+   * an open replacement, count as torn if they are before `to`.
    */
-  skip(from: number, to: number): void {
+  endSpan(from: number, to: number): void {
     this.#past = [...this.#past.slice(1 - pastMax), { from: this.#from ?? from, to }];
     this.#from = undefined;
     this.#withheld = [];

@@ -242,7 +242,8 @@ export class EtcdStore implements Store {
       replacementWrites((await readRange(this.#parts, "", {}, action)).items, replacement),
     );
     if (revision === undefined) return (await this.range("", { limit: 0 })).revision;
-    return this.#revisions.own(revision, action);
+    // The replacement is complete, even if the watch is late.
+    return this.#revisions.own(revision, action).catch(() => revision);
   }
 
   async revokeLease(lease: string): Promise<void> {

@@ -394,6 +394,7 @@ const plan: Plan = {
     [700, "test/long/ageing.test.ts", "timed"],
     [70, "test/e2e/backup-paths.test.ts"],
     [70, "test/e2e/server-without-member.test.ts"],
+    [150, "test/long/bulk-changes.test.ts"],
   ],
 };
 

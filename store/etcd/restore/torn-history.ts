@@ -44,14 +44,16 @@ export class TornHistory {
     for (const event of events) this.#withheld.push(event);
     if (marker !== "gone") return undefined;
     const combined = { revision, events: merged(this.#withheld) };
-    this.#past = [...this.#past.slice(1 - pastMax), { from: this.#from, to: revision }];
-    this.#from = undefined;
-    this.#withheld = [];
+    this.endSpan(revision, revision);
     return combined;
   }
 
-  /** Records a gap in the history; no replacement is in progress after it. */
-  reset(): void {
+  /**
+   * Ends a replacement, or a gap in the history, which may have contained one. Reads from `from` on, or from the start of
+   * an open replacement, count as torn if they are before `to`.
+   */
+  endSpan(from: number, to: number): void {
+    this.#past = [...this.#past.slice(1 - pastMax), { from: this.#from ?? from, to }];
     this.#from = undefined;
     this.#withheld = [];
   }

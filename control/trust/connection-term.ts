@@ -26,14 +26,15 @@ export interface ConnectionTermOptions {
 export function watchTerm({ clock, untilMs, renewedUntilMs, end }: ConnectionTermOptions): Timer {
   let timer: Timer | undefined;
   let isCancelled = false;
-  const wait = (endMs: number) => {
+  const wait = (endMs: number): void => {
     const leftMs = endMs - clock.wallMs();
     if (leftMs <= 0) return end();
     const delayMs = Math.min(leftMs > 2 * earlyMs ? leftMs - earlyMs : leftMs, askEveryMaxMs);
-    timer = clock.setTimer(delayMs, async () => {
-      const renewedMs = await renewedUntilMs().catch(() => undefined);
-      if (!isCancelled) wait(Math.max(endMs, renewedMs ?? endMs));
-    });
+    timer = clock.setTimer(delayMs, () => void extend(endMs));
+  };
+  const extend = async (endMs: number) => {
+    const renewedMs = await renewedUntilMs().catch(() => undefined);
+    if (!isCancelled) wait(Math.max(endMs, renewedMs ?? endMs));
   };
   wait(untilMs);
   return {

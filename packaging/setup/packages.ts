@@ -51,9 +51,7 @@ const wireguard = [
   need("wireguard-tools", "wg", "reads and configures WireGuard devices"),
 ];
 
-const distance = [
-  need("vde-wirefilter", "wirefilter", "delays the packets of a simulated site's link"),
-];
+const distance = [need("vde-wirefilter", "wirefilter", "delays the packets of a simulated site's link")];
 
 const compiler = [
   need("gcc", "gcc", "builds small programs that tests start"),

@@ -7,7 +7,7 @@ import { linkLimits } from "../../control/federation/limits.ts";
 import { authorityLifeMs } from "../../control/trust/authority.ts";
 import { trustLimits as trust } from "../../control/trust/limits.ts";
 import { tlsListenerLimits } from "../../control/trust/tls-listener.ts";
-import { fabricStatusLimits as status } from "../../daemon/process/limits.ts";
+import { learningLimits, fabricStatusLimits as status } from "../../daemon/process/limits.ts";
 import { backupLimits } from "../../daemon/server/backups/limits.ts";
 import { memberLimits } from "../../daemon/server/replication/member/limits.ts";
 import { dnsLimitDefaults as dns } from "../../dns/limits.ts";
@@ -80,6 +80,13 @@ const ofTrust = [
     "The same.",
     "test/long/ageing",
     "a week passes, and half of all stream ids, without a failed request, stream, lock or packet",
+  ),
+  row(
+    "the spare certificate with which the agent of a server reaches the other servers",
+    time(trust.nodeCertificateMs),
+    `A running server replaces it every ${time(learningLimits.spareRenewMs)}. If its member of etcd is lost after a longer stop, the agent waits for the repair.`,
+    "test/e2e/server-without-member",
+    "with a damaged record or a lost folder of its member, a server's agent uses the other servers",
   ),
   row(
     "the record of a node's key (`trust/issued/`, `trust/forgotten/`)",

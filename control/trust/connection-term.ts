@@ -26,7 +26,7 @@ export interface ConnectionTermOptions {
 export function watchTerm({ clock, untilMs, renewedUntilMs, end }: ConnectionTermOptions): Timer {
   let timer: Timer | undefined;
   let isCancelled = false;
-  const wait = (endMs: number): void => {
+  const wait = (endMs: number) => {
     const leftMs = endMs - clock.wallMs();
     if (leftMs <= 0) return end();
     const delayMs = Math.min(leftMs > 2 * earlyMs ? leftMs - earlyMs : leftMs, askEveryMaxMs);

@@ -42,12 +42,10 @@ test("machines come and go until the pool has been used three times over", { tim
     ...statusOf(h0),
   ];
   await waitFor("a status without problems", () => statusOf(h0).join() === "h0 ok,h1 ok", settleMs);
+  // Rules name the link of the container probes before it exists.
+  const isSettled = (kernel: string) => kernel.includes("dev hdprobe") && !kernel.includes("tentative");
   for (const host of cluster.hosts)
-    await waitFor(
-      "the link of the container probes",
-      () => host.snapshot().join().includes("hdprobe"),
-      settleMs,
-    );
+    await waitFor("the links and their addresses", () => isSettled(host.snapshot().join()), settleMs);
   const before = state();
   const stopPinging = await keepPinging(...clients);
 
@@ -74,13 +72,18 @@ function statusOf(server: Host): string[] {
   return [...nodes.map(({ name, state }) => `${name} ${state}`), ...problems.map(({ summary }) => summary)];
 }
 
-/** Reads a copy, because the server locks its file. The order of the free blocks is one record per network. */
+/**
+ * Reads a copy, because the server locks its file. Two records appear in any fabric, and do not multiply: the order of a
+ * network's free blocks, and the running time.
+ */
 function storedKeys({ lab }: TestCluster, server: Host): string[] {
   const copy = join(mkdtempSync(join(lab.directory, "store-")), "store.sqlite");
   for (const suffix of ["", "-wal"])
     copyFileSync(join(server.dataDir, `store.sqlite${suffix}`), copy + suffix);
   const store = new DatabaseSync(copy);
-  const rows = store.prepare("SELECT key FROM items WHERE key NOT LIKE 'ipam/vacated/%'").all();
+  const rows = store
+    .prepare("SELECT key FROM items WHERE key NOT LIKE 'ipam/vacated/%' AND key != 'running-time'")
+    .all();
   store.close();
   return rows.map(({ key }) => `store: ${key}`);
 }

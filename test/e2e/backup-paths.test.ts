@@ -39,6 +39,14 @@ const curl = (path: string, ...flags: readonly string[]) => [
 const onServer = (...args: readonly string[]) => server.run(server.heddle(...args));
 const problems = () => askApi<FabricStatus>(server, "status/fabric").problems;
 
+/** Last year's token of ephemeral nodes has expired, which the status says. */
+async function removeEndedToken(): Promise<void> {
+  const { fix } = await waitFor("the warning", () =>
+    problems().find(({ code }) => code === "join-token-expiring"),
+  );
+  onServer(...(/`heddle (token rm \w+)`/.exec(fix)?.[1] ?? "").split(" "));
+}
+
 beforeAll(async () => {
   requireSandbox();
   run(["mount", "-t", "tmpfs", "tmpfs", folder]);
@@ -151,6 +159,7 @@ test("a backup-command that is invalid YAML or leaves a job spares the backup, a
     writeFileSync(join(folder, "job.yaml"), `backup-command: ${command}\n`);
     return sh("rm -f hourly; $heddle save --all --every 1h --config job.yaml hourly");
   };
+  await removeEndedToken();
   const command = 'echo -H "Authorization: Bearer x" >said';
   expect(job(command).stderr).toContain("put the whole command in single quotes");
   expect(sh("$heddle inspect hourly").status).toBe(0);
@@ -185,5 +194,6 @@ test("a backup that is a year old restores, and the node and its waiting clients
   await expect.poll(() => watching.stdout, { timeout: 20_000 }).toContain(btoa("blue"));
   expect(node.run(curl("kv/passing"))).toBe("");
   expect(node.run(curl("kv/color", "-XPUT", "-d", "green"))).toContain("true");
+  await removeEndedToken();
   await expect.poll(problems, { interval: 500 }).toEqual([]);
 });

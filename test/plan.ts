@@ -389,12 +389,12 @@ const plan: Plan = {
     [60, "test/long/reused-address.test.ts"],
   ],
   share6: [
-    [100, "test/long/clocks-and-ends.test.ts"],
+    [81, "test/long/clocks-and-ends.test.ts"],
     [330, "test/long/server-days.test.ts", "timed"],
-    [700, "test/long/ageing.test.ts", "timed"],
-    [70, "test/e2e/backup-paths.test.ts"],
+    [568, "test/long/ageing.test.ts", "timed"],
+    [42, "test/e2e/backup-paths.test.ts"],
     [70, "test/e2e/server-without-member.test.ts"],
-    [150, "test/long/bulk-changes.test.ts"],
+    [420, "test/long/bulk-changes.test.ts"],
   ],
 };
 

@@ -130,13 +130,14 @@ export function watchContract(name: string, make: MakeStore): void {
     test("does not treat a reader as slow while only other keys change", async () => {
       const { store } = await open({ historyEventsMax: 10 });
       const { revision } = await write(store, put("mine", "0"));
-      const seen = take(store.watch("mine", revision, signal()), 2);
+      // The first change must have arrived. etcd may otherwise deliver it in one message with more than the history holds.
+      expect((await take(store.watch("mine", revision, signal()), 1))[0]?.events.map(words)).toEqual([
+        "create mine=0",
+      ]);
+      const seen = take(store.watch("mine", revision + 1, signal()), 1);
       for (let index = 0; index < 50; index++) await write(store, put("other", `${index}`));
       await write(store, put("mine", "1"));
-      expect((await seen).flatMap((batch) => batch.events.map(words))).toEqual([
-        "create mine=0",
-        "put mine=1",
-      ]);
+      expect((await seen).flatMap((batch) => batch.events.map(words))).toEqual(["put mine=1"]);
     });
 
     test("serves many watches at once", async () => {

@@ -26,7 +26,7 @@ import { kvKeyBytesMax, kvTotalBytesMax, kvTtlMaxMs, kvTtlMinMs, kvValueBytesMax
 import { lockDelayMaxMs, lockDelaysMax } from "./kv/lock-delays.ts";
 import { pipelineLimits } from "./kv/pipelined-puts.ts";
 import { tombstonesMax } from "./kv/tombstones.ts";
-import { treeKeysMax } from "./kv/tree-limit.ts";
+import { treeKeysMax, treeWholeKeysMax } from "./kv/large-trees.ts";
 import { groupLimits } from "./kv/write-groups.ts";
 import { ownWriteWaitMaxMs } from "./own-write.ts";
 import { clusterPoliciesMax, clusterPolicyBytesMax } from "./policy/cluster-policy-writer.ts";
@@ -57,6 +57,7 @@ export const registryLimits = {
   kvKeyBytesMax,
   kvValueBytesMax,
   kvTotalBytesMax,
+  treeWholeKeysMax,
   treeKeysMax,
   kvTtlMinMs,
   kvTtlMaxMs,

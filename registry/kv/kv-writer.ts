@@ -20,8 +20,8 @@ import { storedBytes } from "./kv-index.ts";
 import { type KeyLease, KvLease } from "./kv-lease.ts";
 import { KvLocks } from "./kv-locks.ts";
 import { decideWrite } from "./kv-rules.ts";
+import { assertDeletable, treeParts, treeWholeKeysMax } from "./large-trees.ts";
 import { PipelinedPuts } from "./pipelined-puts.ts";
-import { assertDeletable } from "./tree-limit.ts";
 import { WriteGroups } from "./write-groups.ts";
 
 /** Key. */
@@ -93,10 +93,18 @@ export class KvWriter {
   }
 
   async deleteTree(prefix: string): Promise<KvWriteResult> {
-    assertDeletable(this.#registry, [prefix]);
-    return this.#deleted(
-      await this.#store.txn(transaction([], [{ op: "deletePrefix", prefix: kvKey(prefix) }])),
-    );
+    const registry = this.#registry;
+    const keys = registry.kvKeys(prefix);
+    // A history keeps few recursive deletions, and each part would count as many.
+    if (registry.history.touches(prefix)) assertDeletable(registry, [prefix]);
+    else if (keys.length > treeWholeKeysMax)
+      for (const part of treeParts(keys)) await registry.applied((await this.#deleteTrees(part)).revision);
+    return this.#deleted(await this.#deleteTrees([prefix]));
+  }
+
+  #deleteTrees(prefixes: readonly string[]): Promise<TxnResult> {
+    const writes = prefixes.map((prefix): Write => ({ op: "deletePrefix", prefix: kvKey(prefix) }));
+    return this.#store.txn(transaction([], writes));
   }
 
   #deleted({ revision, results }: TxnResult): KvWriteResult {

@@ -7,7 +7,7 @@ import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { again, type OperationResult, retry, type Store } from "../../store/index.ts";
 import { assertKey, assertRoom, assertValue } from "../kv/kv-writer.ts";
-import { assertDeletable } from "../kv/tree-limit.ts";
+import { assertDeletable } from "../kv/large-trees.ts";
 import type { RegistryReads } from "../reads.ts";
 import { contention } from "../transaction.ts";
 import { stepCheck, stepNode, stepService } from "./txn-catalog.ts";

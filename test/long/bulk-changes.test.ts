@@ -113,7 +113,7 @@ afterAll(async () => {
 
 function bulkChanges(): void {
   test("a folder is deleted", slow, async () => {
-    await beside("delete a folder", () => sendLarge("DELETE", "kv/jobs/?recurse"));
+    await beside("delete a folder", () => send("DELETE", "kv/jobs/?recurse"));
     await expectEverywhere("kv/jobs/?keys", 0);
   });
 
@@ -172,18 +172,21 @@ function bulkChanges(): void {
   });
 }
 
-test("a deletion above the limit is refused whole, and longer prefixes work", slow, async () => {
-  const more = Math.max(1, registryLimits.treeKeysMax + 1 - keys);
-  await write(more, (at) => ({ KV: { Verb: "set", Key: `jobs-old/${at}` } }));
-  const trees = (...prefixes: string[]) => prefixes.map((Key) => ({ KV: { Verb: "delete-tree", Key } }));
-  const refusal = /more than 250000 keys; delete them in several requests, with longer prefixes/;
-  await expect(send("DELETE", "kv/jobs?recurse")).rejects.toThrow(refusal);
-  await expect(send("PUT", "txn", trees("jobs/", "jobs-old/"))).rejects.toThrow(refusal);
-  await expectEverywhere("kv/jobs?keys", keys + more);
-  // Keys below several prefixes count once.
-  await send("PUT", "txn", trees("jobs-", "jobs-o", "jobs-ol", "jobs-old", "jobs-old/"));
-  await expectEverywhere("kv/jobs?keys", keys);
-});
+test(
+  "a transaction that deletes too many keys is refused whole, and longer prefixes work",
+  slow,
+  async () => {
+    const more = Math.max(1, registryLimits.treeKeysMax + 1 - keys);
+    await write(more, (at) => ({ KV: { Verb: "set", Key: `jobs-old/${at}` } }));
+    const trees = (...prefixes: string[]) => prefixes.map((Key) => ({ KV: { Verb: "delete-tree", Key } }));
+    const refusal = /more than 250000 keys; delete them in several requests, with longer prefixes/;
+    await expect(send("PUT", "txn", trees("jobs/", "jobs-old/"))).rejects.toThrow(refusal);
+    await expectEverywhere("kv/jobs?keys", keys + more);
+    // Keys below several prefixes count once.
+    await send("PUT", "txn", trees("jobs-", "jobs-o", "jobs-ol", "jobs-old", "jobs-old/"));
+    await expectEverywhere("kv/jobs?keys", keys);
+  },
+);
 
 describe("on SQLite", bulkChanges);
 

@@ -1,4 +1,4 @@
-/** The guides to networks, services and keys work as they are written, on a host where Heddle runs. */
+/** The guides to networks, services and keys work as they are written after `heddle init`. */
 import { test } from "vitest";
 import { Reader } from "../manual/reader.ts";
 
@@ -6,7 +6,7 @@ const reader = new Reader();
 
 const start = `
 apt-get install -y /root/heddle_*.deb bind9-dnsutils jq
-systemctl start heddle
+heddle init
 until heddle status --ready; do sleep 0.2; done`;
 
 test.each(["networks.md", "services.md", "keys.md"])("the commands of %s print what it shows", (page) =>

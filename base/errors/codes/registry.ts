@@ -126,7 +126,7 @@ export const registryCodes = [
    */
   "REGISTRY_TOKEN_UNKNOWN",
   /**
-   * The transaction has more than 64 operations, or the request would delete more than 250,000 keys recursively. Nothing was written.
+   * The transaction has more than 64 operations, or the request would delete more than 250,000 keys in one step. Nothing was written.
    * Fix: Split it. Delete a large folder in several requests, with longer prefixes.
    */
   "REGISTRY_TXN_TOO_LARGE",

@@ -67,8 +67,6 @@ export function spareAccessPart(server: () => Promise<LocalServer>): AgentPart {
           action: "keep the agent's access to the other servers",
           clock,
           intervalMs: learningLimits.spareCheckMs,
-          // An outage of the store has its own rows, and the previous certificate lasts for a day.
-          hasOwnStatus: true,
           pass,
         });
         teardown.add("spare access", () => runner.close());

@@ -9,6 +9,7 @@
  * Cost: one write per hour, and more in the first two hours of a server. Ten years take fewer than 1,000 marks.
  */
 import { type Clock, Runner } from "../base/clock/index.ts";
+import { partitionPoint } from "../base/search/index.ts";
 import { parseRecord, putRecord } from "./record.ts";
 import type { Store, StoreItem } from "./store.ts";
 import { readKeys } from "./update.ts";
@@ -63,14 +64,8 @@ export class RunningTime implements Ages {
   hasLasted(revision: number, ms: number): boolean {
     this.#note(revision);
     const marks = this.#marks;
-    let low = 0;
-    let high = marks.length - 1;
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if ((marks[middle]?.[0] ?? 0) < revision) low = middle + 1;
-      else high = middle;
-    }
-    return this.#ranMs - (marks[low]?.[1] ?? Number.POSITIVE_INFINITY) >= ms;
+    const mark = marks[partitionPoint(marks, ([marked]) => marked < revision)];
+    return mark !== undefined && this.#ranMs - mark[1] >= ms;
   }
 
   /** Continues the stored count. Any server may do that to judge an age. @throws STORE_UNAVAILABLE */

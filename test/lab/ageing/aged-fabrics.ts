@@ -8,6 +8,7 @@ import type { FabricStatus } from "../../../api/index.ts";
 import { type Life, lifeOfChain } from "../../../control/trust/certificate-keeper.ts";
 import { CniRuntime } from "../cni-runtime.ts";
 import { type Background, ready, waitFor } from "../command.ts";
+import { freeze } from "../freeze.ts";
 import type { Host } from "../host.ts";
 import { askApi, componentsOf } from "../local-api.ts";
 import { openProduction, type ProductionCluster } from "../production-fabric.ts";
@@ -68,7 +69,9 @@ export class AgedFabrics {
   signal(host: Host, signal: "SIGSTOP" | "SIGCONT"): void {
     const etcd = this.cluster.fabric.etcdPid(host);
     this.process(host).kill(signal);
-    if (etcd !== undefined) process.kill(etcd, signal);
+    if (etcd === undefined) return;
+    if (signal === "SIGSTOP") freeze(etcd);
+    else process.kill(etcd, signal);
   }
 
   switchOff(host: Host): Promise<void> {

@@ -27,6 +27,11 @@ os.uptime = () => uptime() + read().uptimeMs / 1000;
 /** A handle of Node, with the two fields by which its delay changes while the owner's `clearTimeout` still works. */
 type Handle = NodeJS.Timeout & { _destroyed: boolean; _idleTimeout: number };
 
+function wear(session: ClientHttp2Session): void {
+  if ((session.state.nextStreamID ?? wornStreamId) < wornStreamId)
+    (session as ClientHttp2Session & { setNextStreamID(id: number): void }).setNextStreamID(wornStreamId);
+}
+
 function age(): void {
   const { setTimeout } = globalThis;
   const { connect } = http2;
@@ -55,9 +60,7 @@ function age(): void {
         timer.refresh();
       }
     }
-    for (const session of now.wears > before.wears ? sessions : [])
-      if ((session.state.nextStreamID ?? wornStreamId) < wornStreamId)
-        (session as ClientHttp2Session & { setNextStreamID(id: number): void }).setNextStreamID(wornStreamId);
+    if (now.wears > before.wears) for (const session of sessions) wear(session);
     before = now;
   }, 200).unref();
 }

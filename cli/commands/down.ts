@@ -25,6 +25,8 @@ import { planPurge, purge, rollBack } from "../../features/index.ts";
 import { checkCapabilities } from "../../kernel/index.ts";
 import type { RollbackTarget } from "../../overlay/index.ts";
 import { readMarker } from "../../store/index.ts";
+import { configFileOf } from "../config/configured.ts";
+import { keysUnknownTo } from "../config/newer-keys.ts";
 import { connect } from "../connection.ts";
 import { storedSetNames } from "../declaration/stored-sets.ts";
 import type { ProcessFlags } from "../options.ts";
@@ -33,6 +35,7 @@ import { packagedRunDir, startingUnits, stopUnit, unitOf } from "../service-mana
 import { undoEngineDns } from "./docker.ts";
 
 interface DownFlags extends ProcessFlags {
+  readonly config?: string;
   readonly purge?: boolean;
   readonly rollback?: RollbackTarget;
   readonly keepEtcdData?: boolean;
@@ -74,6 +77,7 @@ export async function down(flags: DownFlags): Promise<void> {
     process.stderr.write(
       `heddle: servers of ${flags.rollback} do not restore sets (${someOf(sets)}), and refuse snapshots with sets; see \`heddle set rm --keep\`\n`,
     );
+  if (flags.rollback) await warnOfNewerKeys(flags, flags.rollback);
   const units = new Set([
     ...running.flatMap(({ pid }) => unitOf(pid) ?? []),
     ...(flags.runDir === packagedRunDir ? startingUnits() : []),
@@ -97,6 +101,16 @@ export async function down(flags: DownFlags): Promise<void> {
   print(flags, { dryRun: flags.dryRun ?? false, steps: done }, () =>
     done.length === 0 ? "nothing to do: no Heddle process runs here" : done.join("\n"),
   );
+}
+
+async function warnOfNewerKeys(flags: DownFlags, release: RollbackTarget): Promise<void> {
+  // A file that cannot be read must not prevent a rollback.
+  const file = await configFileOf(flags).catch(() => undefined);
+  const keys = file ? keysUnknownTo(release, file) : [];
+  if (file && keys.length > 0)
+    process.stderr.write(
+      `heddle: release ${release} does not start with ${keys.join(", ")} in ${file.path}; remove that from the file first\n`,
+    );
 }
 
 /** A running agent has exclusive access to its journal, so the plan comes from the agent. */

@@ -37,6 +37,10 @@ export class ConfigFile {
       );
   }
 
+  get keys(): readonly string[] {
+    return this.#entries.map(({ key }) => key);
+  }
+
   /** Returns the text of a key that every role has. */
   text(key: string): string | undefined {
     const value = this.#entries.find((entry) => entry.key === key)?.value;

@@ -5,9 +5,9 @@ import { projectRoot } from "./source-files.ts";
 
 export const readmeText = readFileSync(join(projectRoot, "README.md"), "utf8");
 
-/** The lines of each block. */
+/** The lines of each block, without those for other machines, which test/long/readme-machines.test.ts follows. */
 export const readmeBlocks: readonly (readonly string[])[] = [
-  ...readmeText.matchAll(/^```sh\n(.*?)^```$/gms),
+  ...readmeText.matchAll(/^```sh\n(?!# on )(.*?)^```$/gms),
 ].map((match) => (match[1] ?? "").trimEnd().split("\n"));
 
 /** In the order of the page. */

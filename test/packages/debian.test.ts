@@ -209,6 +209,21 @@ test("a backup never replaces one that has the name of the same second", () => {
   for (const file of taken) rmSync(file);
 });
 
+test("the timer keeps the last 48 backups, even if a wrong clock has named the earlier ones", () => {
+  const folder = inMachine("var/lib/heddle-backup");
+  const files = () => readdirSync(folder).filter((name) => name.startsWith("heddle-"));
+  const future = Array.from({ length: 48 }, (_, at) => `heddle-29990101T0000${at + 10}Z.snapshot`);
+  // As a release without the list has left the folder.
+  for (const name of [...files(), ".order"]) rmSync(join(folder, name));
+  for (const name of [...future, `${future[0]}.77.partial`]) writeFileSync(join(folder, name), "earlier");
+  for (const made of [1, 2]) {
+    debian.run(["systemctl", "start", "heddle-backup"]);
+    expect(files().slice(made)).toEqual(future.slice(made));
+    expect(files()).toHaveLength(48);
+  }
+  for (const name of future) rmSync(join(folder, name), { force: true });
+});
+
 test("init --restore brings the fabric back at another address, and no address is used twice", async () => {
   await worker.boot();
   run(["cp", inMachine("srv/heddle.deb"), join(worker.root, "srv")]);

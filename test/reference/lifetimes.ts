@@ -279,9 +279,16 @@ const ofData = [
   row(
     "the outcomes of backups",
     `those of ${number(backupLimits.backupServersMax)} servers`,
-    "The oldest is dropped. Heddle deletes no backup by its age.",
+    "The oldest is dropped.",
     "daemon/server/backups/backup-log",
     "the log keeps the servers that reported last",
+  ),
+  row(
+    "the files of `heddle-backup.timer`",
+    "the 48 that were made last, whatever their dates",
+    "The first is deleted, and so is the `.partial` file of a killed run. In a folder of your own, such a file stays.",
+    "test/packages/debian",
+    "the timer keeps the last 48 backups, even if a wrong clock has named the earlier ones",
   ),
   row(
     "the time of a server (`reports/clocks/`)",

@@ -99,3 +99,16 @@ test("the log keeps the servers that reported last", async () => {
   for (let n = 0; n <= backupLimits.backupServersMax; n++) await log.record(`s${n}`, hourly);
   expect((await log.read()).at(-1)?.server).toBe("s1");
 });
+
+test("a backup that a wrong clock has dated next year becomes overdue like any other", async () => {
+  const { clock, log, examine } = openLogs();
+  const yearMs = 365 * 24 * hourMs;
+  clock.jumpWall(yearMs);
+  await log.record("s1", hourly);
+  clock.jumpWall(-yearMs);
+  const goodAtMs = clock.wallMs();
+  await clock.advance(hourMs);
+  expect(await examine(["s1"], log)).toMatchObject({ backups: [{ state: "ok", goodAtMs }], problems: [] });
+  await clock.advance(2 * hourMs);
+  expect((await examine(["s1"], log)).problems).toMatchObject([{ code: "backup-overdue" }]);
+});

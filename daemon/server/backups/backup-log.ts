@@ -47,6 +47,8 @@ export class BackupLog {
   /** An outcome that the store refused. The full disk that fails a backup often holds the store too. */
   #unsaved: ((records: Records) => Records) | undefined;
   readonly #saver: Runner;
+  /** For each time in the records, the monotonic time at which this server first saw it. */
+  #seenAtMs = new Map<number, number>();
 
   constructor(store: Store, clock: Clock) {
     this.#store = store;
@@ -61,10 +63,21 @@ export class BackupLog {
     });
   }
 
-  /** Returns the records, the latest first. @throws STORE_UNAVAILABLE */
+  /**
+   * Returns the records, the latest first. A time in the future comes from a wrong clock, and would keep a backup young for
+   * that long. It is replaced by the moment at which this server first saw it.
+   * @throws STORE_UNAVAILABLE
+   */
   async read(): Promise<Records> {
     const { items } = await this.#store.range(key, { limit: 1 });
-    return this.#recordsIn(items[0]);
+    const nowMs = this.#clock.wallMs();
+    const dated = (atMs: number) =>
+      atMs <= nowMs ? atMs : nowMs - (this.#clock.monotonicMs() - (this.#seenAtMs.get(atMs) ?? 0));
+    return this.#seen(this.#recordsIn(items[0])).map(({ good, schedule, ...rest }) => ({
+      ...rest,
+      ...(good && { good: { ...good, atMs: dated(good.atMs) } }),
+      ...(schedule && { schedule: { ...schedule, ranAtMs: dated(schedule.ranAtMs) } }),
+    }));
   }
 
   /** @throws errors of the store; this server then shows the outcome, and keeps trying to store it */
@@ -100,9 +113,16 @@ export class BackupLog {
   async #update(change: (records: Records) => Records): Promise<void> {
     const included = this.#unsaved;
     await update(this.#store, key, contention, (item) => ({
-      writes: [putRecord(key, change(this.#recordsIn(item)))],
+      writes: [putRecord(key, this.#seen(change(this.#recordsIn(item))))],
     }));
     if (this.#unsaved === included) this.#unsaved = undefined;
+  }
+
+  #seen(records: Records): Records {
+    const times = records.flatMap(({ good, schedule }) => [good?.atMs ?? 0, schedule?.ranAtMs ?? 0]);
+    const nowMs = this.#clock.monotonicMs();
+    this.#seenAtMs = new Map(times.map((atMs) => [atMs, this.#seenAtMs.get(atMs) ?? nowMs]));
+    return records;
   }
 
   #recordsIn(item: StoreItem | undefined): Records {

@@ -113,7 +113,7 @@ export class AgentTrust {
       title: "the node's certificate",
       clock: options.clock,
       renewAfter,
-      life: () => (this.#current && !this.#current.dismissal ? lifeOf(this.#current) : undefined),
+      life: () => (this.#inUse && !this.#inUse.dismissal ? lifeOf(this.#inUse) : undefined),
       renew: () => this.#replace(),
     });
   }
@@ -221,9 +221,9 @@ export class AgentTrust {
     return this.#fabric;
   }
 
-  /** Expiry of the node's certificate; undefined before it has one. */
+  /** Expiry of the node's certificate; undefined while it uses none. */
   get untilMs(): number | undefined {
-    return this.#current && lifeOf(this.#current).toMs;
+    return this.#inUse && lifeOf(this.#inUse).toMs;
   }
 
   /** Waits for a renewal in progress, because the servers assume that the node has the certificate that they issued. */
@@ -233,6 +233,11 @@ export class AgentTrust {
     this.#listeners.clear();
     const closing = this.#keeper.close();
     if (this.#isRenewing) await waitAtMost(this.#options.clock, trustLimits.renewalWaitMs, closing);
+  }
+
+  /** A node that has become a server joins through a socket, and neither needs nor can renew its former certificate. */
+  get #inUse(): NodeCertificate | undefined {
+    return this.#options.servers.length > 0 ? this.#current : undefined;
   }
 
   #newToken(): string | undefined {

@@ -13,6 +13,7 @@ import { testDirectory } from "../../test/fixtures/directory.ts";
 import { AgentTrust } from "./agent-trust.ts";
 import { Authority, createAuthority, createKeyPair } from "./authority.ts";
 import { CertificateIssuer } from "./certificate-issuer.ts";
+import { invalidCertificates } from "./certificate-keeper.ts";
 import { parseToken } from "./join-token.ts";
 import { parseIdentity, printIdentity } from "./peer-identity.ts";
 import { ServingCertificateRenewal } from "./serving-certificate.ts";
@@ -254,6 +255,21 @@ describe("over the wire", () => {
     }
     const refusals = () => server.events.filter(({ kind }) => kind === "peerRefused");
     await vi.waitFor(() => expect(refusals()).toMatchObject([{ why: expect.stringContaining("SSL") }]));
+  });
+
+  test("a node that has become a server does not report the end of its former certificate", async () => {
+    const server = await fabric.server({ trust: issuer });
+    const { text: token } = await issuer.createToken({ uses: 1 });
+    await connected(await agentOf(server, { token, node: "n1" }));
+    const reported = async (servers: readonly string[]) => {
+      const clock = new ManualClock();
+      clock.jumpWall(Date.now() + 3 * 24 * 3600_000 - clock.wallMs());
+      const trust = await AgentTrust.open({ node: "n1", servers, clock, directory: join(directory, "n1") });
+      trusts.push(trust);
+      return [invalidCertificates(clock).length, trust.untilMs !== undefined];
+    };
+    expect(await reported([server.address])).toEqual([1, true]);
+    expect(await reported([])).toEqual([0, false]);
   });
 
   test("a certificate for HTTPS names the node and its own addresses, and grants no access", async () => {

@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { saveIdentity } from "../../../control/trust/identity-files.ts";
+import { observationLimits } from "../../../daemon/process/limits.ts";
 import { testAuthority } from "../../../test/fixtures/certificates.ts";
 import { systemHost } from "../host-view.ts";
 import { defaultUses } from "../uses.ts";
@@ -26,6 +27,12 @@ describe("the clock check", () => {
 
   test("finds nothing when a certificate arrived at the time of its creation", async () => {
     expect(await found()).toEqual([]);
+  });
+
+  test("reports no difference for which the agent would keep its certificate", () => {
+    const keptMs = 1.25 * observationLimits.clockDifferenceMaxMs;
+    expect([keptMs, -keptMs].flatMap((aheadMs) => clock.judge(aheadMs, uses))).toEqual([]);
+    expect(clock.judge(keptMs + 1, uses)).toHaveLength(1);
   });
 
   test("reports how far this host's clock was ahead or behind when the certificate arrived", async () => {

@@ -8,7 +8,8 @@ import { join } from "node:path";
 import { type Check, fixedBy } from "../check.ts";
 
 const issuedBeforeMs = 5 * 60_000;
-const differenceMaxMs = 60_000;
+/** An agent replaces a certificate that shows more than this as soon as the clocks agree, so the finding ends with its cause. */
+const differenceMaxMs = 150_000;
 
 /** The fact is how far this host's clock is ahead of the server's. */
 export const clock: Check<number> = {
@@ -25,7 +26,7 @@ export const clock: Check<number> = {
     return writtenMs - (Date.parse(validFrom) + issuedBeforeMs);
   },
   judge: (aheadMs) => {
-    if (Math.abs(aheadMs) < differenceMaxMs) return [];
+    if (Math.abs(aheadMs) <= differenceMaxMs) return [];
     const minutes = Math.round(Math.abs(aheadMs) / 60_000);
     const summary = `the clock is ${minutes} min ${aheadMs > 0 ? "ahead of" : "behind"} the server's, and certificates may be refused`;
     const set = (on: boolean) => [["timedatectl", "set-ntp", `${on}`]];

@@ -61,7 +61,7 @@ export class EtcdProcess {
     this.#marker = `--data-dir=${directory.data}`;
     // Any user can start a process with these arguments, so it must also belong to the owner of the directory.
     const owner = statSync(directory.path, { throwIfNoEntry: false })?.uid;
-    this.#pid = owner === undefined ? undefined : findProcess(this.#marker, owner);
+    this.#pid = owner === undefined ? undefined : findProcess(this.#marker, owner, directory.path);
   }
 
   /** Undefined if etcd does not run. */

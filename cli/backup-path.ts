@@ -48,7 +48,7 @@ function isOwnDescriptors(directory: string): boolean {
   return pid !== undefined && pid === readlinkSync("/proc/self");
 }
 
-/** A number that the shell has not opened may be one of Node's own pipes, which would swallow a backup. */
+/** A number that the shell has not opened may be Node's own: a pipe that would swallow a backup, or a part of its event loop. */
 function inherited(descriptor: number): BackupPath {
   const linkOf = (name: string | number) => `/proc/self/fd/${name}`;
   const stats = statSync(linkOf(descriptor));
@@ -56,7 +56,9 @@ function inherited(descriptor: number): BackupPath {
     isSameFile(statSync(linkOf(name), { throwIfNoEntry: false }), stats) &&
     // The mode of the link shows whether its descriptor reads or writes.
     lstatSync(linkOf(name)).mode !== lstatSync(linkOf(descriptor)).mode;
-  if (readlinkSync(linkOf(descriptor)).startsWith("pipe:") && readdirSync(linkOf("")).some(isOtherEnd))
+  const target = readlinkSync(linkOf(descriptor));
+  const isOwnPipe = target.startsWith("pipe:") && readdirSync(linkOf("")).some(isOtherEnd);
+  if (isOwnPipe || target.startsWith("anon_inode:"))
     throw Object.assign(new Error("no such file or directory"), { code: "ENOENT", errno: -2 });
   return { kind: "descriptor", descriptor, stats };
 }

@@ -222,6 +222,14 @@ async function withStore<T>(
   access: EngineAccess,
   use: (store: Store) => Promise<T>,
 ): Promise<T> {
+  if (spec === "memory")
+    throw new FabricError(
+      "CLI_USAGE",
+      "open the store memory: it would be empty, and end with this command",
+      {
+        fix: "name a lasting store, such as sqlite:/var/lib/heddle/store.sqlite",
+      },
+    );
   const store = await openStore(spec, { clock: systemClock, access });
   try {
     return await use(store);

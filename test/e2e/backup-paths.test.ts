@@ -113,6 +113,13 @@ test.each([
 
 test("no descriptor of Node itself swallows a backup", () => {
   expect(sh("for n in 3 4 5 6 7; do if $heddle save fd/$n; then exit 1; fi; done").status).toBe(0);
+  expect(sh("for n in 3 4 5 6 7; do $heddle inspect fd/$n || echo $?; done").stdout).toBe("2\n".repeat(5));
+});
+
+test("a store in memory is neither saved nor restored", () => {
+  const restore = "$heddle save --all - | $heddle restore - --store memory";
+  for (const line of ["$heddle save --all --store memory lost", restore])
+    expect(sh(line).stderr, line).toContain("name a lasting store");
 });
 
 test("a null device stays, and its backup does not count", () => {

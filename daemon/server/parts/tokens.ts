@@ -32,14 +32,17 @@ export function tokenProblems(token: TokenRecord, nowMs: number): Problem[] {
   const { templateTokenMinMs, templateTokenUsesMin } = fabricStatusLimits;
   if (expiresAtMs - createdAtMs < templateTokenMinMs) return [];
   const isNearlyUsed = uses >= templateTokenUsesMin && usesLeft <= uses / 6;
-  const end = nearEnd(token, nowMs) ?? (isNearlyUsed ? `has ${count(usesLeft, "use")} left` : undefined);
+  const byClock = nearEnd(token, nowMs);
+  const end = byClock ?? (isNearlyUsed ? `has ${count(usesLeft, "use")} left` : undefined);
   if (end === undefined) return [];
+  // A token works again when a wrong clock is corrected, but not after its removal.
+  const condition = byClock ? "if this server's clock is right, " : "";
   return [
     {
       code: "join-token-expiring",
       subject: id,
       summary: `the token ${id} of ephemeral nodes ${end}`,
-      fix: `put a token from \`heddle token create --ephemeral\` into the machine template, then run \`heddle token rm ${shellWord(id)}\``,
+      fix: `${condition}put a token from \`heddle token create --ephemeral\` into the machine template, then run \`heddle token rm ${shellWord(id)}\``,
     },
   ];
 }

@@ -23,10 +23,10 @@ import {
 import { historyTickMs } from "./history/history-pruner.ts";
 import { prefixIndexesMax } from "./kv/kv-index.ts";
 import { kvKeyBytesMax, kvTotalBytesMax, kvTtlMaxMs, kvTtlMinMs, kvValueBytesMax } from "./kv/kv-writer.ts";
+import { treeKeysMax, treeWholeKeysMax } from "./kv/large-trees.ts";
 import { lockDelayMaxMs, lockDelaysMax } from "./kv/lock-delays.ts";
 import { pipelineLimits } from "./kv/pipelined-puts.ts";
 import { tombstonesMax } from "./kv/tombstones.ts";
-import { treeKeysMax, treeWholeKeysMax } from "./kv/large-trees.ts";
 import { groupLimits } from "./kv/write-groups.ts";
 import { ownWriteWaitMaxMs } from "./own-write.ts";
 import { clusterPoliciesMax, clusterPolicyBytesMax } from "./policy/cluster-policy-writer.ts";

@@ -32,7 +32,8 @@ export function findProcess(argument: string, uid: number, directory?: string): 
 
 function seesAnother(pid: number, path: string): boolean {
   try {
-    const [ours, theirs] = [statSync(path), statSync(`/proc/${pid}/root${path}`)];
+    const ours = statSync(path);
+    const theirs = statSync(`/proc/${pid}/root${path}`);
     return ours.dev !== theirs.dev || ours.ino !== theirs.ino;
   } catch {
     // The root of a process with more privileges is hidden.

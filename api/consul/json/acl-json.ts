@@ -86,8 +86,15 @@ function linksJson(targets: LinkTargets, ids: readonly string[]) {
   return ids.flatMap((id) => targets.get(id) ?? []).map(({ id, name }) => ({ ID: id, Name: name }));
 }
 
-/** @throws API_BAD_REQUEST */
+/** With those that a client has read, and sends back. */
+const policyFields = new Set(
+  "id name description rules datacenters hash createindex modifyindex namespace partition".split(" "),
+);
+const isEmpty = (value: unknown) => !value || (Array.isArray(value) && value.length === 0);
+
+/** An unknown field may be meant as a restriction, as `ValidDatacenters` is. @throws API_BAD_REQUEST */
 export function readPolicy(id: string, body: BodyFields): AclRecords["policies"] {
+  body.refuseUnknown(policyFields, isEmpty);
   return {
     id,
     name: body.text("name") ?? "",

@@ -11,6 +11,16 @@ const Policies = [{ Name: "keys" }];
 const Roles = [{ Name: "deploy" }];
 const deploy = { Name: "deploy", Policies };
 
+test("a policy is refused if a restriction would be lost, and can be sent back as it was read", async () => {
+  const { acl } = await aclApi();
+  const policy = { Name: "near", Rules: 'operator = "read"' };
+  await expect(acl("PUT", "policy", { ...policy, ValidDatacenters: ["dc2"] })).rejects.toThrow(
+    /unknown field .*ValidDatacenters/,
+  );
+  const stored = await acl("PUT", "policy", { ...policy, ValidDatacenters: [] });
+  expect(await acl("PUT", `policy/${stored.ID}`, stored)).toMatchObject(policy);
+});
+
 describe("a role", () => {
   test("gives its rights to tokens until it is changed or deleted", async () => {
     const { acl, writesKeys } = await aclApi();

@@ -116,3 +116,10 @@ describe("a mistake is reported with its line and cause", () => {
     expect(ConfigFile.read(path).located(error, {}, role)).toBe(error);
   });
 });
+
+test.each([
+  ["```yaml\nzone: a\n```\n", 1],
+  ["zone: a\r\n\r\n```\r\n", 3],
+])("a fence of Markdown in %j is named at line %i", (text, line) => {
+  expect(() => flags(text)).toThrow(`line ${line}: \`\`\` belongs to Markdown`);
+});

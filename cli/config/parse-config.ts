@@ -30,6 +30,8 @@ export function parseConfig(path: string, text: string): Config {
     text.split(/\r\n?|\n/)[line - 1]?.startsWith(`${backupCommandKey}:`) && !why.includes("quotes")
       ? `${why}; put the whole command in single quotes, and double each single quote in it`
       : why;
+  const fence = text.split(/\r\n?|\n/).findIndex((line) => line.startsWith("```"));
+  if (fence >= 0) throw configError(path, fence + 1, "``` belongs to Markdown; remove these lines");
   // Text copied from a web page can have non-breaking spaces.
   const [document, second] = parseYaml(yaml, text.replaceAll("\u00a0", " "), {
     schema: "failsafe",

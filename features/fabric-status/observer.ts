@@ -58,6 +58,7 @@ import { type LostNameFacts, lostNameProblems } from "./lost-names.ts";
 import { examineNodes, examineWaitingNodes, type NodeFacts } from "./nodes.ts";
 import { examineBgp, examinePaths, withoutConsequences, withResumedPaths } from "./paths.ts";
 import { examinePools, type PoolFacts } from "./pools.ts";
+import { routerProblems } from "./routers.ts";
 import { examineServers } from "./servers.ts";
 import { examineStandby } from "./standby.ts";
 
@@ -327,19 +328,4 @@ const tooSlow = "they could not be read from the store in time; this is their la
 
 function certificate(kind: CertificateFacts["kind"], subject: string, expiresAtMs: number): CertificateFacts {
   return { kind, subject, expiresAtMs };
-}
-
-/** Examines the definitions that Traefik drops, for one caller. */
-function routerProblems(conflicts: readonly RouterConflict[], rights: Rights): FabricProblem[] {
-  return conflicts
-    .filter(({ instances }) =>
-      instances.every(({ service }) => rights.allows("service", service.name, "read")),
-    )
-    .map(({ subject, setting, instances }) => ({
-      code: "router-conflict",
-      kind: "names",
-      subject,
-      summary: `Traefik drops ${subject}, because its ${setting} differs between ${instances.map(({ service, node }) => `${service.name} on ${node.name}`).join(" and ")}`,
-      fix: "give the containers the same labels on all hosts, or use different names in the labels of different applications",
-    }));
 }

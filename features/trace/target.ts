@@ -97,7 +97,7 @@ async function readService(
   const port = requestedPort ?? ports[0];
   return {
     address,
-    name,
+    name: name && decodeURIComponent(name),
     port,
     ports,
     instances: offers.filter(({ front }) => front === port),

@@ -32,10 +32,10 @@ export const service: HopKind = {
     const stale = balanced.find((ip) => !instances.some((instance) => instance.ip === ip));
     if (balanced.length === 0 || stale !== undefined)
       return failed(
-        `Linux sends port ${port} of ${address} to ${stale ?? "no instance"} instead of the healthy instances of ${name}`,
+        `Linux sends port ${port} of ${address} to ${stale ?? "no instance"} instead of the healthy instances of ${shownName(name)}`,
         "the agent restores its table; if this persists, see `heddle status` and `nft monitor`",
       );
-    return passed(`port ${port} of ${address} leads to service ${name}; ${following}`);
+    return passed(`port ${port} of ${address} leads to service ${shownName(name)}; ${following}`);
   },
 };
 

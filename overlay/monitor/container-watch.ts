@@ -28,7 +28,7 @@ interface DivertingRule {
 
 export interface ContainerWatchOptions {
   readonly node: string;
-  readonly kernel: Pick<Kernel, "openProbeLink" | "apply" | "link" | "rules" | "routes">;
+  readonly kernel: Pick<Kernel, "openProbeLink" | "apply" | "link" | "addresses" | "rules" | "routes">;
   readonly socket: Pick<SynSocket, "send">;
 }
 
@@ -42,7 +42,7 @@ export interface ContainerFindings {
 type State = Pick<NodeDesired, "self" | "networks" | "endpoints">;
 
 const { link: name, logGroup } = containerProbeMarks;
-/** A kernel without IPv6 refuses some of them. udev may reset them on a new link, so they are set again after a miss. */
+/** A kernel without IPv6 refuses some of them. udev may reset them on a new link. */
 const settings: readonly KernelOperation[] = [
   { op: "sysctl.put", path: ["ipv6", "conf", name, "addr_gen_mode"], value: "1" },
   putSetting(name, "ipv6/accept_ra", 0),
@@ -75,7 +75,8 @@ export class ContainerWatch {
     const { kernel } = this.#options;
     try {
       const isDoubtful = this.#opened?.probes.isDoubtful;
-      if (this.#opened?.probes.hasNewMiss) await kernel.apply(settings);
+      if (this.#opened?.probes.hasNewMiss || (isDoubtful && (await this.#isDamaged())))
+        await this.#configure();
       if (isDoubtful || this.#chosen?.state !== state)
         this.#chosen = { state, containers: await this.#choose(state) };
       const { containers } = this.#chosen;
@@ -101,13 +102,25 @@ export class ContainerWatch {
     if (!link) return undefined;
     const probes = new ContainerProbes({ ...this.#options, link });
     this.#opened = { link, probes };
+    await this.#configure();
+    return probes;
+  }
+
+  /** A network manager may remove the address, or take the link down. */
+  async #isDamaged(): Promise<boolean> {
+    const { kernel } = this.#options;
+    const link = await kernel.link(name);
+    return !link?.up || !(await kernel.addresses(link.index)).some(({ ip }) => ip === gateway4);
+  }
+
+  async #configure(): Promise<void> {
+    const { kernel } = this.#options;
     await kernel.apply(settings);
     await applyAll(kernel, [
       // On a link without an address, even a loose reverse-path filter drops every packet.
       entryOperation("put", { kind: "address", link: name, ip: gateway4, prefix: 32, scope: scopeHost }),
       { op: "link.change", link: name, change: { up: true } },
     ]);
-    return probes;
   }
 
   /** Returns one container per network and family. A container may have vanished with its link and its route. */

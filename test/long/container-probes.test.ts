@@ -63,6 +63,14 @@ test("a firewall that checks the reverse path and lets only replies out raises n
   expect(await lab.works()).toBe(true);
 });
 
+test("the link of the probes gets its address again after a network manager has removed it", async () => {
+  lab.h2.run(["sysctl", "-qw", "net.ipv4.conf.all.rp_filter=2"]);
+  lab.h2.run(["ip", "address", "flush", "dev", "hdprobe"]);
+  await expect
+    .poll(() => lab.h2.run(["ip", "address", "show", "dev", "hdprobe"]))
+    .toContain("169.254.1.1/32");
+});
+
 test("the link of the probes ends with a killed agent", async () => {
   const links = () => lab.h2.run(["ip", "-br", "link"]);
   expect(links()).toContain("hdprobe");

@@ -34,6 +34,8 @@ export const dnsLimitDefaults = {
   staleTtlSecondsMax: 30,
   /** Time from a query to SERVFAIL when the catalog or an upstream does not respond. */
   replyTimeoutMs: 5000,
+  /** Time that systemd-resolved gets for a container's name without a dot, which it would search on the LAN for seconds. */
+  shortNameMs: 500,
   /** Timeout of one attempt at one upstream; over UDP up to three times as long for one that is measured to be slow. */
   forwardTimeoutMs: 1500,
   /** Attempts per query. */

@@ -104,6 +104,7 @@ class Server implements DnsServer {
       clock,
       random: options.random,
       replyTimeoutMs: limits.replyTimeoutMs,
+      shortNameMs: limits.shortNameMs,
     };
     const failures = new FailureLog(options.log, clock);
     this.#exchange = new Exchange({

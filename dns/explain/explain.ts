@@ -175,6 +175,7 @@ function watched(
   return {
     returned: (query) => forwarder.returned(query),
     hasServerFor: (name) => forwarder.hasServerFor(name),
+    asksResolved: (name) => forwarder.asksResolved(name),
     claims: (name) => forwarder.claims(name),
     async forward(question, bits) {
       const startMs = clock.monotonicMs();

@@ -159,6 +159,11 @@ export class UpstreamForwarder implements Forwarder {
     return this.#upstreams.for(name).some(({ isSuspended, loops }) => !isSuspended && !loops);
   }
 
+  asksResolved(name: string): boolean {
+    const servers = this.#upstreams.for(name);
+    return servers.length > 0 && servers.every(({ server }) => server.address === "127.0.0.53");
+  }
+
   stats(): ForwarderStats {
     const failing = this.#upstreams.failing();
     return {

@@ -7,7 +7,7 @@
  * the rate limit for UDP.
  */
 import { type Ip, isLoopback } from "../../base/addr/index.ts";
-import type { Clock } from "../../base/clock/index.ts";
+import { type Clock, waitAtMost } from "../../base/clock/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import type { Resolution } from "../naming/resolution.ts";
 import type { Resolver } from "../resolver/resolver.ts";
@@ -15,7 +15,7 @@ import { decodeMessage } from "../wire/decode.ts";
 import { encodeMessage } from "../wire/encode.ts";
 import { type EdnsOption, emptyMessage, headerBytes, type Message, type Question } from "../wire/message.ts";
 import { lowerName } from "../wire/name.ts";
-import { extendedErrors, rcodes } from "../wire/numbers.ts";
+import { extendedErrors, rcodes, typeNumbers } from "../wire/numbers.ts";
 import { clientSubnetOf, replySubnet } from "./client-subnet.ts";
 import type { ClientView, CookieJar } from "./cookie.ts";
 import { clientView, keepalive, padded, viewCookie } from "./edns-options.ts";
@@ -65,6 +65,8 @@ export interface Forwarder {
   returned(query: Message): "question" | "check" | undefined;
   /** Returns true when a server for the name exists and has replied recently. */
   hasServerFor(name: string): boolean;
+  /** Returns true when only the stub of systemd-resolved is asked for the name. */
+  asksResolved(name: string): boolean;
   /** Returns true when the name is always forwarded, even if it is in our domains; a promise until that is known. */
   claims(name: string): boolean | Promise<boolean>;
 }
@@ -93,6 +95,7 @@ export interface ExchangeOptions {
   readonly clock: Clock;
   readonly random: () => number;
   readonly replyTimeoutMs: number;
+  readonly shortNameMs: number;
   readonly cache: AnswerStore;
   readonly onReply: (rcode: number) => void;
   readonly onFailure: (question: Question, error: unknown) => void;
@@ -259,7 +262,12 @@ export class Exchange {
       if (denial) return denial;
     }
     try {
-      const forwarded = await forwarder.forward(question, bitsOf(query), client.ip);
+      const forwarding = forwarder.forward(question, bitsOf(query), client.ip);
+      if (await this.#isMissingShortName(request, question, forwarder, forwarding)) {
+        await onAnswer({ outcome: "missing", aliases: [], addresses: [] });
+        return this.#bare(request, rcodes.NXDOMAIN);
+      }
+      const forwarded = await forwarding;
       await onAnswer(readAnswer(forwarded.message, question.name));
       const denial = isFailure(forwarded.message) && (await this.#denySearched(request, question, onAnswer));
       return denial || this.#passOn(request, forwarded);
@@ -268,6 +276,23 @@ export class Exchange {
       if (denial) return denial;
       throw error;
     }
+  }
+
+  /**
+   * systemd-resolved never sends a name without a dot to a name server. Unless /etc/hosts or LLMNR has the address, it times
+   * out or refuses, which a container that looks for a missing neighbour would take for a failure of DNS.
+   */
+  async #isMissingShortName(
+    { client }: ParsedQuery,
+    { name, type }: Question,
+    forwarder: Forwarder,
+    forwarding: Promise<Forwarded>,
+  ): Promise<boolean> {
+    const { clock, resolver, shortNameMs } = this.#options;
+    const isShort = /^[^.]+$/.test(name) && (type === typeNumbers.A || type === typeNumbers.AAAA);
+    if (!isShort || !forwarder.asksResolved(name) || !resolver.isContainer(client.ip)) return false;
+    const answered = forwarding.then(({ message }) => !isFailure(message)).catch(() => false);
+    return !(await waitAtMost(clock, shortNameMs, answered));
   }
 
   async #beginLookup({ ip }: ClientFacts, name: string): Promise<AnswerListener | undefined> {

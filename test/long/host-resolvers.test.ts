@@ -114,6 +114,20 @@ describe("a host that resolves through", () => {
     }
   });
 
+  test("systemd-resolved without a rule for Heddle: the name of a missing container is NXDOMAIN", async () => {
+    trial = new Trial();
+    const { own, lab } = trial;
+    await startResolved(own);
+    own.run(["resolvectl", "dns", "eth0", lab.router.address]);
+    await trial.up();
+    const { container } = await trial.guest(own);
+    const dig = async (name: string) =>
+      (await container.runAsync(["dig", "+tries=1", "@169.254.1.1", name])).stdout;
+    // Only systemd-resolved knows this name.
+    await expect.poll(() => dig("_gateway")).toContain(lab.router.address);
+    expect(await dig("missing-container")).toContain("status: NXDOMAIN");
+  });
+
   test("dnsmasq on all addresses: doctor names it, and containers have DNS after the fix", async () => {
     trial = new Trial();
     const { own } = trial;

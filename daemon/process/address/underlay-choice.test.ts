@@ -135,6 +135,12 @@ describe("chooseUnderlay()", () => {
       [],
       ["192.0.2.10"],
     ],
+    [
+      "does not adopt the address of Docker's bridge when the host has lost its own",
+      host({ name: "docker0", kind: "bridge", has: ["172.17.0.1/16"] }, { name: "eth0", has: [] }),
+      ["192.0.2.10"],
+      [],
+    ],
     ["returns nothing on a host with only loopback", host(), ["127.0.0.1"], []],
   ];
   test.each(cases)("%s", (_, network, current, expected) => {

@@ -31,10 +31,13 @@ export interface HostNetwork {
 
 const families = [4, 6] as const;
 const tunnels: readonly string[] = ["tun", "wireguard"];
+/** The names that Docker, podman, CNI, libvirt and LXC give their bridges. Other hosts have the same addresses on theirs. */
+const guestBridge =
+  /^(docker_gwbridge|br-[0-9a-f]{12}|(docker|(cni-)?podman|cni|nerdctl|virbr|lx[cd]br|incusbr)\d+)$/;
 const defaultRoutes = { 4: "0.0.0.0/0", 6: "::/0" } as const;
 
 export interface UnderlayChoice {
-  /** Empty when the host has only loopback addresses. */
+  /** Empty when the host has addresses only on loopback and on the bridges of its guests. */
   readonly addresses: readonly Ip[];
   /** True if the address is new and was chosen without a default route. */
   readonly isGuess: boolean;
@@ -45,7 +48,11 @@ export function chooseUnderlay(host: HostNetwork, current: readonly Ip[]): Under
   if (direct.length > 0) return { addresses: direct, isGuess: false };
   const found = families.flatMap((family) => uplinkAddress(family, host, current) ?? []);
   if (found.length > 0) return { addresses: found, isGuess: false };
-  const [other] = usable(host).toSorted((a, b) => rank(host, a) - rank(host, b));
+  const [other] = usable(host)
+    .filter(
+      ({ linkIndex }) => !guestBridge.test(host.links.find(({ index }) => index === linkIndex)?.name ?? ""),
+    )
+    .toSorted((a, b) => rank(host, a) - rank(host, b));
   return { addresses: other ? [other.ip] : [], isGuess: true };
 }
 

@@ -173,9 +173,21 @@ describe("the checks", () => {
         files: {
           "/etc/resolv.conf": "nameserver 127.0.0.53\n",
           "/run/systemd/resolve/resolv.conf": "# none\n",
+          "/proc/net/route": "eth0 00000000 010200C0 0003 0 0 0 00000000\n",
         },
       },
       /^resolver: .* \| resolvectl dns eth0 /,
+    ],
+    [
+      "systemd-resolved on a host that has lost its address",
+      {
+        files: {
+          "/etc/resolv.conf": "nameserver 127.0.0.53\n",
+          "/run/systemd/resolve/resolv.conf": "# none\n",
+          "/proc/net/route": "",
+        },
+      },
+      /^resolver: .* \| this host has no default route either/,
     ],
     [
       "another network list that sorts first",

@@ -5,6 +5,7 @@
 import { type Ip, isIp, isLoopback, parseIp } from "../../../base/addr/index.ts";
 import { shellWord } from "../../../base/text/index.ts";
 import type { Check } from "../check.ts";
+import { uplinkOf } from "../uplink.ts";
 
 /** Lists the servers of systemd-resolved, without those on loopback if it has others. */
 const upstreamFile = "/run/systemd/resolve/resolv.conf";
@@ -13,7 +14,8 @@ const stub = "127.0.0.53";
 export interface ResolverFacts {
   readonly local: readonly Ip[];
   readonly upstream: readonly Ip[];
-  readonly uplink: string;
+  /** Undefined without a default route, as after the loss of a DHCP lease. */
+  readonly uplink: string | undefined;
 }
 
 export const nameLoop: Check<ResolverFacts> = {
@@ -22,9 +24,8 @@ export const nameLoop: Check<ResolverFacts> = {
   read: (host) => {
     const upstream = host.read(upstreamFile);
     if (upstream === undefined) return undefined;
-    const [link] = host.addresses().filter(({ ip }) => !isLoopback(ip));
     const local = serversIn(host.read("/etc/resolv.conf") ?? "");
-    return { local, upstream: serversIn(upstream), uplink: link?.link ?? "eth0" };
+    return { local, upstream: serversIn(upstream), uplink: uplinkOf(host) };
   },
   judge: ({ local, upstream, uplink }) => {
     const asksItself = local.length > 0 && local.every((ip) => ip === stub);
@@ -32,7 +33,9 @@ export const nameLoop: Check<ResolverFacts> = {
     return [
       {
         summary: "systemd-resolved has no name server but this host itself, so external names time out",
-        fix: `resolvectl dns ${shellWord(uplink)} ADDRESS-OF-A-NAME-SERVER`,
+        fix: uplink
+          ? `resolvectl dns ${shellWord(uplink)} ADDRESS-OF-A-NAME-SERVER`
+          : "this host has no default route either, so restore its address; without a default route, run `resolvectl dns LINK ADDRESS-OF-A-NAME-SERVER`",
       },
     ];
   },

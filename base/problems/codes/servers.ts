@@ -68,7 +68,7 @@ export const serverProblems = {
   "etcd-diverged": { isForDoctor: true },
   /** The program of the running etcd is no longer installed. */
   "etcd-no-program": { isForDoctor: true },
-  /** A newer etcd is installed, and the only voter cannot restart without a pause of writes. */
+  /** A newer etcd, or a new build of it, is installed, and the only voter cannot restart without a pause of writes. */
   "etcd-restart-needed": { isForDoctor: true },
   /** A change of the cluster keeps failing. */
   "etcd-step-failing": { isForDoctor: true },

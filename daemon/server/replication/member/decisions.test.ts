@@ -79,6 +79,9 @@ describe("stewardStep()", () => {
     ["s1 s2 s3 s4 s5!", "s2", "none"],
   ])("restarts into a new etcd only while the member can be spared: %s, at %s", (members, self, step) => {
     expect(text(steward(viewOf(members), self, {}, { installed: "3.6.5" }))).toBe(step);
+    const rebuilt = { installed: memberOf(self).version, isReplaced: true };
+    expect(text(steward(viewOf(members), self, {}, rebuilt))).toBe(step);
+    expect(text(steward(viewOf(members), self, {}, { ...rebuilt, isReplaced: false }))).toBe("none");
   });
 
   test("defragments a database that is half empty, and reclaims a full one, when its turn has come", () => {

@@ -28,6 +28,8 @@ export interface Self {
   readonly elders: readonly string[];
   /** The version that a restart would run. */
   readonly installed?: string | undefined;
+  /** True if the file of the running etcd was replaced, as by a package that was rebuilt with a newer Go. */
+  readonly isReplaced?: boolean;
   readonly moves?: readonly Move[];
   /** True if the running etcd has the larger quota of a learner. */
   readonly hasLearnerQuota?: boolean;
@@ -100,7 +102,7 @@ export function stewardStep(view: ClusterView, self: Self, overdue: Overdue, lim
     return isYounger && overdue.twoVoters ? { kind: "rejoin", member: own } : none;
   }
   if (!overdue.care) return none;
-  const isOutdated = self.installed !== undefined && self.installed !== own.version;
+  const isOutdated = self.installed !== undefined && (self.installed !== own.version || self.isReplaced);
   if (isOutdated && (own.isLearner || spareVoters(view.members) > 0)) return { kind: "restart", member: own };
   const isSparse = databaseBytes - usedBytes >= Math.max(limits.unusedBytesMax, usedBytes);
   return isSparse && !own.isLearner ? { kind: "defragment", member: own } : none;

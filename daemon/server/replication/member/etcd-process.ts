@@ -10,6 +10,7 @@ import {
   copyFileSync,
   existsSync,
   openSync,
+  readlinkSync,
   rmSync,
   statfsSync,
   statSync,
@@ -79,6 +80,15 @@ export class EtcdProcess {
   /** The proxy with which the running etcd was started. */
   get proxy(): string | undefined {
     return /HTTPS_PROXY=([^\0]+)/.exec(textOf(`/proc/${this.#pid}/environ`))?.[1];
+  }
+
+  /** True if the file that the running etcd was started from is gone (proc_pid_exe(5)). */
+  get isReplaced(): boolean {
+    try {
+      return readlinkSync(`/proc/${this.pid}/exe`).endsWith(" (deleted)");
+    } catch {
+      return false;
+    }
   }
 
   get hasLearnerQuota(): boolean {

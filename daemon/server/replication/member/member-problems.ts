@@ -46,7 +46,9 @@ export function memberProblems(
   const { why = { summary: "it waits for its turn" }, sinceMs = Number.POSITIVE_INFINITY } = blocked ?? {};
   const isFailing = options.clock.monotonicMs() - sinceMs > options.limits.changeMs;
   const evidence = steward.evidence.current;
-  const found = lastView ? clusterProblems(lastView, record, evidence, steward.installed) : [];
+  const found = lastView
+    ? clusterProblems(lastView, record, evidence, steward.installed, local.process.isReplaced)
+    : [];
   const cluster = besideRunning(found, running, record.name);
   if (lastView && steward.isLearnerLate) cluster.push(...stalledJoin(lastView));
   if (lastView && steward.isDiverged && !cluster.includes(differentData)) cluster.push(differentData);

@@ -45,12 +45,13 @@ export function recordProblem(
   return own("etcd-data-lost", `${name} has lost etcd's data`, replacement(name));
 }
 
-/** `installed` is the version that a restart of this server's member would run. */
+/** `installed` is the version that a restart of this server's member would run, and `isReplaced` says that its file is new. */
 export function clusterProblems(
   view: ClusterView,
   { id: ownId, publicAddress }: Pick<MemberRecord, "id" | "publicAddress">,
   evidence: Evidence,
   installed?: string,
+  isReplaced = false,
 ): Problem[] {
   const problems: Problem[] = [];
   const add = (code: ProblemCode, summary: string, fix: string) => problems.push({ code, summary, fix });
@@ -68,11 +69,11 @@ export function clusterProblems(
     voters.length === 1 &&
     own?.version !== undefined &&
     installed !== undefined &&
-    installed !== own.version
+    (installed !== own.version || isReplaced)
   )
     add(
       "etcd-restart-needed",
-      `etcd ${installed} is installed, but the only voter runs ${own.version}`,
+      `etcd ${installed} is installed, but the only voter runs ${installed === own.version ? "an earlier build" : own.version}`,
       "restart the machine when writes may pause",
     );
   return problems;

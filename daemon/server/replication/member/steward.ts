@@ -82,8 +82,8 @@ export class Steward {
     if (local.isAddressMissing) return { kind: "none" };
     const isSettled = this.#conditions.hasLasted("version", local.record.version, limits.versionSettleMs);
     const installed = isSettled ? this.installed : undefined;
-    const { hasLearnerQuota } = local.process;
-    const self = { ...local.record, address, installed, hasLearnerQuota, moves: directory.moves };
+    const { hasLearnerQuota, isReplaced } = local.process;
+    const self = { ...local.record, address, installed, isReplaced, hasLearnerQuota, moves: directory.moves };
     const own = view.members.find((member) => member.id === id);
     if (self.moves.length > 0 && view.hasQuorum && own && !addressStep(view, own, self)) directory.moves = [];
     return this.take(view, (current) => stewardStep(current, self, this.#overdue(current), limits));

@@ -57,6 +57,9 @@ export function writePayload(
   symlinkSync("../lib/heddle/cli/heddle", to("usr/bin/heddle"));
   for (const unit of readdirSync(join(root, "examples/systemd")))
     copy(join(root, "examples/systemd", unit), `usr/lib/systemd/system/${unit}`);
+  for (const kind of ["container", "kube", "network", "pod"])
+    copy(join(root, "examples/quadlet/heddle.conf"), `usr/share/containers/systemd/${kind}.d/heddle.conf`);
+  copy(join(root, "examples/networkmanager/heddle.conf"), "usr/lib/NetworkManager/conf.d/heddle.conf");
   for (const path of [configuration, "usr/share/heddle/heddle.yaml"])
     copyFileSync(join(release, "heddle.yaml"), to(path));
   writeFileSync(to("usr/share/man/man1/heddle.1.gz"), gzipSync(readFileSync(join(release, "man/heddle.1"))));

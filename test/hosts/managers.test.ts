@@ -2,10 +2,12 @@
  * Hosts whose links are managed by another program, which adds and removes addresses and deletes foreign
  * entries. Heddle coexists with it and follows its changes.
  */
-import { afterEach, describe, test } from "vitest";
+import { join } from "node:path";
+import { afterEach, describe, expect, test } from "vitest";
 import { type Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { startNetworkd, startNetworkManager } from "../lab/root/services.ts";
+import { projectRoot } from "../rules/source-files.ts";
 import { Trial } from "./trial.ts";
 
 /** Hands out one address, as a home router does. */
@@ -47,6 +49,22 @@ describe("a host whose links belong to", () => {
     await trial.connect();
     await trial.up();
     await trial.works();
+  });
+
+  test("NetworkManager, which leaves Heddle's links alone with the file of the packages", async () => {
+    trial = new Trial();
+    const { own } = trial;
+    const file = join(projectRoot, "examples/networkmanager/heddle.conf");
+    own.run(["install", "-D", file, "/usr/lib/NetworkManager/conf.d/heddle.conf"]);
+    await startNetworkManager(own);
+    await trial.connect();
+    await trial.up();
+    await trial.works();
+    const states = () =>
+      own.run(["nmcli", "-t", "-f", "DEVICE,STATE", "device"]).match(/^(hd|heddle).*/gm) ?? [];
+    await expect.poll(states).toContain("hdprobe:unmanaged");
+    expect(states()).toContain("heddle0:unmanaged");
+    expect(states().filter((line) => !line.endsWith(":unmanaged"))).toEqual([]);
   });
 
   test("a DHCP client whose lease comes after Heddle has started", async () => {

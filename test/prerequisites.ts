@@ -4,7 +4,7 @@
  */
 import { existsSync } from "node:fs";
 import type { CacheEntry } from "./lab/cache.ts";
-import { buildableEtcd, compiledEtcd } from "./lab/compiled-etcd.ts";
+import { buildable, compiledContainerd, compiledEtcd } from "./lab/compiled-etcd.ts";
 import { containerDebian, manualDebian, minimalDebian } from "./lab/debian-root.ts";
 import { oldestNpm } from "./lab/oldest-npm.ts";
 import { condaPrograms, filesWithoutPrograms } from "./lab/programs.ts";
@@ -16,14 +16,17 @@ import type { TestFile } from "./test-files.ts";
 const defining =
   /^test\/(?:lab\/(?:compiled-etcd|debian-root|oldest-npm|programs|releases)|prerequisites)\.ts$/;
 
-const etcdUse = /\bcompiledEtcd\b/;
+const compiled = [
+  [/\bcompiledEtcd\b/, compiledEtcd],
+  [/\bcompiledContainerd\b/, compiledContainerd],
+] as const;
 
 const uses: readonly (readonly [use: RegExp, entries: () => CacheEntry | CacheEntry[]])[] = [
   [/\bmanualDebian\b/, () => manualDebian],
   [/\bcontainerDebian\b/, () => containerDebian],
   [/\bminimalDebian\b/, () => minimalDebian],
   [/\boldestNpm\b/, () => oldestNpm],
-  [etcdUse, buildableEtcd],
+  ...compiled.map(([use, entry]) => [use, () => buildable(entry)] as const),
   [/\bprograms\(/, condaPrograms],
   [/\baddHost\(.*\broot: true\b/, hostPackages],
   [/\bprevious\b[^;]* from "[./a-z]*\/releases\.ts"/, () => builtRelease(previous)],
@@ -47,8 +50,9 @@ export function programsOf(file: TestFile): string[] {
 /** Returns the files that cannot run with the cache as it is, each with the programs that it lacks. */
 export function filesLeftOut(files: readonly TestFile[]): Map<string, string[]> {
   const leftOut = filesWithoutPrograms(new Map(files.map((file) => [file.path, programsOf(file)])));
-  for (const file of existsSync(compiledEtcd.path) ? [] : files)
-    if (textsOf(file).some((text) => etcdUse.test(text))) leftOut.set(file.path, ["go (in PATH)"]);
+  for (const [use, entry] of compiled)
+    for (const file of existsSync(entry.path) ? [] : files)
+      if (textsOf(file).some((text) => use.test(text))) leftOut.set(file.path, ["go (in PATH)"]);
   return leftOut;
 }
 

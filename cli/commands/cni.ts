@@ -15,6 +15,7 @@ interface CniOptions {
   readonly name?: string;
   readonly also?: readonly string[];
   readonly first?: boolean;
+  readonly withStatus?: boolean;
   readonly verify?: boolean;
   readonly dryRun?: boolean;
   readonly json?: boolean;
@@ -40,6 +41,7 @@ function settle(options: CniOptions) {
     dryRun,
     also,
     first,
+    withStatus: options.withStatus ?? false,
     ...(network !== undefined && { network }),
     ...(name !== undefined && { name }),
   };

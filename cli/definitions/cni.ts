@@ -44,6 +44,10 @@ export function defineCni(program: Command): void {
           "name the configuration file so that it sorts first; most runtimes use only the first file",
         )
         .option(
+          "--with-status",
+          "let runtimes use STATUS and GC of CNI 1.1.0; a Kubernetes node is then not ready while it cannot add a pod",
+        )
+        .option(
           "--no-verify",
           "do not ask the agent whether the networks exist; use this if the agent is not running yet",
         );

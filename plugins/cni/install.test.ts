@@ -32,7 +32,7 @@ test("install writes an executable binary and a list that refers to it, and no o
   expect([mode(binary), mode(list)]).toEqual([0o755, 0o644]);
   expect(JSON.parse(readFileSync(list, "utf8"))).toMatchObject({
     cniVersion: "1.0.0",
-    cniVersions: ["0.4.0", "1.0.0", "1.1.0"],
+    cniVersions: ["0.4.0", "1.0.0"],
     name: "web",
     plugins: [{ type: "heddle", network: "web", capabilities: { ips: true, mac: true, portMappings: true } }],
   });

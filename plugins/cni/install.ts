@@ -31,6 +31,8 @@ export interface CniInstallOptions {
   readonly also?: readonly string[];
   /** Sorts the list before those of other plugins, because most runtimes use the first one. */
   readonly first?: boolean;
+  /** Lets runtimes use CNI 1.1.0, with its commands STATUS and GC. */
+  readonly withStatus?: boolean;
   /** Changes nothing and returns the planned actions. */
   readonly dryRun?: boolean;
 }
@@ -55,10 +57,11 @@ export function installCni(options: CniInstallOptions): readonly InstallAction[]
   const name = options.name ?? installedName(join(confDir, current), network) ?? listNameOf(network);
   const main = first ? firstFileName(confDir) : current;
   const moved = main === current ? undefined : join(confDir, current);
+  const text = (listName: string, joined: string) => listText(listName, joined, options.withStatus);
   const files = [
     binaryFile(options),
-    listFile(join(confDir, main), name, network, moved),
-    ...also.map((each) => listFile(join(confDir, furtherFileName(each)), listNameOf(each), each)),
+    listFile(join(confDir, main), text(name, network), moved),
+    ...also.map((each) => listFile(join(confDir, furtherFileName(each)), text(listNameOf(each), each))),
   ].map((file) => ({ file, state: stateOf(file) }));
   const actions = files.map(({ file, state }): InstallAction => {
     if (state === "same" || state === "edited") return { kind: "keep", path: file.path };
@@ -76,7 +79,7 @@ export function installCni(options: CniInstallOptions): readonly InstallAction[]
 /** Idempotent; removes the lists first. @throws CNI_FILE_FOREIGN before anything is changed, CNI_INSTALL_FAILED */
 export function uninstallCni(options: CniInstallOptions): readonly InstallAction[] {
   const { dryRun, confDir } = settled(options);
-  const lists = ownFileNames(confDir).map((file) => listFile(join(confDir, file), "", ""));
+  const lists = ownFileNames(confDir).map((file) => listFile(join(confDir, file), ""));
   const files = [...lists, binaryFile(options)].map((file) => ({ path: file.path, state: stateOf(file) }));
   return files
     .filter(({ state }) => state !== "absent")
@@ -98,8 +101,8 @@ function binaryFile({ socketPath, binDir = "/opt/cni/bin" }: CniInstallOptions):
 }
 
 /** `from`: the same list under a previous name, whose changes by an operator are kept. */
-function listFile(path: string, name: string, network: string, from?: string): OwnFile {
-  const made = Buffer.from(listText(name, network));
+function listFile(path: string, text: string, from?: string): OwnFile {
+  const made = Buffer.from(text);
   const earlier = from !== undefined && statSync(from, { throwIfNoEntry: false }) ? readFileSync(from) : made;
   const content = ownerOfList(earlier) === "edited" ? earlier : made;
   return { path, mode: 0o644, content, ownerOf: ownerOfList };

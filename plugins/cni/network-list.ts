@@ -10,7 +10,12 @@ import type { CniVersion } from "./version.ts";
 
 /** Runtimes use the newest version in `cniVersions` that they support; those from before 1.1.0 read only this field. */
 const listVersion: CniVersion = "1.0.0";
-const listVersions: readonly CniVersion[] = ["0.4.0", "1.0.0", "1.1.0"];
+const listVersions: readonly CniVersion[] = ["0.4.0", "1.0.0"];
+/**
+ * With this version, containerd 2 and CRI-O send STATUS, which must fail while no pod can be added. Kubernetes then takes the
+ * node's running pods out of their Services, and later evicts them. So a list has the version only on request.
+ */
+const statusVersion: CniVersion = "1.1.0";
 /** Capabilities that runtimes may use: fixed addresses, a MAC, published ports, DNS aliases. */
 const capabilities = { ips: true, mac: true, portMappings: true, aliases: true } as const;
 
@@ -21,9 +26,10 @@ export function listNameOf(network: string): string {
   return network === "default" ? "heddle" : network;
 }
 
-export function listText(name: string, network: string): string {
+export function listText(name: string, network: string, withStatus = false): string {
+  const cniVersions = withStatus ? [...listVersions, statusVersion] : listVersions;
   const plugins = [{ type: pluginType, network, capabilities }];
-  const list = { cniVersion: listVersion, cniVersions: listVersions, name, plugins };
+  const list = { cniVersion: listVersion, cniVersions, name, plugins };
   return `${JSON.stringify(list, undefined, 2)}\n`;
 }
 

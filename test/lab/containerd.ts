@@ -16,8 +16,8 @@ export class Containerd {
   readonly #directory: string;
   readonly #process: Background;
 
-  static async start(host: Host): Promise<Containerd> {
-    const containerd = new Containerd(host);
+  static async start(host: Host, program = "containerd"): Promise<Containerd> {
+    const containerd = new Containerd(host, program);
     await waitFor("containerd to answer", () => {
       if (!containerd.#process.running) throw new Error(containerd.log());
       return containerd.#tryCtr("version").status === 0 || undefined;
@@ -35,7 +35,7 @@ export class Containerd {
     return containerd;
   }
 
-  private constructor(host: Host) {
+  private constructor(host: Host, program: string) {
     this.#host = host;
     this.#directory = join(host.dataDir, "containerd");
     mkdirSync(this.#directory, { recursive: true });
@@ -61,7 +61,7 @@ state = "${at("state")}"
     conf_dir = "${host.confDir}"
 `,
     );
-    this.#process = host.start(["containerd", "-c", at("config.toml")]);
+    this.#process = host.start([program, "-c", at("config.toml")]);
     this.cri = new CriClient(this.#socketPath);
   }
 

@@ -252,7 +252,8 @@ export class TestCluster<F extends LabFabric = Fabric> {
 
   #install(host: Host): void {
     const { binDir, confDir } = host;
-    this.fabric.ask(host, "cni", "install", "--network", network, "--bin-dir", binDir, "--conf-dir", confDir);
+    const folders = ["--bin-dir", binDir, "--conf-dir", confDir];
+    this.fabric.ask(host, "cni", "install", "--network", network, "--with-status", ...folders);
     this.#runtimes.set(host, new CniRuntime({ binDirs: [binDir], conf: confDir, enter: host.enter }));
   }
 }

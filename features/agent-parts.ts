@@ -47,6 +47,7 @@ import { podsPart } from "./kubernetes/agent/pods/part.ts";
 import { kubernetesServicesPart } from "./kubernetes/agent/services/part.ts";
 import { pathsPart } from "./paths/part.ts";
 import { peersPart } from "./peers/agent/part.ts";
+import { podmanPart } from "./podman/part.ts";
 import { policyPart } from "./policy/agent/part.ts";
 import { publicAddressesPart } from "./public-addresses/agent/part.ts";
 import { serviceAddressesPart } from "./service-addresses/part.ts";
@@ -91,8 +92,9 @@ export const agentParts: readonly AgentPart[] = [
   kubernetesServicesPart,
   egressNamesPart,
   dnsPart,
-  // After a restart, DNS answers from here on. These two wait for the store and for the engine's list of containers.
+  // After a restart, DNS answers from here on. These three wait for the store and for the engines' lists of containers.
   ownServerPart,
+  podmanPart,
   registrarPart,
   leavePart,
   tracePart,

@@ -26,6 +26,7 @@ export { type DnsChange, installEngineDns, uninstallEngineDns } from "./docker/e
 export { cutOffFromDns, lanFix, otherResolvers } from "./docker/engine-dns/other-resolvers.ts";
 export { DockerLabels } from "./docker/registrar/docker-labels.ts";
 export type { Attachment, ContainerFacts } from "./docker/registrar/facts.ts";
+export { isOfPodman, podmanEngineId, seenBy } from "./docker/registrar/owned.ts";
 export { Registrar } from "./docker/registrar/registrar.ts";
 export { Restarter, type RestarterStatus } from "./docker/restarter/restarter.ts";
 export { containerName, containerNameCharsMax, shortId } from "./endpoint/container-name.ts";

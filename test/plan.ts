@@ -63,6 +63,8 @@ const plan: Plan = {
     [2, "dns/forward/forwarder.test.ts"],
     [3, "features/agent-parts.test.ts"],
     [2, "features/egress-names/egress-names.test.ts"],
+    [0, "features/podman/podman-rows.test.ts"],
+    [0, "daemon/server/replication/member/etcd-process.test.ts"],
     [2, "features/public-addresses/server/service-claims.test.ts"],
     [2, "features/sets/part.test.ts"],
     [2, "features/sets/policy-step.test.ts"],
@@ -395,6 +397,10 @@ const plan: Plan = {
     [42, "test/e2e/backup-paths.test.ts"],
     [70, "test/e2e/server-without-member.test.ts"],
     [420, "test/long/bulk-changes.test.ts"],
+  ],
+  share7: [
+    [170, "test/long/podman.test.ts"],
+    [30, "test/long/containerd-status.test.ts"],
   ],
 };
 

@@ -20,6 +20,7 @@ import {
   type EngineClient,
   endpointRef,
   Registrar,
+  seenBy,
 } from "../../plugins/index.ts";
 import type { differenceRows, Surroundings } from "./differences.ts";
 import type { EngineDns } from "./engine-dns.ts";
@@ -62,7 +63,7 @@ export async function followContainers(
   const registrar = new Registrar({
     engine,
     registry: {
-      services: () => registry.services(),
+      services: () => seenBy("docker", registry.services()),
       registerService: (definition, options) => registry.registerService(definition, options),
       deregisterService: (id) => registry.deregisterService(id),
       setCheck: (id, status, output) => registry.setCheck(id, status, output),

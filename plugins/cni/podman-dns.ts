@@ -9,11 +9,17 @@
 const serversMax = 3;
 const dnsLabel = /^[\w-]{1,63}$/;
 
+/** Returns the domain of a network's containers, if its name allows one. */
+export function searchDomains(network: string): readonly string[] {
+  return dnsLabel.test(network) ? [`${network}.docker.heddle`] : [];
+}
+
 export function podmanDns(server: string, network: string) {
+  const search = searchDomains(network);
   return {
     // musl asks all servers at once and takes the first answer, so the host's servers must get no place.
     nameservers: Array.from({ length: serversMax }, () => server),
     // A container's name must be found before a wildcard record in a domain of the host.
-    ...(dnsLabel.test(network) && { search: [`${network}.docker.heddle`] }),
+    ...(search.length > 0 && { search }),
   };
 }

@@ -73,6 +73,22 @@ export interface AttachRequest extends EndpointRef {
   readonly labels?: Readonly<Record<string, string>>;
   /** Further DNS names of the container in this network. */
   readonly aliases?: readonly string[];
+  /** Only with podman's netavark backend, since 0.8.0. */
+  readonly podman?: PodmanSettings;
+}
+
+/** The settings of a container, as podman reported them at its start. */
+export interface PodmanSettings {
+  /** For network policies, instead of the request's labels. Absent if they are unknown. */
+  readonly labels?: Readonly<Record<string, string>>;
+  /** Why podman reported nothing. */
+  readonly failure?: string;
+  readonly isPod?: true;
+  readonly asksForService?: true;
+  /** The servers of `--dns`, unless that names Heddle. */
+  readonly ownDns?: readonly string[];
+  /** A further network of the container has podman's own name server, which forwards other names to `upstream`. */
+  readonly aardvark?: { readonly network: string; readonly upstream: "heddle" | "other" | "none" };
 }
 
 export interface EndpointAddress {

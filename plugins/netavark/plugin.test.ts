@@ -1,14 +1,24 @@
 /** podman's calls against the in-memory node: arguments and JSON in, JSON out. */
 import { beforeEach, describe, expect, test } from "vitest";
 import { type EndpointRig, endpointRig, rigNetns, traces } from "../../test/lab/endpoint-rig.ts";
+import type { Podman } from "./container-settings.ts";
 import { NetavarkPlugin } from "./plugin.ts";
 
 let rig: EndpointRig;
 let plugin: NetavarkPlugin;
+/** The containers and the networks that podman has, by their names. */
+let specs: Record<string, object>;
+let networks: Record<string, object>;
 
 beforeEach(async () => {
   rig = await endpointRig();
-  plugin = new NetavarkPlugin({ ...rig, version: "1.2.3" });
+  specs = { c1: {} };
+  networks = {};
+  const podman: Podman = {
+    spec: async (name) => specs[name] && JSON.stringify(specs[name]),
+    network: async (name) => networks[name] && JSON.stringify(networks[name]),
+  };
+  plugin = new NetavarkPlugin({ ...rig, podman, version: "1.2.3" });
 });
 
 const network = { name: "web", id: "2f25", driver: "heddle", internal: false, subnets: null, options: null };
@@ -47,6 +57,69 @@ test("setup gives the container an interface, and teardown removes it, also when
   for (let times = 0; times < 2; times++)
     expect(await call(["teardown", rigNetns], container)).toEqual({ status: 0, answer: undefined });
   expect(await traces(rig)).toEqual([]);
+});
+
+describe("the settings of a container", () => {
+  const settings = () => rig.endpoints.list()[0]?.request.podman;
+  const requesting = (more: object) => ({ network_options: { interface_name: "eth0", ...more } });
+
+  test("have its labels, which replace neither its name nor an option of the network", async () => {
+    specs["c1"] = { labels: { app: "db", tier: "a", K8S_POD_NAME: "other", "heddle.service": "db" } };
+    await setup(requesting({ options: { tier: "b" } }));
+    expect(settings()).toEqual({
+      labels: { app: "db", tier: "b", K8S_POD_NAME: "first", "heddle.service": "db" },
+      asksForService: true,
+    });
+  });
+
+  test.each(["first-main", "main", "first-first"])("have those of its pod's container %s", async (member) => {
+    const other = { pod: "p2", labels: { app: "other" } };
+    specs = {
+      c1: { pod: "p1" },
+      "first-main": other,
+      main: other,
+      [member]: { pod: "p1", labels: { app: "db" } },
+    };
+    await setup(requesting({ aliases: ["main", "c1", "first"] }));
+    expect(settings()).toEqual({ labels: { app: "db", K8S_POD_NAME: "first" }, isPod: true });
+  });
+
+  test.each([
+    ["does not know it", {}, /no such container/],
+    ["answers something else", { c1: { labels: ["app"] } }, /not a specification/],
+  ])("have no labels if podman %s, and the container still starts", async (_, known, why) => {
+    specs = known;
+    expect((await setup()).status).toBe(0);
+    expect(settings()).toEqual({ failure: expect.stringMatching(why) });
+  });
+
+  test("have the options of the network as labels if podman reports none", async () => {
+    specs = {};
+    await setup(requesting({ options: { app: "db" } }));
+    expect(settings()?.labels).toEqual({ app: "db", K8S_POD_NAME: "first" });
+  });
+
+  const heddle = "169.254.1.1";
+  test.each([
+    [{ dns_enabled: false }, [], undefined],
+    [{ dns_enabled: true }, [], "other"],
+    [{ dns_enabled: true }, ["--dns", heddle], "heddle"],
+    [{ dns_enabled: true, network_dns_servers: [heddle] }, [], "heddle"],
+    [{ dns_enabled: true, network_dns_servers: [heddle] }, ["--dns=192.0.2.1"], "other"],
+    [{ dns_enabled: true, internal: true, network_dns_servers: [heddle] }, [], "none"],
+  ])("beside the network %j, with %j, have the upstream %s", async (plain, options, upstream) => {
+    networks = { plain };
+    const command = ["dig", "--dns", "192.0.2.9"];
+    const containerCreateCommand = ["podman", "run", ...options, "box", ...command];
+    specs["c1"] = { Networks: { web: {}, plain: {} }, command, containerCreateCommand };
+    const { answer } = await setup();
+    expect(settings()?.aardvark?.upstream).toBe(upstream);
+    expect(answer).toMatchObject(
+      upstream === "heddle"
+        ? { dns_server_ips: [], dns_search_domains: ["web.docker.heddle"] }
+        : { dns_server_ips: [heddle], dns_search_domains: [] },
+    );
+  });
 });
 
 test("info returns the versions", async () => {

@@ -4,7 +4,7 @@
  * An error is a JSON object with one sentence.
  *
  * podman's own address management (`ipam_options`) and DNS server are disabled for these networks; Heddle
- * provides both.
+ * provides both. A container's labels are read before its interface exists, so its policies apply to the first packet.
  */
 
 import type * as z from "zod";
@@ -12,10 +12,12 @@ import { familyOf } from "../../base/addr/index.ts";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { type AttachedEndpoint, prefixOf } from "../../overlay/index.ts";
 import type { CniAnswer } from "../cni/answer.ts";
+import { searchDomains } from "../cni/podman-dns.ts";
 import { bridgeOptionsIn, defaultHostIp, unfollowedOptions } from "../docker/driver/bridge-options.ts";
-import type { AttachRequest, EndpointForm, PortRequest } from "../endpoint/endpoint.ts";
+import type { AttachRequest, EndpointForm, PodmanSettings, PortRequest } from "../endpoint/endpoint.ts";
 import type { NetworkDirectory } from "../endpoint/ports.ts";
 import type { EndpointService } from "../endpoint/service.ts";
+import { installedPodman, type Podman, readSettings } from "./container-settings.ts";
 import {
   type PodmanContainer,
   type PodmanNetwork,
@@ -34,6 +36,8 @@ export interface NetavarkPluginOptions {
   readonly networks: NetworkDirectory;
   /** Heddle's own version. */
   readonly version: string;
+  /** Default: the program in PATH. */
+  readonly podman?: Podman;
 }
 
 export class NetavarkPlugin {
@@ -143,11 +147,21 @@ export class NetavarkPlugin {
       origin: { plugin: "podman", name: network.name },
       addresses: requested.static_ips ?? [],
       labels: labelsOf(container),
+      podman: await this.#settingsOf(container),
       ...(requested.aliases && { aliases: requested.aliases }),
       form,
     };
     const { link } = await this.#options.endpoints.attach(request);
     return statusOf(request, link);
+  }
+
+  /** Options of the network win over labels, and stand in for them if podman reports none. */
+  async #settingsOf(container: PodmanContainer): Promise<PodmanSettings> {
+    const { container_id: id, container_name: name = "", network_options: requested } = container;
+    const { podman = installedPodman } = this.#options;
+    const settings = await readSettings(podman, { id, name, aliases: requested.aliases ?? [] });
+    if (!settings.labels && Object.keys(requested.options ?? {}).length === 0) return settings;
+    return { ...settings, labels: { ...settings.labels, ...labelsOf(container) } };
   }
 
   async #teardown({
@@ -177,7 +191,7 @@ function defaultRouteOf({ internal, options }: PodmanNetwork): "always" | "never
   return options?.isDefaultGateway === "true" ? "always" : undefined;
 }
 
-/** Labels for network policies. podman's CNI backend passes the container's name under the same key. */
+/** The labels that netavark passes. podman's CNI backend passes the container's name under the same key. */
 function labelsOf({
   container_name: name,
   network_options: { options },
@@ -204,15 +218,21 @@ function portRequests({ port_mappings: mappings }: PodmanContainer): readonly Po
   });
 }
 
-function statusOf({ ifname }: AttachRequest, link: AttachedEndpoint | undefined): StatusBlock {
+function statusOf(
+  { ifname, network, podman }: AttachRequest,
+  link: AttachedEndpoint | undefined,
+): StatusBlock {
   const { addresses = [], gateways = [], mac = "" } = link ?? {};
   const subnets = addresses.map((ip) => {
     const gateway = gateways.find((each) => familyOf(each) === familyOf(ip));
     return { ipnet: `${ip}/${prefixOf(ip, link ?? {})}`, ...(gateway && { gateway }) };
   });
+  // podman lists the servers in no fixed order, and only aardvark-dns can then resolve the names of both networks. Its queries
+  // come from the host, so a container's name needs the network's domain.
+  const isForwarded = podman?.aardvark?.upstream === "heddle";
   return {
-    dns_search_domains: [],
-    dns_server_ips: gateways.slice(0, 1),
+    dns_search_domains: isForwarded ? searchDomains(network) : [],
+    dns_server_ips: isForwarded ? [] : gateways.slice(0, 1),
     interfaces: { [ifname]: { mac_address: mac, subnets } },
   };
 }

@@ -107,6 +107,12 @@ export const nodeProblems = {
   "docker-other-resolver": { isForDoctor: true },
   /** Containers of macvlan or ipvlan networks cannot reach Heddle, which is the name server of their engine. */
   "docker-dns-unreachable": { isForDoctor: true },
+  /** Policies cannot use the labels of a container of podman. */
+  "podman-labels-unknown": {},
+  /** Containers of podman need its API socket, which does not respond. */
+  "podman-socket-missing": {},
+  /** A container of podman cannot resolve some names, or does not use its own name servers. */
+  "podman-names": {},
   /** A watch of Kubernetes, or the work that follows from it, fails. */
   "kubernetes-failing": {},
   /** Pods are closed until their policies or their labels are known. */

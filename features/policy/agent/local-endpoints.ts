@@ -118,6 +118,6 @@ export class LocalEndpoints {
 
   #labelsOf({ request }: Endpoint): PolicyEndpoint["labels"] {
     if (request.origin.plugin === "docker") return this.#options.labels.of(request.containerId);
-    return request.labels ?? noLabels;
+    return request.podman ? request.podman.labels : (request.labels ?? noLabels);
   }
 }

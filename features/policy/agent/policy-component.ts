@@ -19,7 +19,7 @@ export interface PolicyFacts {
   readonly egress: number;
   /** Number of endpoints for which policies in audit mode record refusals. */
   readonly audited: number;
-  /** Number of Docker's containers whose labels are not known. */
+  /** Number of containers whose labels are not known. */
   readonly unknown: number;
   /** Why the packet filter is not up to date. */
   readonly problem: KernelFailure | undefined;

@@ -150,6 +150,7 @@ const sections: readonly Section[] = [
   },
   { heading: "plugins: endpoints", folder: "plugins/", names: ["endpointLimits"] },
   { heading: "plugins: engine", folder: "plugins/", names: ["engineLimits"] },
+  { heading: "plugins: podman", folder: "plugins/", names: ["podmanLimits"] },
   { heading: "plugins: registrar", folder: "plugins/", names: ["registrarLimits"] },
   { heading: "registry: agent", folder: "registry/", names: ["defaultAgentLimits"] },
   { heading: "registry: server", folder: "registry/", names: ["registryLimits", "publicAddressesMax"] },

@@ -1,0 +1,97 @@
+/** Runs a second registrar on podman's socket, which speaks Docker's API, and collects the facts for the row `podman`. */
+import { existsSync, realpathSync } from "node:fs";
+import type { AgentBackend, ComponentStatus } from "../../api/index.ts";
+import type { Ip } from "../../base/addr/index.ts";
+import type { AgentContext, Dataplane } from "../../daemon/agent/index.ts";
+import { EngineClient, isOfPodman, podmanEngineId, Registrar, seenBy } from "../../plugins/index.ts";
+import { containerNameKind } from "../../registry/index.ts";
+import { bridgeAddresses } from "../docker/bridge-addresses.ts";
+import type { NodePolicies } from "../policy/agent/node-policies.ts";
+import { podmanRows } from "./podman-rows.ts";
+
+const socketPath = "/run/podman/podman.sock";
+
+interface Needed {
+  readonly node: string;
+  readonly nodeAddress: () => Ip;
+  readonly registry: AgentBackend;
+  readonly dataplane: Dataplane;
+  readonly policies: Pick<NodePolicies, "all">;
+}
+
+class PodmanEngine extends EngineClient {
+  override async id(): Promise<string> {
+    return podmanEngineId;
+  }
+}
+
+export class NodePodman {
+  readonly #needed: Needed;
+  readonly #engine: EngineClient;
+  /** Undefined with `--no-docker`, and if the registrar of `--docker` follows podman. */
+  readonly #registrar: Registrar | undefined;
+
+  static async open(context: AgentContext, needed: Needed): Promise<NodePodman> {
+    const podman = new NodePodman(context, needed);
+    const { registry } = needed;
+    if (podman.#registrar) await podman.#registrar.start();
+    else for (const { id } of registry.services().filter(isOfPodman)) await registry.deregisterService(id);
+    return podman;
+  }
+
+  private constructor({ options, kernel, clock, log }: AgentContext, needed: Needed) {
+    const { node, nodeAddress, registry, dataplane } = needed;
+    const engine = new PodmanEngine({ socketPath, clock });
+    this.#needed = needed;
+    this.#engine = engine;
+    if (options.docker === undefined || realPath(options.docker) === realPath(socketPath)) return;
+    this.#registrar = new Registrar({
+      engine,
+      registry: {
+        services: () => seenBy("podman", registry.services()),
+        // The endpoints provide the names, and know those of pods.
+        async registerService(definition, replacing) {
+          if (definition.kind !== containerNameKind) await registry.registerService(definition, replacing);
+        },
+        deregisterService: (id) => registry.deregisterService(id),
+        setCheck: (id, status, output) => registry.setCheck(id, status, output),
+      },
+      networkOf: (ip) => dataplane.ipam.leaseAt(ip)?.network,
+      isCutOff: () => false,
+      bridgeAddresses: (signal) => bridgeAddresses(kernel, engine, nodeAddress(), signal),
+      node,
+      get nodeAddress() {
+        return nodeAddress();
+      },
+      clock,
+      copiesTraefikLabels: options.dockerTags === "traefik",
+      isInternal: (network) => dataplane.view.networks.get(network)?.policy === "internal",
+      log: (level, message, details) => log[level](details, `podman: ${message}`),
+    });
+  }
+
+  rows(): readonly ComponentStatus[] {
+    const { registry, dataplane, policies } = this.#needed;
+    const registrar = this.#registrar;
+    return podmanRows({
+      requests: dataplane.endpoints
+        .list()
+        .flatMap(({ phase, request }) =>
+          phase === "attached" && request.origin.plugin === "podman" ? request : [],
+        ),
+      policies: policies.all,
+      services: registry.services().filter(isOfPodman).length,
+      ...(registrar && { registrar: { ...registrar.status(), running: registrar.containers() } }),
+    });
+  }
+
+  async close(): Promise<void> {
+    await this.#registrar?.stop();
+    this.#engine.close();
+  }
+}
+
+/** The package podman-docker makes Docker's socket a link to podman's. */
+function realPath(path: string): string {
+  return existsSync(path) ? realpathSync(path) : path;
+}

@@ -1,0 +1,44 @@
+/** The part that registers the services of podman's containers, and reports what those containers lack. */
+import {
+  agentPart,
+  dataplanePart,
+  nodePart,
+  registrationsPart,
+  underlayPart,
+} from "../../daemon/agent/index.ts";
+import { isOfPodman } from "../../plugins/index.ts";
+import { policyPart } from "../policy/agent/part.ts";
+import type { NodePodman } from "./node-podman.ts";
+
+export const podmanPart = agentPart({
+  name: "podman",
+  needs: {
+    node: nodePart,
+    underlay: underlayPart,
+    registrations: registrationsPart,
+    dataplane: dataplanePart,
+    policies: policyPart,
+  },
+  async open(context, { node, underlay, registrations, dataplane, policies }) {
+    const registry = registrations.backend;
+    let opened: Promise<NodePodman> | undefined;
+    /** Most hosts have no podman, and a connection to its socket starts a process. */
+    const openIfUsed = () => {
+      if (opened || !dataplane.endpoints.list().some(({ request }) => request.origin.plugin === "podman"))
+        return;
+      open().catch((error: unknown) => context.log.error({ error }, "podman: follow its containers"));
+    };
+    const open = () => {
+      const nodeAddress = () => underlay.addresses[0];
+      const needed = { node: node.name, nodeAddress, registry, dataplane, policies };
+      opened = import("./node-podman.ts").then(({ NodePodman }) => NodePodman.open(context, needed));
+      return opened;
+    };
+    context.teardown.add("podman", async () => (await opened)?.close());
+    context.teardown.add("podman's endpoints", dataplane.endpoints.onChange(openIfUsed));
+    // Registrations of the previous run are checked before a server receives them.
+    if (registry.services().some(isOfPodman)) await open();
+    openIfUsed();
+    return { status: async () => (await opened)?.rows() ?? [] };
+  },
+});

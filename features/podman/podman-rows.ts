@@ -1,0 +1,161 @@
+/** The row `podman` of the status: what the containers of podman's netavark backend lack, and why. Pure. */
+import { type ComponentStatus, statusRow } from "../../api/index.ts";
+import { faultOfMessage } from "../../base/errors/index.ts";
+import { type Problem, problemOfFault } from "../../base/problems/index.ts";
+import { count, shellWord, someOf } from "../../base/text/index.ts";
+import { gateway4 } from "../../overlay/index.ts";
+import {
+  type AttachRequest,
+  type ContainerFacts,
+  containerName,
+  type Registrar,
+} from "../../plugins/index.ts";
+import { type NetworkPolicy, selects } from "../../policy/index.ts";
+
+const problemsPerKindMax = 3;
+
+export interface PodmanFacts {
+  readonly requests: readonly AttachRequest[];
+  readonly policies: readonly NetworkPolicy[];
+  readonly services: number;
+  /** Absent if this part registers nothing. */
+  readonly registrar?: Pick<ReturnType<Registrar["status"]>, "engine" | "problems"> & {
+    readonly running: readonly Pick<ContainerFacts, "name" | "labels" | "sharesNetworkOf">[];
+  };
+}
+
+/** Empty on a node without containers of podman. */
+export function podmanRows(facts: PodmanFacts): readonly ComponentStatus[] {
+  const { requests, services } = facts;
+  if (requests.length + services === 0) return [];
+  const containers = new Set(requests.map(({ containerId }) => containerId)).size;
+  const problems = [labelProblems, memberProblems, serviceProblems, nameProblems].flatMap((find) =>
+    find(facts).slice(0, problemsPerKindMax),
+  );
+  const lead = `${count(containers, "container or pod", "containers and pods")}, ${count(services, "service")}`;
+  return [statusRow("podman", problems, { lead, details: { containers, services } })];
+}
+
+/** Returns a problem per key, for the containers that have it. */
+function grouped(
+  requests: readonly AttachRequest[],
+  keyOf: (request: AttachRequest) => string | false | undefined,
+  problemOf: (names: string, key: string) => Problem,
+): Problem[] {
+  return [...Map.groupBy(requests, keyOf)].flatMap(([key, group]) =>
+    key ? problemOf(someOf([...new Set(group.map(containerName))].sort()), key) : [],
+  );
+}
+
+function labelProblems({ requests, policies }: PodmanFacts): Problem[] {
+  if (policies.length === 0) return [];
+  const code = "podman-labels-unknown";
+  return [
+    ...grouped(
+      requests,
+      ({ podman }) => !podman && "earlier",
+      (names) => ({
+        code,
+        summary: `policies ignore the labels of ${names}, which an earlier release of Heddle attached`,
+        fix: "restart these containers",
+      }),
+    ),
+    ...grouped(
+      requests,
+      ({ podman }) => !podman?.labels && podman?.failure,
+      (names, failure) => ({
+        code,
+        summary: `podman did not report the labels of ${names} (${JSON.stringify(failure)}), so policies that select by labels close them`,
+        fix: "restart these containers; if that does not help, give their labels as in `--network NAME:app=web`",
+      }),
+    ),
+  ];
+}
+
+/** Policies judge an address, so a container that shares the network of its pod, or of another container, has those labels. */
+function memberProblems({ requests, policies, registrar }: PodmanFacts): Problem[] {
+  return requests.flatMap((request) => {
+    const { containerId, network, podman } = request;
+    const members = (registrar?.running ?? []).filter(
+      ({ sharesNetworkOf }) => sharesNetworkOf === containerId,
+    );
+    const missed = members.filter(({ labels }) =>
+      policies.some(
+        (policy) =>
+          podman?.labels &&
+          !selects(policy, { network, labels: podman.labels }) &&
+          selects(policy, { network, labels: { ...podman.labels, ...labels } }),
+      ),
+    );
+    if (missed.length === 0) return [];
+    const owner = containerName(request);
+    return {
+      code: "podman-labels-unknown",
+      summary: `a policy selects the labels of ${someOf(missed.map(({ name }) => name).sort())}, but only those of ${owner} count, because they share its address`,
+      fix: `recreate ${owner} with these labels`,
+    };
+  });
+}
+
+function serviceProblems({ requests, policies, services, registrar }: PodmanFacts): Problem[] {
+  if (!registrar) return [];
+  if (registrar.engine === "connected")
+    return registrar.problems.map(({ container, problem, fix }) =>
+      problemOfFault(
+        "registration-unusable",
+        faultOfMessage({ message: `${container}: ${problem}`, fix }),
+        "correct that container",
+      ),
+    );
+  const socketProblem = (effect: string): Problem => ({
+    code: "podman-socket-missing",
+    summary: `podman's socket does not respond, so ${effect}`,
+    fix: "run `systemctl enable --now podman.socket`",
+  });
+  const found = grouped(
+    requests,
+    ({ podman, network }) =>
+      podman?.asksForService
+        ? "Heddle cannot register the services of"
+        : podman?.isPod &&
+          policies.some((policy) => policy.network === network) &&
+          "Heddle cannot check whether a policy misses a container in",
+    (names, effect) => socketProblem(`${effect} ${names}`),
+  );
+  return found.length === 0 && services > 0 ? [socketProblem("its services may be outdated")] : found;
+}
+
+function nameProblems({ requests }: PodmanFacts): Problem[] {
+  const code = "podman-names";
+  const beside = (upstream: "other" | "none", fix: (network: string) => string) =>
+    grouped(
+      requests,
+      ({ podman }) => podman?.aardvark?.upstream === upstream && podman.aardvark.network,
+      (names, network) => ({
+        code,
+        summary: `names of Heddle or of podman's network ${network} do not resolve in ${names}, because each has its own name server`,
+        fix: fix(shellWord(network)),
+      }),
+    );
+  return [
+    ...beside(
+      "other",
+      (network) =>
+        `make Heddle the only upstream with \`podman network update --dns-add ${gateway4} ${network}\`, and restart these containers`,
+    ),
+    ...beside(
+      "none",
+      (network) =>
+        `recreate ${network} with --disable-dns, or as a network of Heddle with --policy internal, which has names`,
+    ),
+    ...grouped(
+      requests,
+      ({ podman }) => podman?.ownDns !== undefined && "own",
+      (names) => ({
+        code,
+        summary: `Heddle does not use the --dns servers of ${names}`,
+        fix: "recreate these containers without --dns, and give those servers to the agent as `forward` or `upstream`",
+      }),
+    ),
+  ];
+}

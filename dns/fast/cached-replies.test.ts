@@ -112,6 +112,7 @@ function setUp(random: () => number, required = false, staleSinceMs?: number) {
       clock,
       random,
       replyTimeoutMs: 1000,
+      shortNameMs: 500,
       cache,
       onReply: () => {},
       onFailure: (_question, error) => {

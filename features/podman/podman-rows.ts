@@ -134,14 +134,14 @@ function nameProblems({ requests }: PodmanFacts): Problem[] {
       (names, network) => ({
         code,
         summary: `names of Heddle or of podman's network ${network} do not resolve in ${names}, because each has its own name server`,
-        fix: fix(shellWord(network)),
+        fix: fix(network),
       }),
     );
   return [
     ...beside(
       "other",
       (network) =>
-        `make Heddle the only upstream with \`podman network update --dns-add ${gateway4} ${network}\`, and restart these containers`,
+        `make Heddle the only upstream with \`podman network update --dns-add ${shellWord(gateway4)} ${shellWord(network)}\`, and restart these containers`,
     ),
     ...beside(
       "none",

@@ -13,6 +13,7 @@ import { execFile } from "node:child_process";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
+import { FabricError } from "../../base/errors/index.ts";
 import { parseJson } from "../../base/text/index.ts";
 import { gateway4 } from "../../overlay/index.ts";
 import { answerTimeoutSeconds } from "../cni/shim/program.ts";
@@ -92,7 +93,7 @@ export async function readSettings(podman: Podman, container: StartingContainer)
     const text = await podman.spec(name, signal);
     if (text === undefined) return undefined;
     const spec = specSchema.safeParse(parseJson(text)).data;
-    if (!spec) throw new Error("its answer is not a specification");
+    if (!spec) throw new FabricError("CNI_UNDECODABLE", "its answer is not a specification");
     return spec;
   };
   try {

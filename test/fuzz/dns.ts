@@ -157,6 +157,7 @@ async function makeServer() {
       clock,
       random,
       replyTimeoutMs: 1000,
+      shortNameMs: 500,
       cache,
       onReply: () => {},
       onFailure: (_question, error) => {

@@ -73,7 +73,10 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
     plan: fabricPlan(options),
     addresses: dataplane.ipam,
     endpoints: dataplane.endpoints,
-    ...(engine && { engine }),
+    ...(engine && {
+      engine,
+      containers: { engine, log: (level, text, details) => log[level](details, `docker: ${text}`) },
+    }),
     bridgeDefaults,
     clock,
     limits: { ...options.limits, graceMs, intervalMs: graceMs / 3 },

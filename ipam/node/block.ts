@@ -76,11 +76,13 @@ export function withCell(block: Block, ip: Ip, cell: Cell): Block {
 }
 
 /** The free address to allocate next. */
-export function nextFree(block: Block): Ip | undefined {
+export function nextFree(block: Block, except?: ReadonlySet<Ip>): Ip | undefined {
   if (block.free === 0 || block.releasing) return undefined;
   for (let i = 0; i < block.map.length; i++) {
     const offset = (block.cursor + i) % block.map.length;
-    if (block.map[offset] === 0) return cidrNth(block.claim.cidr, offset);
+    if (block.map[offset] !== 0) continue;
+    const ip = cidrNth(block.claim.cidr, offset);
+    if (!except?.has(ip)) return ip;
   }
   return undefined;
 }

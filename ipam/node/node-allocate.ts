@@ -24,7 +24,7 @@ import { familiesOf, type NetworkRecord, poolOf, poolsOfFamily } from "../plan/n
 import { isUsable } from "../plan/pool-layout.ts";
 import { inUse, networkNotFound, reservedAddress } from "../plan/refusals.ts";
 import { type Block, cellOf, nextFree } from "./block.ts";
-import type { NodeEffect } from "./node-messages.ts";
+import type { NodeEffect, NodeInput } from "./node-messages.ts";
 import { blockHolding, type NodeState, type StateDraft, type StepContext } from "./node-state.ts";
 
 /** Maximum length of a container id or interface name. */
@@ -37,8 +37,7 @@ type Choice =
 
 export function allocate(
   draft: StateDraft,
-  request: AllocateRequest,
-  network: NetworkRecord | undefined,
+  { request, network, kept }: Extract<NodeInput, { kind: "allocate" }>,
   context: StepContext,
 ): readonly NodeEffect[] {
   try {
@@ -47,7 +46,7 @@ export function allocate(
     if (fence.kind === "fenced") throw fencedError(action, fence.why);
     if (!network || network.deleting) throw networkNotFound("use", request.network);
     const picks = requestedFamilies(network, request).map((family) =>
-      pick(draft.state, network, request, family),
+      pick(draft.state, network, request, family, kept),
     );
     const needs = picks.flatMap((one) => (one.kind === "need" ? [one.effect] : []));
     if (needs.length > 0) return needs;
@@ -96,7 +95,13 @@ function requestedFamilies(network: NetworkRecord, request: AllocateRequest): re
   return [...families].sort((a, b) => a - b);
 }
 
-function pick(state: NodeState, network: NetworkRecord, request: AllocateRequest, family: Family): Choice {
+function pick(
+  state: NodeState,
+  network: NetworkRecord,
+  request: AllocateRequest,
+  family: Family,
+  kept: ReadonlySet<Ip> | undefined,
+): Choice {
   const named = request.addresses?.find((ip) => familyOf(ip) === family);
   const lease = leaseOf(state, network.name, request.owner, family);
   if (lease && named !== undefined && lease.ip !== named) {
@@ -108,8 +113,8 @@ function pick(state: NodeState, network: NetworkRecord, request: AllocateRequest
   }
   if (lease) return { kind: "have", lease };
   return named === undefined
-    ? pickAny(state, network, family, request.within)
-    : pickNamed(state, network, request.owner, named);
+    ? pickAny(state, network, family, request.within, kept)
+    : pickNamed(state, network, request, named);
 }
 
 function leaseOf(
@@ -126,7 +131,13 @@ function leaseOf(
   return undefined;
 }
 
-function pickAny(state: NodeState, network: NetworkRecord, family: Family, range: Cidr | undefined): Choice {
+function pickAny(
+  state: NodeState,
+  network: NetworkRecord,
+  family: Family,
+  range: Cidr | undefined,
+  kept: ReadonlySet<Ip> | undefined,
+): Choice {
   const within = range !== undefined && cidrFamily(range) === family ? range : undefined;
   const pools = poolsOfFamily(network, family)
     .map((pool) => pool.cidr)
@@ -137,7 +148,7 @@ function pickAny(state: NodeState, network: NetworkRecord, family: Family, range
       const { claim } = block;
       if (claim.pool !== pool || !isBlockOf(network, block)) continue;
       if (within !== undefined && !cidrContainsCidr(within, claim.cidr)) continue;
-      const ip = nextFree(block);
+      const ip = nextFree(block, kept);
       if (ip !== undefined) return { kind: "take", ip, isStatic: false };
     }
   }
@@ -164,14 +175,21 @@ function isBlockOf(network: NetworkRecord, block: Block): boolean {
  * Allocates a requested address. In the node's own block this succeeds at once; elsewhere, or if the claim
  * reserved the address, the store decides.
  */
-function pickNamed(state: NodeState, network: NetworkRecord, owner: LeaseOwner, ip: Ip): Choice {
+function pickNamed(
+  state: NodeState,
+  network: NetworkRecord,
+  { owner, formerOwner }: AllocateRequest,
+  ip: Ip,
+): Choice {
   const pool = poolOf(network, ip);
   if (!isUsable(pool, ip)) throw reservedAddress(network.name, ip);
   const holder = state.leases.get(ip);
   if (holder) throw inUse(ip, network.name, `container ${showOwner(holder.owner)} of this node holds it`);
   // A requested address may leave its quarantine early: on its own node no stale route or neighbour entry can lead elsewhere.
   const quarantine = state.quarantined.get(ip);
-  const take: Choice = { kind: "take", ip, isStatic: true };
+  if (quarantine && formerOwner && !isSameOwner(quarantine.owner, formerOwner))
+    throw inUse(ip, network.name, "it is in quarantine after another container");
+  const take: Choice = { kind: "take", ip, isStatic: formerOwner === undefined };
   const staticLease = state.statics.get(ip);
   if (staticLease?.releasing) throw inUse(ip, network.name, "this node is releasing it; try again shortly");
   if (staticLease) {

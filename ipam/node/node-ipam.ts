@@ -12,7 +12,7 @@
 
 import type { Ip } from "../../base/addr/index.ts";
 import type { Clock, Timer } from "../../base/clock/index.ts";
-import { FabricError } from "../../base/errors/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import type { BlockSource } from "../block-source.ts";
 import type { BootClock } from "../boot-clock.ts";
 import { type FenceStatus, fencedError, fenceStatus, marginOf, reclaimAfterDefaultMs } from "../fence.ts";
@@ -29,11 +29,13 @@ import {
 } from "../plan/claims.ts";
 import { familiesOf, poolsOfFamily } from "../plan/network.ts";
 import { networkNotFound } from "../plan/refusals.ts";
+import { cellOf } from "./block.ts";
 import { CommitQueue } from "./commit-queue.ts";
 import type { Shortage } from "./full-pools.ts";
 import type { LeaseJournal } from "./lease-journal.ts";
 import { NodeClaims } from "./node-claims.ts";
 import type { NodeEffect, NodeInput } from "./node-messages.ts";
+import { blockHolding } from "./node-state.ts";
 import { poolStatus } from "./pool-status.ts";
 import { type Remains, remainsOf } from "./removed-networks.ts";
 
@@ -68,6 +70,7 @@ export class NodeIpam {
   readonly #pace: Pace;
   #wasOpen: boolean;
   #timer: Timer | undefined;
+  #kept: () => ReadonlySet<Ip> = () => new Set();
 
   private constructor(options: NodeIpamOptions, queue: CommitQueue) {
     this.#options = options;
@@ -100,13 +103,19 @@ export class NodeIpam {
    */
   async allocate(request: AllocateRequest): Promise<readonly AddressLease[]> {
     const network = this.#options.source.network(request.network);
+    let kept = this.#kept();
     try {
       for (let tries = 0; ; tries++) {
-        const effects = await this.#queue.run({ kind: "allocate", request, network });
+        const effects = await this.#queue.run({ kind: "allocate", request, network, kept });
         const leases = answerOf(effects);
         if (leases) return this.#stillOurs(request, leases);
         if (tries >= claimsPerAllocationMax) throw outrun(request);
-        await this.#claims.claim(effects);
+        await this.#claims.claim(effects).catch(async (error: unknown) => {
+          const hasNoBlock =
+            isFabricError(error, "IPAM_POOL_EXHAUSTED") || isFabricError(error, "IPAM_UNAVAILABLE");
+          if (!hasNoBlock || !this.#hasFree(request.network, kept)) throw error;
+          kept = new Set();
+        });
       }
     } catch (error) {
       if ((request.addresses ?? []).length > 0) {
@@ -116,6 +125,14 @@ export class NodeIpam {
       }
       throw error;
     }
+  }
+
+  /**
+   * Names the addresses that stopped containers expect back. While they are free, other containers get them only if the
+   * node can get no further block, and their blocks are released only for a node that has no address left.
+   */
+  keep(addresses: () => ReadonlySet<Ip>): void {
+    this.#kept = addresses;
   }
 
   /** Returns the released leases, if any. The addresses go into quarantine before they are reused. */
@@ -271,7 +288,7 @@ export class NodeIpam {
 
   /** Releases empty blocks, but keeps one in a pool where the node would otherwise have no free address. */
   async releaseIdleBlocks(network?: string): Promise<void> {
-    await this.#submit({ kind: "surrender", network, keep: 1 });
+    await this.#submit({ kind: "surrender", network, keep: 1, kept: this.#kept() });
   }
 
   /**
@@ -292,6 +309,13 @@ export class NodeIpam {
 
   stop(): void {
     this.#timer?.cancel();
+  }
+
+  #hasFree(network: string, addresses: ReadonlySet<Ip>): boolean {
+    return addresses.values().some((ip) => {
+      const block = blockHolding(this.#queue.state, ip);
+      return block?.claim.network === network && cellOf(block, ip) === "free";
+    });
   }
 
   #tickMs(): number {

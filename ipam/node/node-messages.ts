@@ -9,6 +9,8 @@ export type NodeInput =
       readonly kind: "allocate";
       readonly request: AllocateRequest;
       readonly network: NetworkRecord | undefined;
+      /** Free addresses that are given only on request. */
+      readonly kept?: ReadonlySet<Ip>;
     }
   | { readonly kind: "release"; readonly network: string | undefined; readonly owner: LeaseOwner }
   | { readonly kind: "block claimed"; readonly claim: BlockClaim }
@@ -17,8 +19,13 @@ export type NodeInput =
   | { readonly kind: "abandon"; readonly network: string; readonly owner: LeaseOwner }
   | { readonly kind: "block released"; readonly claim: BlockClaim }
   | { readonly kind: "static released"; readonly claim: StaticClaim }
-  /** Release empty blocks; `keep` of them stay in a pool whose other blocks are full. */
-  | { readonly kind: "surrender"; readonly network: string | undefined; readonly keep: number }
+  /** Release empty blocks; `keep` of them stay in a pool whose other blocks are full. A block with a `kept` address stays too. */
+  | {
+      readonly kind: "surrender";
+      readonly network: string | undefined;
+      readonly keep: number;
+      readonly kept?: ReadonlySet<Ip>;
+    }
   | {
       readonly kind: "renewed";
       readonly atMs: number;

@@ -8,7 +8,7 @@ import { FabricError } from "../../base/errors/index.ts";
 import type { BootInstant } from "../boot-clock.ts";
 import { marginOf } from "../fence.ts";
 import { type AddressLease, type BlockClaim, isSameOwner, type LeaseOwner } from "../plan/claims.ts";
-import { isEmptyBlock } from "./block.ts";
+import { holdsIp, isEmptyBlock } from "./block.ts";
 import type { JournalChange } from "./lease-journal.ts";
 import { allocate } from "./node-allocate.ts";
 import type { NodeEffect, NodeInput } from "./node-messages.ts";
@@ -40,7 +40,7 @@ export function step(before: NodeState, input: NodeInput, context: StepContext):
 function dispatch(draft: StateDraft, input: NodeInput, context: StepContext): readonly NodeEffect[] {
   switch (input.kind) {
     case "allocate":
-      return allocate(draft, input.request, input.network, context);
+      return allocate(draft, input, context);
     case "release":
       return [{ kind: "answer", leases: release(draft, input.network, input.owner) }];
     case "block claimed":
@@ -66,7 +66,7 @@ function dispatch(draft: StateDraft, input: NodeInput, context: StepContext): re
       }
       return [];
     case "surrender":
-      return surrender(draft, input.network, input.keep);
+      return surrender(draft, input);
     case "renewed":
       return renewed(draft, input, context);
     case "fence":
@@ -133,14 +133,19 @@ function abandon(draft: StateDraft, network: string, owner: LeaseOwner): readonl
  * Releases empty blocks. A block with addresses in quarantine is not empty, because another node must not use
  * them yet.
  */
-function surrender(draft: StateDraft, network: string | undefined, keep: number): readonly NodeEffect[] {
+function surrender(
+  draft: StateDraft,
+  { network, keep, kept = new Set() }: Extract<NodeInput, { kind: "surrender" }>,
+): readonly NodeEffect[] {
   if (draft.state.nodeLease?.nextEpoch !== undefined) return [];
   const usable = [...draft.state.blocks.values()].filter(
     (block) => !block.releasing && (network === undefined || block.claim.network === network),
   );
   const given: BlockClaim[] = [];
   for (const blocks of Map.groupBy(usable, (block) => block.claim.pool).values()) {
-    const empty = blocks.filter(isEmptyBlock);
+    const empty = blocks.filter(
+      (block) => isEmptyBlock(block) && !kept.values().some((ip) => holdsIp(block, ip)),
+    );
     const hasRoom = blocks.some((block) => block.free > 0 && !empty.includes(block));
     given.push(...empty.slice(hasRoom ? 0 : keep).map((block) => block.claim));
   }

@@ -80,6 +80,8 @@ export interface AllocateRequest {
   readonly owner: LeaseOwner;
   /** Requested addresses, at most one per family; the other families get any free one. */
   readonly addresses?: readonly Ip[];
+  /** Set if `addresses` are the previous ones of a container: only the quarantine that this owner left is skipped. */
+  readonly formerOwner?: LeaseOwner;
   /** For the family of this range: allocates only from blocks that lie in this part of a pool. */
   readonly within?: Cidr;
   /** Default: every family for which the network has a pool. */

@@ -31,6 +31,12 @@ export const dockerCodes = [
    */
   "DOCKER_ENGINE_ANSWER",
   /**
+   * A starting engine before Docker 29 starts all containers with a restart policy at once, and does not tell which one
+   * requests an address. The agent refuses these starts and repeats them one by one, so that each container keeps its address.
+   * Fix: Wait a few seconds; the agent starts the container.
+   */
+  "DOCKER_ENGINE_STARTING",
+  /**
    * The Docker Engine does not answer on its socket. Registrations stay, except for containers whose process has
    * ended. The agent removes no network or endpoint, because it cannot see which ones Docker still has.
    * Fix: Start the engine, or name its socket with `--docker`.

@@ -19,6 +19,7 @@ import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { gatewayOf, hasSegment, isGateway } from "../../../overlay/index.ts";
 import type { DockerAddresses, FabricPlan, OwnedLease } from "./fabric-plan.ts";
 import type { DockerJournal } from "./journal.ts";
+import type { KeptAddresses, PreviousAddress } from "./kept-addresses.ts";
 import type { AddressMessage } from "./messages.ts";
 import { drawnOwner, isDockerOwner, namedOwner } from "./owners.ts";
 import { candidateCount } from "./pool-draw.ts";
@@ -26,6 +27,8 @@ import { gatewayKey, poolInvalid } from "./pool-driver.ts";
 import type { DockerEndpoint, DockerPool } from "./records.ts";
 
 const addressTypeKey = "RequestAddressType";
+/** The container's name, which Docker sends since version 29 (moby, `createEndpoint` in daemon/libnetwork/network.go). */
+const containerNameKey = "com.docker.network.endpoint.name";
 /** Maximum number of addresses of an `--ip-range` to try for one container. */
 const rangeTriesMax = 32;
 
@@ -36,6 +39,10 @@ export interface AddressDriverOptions {
   readonly random: (size: number) => Uint8Array;
   /** Removes the endpoint and frees its addresses if its interface is gone; returns true if so. */
   readonly buryIfDead: (endpoint: DockerEndpoint) => Promise<boolean>;
+  /** Removes the endpoint; its addresses stay leased. */
+  readonly forget: (endpoint: DockerEndpoint) => Promise<void>;
+  /** Absent if no engine is followed: each start then gets a new address. */
+  readonly kept?: KeptAddresses;
 }
 
 export class AddressDriver {
@@ -55,7 +62,10 @@ export class AddressDriver {
     if (pool.network === undefined) return answer(await this.#reserve(pool, ip));
     if (ip !== undefined && pool.takenBy === undefined && this.#isSetAside(pool, ip)) return answer(ip);
     const given =
-      ip === undefined ? await this.#any(pool, pool.network) : await this.#named(pool.network, ip);
+      ip === undefined
+        ? ((await this.#previous(pool, message.Options[containerNameKey])) ??
+          (await this.#any(pool, pool.network)))
+        : await this.#named(pool.network, ip);
     return answer(given, this.#segmentOf(pool.network, given));
   }
 
@@ -78,6 +88,7 @@ export class AddressDriver {
     const endpoint = journal.endpointOf(ip);
     if (endpoint) await journal.endpoints.put({ ...endpoint, isForsaken: true });
     else await this.free(lease);
+    await this.#options.kept?.released(ip, lease.owner);
     return {};
   }
 
@@ -154,6 +165,38 @@ export class AddressDriver {
     });
   }
 
+  /** Returns the address that the requester had before, if it is to be had. @throws DOCKER_ENGINE_STARTING */
+  async #previous(pool: DockerPool, name: string | undefined): Promise<Ip | undefined> {
+    const { addresses, kept, random } = this.#options;
+    const previous = await kept?.previous(pool, name);
+    if (!previous || !(await this.#endFormerLease(pool, previous))) return undefined;
+    const { id: ip, network, owner: formerOwner } = previous.record;
+    const owner = drawnOwner(random);
+    try {
+      await addresses.allocate({ network, owner, formerOwner, addresses: [ip], families: [familyOf(ip)] });
+    } catch (error) {
+      // An address outside of the node's blocks needs a server, while a new one may not.
+      if (isFabricError(error) && /^IPAM_(ADDRESS_|UNAVAILABLE)/.test(error.code)) return undefined;
+      throw error;
+    }
+    await kept?.returned(previous, owner);
+    return ip;
+  }
+
+  /** After a crash or a reboot, the engine may not have released the address. Returns false if it is still in use. */
+  async #endFormerLease(pool: DockerPool, { record, container }: PreviousAddress): Promise<boolean> {
+    const { addresses, journal, buryIfDead, forget } = this.#options;
+    const lease = addresses.leaseAt(record.id);
+    if (lease && lease.owner.containerId !== record.owner.containerId) return false;
+    const endpoint = journal.endpointOf(record.id);
+    // A container has one endpoint per network, so its former one is obsolete even if the interface still exists.
+    if (lease && endpoint && container === record.container && endpoint.networkId === pool.takenBy)
+      await forget(endpoint);
+    else if (endpoint && !(await buryIfDead(endpoint))) return false;
+    if (lease) await this.free(lease);
+    return true;
+  }
+
   async #any(pool: DockerPool, network: string): Promise<Ip> {
     const { addresses, plan, random } = this.#options;
     const { range } = pool;
@@ -168,12 +211,12 @@ export class AddressDriver {
    * part of that block.
    */
   async #byName(range: Cidr, network: string): Promise<Ip> {
-    const { addresses, plan } = this.#options;
-    let tries = 0;
-    for (let at = 0; at < candidateCount(range) && tries < rangeTriesMax; at++) {
-      const ip = cidrNth(range, at);
-      if (addresses.leaseAt(ip) || plan.isClaimed(ip)) continue;
-      tries++;
+    const { addresses, plan, journal } = this.#options;
+    const free = Array.from({ length: candidateCount(range) }, (_, at) => cidrNth(range, at)).filter(
+      (ip) => !addresses.leaseAt(ip) && !plan.isClaimed(ip),
+    );
+    const { kept = [], other = [] } = Object.groupBy(free, (ip) => (journal.kept.get(ip) ? "kept" : "other"));
+    for (const ip of [...other, ...kept].slice(0, rangeTriesMax)) {
       try {
         const family = familyOf(ip);
         const owner = drawnOwner(this.#options.random);

@@ -15,6 +15,7 @@ import type { EngineNetwork } from "../engine/network.ts";
 import type { AddressDriver } from "./address-driver.ts";
 import type { DockerAddresses, FabricPlan } from "./fabric-plan.ts";
 import type { DockerJournal } from "./journal.ts";
+import type { KeptAddresses } from "./kept-addresses.ts";
 import type { NetworkDriver } from "./network-driver.ts";
 import { isDockerOwner } from "./owners.ts";
 import type { DockerEndpoint } from "./records.ts";
@@ -57,6 +58,7 @@ export interface CollectorOptions {
   readonly journal: DockerJournal;
   readonly networks: NetworkDriver;
   readonly addresses: AddressDriver;
+  readonly kept?: Pick<KeptAddresses, "learn" | "orphans">;
   readonly leases: DockerAddresses;
   readonly plan: FabricPlan;
   /** Absent: no engine is queried. */
@@ -156,11 +158,15 @@ export class Collector {
       mine.endpoints.filter(({ id }) => endpoints.includes(id)).flatMap((each) => each.addresses),
     );
     const free = loose.filter(
-      ({ ip }) => collected.has(ip) || (known && !known.addresses.has(ip) && isDue("address", ip)),
+      ({ ip, owner }) =>
+        collected.has(ip) ||
+        (known && !known.addresses.has(ip) && isDue("address", `${ip} ${owner.containerId}`)),
     );
     const idle = mine.pools.filter(
       ({ id, takenBy }) => takenBy === undefined && known && !known.lendsAddresses && isDue("pool", id),
     );
+    if (known)
+      await this.#reviewKept(isDue).catch((error: unknown) => isEngineError(error) || errors.push(error));
     const report = {
       endpoints,
       networks: (await attempt(gone, ({ id }) => networks.forgetNetwork(id))).map(({ id }) => id),
@@ -174,6 +180,16 @@ export class Collector {
     return report;
   }
 
+  /** The grace period lets Compose remove a container before it creates the successor. */
+  async #reviewKept(isDue: (kind: string, id: string) => boolean): Promise<void> {
+    const { journal, kept } = this.#options;
+    kept?.learn();
+    for (const record of (await kept?.orphans()) ?? []) {
+      if (isDue("kept", record.owner.containerId) && journal.kept.get(record.id) === record)
+        await journal.kept.delete(record.id);
+    }
+  }
+
   /** Undefined without a reply of the engine: it may be starting, and its state is unknown. */
   async #ask(): Promise<Known | undefined> {
     const { engine, driver } = this.#options;
@@ -182,8 +198,7 @@ export class Collector {
     try {
       list = await engine.networks(driver);
     } catch (error) {
-      if (!isFabricError(error, "DOCKER_ENGINE_UNREACHABLE") && !isFabricError(error, "DOCKER_ENGINE_ANSWER"))
-        throw error;
+      if (!isEngineError(error)) throw error;
       return undefined;
     }
     return {
@@ -223,4 +238,8 @@ export class Collector {
     }
     return removed;
   }
+}
+
+function isEngineError(error: unknown): boolean {
+  return isFabricError(error, "DOCKER_ENGINE_UNREACHABLE") || isFabricError(error, "DOCKER_ENGINE_ANSWER");
 }

@@ -14,6 +14,7 @@ import { Collector, type CollectorLimits, type CollectReport, type DockerEngine 
 import { DockerPlugin, type DockerPluginLimits, type DockerPluginOptions } from "./docker-plugin.ts";
 import type { DockerAddresses, FabricPlan } from "./fabric-plan.ts";
 import { DockerJournal, type DockerJournalLimits } from "./journal.ts";
+import { KeptAddresses, type KeptAddressesOptions } from "./kept-addresses.ts";
 import { endpointRef, NetworkDriver } from "./network-driver.ts";
 import { PluginServer } from "./plugin-server.ts";
 import { PoolDriver } from "./pool-driver.ts";
@@ -30,6 +31,8 @@ export interface DockerDriverOptions extends Pick<DockerPluginOptions, "afterFai
   readonly endpoints: EndpointService;
   /** Absent: the collector does not look for objects unknown to the engine. */
   readonly engine?: DockerEngine;
+  /** Absent: each start of a container gets a new address. */
+  readonly containers?: Pick<KeptAddressesOptions, "engine" | "log">;
   /** Returns the options that the engine gives to each new network of its own bridge driver. */
   readonly bridgeDefaults?: () => BridgeOptions;
   readonly clock: Clock;
@@ -46,6 +49,7 @@ export class DockerDriver {
   readonly journal: DockerJournal;
   readonly plugin: DockerPlugin;
   readonly collector: Collector;
+  readonly #kept: KeptAddresses | undefined;
   readonly #networks: NetworkDriver;
   readonly #servers = new Map<string, PluginServer>();
 
@@ -71,8 +75,14 @@ export class DockerDriver {
       bridgeDefaults,
       onPublished,
     });
+    const kept = options.containers && new KeptAddresses({ ...parts, ...options.containers });
+    if (kept) options.addresses.keep(() => new Set(journal.kept.list().map(({ id }) => id)));
+    kept?.noteEngine();
+    this.#kept = kept;
     const addresses = new AddressDriver({
       ...parts,
+      ...(kept && { kept }),
+      forget: ({ id }) => networks.forget(id),
       random: randomBytes,
       buryIfDead: async (endpoint) => {
         const dead = await isDead(endpoint);
@@ -86,6 +96,7 @@ export class DockerDriver {
       networks,
       pools: new PoolDriver({ ...parts, random: randomBytes }),
       addresses,
+      ...(kept && { kept }),
       clock,
       ...(limits && { limits }),
       ...(onAnswer && { onAnswer }),
@@ -95,6 +106,7 @@ export class DockerDriver {
       ...parts,
       networks,
       addresses,
+      ...(kept && { kept }),
       leases: options.addresses,
       ...(engine && { engine }),
       driver: driverName,
@@ -125,6 +137,7 @@ export class DockerDriver {
   /** Accepts no further call and waits for running ones. @throws the first failure, after all have been tried */
   async close(): Promise<void> {
     const outcomes = await Promise.allSettled([
+      this.#kept?.stop(),
       this.collector.stop(),
       ...this.#servers.values().map((server) => server.close()),
       this.plugin.idle(),

@@ -1,7 +1,7 @@
 /**
  * Handles the calls of engines. Each call gets one reply within the deadline, whatever the control plane does:
- * an engine waits without limit and holds its locks meanwhile (moby, pkg/plugins). Nothing here ever calls the
- * engine. Calls for one object run one after the other. After a timeout the operation continues in the
+ * an engine waits without limit and holds its locks meanwhile (moby, pkg/plugins). Only kept-addresses.ts calls the
+ * engine meanwhile. Calls for one object run one after the other. After a timeout the operation continues in the
  * background, and the call may be repeated. While the agent starts or changes its server, the deadline begins later.
  *
  * Success is always an object, because engines cannot decode an empty reply. An error is in both `Err`
@@ -13,6 +13,7 @@ import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import { OperationQueue } from "../../endpoint/operation-queue.ts";
 import type { AddressDriver } from "./address-driver.ts";
+import type { KeptAddresses } from "./kept-addresses.ts";
 import {
   type AddressCall,
   type AddressMessage,
@@ -50,6 +51,7 @@ export interface DockerPluginOptions {
   readonly networks: NetworkDriver;
   readonly pools: PoolDriver;
   readonly addresses: AddressDriver;
+  readonly kept?: Pick<KeptAddresses, "noteEngine" | "learn" | "learned">;
   readonly clock: Clock;
   readonly limits?: Partial<DockerPluginLimits>;
   /** Resolves when the agent is not about to reach a server, which takes a bounded time. Deadlines count from then. */
@@ -105,11 +107,7 @@ export class DockerPlugin {
   }
 }
 
-function handlersOf({
-  networks,
-  pools,
-  addresses,
-}: Pick<DockerPluginOptions, "networks" | "pools" | "addresses">): ReadonlyMap<string, Handler> {
+function handlersOf({ networks, pools, addresses, kept }: DockerPluginOptions): ReadonlyMap<string, Handler> {
   const handlers = new Map<string, Handler>();
   const onNetwork = <Call extends NetworkCall>(
     call: Call,
@@ -140,7 +138,10 @@ function handlersOf({
 
   handlers.set("Plugin.Activate", {
     keyOf: uniqueKey,
-    run: async () => ({ Implements: ["NetworkDriver", "IpamDriver"] }),
+    run: async () => {
+      kept?.noteEngine();
+      return { Implements: ["NetworkDriver", "IpamDriver"] };
+    },
   });
   onNetwork("GetCapabilities", uniqueKey, () => ({
     Scope: "local",
@@ -155,8 +156,14 @@ function handlersOf({
   onNetwork("CreateEndpoint", ofEndpoint, (message) => networks.createEndpoint(message));
   onNetwork("DeleteEndpoint", ofEndpoint, (message) => networks.deleteEndpoint(message));
   onNetwork("EndpointOperInfo", ofEndpoint, (message) => networks.endpointInfo(message));
-  onNetwork("Join", ofEndpoint, (message) => networks.join(message));
-  onNetwork("Leave", ofEndpoint, (message) => networks.leave(message));
+  onNetwork("Join", ofEndpoint, (message) => {
+    kept?.learn();
+    return networks.join(message);
+  });
+  onNetwork("Leave", ofEndpoint, async (message) => {
+    const [answer] = await Promise.all([networks.leave(message), kept?.learned(message.EndpointID)]);
+    return answer;
+  });
   onNetwork("DiscoverNew", uniqueKey, () => ({}));
   onNetwork("DiscoverDelete", uniqueKey, () => ({}));
   // One at a time, because each checks the ports of all others.

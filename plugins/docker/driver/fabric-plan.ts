@@ -56,12 +56,15 @@ export interface DockerAddresses {
     readonly network: string;
     readonly owner: EndpointRef;
     readonly addresses?: readonly Ip[];
+    readonly formerOwner?: EndpointRef;
     readonly within?: Cidr;
     readonly families?: readonly Family[];
   }): Promise<readonly OwnedLease[]>;
   release(network: string | undefined, owner: EndpointRef): Promise<readonly OwnedLease[]>;
   leases(): readonly OwnedLease[];
   leaseAt(ip: Ip): OwnedLease | undefined;
+  /** Names the addresses that other containers get last. */
+  keep(addresses: () => ReadonlySet<Ip>): void;
   /** Claims a block in advance if necessary. */
   assertCanAllocate(network: string): void | Promise<void>;
 }

@@ -1,9 +1,9 @@
-/** Docker's pools, networks and endpoints of this node on disk, one store entry each, with a copy of all in memory. */
+/** Docker's pools, networks, endpoints and kept addresses of this node on disk, one store entry each, with a copy of all in memory. */
 import type { Ip } from "../../../base/addr/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { Quota } from "../../../base/queue/index.ts";
 import { parseRecord, putRecord, type Store, type Write } from "../../../store/index.ts";
-import type { DockerEndpoint, DockerNetwork, DockerPool } from "./records.ts";
+import type { DockerEndpoint, DockerNetwork, DockerPool, KeptAddress } from "./records.ts";
 
 export const dockerJournalLimits = {
   /** Maximum number of pools, including those not collected yet. */
@@ -12,6 +12,8 @@ export const dockerJournalLimits = {
   networksMax: 512,
   /** Docker endpoints per node. */
   endpointsMax: 8192,
+  /** Addresses that a node keeps for Docker's containers; further containers get a new address at each start. */
+  keptAddressesMax: 16_384,
 };
 
 export type DockerJournalLimits = Readonly<typeof dockerJournalLimits>;
@@ -100,6 +102,7 @@ export class DockerJournal {
   readonly pools: RecordTable<DockerPool>;
   readonly networks: RecordTable<DockerNetwork>;
   readonly endpoints: RecordTable<DockerEndpoint>;
+  readonly kept: RecordTable<KeptAddress>;
   /** Fabric networks to be removed, by name, because the Docker network for which they were created is gone. */
   readonly retired: RecordTable<{ readonly id: string }>;
 
@@ -107,13 +110,14 @@ export class DockerJournal {
     this.pools = new RecordTable(store, "pool", limits.poolsMax);
     this.networks = new RecordTable(store, "network", limits.networksMax);
     this.endpoints = new RecordTable(store, "endpoint", limits.endpointsMax);
+    this.kept = new RecordTable(store, "address", limits.keptAddressesMax);
     this.retired = new RecordTable(store, "retired", limits.networksMax);
   }
 
   /** @throws DOCKER_JOURNAL_INVALID for an entry that cannot be read: guessing would lose or double an address */
   static async open(store: Store, limits: Partial<DockerJournalLimits> = {}): Promise<DockerJournal> {
     const journal = new DockerJournal(store, { ...dockerJournalLimits, ...limits });
-    for (const shelf of [journal.pools, journal.networks, journal.endpoints, journal.retired])
+    for (const shelf of [journal.pools, journal.networks, journal.endpoints, journal.kept, journal.retired])
       await shelf.load();
     return journal;
   }

@@ -8,6 +8,7 @@
  */
 import type { Cidr, Ip, Mac } from "../../../base/addr/index.ts";
 import type { PublishedPort } from "../../../overlay/index.ts";
+import type { EndpointRef } from "../../endpoint/endpoint.ts";
 import type { BridgeOptions } from "./bridge-options.ts";
 
 /**
@@ -64,4 +65,20 @@ export interface DockerEndpoint {
   /** Docker released an address of this endpoint while it existed, and has probably forgotten it. A stored field. */
   readonly isForsaken?: true;
   readonly createdAtMs: number;
+}
+
+/** The address that a container has or had, and gets again at its next start. */
+export interface KeptAddress {
+  /** The address. */
+  readonly id: Ip;
+  /** Name of the fabric network. */
+  readonly network: string;
+  readonly networkId: string;
+  /** Owner of the container's last lease of the address. */
+  readonly owner: EndpointRef;
+  /** Docker's id. */
+  readonly container: string;
+  readonly name: string;
+  /** Set for a container of Compose, as in `ListedContainer`. */
+  readonly replica?: string;
 }

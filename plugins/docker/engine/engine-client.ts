@@ -10,6 +10,7 @@ import { linesOf, readAtMost } from "../../../base/text/index.ts";
 import { type EngineEvent, parseEvent, podmanActions } from "./event.ts";
 import { OutputFrames } from "./exec.ts";
 import { type EngineLimits, engineLimits } from "./limits.ts";
+import { type ListedContainer, parseListedContainer } from "./listed-container.ts";
 import { type EngineNetwork, parseNetwork } from "./network.ts";
 
 /** The version of Docker 29. All fields that this client reads exist since 1.24. */
@@ -41,12 +42,13 @@ const watchedEvents = [
   ...podmanActions.keys(),
 ];
 
-/** `start` is a POST without a body in either direction. */
-type RequestKind = "answer" | "stream" | "start";
+/** `start` is a POST without a body in either direction. `wait` is an answer that may take as long as a start. */
+type RequestKind = "answer" | "wait" | "stream" | "start";
 
 /** The statuses of a success. 404: no such object; 304: the container runs already. */
 const expectedStatuses: Readonly<Record<RequestKind, readonly number[]>> = {
   answer: [200, 201, 404],
+  wait: [200, 404],
   stream: [200, 201],
   start: [204, 304],
 };
@@ -117,6 +119,46 @@ export class EngineClient {
     return this.#getJson(`/containers/${encodeURIComponent(id)}/json`, signal);
   }
 
+  /** Resolves when the engine serves its API; a starting one accepts the connection earlier. @throws DOCKER_ENGINE_* */
+  async ping(signal: AbortSignal): Promise<void> {
+    (await this.#ask("/_ping", signal, "wait")).resume();
+  }
+
+  /** All containers, running or not. @throws DOCKER_ENGINE_* */
+  async allContainers(signal: AbortSignal): Promise<readonly ListedContainer[]> {
+    const list = await this.#getJson("/containers/json?all=1", signal, undefined, "wait");
+    const containers = Array.isArray(list) ? list.map(parseListedContainer) : [undefined];
+    if (containers.every((each) => each !== undefined)) return containers;
+    throw unreadable("/containers/json", "it is not a list of containers");
+  }
+
+  /** Resolves when the engine has released the container's lock; true if it runs then. @throws DOCKER_ENGINE_* */
+  async settled(id: string, signal: AbortSignal): Promise<boolean> {
+    const inspection = await this.#getJson(
+      `/containers/${encodeURIComponent(id)}/json`,
+      signal,
+      undefined,
+      "wait",
+    );
+    return (
+      (inspection as { readonly State?: { readonly Status?: unknown } } | undefined)?.State?.Status ===
+      "running"
+    );
+  }
+
+  /** A network with its endpoints; undefined if the id is unknown. @throws DOCKER_ENGINE_* */
+  async network(
+    id: string,
+    signal?: AbortSignal,
+    kind: "answer" | "wait" = "wait",
+  ): Promise<EngineNetwork | undefined> {
+    const path = `/networks/${encodeURIComponent(id)}`;
+    const inspection = await this.#getJson(path, signal, undefined, kind);
+    const network = parseNetwork(inspection);
+    if (!network && inspection !== undefined) throw unreadable(path, "it is not a network");
+    return network;
+  }
+
   /** All networks, without their endpoints. @throws DOCKER_ENGINE_* */
   async listNetworks(signal?: AbortSignal): Promise<readonly EngineNetwork[]> {
     const list = await this.#getJson("/networks", signal);
@@ -133,12 +175,8 @@ export class EngineClient {
     const found: EngineNetwork[] = [];
     for (const listed of await this.listNetworks(signal)) {
       if (listed.driver !== driver && listed.ipamDriver !== driver) continue;
-      const path = `/networks/${encodeURIComponent(listed.id)}`;
-      const inspection = await this.#getJson(path, signal);
-      if (inspection === undefined) continue;
-      const network = parseNetwork(inspection);
-      if (!network) throw unreadable(path, "it is not a network");
-      found.push(network);
+      const network = await this.network(listed.id, signal, "answer");
+      if (network) found.push(network);
     }
     return found;
   }
@@ -212,8 +250,13 @@ export class EngineClient {
   }
 
   /** Uses POST if there is a `body`. */
-  async #getJson(path: string, signal: AbortSignal | undefined, body?: object): Promise<unknown> {
-    const response = await this.#get(path, signal, "answer", body);
+  async #getJson(
+    path: string,
+    signal: AbortSignal | undefined,
+    body?: object,
+    kind: RequestKind = "answer",
+  ): Promise<unknown> {
+    const response = await this.#get(path, signal, kind, body);
     if (response.statusCode === 404) {
       response.resume();
       return undefined;
@@ -258,8 +301,9 @@ export class EngineClient {
       const timeout = new AbortController();
       const signal = AbortSignal.any([timeout.signal, ...(outer ? [outer] : [])]);
       const { startTimeoutMs, requestTimeoutMs } = this.#limits;
-      const timer = this.#clock.setTimer(kind === "start" ? startTimeoutMs : requestTimeoutMs, () =>
-        timeout.abort(),
+      const timer = this.#clock.setTimer(
+        kind === "start" || kind === "wait" ? startTimeoutMs : requestTimeoutMs,
+        () => timeout.abort(),
       );
       const req = request({
         socketPath: this.socketPath,
@@ -271,7 +315,10 @@ export class EngineClient {
       });
       req.on("error", (cause) => {
         timer.cancel();
+        const api = this.#api;
         reject(this.#unreachable(path, cause));
+        // A request that its caller ended says nothing about the engine.
+        if (outer?.aborted) this.#api = api;
       });
       req.once("response", (response) => {
         if (kind === "stream") timer.cancel();

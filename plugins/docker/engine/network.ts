@@ -4,6 +4,7 @@ import { type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 
 export interface EngineNetwork {
   readonly id: string;
+  readonly name?: string;
   readonly driver: string;
   /** Set for a network whose containers are on a LAN, and cannot reach their own host. */
   readonly lanName?: string;
@@ -16,6 +17,8 @@ export interface EngineNetwork {
   readonly endpoints: readonly string[];
   /** The id of each endpoint's container. */
   readonly containers?: Readonly<Record<string, string>>;
+  /** The name of each endpoint's container. */
+  readonly endpointNames?: Readonly<Record<string, string>>;
   /** Addresses of containers, and those reserved by `--aux-address` and `--gateway`. */
   readonly addresses: readonly Ip[];
 }
@@ -36,7 +39,10 @@ const networkSchema = z.object({
       .nullish(),
   }),
   Containers: z
-    .record(z.string(), z.object({ EndpointID: z.string(), IPv4Address: text, IPv6Address: text }))
+    .record(
+      z.string(),
+      z.object({ EndpointID: z.string(), Name: text, IPv4Address: text, IPv6Address: text }),
+    )
     .nullish(),
 });
 
@@ -54,6 +60,10 @@ export function parseNetwork(inspection: unknown): EngineNetwork | undefined {
   const bridgeName = driver === "bridge" ? Options?.["com.docker.network.bridge.name"] : undefined;
   return {
     id,
+    ...(parsed.data.Name && { name: parsed.data.Name }),
+    ...(members.some(({ Name }) => Name) && {
+      endpointNames: Object.fromEntries(members.map(({ EndpointID, Name }) => [EndpointID, Name])),
+    }),
     driver,
     ipamDriver: IPAM.Driver,
     ...(bridgeName && { bridgeName }),

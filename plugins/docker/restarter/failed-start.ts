@@ -38,6 +38,7 @@ const inspectionSchema = z.object({
 const noAgent = /plugin "heddle" not found|heddle[^\s"]*\.sock\/(?:Plugin|NetworkDriver|IpamDriver)\./;
 
 const retriedCodes: ReadonlySet<ErrorCode> = new Set([
+  "DOCKER_ENGINE_STARTING",
   // After a reboot, a small pool is exhausted until the previous addresses have left their quarantine.
   "IPAM_POOL_EXHAUSTED",
   // After a purge, no container of the Docker network can start. While they wait, the status names them and the fix.

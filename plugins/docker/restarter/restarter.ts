@@ -10,7 +10,7 @@
  */
 
 import type { Clock, Timer } from "../../../base/clock/index.ts";
-import { Backoff } from "../../../base/clock/index.ts";
+import { Backoff, waitAtMost } from "../../../base/clock/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
 import { type FailedStart, readFailedStart, readRunning } from "./failed-start.ts";
 
@@ -19,8 +19,8 @@ export const restarterLimits = {
   restartMinMs: 1000,
   /** Maximum delay between two attempts. */
   restartMaxMs: 30_000,
-  /** Maximum number of concurrent starts. */
-  restartsMax: 4,
+  /** Maximum wait for one start before the next begins. Containers that start at once may get new addresses. */
+  restartTurnMs: 10_000,
 } as const;
 
 export interface RestartEngine {
@@ -167,11 +167,13 @@ export class Restarter {
   }
 
   async #startAll(containers: readonly FailedStart[]): Promise<void> {
-    const queue = containers.values();
-    const work = async () => {
-      for (const container of queue) await this.#start(container);
-    };
-    await Promise.all(Array.from({ length: restarterLimits.restartsMax }, work));
+    const starts: Promise<void>[] = [];
+    for (const container of containers) {
+      const start = this.#start(container);
+      starts.push(start);
+      await waitAtMost(this.#options.clock, restarterLimits.restartTurnMs, start);
+    }
+    await Promise.all(starts);
   }
 
   async #start({ id, name }: FailedStart): Promise<void> {

@@ -1,0 +1,269 @@
+/**
+ * Remembers which container had which address, and finds the previous address of a container that starts again. See
+ * docs/internals/decisions/docker-addresses.md.
+ *
+ * A record is only a wish. It holds no lease, and the allocator decides whether the address is still to be had, so a
+ * lost or outdated record cannot give an address to two containers. A record ends with its container.
+ *
+ * These are the only calls to the engine during a call of the engine. Each has a time limit, and a failure costs only
+ * the previous address.
+ */
+import { cidrContains, familyOf, type Ip } from "../../../base/addr/index.ts";
+import { type Clock, Runner, waitAtMost } from "../../../base/clock/index.ts";
+import { FabricError, messageOf } from "../../../base/errors/index.ts";
+import type { EndpointRef } from "../../endpoint/endpoint.ts";
+import type { ListedContainer } from "../engine/listed-container.ts";
+import type { DockerAddresses } from "./fabric-plan.ts";
+import type { DockerJournal } from "./journal.ts";
+import { isDrawnOwner } from "./owners.ts";
+import type { DockerEndpoint, DockerPool, KeptAddress } from "./records.ts";
+import { type ContainerEngine, findRequester } from "./requester.ts";
+import { RestartTurns } from "./restart-turns.ts";
+
+export const keptAddressLimits = {
+  /** Maximum time to find the container that requests an address; it then gets a new one. */
+  identifyMs: 20_000,
+  /** Time for which an engine that has just found the plugin may be silent before it counts as starting. */
+  engineStartingMs: 2000,
+  /** Minimum wait of each request for the first answer of such an engine. */
+  engineAnswerMs: 250,
+  /** Maximum wait of a stop until the agent has read which container has the address. */
+  learnWaitMs: 5000,
+} as const;
+
+export interface KeptAddressesOptions {
+  readonly journal: DockerJournal;
+  readonly addresses: Pick<DockerAddresses, "leaseAt">;
+  readonly engine: ContainerEngine;
+  readonly clock: Clock;
+  readonly log: (level: "debug" | "warn", message: string, details: Record<string, unknown>) => void;
+}
+
+export interface PreviousAddress {
+  readonly record: KeptAddress;
+  /** The id of the requester; it differs from that in the record after a recreation. */
+  readonly container: string;
+}
+
+export class KeptAddresses {
+  readonly #options: KeptAddressesOptions;
+  readonly #stopped = new AbortController();
+  readonly #turns: RestartTurns;
+  readonly #learning: Runner;
+  /** Set while an engine that may be starting has not answered. */
+  #silence: { readonly sinceMs: number; readonly ended: Promise<unknown> } | undefined;
+
+  constructor(options: KeptAddressesOptions) {
+    const { engine, clock, log } = options;
+    this.#options = options;
+    this.#turns = new RestartTurns(engine, clock, this.#stopped.signal);
+    this.#learning = new Runner({
+      action: "read which containers have Docker's addresses",
+      clock,
+      pass: () => this.#learn(),
+      // Each round of the collector repeats it, and the row `docker` reports an engine that does not answer.
+      hasOwnStatus: true,
+      onFailure: (error) => log("debug", "read which containers have the addresses", { error }),
+    });
+  }
+
+  /** To be called when an engine activates the plugin, which it does once per process, and at the agent's start. */
+  noteEngine(): void {
+    const { engine, clock, journal } = this.#options;
+    if (journal.kept.list().length === 0) return;
+    const ended = engine
+      .ping(this.#stopped.signal)
+      .catch(() => undefined)
+      .then(() => {
+        if (this.#silence?.ended === ended) this.#silence = undefined;
+      });
+    this.#silence = { sinceMs: clock.monotonicMs(), ended };
+  }
+
+  /** Reads in the background which containers have the endpoints that have no record yet. */
+  learn(): void {
+    if (this.#unknown().length > 0) this.#learning.request();
+  }
+
+  /** Resolves when the endpoint's container is known, if possible. Once the endpoint is deleted, nothing tells it. */
+  async learned(endpointId: string): Promise<void> {
+    if (this.#silence || !this.#unknown().some(({ id }) => id === endpointId)) return;
+    this.#learning.request();
+    await waitAtMost(this.#options.clock, keptAddressLimits.learnWaitMs, this.#learning.caughtUp());
+  }
+
+  /**
+   * Returns the address that the requester had in this pool, if the requester is certain.
+   * @throws DOCKER_ENGINE_STARTING
+   */
+  async previous(pool: DockerPool, name: string | undefined): Promise<PreviousAddress | undefined> {
+    const { journal, clock, log } = this.#options;
+    const { takenBy: networkId } = pool;
+    const records = journal.kept
+      .list()
+      .filter(({ id, network }) => network === pool.network && cidrContains(pool.range ?? pool.cidr, id))
+      .toSorted((a, b) => Number(b.networkId === networkId) - Number(a.networkId === networkId));
+    if (networkId === undefined || records.length === 0) return undefined;
+    if (await this.#isEngineStarting()) {
+      if (name === undefined) throw engineStarting();
+      // A starting engine starts only containers that have run before, so the name has not passed to a new one.
+      const named = records.filter((each) => each.name === name && each.networkId === networkId);
+      const [record] = named;
+      return record && named.length === 1 ? { record, container: record.container } : undefined;
+    }
+    const late = new AbortController();
+    const timer = clock.setTimer(keptAddressLimits.identifyMs, () => late.abort());
+    try {
+      return await this.#search(
+        networkId,
+        records,
+        name,
+        AbortSignal.any([late.signal, this.#stopped.signal]),
+      );
+    } catch (error) {
+      log("warn", "a container may get a new address, because the engine did not tell which one starts", {
+        reason: messageOf(error),
+      });
+      return undefined;
+    } finally {
+      timer.cancel();
+    }
+  }
+
+  /** Records the new lease of an address that its container has got back. */
+  async returned({ record, container }: PreviousAddress, owner: EndpointRef): Promise<void> {
+    await this.#options.journal.kept.put({ ...record, container, owner });
+    this.#turns.returned(container);
+  }
+
+  /** Resolves when the container that has released this lease may complete its stop. */
+  async released(ip: Ip, owner: EndpointRef): Promise<void> {
+    const record = this.#options.journal.kept.get(ip);
+    if (record?.owner.containerId === owner.containerId && !this.#silence)
+      await this.#turns.released(record.container);
+  }
+
+  /** Returns the records whose container no longer exists. @throws DOCKER_ENGINE_* */
+  async orphans(): Promise<readonly KeptAddress[]> {
+    const { journal, engine } = this.#options;
+    const inUse = new Set(journal.endpoints.list().flatMap(({ addresses }) => addresses));
+    const idle = journal.kept.list().filter(({ id }) => !inUse.has(id));
+    if (idle.length === 0) return [];
+    const containers = await engine.allContainers(this.#stopped.signal);
+    return idle.filter((record) => !containers.some((each) => belongsTo(record, each)));
+  }
+
+  /** Ends all waits for the engine. */
+  stop(): Promise<void> {
+    this.#stopped.abort();
+    return this.#learning.close();
+  }
+
+  /** An engine serves its API only after it has started the containers that have a restart policy. */
+  async #isEngineStarting(): Promise<boolean> {
+    if (!this.#silence) return false;
+    const { clock } = this.#options;
+    const { engineStartingMs, engineAnswerMs } = keptAddressLimits;
+    const leftMs = this.#silence.sinceMs + engineStartingMs - clock.monotonicMs();
+    await waitAtMost(clock, Math.max(leftMs, engineAnswerMs), this.#silence.ended);
+    return this.#silence !== undefined;
+  }
+
+  async #search(
+    networkId: string,
+    records: readonly KeptAddress[],
+    name: string | undefined,
+    signal: AbortSignal,
+  ): Promise<PreviousAddress | undefined> {
+    const { engine, clock, log } = this.#options;
+    const network = await engine.network(networkId, signal);
+    const inUse = new Set(network?.addresses);
+    const idle = records.filter(({ id }) => !inUse.has(id));
+    if (!network || idle.length === 0) return undefined;
+    const recordOf = (container: ListedContainer) =>
+      idle.find((each) => each.container === container.id) ?? idle.find((each) => belongsTo(each, container));
+    const [found, ...others] = await findRequester({
+      engine,
+      clock,
+      network,
+      name,
+      isWanted: (container) => recordOf(container) !== undefined,
+      isStopping: (id) => this.#turns.isWaiting(id),
+      signal,
+    });
+    if (!found) return undefined;
+    const record = recordOf(found);
+    if (record && others.length === 0) return { record, container: found.id };
+    log("warn", "one of several containers that start at once gets a new address; Docker 29 would name it", {
+      containers: [found, ...others].map((each) => each.name),
+    });
+    return undefined;
+  }
+
+  /** Returns the endpoints with an address whose record is missing or belongs to an earlier lease. */
+  #unknown(): readonly DockerEndpoint[] {
+    return this.#options.journal.endpoints.list().filter((endpoint) => this.#unrecorded(endpoint).length > 0);
+  }
+
+  /** A fixed address needs no record, because Docker requests it. */
+  #unrecorded({ addresses: ips, networkId }: DockerEndpoint): readonly Pick<KeptAddress, "id" | "owner">[] {
+    const { journal, addresses } = this.#options;
+    return ips.flatMap((ip) => {
+      const owner = addresses.leaseAt(ip)?.owner;
+      const record = journal.kept.get(ip);
+      if (!owner || !isDrawnOwner(owner)) return [];
+      const isCurrent = record?.owner.containerId === owner.containerId && record.networkId === networkId;
+      return isCurrent ? [] : [{ id: ip, owner }];
+    });
+  }
+
+  async #learn(): Promise<void> {
+    const { engine, journal } = this.#options;
+    const { signal } = this.#stopped;
+    for (const [networkId, endpoints] of Map.groupBy(this.#unknown(), (each) => each.networkId)) {
+      const network = await engine.network(networkId, signal);
+      if (!endpoints.some(({ id }) => network?.endpointNames?.[id] !== undefined)) continue;
+      const containers = await engine.allContainers(signal);
+      for (const endpoint of endpoints) {
+        // The engine lists the container's id only after Join.
+        const found =
+          containers.find(({ id }) => id === network?.containers?.[endpoint.id]) ??
+          containers.find(({ name }) => name === network?.endpointNames?.[endpoint.id]);
+        if (found && journal.endpoints.get(endpoint.id)) await this.#record(endpoint, found);
+      }
+    }
+  }
+
+  /** Replaces the container's earlier records, so that it keeps the address that its clients know now. */
+  async #record(endpoint: DockerEndpoint, found: ListedContainer): Promise<void> {
+    const { journal } = this.#options;
+    const { network, networkId } = endpoint;
+    const { id: container, name, replica } = found;
+    for (const { id, owner } of this.#unrecorded(endpoint)) {
+      await journal.kept.put({ id, network, networkId, owner, container, name, ...(replica && { replica }) });
+      for (const other of journal.kept.list()) {
+        const isSameNetwork =
+          other.networkId === networkId ||
+          (other.network === network && !journal.networks.get(other.networkId));
+        if (
+          other.id !== id &&
+          isSameNetwork &&
+          familyOf(other.id) === familyOf(id) &&
+          belongsTo(other, found)
+        )
+          await journal.kept.delete(other.id);
+      }
+    }
+  }
+}
+
+function belongsTo(record: KeptAddress, { id, replica }: ListedContainer): boolean {
+  return record.container === id || (replica !== undefined && record.replica === replica);
+}
+
+function engineStarting(): FabricError {
+  return new FabricError(
+    "DOCKER_ENGINE_STARTING",
+    "take an address: the starting engine does not tell which container asks; wait until the agent starts the container with its previous address",
+  );
+}

@@ -1,0 +1,120 @@
+/**
+ * Finds the container for which an engine requests an address. Docker 29 sends its name. Earlier engines send nothing,
+ * so the others are ruled out: the requester's lock is held for the whole request (moby, `containerStart` in
+ * daemon/start.go and `ConnectToNetwork` in daemon/container_operations.go), and an inspection needs that lock. A
+ * container whose inspection returns during the request is therefore not the requester.
+ *
+ * Invariant: a container is returned only if it is named, or if every other one is ruled out. A delay is never evidence;
+ * it only ends the search. See docs/internals/decisions/docker-addresses.md.
+ *
+ * Cost: one list, and one inspection per stopped container of the network. Only if a wanted container remains, one
+ * inspection per running container outside of the network follows.
+ */
+import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
+import type { ListedContainer } from "../engine/listed-container.ts";
+import type { EngineNetwork } from "../engine/network.ts";
+
+export const requesterLimits = {
+  /** Time without any answer after which several containers count as starting at once; longer on a slow engine. */
+  lockedAfterMs: 300,
+  /** Concurrent inspections that look for the container that requests an address. */
+  lockProbesMax: 16,
+} as const;
+
+/** All calls wait as long as the signal allows. @throws DOCKER_ENGINE_* */
+export interface ContainerEngine {
+  /** Resolves when the engine serves its API. */
+  ping(signal: AbortSignal): Promise<void>;
+  allContainers(signal: AbortSignal): Promise<readonly ListedContainer[]>;
+  /** Returns undefined if the id is unknown. */
+  network(id: string, signal: AbortSignal): Promise<EngineNetwork | undefined>;
+  /** Resolves when no start, stop or connection of the container is under way; true if it runs then. */
+  settled(id: string, signal: AbortSignal): Promise<boolean>;
+}
+
+export interface RequesterSearch {
+  readonly engine: ContainerEngine;
+  readonly clock: Clock;
+  /** Read during the request. */
+  readonly network: EngineNetwork;
+  /** From the request, if the engine sends it. */
+  readonly name: string | undefined;
+  /** The search ends when no wanted container remains. */
+  readonly isWanted: (container: ListedContainer) => boolean;
+  /** True while the driver handles a call that belongs to the container's stop. */
+  readonly isStopping: (id: string) => boolean;
+  readonly signal: AbortSignal;
+}
+
+/** Returns the requester, or several containers that may be it, or none if it is not a wanted one. @throws DOCKER_ENGINE_* */
+export async function findRequester(search: RequesterSearch): Promise<readonly ListedContainer[]> {
+  const { engine, clock, network, name, isWanted, signal } = search;
+  const startMs = clock.monotonicMs();
+  const all = await engine.allContainers(signal);
+  if (name !== undefined) return all.filter((each) => each.name === name && isWanted(each));
+  const quietMs = Math.max(requesterLimits.lockedAfterMs, 4 * (clock.monotonicMs() - startMs));
+  const members = new Set(Object.values(network.endpointNames ?? {}));
+  // Docker accepts the beginning of an id for a network.
+  const isThisNetwork = (key: string) => key === network.name || network.id.startsWith(key);
+  const candidates = all.filter(
+    (each) => !members.has(each.name) && (each.isRunning || each.networks.some(isThisNetwork)),
+  );
+  const done = new AbortController();
+  const locks = new LockProbes({ ...search, signal: AbortSignal.any([signal, done.signal]) }, quietMs);
+  try {
+    // Most requests are for new containers, so the few wanted ones are ruled out first.
+    const wanted = candidates.filter(isWanted);
+    locks.probe(wanted);
+    await locks.until((left) => left.length === 0, quietMs / 10);
+    if (!locks.left().some(isWanted)) return [];
+    locks.probe(candidates.filter((each) => !isWanted(each)));
+    await locks.until((left) => left.length <= 1 || !left.some(isWanted));
+    return locks.left().some(isWanted) ? locks.left() : [];
+  } finally {
+    done.abort();
+  }
+}
+
+/** The containers that are not ruled out yet. One whose inspection fails stays among them. */
+class LockProbes {
+  readonly #search: RequesterSearch;
+  readonly #quietMs: number;
+  readonly #left = new Set<ListedContainer>();
+  #answered = Promise.withResolvers<true>();
+
+  constructor(search: RequesterSearch, quietMs: number) {
+    this.#search = search;
+    this.#quietMs = quietMs;
+  }
+
+  probe(containers: readonly ListedContainer[]): void {
+    const { engine, signal } = this.#search;
+    for (const each of containers) this.#left.add(each);
+    const queue = containers.values();
+    const work = async () => {
+      for (const each of queue) {
+        await engine.settled(each.id, signal);
+        this.#left.delete(each);
+        this.#answered.resolve(true);
+      }
+    };
+    for (let at = 0; at < requesterLimits.lockProbesMax; at++) work().catch(() => undefined);
+  }
+
+  left(): readonly ListedContainer[] {
+    for (const each of this.#left) if (this.#search.isStopping(each.id)) this.#left.delete(each);
+    return [...this.#left];
+  }
+
+  /** Also returns when no inspection has ended for a while, although the engine answers other requests. */
+  async until(isDone: (left: readonly ListedContainer[]) => boolean, quietMs = this.#quietMs): Promise<void> {
+    const { engine, clock, signal } = this.#search;
+    while (!isDone(this.left())) {
+      this.#answered = Promise.withResolvers();
+      if (await waitAtMost(clock, quietMs, this.#answered.promise)) continue;
+      const before = this.#left.size;
+      await engine.ping(signal);
+      if (this.#left.size === before) return;
+    }
+  }
+}

@@ -1,0 +1,56 @@
+/** A container in the engine's list. The engine answers that list from a copy, so a starting container does not delay it. */
+import * as z from "zod";
+
+export interface ListedContainer {
+  readonly id: string;
+  readonly name: string;
+  /** True also while it is paused or waits for its restart, because it can be connected to a network then. */
+  readonly isRunning: boolean;
+  /** Names and ids of the networks that it is in, or joins at its start. */
+  readonly networks: readonly string[];
+  /** Project, service, number and name: the same for each container that Compose creates for one replica. */
+  readonly replica?: string;
+}
+
+const listedSchema = z.object({
+  Id: z.string().min(1),
+  Names: z.array(z.string()).nullish(),
+  State: z.string(),
+  Labels: z.record(z.string(), z.string()).nullish(),
+  NetworkSettings: z
+    .object({
+      Networks: z.record(z.string(), z.object({ NetworkID: z.string().nullish() }).nullable()).nullish(),
+    })
+    .nullish(),
+});
+
+/** Returns undefined if the entry is not a container. */
+export function parseListedContainer(entry: unknown): ListedContainer | undefined {
+  const parsed = listedSchema.safeParse(entry);
+  if (!parsed.success) return undefined;
+  const { Id: id, Names, State, Labels, NetworkSettings } = parsed.data;
+  // The names of legacy links have a second slash.
+  const name = Names?.find((each) => each.lastIndexOf("/") === 0)?.slice(1) ?? "";
+  const replica = replicaOf(name, Labels ?? {});
+  return {
+    id,
+    name,
+    isRunning: ["running", "paused", "restarting"].includes(State),
+    networks: Object.entries(NetworkSettings?.Networks ?? {}).flatMap(([key, settings]) =>
+      settings?.NetworkID ? [key, settings.NetworkID] : [key],
+    ),
+    ...(replica !== undefined && { replica }),
+  };
+}
+
+/**
+ * The name counts too, because a container inherits these labels from an image that was committed from a replica.
+ * During a recreation, Compose puts a short id before the name.
+ */
+function replicaOf(name: string, labels: Readonly<Record<string, string>>): string | undefined {
+  const [oneOff, ...parts] = ["oneoff", "project", "service", "container-number"].map(
+    (key) => labels[`com.docker.compose.${key}`],
+  );
+  if (oneOff !== "False" || !parts.every(Boolean)) return undefined;
+  return [...parts, name.replace(/^[0-9a-f]{12}_/, "")].join("/");
+}

@@ -96,6 +96,8 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
     need("openssl", "openssl", "creates certificates"),
     need("qemu-user-static", "qemu-aarch64-static", "runs the CNI plugin of the other architecture"),
     need("nginx-light", "nginx", "is a web server to compare with"),
+    need("redis-server", "redis-server", "forms a cluster whose members know each other by address"),
+    need("redis-tools", "redis-cli", "creates and queries that cluster"),
     need("chromium", "chromium", "opens the web page"),
     need("prometheus", "prometheus", "discovers services and reads metrics"),
     ...compiler,

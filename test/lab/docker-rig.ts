@@ -12,6 +12,7 @@ import {
   storeLeaseJournal,
 } from "../../ipam/index.ts";
 import { Reconciler } from "../../overlay/index.ts";
+import type { ContainerEngine } from "../../plugins/docker/driver/requester.ts";
 import { DockerDriver, EndpointService, type EngineNetwork, type FabricPlan } from "../../plugins/index.ts";
 import { MemoryStore, type Store } from "../../store/index.ts";
 import { MemoryKernel } from "../fakes/kernel/memory-kernel.ts";
@@ -26,6 +27,8 @@ export interface DockerNode {
   readonly networks: Map<string, NetworkRecord>;
   /** The engine's inventory, or undefined if the engine does not respond. */
   engine: readonly EngineNetwork[] | undefined;
+  /** Absent: each start gets a new address. */
+  containers?: ContainerEngine;
   /** Simulates an unresponsive server. */
   planHangs: boolean;
   /** Resolves at the end of a change of servers. */
@@ -87,6 +90,7 @@ export async function dockerRig(node: DockerNode): Promise<DockerRig> {
         throw new FabricError("DOCKER_ENGINE_UNREACHABLE", "ask the engine: it does not answer");
       },
     },
+    ...(node.containers && { containers: { engine: node.containers, log: () => undefined } }),
     clock,
     afterFailover: async () => node.failover,
     hasLink: async (name) => (await kernel.link(name)) !== undefined,

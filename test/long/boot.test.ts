@@ -39,6 +39,8 @@ describe("a server over etcd with an agent beside it, and a second host", () => 
   let first: PackagedHost;
   let second: PackagedHost;
   const fixedAddress = "10.50.200.7";
+  const webAddress = () => second.sh("docker inspect -f '{{.NetworkSettings.Networks.shop.IPAddress}}' web");
+  let firstWebAddress: string;
 
   beforeAll(async () => {
     [first, second] = await Promise.all([hosts.add("first"), hosts.add("second")]);
@@ -47,6 +49,7 @@ describe("a server over etcd with an agent beside it, and a second host", () => 
   async function expectEverythingBack(): Promise<void> {
     await expect.poll(() => running(first), { interval: 500 }).toBe("client");
     await expect.poll(() => running(second), { interval: 500 }).toBe("fixed local sidecar web");
+    expect(webAddress()).toBe(firstWebAddress);
     const urls = ["web.service.consul", fixedAddress, `${second.host.address}:8080`];
     for (const url of urls)
       await waitFor(url, () => first.sh(`timeout 5 docker exec client wget -qO- http://${url}`) === "hello");
@@ -106,6 +109,7 @@ describe("a server over etcd with an agent beside it, and a second host", () => 
       podman run -d --name pod --restart always --network heddle ${idler.replace("box sh", "box /bin/sh")}
       systemctl enable --now podman-restart`);
     expect(running(second)).toBe("fixed local once sidecar web");
+    firstWebAddress = webAddress();
   });
 
   test("containers with a restart policy are back after a reboot, and the others stay down", async () => {

@@ -1,0 +1,214 @@
+import { setImmediate } from "node:timers/promises";
+import { expect, onTestFinished, test } from "vitest";
+import { quarantineDefaultMs } from "../../../ipam/node/node-ipam.ts";
+import { type FakeContainer, LockingEngine } from "../../../test/fakes/locking-engine.ts";
+import { dockerNode, dockerRig } from "../../../test/lab/docker-rig.ts";
+import { parseListedContainer } from "../engine/listed-container.ts";
+import { collectorLimits } from "./collector.ts";
+
+async function host(pool: { cidr: string; blockPrefix?: number } = { cidr: "10.1.0.0/24" }, SubPool = "") {
+  const engine = new LockingEngine();
+  const node = await dockerNode({ name: "shop", pools: [pool] });
+  node.containers = engine;
+  let rig = await dockerRig(node);
+  onTestFinished(() => rig.stop());
+  engine.callDriver = (method, message) => rig.call(method, message);
+  const made = await rig.call("IpamDriver.RequestPool", { AddressSpace: "heddle", Pool: pool.cidr, SubPool });
+  engine.poolId = String(made["PoolID"]);
+  const IPv4Data = [{ AddressSpace: "heddle", Pool: pool.cidr }];
+  await rig.call("NetworkDriver.CreateNetwork", { NetworkID: engine.networkId, IPv4Data });
+  /** Lets time pass until the work ends. */
+  const during = async <T>(work: Promise<T>): Promise<T> => {
+    let isDone = false;
+    const done = work.finally(() => {
+      isDone = true;
+    });
+    done.catch(() => undefined);
+    for (let steps = 0; !isDone && steps < 5000; steps++) {
+      await setImmediate();
+      await node.clock.advance(5);
+    }
+    return done;
+  };
+  return {
+    engine,
+    node,
+    during,
+    rig: () => rig,
+    start: (container: FakeContainer) => during(engine.start(container)),
+    stop: (container: FakeContainer) => during(engine.stop(container)),
+    async restartAgent() {
+      await rig.stop();
+      rig = await dockerRig(node);
+    },
+    async endQuarantines() {
+      await node.clock.advance(quarantineDefaultMs);
+      await rig.ipam.tick();
+    },
+  };
+}
+
+test.each([
+  ["IPv4", "10.1.0.0/24", ""],
+  ["a range smaller than a block", "10.1.0.0/24", "10.1.0.16/29"],
+])("a container gets its address back, and another one does not: %s", async (_, cidr, range) => {
+  const { engine, start, stop, endQuarantines } = await host({ cidr }, range);
+  const app = engine.create("app");
+  const ip = await start(app);
+  await stop(app);
+  expect(await start(app)).toBe(ip);
+  await stop(app);
+  await endQuarantines();
+  expect(await start(engine.create("other"))).not.toBe(ip);
+  expect(await start(app)).toBe(ip);
+});
+
+test("a running container that joins the network does not get the address of a stopped one", async () => {
+  const { engine, start, stop } = await host();
+  const app = engine.create("app");
+  const ip = await start(app);
+  await stop(app);
+  const other = engine.create("other", { isRunning: true, isInNetwork: false });
+  // The stopped container is busy too, for example with `docker cp`.
+  const copy = Promise.withResolvers<void>();
+  void app.lock.run(() => copy.promise);
+  expect(await start(other)).not.toBe(ip);
+  copy.resolve();
+  expect(await start(app)).toBe(ip);
+});
+
+test.each([false, true])(
+  "a replica's successor gets its address, and a namesake does not (names: %s)",
+  async (sendsNames) => {
+    const { engine, start, stop } = await host();
+    engine.sendsNames = sendsNames;
+    const old = engine.create("app", { replica: "shop/app/1/app" });
+    const ip = await start(old);
+    await stop(old);
+    engine.containers.delete(old);
+    const namesake = engine.create("app");
+    expect(await start(namesake)).not.toBe(ip);
+    await stop(namesake);
+    engine.containers.delete(namesake);
+    expect(await start(engine.create("app", { replica: "shop/app/1/app" }))).toBe(ip);
+  },
+);
+
+async function hostWithThree() {
+  const made = await host();
+  const all = ["a", "b", "c"].map((name) => made.engine.create(name));
+  const ips = [];
+  for (const each of all) ips.push(await made.start(each));
+  return { ...made, all, ips };
+}
+
+test("containers that restart at once keep their addresses", async () => {
+  const { engine, during, all, ips } = await hostWithThree();
+  const restarts = all.map((each) => engine.stop(each).then(() => engine.start(each)));
+  expect(await during(Promise.all(restarts))).toEqual(ips);
+});
+
+test("of containers that start at once, the last keeps its address, and none gets that of another", async () => {
+  const { engine, during, start, stop, all, ips } = await hostWithThree();
+  await during(Promise.all(all.map((each) => engine.stop(each))));
+  const now = await during(Promise.all(all.map((each) => engine.start(each))));
+  expect(now.map((ip) => ips.indexOf(ip))).toEqual([-1, -1, 2]);
+  for (const each of all) await stop(each);
+  for (const [at, each] of all.entries()) expect(await start(each)).toBe(now[at]);
+});
+
+test("an engine that sends names keeps all addresses, even while it starts", async () => {
+  const { engine, rig, during, all, ips } = await hostWithThree();
+  engine.sendsNames = true;
+  const startAll = () => during(Promise.all(all.toReversed().map((each) => engine.start(each))));
+  await during(Promise.all(all.map((each) => engine.stop(each))));
+  expect((await startAll()).toReversed()).toEqual(ips);
+  engine.crash();
+  const api = Promise.withResolvers<void>();
+  engine.serving = api.promise;
+  await rig().call("Plugin.Activate");
+  expect((await startAll()).toReversed()).toEqual(ips);
+  api.resolve();
+});
+
+test("after a power cut, the starting engine is refused, and later starts get the previous addresses", async () => {
+  const { engine, rig, restartAgent, start, all, ips } = await hostWithThree();
+  engine.crash();
+  const api = Promise.withResolvers<void>();
+  engine.serving = api.promise;
+  await restartAgent();
+  for (const each of all) await expect(start(each)).rejects.toThrow("DOCKER_ENGINE_STARTING");
+  api.resolve();
+  for (const [at, each] of all.entries()) expect(await start(each)).toBe(ips[at]);
+  expect(rig().ipam.leases()).toHaveLength(all.length);
+  expect(rig().endpoints.list()).toHaveLength(all.length);
+});
+
+test("a container starts with a new address if the engine's API fails", async () => {
+  const { engine, start, stop } = await host();
+  const app = engine.create("app");
+  const ip = await start(app);
+  await stop(app);
+  engine.network = () => Promise.reject(new Error("no answer"));
+  expect(await start(app)).not.toBe(ip);
+});
+
+test("a kept address is the last that others get, and its container does not skip their quarantine", async () => {
+  const { engine, rig, start, stop, endQuarantines } = await host({ cidr: "10.1.0.0/28", blockPrefix: 29 });
+  const app = engine.create("app");
+  const ip = await start(app);
+  await stop(app);
+  await endQuarantines();
+  const { ipam } = rig();
+  await ipam.releaseIdleBlocks();
+  const owner = (at: number) => ({ containerId: `pod${at}`, ifname: "eth0" });
+  const given = [];
+  for (let at = 0; at < 14; at++)
+    given.push((await ipam.allocate({ network: "shop", owner: owner(at) }))[0]?.ip);
+  expect(given.indexOf(ip)).toBe(13);
+  await expect(start(app)).rejects.toThrow("IPAM_POOL_EXHAUSTED");
+  await ipam.release("shop", owner(13));
+  await expect(start(app)).rejects.toThrow("IPAM_POOL_EXHAUSTED");
+  await endQuarantines();
+  expect(await start(app)).toBe(ip);
+});
+
+test("the record of an address lasts as long as its container", async () => {
+  const { engine, node, rig, start, stop } = await host();
+  const app = engine.create("app");
+  await start(app);
+  await stop(app);
+  node.engine = [await engine.network()];
+  const keptAfterGrace = async () => {
+    await rig().driver.collector.collectNow();
+    await node.clock.advance(collectorLimits.graceMs);
+    await rig().driver.collector.collectNow();
+    return rig().driver.journal.kept.list();
+  };
+  expect(await keptAfterGrace()).toMatchObject([{ name: "app" }]);
+  engine.containers.delete(app);
+  expect(await keptAfterGrace()).toEqual([]);
+});
+
+test.each([
+  ["a replica", "/shop-app-1", {}, "shop/app/1/shop-app-1"],
+  ["a replica during its recreation", "/0123456789ab_shop-app-1", {}, "shop/app/1/shop-app-1"],
+  ["a container of `compose run`", "/shop-app-1", { "com.docker.compose.oneoff": "True" }, undefined],
+  [
+    "a container of an image that Compose built",
+    "/x",
+    { "com.docker.compose.container-number": "" },
+    undefined,
+  ],
+])("the identity of %s", (_, name, labels, replica) => {
+  const Labels = {
+    "com.docker.compose.oneoff": "False",
+    "com.docker.compose.project": "shop",
+    "com.docker.compose.service": "app",
+    "com.docker.compose.container-number": "1",
+    ...labels,
+  };
+  expect(
+    parseListedContainer({ Id: "1", Names: ["/proxy/link", name], State: "exited", Labels })?.replica,
+  ).toBe(replica);
+});

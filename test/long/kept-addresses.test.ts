@@ -1,0 +1,218 @@
+/**
+ * Docker's containers keep their addresses, as seen by real programs that look a name up once: nginx, and a Redis Cluster
+ * across two hosts. The tests build on each other.
+ */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { run, waitFor } from "../lab/command.ts";
+import { DockerFabric } from "../lab/docker-fabric.ts";
+import { image } from "../lab/engine.ts";
+import type { Host } from "../lab/host.ts";
+
+const lab = new DockerFabric(2);
+const h1 = lab.host(0);
+const h2 = lab.host(1);
+
+const programsImage = "programs:lab";
+
+/** Imports the host's nginx and Redis with their libraries. */
+function importPrograms(host: Host): void {
+  const programs = ["/usr/sbin/nginx", "/usr/bin/redis-server", "/usr/bin/redis-cli"];
+  const libraries = new Set(run(["ldd", ...programs]).match(/\/\S+(?= \(0x)/g));
+  const tar = `tar -ch ${[...programs, ...libraries, "/etc/passwd", "/etc/group"].join(" ")}`;
+  run(["sh", "-ec", `${tar} | docker -H unix://${lab.engine(host).socketPath} import - ${programsImage}`]);
+}
+
+function fileOn(host: Host, name: string, text: string): string {
+  const path = join(host.dataDir, "..", name);
+  writeFileSync(path, text);
+  return path;
+}
+
+async function compose(host: Host, services: object, ...words: readonly string[]): Promise<void> {
+  const networks = { default: { external: true, name: "shop" } };
+  const file = fileOn(host, "compose.json", JSON.stringify({ services, networks }));
+  const { status, stderr } = await host.runAsync(["docker-compose", "-p", "shop", "-f", file, ...words], {
+    env: { DOCKER_HOST: `unix://${lab.engine(host).socketPath}` },
+    timeoutMs: 120_000,
+  });
+  expect(status, stderr).toBe(0);
+}
+
+/** Returns both addresses of each running container, by name. */
+function addressesOn(host: Host): Record<string, string> {
+  const names = lab.docker(host, "ps", "--format", "{{.Names}}").split("\n").filter(Boolean);
+  return Object.fromEntries(
+    names.map((name) => {
+      const { ipv4, ipv6 } = lab.inspect(host, "shop", name);
+      return [name, `${ipv4} ${ipv6}`];
+    }),
+  );
+}
+
+beforeAll(async () => {
+  await lab.start();
+  lab.createNetwork("shop", "--ipv6", "--subnet", "10.90.0.0/16", "--subnet", "fd90::/64");
+  for (const host of lab.hosts) importPrograms(host);
+});
+
+afterAll(() => lab.dispose());
+
+describe("nginx in front of containers on another host", () => {
+  const names = ["app", "api", "admin"];
+  const project = (version: string) =>
+    Object.fromEntries(
+      names.map((name) => [
+        name,
+        {
+          image,
+          container_name: name,
+          restart: "unless-stopped",
+          environment: { VERSION: name === "app" ? version : "1" },
+          command: ["/bin/sh", "-c", `trap exit TERM; echo ${name} >/index.html; httpd -f -h / & wait`],
+        },
+      ]),
+    );
+  let first: Record<string, string>;
+
+  async function expectAllAsBefore(): Promise<void> {
+    await waitFor("all containers to run", () => Object.keys(addressesOn(h1)).length === names.length);
+    expect(addressesOn(h1)).toEqual(first);
+    const { ipv4 } = lab.inspect(h2, "shop", "proxy");
+    for (const name of names)
+      await waitFor(
+        `nginx to reach ${name}`,
+        () =>
+          lab.docker(
+            h2,
+            "exec",
+            "client",
+            "/bin/busybox",
+            "timeout",
+            "3",
+            "wget",
+            "-qO-",
+            `http://${ipv4}/${name}/`,
+          ) === name,
+      );
+  }
+
+  beforeAll(async () => {
+    await compose(h1, project("1"), "up", "-d");
+    first = addressesOn(h1);
+    const dns = ["--dns", "169.254.1.1"];
+    lab.run(h2, "shop", "client", ...dns);
+    for (const name of names)
+      await waitFor(`the name ${name}`, () =>
+        lab.docker(h2, "exec", "client", "wget", "-qO-", `http://${name}`),
+      );
+    const locations = names.map((name) => `location /${name}/ { proxy_pass http://${name}/; }`);
+    const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
+      (kind) => `${kind}_temp_path /${kind};`,
+    );
+    const configuration = `daemon off; user root; pid /pid; error_log stderr; events {}
+      http { access_log off; ${paths.join(" ")} server { listen 80; ${locations.join(" ")} } }`;
+    const volume = `${fileOn(h2, "nginx.conf", configuration)}:/nginx.conf`;
+    const nginx = [programsImage, "/usr/sbin/nginx", "-e", "stderr", "-c", "/nginx.conf"];
+    lab.docker(h2, "run", "-d", "--name", "proxy", "--network", "shop", ...dns, "-v", volume, ...nginx);
+    await expectAllAsBefore();
+  });
+
+  afterAll(() => lab.clear());
+
+  test("a restarted container keeps its addresses", async () => {
+    lab.docker(h1, "restart", "app");
+    await expectAllAsBefore();
+  });
+
+  test("stopped containers keep theirs, in any order, beside a new container and through a restart of the agent", async () => {
+    lab.docker(h1, "stop", "app", "api");
+    await lab.fabric.agent(h1).killHard();
+    await lab.startAgent(h1);
+    const other = lab.run(h1, "shop", "other");
+    for (const ip of [other.ipv4, other.ipv6])
+      expect(Object.values(first).flatMap((both) => both.split(" "))).not.toContain(ip);
+    lab.docker(h1, "rm", "-f", "other");
+    lab.docker(h1, "start", "api", "app");
+    await expectAllAsBefore();
+  });
+
+  test("containers that Compose restarts at once keep theirs", async () => {
+    await compose(h1, project("1"), "restart");
+    await expectAllAsBefore();
+  });
+
+  test("a container that Compose recreates has the addresses of its predecessor", async () => {
+    const id = () => lab.docker(h1, "inspect", "-f", "{{.Id}}", "app");
+    const before = id();
+    await compose(h1, project("2"), "up", "-d");
+    expect(id()).not.toBe(before);
+    await expectAllAsBefore();
+  });
+
+  test.each(["stop", "killHard"] as const)(
+    "all keep theirs when the engine starts again after %s",
+    async (end) => {
+      await lab.engine(h1)[end]();
+      await lab.engine(h1).start();
+      await expectAllAsBefore();
+    },
+  );
+
+  test("another container of the same name gets other addresses", () => {
+    lab.docker(h1, "rm", "-f", "app");
+    const { ipv4, ipv6 } = lab.run(h1, "shop", "app");
+    for (const ip of [ipv4, ipv6]) expect(first["app"]?.split(" ")).not.toContain(ip);
+  });
+});
+
+describe("a Redis Cluster with two members on each host", () => {
+  const redis = {
+    image: programsImage,
+    command: "/usr/bin/redis-server --cluster-enabled yes --cluster-node-timeout 3000 --protected-mode no",
+  };
+  const project = { one: redis, two: redis };
+  const members = lab.hosts.flatMap((host) => ["shop_one_1", "shop_two_1"].map((name) => ({ host, name })));
+  const onAll = (...words: readonly string[]) =>
+    Promise.all(lab.hosts.map((host) => compose(host, project, ...words)));
+  const cli = (host: Host, name: string, ...words: readonly string[]) =>
+    lab.docker(host, "exec", name, "/usr/bin/redis-cli", ...words);
+  const addresses = () => members.map(({ host, name }) => lab.inspect(host, "shop", name).ipv4);
+
+  /** The keys belong to different members. */
+  async function expectCluster(): Promise<void> {
+    for (const { host, name } of members)
+      await waitFor(`${name} on ${host.name} to reach all members`, () => {
+        const nodes = cli(host, name, "cluster", "nodes");
+        return nodes.match(/ connected\b/g)?.length === members.length && !nodes.includes("fail");
+      });
+    for (const key of ["a", "b", "c", "d"])
+      await waitFor(`a write of ${key}`, () => cli(h1, "shop_one_1", "-c", "set", key, "1").endsWith("OK"));
+  }
+
+  beforeAll(async () => {
+    await onAll("up", "-d");
+    const create = ["--cluster", "create", ...addresses().map((ip) => `${ip}:6379`), "--cluster-yes"];
+    await waitFor("the cluster", () => cli(h1, "shop_one_1", ...create));
+    await expectCluster();
+  });
+
+  test("it recovers at the same addresses when all members are stopped, and started in another order", async () => {
+    const before = addresses();
+    await onAll("stop");
+    for (const { host, name } of members.toReversed()) lab.docker(host, "start", name);
+    expect(addresses()).toEqual(before);
+    await expectCluster();
+  });
+
+  test("it recovers when Compose starts the members of a host at once, because at least one keeps its address", async () => {
+    const before = addresses();
+    await onAll("stop");
+    await onAll("start");
+    const after = addresses();
+    expect(after.filter((ip, at) => ip === before[at]).length).toBeGreaterThanOrEqual(lab.hosts.length);
+    expect(after.filter((ip, at) => ip !== before[at] && before.includes(ip))).toEqual([]);
+    await expectCluster();
+  });
+});

@@ -127,6 +127,8 @@ export const controlClientLimits = {
   failoverHoldMs: 5000,
   /** Timeout for a block or static claim. */
   callTimeoutMs: 5000,
+  /** Timeout of a claim for which a container waits. A silent server ends it earlier, with the connection. */
+  claimTimeoutMs: 60_000,
   /** Default timeout for a forwarded HTTP request: Consul's longest blocking query with its jitter. */
   httpTimeoutMs: 660_000,
   /** Timeout for the answer of another node; longer than the server's `questionTimeoutMs`. */

@@ -147,6 +147,7 @@ const plan: Plan = {
     [3, "plugins/cni/plugin.test.ts"],
     [1, "plugins/cni/shim/shim.test.ts"],
     [2, "plugins/docker/driver/docker-plugin.test.ts"],
+    [2, "plugins/docker/driver/kept-addresses.test.ts"],
     [0, "plugins/docker/registrar/inspections.test.ts"],
     [1, "plugins/endpoint/service.test.ts"],
     [0, "plugins/netavark/install.test.ts"],
@@ -395,6 +396,10 @@ const plan: Plan = {
     [42, "test/e2e/backup-paths.test.ts"],
     [70, "test/e2e/server-without-member.test.ts"],
     [420, "test/long/bulk-changes.test.ts"],
+  ],
+  share7: [
+    [150, "test/long/kept-addresses.test.ts"],
+    [70, "test/long/busy-host.test.ts"],
   ],
 };
 

@@ -11,6 +11,7 @@ import {
   type NetworkRecord,
   type StaticClaim,
 } from "../../ipam/index.ts";
+import { controlClientLimits } from "../limits.ts";
 import {
   ClaimBlockRequestSchema,
   ClaimStaticRequestSchema,
@@ -37,13 +38,13 @@ export function controlBlockSource(client: ControlClient, fabric: ViewHandle): B
         held: [...held],
         within,
       });
-      const options = { action, isPartOfJoin: joiningEpoch !== undefined };
+      const options = claimOptions(action, joiningEpoch);
       return readClaim<BlockClaim>((await client.call("claimBlock", request, options)).claim, action);
     },
     async claimStatic({ network, ip, owner, joiningEpoch }) {
       const action = `claim ${ip} of network "${network}"`;
       const request = create(ClaimStaticRequestSchema, { ...nodeLease(joiningEpoch), network, ip, ...owner });
-      const options = { action, isPartOfJoin: joiningEpoch !== undefined };
+      const options = claimOptions(action, joiningEpoch);
       return readClaim<StaticClaim>((await client.call("claimStatic", request, options)).claim, action);
     },
     async releaseBlock(claim) {
@@ -61,6 +62,12 @@ export function controlBlockSource(client: ControlClient, fabric: ViewHandle): B
 export async function relinquishNodeLease(client: ControlClient, epoch: number): Promise<void> {
   const request = create(RelinquishRequestSchema, { node: client.node.name, epoch: BigInt(epoch) });
   await client.call("relinquish", request, { action: `relinquish epoch ${epoch}` });
+}
+
+function claimOptions(action: string, joiningEpoch: number | undefined) {
+  return joiningEpoch === undefined
+    ? { action, timeoutMs: controlClientLimits.claimTimeoutMs }
+    : { action, isPartOfJoin: true };
 }
 
 function release(claim: BlockClaim | StaticClaim) {

@@ -32,7 +32,7 @@ import { PluginSocket } from "./plugin-socket.ts";
 /** The first directory in which engines look for plugins. */
 const defaultPluginDir = "/run/docker/plugins";
 /** Timeout for a change of the plan to appear in the view; it ends before the deadline of the engine's call. */
-const changeMs = 1700;
+const changeMs = 60_000;
 
 export interface DockerNetworkOptions {
   readonly limits?: ProcessLimits["endpoints"];

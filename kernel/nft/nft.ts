@@ -24,8 +24,8 @@ export interface NftOptions {
   readonly runs: RecentRuns;
 }
 
-/** Timeout of one run of `nft`. */
-export const nftTimeoutMs = 10_000;
+/** Timeout of one run of `nft`. A container's start waits for such runs, so it allows for an overloaded host. */
+export const nftTimeoutMs = 60_000;
 /** A table with 100,000 elements has about 10 MB. */
 export const nftOutputMaxBytes = 64 * 1024 * 1024;
 const errorTextMax = 4096;

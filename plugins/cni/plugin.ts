@@ -114,7 +114,11 @@ export class CniPlugin {
         await this.#inTime("check the container", this.#check(environment, parseConfig(stdin)));
         return successAnswer();
       case "STATUS":
-        await this.#inTime("check whether a container can be added", this.#status(parseConfig(stdin)));
+        await this.#inTime(
+          "check whether a container can be added",
+          this.#status(parseConfig(stdin)),
+          endpointLimits.statusDeadlineMs,
+        );
         return successAnswer();
       case "GC":
         await this.#collect(parseConfig(stdin));
@@ -234,8 +238,8 @@ export class CniPlugin {
   }
 
   /** Applies the deadline. ADD and DEL have the endpoint service's own deadline, GC has one per endpoint. */
-  #inTime<T>(what: string, work: Promise<T>): Promise<T> {
-    const { clock, deadlineMs = endpointLimits.deadlineMs } = this.#options;
+  #inTime<T>(what: string, work: Promise<T>, defaultMs = endpointLimits.deadlineMs): Promise<T> {
+    const { clock, deadlineMs = defaultMs } = this.#options;
     return withinDeadline(clock, deadlineMs, what, work);
   }
 }

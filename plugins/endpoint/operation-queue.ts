@@ -33,11 +33,19 @@ export class OperationQueue {
    * The operation does not wait for `begins`, but its deadline counts from then.
    * @throws ENDPOINT_BUSY at once when the queue is full, ENDPOINT_DEADLINE when the result takes too long
    */
-  run<T>(key: string, what: string, operation: () => Promise<T>, begins?: Promise<void>): Promise<T> {
+  run<T>(
+    key: string,
+    what: string,
+    operation: () => Promise<T>,
+    {
+      begins,
+      deadlineMs = this.#deadlineMs,
+    }: { readonly begins?: Promise<void> | undefined; readonly deadlineMs?: number } = {},
+  ): Promise<T> {
     let expired = false;
     // No caller waits for the result of an expired operation.
     const start = async () => (expired ? (undefined as never) : await operation());
-    return withinDeadline(this.#clock, this.#deadlineMs, what, this.#queue.run(key, start, what), {
+    return withinDeadline(this.#clock, deadlineMs, what, this.#queue.run(key, start, what), {
       begins,
       onExpire() {
         expired = true;

@@ -5,15 +5,26 @@ import type { AttachedEndpoint, PublishedPort, Segment } from "../../overlay/ind
 import type { Store } from "../../store/index.ts";
 import type { AddressSource, EndpointFlows, EndpointLinks } from "./ports.ts";
 
+/**
+ * Each deadline ends shortly before the runtime that waits least gives up, so that the runtime can still show the reason.
+ *
+ * - Attach: kubelet waits 4 min for a sandbox (cri-client, `RunPodSandbox` in remote_runtime.go), containerd passes that on,
+ *   and cri-dockerd allows its plugins 220 s (`CNITimeoutSec`).
+ * - Detach: CRI-O waits 1 min (`networkStop`), and so does containerd after a failed start (`deferCleanupTimeout`).
+ * - Status: kubelet counts a runtime as down after 30 s without its status (`maxWaitForContainerRuntime` in kubelet.go).
+ *
+ * Nomad (`context.TODO()` in client/allocrunner/network_hook.go), netavark (`child.wait()` in src/network/plugin.rs) and
+ * Docker (docker-plugin.ts) wait without a limit.
+ */
 export const endpointLimits = {
   /** Attachments and detachments in progress or queued; then ENDPOINT_BUSY. */
   operationsMax: 1024,
-  /**
-   * Timeout of a call; then ENDPOINT_DEADLINE.
-   *
-   * Time after which a caller gets an error instead of a result; the plugin binary waits 10 s.
-   */
-  deadlineMs: 8000,
+  /** Maximum time to attach or check a container; then ENDPOINT_DEADLINE. The plugin binary waits 5 s longer. */
+  deadlineMs: 210_000,
+  /** Maximum time to detach a container. */
+  detachDeadlineMs: 55_000,
+  /** Maximum time to answer CNI's STATUS. The plugin binary waits 5 s longer. */
+  statusDeadlineMs: 15_000,
   /** Endpoints per node; then ENDPOINT_LIMIT. */
   endpointsMax: 8192,
 };

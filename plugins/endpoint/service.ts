@@ -38,6 +38,7 @@ export class EndpointService {
   readonly #options: EndpointServiceOptions;
   readonly #journal: EndpointJournal;
   readonly #operations: OperationQueue;
+  readonly #limits: EndpointLimits;
   readonly #listeners = new Listeners<[EndpointChange]>();
   readonly #attacher: Attacher;
   readonly #detacher: Detacher;
@@ -50,6 +51,7 @@ export class EndpointService {
   ) {
     this.#options = options;
     this.#journal = journal;
+    this.#limits = limits;
     this.cutOff = cutOff;
     this.#operations = new OperationQueue(options.clock, limits);
     const notify = (change: EndpointChange) => this.#listeners.notify(change);
@@ -194,6 +196,7 @@ export class EndpointService {
   }
 
   #inTurn<T>(verb: "attach" | "detach", ref: EndpointRef, operation: () => Promise<T>): Promise<T> {
-    return this.#operations.run(ref.containerId, `${verb} ${showEndpoint(ref)}`, operation);
+    const deadlineMs = verb === "attach" ? this.#limits.deadlineMs : this.#limits.detachDeadlineMs;
+    return this.#operations.run(ref.containerId, `${verb} ${showEndpoint(ref)}`, operation, { deadlineMs });
   }
 }

@@ -67,8 +67,8 @@ describe("without a server", () => {
       .engine(h1)
       .tryDocker(...createNetwork, "--subnet", "10.95.0.0/16", "later");
     expect(status).toBe(1);
-    // The driver's own deadlines end the call, unless the agent has already closed the silent connection.
-    expect(stderr).toMatch(/IPAM_UNAVAILABLE.* within 1\.7 s|ENDPOINT_DEADLINE.* 8 s|CONTROL_UNAVAILABLE/);
+    // The call ends when the agent closes the silent connection.
+    expect(stderr).toMatch(/CONTROL_UNAVAILABLE/);
     expect(lab.pings(one, lab.inspect(h1, "demo", "warm").ipv4)).toBe(true);
     lab.docker(h1, "rm", "-f", "c1", "c2", "warm", "warm2");
     lab.fabric.server.kill("SIGCONT");

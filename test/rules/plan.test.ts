@@ -70,14 +70,15 @@ describe("the table of tiers", () => {
   });
 });
 
-test("six commits in a row run all shares", () => {
-  expect([12, 13, 14, 15, 16, 17].map(shareOf)).toEqual([
+test("seven commits in a row run all shares", () => {
+  expect([14, 15, 16, 17, 18, 19, 20].map(shareOf)).toEqual([
     "share1",
     "share2",
     "share3",
     "share4",
     "share5",
     "share6",
+    "share7",
   ]);
 });
 

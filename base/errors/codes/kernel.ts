@@ -23,7 +23,7 @@ export const kernelCodes = [
    */
   "KERNEL_NFT_REFUSED",
   /**
-   * `nft` did not end within 10 s and was killed. Another program may block nftables, or a set is very large.
+   * `nft` did not end within a minute and was killed. Another program may block nftables, or a set is very large.
    * Fix: Look for such a program, and check the size of the sets with `nft list ruleset`.
    */
   "KERNEL_NFT_TIMEOUT",

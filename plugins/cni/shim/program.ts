@@ -11,6 +11,8 @@
  * it prints an error of its own; a request for versions works without an agent. It allocates no memory, reads
  * no file and needs no library. Every wait except that for standard input has a time limit.
  */
+
+import { endpointLimits } from "../../endpoint/options.ts";
 import type { Program } from "./elf.ts";
 import type { Instruction } from "./instruction.ts";
 import { append, branchIf, call, jump, label, remaining, spaceLeft, unlessBeginsWith } from "./phrase.ts";
@@ -18,7 +20,9 @@ import { append, branchIf, call, jump, label, remaining, spaceLeft, unlessBegins
 /** Maximum size of one call's environment and configuration, and of its reply. */
 export const requestBytesMax = 1 << 20;
 /** Time limit of each single wait for the agent; longer than the agent's own deadline. */
-export const answerTimeoutSeconds = 10;
+export const answerTimeoutSeconds = endpointLimits.deadlineMs / 1000 + 5;
+/** The same for a request for versions or the status, which must not hold up a runtime while the agent hangs. */
+export const statusTimeoutSeconds = endpointLimits.statusDeadlineMs / 1000 + 5;
 
 /** The words of a call, and how to recognize a request for versions and one for the status. */
 export interface Protocol {
@@ -68,8 +72,6 @@ const statusCall = 2;
 
 export function shimProgram(socketPath: string, protocol: Protocol, canned: CannedAnswers): Program {
   const address = Buffer.concat([Buffer.from([unixFamily, 0]), text(socketPath)]);
-  const timeout = new Uint8Array(16);
-  timeout[0] = answerTimeoutSeconds;
   return {
     code: [
       ...(protocol.words === "environment" ? findEnvironment() : findArguments()),
@@ -85,7 +87,8 @@ export function shimProgram(socketPath: string, protocol: Protocol, canned: Cann
       prefix: text(protocol.prefix),
       versionCommand: text(protocol.versionCall),
       statusCommand: text(protocol.statusCall),
-      timeout,
+      timeout: timeval(answerTimeoutSeconds),
+      statusTimeout: timeval(statusTimeoutSeconds),
       address,
       signature: text(shimSignature),
       ...Object.fromEntries(
@@ -275,9 +278,18 @@ function limitWait(option: number): Instruction[] {
     { op: "set", to: "arg1", value: socketLevel },
     { op: "set", to: "arg2", value: option },
     { op: "address", to: "arg3", of: "timeout" },
+    ...branchIf("keep2", "equal", otherCall, `timeout chosen ${option}`),
+    { op: "address", to: "arg3", of: "statusTimeout" },
+    label(`timeout chosen ${option}`),
     { op: "set", to: "arg4", value: 16 },
     { op: "syscall", name: "setsockopt" },
   ];
+}
+
+function timeval(seconds: number): Uint8Array {
+  const bytes = Buffer.alloc(16);
+  bytes.writeUInt32LE(seconds);
+  return bytes;
 }
 
 function text(value: string): Uint8Array {

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { parseIp } from "../../../base/addr/index.ts";
 import { type DockerRig, dockerNode, dockerRig } from "../../../test/lab/docker-rig.ts";
+import { dockerPluginLimits } from "./docker-plugin.ts";
 
 const demo = { name: "demo", pools: [{ cidr: "10.1.0.0/24" }, { cidr: "fd01::/64" }] };
 
@@ -152,7 +153,7 @@ describe("the protocol", () => {
     const pool = await requestPool(rig, { Pool: "10.5.0.0/24" });
     const created = rig.call("NetworkDriver.CreateNetwork", networkMessage("n1", pool, {}));
     await Promise.resolve();
-    await node.clock.advance(8000);
+    await node.clock.advance(dockerPluginLimits.deadlineMs);
     expect(await created).toMatchObject({ Err: expect.stringContaining("ENDPOINT_DEADLINE") });
   });
 
@@ -167,7 +168,7 @@ describe("the protocol", () => {
       .call("NetworkDriver.CreateNetwork", networkMessage("n1", pool, {}))
       .then((each) => answers.push(each));
     await node.clock.advance(4000);
-    await node.clock.advance(7999);
+    await node.clock.advance(dockerPluginLimits.deadlineMs - 1);
     expect(answers).toEqual([]);
     await node.clock.advance(1);
     await expect.poll(() => answers).toMatchObject([{ Err: expect.stringContaining("ENDPOINT_DEADLINE") }]);

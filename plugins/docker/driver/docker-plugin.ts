@@ -28,8 +28,14 @@ import { addressSpace, type PoolDriver } from "./pool-driver.ts";
 export const dockerPluginLimits = {
   /** Concurrent calls of Docker Engines. */
   callsMax: 512,
-  /** Maximum time until a call is answered, after a wait of up to `failoverHoldMs`; its work continues afterwards. */
-  deadlineMs: 8000,
+  /**
+   * Maximum time until a call is answered, after a wait of up to `failoverHoldMs`; its work continues afterwards.
+   *
+   * An engine sets no timeout for a plugin that it finds by its socket, and does not repeat a refused call (moby 20.10 to
+   * 28, `NewClient` and `callWithRetry` in pkg/plugins/client.go). So this only ends a call that hangs, after the deadline of
+   * an attachment.
+   */
+  deadlineMs: 240_000,
 };
 
 export type DockerPluginLimits = Readonly<typeof dockerPluginLimits>;
@@ -103,7 +109,7 @@ export class DockerPlugin {
   #run(method: string, handler: Handler, body: Uint8Array): Promise<object> {
     const message = parseBody(method, body);
     const begins = this.#options.afterFailover?.();
-    return this.#queue.run(handler.keyOf(message), method, () => handler.run(message), begins);
+    return this.#queue.run(handler.keyOf(message), method, () => handler.run(message), { begins });
   }
 }
 
@@ -166,12 +172,7 @@ function handlersOf({ networks, pools, addresses, kept }: DockerPluginOptions): 
   });
   onNetwork("DiscoverNew", uniqueKey, () => ({}));
   onNetwork("DiscoverDelete", uniqueKey, () => ({}));
-  // One at a time, because each checks the ports of all others.
-  onNetwork(
-    "ProgramExternalConnectivity",
-    () => "ports",
-    (message) => networks.publish(message),
-  );
+  onNetwork("ProgramExternalConnectivity", ofEndpoint, (message) => networks.publish(message));
   onNetwork("RevokeExternalConnectivity", ofEndpoint, (message) => networks.revoke(message));
   onAddress("GetCapabilities", uniqueKey, () => ({
     RequiresMACAddress: false,

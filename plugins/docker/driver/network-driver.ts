@@ -16,6 +16,7 @@
 import { familyOf, hostCidr, type Ip, parseIpWithPrefix, parseMac } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
+import { Slots } from "../../../base/queue/index.ts";
 import {
   containerMac,
   gatewaysMax,
@@ -60,6 +61,8 @@ export function endpointRef(id: string): EndpointRef {
 
 export class NetworkDriver {
   readonly #options: NetworkDriverOptions;
+  /** Ports are chosen for one endpoint at a time, because each choice checks the ports of all others. */
+  readonly #portChoices = new Slots(1);
 
   constructor(options: NetworkDriverOptions) {
     this.#options = options;
@@ -191,11 +194,22 @@ export class NetworkDriver {
    * DOCKER_PORT_INVALID
    */
   async publish(message: NetworkMessage<"ProgramExternalConnectivity">): Promise<object> {
-    const { journal, endpoints, isTunnelPort, onPublished } = this.#options;
+    let isChanged = false;
+    await this.#portChoices.run(async () => {
+      isChanged = await this.#choosePorts(message);
+    });
+    // Outside of the turn, so that containers that start together share the runs of nft.
+    if (isChanged) await this.#options.onPublished();
+    return {};
+  }
+
+  /** Returns true if the endpoint has or had ports. */
+  async #choosePorts(message: NetworkMessage<"ProgramExternalConnectivity">): Promise<boolean> {
+    const { journal, endpoints, isTunnelPort } = this.#options;
     const { bindingsIn, probePort, publish } = await import("./port-bindings.ts");
     const endpoint = this.#endpoint(message.EndpointID);
     const { internal, bridgeOptions } = this.#network(message.NetworkID);
-    if (internal) return {};
+    if (internal) return false;
     const bindings = bindingsIn(message.Options);
     if (bindings.length > 0) await this.freeDeadPorts();
     const ports = await publish(bindings, {
@@ -205,10 +219,9 @@ export class NetworkDriver {
       probe: async (port) =>
         port.protocol === "udp" && isTunnelPort(port.hostPort) ? undefined : probePort(port),
     });
-    if (ports.length === 0 && endpoint.ports.length === 0) return {};
+    if (ports.length === 0 && endpoint.ports.length === 0) return false;
     await journal.endpoints.put({ ...endpoint, ports });
-    await onPublished();
-    return {};
+    return true;
   }
 
   async revoke({ EndpointID }: NetworkMessage<"RevokeExternalConnectivity">): Promise<object> {

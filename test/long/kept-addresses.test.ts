@@ -68,7 +68,7 @@ describe("nginx in front of containers on another host", () => {
         {
           image,
           container_name: name,
-          restart: "unless-stopped",
+          restart: "always",
           environment: { VERSION: name === "app" ? version : "1" },
           command: ["/bin/sh", "-c", `trap exit TERM; echo ${name} >/index.html; httpd -f -h / & wait`],
         },
@@ -77,7 +77,11 @@ describe("nginx in front of containers on another host", () => {
   let first: Record<string, string>;
 
   async function expectAllAsBefore(): Promise<void> {
-    await waitFor("all containers to run", () => Object.keys(addressesOn(h1)).length === names.length);
+    await waitFor("all containers to run", () => Object.keys(addressesOn(h1)).length === names.length).catch(
+      (error: unknown) => {
+        throw new Error(`${String(error)}\n${lab.docker(h1, "inspect", "-f", "{{json .State}}", ...names)}`);
+      },
+    );
     expect(addressesOn(h1)).toEqual(first);
     const { ipv4 } = lab.inspect(h2, "shop", "proxy");
     for (const name of names)

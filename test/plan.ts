@@ -398,8 +398,8 @@ const plan: Plan = {
     [420, "test/long/bulk-changes.test.ts"],
   ],
   share7: [
-    [150, "test/long/kept-addresses.test.ts"],
-    [70, "test/long/busy-host.test.ts"],
+    [140, "test/long/kept-addresses.test.ts"],
+    [120, "test/long/busy-host.test.ts"],
   ],
 };
 

@@ -13,7 +13,7 @@ import type { AddressSource, EndpointFlows, EndpointLinks } from "./ports.ts";
  * - Detach: CRI-O waits 1 min (`networkStop`), and so does containerd after a failed start (`deferCleanupTimeout`).
  * - Status: kubelet counts a runtime as down after 30 s without its status (`maxWaitForContainerRuntime` in kubelet.go).
  *
- * Nomad (`context.TODO()` in client/allocrunner/network_hook.go), netavark (`child.wait()` in src/network/plugin.rs) and
+ * Nomad (an empty context in client/allocrunner/network_hook.go), netavark (`child.wait()` in src/network/plugin.rs) and
  * Docker (docker-plugin.ts) wait without a limit.
  */
 export const endpointLimits = {

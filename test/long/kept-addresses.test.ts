@@ -9,18 +9,20 @@ import { run, waitFor } from "../lab/command.ts";
 import { DockerFabric } from "../lab/docker-fabric.ts";
 import { image } from "../lab/engine.ts";
 import type { Host } from "../lab/host.ts";
+import { programs } from "../lab/programs.ts";
 
 const lab = new DockerFabric(2);
 const h1 = lab.host(0);
 const h2 = lab.host(1);
 
+const composeProgram = programs("docker-compose")["docker-compose"];
 const programsImage = "programs:lab";
 
 /** Imports the host's nginx and Redis with their libraries. */
 function importPrograms(host: Host): void {
-  const programs = ["/usr/sbin/nginx", "/usr/bin/redis-server", "/usr/bin/redis-cli"];
-  const libraries = new Set(run(["ldd", ...programs]).match(/\/\S+(?= \(0x)/g));
-  const tar = `tar -ch ${[...programs, ...libraries, "/etc/passwd", "/etc/group"].join(" ")}`;
+  const files = ["/usr/sbin/nginx", "/usr/bin/redis-server", "/usr/bin/redis-cli"];
+  const libraries = new Set(run(["ldd", ...files]).match(/\/\S+(?= \(0x)/g));
+  const tar = `tar -ch ${[...files, ...libraries, "/etc/passwd", "/etc/group"].join(" ")}`;
   run(["sh", "-ec", `${tar} | docker -H unix://${lab.engine(host).socketPath} import - ${programsImage}`]);
 }
 
@@ -33,7 +35,7 @@ function fileOn(host: Host, name: string, text: string): string {
 async function compose(host: Host, services: object, ...words: readonly string[]): Promise<void> {
   const networks = { default: { external: true, name: "shop" } };
   const file = fileOn(host, "compose.json", JSON.stringify({ services, networks }));
-  const { status, stderr } = await host.runAsync(["docker-compose", "-p", "shop", "-f", file, ...words], {
+  const { status, stderr } = await host.runAsync([composeProgram, "-p", "shop", "-f", file, ...words], {
     env: { DOCKER_HOST: `unix://${lab.engine(host).socketPath}` },
     timeoutMs: 120_000,
   });
@@ -177,7 +179,7 @@ describe("a Redis Cluster with two members on each host", () => {
     command: "/usr/bin/redis-server --cluster-enabled yes --cluster-node-timeout 3000 --protected-mode no",
   };
   const project = { one: redis, two: redis };
-  const members = lab.hosts.flatMap((host) => ["shop_one_1", "shop_two_1"].map((name) => ({ host, name })));
+  const members = lab.hosts.flatMap((host) => ["shop-one-1", "shop-two-1"].map((name) => ({ host, name })));
   const onAll = (...words: readonly string[]) =>
     Promise.all(lab.hosts.map((host) => compose(host, project, ...words)));
   const cli = (host: Host, name: string, ...words: readonly string[]) =>
@@ -192,13 +194,13 @@ describe("a Redis Cluster with two members on each host", () => {
         return nodes.match(/ connected\b/g)?.length === members.length && !nodes.includes("fail");
       });
     for (const key of ["a", "b", "c", "d"])
-      await waitFor(`a write of ${key}`, () => cli(h1, "shop_one_1", "-c", "set", key, "1").endsWith("OK"));
+      await waitFor(`a write of ${key}`, () => cli(h1, "shop-one-1", "-c", "set", key, "1").endsWith("OK"));
   }
 
   beforeAll(async () => {
     await onAll("up", "-d");
     const create = ["--cluster", "create", ...addresses().map((ip) => `${ip}:6379`), "--cluster-yes"];
-    await waitFor("the cluster", () => cli(h1, "shop_one_1", ...create));
+    await waitFor("the cluster", () => cli(h1, "shop-one-1", ...create));
     await expectCluster();
   });
 

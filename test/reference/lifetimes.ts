@@ -2,7 +2,6 @@
  * Everything that expires, wraps or accumulates, for docs/reference/lifetimes.md. The figures come from the product's
  * constants. Each row names the test that reaches its end, and test/rules/lifetimes.test.ts checks that this exists.
  */
-
 import { formatDuration, formatNumber } from "../../base/text/index.ts";
 import { linkLimits } from "../../control/federation/limits.ts";
 import { authorityLifeMs } from "../../control/trust/authority.ts";
@@ -15,7 +14,6 @@ import { dnsLimitDefaults as dns } from "../../dns/limits.ts";
 import { egressNameLimits as egress } from "../../features/egress-names/limits.ts";
 import { flowLogLimits as flows } from "../../features/flow-log/collector/limits.ts";
 import { ipamLimits as ipam } from "../../ipam/limits.ts";
-import { collectorLimits } from "../../plugins/docker/driver/collector.ts";
 import { registryLimits as registry } from "../../registry/limits.ts";
 import { defaultStoreLimits as store } from "../../store/index.ts";
 
@@ -190,13 +188,6 @@ const ofAddresses = [
     "Another container can get the address.",
     "ipam/node/node-ipam",
     "allocate() skips addresses in quarantine, and reuses them after 30 s",
-  ),
-  row(
-    "the kept address of a removed container of Docker",
-    time(collectorLimits.graceMs),
-    "A successor from Compose gets a new address.",
-    "plugins/docker/driver/kept-addresses",
-    "the record of an address lasts as long as its container",
   ),
   row(
     "the address of a removed service",

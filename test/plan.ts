@@ -149,6 +149,7 @@ const plan: Plan = {
     [3, "plugins/cni/plugin.test.ts"],
     [1, "plugins/cni/shim/shim.test.ts"],
     [2, "plugins/docker/driver/docker-plugin.test.ts"],
+    [2, "plugins/docker/driver/kept-addresses.test.ts"],
     [0, "plugins/docker/registrar/inspections.test.ts"],
     [1, "plugins/endpoint/service.test.ts"],
     [0, "plugins/netavark/install.test.ts"],
@@ -403,6 +404,8 @@ const plan: Plan = {
     [2, "test/e2e/foreign-process.test.ts"],
     [170, "test/long/podman.test.ts"],
     [30, "test/long/containerd-status.test.ts"],
+    [140, "test/long/kept-addresses.test.ts"],
+    [120, "test/long/busy-host.test.ts"],
   ],
 };
 

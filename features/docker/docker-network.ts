@@ -32,7 +32,7 @@ import { PluginSocket } from "./plugin-socket.ts";
 /** The first directory in which engines look for plugins. */
 const defaultPluginDir = "/run/docker/plugins";
 /** Timeout for a change of the plan to appear in the view; it ends before the deadline of the engine's call. */
-const changeMs = 1700;
+const changeMs = 60_000;
 
 export interface DockerNetworkOptions {
   readonly limits?: ProcessLimits["endpoints"];
@@ -73,7 +73,10 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
     plan: fabricPlan(options),
     addresses: dataplane.ipam,
     endpoints: dataplane.endpoints,
-    ...(engine && { engine }),
+    ...(engine && {
+      engine,
+      containers: { engine, log: (level, text, details) => log[level](details, `docker: ${text}`) },
+    }),
     bridgeDefaults,
     clock,
     limits: { ...options.limits, graceMs, intervalMs: graceMs / 3 },

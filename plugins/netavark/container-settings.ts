@@ -16,13 +16,12 @@ import * as z from "zod";
 import { FabricError } from "../../base/errors/index.ts";
 import { parseJson } from "../../base/text/index.ts";
 import { gateway4 } from "../../overlay/index.ts";
-import { answerTimeoutSeconds } from "../cni/shim/program.ts";
 import { readFields } from "../docker/registrar/fields.ts";
 import type { PodmanSettings } from "../endpoint/endpoint.ts";
 
 export const podmanLimits = {
   /** Time for podman to report the settings of a starting container. The rest of the driver's time is for the attachment. */
-  askMs: Math.min(30_000, answerTimeoutSeconds * 500),
+  askMs: 30_000,
   /** Maximum size of a container's specification. */
   specBytesMax: 1024 * 1024,
   /** Maximum number of names under which a container of a pod is looked for. */

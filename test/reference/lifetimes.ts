@@ -2,7 +2,6 @@
  * Everything that expires, wraps or accumulates, for docs/reference/lifetimes.md. The figures come from the product's
  * constants. Each row names the test that reaches its end, and test/rules/lifetimes.test.ts checks that this exists.
  */
-import { formatDuration, formatNumber } from "../../base/text/index.ts";
 import { linkLimits } from "../../control/federation/limits.ts";
 import { authorityLifeMs } from "../../control/trust/authority.ts";
 import { trustLimits as trust } from "../../control/trust/limits.ts";
@@ -14,26 +13,12 @@ import { dnsLimitDefaults as dns } from "../../dns/limits.ts";
 import { egressNameLimits as egress } from "../../features/egress-names/limits.ts";
 import { flowLogLimits as flows } from "../../features/flow-log/collector/limits.ts";
 import { ipamLimits as ipam } from "../../ipam/limits.ts";
+import { dockerJournalLimits } from "../../plugins/docker/driver/journal.ts";
 import { registryLimits as registry } from "../../registry/limits.ts";
 import { defaultStoreLimits as store } from "../../store/index.ts";
+import { type Lifetime, mib, number, row, time } from "./lifetime-row.ts";
 
-export interface Lifetime {
-  readonly what: string;
-  readonly lasts: string;
-  readonly end: string;
-  /** A file, and the title of a test in it. */
-  readonly test: readonly [path: string, title: string];
-}
-
-const yearMs = 365 * 24 * 3600_000;
-const number = formatNumber;
-const mib = (bytes: number) => `${number(bytes / 2 ** 20)} MiB`;
-const time = (ms: number) => (ms > yearMs && ms % yearMs === 0 ? `${ms / yearMs} years` : formatDuration(ms));
 const warned = `The status warns for the last ${time(status.endWarningMs)}, or the last sixth of a shorter lifetime.`;
-
-function row(what: string, lasts: string, end: string, path: string, title: string): Lifetime {
-  return { what, lasts, end, test: [`${path}.test.ts`, title] };
-}
 
 const needingAPerson = [
   row(
@@ -161,6 +146,13 @@ const ofTrust = [
 ];
 
 const ofAddresses = [
+  row(
+    "the address that a node keeps for a container of Docker",
+    `as long as the container, and then \`--docker-grace\`; ${number(dockerJournalLimits.keptAddressesMax)} per node`,
+    "The record is deleted. Other containers get the address last, but before the node refuses one.",
+    "plugins/docker/driver/kept-addresses",
+    "the record of an address lasts as long as its container",
+  ),
   row(
     "a node lease",
     `${time(ipam.ordinaryLeaseMs)} without a server; see \`heddle lease\``,

@@ -25,7 +25,9 @@ import { clientView } from "./serve/edns-options.ts";
 import { type ClientFacts, Exchange, staleNotice } from "./serve/exchange.ts";
 import { exemptRanges, RateAdmission } from "./serve/rate-admission.ts";
 import type { RateLimitOptions } from "./serve/rate-limit.ts";
+import { soleQuestion } from "./serve/reply.ts";
 import { StubZones } from "./skydns/index.ts";
+import { decodeMessage } from "./wire/decode.ts";
 import { rcodes } from "./wire/numbers.ts";
 
 export interface DnsServer {
@@ -42,6 +44,11 @@ export interface DnsServer {
   readonly durations: Durations;
   /** Returns the answer to a question and the reason for it. Works without listening, too. @throws DNS_INVALID_NAME */
   explain(question: ExplainQuestion): Promise<Explanation>;
+  /**
+   * Returns the reply to a UDP query for the name of a container, and undefined for any other query or a failure. Works
+   * without listening, too.
+   */
+  answerForContainer(query: Uint8Array, client: Ip): Promise<Uint8Array | undefined>;
 }
 
 /** Number of attempts to find a port that is free for both transports. */
@@ -163,6 +170,19 @@ class Server implements DnsServer {
       isCached: (query) => this.#cache.has(query),
       clock: this.#options.clock,
     });
+  }
+
+  async answerForContainer(query: Uint8Array, ip: Ip): Promise<Uint8Array | undefined> {
+    try {
+      const message = decodeMessage(query);
+      const question = message.opcode === 0 ? soleQuestion(message) : undefined;
+      if (!question || !(await this.#resolver.namesContainer(question, ip))) return undefined;
+    } catch {
+      // The server that the client has asked decides.
+      return undefined;
+    }
+    this.#counters.udp++;
+    return this.#timed(query, { ip, transport: "udp" });
   }
 
   get durations(): Durations {

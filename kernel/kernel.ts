@@ -92,6 +92,15 @@ export interface OutgoingPacket {
   readonly payload: Uint8Array;
 }
 
+/** A UDP datagram of IPv4. */
+export type Datagram = Omit<OutgoingPacket, "nextHop">;
+
+export interface DatagramSender {
+  /** Routes the datagram by its destination, whatever its source. @throws KERNEL_REFUSED */
+  send(datagram: Datagram): void;
+  close(): void;
+}
+
 export interface PacketPort {
   /** @throws KERNEL_REFUSED */
   send(packet: OutgoingPacket): void;
@@ -242,6 +251,10 @@ export interface Kernel {
 
   /** Absent in a kernel that carries no packets. @throws KERNEL_REFUSED, also if another program reads the nflog group */
   openSynSocket?(logGroup: number): SynSocket;
+  /** Reports the datagrams of an nflog group at once, until the signal aborts. @throws KERNEL_REFUSED */
+  tapDatagrams?(logGroup: number, receive: (datagram: Datagram) => void, signal: AbortSignal): Promise<void>;
+  /** The sender outlives this object, and keeps the namespace alive. @throws KERNEL_REFUSED */
+  openDatagramSender?(hopLimit: number): Promise<DatagramSender>;
   /** Creates a TUN device, and reads an nflog group. @throws KERNEL_REFUSED */
   openProbeLink?(name: string, logGroup: number): Promise<ProbeLink>;
 

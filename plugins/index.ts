@@ -23,9 +23,10 @@ export {
   watchResolver,
 } from "./docker/engine-dns/engine-process.ts";
 export { type DnsChange, installEngineDns, uninstallEngineDns } from "./docker/engine-dns/install.ts";
-export { cutOffFromDns, lanFix, otherResolvers } from "./docker/engine-dns/other-resolvers.ts";
+export { cutOffFromDns, hasOwnDns, lanFix, otherResolvers } from "./docker/engine-dns/other-resolvers.ts";
 export { DockerLabels } from "./docker/registrar/docker-labels.ts";
-export type { Attachment, ContainerFacts } from "./docker/registrar/facts.ts";
+export { type Attachment, type ContainerFacts, ownServersIn } from "./docker/registrar/facts.ts";
+export { markProcess } from "./docker/registrar/process-watch.ts";
 export { Registrar } from "./docker/registrar/registrar.ts";
 export { Restarter, type RestarterStatus } from "./docker/restarter/restarter.ts";
 export { containerName, containerNameCharsMax, shortId } from "./endpoint/container-name.ts";

@@ -84,6 +84,17 @@ export class Resolver {
     return this.#schemes.find((each) => each.domain === domain);
   }
 
+  /** Returns true if Docker itself would answer the question, were all containers on the client's host. */
+  async namesContainer(question: Question, client: Ip): Promise<boolean> {
+    const reverse = await this.#resolveReverse(question, nameLabels(lowerName(question.name)), client);
+    if (reverse?.rcode !== rcodes.NOERROR)
+      return (await this.#resolveNeighbour(question, client)) !== undefined;
+    // Only Docker's form of a reverse name lacks our domain.
+    return reverse.answers.some(
+      ({ data }) => data.kind === "PTR" && !this.schemeOf(nameLabels(lowerName(data.target))),
+    );
+  }
+
   isContainer(client: Ip): boolean {
     return this.#options.neighbours.networksOf(client).length > 0;
   }

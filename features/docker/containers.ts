@@ -4,6 +4,7 @@
  * receives them.
  */
 
+import { networkInterfaces } from "node:os";
 import { type AgentBackend, type ComponentStatus, statusRow } from "../../api/index.ts";
 import type { Ip } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
@@ -15,14 +16,17 @@ import type { Log, Teardown } from "../../daemon/process/index.ts";
 import type { NodeIpam } from "../../ipam/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
 import {
+  type ContainerFacts,
   type DockerLabels,
   type EndpointService,
   type EngineClient,
   endpointRef,
+  ownServersIn,
   Registrar,
 } from "../../plugins/index.ts";
 import type { differenceRows, Surroundings } from "./differences.ts";
 import type { EngineDns } from "./engine-dns.ts";
+import type { OwnDns } from "./own-dns/own-dns.ts";
 
 const problemsInRowMax = 3;
 
@@ -39,6 +43,7 @@ export interface ContainersOptions {
   readonly labels: DockerLabels;
   readonly names: Pick<ContainerNames, "learn">;
   readonly dns: EngineDns;
+  readonly ownDns: OwnDns;
   /** Returns true if other nodes have addresses of the network. */
   readonly spansHosts: (network: string) => boolean;
   readonly published: Surroundings["published"];
@@ -48,17 +53,24 @@ export interface ContainersOptions {
   readonly log: Log;
 }
 
-/** Returns the function that reports its rows of `status`. */
+export interface FollowedContainers {
+  running(): readonly ContainerFacts[];
+  isConnected(): boolean;
+  rows(): readonly ComponentStatus[];
+}
+
 export async function followContainers(
   options: ContainersOptions,
   teardown: Teardown,
-): Promise<() => readonly ComponentStatus[]> {
-  const { engine, node, nodeAddress, registry, ipam, cutOff, clock, labels, names, dns, log } = options;
+): Promise<FollowedContainers> {
+  const { engine, node, nodeAddress, registry, ipam, cutOff, clock, labels, names, dns, ownDns, log } =
+    options;
   /** Loaded with the first container. */
   let differences: typeof differenceRows | undefined;
   const loadDifferences = async () => {
     differences ??= (await import("./differences.ts")).differenceRows;
   };
+  const ending = new AbortController();
   const registrar = new Registrar({
     engine,
     registry: {
@@ -89,8 +101,14 @@ export async function followContainers(
         log.warn({ error, container: name }, "docker: add the routes for replies to a container");
       }
     },
+    onCreated(id) {
+      const inspect = async () => ({ dns: ownServersIn(await engine.inspect(id, ending.signal)) });
+      // The inspection after the start follows in any case.
+      ownDns.noteCreated(inspect).catch(() => undefined);
+    },
     onFacts: (facts) => {
       names.learn(facts);
+      ownDns.learn(facts);
       labels.learn(facts);
       loadDifferences().catch((error: unknown) =>
         log.warn({ error }, "docker: load the notes on differences"),
@@ -98,17 +116,32 @@ export async function followContainers(
     },
     log: (level, message, details) => log[level](details, `docker: ${message}`),
   });
-  teardown.add("containers", () => registrar.stop());
+  teardown.add("containers", () => {
+    ending.abort();
+    return registrar.stop();
+  });
   teardown.add(
     "cut-off containers",
     cutOff.onAdded(({ containerId }) => registrar.noteCutOff(containerId)),
   );
   await registrar.start();
-  return () => [
-    containersComponent(registrar),
-    ...dns.rows(registrar.containers(), options.spansHosts),
-    ...(differences?.(registrar.containers(), options) ?? []),
-  ];
+  const surroundings = { ...options, isDiverted: ownDns.serves, hasPublicIpv6 };
+  return {
+    running: () => registrar.containers(),
+    isConnected: () => registrar.status().engine === "connected",
+    rows: () => [
+      containersComponent(registrar),
+      ...dns.rows(registrar.containers(), options.spansHosts),
+      ...(differences?.(registrar.containers(), surroundings) ?? []),
+    ],
+  };
+}
+
+/** Global unicast is 2000::/3 (RFC 4291). */
+function hasPublicIpv6(): boolean {
+  return Object.values(networkInterfaces()).some((addresses) =>
+    addresses?.some(({ address }) => /^[23][\da-f]{3}:/.test(address)),
+  );
 }
 
 function containersComponent(registrar: Registrar): ComponentStatus {

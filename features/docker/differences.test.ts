@@ -1,11 +1,21 @@
 import { expect, test } from "vitest";
+import { parseIp } from "../../base/addr/index.ts";
 import type { ContainerFacts } from "../../plugins/index.ts";
-import { differenceRows } from "./differences.ts";
+import { differenceRows, type Surroundings } from "./differences.ts";
 
 const containers = [
   { name: "web", labels: {}, attachments: [{ network: "shop", addresses: [], names: [] }] },
   { name: "bridged", labels: {}, attachments: [] },
 ] as unknown as ContainerFacts[];
+
+const surroundings: Surroundings = {
+  engine: { dockerVersion: "29.1.0" },
+  spansHosts: () => true,
+  published: () => [],
+  elsewhere: () => [],
+  isDiverted: () => true,
+  hasPublicIpv6: () => false,
+};
 
 test.each([
   ["27.5.1", false],
@@ -15,9 +25,40 @@ test.each([
   ["29.1.0", false],
   ["", false],
 ])("differenceRows() names the mapped host names of Docker %j: %s", (dockerVersion, isAffected) => {
-  const surroundings = { spansHosts: () => false, published: () => [], elsewhere: () => [] };
   const rows = differenceRows(containers, { ...surroundings, engine: { dockerVersion } });
   expect(rows.map(({ summary }) => summary)).toEqual(
     isAffected ? [expect.stringMatching(/: web; upgrade Docker to 29\.1 or later$/)] : [],
   );
+});
+
+test("differenceRows() makes a difference that loses names a problem, unless the container accepts it", () => {
+  const rowsWith = (labels: ContainerFacts["labels"]) =>
+    differenceRows(
+      containers.map((each) => ({ ...each, labels, hasNdots: true })),
+      surroundings,
+    );
+  expect(rowsWith({ "heddle.accept": "host-gateway" })).toMatchObject([
+    {
+      state: "degraded",
+      problems: [{ code: "docker-difference", summary: expect.stringMatching(/: web$/) }],
+    },
+  ]);
+  expect(rowsWith({ "heddle.accept": "host-gateway, ndots" })).toEqual([]);
+});
+
+test.each([
+  [false, "ok"],
+  [true, "degraded"],
+])("differenceRows() judges a port without IPv6 by the host's public address: %s, %s", (isPublic, state) => {
+  const ip = parseIp("10.50.0.2");
+  const attachments = [{ network: "shop", addresses: [ip], names: [] }];
+  const rows = differenceRows(
+    containers.slice(0, 1).map((each) => ({ ...each, attachments })),
+    {
+      ...surroundings,
+      published: () => [{ protocol: "tcp", hostPort: 80, ip, port: 80 }],
+      hasPublicIpv6: () => isPublic,
+    },
+  );
+  expect(rows).toMatchObject([{ state, summary: expect.stringContaining("IPv6 addresses: web;") }]);
 });

@@ -1,13 +1,13 @@
 /**
  * Names the containers that behave differently across hosts than on one plain Docker host, for reasons that lie in the
- * engine. Each note is a row of the table in docs/guides/compose.md. A note is no problem, because the operator may want
- * exactly that. Pure.
+ * engine. Each difference is a row of a table in docs/guides/compose.md or docs/reference/compose.md. One that loses names
+ * or traffic is a problem, and any other is a remark. A container's label can accept either. Pure.
  */
-import type { ComponentStatus } from "../../api/index.ts";
+import { type ComponentStatus, statusRow } from "../../api/index.ts";
 import { familyOf, type Ip } from "../../base/addr/index.ts";
 import { someOf } from "../../base/text/index.ts";
-import { gateway4, type PublishedPort } from "../../overlay/index.ts";
-import type { ContainerFacts } from "../../plugins/index.ts";
+import type { PublishedPort } from "../../overlay/index.ts";
+import { type ContainerFacts, hasOwnDns } from "../../plugins/index.ts";
 import { composeLabels } from "../../registry/index.ts";
 
 /** These versions omit the conversion of an address from an IPAM plugin (moby, libnetwork/endpoint.go, getEtcHostsAddrs). */
@@ -19,16 +19,61 @@ export interface Surroundings {
   readonly published: () => readonly PublishedPort[];
   /** Returns the addresses of other hosts that have the name, as far as they are known without waiting. */
   readonly elsewhere: (name: string, network: string, project: string | undefined) => readonly Ip[];
+  /** Returns true if the agent sees the queries of a container to its own `dns`. */
+  readonly isDiverted: (container: ContainerFacts) => boolean;
+  readonly hasPublicIpv6: () => boolean;
 }
+
+interface Difference {
+  readonly id: string;
+  readonly what: string;
+  readonly containers: readonly ContainerFacts[];
+  readonly cure: string;
+  readonly isProblem?: boolean;
+  readonly show?: (container: ContainerFacts) => string;
+}
+
+const acceptLabel = "heddle.accept";
 
 export function differenceRows(
   containers: readonly ContainerFacts[],
-  { engine, spansHosts, published, elsewhere }: Surroundings,
+  surroundings: Surroundings,
 ): ComponentStatus[] {
+  const found = differencesOf(containers, surroundings).flatMap((difference) => {
+    const { id, what, cure, isProblem = false, show = ({ name }) => name } = difference;
+    const names = difference.containers
+      .filter((each) => !accepts(each, id))
+      .map(show)
+      .toSorted();
+    return names.length > 0 ? [{ id, what, names, cure, isProblem }] : [];
+  });
+  if (found.length === 0) return [];
+  const problems = found
+    .filter(({ isProblem }) => isProblem)
+    .map(({ id, what, names, cure }) => ({
+      code: "docker-difference" as const,
+      summary: `${what}: ${someOf(names)}`,
+      fix: `${cure}, or accept this with the label \`${acceptLabel}=${id}\``,
+    }));
+  const remarks = found
+    .filter(({ isProblem }) => !isProblem)
+    .map(({ what, names, cure }) => `${what}: ${someOf(names)}; ${cure}`);
+  const differences = found.map(({ names, ...each }) => ({ ...each, containers: someOf(names, 100) }));
+  const row = statusRow("docker differences", problems, { details: { differences } });
+  return [{ ...row, summary: [row.summary, ...remarks].filter(Boolean).join(". Also, ") }];
+}
+
+function accepts({ labels }: ContainerFacts, id: string): boolean {
+  return labels[acceptLabel]?.split(",").some((each) => each.trim() === id) ?? false;
+}
+
+function differencesOf(
+  containers: readonly ContainerFacts[],
+  { engine, spansHosts, published, elsewhere, isDiverted, hasPublicIpv6 }: Surroundings,
+): readonly Difference[] {
   const spread = containers.filter(({ attachments }) =>
     attachments.some(({ network }) => spansHosts(network)),
   );
-  const named = (has: (container: ContainerFacts) => unknown) => spread.filter(has).map(({ name }) => name);
   const hasReplicaElsewhere = ({ labels, attachments }: ContainerFacts) => {
     const service = labels[composeLabels.service]?.toLowerCase();
     const project = labels[composeLabels.project];
@@ -37,10 +82,7 @@ export function differenceRows(
   const portsAt = Map.groupBy(published(), ({ ip }) => ip);
   const portsOf = (container: ContainerFacts) =>
     addressesOf(container).flatMap((ip) => portsAt.get(ip) ?? []);
-  const withPorts = containers.flatMap((container) => {
-    const texts = portTexts(portsOf(container), hasIpv6(container));
-    return texts.length > 0 ? `${container.name} (${someOf(texts, 10)})` : [];
-  });
+  const textsOf = (container: ContainerFacts) => portTexts(portsOf(container), hasIpv6(container));
   const missesIpv6 = (container: ContainerFacts) => {
     const { portSettings = [] } = container;
     const forIpv4 = new Set(portSettings.flatMap(({ port, hostIp }) => (hostIp === "0.0.0.0" ? port : [])));
@@ -50,57 +92,66 @@ export function differenceRows(
       ports.some(({ hostIp, port, protocol }) => hostIp === undefined && !forIpv4.has(`${port}/${protocol}`))
     );
   };
-  const withMappedHostname = mapsHostnames.test(engine.dockerVersion)
-    ? containers.filter(({ attachments }) => attachments.length > 0)
-    : [];
-  const notes = [
-    note(
-      `Docker ${engine.dockerVersion} gives a container's own host name an address that begins with ::ffff:`,
-      withMappedHostname.map(({ name }) => name),
-      "upgrade Docker to 29.1 or later",
-    ),
-    note(
-      "Docker answers the name of a service with only this host's containers",
-      named(hasReplicaElsewhere),
-      "look up PROJECT-SERVICE to get all",
-    ),
-    note(
-      "containers with their own `dns` miss the names of other hosts",
-      named(({ dns }) => dns && dns[0] !== gateway4),
-      "remove `dns`, and give those servers to the agent with `--upstream`",
-    ),
-    note(
-      "containers with `ndots` miss the short names of other hosts",
-      named(({ hasNdots }) => hasNdots),
-      "remove `ndots` from `dns_opt`",
-    ),
-    note(
-      "`host-gateway` leads only to the ports of this host",
-      named(({ hasHostGateway }) => hasHostGateway),
-      "call the services of other hosts by their names",
-    ),
-    note("`docker port` omits published ports", withPorts, "read them in the status"),
-    note(
-      "the published ports of containers without IPv6 do not answer at the host's IPv6 addresses",
-      containers.filter(missesIpv6).map(({ name }) => name),
-      "enable IPv6 in the network, or publish the port on `0.0.0.0` if IPv4 is enough",
-    ),
-    note(
-      "containers without IPv6 name an IPv6 address for a port, which is closed, and will not start again",
-      containers.filter(hasRefusedPort).map(({ name }) => name),
-      "enable IPv6 in the network, or remove that port",
-    ),
-  ].flat();
-  if (notes.length === 0) return [];
-  const summary = notes.map(({ what, containers, cure }) => `${what}: ${someOf(containers)}; ${cure}`);
-  const differences = notes.map((each) => ({ ...each, containers: someOf(each.containers, 100) }));
+  const withoutIpv6 = containers.filter(missesIpv6);
   return [
-    { name: "docker differences", state: "ok", summary: summary.join(". Also, "), details: { differences } },
+    {
+      id: "mapped-hostname",
+      what: `Docker ${engine.dockerVersion} gives a container's own host name an address that begins with ::ffff:`,
+      containers: mapsHostnames.test(engine.dockerVersion)
+        ? containers.filter(({ attachments }) => attachments.length > 0)
+        : [],
+      cure: "upgrade Docker to 29.1 or later",
+    },
+    {
+      id: "local-replicas",
+      what: "Docker answers the name of a service with only this host's containers",
+      containers: spread.filter(hasReplicaElsewhere),
+      cure: "look up PROJECT-SERVICE to get all",
+    },
+    {
+      id: "own-dns",
+      what: "containers miss the names of other hosts, because the agent cannot see the queries to their own `dns`",
+      containers: spread.filter((each) => hasOwnDns(each) && !isDiverted(each)),
+      cure: "remove `dns`, and give those servers to the agent with `--upstream`",
+      isProblem: true,
+    },
+    {
+      id: "ndots",
+      what: "containers with `ndots` miss the short names of other hosts",
+      containers: spread.filter(({ hasNdots }) => hasNdots),
+      cure: "remove `ndots` from `dns_opt`",
+      isProblem: true,
+    },
+    {
+      id: "host-gateway",
+      what: "`host-gateway` leads only to the ports of this host",
+      containers: spread.filter(({ hasHostGateway }) => hasHostGateway),
+      cure: "call the services of other hosts by their names, and remove `host-gateway`",
+      isProblem: true,
+    },
+    {
+      id: "docker-port",
+      what: "`docker port` omits published ports",
+      containers: containers.filter((each) => portsOf(each).length > 0),
+      show: (each) => `${each.name} (${someOf(textsOf(each), 10)})`,
+      cure: "read them in the status",
+    },
+    {
+      id: "ipv6-clients",
+      what: "the published ports of containers without IPv6 do not answer at the host's IPv6 addresses",
+      containers: withoutIpv6,
+      cure: "enable IPv6 in the network, or publish the port on `0.0.0.0` if IPv4 is enough",
+      // Nearly every host has some IPv6 address, but clients come by a public one.
+      isProblem: withoutIpv6.length > 0 && hasPublicIpv6(),
+    },
+    {
+      id: "ipv6-port",
+      what: "containers without IPv6 name an IPv6 address for a port, which is closed, and will not start again",
+      containers: containers.filter(hasRefusedPort),
+      cure: "enable IPv6 in the network, or remove that port",
+      isProblem: true,
+    },
   ];
-}
-
-function note(what: string, containers: readonly string[], cure: string) {
-  return containers.length > 0 ? [{ what, containers: containers.toSorted(), cure }] : [];
 }
 
 function addressesOf({ attachments }: ContainerFacts): readonly Ip[] {

@@ -5,7 +5,7 @@
 
 import { join } from "node:path";
 import type { ComponentStatus } from "../../api/index.ts";
-import { hostCidr } from "../../base/addr/index.ts";
+import { addressCount, cidrContainsCidr, hostCidr } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError, isErrorCode, isFabricError } from "../../base/errors/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
@@ -36,6 +36,7 @@ const changeMs = 1700;
 
 export interface DockerNetworkOptions {
   readonly limits?: ProcessLimits["endpoints"];
+  readonly node: string;
   readonly dataplane: Dataplane;
   readonly client: Pick<ControlClient, "http">;
   readonly failover: { over(): Promise<void> };
@@ -166,6 +167,12 @@ function fabricPlan({ dataplane, client, fabric, ...options }: DockerNetworkOpti
       const cidr = hostCidr(ip);
       return dataplane.view.prefixes.values().some((claims) => claims.some((each) => each.cidr === cidr));
     },
+    blocksIn: (pool) =>
+      [...dataplane.view.prefixes].flatMap(([node, claims]) =>
+        claims
+          .filter(({ cidr }) => cidrContainsCidr(pool, cidr) && addressCount(cidr) > 1n)
+          .map(({ cidr }) => ({ cidr, isOwn: node === options.node })),
+      ),
     create: (spec) =>
       withinTime(options, `create network "${spec.name}"`, async (signal) => {
         const made = change("POST", "/v1/heddle/networks", spec, signal).catch((error: unknown) => {

@@ -6,17 +6,19 @@ import {
   connectionPart,
   containerNamesPart,
   dataplanePart,
+  dnsPart,
   journalPart,
   nodePart,
   registrationsPart,
   underlayPart,
 } from "../../daemon/agent/index.ts";
 import { dockerSocket } from "../../daemon/process/index.ts";
-import { DockerLabels } from "../../plugins/index.ts";
-import { followContainers } from "./containers.ts";
+import { DockerLabels, markProcess } from "../../plugins/index.ts";
+import { type FollowedContainers, followContainers } from "./containers.ts";
 import { openDockerNetwork } from "./docker-network.ts";
 import { openEngineDns } from "./engine-dns.ts";
 import { enginePart } from "./engine-part.ts";
+import { openOwnDns } from "./own-dns/own-dns.ts";
 import { rememberedSockets } from "./plugin-socket.ts";
 
 /** Has the labels of the containers, for network policies, and the engine's bridges, for DNS. */
@@ -42,12 +44,28 @@ export const registrarPart = agentPart({
     dataplane: dataplanePart,
     names: containerNamesPart,
     catalog: catalogPart,
+    journal: journalPart,
+    dnsService: dnsPart,
   },
   async open({ options, kernel, clock, log, teardown, parts }, needed) {
     const { node, underlay, facts, engine, registrations, dataplane, names } = needed;
     const { labels, dns } = facts;
     if (!engine || !dns) return {};
-    const status = await followContainers(
+    let containers: FollowedContainers | undefined;
+    const ownDns = await openOwnDns(
+      {
+        kernel,
+        clock,
+        containers: () => containers?.running(),
+        isVisible: ({ pid, id }) => markProcess(pid, id) !== undefined,
+        answer: (query, client) => needed.dnsService.answerForContainer(query, client),
+        onFailure: (error) =>
+          log.warn({ error }, "docker: divert the queries of containers with their own dns"),
+      },
+      needed.journal,
+      teardown,
+    );
+    containers = await followContainers(
       {
         engine,
         kernel,
@@ -60,6 +78,7 @@ export const registrarPart = agentPart({
         labels,
         names,
         dns,
+        ownDns,
         spansHosts: (network) =>
           dataplane.view.prefixes
             .entries()
@@ -80,15 +99,40 @@ export const registrarPart = agentPart({
       },
       teardown,
     );
-    return { status };
+    const { rows, isConnected } = containers;
+    return {
+      status: rows,
+      // Only Docker takes an interface over. Without the engine's API, no inspection would end the wait of a query.
+      admit: async ({ handover, addresses }) =>
+        handover && isConnected() ? ownDns.expect(addresses) : undefined,
+    };
+  },
+  async purge({ kernel }) {
+    const { ownDnsTable, removal } = await import("./own-dns/table.ts");
+    const { family, table } = ownDnsTable;
+    // Only an agent that was killed leaves it.
+    if (!(await kernel.nftTable(family, table))) return {};
+    return {
+      async undo(isDryRun) {
+        if (!isDryRun) await kernel.nftApply(removal);
+        return [`nft delete table ${family} ${table}`];
+      },
+    };
   },
 });
 
 export const dockerDriverPart = agentPart({
   name: "docker-driver",
-  needs: { journal: journalPart, engine: enginePart, connection: connectionPart, dataplane: dataplanePart },
-  async open({ options, kernel, clock, log, teardown }, { journal, engine, connection, dataplane }) {
+  needs: {
+    node: nodePart,
+    journal: journalPart,
+    engine: enginePart,
+    connection: connectionPart,
+    dataplane: dataplanePart,
+  },
+  async open({ options, kernel, clock, log, teardown }, { node, journal, engine, connection, dataplane }) {
     const docker = await openDockerNetwork({
+      node: node.name,
       dataplane,
       client: connection.client,
       failover: connection.failover,

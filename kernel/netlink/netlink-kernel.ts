@@ -12,6 +12,7 @@ import type { Flow, FlowFilter } from "../conntrack/flow.ts";
 import { deleteFlows, netfilterProtocol } from "../conntrack/flows.ts";
 import { EventFeed } from "../event-feed.ts";
 import type {
+  Datagram,
   Kernel,
   KernelEvent,
   KernelTopic,
@@ -335,6 +336,15 @@ export class NetlinkKernel implements Kernel {
 
   openSynSocket(logGroup: number) {
     return openSynSocket(logGroup, this.#within);
+  }
+
+  async tapDatagrams(logGroup: number, receive: (datagram: Datagram) => void, signal: AbortSignal) {
+    (await import("../packets/datagram-tap.ts")).tapDatagrams(logGroup, receive, signal, this.#within);
+  }
+
+  async openDatagramSender(hopLimit: number) {
+    const { openDatagramSender } = await import("../packets/datagram-tap.ts");
+    return this.#within(() => openDatagramSender(hopLimit));
   }
 
   async openProbeLink(name: string, logGroup: number) {

@@ -3,7 +3,7 @@
  * in the IPv4 header's identification and checksum (raw(7)). The checksums of UDP and TCP are computed here.
  */
 import { familyOf, type Ip, ipFromBytes, ipToBytes } from "../../base/addr/index.ts";
-import type { OutgoingPacket, ReceivedReset, SynSegment } from "../kernel.ts";
+import type { Datagram, ReceivedReset, SynSegment } from "../kernel.ts";
 
 interface Transport {
   readonly protocol: number;
@@ -24,13 +24,16 @@ const synOptions = Uint8Array.of(2, 4, 4, 196);
 const synHeaderBytes = tcpHeaderBytes + synOptions.length;
 const tcpFlag = { syn: 2, reset: 4 } as const;
 
-export function packetBytes({ source, destination, sourcePort, port, payload }: OutgoingPacket): Buffer {
+export function packetBytes(
+  { source, destination, sourcePort, port, payload }: Datagram,
+  hopLimit = udp.hopLimit,
+): Buffer {
   const datagram = Buffer.alloc(udpHeaderBytes + payload.length);
   datagram.writeUInt16BE(sourcePort, 0);
   datagram.writeUInt16BE(port, 2);
   datagram.writeUInt16BE(datagram.length, 4);
   datagram.set(payload, udpHeaderBytes);
-  return withIpHeader(source, destination, udp, datagram);
+  return withIpHeader(source, destination, { ...udp, hopLimit }, datagram);
 }
 
 /** The payload is zeros. A reset acknowledges the SYN flag and the payload (RFC 9293 section 3.10.7.1). */

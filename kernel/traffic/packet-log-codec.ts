@@ -4,6 +4,7 @@
  */
 import { ipFromBytes } from "../../base/addr/index.ts";
 import { readTuple } from "../conntrack/flow-codec.ts";
+import type { Datagram } from "../kernel.ts";
 import { Attributes, readAttributes, readNetworkU32 } from "../netlink/message-reader.ts";
 import type { MessageWriter } from "../netlink/message-writer.ts";
 import { nftHeaderLength } from "../netlink/nft-queries.ts";
@@ -11,7 +12,7 @@ import { type Connection, hasPorts, type LoggedPacket, protocolName } from "./tr
 
 /** The high byte is NFNL_SUBSYS_ULOG. */
 export const logMessageType = { packet: 0x400, config: 0x401 } as const;
-const config = { command: 1, mode: 2, timeout: 4, flags: 6 } as const;
+const config = { command: 1, mode: 2, timeout: 4, threshold: 5, flags: 6 } as const;
 const nfula = { header: 1, mark: 2, link: 4, bridgePort: 6, payload: 9, prefix: 10, conntrack: 18 } as const;
 const bindCommand = 1;
 const copyPacket = 2;
@@ -32,6 +33,28 @@ export function writeLogBinding(writer: MessageWriter, group: number): void {
     .attributeU8(config.command, bindCommand)
     .attribute(config.mode, Uint8Array.of(0, 0, 0, copiedBytes, copyPacket, 0))
     .attribute(config.timeout, Uint8Array.of(0, 0, 0, flushCentiseconds));
+}
+
+/** Binds a group whose packets Linux delivers whole, and each at once. */
+export function writeWholePacketBinding(writer: MessageWriter, group: number): void {
+  writeGroup(writer, group)
+    .attributeU8(config.command, bindCommand)
+    .attribute(config.mode, Uint8Array.of(0, 0, 0xff, 0xff, copyPacket, 0))
+    .attribute(config.threshold, Uint8Array.of(0, 0, 0, 1));
+}
+
+/** Undefined unless it is a UDP datagram of IPv4. @throws KERNEL_BAD_MESSAGE */
+export function readLoggedDatagram(body: Buffer): Datagram | undefined {
+  const packet = readAttributes(body, nftHeaderLength).get(nfula.payload);
+  const header = packet && (packet[0] ?? 0) >> 4 === 4 ? readIpv4(packet) : undefined;
+  if (!header || protocolName(header.protocol) !== "udp" || header.transport.length < 8) return undefined;
+  return {
+    source: ipFromBytes(header.source),
+    sourcePort: header.transport.readUInt16BE(0),
+    destination: ipFromBytes(header.destination),
+    port: header.transport.readUInt16BE(2),
+    payload: header.transport.subarray(8),
+  };
 }
 
 /** Asks for the conntrack entry of each packet. */

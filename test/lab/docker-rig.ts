@@ -115,6 +115,7 @@ function planOf(node: DockerNode): FabricPlan {
     networks: () => [...networks.values()],
     network: (name) => networks.get(name),
     isClaimed: () => false,
+    blocksIn: () => [],
     create: async (spec) => {
       if (node.planHangs) return new Promise<never>(() => undefined);
       networks.set(spec.name, await authority.createNetwork(spec));

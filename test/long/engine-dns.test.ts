@@ -250,11 +250,27 @@ test("the command and the status name a macvlan network, and the fix returns out
   expect(row()).not.toContain("camera");
 });
 
-test("the error for port 53 on all addresses names a form that works", () => {
-  const everywhere = ["run", "--rm", "--network", "front", "-p", "53:53/udp", image, "/bin/true"];
+test("port 53 can be published beside the agent; beside another name server, the error names a form that works", async () => {
+  const everywhere = [
+    "run",
+    "--rm",
+    "--network",
+    "front",
+    "-p",
+    "53:53/udp",
+    "-p",
+    "53:53",
+    image,
+    "/bin/true",
+  ];
+  first.docker(...everywhere);
+  const flags = ["--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--bind-interfaces"];
+  const stub = h1.start(["dnsmasq", ...flags, "--listen-address=127.0.0.53"]);
+  await waitFor("dnsmasq", () => stub.stderr.includes("started") || undefined);
   expect(first.tryDocker(...everywhere).stderr).toContain("HOST_ADDRESS:53:53");
   run(first, "front", "hole", "-p", `${h1.address}:53:53/udp`, "-p", `${h1.address}:53:53/tcp`);
   expect(lookUp(first, "client", "remote")).toHaveLength(1);
+  await stub.stop();
 });
 
 test("two projects in one network each find their own db, and the other one by its full name", async () => {

@@ -103,6 +103,8 @@ export const nodeProblems = {
   "docker-plugin-missing": {},
   /** Containers of Docker wait for the agent. */
   "docker-containers-waiting": {},
+  /** Containers lose names or traffic that they would have on one Docker host. */
+  "docker-difference": {},
   /** Containers in Heddle's networks use another resolver. */
   "docker-other-resolver": { isForDoctor: true },
   /** Containers of macvlan or ipvlan networks cannot reach Heddle, which is the name server of their engine. */

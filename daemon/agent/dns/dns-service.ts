@@ -102,6 +102,11 @@ export class DnsService {
     return this.#host.explain(question);
   }
 
+  /** Returns the reply if a query that was meant for another server asks for a container. */
+  answerForContainer(query: Uint8Array, client: Ip): Promise<Uint8Array | undefined> {
+    return (this.#gateway ?? this.#host).answerForContainer(query, client);
+  }
+
   components(): readonly ComponentStatus[] {
     const { listen, nameCount } = this.#options;
     const host = this.#host.stats();

@@ -24,6 +24,7 @@ import { drawnOwner, isDockerOwner, namedOwner } from "./owners.ts";
 import { candidateCount } from "./pool-draw.ts";
 import { gatewayKey, poolInvalid } from "./pool-driver.ts";
 import type { DockerEndpoint, DockerPool } from "./records.ts";
+import { singleAddresses } from "./subnets.ts";
 
 const addressTypeKey = "RequestAddressType";
 /** Maximum number of addresses of an `--ip-range` to try for one container. */
@@ -159,6 +160,11 @@ export class AddressDriver {
     const { range } = pool;
     const record = plan.network(network)?.pools.find(({ cidr }) => cidr === pool.cidr);
     if (range && record && cidrPrefix(range) > record.blockPrefix) return this.#byName(range, network);
+    if (pool.mayHaveFixed && record) {
+      const turn = Buffer.from(random(2)).readUInt16BE();
+      const singles = singleAddresses(pool.cidr, record.blockPrefix, plan.blocksIn(pool.cidr), turn);
+      if (singles.length > 0) return this.#byName(pool.cidr, network, singles);
+    }
     const request = { network, owner: drawnOwner(random), families: [cidrFamily(pool.cidr)] };
     return only(await addresses.allocate(range ? { ...request, within: range } : request));
   }
@@ -167,11 +173,15 @@ export class AddressDriver {
    * Requests single addresses, one after the other, from a range smaller than a block: other nodes may hold a
    * part of that block.
    */
-  async #byName(range: Cidr, network: string): Promise<Ip> {
+  async #byName(
+    range: Cidr,
+    network: string,
+    candidates: readonly Ip[] = Array.from({ length: candidateCount(range) }, (_, at) => cidrNth(range, at)),
+  ): Promise<Ip> {
     const { addresses, plan } = this.#options;
     let tries = 0;
-    for (let at = 0; at < candidateCount(range) && tries < rangeTriesMax; at++) {
-      const ip = cidrNth(range, at);
+    for (const ip of candidates) {
+      if (tries === rangeTriesMax) break;
       if (addresses.leaseAt(ip) || plan.isClaimed(ip)) continue;
       tries++;
       try {

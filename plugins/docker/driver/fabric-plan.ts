@@ -34,12 +34,19 @@ export interface PlannedSpec {
   readonly labels?: Readonly<Record<string, string>>;
 }
 
+export interface ClaimedBlock {
+  readonly cidr: Cidr;
+  readonly isOwn: boolean;
+}
+
 /** This node's view of the address plan, and methods to change it. */
 export interface FabricPlan {
   networks(): readonly PlannedNetwork[];
   network(name: string): PlannedNetwork | undefined;
   /** True for a single address that is claimed anywhere in the fabric. */
   isClaimed(ip: Ip): boolean;
+  /** Returns the blocks of a pool that nodes hold, without single addresses. */
+  blocksIn(pool: Cidr): readonly ClaimedBlock[];
   /** Creates a network; resolves when this node knows it. Succeeds if one with this name and these pools exists. */
   create(spec: PlannedSpec): Promise<void>;
   /** Releases this node's empty blocks of the network and deletes the network. @throws IPAM_NETWORK_IN_USE */

@@ -75,6 +75,7 @@ export class PoolDriver {
       cidr,
       ...(range && range !== cidr && { range }),
       ...(requestedNetwork !== undefined && { wanted: requestedNetwork }),
+      ...(requestedNetwork !== undefined && message.Pool !== "" && !range && { mayHaveFixed: true }),
       ...(network !== undefined && { network }),
       reserved: [],
       createdAtMs: clock.wallMs(),

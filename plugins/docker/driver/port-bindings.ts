@@ -5,11 +5,12 @@
  */
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
+import { readFile } from "node:fs/promises";
 import { type AddressInfo, createServer } from "node:net";
 import * as z from "zod";
-import { familyOf, type Ip, parseIp } from "../../../base/addr/index.ts";
+import { familyOf, type Ip, ipFromBytes, parseIp } from "../../../base/addr/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
-import type { PublishedPort } from "../../../overlay/index.ts";
+import { gateway4, type PublishedPort } from "../../../overlay/index.ts";
 import type { PortRequest } from "../../endpoint/endpoint.ts";
 import { collides, resolvePorts } from "../../endpoint/published-ports.ts";
 import { type PortBinding, portMap } from "./messages.ts";
@@ -25,6 +26,8 @@ const protocols: Readonly<Record<number, PublishedPort["protocol"]>> = { 6: "tcp
 /** Maximum number of attempts to find a free port, when Docker requests any. */
 const anyPortTriesMax = 16;
 const dnsPort = 53;
+/** DNS, and DNS over TLS. */
+const gatewayPorts = [dnsPort, 853];
 
 /** @throws DOCKER_PORT_INVALID */
 export function bindingsIn(options: Readonly<Record<string, unknown>>): readonly PortBinding[] {
@@ -135,7 +138,10 @@ export const probePort: PortProbe = async ({ protocol, hostIp, hostPort, ip, por
     await once(socket, "listening");
     return hostPort || (socket.address() as AddressInfo).port;
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "EADDRNOTAVAIL") return undefined;
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === "EADDRINUSE" && host === "0.0.0.0" && (await isOnlyAtGateway(protocol, hostPort)))
+      return hostPort;
+    if (code !== "EADDRNOTAVAIL") return undefined;
     throw invalid(
       `port ${containerPort} at ${host}`,
       "this host does not have that address; name one of its addresses",
@@ -145,10 +151,24 @@ export const probePort: PortProbe = async ({ protocol, hostIp, hostPort, ip, por
   }
 };
 
+/**
+ * Returns true if the agent's DNS for containers is the only listener on the port. The packet filter exempts that address
+ * from published ports, so both can work. A listener of IPv6 on all addresses would have kept the agent from its port.
+ */
+async function isOnlyAtGateway(protocol: PublishedPort["protocol"], port: number): Promise<boolean> {
+  if (!gatewayPorts.includes(port)) return false;
+  // proc_net(5): the address is in the host's byte order, and a listening socket has no remote address.
+  const table = await readFile(`/proc/self/net/${protocol}`, "latin1");
+  const listeners = [...table.matchAll(/^ *\d+: (\w{8}):(\w{4}) 0{8}:0{4} /gm)]
+    .filter(([, , number = ""]) => Number.parseInt(number, 16) === port)
+    .map(([, address = ""]) => ipFromBytes(Buffer.from(address, "hex").reverse()));
+  return listeners.length > 0 && listeners.every((ip) => ip === gateway4);
+}
+
 function portTaken({ protocol, hostIp = parseIp("0.0.0.0"), hostPort }: PortRequest): FabricError {
   const cause =
     hostPort === dnsPort && hostIp === "0.0.0.0"
-      ? "Heddle's DNS has that port at 169.254.1.1; name an address of the host, as in HOST_ADDRESS:53:53"
+      ? "another container or a name server such as systemd-resolved has it; name a free address, as in HOST_ADDRESS:53:53"
       : "the port is already allocated by another container or program on this host; choose another";
   return new FabricError(
     "DOCKER_PORT_TAKEN",

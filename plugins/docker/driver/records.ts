@@ -20,6 +20,8 @@ export interface DockerPool {
   readonly cidr: Cidr;
   /** `--ip-range`: the source of this engine's addresses. */
   readonly range?: Cidr;
+  /** The subnet was named as in a Compose file, and without a range, so any of its addresses may be a fixed one. */
+  readonly mayHaveFixed?: true;
   /** `--ipam-opt heddle.network`. */
   readonly wanted?: string;
   /**

@@ -18,6 +18,10 @@ const fixes = {
   pending: `${restart}, so that it reads its new DNS setting`,
 } as const;
 
+export function hasOwnDns({ dns = [] }: Pick<ContainerFacts, "dns">): boolean {
+  return dns.length > 0 && dns[0] !== gateway4;
+}
+
 /** @param resolver of the engine; undefined if it is unknown */
 export function otherResolvers(
   containers: readonly Pick<ContainerFacts, "name" | "dns" | "attachments">[],

@@ -26,6 +26,7 @@ interface EngineApi {
  * change the members.
  */
 const watchedEvents = [
+  "create",
   "start",
   "restart",
   "kill",

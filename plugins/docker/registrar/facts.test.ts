@@ -36,6 +36,25 @@ const inspection = {
 };
 
 describe("an inspection", () => {
+  test.each([
+    ["False", [], true],
+    ["True", [], false],
+    ["True", ["db"], true],
+  ])(
+    "gives PROJECT-SERVICE to a container with oneoff=%s and the aliases %j: %s",
+    (oneoff, Aliases, isNamed) => {
+      const compose = "com.docker.compose";
+      const Labels = {
+        [`${compose}.project`]: "shop",
+        [`${compose}.service`]: "db",
+        [`${compose}.oneoff`]: oneoff,
+      };
+      const NetworkSettings = { Networks: { shop: { IPAddress: "10.1.0.5", Aliases } } };
+      const facts = readFacts({ ...inspection, Config: { Labels }, NetworkSettings }, inShop, limits);
+      expect(facts?.attachments[0]?.names.includes("shop-db")).toBe(isNamed);
+    },
+  );
+
   test("is reduced to the data for services and names", () => {
     expect(readFacts(inspection, inShop, limits)).toEqual({
       id: inspection.Id,

@@ -4,7 +4,7 @@
  */
 import * as z from "zod";
 import { type Ip, isIp, isLinkLocal, isLoopback, parseIp } from "../../../base/addr/index.ts";
-import { composeName } from "../../../registry/index.ts";
+import { composeLabels, composeName } from "../../../registry/index.ts";
 import { type PortSetting, portBindings, portSettingsIn } from "../engine/port-settings.ts";
 import type { RegistrarLimits } from "./limits.ts";
 import { signalNumber } from "./stop-signal.ts";
@@ -157,6 +157,9 @@ export function readFacts(
   if (!parsed.success || !parsed.data.State.Running) return undefined;
   const { Id: id, Name, State, Config, HostConfig, NetworkSettings } = parsed.data;
   const name = Name.replace(/^\//, "");
+  // Compose gives the container of `run` the name of its service only with `--use-aliases`.
+  const isOneOff = Config.Labels?.["com.docker.compose.oneoff"] === "True";
+  const service = Config.Labels?.[composeLabels.service] ?? "";
   const ofCompose = composeName(Config.Labels ?? {}) ?? "";
   const [, sharesNetworkOf] = /^container:(.+)/.exec(HostConfig.NetworkMode) ?? [];
   const networkIds = Object.values(NetworkSettings.Networks ?? {}).flatMap(
@@ -169,8 +172,9 @@ export function readFacts(
     ([dockerNetwork, joined]): Attachment[] => {
       const addresses = [joined.IPAddress, joined.GlobalIPv6Address].filter(isIp).map(parseIp);
       const network = addresses.map(networkOf).find((found) => found !== undefined);
+      const aliases = [...(joined.Aliases ?? []), ...(joined.DNSNames ?? [])];
       const names = new Set(
-        [name, ...(joined.Aliases ?? []), ...(joined.DNSNames ?? []), id.slice(0, 12), ofCompose]
+        [name, ...aliases, id.slice(0, 12), isOneOff && !aliases.includes(service) ? "" : ofCompose]
           .filter(Boolean)
           .map((each) => each.toLowerCase()),
       );
@@ -222,6 +226,11 @@ export function readFacts(
     ...(HostConfig.DnsOptions?.some((each) => /^ndots:0*[1-9]/.test(each)) && { hasNdots: true }),
     endpointIds: Object.values(NetworkSettings.Networks ?? {}).flatMap(({ EndpointID }) => EndpointID || []),
   };
+}
+
+/** Returns the own name servers of a container, which need not run. */
+export function ownServersIn(inspection: unknown): readonly string[] {
+  return inspectionSchema.pick({ HostConfig: true }).safeParse(inspection).data?.HostConfig.Dns ?? [];
 }
 
 /**

@@ -132,6 +132,8 @@ function readHeddle(table: FieldTable, name: string, value: string): boolean {
     table.set(undefined, "name", value);
     return true;
   }
+  // It concerns the status, and no service.
+  if (name === "accept") return true;
   const [, spec, rest] = /^service\.([^.]+)(?:\.(.+))?$/.exec(name) ?? [];
   if (spec === undefined) return setKnown(table, undefined, name, value);
   const [port] = portOf(spec);

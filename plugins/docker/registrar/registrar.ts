@@ -39,6 +39,8 @@ export interface RegistrarOptions {
   readonly nodeAddress: Ip;
   readonly clock: Clock;
   readonly log: RegistrarLog;
+  /** Called when the engine has created a container, which does not run yet. */
+  readonly onCreated?: (id: string) => void;
   /** Called after each inspection of a running container. */
   readonly onFacts?: (facts: ContainerFacts) => void;
   /** Awaited before a container with several networks is registered. Its pid is valid on this host. Must not throw. */
@@ -230,7 +232,8 @@ export class Registrar {
       for await (const event of events) {
         this.#lastContactMs = Math.max(this.#lastContactMs, event.atMs);
         if (event.networkId !== undefined) this.#options.onNetwork?.(event.networkId);
-        this.#dispatch({ kind: "happened", event });
+        if (event.action === "create") this.#options.onCreated?.(event.containerId);
+        else this.#dispatch({ kind: "happened", event });
       }
     } finally {
       old.cancel();

@@ -396,6 +396,10 @@ const plan: Plan = {
     [70, "test/e2e/server-without-member.test.ts"],
     [420, "test/long/bulk-changes.test.ts"],
   ],
+  share7: [
+    [150, "test/compose/life.test.ts"],
+    [80, "test/long/own-dns.test.ts"],
+  ],
 };
 
 /** Returns all test files, in the order of their tiers. @throws if a file has no tier, or a row has no file */

@@ -10,6 +10,7 @@ export const tiers = [
   "share4",
   "share5",
   "share6",
+  "share7",
 ] as const;
 export type Tier = (typeof tiers)[number];
 

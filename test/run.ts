@@ -15,7 +15,7 @@ import { checkSandboxPrivileges, runInSandbox } from "./world.ts";
 
 const usage = `npm test                          run the tier quick of test/plan.ts
 npm test -- ipam/                 run the files of any tier whose path contains this text
-npm test -- --tier landing        run another tier: landing, share1 to share6, share (that of this commit), shares or all
+npm test -- --tier landing        run another tier: landing, share1 to share7, share (that of this commit), shares or all
 npm test -- --record              also write the measured seconds into test/plan.ts
 
 Other options go to Vitest, such as -t TITLE; \`npx vitest --help\` lists them.

@@ -1,7 +1,7 @@
 /**
  * The differential test of Compose files. Plain Docker is the specification: each file runs on one plain engine, and on
  * Heddle across two hosts, and both must give the same observations. A difference is accepted only if the case expects it,
- * the guide's table lists it, and `heddle status` names its container and its cure.
+ * the manual lists it, and `heddle status` names its container and its cure. The comparison is repeated after each step.
  *
  * The three engines start once, and the cases run one after the other.
  */
@@ -15,9 +15,10 @@ import { askApi, componentsOf } from "../lab/local-api.ts";
 import { OutsideNames, outsideDns, outsideServer } from "../lab/outside-names.ts";
 import { acrossHosts, fabricNetworks, hostsOf } from "./across-hosts.ts";
 import { type ComposeCase, mapValues } from "./compose-case.ts";
-import { Deployment } from "./deployment.ts";
-import { listedDifferences, mappedHostname, namesCure } from "./listed-differences.ts";
-import { type Observations, observe } from "./observations.ts";
+import { allEnded, Deployment } from "./deployment.ts";
+import { judge, type Observed } from "./judge.ts";
+import { edited, stepsOf } from "./life.ts";
+import { observe } from "./observations.ts";
 import { buildStandIn, standInImage } from "./stand-in.ts";
 import { plainSocket } from "./traefik.ts";
 
@@ -65,20 +66,32 @@ export class Comparison {
     await this.#fabric.connected();
   }
 
-  async compare(given: ComposeCase): Promise<Outcome> {
-    const deployments = await this.#prepare(given);
-    const complaints: string[] = [];
+  /** @param onStep learns the new complaints of each step */
+  async compare(
+    first: ComposeCase,
+    onStep?: (step: string, complaints: readonly string[]) => void,
+  ): Promise<Outcome> {
+    const { deployments, write } = await this.#prepare(first);
+    /** The step after which each complaint arose. */
+    const complaints = new Map<string, string>();
     const occurred = new Set<object>();
+    let given = first;
     let observationCount = 0;
     let status: readonly string[] | undefined;
     try {
-      for (const step of ["up", ...given.steps]) {
-        for (const command of step.split(";"))
-          await Promise.all(deployments.map((each) => each.compose(command)));
-        const round = await this.#settled(given, deployments);
+      for (const step of stepsOf(first)) {
+        for (const command of step.split(";").map((each) => each.trim())) {
+          const next = edited(given, command);
+          given = next ?? given;
+          if (next) write(next);
+          else await allEnded(deployments.map((each) => each.compose(command)));
+        }
+        const round = await this.#settled(given, deployments, (text) => !complaints.has(text));
         observationCount += round.observationCount;
-        complaints.push(...round.complaints.map((complaint) => `after ${step}: ${complaint}`));
+        for (const complaint of round.complaints) complaints.set(complaint, step);
         for (const each of round.occurred) occurred.add(each);
+        for (const each of deployments) each.rememberAddresses();
+        onStep?.(step, round.complaints);
         status ??= this.#status()
           .filter(({ name, state }) => state !== "ok" || name.startsWith("docker"))
           .map(({ name, state, summary }) => `${name}: ${state}: ${summary}`);
@@ -86,11 +99,15 @@ export class Comparison {
     } finally {
       await Promise.all(deployments.map((each) => each.remove()));
     }
-    const gone = given.differences.filter((each) => !occurred.has(each));
-    complaints.push(
-      ...gone.map(({ id, container }) => `the difference ${id} of ${container} no longer occurs`),
-    );
-    return { observationCount, complaints, status: status ?? [] };
+    const gone = first.differences
+      .filter((each) => !occurred.has(each))
+      .map(({ id, container }) => `the difference ${id} of ${container} no longer occurs`);
+    onStep?.("the end", gone);
+    return {
+      observationCount,
+      complaints: [...complaints.entries().map(([text, step]) => `after ${step}: ${text}`), ...gone],
+      status: status ?? [],
+    };
   }
 
   async dispose(): Promise<void> {
@@ -98,8 +115,8 @@ export class Comparison {
     await this.#fabric.dispose();
   }
 
-  /** Creates the networks that must exist before `up`. Returns the plain deployment, and Heddle's. */
-  async #prepare(given: ComposeCase): Promise<readonly [Deployment, Deployment]> {
+  /** Creates the networks that must exist before `up`. Returns the plain deployment and Heddle's, and the writer of their files. */
+  async #prepare(given: ComposeCase) {
     const { project } = given;
     const inFabric = fabricNetworks(given, () => ++this.#networkCount);
     for (const body of Object.values(inFabric)) askApi(this.#fabric.host(0), "networks", { body });
@@ -111,23 +128,33 @@ export class Comparison {
       for (const engine of this.#engines)
         engine.docker(...(inFabric[key] ? [...createNetwork, option] : ["network", "create"]), name);
     }
-    const services = mapValues(project.services, (service, name) =>
-      hostsOf(given, name).length > 1 ? { ...service, scale: 2 * (service.scale ?? 1) } : service,
-    );
-    return [
-      new Deployment({ ...project, services }, [this.#plain], () => [0]),
-      new Deployment(acrossHosts(project, inFabric), this.#engines, (name) => hostsOf(given, name)),
-    ];
+    const plain = new Deployment([this.#plain], () => [0]);
+    const heddle = new Deployment(this.#engines, (name) => hostsOf(given, name));
+    const write = ({ project }: ComposeCase) => {
+      const services = mapValues(project.services, (service, name) =>
+        hostsOf(given, name).length > 1 ? { ...service, scale: 2 * (service.scale ?? 1) } : service,
+      );
+      plain.write({ ...project, services });
+      heddle.write(acrossHosts(project, inFabric));
+    };
+    write(given);
+    return { deployments: [plain, heddle] as const, write };
   }
 
-  /** Repeats the comparison until it has no complaint, because names and routes follow a start with a delay. */
-  async #settled(given: ComposeCase, [plain, heddle]: readonly [Deployment, Deployment]) {
+  /** Repeats the comparison until it has no new complaint, because names and routes follow a start with a delay. */
+  async #settled(
+    given: ComposeCase,
+    [plain, heddle]: readonly [Deployment, Deployment],
+    isNew: (complaint: string) => boolean,
+  ) {
     const endMs = performance.now() + settleMs;
     for (let rounds = 1; ; rounds++) {
       const expected = await this.#observe(given, plain);
       const found = await this.#observe(given, heddle);
       const round = judge(given, expected, found, this.#status());
-      if (round.complaints.length === 0 || (rounds >= roundsMin && performance.now() > endMs)) return round;
+      const complaints = round.complaints.filter(isNew);
+      if (complaints.length === 0 || (rounds >= roundsMin && performance.now() > endMs))
+        return { ...round, complaints };
     }
   }
 
@@ -142,48 +169,10 @@ export class Comparison {
     const sent = this.#outside?.asked
       .slice(before)
       .filter((name) => !/\.arpa$|-run-|^[\da-f]{12}\b/.test(name));
-    return { seen, sentOutside: new Set(sent) };
+    return { seen, sentOutside: new Set(sent), kept: deployment.keptAddresses() };
   }
 
   #status(): ComponentStatus[] {
     return this.#fabric.hosts.flatMap((host) => componentsOf(host));
   }
-}
-
-interface Observed {
-  readonly seen: Observations;
-  /** The names that reached the name server outside. */
-  readonly sentOutside: ReadonlySet<string>;
-}
-
-function judge(given: ComposeCase, plain: Observed, heddle: Observed, status: readonly ComponentStatus[]) {
-  const sentences = [...new Set([...plain.seen.keys(), ...heddle.seen.keys()])].toSorted();
-  const answer = ({ seen }: Observed, sentence: string) => seen.get(sentence) ?? "absent";
-  const cures = listedDifferences();
-  const isMappingNamed = namesCure(status, "", cures.get(mappedHostname) ?? mappedHostname);
-  const unmapped = (text: string) => (isMappingNamed ? text.replaceAll("::ffff:", "") : text);
-  const differences = [
-    ...sentences
-      .filter((each) => answer(plain, each) !== unmapped(answer(heddle, each)))
-      // In an internal network, Heddle denies some names for which Docker has only a failure.
-      .filter((each) => answer(plain, each) !== "failure" || answer(heddle, each) !== "nothing")
-      .map((each) => `${each}: ${answer(plain, each)} on Docker, but ${answer(heddle, each)} on Heddle`),
-    ...[...heddle.sentOutside]
-      .filter((name) => !plain.sentOutside.has(name))
-      .map((name) => `only Heddle sends ${name} outside`),
-  ];
-  const covers = ({ observations }: { observations: string }, text: string) =>
-    new RegExp(observations).test(text);
-  const occurred = given.differences.filter((each) => differences.some((text) => covers(each, text)));
-  const complaints = [
-    ...differences.filter((text) => !occurred.some((each) => covers(each, text))),
-    ...occurred.flatMap(({ id, container }) => {
-      const cure = cures.get(id);
-      if (cure === undefined) return `the guide does not list the difference ${id}`;
-      return namesCure(status, container, cure) ? [] : `no status names ${container} with the cure of ${id}`;
-    }),
-    // Two proxies that have not started yet would be equal.
-    ...(plain.seen.has("Traefik") ? ["Traefik does not answer on plain Docker"] : []),
-  ];
-  return { observationCount: sentences.length, complaints, occurred };
 }

@@ -23,13 +23,28 @@ const settingsSchema = z.strictObject({
   names: texts,
   /** URLs to request from Traefik, beside one per router. */
   requests: texts,
-  /** Commands of Compose, such as `stop web`. The comparison is repeated after each; `;` joins several. */
-  steps: texts,
-  /** The expected differences: the row of the guide's table, the container that the status names, and a pattern. */
+  /**
+   * Commands of Compose such as `stop web`, or `life`, `change` and `cure` (life.ts). The comparison is repeated after each
+   * step; `;` joins several commands.
+   */
+  steps: z.array(z.string()).default(["life"]),
+  /**
+   * The expected differences: the row of the manual's table, the container that the status names, a pattern, and the
+   * attributes by service with which the step `cure` carries out the row's cure. `null` removes an attribute.
+   */
   differences: z
-    .array(z.strictObject({ id: z.string(), container: z.string(), observations: z.string() }))
+    .array(
+      z.strictObject({
+        id: z.string(),
+        container: z.string(),
+        observations: z.string(),
+        cure: z.record(z.string(), z.unknown()).optional(),
+      }),
+    )
     .default([]),
 });
+
+export type Patch = Readonly<Record<string, unknown>>;
 
 export type CaseSettings = z.infer<typeof settingsSchema>;
 

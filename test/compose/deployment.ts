@@ -15,6 +15,7 @@ export interface RunningContainer {
   readonly shortId: string;
   /** By a label such as `web-1@back`, or `web-1@back/6` for IPv6. */
   readonly addresses: ReadonlyMap<string, string>;
+  readonly gateways: readonly string[];
   readonly macs: Readonly<Record<string, string>>;
   /** The host's port for each port such as `80/tcp`, as `docker port` shows it. */
   readonly shownPorts: Readonly<Record<string, string | undefined>>;
@@ -29,31 +30,52 @@ interface Inspection {
   readonly NetworkSettings: {
     readonly Ports: Readonly<Record<string, readonly { readonly HostPort: string }[] | null>> | null;
     readonly Networks: Readonly<
-      Record<string, Readonly<Record<"IPAddress" | "GlobalIPv6Address" | "MacAddress", string>>>
+      Record<
+        string,
+        Readonly<Record<"IPAddress" | "GlobalIPv6Address" | "MacAddress" | "Gateway" | "IPv6Gateway", string>>
+      >
     >;
   };
 }
 
 export class Deployment {
-  readonly project: Project;
   readonly engines: readonly Engine[];
   readonly #hostsOf: (service: string) => readonly number[];
+  #services: Project["services"] = {};
+  #remembered: ReadonlyMap<string, string> = new Map();
+  #latest: ReadonlyMap<string, string> = new Map();
 
-  constructor(project: Project, engines: readonly Engine[], hostsOf: (service: string) => readonly number[]) {
-    this.project = project;
+  constructor(engines: readonly Engine[], hostsOf: (service: string) => readonly number[]) {
     this.engines = engines;
     this.#hostsOf = hostsOf;
-    for (const engine of engines) writeFileSync(this.#file(engine), JSON.stringify(project));
+  }
+
+  write(project: Project): void {
+    this.#services = project.services;
+    for (const engine of this.engines) writeFileSync(this.#file(engine), JSON.stringify(project));
+  }
+
+  /** Stores the addresses of the latest list of containers. Those of stopped containers stay. */
+  rememberAddresses(): void {
+    this.#remembered = new Map([...this.#remembered, ...this.#latest]);
+  }
+
+  /** Tells for each address of the latest list whether it is the remembered one. */
+  keptAddresses(): ReadonlyMap<string, boolean> {
+    const known = [...this.#latest].filter(([label]) => this.#remembered.has(label));
+    return new Map(known.map(([label, ip]) => [label, this.#remembered.get(label) === ip]));
   }
 
   /** Runs a command such as `stop web` on the hosts of the services that it names, or else on all. */
   async compose(command: string): Promise<void> {
     const [verb = "", ...words] = command.trim().split(/\s+/);
-    const { services } = this.project;
+    const services = this.#services;
     const named = words.filter((word) => word in services);
     const options = words.filter((word) => !(word in services));
     const starts = verb === "up" || verb === "run";
-    const byDefault = Object.keys(services).filter((name) => !starts || !services[name]?.profiles);
+    const byDefault = Object.keys(services).filter(
+      (name) => !(starts || verb === "start") || !services[name]?.profiles,
+    );
     const flags = starts ? ["--detach", ...(this.engines.length > 1 ? ["--no-deps"] : [])] : [];
     const commands = this.engines.map(async (engine, index) => {
       const here = (named.length > 0 ? named : byDefault).filter((name) =>
@@ -62,14 +84,13 @@ export class Deployment {
       if (here.length === 0) return;
       await this.#run(engine, [verb, ...flags, ...options, ...here]);
     });
-    const failure = (await Promise.allSettled(commands)).find((each) => each.status === "rejected");
-    if (failure) throw failure.reason;
+    await allEnded(commands);
   }
 
   /** Numbers the containers of a service through all hosts. */
   containers(): RunningContainer[] {
     const counts = new Map<string, number>();
-    return this.engines.flatMap((engine) =>
+    const containers = this.engines.flatMap((engine) =>
       inspectAll(engine).map(({ Id, Name, State, Config, NetworkSettings: { Networks, Ports } }) => {
         const service = Config.Labels["com.docker.compose.service"] ?? "";
         const kind = Config.Labels["com.docker.compose.oneoff"] === "True" ? `${service}-run` : service;
@@ -88,6 +109,9 @@ export class Deployment {
           name: Name.slice(1),
           shortId: Id.slice(0, 12),
           addresses: new Map(addresses.filter(([, ip]) => ip)),
+          gateways: networks
+            .flatMap(([, { Gateway, IPv6Gateway }]) => [Gateway, IPv6Gateway])
+            .filter(Boolean),
           macs: Object.fromEntries(networks.map(([network, { MacAddress }]) => [network, MacAddress])),
           shownPorts: Object.fromEntries(
             Object.entries(Ports ?? {}).map(([port, at]) => [port, at?.[0]?.HostPort]),
@@ -95,6 +119,9 @@ export class Deployment {
         };
       }),
     );
+    const lasting = containers.filter(({ label, service }) => !label.startsWith(`${service}-run-`));
+    this.#latest = new Map(lasting.flatMap(({ addresses }) => [...addresses]));
+    return containers;
   }
 
   /** Removes all containers and networks of the engines. */
@@ -120,6 +147,12 @@ export class Deployment {
   #file({ host }: Engine): string {
     return join(host.dataDir, "..", "compose.json");
   }
+}
+
+/** Waits for all commands, and then throws the first failure. */
+export async function allEnded(commands: readonly Promise<void>[]): Promise<void> {
+  const failure = (await Promise.allSettled(commands)).find((each) => each.status === "rejected");
+  if (failure) throw failure.reason;
 }
 
 function inspectAll(engine: Engine): Inspection[] {

@@ -1,4 +1,4 @@
-/** The table "Differences from one host" of the guide, and the search for its cures in a status. */
+/** The manual's tables of differences from one host, and the search for their cures in a status. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { projectRoot } from "../rules/source-files.ts";
@@ -6,12 +6,25 @@ import { projectRoot } from "../rules/source-files.ts";
 /** The row that occurs in every case, but only with some versions of Docker. */
 export const mappedHostname = "mapped-hostname";
 
-/** Returns the cure of each row by the row's first cell. */
-export function listedDifferences(): Map<string, string> {
-  const guide = readFileSync(join(projectRoot, "docs/guides/compose.md"), "utf8");
-  const [section = ""] = (guide.split("## Differences from one host\n")[1] ?? "").split("\n#");
-  const rows = section.matchAll(/^\| `([^`]+)` \|.*\| (.*) \|$/gm);
-  return new Map(rows.map(([, id = "", cure = ""]) => [id, cure]));
+/** The differences that any file with a published port has. No case needs to expect them. */
+export const commonDifferences = [
+  { id: "docker-port", container: "", observations: "^docker port shows|reaches port (any|\\d+-\\d+):" },
+  { id: "proxy-source", container: "", observations: " appears to .*: a gateway on Docker, but " },
+] as const;
+
+interface Listed {
+  /** How the status shows it: `problem`, `remark` or `none`. */
+  readonly kind: string;
+  readonly cure: string;
+}
+
+/** Returns the rows that begin with an ID. */
+export function listedDifferences(): Map<string, Listed> {
+  const pages = ["guides", "reference"].map((each) =>
+    readFileSync(join(projectRoot, "docs", each, "compose.md"), "utf8"),
+  );
+  const rows = pages.join("").matchAll(/^\| `([^`]+)` \| (problem|remark|none) \|.*\| (.*) \|$/gm);
+  return new Map(rows.map(([, id = "", kind = "", cure = ""]) => [id, { kind, cure }]));
 }
 
 /** Returns true if one object in the JSON of a status has both the container and the cure in its own texts. */

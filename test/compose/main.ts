@@ -3,6 +3,9 @@
  *
  *   node test/compose/main.ts FILE…
  *
+ * A file goes through a whole life (life.ts), unless its key `x-comparison` names other steps (compose-case.ts). Each
+ * difference is printed once, after the step at which it first occurs.
+ *
  * `HEDDLE_TEST_DOCKER` names another dockerd. The exit status is 1 if a file has a difference that it does not expect.
  */
 import { messageOf } from "../../base/errors/index.ts";
@@ -24,8 +27,11 @@ async function compare(path: string): Promise<number> {
   const comparison = new Comparison();
   try {
     await comparison.start();
-    const { observationCount, complaints, status } = await comparison.compare(given);
-    for (const line of [...complaints, ...status.map((row) => `status: ${row}`)]) print(line);
+    const { observationCount, complaints, status } = await comparison.compare(given, (step, found) => {
+      print(`after ${step}: ${found.length} new differences`);
+      for (const line of found) print(`  ${line}`);
+    });
+    for (const row of status) print(`status: ${row}`);
     print(`${path}: ${observationCount} observations, ${complaints.length} unexpected differences`);
     return Math.min(complaints.length, 1);
   } catch (error) {

@@ -2,11 +2,22 @@
 import { expect, test } from "vitest";
 import { casePaths, testCases } from "./cases.ts";
 import { readCase } from "./compose-case.ts";
-import { listedDifferences, mappedHostname } from "./listed-differences.ts";
+import { commonDifferences, listedDifferences, mappedHostname } from "./listed-differences.ts";
 
 testCases("compose-");
 
-test("each difference that the guide lists occurs in a case", () => {
-  const expected = casePaths().flatMap((path) => readCase(path).differences.map(({ id }) => id));
-  expect(new Set(listedDifferences().keys())).toEqual(new Set([...expected, mappedHostname]));
+const expected = () => casePaths().flatMap((path) => readCase(path).differences);
+
+test("each difference that the manual lists occurs in a case", () => {
+  const ids = [...expected(), ...commonDifferences].map(({ id }) => id);
+  expect(new Set(listedDifferences().keys())).toEqual(new Set([...ids, mappedHostname]));
+});
+
+test("a case carries out the cure of each difference that is a problem", () => {
+  const cases = casePaths()
+    .map(readCase)
+    .filter(({ steps }) => steps.some((step) => step.startsWith("cure")));
+  const cured = cases.flatMap(({ differences }) => differences.flatMap(({ id, cure }) => (cure ? id : [])));
+  const problems = [...listedDifferences()].filter(([, { kind }]) => kind === "problem").map(([id]) => id);
+  expect(new Set(cured)).toEqual(new Set(problems));
 });

@@ -1,5 +1,5 @@
 /**
- * Observes a deployment: what each container resolves and reaches, and which ports are published. An observation is a
+ * Observes a deployment: what each container resolves and reaches, which source address a server sees, and which ports are published. An observation is a
  * sentence and its answer, such as `web-1 resolves db with musl` and `db-1@shop_back`. Neither contains an address or an
  * ID, so two deployments can be compared.
  */
@@ -55,7 +55,9 @@ export async function observe(
       questions.map(([, question]) => question),
     );
     for (const [words, question] of questions) {
-      seen.set(sentence(words), normalised(question, withLabels(answers.get(question) ?? "")));
+      const [answer = "", source] = withLabels(answers.get(question) ?? "").split(" from ");
+      seen.set(sentence(words), normalised(question, answer));
+      if (source) seen.set(sentence(words).replace(" reaches ", " appears to "), source);
     }
   };
   const lookups = lookupsOf(given, containers);
@@ -116,7 +118,8 @@ function labeller(
 ): (text: string) => string {
   const labels = new Map<string, string>();
   for (const { host } of engines) labels.set(host.address, "host");
-  for (const { label, shortId, addresses } of containers) {
+  for (const { label, shortId, addresses, gateways } of containers) {
+    for (const ip of gateways) labels.set(ip, "a gateway");
     labels.set(shortId, `${label}'s ID`);
     for (const [words, ip] of addresses) labels.set(ip, words);
   }

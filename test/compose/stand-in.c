@@ -2,7 +2,8 @@
  * The program of the stand-in image. It is built twice, with glibc and with musl.
  *
  *   serve SERVICE PORT...   answers HTTP on each TCP port, and any datagram on each UDP port, with
- *                           "SERVICE at ADDRESS port PORT PATH", where the address is the one that was called
+ *                           "SERVICE at ADDRESS port PORT PATH", where the address is the one that was called.
+ *                           For the path /source, and for a datagram, " from ADDRESS" follows
  *   ask QUESTION...         prints "QUESTION<tab>ANSWER" for each, in any order. A question is name/NAME,
  *                           address/IP, record/NAME/TYPE, tcp/IP/PORT or udp/IP/PORT
  */
@@ -25,18 +26,22 @@ static const char *service;
 static char **questions;
 static int next_question, question_count;
 
+static const char *text_of(const struct sockaddr_in6 *address, char *text) {
+  inet_ntop(AF_INET6, &address->sin6_addr, text, INET6_ADDRSTRLEN);
+  return IN6_IS_ADDR_V4MAPPED(&address->sin6_addr) ? text + strlen("::ffff:") : text;
+}
+
 static void *serve_tcp(void *listener) {
   for (;;) {
-    int client = accept((long)listener, NULL, NULL);
-    struct sockaddr_in6 own;
+    struct sockaddr_in6 own, peer;
     socklen_t size = sizeof own;
+    int client = accept((long)listener, (struct sockaddr *)&peer, &size);
     char request[text_max] = "", path[256] = "", ip[INET6_ADDRSTRLEN];
     setsockopt(client, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
     if (read(client, request, sizeof request - 1) > 0) sscanf(request, "%*s %255s", path);
     getsockname(client, (struct sockaddr *)&own, &size);
-    inet_ntop(AF_INET6, &own.sin6_addr, ip, sizeof ip);
-    const char *plain = IN6_IS_ADDR_V4MAPPED(&own.sin6_addr) ? ip + strlen("::ffff:") : ip;
-    dprintf(client, "HTTP/1.0 200 OK\r\n\r\n%s at %s port %d %s", service, plain, ntohs(own.sin6_port), path);
+    dprintf(client, "HTTP/1.0 200 OK\r\n\r\n%s at %s port %d %s", service, text_of(&own, ip), ntohs(own.sin6_port), path);
+    if (!strcmp(path, "/source")) dprintf(client, " from %s", text_of(&peer, ip));
     close(client);
   }
 }
@@ -45,9 +50,10 @@ static void *serve_udp(void *socket) {
   for (;;) {
     struct sockaddr_in6 peer;
     socklen_t size = sizeof peer;
-    char byte;
-    if (recvfrom((long)socket, &byte, 1, 0, (struct sockaddr *)&peer, &size) >= 0)
-      sendto((long)socket, service, strlen(service), 0, (struct sockaddr *)&peer, size);
+    char byte, reply[text_max], ip[INET6_ADDRSTRLEN];
+    if (recvfrom((long)socket, &byte, 1, 0, (struct sockaddr *)&peer, &size) < 0) continue;
+    snprintf(reply, sizeof reply, "%s from %s", service, text_of(&peer, ip));
+    sendto((long)socket, reply, strlen(reply), 0, (struct sockaddr *)&peer, size);
   }
 }
 
@@ -89,7 +95,7 @@ static void count_records(const char *name, int type, char *answer) {
 
 /* A refusal counts as no answer, because packet filters differ in whether they send one. */
 static void call(const char *ip, const char *port, int type, char *answer) {
-  static const char request[] = "GET / HTTP/1.0\r\n\r\n";
+  static const char request[] = "GET /source HTTP/1.0\r\n\r\n";
   struct addrinfo *to = address_of(ip, port, type);
   char reply[text_max] = "";
   int fd = socket(to->ai_family, type, 0);

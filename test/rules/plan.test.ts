@@ -78,6 +78,7 @@ test("six commits in a row run all shares", () => {
     "share4",
     "share5",
     "share6",
+    "share7",
   ]);
 });
 

@@ -25,9 +25,12 @@ services:
   resolver:
     image: stand-in
     dns: [10.77.1.1]
+  selfish:
+    image: stand-in
+    dns: [127.0.0.1]
   vpn:
     image: stand-in
-    ports: ["8090:7008"]
+    ports: ["8090:7009"]
   behind:
     image: stand-in
     network_mode: service:vpn
@@ -42,22 +45,22 @@ services:
     networks:
       default: { link_local_ips: [169.254.8.8] }
 x-comparison:
-  hosts: { db: 2, linked: 1, searching: 1, resolver: 1, vpn: 1, alone: 2, monitor: 1, zeroconf: 1 }
+  hosts: { db: 2, linked: 1, searching: 1, resolver: 1, selfish: 1, vpn: 1, alone: 2, monitor: 1, zeroconf: 1 }
+  steps: [cure; up]
   differences:
-    - { id: link-local, container: hosts-zeroconf-1, observations: "^zeroconf-1 (reaches|resolves)" }
-    - { id: own-dns, container: hosts-resolver-1, observations: "^resolver-1 resolves .*(db|old)" }
-    - {
-        id: ndots,
-        container: hosts-searching-1,
-        observations: "^searching-1 resolves (db|legacy-db|the (ID|name) of db-1) ",
-      }
-    - {
-        id: host-gateway,
-        container: hosts-linked-1,
-        observations: "^linked-1 reaches host.docker.internal:(?!8090)",
-      }
-    - {
-        id: docker-port,
-        container: legacy-db,
-        observations: "^docker port shows|reaches port (any|9100-9105):",
-      }
+    - id: link-local
+      container: hosts-zeroconf-1
+      observations: "^zeroconf-1 (reaches|resolves)"
+      cure: { zeroconf: { networks: { default: { link_local_ips: null } } } }
+    - id: own-dns
+      container: hosts-selfish-1
+      observations: "^selfish-1 resolves .*(db|old)"
+      cure: { selfish: { dns: null } }
+    - id: ndots
+      container: hosts-searching-1
+      observations: "^searching-1 resolves (db|legacy-db|the (ID|name) of db-1) "
+      cure: { searching: { dns_opt: null } }
+    - id: host-gateway
+      container: hosts-linked-1
+      observations: "^linked-1 reaches host.docker.internal:(?!8090)"
+      cure: { linked: { extra_hosts: null } }

@@ -28,6 +28,7 @@ services:
     image: stand-in
     container_name: realtime-dev.Supabase-realtime
 x-comparison:
+  steps: []
   hosts: { client: 1, db: 2, app.v2: 2, Realtime_1: 2 }
   names:
     [DB, db., upper.case, s3.example.test, s3.example.test.shop_default, other.example.test, example.test]

@@ -36,5 +36,6 @@ networks:
   outer: { external: true }
   local:
 x-comparison:
+  steps: []
   hosts: { web: 1, api: 2, worker: 1, db: 2, cache: 1, modern: 1 }
   bridges: [local]

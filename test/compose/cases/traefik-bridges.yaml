@@ -15,5 +15,9 @@ services:
 x-comparison:
   hosts: { proxy: 1, published: 2, local: 2 }
   bridges: [default]
+  steps: [cure; up]
   differences:
-    - { id: traefik-unreachable, container: bridges-local-1, observations: "^Traefik.*local" }
+    - id: traefik-unreachable
+      container: bridges-local-1
+      observations: "^Traefik.*local"
+      cure: { local: { ports: [{ target: 80, published: "8082", protocol: tcp }] } }

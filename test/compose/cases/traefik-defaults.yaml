@@ -34,5 +34,6 @@ services:
     expose: [80]
     labels: { traefik.enable: true, traefik.zone: private }
 x-comparison:
+  steps: []
   hosts: { proxy: 1, bare: 2, static: 2, app: 1, private: 1 }
   requests: [http://private-my-shop.test/, http://any.test/bare/my_shop-bare-1]

@@ -102,17 +102,40 @@ networks:
   back: { internal: true }
 x-comparison:
   hosts: { proxy: 1, implied: 1, guarded: 2, sleepy: 2, vpn: 2 }
-  steps: [restart --no-deps vpn]
+  steps: [restart --no-deps vpn, cure; up; restart --no-deps tenant]
   differences:
-    - { id: traefik-enable, container: limits-implied-1, observations: "^Traefik[^:]* (http://)?implied" }
-    - {
-        id: traefik-short-name,
-        container: limits-guarded-1,
-        observations: "^Traefik answers http://guarded|sends implied outside",
-      }
-    - { id: traefik-stopped, container: limits-sleepy-1, observations: "^Traefik.*sleepy" }
-    - { id: traefik-internal, container: limits-inner-1, observations: "^Traefik.*inner" }
-    - { id: traefik-loopback-url, container: limits-looped-1, observations: "^Traefik.*looped" }
-    - { id: traefik-long-label, container: limits-wordy-1, observations: "^Traefik.*wordy" }
-    - { id: traefik-shared-network, container: limits-tenant-1, observations: "^Traefik.*tenant" }
-    - { id: docker-port, container: limits-looped-1, observations: "^docker port shows" }
+    - id: traefik-enable
+      container: limits-implied-1
+      observations: "^Traefik[^:]* (http://)?implied"
+      cure: { implied: { labels: { traefik.enable: "true" } } }
+    - id: traefik-short-name
+      container: limits-guarded-1
+      observations: "^Traefik answers http://guarded|sends implied outside"
+      cure:
+        guarded:
+          labels: { traefik.http.middlewares.guard.forwardauth.address: "http://implied.limits.docker.heddle/" }
+        # Plain Docker needs the full name too.
+        implied: { networks: { default: { aliases: [implied.limits.docker.heddle] } } }
+    - id: traefik-stopped
+      container: limits-sleepy-1
+      observations: "^Traefik.*sleepy"
+      cure: { sleepy: { labels: { traefik.docker.allownonrunning: null } } }
+    - id: traefik-internal
+      container: limits-inner-1
+      observations: "^Traefik.*inner"
+      # Plain Docker would choose either network.
+      cure: { inner: { networks: { default: {} }, labels: { traefik.docker.network: limits_default } } }
+    - id: traefik-loopback-url
+      container: limits-looped-1
+      observations: "^Traefik.*looped"
+      cure:
+        looped:
+          labels:
+            traefik.http.services.looped.loadbalancer.server.url: null
+            traefik.http.services.looped.loadbalancer.server.port: "80"
+    - id: traefik-long-label
+      container: limits-wordy-1
+      observations: "^Traefik.*wordy"
+      cure: { wordy: { labels: { traefik.http.middlewares.wordy.headers.customrequestheaders.x-long: null } } }
+    # The last step has the cure.
+    - { id: traefik-shared-network, container: limits-tenant-1, observations: "^Traefik.*tenant", cure: {} }

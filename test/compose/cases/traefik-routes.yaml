@@ -71,5 +71,6 @@ services:
       traefik.http.services.outside.loadbalancer.server.preservepath: true
 networks: { back: {} }
 x-comparison:
+  steps: []
   hosts: { proxy: 1, shop: 2, login: 2, git: 2, outside: 1 }
   requests: [http://shop.test/shop/cart, "http://git.test:2222/"]

@@ -10,7 +10,7 @@
 import { Socket } from "node:net";
 import { systemClock } from "../../base/clock/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
-import { closeDescriptor, openSocket, replaceDescriptor } from "../libc/libc.ts";
+import { closeDescriptor, openSocket, receive, replaceDescriptor } from "../libc/libc.ts";
 import { addressFamily } from "./constants.ts";
 import { type NetlinkMessage, readMessages } from "./message-reader.ts";
 import { channelOf, NetlinkSocket, openNetlinkDescriptor } from "./netlink-socket.ts";
@@ -25,6 +25,11 @@ export interface NotificationSource {
   readonly restartDelayMs: number;
   /** Reading pauses above this rate. Linux queues further messages, and then drops them. */
   readonly messagesPerSecondMax?: number;
+  /**
+   * Node reads one datagram per turn of its event loop, which is too few while the turns are long. This many more are read
+   * with it. Default: none.
+   */
+  readonly furtherDatagramsMax?: number;
   /** Sends requests on each new socket, before it is read. */
   configure?(socket: NetlinkSocket): void;
   onMessage(message: NetlinkMessage): void;
@@ -34,6 +39,9 @@ export interface NotificationSource {
 
 const nonBlocking = 0x800;
 const unixStream = 1;
+const eAgain = 11;
+/** As much as Node reads at once. */
+const datagramBytesMax = 64 * 1024;
 /** Short, so that other work never waits for many messages. */
 const paceWindowMs = 20;
 /**
@@ -42,6 +50,8 @@ const paceWindowMs = 20;
  * Size of Linux's queue while the event loop is busy: about a thousand link changes. Further notifications are lost.
  */
 export const queueBytes = 1024 * 1024;
+
+let readBuffer: Buffer | undefined;
 
 /**
  * Notifies the source of changes until the signal aborts. `withinNamespace` runs its action in the subscribed
@@ -55,14 +65,14 @@ export function subscribe(
   if (signal.aborted) return;
   const { protocol, groups } = source;
   const options = { protocol, groups, typeFlags: nonBlocking };
-  const socket = openStream(
+  const { socket, fd } = openStream(
     withinNamespace(() => openNetlinkDescriptor(queueBytes, options)),
     source,
   );
   const pace = pacer(socket, source.messagesPerSecondMax);
   const stop = () => socket.destroy();
   signal.addEventListener("abort", stop, { once: true });
-  socket.on("data", (bytes: Buffer) => pace(report(bytes, source)));
+  socket.on("data", (bytes: Buffer) => pace(report(bytes, source) + reportFurther(fd, source, socket)));
   // `lost` reports it after the close that follows.
   socket.on("error", () => {});
   socket.on("close", () => {
@@ -101,16 +111,34 @@ function pacer(socket: Socket, perSecondMax: number | undefined): (messages: num
   };
 }
 
-function openStream(netlinkFd: number, source: NotificationSource): Socket {
+function openStream(
+  netlinkFd: number,
+  source: NotificationSource,
+): { readonly socket: Socket; readonly fd: number } {
   try {
     source.configure?.(new NetlinkSocket(channelOf(netlinkFd)));
     const fd = openSocket(addressFamily.unix, unixStream, 0);
     const socket = new Socket({ fd, readable: true, writable: false });
     replaceDescriptor(netlinkFd, fd);
-    return socket;
+    return { socket, fd };
   } finally {
     closeDescriptor(netlinkFd);
   }
+}
+
+/** Returns the number of messages. */
+function reportFurther(fd: number, source: NotificationSource, socket: Socket): number {
+  const { furtherDatagramsMax = 0 } = source;
+  if (furtherDatagramsMax === 0) return 0;
+  readBuffer ??= Buffer.alloc(datagramBytesMax);
+  let count = 0;
+  for (let read = 0; read < furtherDatagramsMax && !socket.destroyed; read++) {
+    const length = receive(fd, readBuffer);
+    if (length === -eAgain) break;
+    if (length < 0 || length > datagramBytesMax) source.lost();
+    else count += report(Buffer.from(readBuffer.subarray(0, length)), source);
+  }
+  return count;
 }
 
 /** Returns the number of messages. */

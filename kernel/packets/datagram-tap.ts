@@ -35,6 +35,7 @@ export function tapDatagrams(
       groups: 0,
       restartDelayMs,
       messagesPerSecondMax: datagramsPerSecondMax,
+      furtherDatagramsMax: 64,
       configure: (socket) =>
         void socket.ask(`read nflog group ${group}`, logMessageType.config, (writer) =>
           writeWholePacketBinding(writer, group),

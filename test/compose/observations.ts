@@ -23,6 +23,8 @@ export interface Surroundings {
 /** A question of `stand-in.c`, by the words that describe it. */
 type Questions = readonly (readonly [words: string, question: string])[];
 
+/** The outsider is the router of the laboratory, which has an address beside each host. */
+const ofOutsider = /^10\.77\.\d+\.1$/;
 const recordTypes = { MX: 15, TXT: 16 };
 
 export async function observe(
@@ -57,7 +59,11 @@ export async function observe(
     for (const [words, question] of questions) {
       const [answer = "", source] = withLabels(answers.get(question) ?? "").split(" from ");
       seen.set(sentence(words), normalised(question, answer));
-      if (source) seen.set(sentence(words).replace(" reaches ", " appears to "), source);
+      if (source)
+        seen.set(
+          sentence(words).replace(" reaches ", " appears to "),
+          source.replace(ofOutsider, "the outsider"),
+        );
     }
   };
   const lookups = lookupsOf(given, containers);

@@ -142,7 +142,9 @@ export async function observeTraefik(
 function withoutReleasedNames(objects: Objects, { name: project, services }: Project): Objects {
   const normal = (name: string) => name.replace(/[\W_]+/g, "-");
   const renamed = new Map(
-    Object.keys(services).map((each) => [normal(`${project}-${each}`), normal(`${each}-${project}`)]),
+    Object.keys(services)
+      .map((each) => [normal(`${project}-${each}`), normal(`${each}-${project}`)] as const)
+      .filter(([released, usual]) => released !== usual),
   );
   const kinds = Object.entries(objects).map(([kind, byName]) => {
     const has = (name?: string) => `${name}@consulcatalog` in byName;

@@ -45,7 +45,8 @@ services:
     networks:
       default: { link_local_ips: [169.254.8.8] }
 x-comparison:
-  hosts: { db: 2, linked: 1, searching: 1, resolver: 1, selfish: 1, vpn: 1, alone: 2, monitor: 1, zeroconf: 1 }
+  hosts:
+    { db: 2, linked: 1, searching: 1, resolver: 1, selfish: 1, vpn: 1, alone: 2, monitor: 1, zeroconf: 1 }
   steps: [cure; up]
   differences:
     - id: link-local

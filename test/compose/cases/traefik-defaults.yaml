@@ -29,6 +29,10 @@ services:
       traefik.http.routers.assets.service: static-my-shop@docker
       traefik.http.routers.other.rule: Host(`other.test`)
       traefik.http.routers.other.service: bare-my-shop
+  my_shop:
+    image: stand-in
+    expose: [80]
+    labels: { traefik.enable: true }
   private:
     image: stand-in
     expose: [80]

@@ -113,7 +113,8 @@ x-comparison:
       observations: "^Traefik answers http://guarded|sends implied outside"
       cure:
         guarded:
-          labels: { traefik.http.middlewares.guard.forwardauth.address: "http://implied.limits.docker.heddle/" }
+          labels:
+            { traefik.http.middlewares.guard.forwardauth.address: "http://implied.limits.docker.heddle/" }
         # Plain Docker needs the full name too.
         implied: { networks: { default: { aliases: [implied.limits.docker.heddle] } } }
     - id: traefik-stopped
@@ -136,6 +137,7 @@ x-comparison:
     - id: traefik-long-label
       container: limits-wordy-1
       observations: "^Traefik.*wordy"
-      cure: { wordy: { labels: { traefik.http.middlewares.wordy.headers.customrequestheaders.x-long: null } } }
+      cure:
+        { wordy: { labels: { traefik.http.middlewares.wordy.headers.customrequestheaders.x-long: null } } }
     # The last step has the cure.
     - { id: traefik-shared-network, container: limits-tenant-1, observations: "^Traefik.*tenant", cure: {} }

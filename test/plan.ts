@@ -126,6 +126,7 @@ const plan: Plan = {
     [0, "kernel/netlink/nft-crash.test.ts"],
     [4, "kernel/netlink/nft-notifications.test.ts"],
     [1, "kernel/nft/nft-session.test.ts"],
+    [0, "kernel/packets/datagram-tap.test.ts"],
     [1, "kernel/packets/echo.test.ts"],
     [2, "kernel/packets/packet-port.test.ts"],
     [6, "overlay/fast-path/fast-path.test.ts"],

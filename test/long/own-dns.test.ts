@@ -6,7 +6,8 @@ import { image } from "../lab/engine.ts";
 import { OutsideNames, outsideDns, outsideServer } from "../lab/outside-names.ts";
 
 const lab = new DockerFabric(2, ["--dns=169.254.1.1", "--dns-search=."]);
-const [h1, h2] = [lab.host(0), lab.host(1)];
+const h1 = lab.host(0);
+const h2 = lab.host(1);
 const engine = lab.engine(h1);
 const polling = { interval: 300 };
 const [api] = outsideServer(1);
@@ -108,7 +109,7 @@ test("a server on loopback is a problem, unless the container's label accepts it
 });
 
 test("the names return after the table is deleted", async () => {
-  h1.run(["nft", "delete table ip heddle_own_dns"]);
+  h1.run(["nft", "delete table inet heddle_own_dns"]);
   await expect.poll(() => lookUp("app", "db"), polling).toBe(db);
 });
 

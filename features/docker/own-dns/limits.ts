@@ -1,3 +1,5 @@
+/** The limits of the diversion of queries to the own name servers of containers. */
+
 export const ownDnsLimits = {
   /** Time for which the queries of a container with its own `dns` still go to an agent that has died or stalls. */
   diversionMs: 6000,

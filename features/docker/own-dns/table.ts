@@ -6,7 +6,7 @@ import { type Ip, ipToBytes } from "../../../base/addr/index.ts";
 import type { Kernel, TimedElement } from "../../../kernel/index.ts";
 import { gateway4 } from "../../../overlay/index.ts";
 
-export const ownDnsTable = { family: "ip", table: "heddle_own_dns" } as const;
+export const ownDnsTable = { family: "inet", table: "heddle_own_dns" } as const;
 export const logGroup = 7275;
 /** Marks a query that the agent has passed on. A container that imitates it only loses the names of other hosts. */
 export const passedHopLimit = 253;

@@ -148,6 +148,7 @@ const plan: Plan = {
     [3, "plugins/cni/plugin.test.ts"],
     [1, "plugins/cni/shim/shim.test.ts"],
     [2, "plugins/docker/driver/docker-plugin.test.ts"],
+    [2, "plugins/docker/driver/kept-addresses.test.ts"],
     [0, "plugins/docker/registrar/inspections.test.ts"],
     [1, "plugins/endpoint/service.test.ts"],
     [0, "plugins/netavark/install.test.ts"],
@@ -400,6 +401,8 @@ const plan: Plan = {
   share7: [
     [150, "test/compose/life.test.ts"],
     [80, "test/long/own-dns.test.ts"],
+    [140, "test/long/kept-addresses.test.ts"],
+    [120, "test/long/busy-host.test.ts"],
   ],
 };
 

@@ -23,7 +23,8 @@ export function judge(
   const listed = listedDifferences();
   const isNamed = (id: string, container: string) => {
     const { cure = id, kind } = listed.get(id) ?? {};
-    const problems = status.flatMap((row) => row.problems ?? []);
+    // The row `docker` has its further problems in its details.
+    const problems = status.map((row) => [row.problems, row.details?.["problems"]]);
     return kind === "none" || namesCure(kind === "problem" ? problems : status, container, cure);
   };
   const unmapped = (text: string) => (isNamed(mappedHostname, "") ? text.replaceAll("::ffff:", "") : text);

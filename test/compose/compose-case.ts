@@ -50,6 +50,8 @@ export type CaseSettings = z.infer<typeof settingsSchema>;
 
 export interface ComposeCase extends CaseSettings {
   readonly project: Project;
+  /** The cures were carried out, so the status must have no problem. */
+  readonly isCured?: true;
 }
 
 /** A stand-in keeps only these attributes, so a foreign file gets no volume, device or privilege. */

@@ -57,7 +57,11 @@ export function judge(
       return isNamed(id, container) ? [] : `no status names ${container} with the cure of ${id}`;
     }),
     ...(given.differences.some(({ id }) => listed.get(id)?.kind === "problem") ? [] : status)
-      .filter(({ name, state }) => name.startsWith("docker") && state !== "ok")
+      // A step may cause another problem on purpose, such as the stop of a container whose network is shared.
+      .filter(
+        ({ name, state }) =>
+          name.startsWith(given.isCured ? "docker" : "docker differences") && state !== "ok",
+      )
       .map(({ summary }) => `the status has a problem: ${summary}`),
     // Two proxies that have not started yet would be equal.
     ...(plain.seen.has("Traefik") ? ["Traefik does not answer on plain Docker"] : []),

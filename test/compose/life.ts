@@ -52,6 +52,7 @@ export function edited(given: ComposeCase, command: string): ComposeCase | undef
   return {
     ...given,
     project: differences.reduce((sum, { cure = {} }) => withPatch(sum, cure), project),
+    isCured: true,
     differences: differences.filter(({ cure }) => !cure),
   };
 }

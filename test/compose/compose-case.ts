@@ -23,18 +23,35 @@ const settingsSchema = z.strictObject({
   names: texts,
   /** URLs to request from Traefik, beside one per router. */
   requests: texts,
-  /** Commands of Compose, such as `stop web`. The comparison is repeated after each; `;` joins several. */
-  steps: texts,
-  /** The expected differences: the row of the guide's table, the container that the status names, and a pattern. */
+  /**
+   * Commands of Compose such as `stop web`, or `life`, `change` and `cure` (life.ts). The comparison is repeated after each
+   * step; `;` joins several commands.
+   */
+  steps: z.array(z.string()).default(["life"]),
+  /**
+   * The expected differences: the row of the manual's table, the container that the status names, a pattern, and the
+   * attributes by service with which the step `cure` carries out the row's cure. `null` removes an attribute.
+   */
   differences: z
-    .array(z.strictObject({ id: z.string(), container: z.string(), observations: z.string() }))
+    .array(
+      z.strictObject({
+        id: z.string(),
+        container: z.string(),
+        observations: z.string(),
+        cure: z.record(z.string(), z.unknown()).optional(),
+      }),
+    )
     .default([]),
 });
+
+export type Patch = Readonly<Record<string, unknown>>;
 
 export type CaseSettings = z.infer<typeof settingsSchema>;
 
 export interface ComposeCase extends CaseSettings {
   readonly project: Project;
+  /** The cures were carried out, so the status must have no problem. */
+  readonly isCured?: true;
 }
 
 /** A stand-in keeps only these attributes, so a foreign file gets no volume, device or privilege. */

@@ -27,6 +27,7 @@ interface EngineApi {
  * change the members.
  */
 const watchedEvents = [
+  "create",
   "start",
   "restart",
   "kill",

@@ -29,10 +29,15 @@ services:
       traefik.http.routers.assets.service: static-my-shop@docker
       traefik.http.routers.other.rule: Host(`other.test`)
       traefik.http.routers.other.service: bare-my-shop
+  my_shop:
+    image: stand-in
+    expose: [80]
+    labels: { traefik.enable: true }
   private:
     image: stand-in
     expose: [80]
     labels: { traefik.enable: true, traefik.zone: private }
 x-comparison:
+  steps: []
   hosts: { proxy: 1, bare: 2, static: 2, app: 1, private: 1 }
   requests: [http://private-my-shop.test/, http://any.test/bare/my_shop-bare-1]

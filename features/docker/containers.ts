@@ -25,6 +25,7 @@ import {
   Registrar,
   seenBy,
 } from "../../plugins/index.ts";
+import { bridgeAddresses } from "./bridge-addresses.ts";
 import type { differenceRows, Surroundings } from "./differences.ts";
 import type { EngineDns } from "./engine-dns.ts";
 import type { OwnDns } from "./own-dns/own-dns.ts";
@@ -82,8 +83,7 @@ export async function followContainers(
     },
     networkOf: (ip) => ipam.leaseAt(ip)?.network,
     isCutOff: (id) => cutOff.has(endpointRef(id)),
-    bridgeAddresses: async (signal) =>
-      (await import("./bridge-addresses.ts")).bridgeAddresses(options.kernel, engine, nodeAddress(), signal),
+    bridgeAddresses: (signal) => bridgeAddresses(options.kernel, engine, nodeAddress(), signal),
     node,
     get nodeAddress() {
       return nodeAddress();

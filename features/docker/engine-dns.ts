@@ -12,7 +12,7 @@ import {
   watchResolver,
 } from "../../plugins/index.ts";
 import type { Store } from "../../store/index.ts";
-import type { furtherServersNote } from "./further-servers.ts";
+import { furtherServersNote } from "./further-servers.ts";
 
 const bridgesKey = "docker-bridges";
 
@@ -24,8 +24,6 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
   let known = new Set<string>();
   let lans = new Map<string, string>();
   let defaultBridgeId: string | undefined;
-  /** Loaded when the engine has answered. */
-  let noteFurther: typeof furtherServersNote | undefined;
   const ending = new AbortController();
   const learner = new Runner({
     action: "read the names of Docker's bridges",
@@ -41,7 +39,6 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
       }
       lans = new Map(networks.flatMap(({ id, lanName }) => (lanName ? [[id, lanName] as const] : [])));
       defaultBridgeId = networks.find(({ isDefaultBridge }) => isDefaultBridge)?.id;
-      noteFurther ??= (await import("./further-servers.ts")).furtherServersNote;
       known = new Set(networks.map(({ id }) => id));
     },
   });
@@ -71,7 +68,7 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
           ...(finding ? [{ code: "docker-other-resolver" as const, ...finding }] : []),
           ...(cutOff ? [{ code: "docker-dns-unreachable" as const, ...cutOff }] : []),
         ]);
-      const further = resolver === "heddle" && noteFurther?.(containers, servers, defaultBridgeId);
+      const further = resolver === "heddle" && furtherServersNote(containers, servers, defaultBridgeId);
       const summary = [note, further].filter(Boolean).join(". Also, ");
       return summary ? [{ name: "docker dns", state: "ok", summary }] : [];
     },

@@ -29,6 +29,7 @@ import { isNodeGateway, withGateways } from "./delegated.ts";
 import { type CniCommand, type CniEnvironment, parseEnvironment } from "./environment.ts";
 import { failureAnswer, unavailableAnswer } from "./failure.ts";
 import { labelsOf } from "./labels.ts";
+import { podmanDns } from "./podman-dns.ts";
 import { portRequests } from "./port-mappings.ts";
 import { parseRequest } from "./request.ts";
 import { addressResult, checkPrevious, interfaceResult, previousResult, stillRouted } from "./result.ts";
@@ -154,7 +155,7 @@ export class CniPlugin {
     };
     const endpoint = await endpoints.attach(request);
     if (!endpoint.link) return this.#delegatedResult(config, endpoint);
-    const dns = config.dns ?? (await dnsOf(request, endpoint.link.gateways));
+    const dns = config.dns ?? dnsOf(request, endpoint.link.gateways);
     return interfaceResult(config.cniVersion, endpoint.link, dns);
   }
 
@@ -244,13 +245,11 @@ export class CniPlugin {
   }
 }
 
-async function dnsOf(request: AttachRequest, gateways: readonly string[]): Promise<object> {
+function dnsOf(request: AttachRequest, gateways: readonly string[]): object {
   const [server] = gateways;
   // The name of a pod of Kubernetes begins with its namespace.
   const isPodman = containerName(request) === request.labels?.["K8S_POD_NAME"];
-  return server && isPodman
-    ? (await import("./podman-dns.ts")).podmanDns(server, request.network)
-    : { nameservers: gateways.slice(0, 1) };
+  return server && isPodman ? podmanDns(server, request.network) : { nameservers: gateways.slice(0, 1) };
 }
 
 /** @throws CNI_CONFIG_INVALID */

@@ -57,8 +57,8 @@ const serverOnly = [
 ];
 
 const budgets = {
-  agent: { codeKiB: 2270, heapMiB: 24, absent: [...lazy, ...serverOnly] },
-  up: { codeKiB: 2780, heapMiB: 27, absent: lazy },
+  agent: { codeKiB: 2380, heapMiB: 24, absent: [...lazy, ...serverOnly] },
+  up: { codeKiB: 2950, heapMiB: 27, absent: lazy },
 } as const;
 
 let lab: Lab;

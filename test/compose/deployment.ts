@@ -133,14 +133,12 @@ export class Deployment {
     await Promise.all(removals);
   }
 
-  /** On an overloaded machine, the driver gives up after 2 s and tells the user to try again. */
-  async #run(engine: Engine, words: readonly string[], triesLeft = 3): Promise<void> {
+  async #run(engine: Engine, words: readonly string[]): Promise<void> {
     const { status, stderr } = await engine.host.runAsync([compose, "-f", this.#file(engine), ...words], {
       env: { DOCKER_HOST: `unix://${engine.socketPath}` },
       timeoutMs: 180_000,
     });
     if (status === 0) return;
-    if (stderr.includes("ENDPOINT_DEADLINE") && triesLeft > 1) return this.#run(engine, words, triesLeft - 1);
     throw new Error(`compose ${words.join(" ")} on ${engine.host.name}: ${stderr.slice(-1000)}`);
   }
 

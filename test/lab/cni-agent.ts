@@ -99,7 +99,7 @@ export async function startCniAgent(network: NetworkSpec): Promise<CniAgent> {
     clock: systemClock,
     answer: (bytes) => plugin.answer(bytes),
   });
-  installCni({ socketPath, binDir, confDir, network: network.name });
+  installCni({ socketPath, binDir, confDir, network: network.name, withStatus: true });
   return {
     socketPath,
     binDir,

@@ -94,7 +94,9 @@ interface Observation {
 
 export class FabricObserver {
   readonly #options: FabricObserverOptions;
-  #cached: { readonly observation: Promise<Observation>; untilMs: number } | undefined;
+  #cached:
+    | { readonly observation: Promise<Observation>; readonly following: boolean; untilMs: number }
+    | undefined;
   #stored: StoredFacts = { isRecovering: false, pools: [], authorities: [], releases: [], backups: [] };
   #reading: Promise<boolean> | undefined;
 
@@ -118,19 +120,25 @@ export class FabricObserver {
   }
 
   #observed(): Promise<Observation> {
-    const { clock } = this.#options;
-    if (this.#cached && clock.monotonicMs() < this.#cached.untilMs) return this.#cached.observation;
+    const { clock, registry } = this.#options;
+    // The advice for a lost store must not outlast its return.
+    const { following } = registry.contact();
+    if (this.#cached?.following === following && clock.monotonicMs() < this.#cached.untilMs)
+      return this.#cached.observation;
     const observation = this.#observe().finally(() => {
       cached.untilMs = clock.monotonicMs() + fabricStatusLimits.statusCacheMs;
     });
-    const cached = { observation, untilMs: Number.POSITIVE_INFINITY };
+    const cached = { observation, following, untilMs: Number.POSITIVE_INFINITY };
     this.#cached = cached;
     return observation;
   }
 
   async #observe(): Promise<Observation> {
     const { registry, watch, federation, clock } = this.#options;
-    const isRead = registry.contact().following && (await this.#refreshStored());
+    const before = registry.contact();
+    const isRead = before.following && (await this.#refreshStored());
+    // A shared store that has just returned may still be slow to read, but its last answer has needed a quorum too.
+    const hasAnswered = !registry.isAlwaysCurrent && before.lastContactMs < fabricStatusLimits.statusCacheMs;
     const { following, lastContactMs } = registry.contact();
     const nowMs = clock.wallMs();
     const { isRecovering } = this.#stored;
@@ -154,8 +162,7 @@ export class FabricObserver {
     const ofLinks = examineLinks(links, nowMs);
     // This server sees broken links itself, and the rows that repeat them lag behind.
     const isRepeated = ({ name, code }: FailingRow, isSelf: boolean) =>
-      // The read has needed a quorum.
-      (isRead && code !== undefined && ofLostStore.includes(code)) ||
+      ((isRead || hasAnswered) && code !== undefined && ofLostStore.includes(code)) ||
       (name === "recovery" && isRecovering) ||
       (name === "links" && ofLinks.problems.length > 0) ||
       (code === "link-broken" && isSelf);

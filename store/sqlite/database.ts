@@ -137,12 +137,6 @@ export class Database {
     this.#db.exec("PRAGMA wal_checkpoint(TRUNCATE)");
   }
 
-  /** Moves all changes into the file and creates a new log, without releasing the lock. */
-  renewLog(): void {
-    this.#db.exec("PRAGMA journal_mode = DELETE; PRAGMA journal_mode = WAL; BEGIN IMMEDIATE; COMMIT");
-    assertDurable(this.durability(), this.location);
-  }
-
   /** @param path an empty file, which is not flushed */
   copyTo(path: string): void {
     this.#db.prepare("VACUUM INTO ?").run(path);

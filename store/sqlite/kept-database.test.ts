@@ -1,8 +1,10 @@
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { access, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { expect, test } from "vitest";
+import { DatabaseSync } from "node:sqlite";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { testDirectory } from "../../test/fixtures/directory.ts";
+import { KeptDatabase } from "./kept-database.ts";
 import { SqliteStore } from "./sqlite-store.ts";
 
 async function start() {
@@ -71,6 +73,35 @@ test.each([
     keys: expect.arrayContaining([...keys, "later"]),
   });
   await store.close();
+});
+
+test.each([
+  ["directory", (path: string) => dirname(path)],
+  ["log", (path: string) => `${path}-wal`],
+])("the repair of a removed %s survives the loss of the directory before each statement", (_, removed) => {
+  const { exec } = DatabaseSync.prototype;
+  let onStatement = () => {};
+  const spy = vi.spyOn(DatabaseSync.prototype, "exec").mockImplementation(function (this: DatabaseSync, sql) {
+    onStatement();
+    exec.call(this, sql);
+  });
+  onTestFinished(() => spy.mockRestore());
+  for (let at = 0; at < 8; at++) {
+    const path = join(testDirectory(), "data", "store.sqlite");
+    const kept = new KeptDatabase(
+      { path, newId: "id", fileBytesMax: 2 ** 30, isEarlierCopy: false },
+      () => {},
+    );
+    kept.commit({ deletes: [], puts: [], leasesGranted: [], leasesEnded: [], revision: 7 });
+    rmSync(removed(path), { recursive: true });
+    let left = at;
+    onStatement = () => void (left-- === 0 && rmSync(dirname(path), { recursive: true }));
+    kept.ensurePresent();
+    onStatement = () => {};
+    expect(kept.database.head()).toMatchObject({ id: "id", revision: 7 });
+    expect(readdirSync(dirname(path))).toEqual(["store.sqlite", "store.sqlite-wal"]);
+    kept.close();
+  }
 });
 
 test("writes are refused while another file has the store's path, and the advice ends that", async () => {

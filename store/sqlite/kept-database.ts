@@ -92,29 +92,27 @@ export class KeptDatabase {
     if (!this.#isRetired) this.#database.close();
   }
 
-  /** Returns false if both files are in place. */
+  /**
+   * Returns false if both files are in place. A missing log is also repaired by a copy: SQLite opens a new log by its path,
+   * and a connection whose file vanishes at that moment can never read again.
+   */
   #repair(): boolean {
     const { path } = this.#options;
-    const { file, log } = inodesAt(path, this.#database);
-    if (file === undefined) {
-      this.#copyToPath();
-      const removed = this.#database;
-      this.#database = Database.reopen(this.#options);
-      this.#inodes = inodesAt(path, this.#database);
-      // SQLite sees that its file is gone, and leaves the new log alone.
-      removed.close();
-      return true;
-    }
-    if (file !== this.#inodes.file) throw replaced(path);
-    if (log !== undefined && log === this.#inodes.log) return false;
-    this.#database.renewLog();
-    this.#inodes = { file, log: inodesAt(path, this.#database).log };
+    const removed = this.#database;
+    const { file, log } = inodesAt(path, removed);
+    if (file === undefined) this.#copyTo(path, linkSync);
+    else if (file !== this.#inodes.file) throw replaced(path);
+    else if (log !== undefined && log === this.#inodes.log) return false;
+    else this.#copyTo(removed.location, renameSync);
+    this.#database = Database.reopen(this.#options);
+    this.#inodes = inodesAt(path, this.#database);
+    // SQLite sees that its file is gone, and leaves the new log alone.
+    removed.close();
     return true;
   }
 
-  /** The copy appears at the path as a whole, and without the log of the removed file. */
-  #copyToPath(): void {
-    const { path } = this.#options;
+  /** The copy appears at the path as a whole, and without the log of the previous file. */
+  #copyTo(path: string, place: (copy: string, path: string) => void): void {
     const copy = `${path}.restoring`;
     makeDirectory(dirname(path), 0o700);
     try {
@@ -122,7 +120,7 @@ export class KeptDatabase {
       this.#database.copyTo(copy);
       syncPath(copy);
       rmSync(`${path}-wal`, { force: true });
-      linkSync(copy, path);
+      place(copy, path);
     } finally {
       rmSync(copy, { force: true });
     }

@@ -77,7 +77,7 @@ export class DockerDriver {
     });
     const kept = options.containers && new KeptAddresses({ ...parts, ...options.containers });
     if (kept) options.addresses.keep(() => new Set(journal.kept.list().map(({ id }) => id)));
-    kept?.noteEngine();
+    kept?.noteEngine("agent's start");
     this.#kept = kept;
     const addresses = new AddressDriver({
       ...parts,

@@ -145,7 +145,7 @@ function handlersOf({ networks, pools, addresses, kept }: DockerPluginOptions): 
   handlers.set("Plugin.Activate", {
     keyOf: uniqueKey,
     run: async () => {
-      kept?.noteEngine();
+      kept?.noteEngine("activation");
       return { Implements: ["NetworkDriver", "IpamDriver"] };
     },
   });

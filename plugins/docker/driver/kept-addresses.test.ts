@@ -144,6 +144,16 @@ test("after a power cut, the starting engine is refused, and later starts get th
   expect(rig().endpoints.list()).toHaveLength(all.length);
 });
 
+test("after a restart of the agent, a slow engine delays a start, and the container keeps its address", async () => {
+  const { engine, node, restartAgent, start, stop } = await host();
+  const app = engine.create("app");
+  const ip = await start(app);
+  await stop(app);
+  engine.serving = new Promise((resolve) => node.clock.setTimer(10_000, resolve));
+  await restartAgent();
+  expect(await start(app)).toBe(ip);
+});
+
 test("a container starts with a new address if the engine's API fails", async () => {
   const { engine, start, stop } = await host();
   const app = engine.create("app");

@@ -51,7 +51,7 @@ export class KeptAddresses {
   readonly #turns: RestartTurns;
   readonly #learning: Runner;
   /** Set while an engine that may be starting has not answered. */
-  #silence: { readonly sinceMs: number; readonly ended: Promise<unknown> } | undefined;
+  #silence: { readonly untilMs: number; readonly ended: Promise<unknown> } | undefined;
 
   constructor(options: KeptAddressesOptions) {
     const { engine, clock, log } = options;
@@ -67,8 +67,11 @@ export class KeptAddresses {
     });
   }
 
-  /** To be called when an engine activates the plugin, which it does once per process, and at the agent's start. */
-  noteEngine(): void {
+  /**
+   * An engine activates the plugin once per process, at its start. The agent's own start seldom falls into that of an
+   * engine, so silence then more likely means a busy host, where a refusal would fail a user's command.
+   */
+  noteEngine(occasion: "activation" | "agent's start"): void {
     const { engine, clock, journal } = this.#options;
     if (journal.kept.list().length === 0) return;
     const ended = engine
@@ -77,7 +80,9 @@ export class KeptAddresses {
       .then(() => {
         if (this.#silence?.ended === ended) this.#silence = undefined;
       });
-    this.#silence = { sinceMs: clock.monotonicMs(), ended };
+    const { engineStartingMs, identifyMs } = keptAddressLimits;
+    const patienceMs = occasion === "activation" ? engineStartingMs : identifyMs;
+    this.#silence = { untilMs: clock.monotonicMs() + patienceMs, ended };
   }
 
   /** Reads in the background which containers have the endpoints that have no record yet. */
@@ -163,9 +168,8 @@ export class KeptAddresses {
   async #isEngineStarting(): Promise<boolean> {
     if (!this.#silence) return false;
     const { clock } = this.#options;
-    const { engineStartingMs, engineAnswerMs } = keptAddressLimits;
-    const leftMs = this.#silence.sinceMs + engineStartingMs - clock.monotonicMs();
-    await waitAtMost(clock, Math.max(leftMs, engineAnswerMs), this.#silence.ended);
+    const leftMs = this.#silence.untilMs - clock.monotonicMs();
+    await waitAtMost(clock, Math.max(leftMs, keptAddressLimits.engineAnswerMs), this.#silence.ended);
     return this.#silence !== undefined;
   }
 

@@ -4,7 +4,7 @@ import { existsSync, statSync } from "node:fs";
 import { type ComponentStatus, statusRow } from "../../api/index.ts";
 import { faultOfMessage } from "../../base/errors/index.ts";
 import { type Problem, problemOfFault } from "../../base/problems/index.ts";
-import { count } from "../../base/text/index.ts";
+import { count, someOf } from "../../base/text/index.ts";
 import {
   type DockerJournal,
   type FabricPlan,
@@ -18,7 +18,7 @@ import type { PluginSocket } from "./plugin-socket.ts";
 const specDir = "/etc/docker/plugins";
 
 export interface DriverFacts extends RestarterStatus {
-  readonly journal: Pick<DockerJournal, "networks" | "endpoints">;
+  readonly journal: Pick<DockerJournal, "networks" | "endpoints" | "kept">;
   /** The socket in the run directory. */
   readonly ownSocket: string;
   readonly pluginSocket: Pick<PluginSocket, "path" | "state">;
@@ -33,10 +33,27 @@ export function driverComponent(facts: DriverFacts): ComponentStatus {
   const endpoints = journal.endpoints.list().length;
   const sockets = pluginSocket.state.kind === "listening" ? [ownSocket, pluginSocket.path] : [ownSocket];
   const problem = socketProblem(pluginSocket) ?? waitingProblem(facts);
+  const moved = movedContainers(journal);
+  const remark =
+    moved.length > 0
+      ? `. Also, containers got new addresses at their last start: ${someOf(moved)}; restart programs that remember the previous ones`
+      : "";
   return statusRow("docker-driver", [...(problem ? [problem] : []), ...optionProblems(facts)], {
-    ok: `${count(networks.length, "Docker network")}, ${count(endpoints, "endpoint")}; ${sockets.join(", ")}`,
-    details: { sockets, networks, endpoints, ...(waiting.length > 0 && { waiting }) },
+    ok: `${count(networks.length, "Docker network")}, ${count(endpoints, "endpoint")}; ${sockets.join(", ")}${remark}`,
+    details: {
+      sockets,
+      networks,
+      endpoints,
+      ...(waiting.length > 0 && { waiting }),
+      ...(moved.length > 0 && { moved }),
+    },
   });
+}
+
+/** This is no problem, because nothing shows whether a client remembers an address, and plain Docker may change it too. */
+function movedContainers({ endpoints, kept }: DriverFacts["journal"]): readonly string[] {
+  const records = endpoints.list().flatMap(({ addresses }) => addresses.flatMap((ip) => kept.get(ip) ?? []));
+  return [...new Set(records.filter(({ former }) => former).map(({ name }) => name))].sort();
 }
 
 /** Releases up to 0.7.0 accepted every option of Docker's bridge driver, and followed none. */

@@ -9,6 +9,7 @@ import { run, waitFor } from "../lab/command.ts";
 import { DockerFabric } from "../lab/docker-fabric.ts";
 import { image } from "../lab/engine.ts";
 import type { Host } from "../lab/host.ts";
+import { componentOf } from "../lab/local-api.ts";
 import { programs } from "../lab/programs.ts";
 
 const lab = new DockerFabric(2);
@@ -165,6 +166,20 @@ describe("nginx in front of containers on another host", () => {
       await expectAllAsBefore();
     },
   );
+
+  test("the status names those that lose theirs when Compose starts all at once, and its advice helps", async () => {
+    await compose(h1, project("2"), "stop");
+    await compose(h1, project("2"), "start");
+    const now = addressesOn(h1);
+    const moved = names.filter((name) => now[name] !== first[name]).toSorted();
+    await expect.poll(() => componentOf(h1, "docker-driver")?.details?.["moved"] ?? []).toEqual(moved);
+    first = now;
+    await expect
+      .poll(() => names.map((name) => lab.docker(h2, "exec", "client", "wget", "-qO-", `http://${name}`)))
+      .toEqual(names);
+    lab.docker(h2, "restart", "proxy");
+    await expectAllAsBefore();
+  });
 
   test("another container of the same name gets other addresses", () => {
     lab.docker(h1, "rm", "-f", "app");

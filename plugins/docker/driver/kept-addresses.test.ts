@@ -109,12 +109,18 @@ test("containers that restart at once keep their addresses", async () => {
 });
 
 test("of containers that start at once, the last keeps its address, and none gets that of another", async () => {
-  const { engine, during, start, stop, all, ips } = await hostWithThree();
+  const { engine, rig, during, start, stop, all, ips } = await hostWithThree();
+  const lost = () =>
+    rig()
+      .driver.journal.kept.list()
+      .flatMap(({ former }) => former ?? []);
   await during(Promise.all(all.map((each) => engine.stop(each))));
   const now = await during(Promise.all(all.map((each) => engine.start(each))));
   expect(now.map((ip) => ips.indexOf(ip))).toEqual([-1, -1, 2]);
   for (const each of all) await stop(each);
+  expect(lost()).toEqual(ips.slice(0, 2));
   for (const [at, each] of all.entries()) expect(await start(each)).toBe(now[at]);
+  expect(lost()).toEqual([]);
 });
 
 test("an engine that sends names keeps all addresses, even while it starts", async () => {

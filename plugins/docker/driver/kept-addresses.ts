@@ -137,7 +137,8 @@ export class KeptAddresses {
 
   /** Records the new lease of an address that its container has got back. */
   async returned({ record, container }: PreviousAddress, owner: EndpointRef): Promise<void> {
-    await this.#options.journal.kept.put({ ...record, container, owner });
+    const { former: _, ...rest } = record;
+    await this.#options.journal.kept.put({ ...rest, container, owner });
     this.#turns.returned(container);
   }
 
@@ -244,19 +245,17 @@ export class KeptAddresses {
     const { network, networkId } = endpoint;
     const { id: container, name, replica } = found;
     for (const { id, owner } of this.#unrecorded(endpoint)) {
-      await journal.kept.put({ id, network, networkId, owner, container, name, ...(replica && { replica }) });
-      for (const other of journal.kept.list()) {
+      const earlier = journal.kept.list().filter((other) => {
         const isSameNetwork =
           other.networkId === networkId ||
           (other.network === network && !journal.networks.get(other.networkId));
-        if (
-          other.id !== id &&
-          isSameNetwork &&
-          familyOf(other.id) === familyOf(id) &&
-          belongsTo(other, found)
-        )
-          await journal.kept.delete(other.id);
-      }
+        return (
+          other.id !== id && isSameNetwork && familyOf(other.id) === familyOf(id) && belongsTo(other, found)
+        );
+      });
+      const record = { id, network, networkId, owner, container, name, ...(replica && { replica }) };
+      await journal.kept.put(earlier[0] ? { ...record, former: earlier[0].id } : record);
+      for (const other of earlier) await journal.kept.delete(other.id);
     }
   }
 }

@@ -83,4 +83,6 @@ export interface KeptAddress {
   readonly name: string;
   /** Set for a container of Compose, as in `ListedContainer`. */
   readonly replica?: string;
+  /** The address that the container had before, if it lost that one at its last start. */
+  readonly former?: Ip;
 }

@@ -87,6 +87,7 @@ async function beside(name: string, work: () => Promise<unknown>): Promise<void>
   );
   expect(waitMs, failures.at(-1)).toBeLessThan(waitMaxMs);
   expect(await list(`session/info/${witness}`)).toHaveLength(1);
+  expect(await list("kv/witness")).toMatchObject([{ Session: witness }]);
 }
 
 async function restore(): Promise<void> {
@@ -100,6 +101,7 @@ beforeAll(async () => {
   servers = [first];
   await fabric.start(first);
   witness = await waitFor("a session", () => createSession({}));
+  await send("PUT", `kv/witness?acquire=${witness}`);
   await write(keys, (at) => ({
     KV: { Verb: "set", Key: `jobs/${`${at}`.padStart(85, "0")}`, Value: "MQ==" },
   }));

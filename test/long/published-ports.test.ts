@@ -175,6 +175,10 @@ test("the status names what the upgrade cannot repair, until it is recreated", a
   });
   expect(row("docker differences")?.summary).toContain("will not start again: unserved;");
   engine.docker("rm", "-f", "unserved");
+  engine.docker(...runArguments("unserved", "heddle-dual", "[::]:8100"));
+  await serveIn("unserved");
+  await expect.poll(() => answered(neighbour, [ipv6], [8100]), polling).toHaveLength(2);
+  await expect.poll(() => row("docker differences")?.state, polling).toBe("ok");
   engine.docker("network", "rm", "plain");
   const create = (icc: string) =>
     engine.tryDocker(
@@ -207,6 +211,28 @@ test("without IPv6 in the network, a port on IPv6 is refused, and a note names a
   await expect
     .poll(() => row("docker differences"), polling)
     .toMatchObject({ state: "ok", summary: expect.stringContaining("IPv6 addresses: shop;") });
+});
+
+test("with a public IPv6 address on the host, that note is a problem, and both of its cures end it", async () => {
+  const differences = () => expect.poll(() => row("docker differences"), polling);
+  const recreate = (network: string, port: string) => {
+    engine.docker("rm", "-f", "shop");
+    engine.docker(...runArguments("shop", network, port));
+  };
+  const cured = { state: "ok", summary: expect.stringContaining("shop (") };
+  host.run(["ip", "address", "add", "2001:db8::10/128", "dev", "eth0"]);
+  await differences().toMatchObject({
+    problems: [
+      { fix: expect.stringContaining("enable IPv6 in the network, or publish the port on `0.0.0.0`") },
+    ],
+  });
+  recreate("heddle-dual", "8104");
+  await serveIn("shop");
+  await expect.poll(() => answered(neighbour, [ipv4, ipv6], [8104]), polling).toHaveLength(4);
+  await differences().toMatchObject(cured);
+  recreate("plain", "0.0.0.0:8104");
+  await differences().toMatchObject(cured);
+  host.run(["ip", "address", "delete", "2001:db8::10/128", "dev", "eth0"]);
 });
 
 test("a port takes no traffic for an address that has moved to another machine", async () => {

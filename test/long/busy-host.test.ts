@@ -41,6 +41,16 @@ test("containers with published ports start together while each run of nft takes
     await waitFor(`port ${port}`, () => host.run(["curl", "-sI", "-m2", `http://${host.address}:${port}/`]));
 });
 
+test("a node that needs a block and reaches no server refuses a container, instead of letting it wait", async () => {
+  const lab = new DockerFabric(1);
+  onTestFinished(() => lab.dispose());
+  await lab.start();
+  lab.createNetwork("shop", "--subnet", "10.90.0.0/16");
+  await lab.fabric.server.killHard();
+  const { stderr } = await lab.engine(lab.host(0)).dockerAsync("run", "--network", "shop", image, "true");
+  expect(stderr).toContain("IPAM_UNAVAILABLE");
+});
+
 test("the plugin binary gives up on the status of a silent agent, while a container still waits for it", async () => {
   const directory = testDirectory();
   const socketPath = join(directory, "cni.sock");

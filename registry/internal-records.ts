@@ -28,6 +28,8 @@ export const projectMeta = "heddle-project";
 export const composeLabels = {
   project: "com.docker.compose.project",
   service: "com.docker.compose.service",
+  number: "com.docker.compose.container-number",
+  oneOff: "com.docker.compose.oneoff",
 } as const;
 
 /** Returns `PROJECT-SERVICE` for a container of Compose. */

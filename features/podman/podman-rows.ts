@@ -56,7 +56,7 @@ function labelProblems({ requests, policies }: PodmanFacts): Problem[] {
       ({ podman }) => !podman && "earlier",
       (names) => ({
         code,
-        summary: `policies ignore the labels of ${names}, which an earlier release of Heddle attached`,
+        summary: `policies ignore the labels of ${names}, which started under an earlier release of Heddle`,
         fix: "restart these containers",
       }),
     ),

@@ -94,12 +94,16 @@ export class KvWriter {
 
   async deleteTree(prefix: string): Promise<KvWriteResult> {
     const registry = this.#registry;
-    const keys = registry.kvKeys(prefix);
     // A history keeps few recursive deletions, and each part would count as many.
     if (registry.history.touches(prefix)) assertDeletable(registry, [prefix]);
-    else if (keys.length > treeWholeKeysMax)
-      for (const part of treeParts(keys)) await registry.applied((await this.#deleteTrees(part)).revision);
+    else await this.#deletePartsIfLarge(registry.kvKeys(prefix));
     return this.#deleted(await this.#deleteTrees([prefix]));
+  }
+
+  async #deletePartsIfLarge(keys: readonly string[]): Promise<void> {
+    if (keys.length <= treeWholeKeysMax) return;
+    for (const part of treeParts(keys))
+      await this.#registry.applied((await this.#deleteTrees(part)).revision);
   }
 
   #deleteTrees(prefixes: readonly string[]): Promise<TxnResult> {

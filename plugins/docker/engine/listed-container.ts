@@ -1,5 +1,6 @@
 /** A container in the engine's list. The engine answers that list from a copy, so a starting container does not delay it. */
 import * as z from "zod";
+import { composeLabels } from "../../../registry/index.ts";
 
 export interface ListedContainer {
   readonly id: string;
@@ -48,9 +49,8 @@ export function parseListedContainer(entry: unknown): ListedContainer | undefine
  * During a recreation, Compose puts a short id before the name.
  */
 function replicaOf(name: string, labels: Readonly<Record<string, string>>): string | undefined {
-  const [oneOff, ...parts] = ["oneoff", "project", "service", "container-number"].map(
-    (key) => labels[`com.docker.compose.${key}`],
-  );
-  if (oneOff !== "False" || !parts.every(Boolean)) return undefined;
+  const { project, service, number, oneOff } = composeLabels;
+  const parts = [project, service, number].map((key) => labels[key]);
+  if (labels[oneOff] !== "False" || !parts.every(Boolean)) return undefined;
   return [...parts, name.replace(/^[0-9a-f]{12}_/, "")].join("/");
 }

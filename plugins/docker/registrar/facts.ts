@@ -158,7 +158,7 @@ export function readFacts(
   const { Id: id, Name, State, Config, HostConfig, NetworkSettings } = parsed.data;
   const name = Name.replace(/^\//, "");
   // Compose gives the container of `run` the name of its service only with `--use-aliases`.
-  const isOneOff = Config.Labels?.["com.docker.compose.oneoff"] === "True";
+  const isOneOff = Config.Labels?.[composeLabels.oneOff] === "True";
   const service = Config.Labels?.[composeLabels.service] ?? "";
   const ofCompose = composeName(Config.Labels ?? {}) ?? "";
   const [, sharesNetworkOf] = /^container:(.+)/.exec(HostConfig.NetworkMode) ?? [];

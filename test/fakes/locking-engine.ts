@@ -18,6 +18,7 @@ export interface FakeContainer {
   isRunning: boolean;
   /** False for a container that only `connect` brings into the network. */
   isInNetwork: boolean;
+  readonly hasFixedAddress?: true;
   endpoint?: { readonly id: string; readonly ip: Ip } | undefined;
 }
 
@@ -78,11 +79,11 @@ export class LockingEngine implements ContainerEngine {
 
   async allContainers(): Promise<readonly ListedContainer[]> {
     await this.serving;
-    return [...this.containers].map(({ id, name, replica, isRunning, isInNetwork }) => ({
+    return [...this.containers].map(({ id, name, replica, isRunning, isInNetwork, hasFixedAddress }) => ({
       id,
       name,
       isRunning,
-      networks: isInNetwork ? ["shop"] : [],
+      networks: isInNetwork ? [{ keys: ["shop"], fixed: hasFixedAddress ? [4] : [] }] : [],
       ...(replica && { replica }),
     }));
   }

@@ -150,6 +150,28 @@ describe("nginx in front of containers on another host", () => {
     await expectAllAsBefore();
   });
 
+  test("they keep theirs while containers of another network and with a fixed address restart too", async () => {
+    const serving = ["-d", image, "/bin/sh", "-c", "trap exit TERM; sleep 9999 & wait"];
+    lab.docker(h1, "run", "--name", "bridged", ...serving);
+    lab.docker(
+      h1,
+      "run",
+      "--name",
+      "fixed",
+      "--network",
+      "shop",
+      "--ip",
+      "10.90.200.9",
+      "--ip6",
+      "fd90::200:9",
+      ...serving,
+    );
+    const others = ["bridged", "fixed"].map((name) => lab.engine(h1).dockerAsync("restart", name));
+    await Promise.all([compose(h1, project("1"), "restart"), ...others]);
+    lab.docker(h1, "rm", "-f", "bridged", "fixed");
+    await expectAllAsBefore();
+  });
+
   test("a container that Compose recreates has the addresses of its predecessor", async () => {
     const id = () => lab.docker(h1, "inspect", "-f", "{{.Id}}", "app");
     const before = id();

@@ -219,7 +219,10 @@ test("with a public IPv6 address on the host, that note is a problem, and both o
     engine.docker("rm", "-f", "shop");
     engine.docker(...runArguments("shop", network, port));
   };
-  const cured = { state: "ok", summary: expect.stringContaining("shop (") };
+  const cured = {
+    state: "ok",
+    details: { differences: [{ id: "docker-port", containers: expect.stringContaining("shop") }] },
+  };
   host.run(["ip", "address", "add", "2001:db8::10/128", "dev", "eth0"]);
   await differences().toMatchObject({
     problems: [

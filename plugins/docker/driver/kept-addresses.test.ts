@@ -77,6 +77,26 @@ test("a running container that joins the network does not get the address of a s
   expect(await start(app)).toBe(ip);
 });
 
+test.each([
+  ["stops in another network for seconds", { isRunning: true, isInNetwork: false }, 3000, true],
+  [
+    "restarts in another network, and never ends that",
+    { isRunning: true, isInNetwork: false },
+    60_000,
+    false,
+  ],
+  ["starts with a fixed address", { hasFixedAddress: true }, 60_000, false],
+] as const)("a container keeps its address beside one that %s", async (_, state, busyMs, staysRunning) => {
+  const { engine, node, start, stop } = await host();
+  const app = engine.create("app");
+  const ip = await start(app);
+  await stop(app);
+  const other = engine.create("other", state);
+  void other.lock.run(() => new Promise<void>((resolve) => node.clock.setTimer(busyMs, resolve)));
+  node.clock.setTimer(2000, () => Object.assign(other, { isRunning: staysRunning }));
+  expect(await start(app)).toBe(ip);
+});
+
 test.each([false, true])(
   "a replica's successor gets its address, and a namesake does not (names: %s)",
   async (sendsNames) => {

@@ -8,7 +8,7 @@
  * These are the only calls to the engine during a call of the engine. Each has a time limit, and a failure costs only
  * the previous address.
  */
-import { cidrContains, familyOf, type Ip } from "../../../base/addr/index.ts";
+import { cidrContains, cidrFamily, familyOf, type Ip } from "../../../base/addr/index.ts";
 import { type Clock, Runner, waitAtMost } from "../../../base/clock/index.ts";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import type { EndpointRef } from "../../endpoint/endpoint.ts";
@@ -17,7 +17,7 @@ import type { DockerAddresses } from "./fabric-plan.ts";
 import type { DockerJournal } from "./journal.ts";
 import { isDrawnOwner } from "./owners.ts";
 import type { DockerEndpoint, DockerPool, KeptAddress } from "./records.ts";
-import { type ContainerEngine, findRequester } from "./requester.ts";
+import { type ContainerEngine, findRequester, type RequesterSearch } from "./requester.ts";
 import { RestartTurns } from "./restart-turns.ts";
 
 export const keptAddressLimits = {
@@ -119,12 +119,8 @@ export class KeptAddresses {
     const late = new AbortController();
     const timer = clock.setTimer(keptAddressLimits.identifyMs, () => late.abort());
     try {
-      return await this.#search(
-        networkId,
-        records,
-        name,
-        AbortSignal.any([late.signal, this.#stopped.signal]),
-      );
+      const signal = AbortSignal.any([late.signal, this.#stopped.signal]);
+      return await this.#search(networkId, records, { name, family: cidrFamily(pool.cidr), signal });
     } catch (error) {
       log("warn", "a container may get a new address, because the engine did not tell which one starts", {
         reason: messageOf(error),
@@ -177,24 +173,22 @@ export class KeptAddresses {
   async #search(
     networkId: string,
     records: readonly KeptAddress[],
-    name: string | undefined,
-    signal: AbortSignal,
+    request: Pick<RequesterSearch, "name" | "family" | "signal">,
   ): Promise<PreviousAddress | undefined> {
     const { engine, clock, log } = this.#options;
-    const network = await engine.network(networkId, signal);
+    const network = await engine.network(networkId, request.signal);
     const inUse = new Set(network?.addresses);
     const idle = records.filter(({ id }) => !inUse.has(id));
     if (!network || idle.length === 0) return undefined;
     const recordOf = (container: ListedContainer) =>
       idle.find((each) => each.container === container.id) ?? idle.find((each) => belongsTo(each, container));
     const [found, ...others] = await findRequester({
+      ...request,
       engine,
       clock,
       network,
-      name,
       isWanted: (container) => recordOf(container) !== undefined,
       isStopping: (id) => this.#turns.isWaiting(id),
-      signal,
     });
     if (!found) return undefined;
     const record = recordOf(found);

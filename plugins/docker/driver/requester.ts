@@ -10,13 +10,16 @@
  * Cost: one list, and one inspection per stopped container of the network. Only if a wanted container remains, one
  * inspection per running container outside of the network follows.
  */
+import type { Family } from "../../../base/addr/index.ts";
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
-import type { ListedContainer } from "../engine/listed-container.ts";
+import type { ListedContainer, ListedNetwork } from "../engine/listed-container.ts";
 import type { EngineNetwork } from "../engine/network.ts";
 
 export const requesterLimits = {
   /** Time without any answer after which several containers count as starting at once; longer on a slow engine. */
   lockedAfterMs: 300,
+  /** Maximum wait for a running container that is busy, and could therefore be the one that requests an address. */
+  busyContainerMs: 10_000,
   /** Concurrent inspections that look for the container that requests an address. */
   lockProbesMax: 16,
 } as const;
@@ -37,6 +40,8 @@ export interface RequesterSearch {
   readonly clock: Clock;
   /** Read during the request. */
   readonly network: EngineNetwork;
+  /** Of the requested address. */
+  readonly family: Family;
   /** From the request, if the engine sends it. */
   readonly name: string | undefined;
   /** The search ends when no wanted container remains. */
@@ -48,38 +53,50 @@ export interface RequesterSearch {
 
 /** Returns the requester, or several containers that may be it, or none if it is not a wanted one. @throws DOCKER_ENGINE_* */
 export async function findRequester(search: RequesterSearch): Promise<readonly ListedContainer[]> {
-  const { engine, clock, network, name, isWanted, signal } = search;
+  const { engine, clock, name, isWanted, signal } = search;
   const startMs = clock.monotonicMs();
   const all = await engine.allContainers(signal);
   if (name !== undefined) return all.filter((each) => each.name === name && isWanted(each));
   const quietMs = Math.max(requesterLimits.lockedAfterMs, 4 * (clock.monotonicMs() - startMs));
-  const members = new Set(Object.values(network.endpointNames ?? {}));
-  // Docker accepts the beginning of an id for a network.
-  const isThisNetwork = (key: string) => key === network.name || network.id.startsWith(key);
-  const candidates = all.filter(
-    (each) => !members.has(each.name) && (each.isRunning || each.networks.some(isThisNetwork)),
-  );
+  const candidates = candidatesAmong(all, search);
   const done = new AbortController();
   const locks = new LockProbes({ ...search, signal: AbortSignal.any([signal, done.signal]) }, quietMs);
+  const isDecided = (left: readonly ListedContainer[]) => left.length <= 1 || !left.some(isWanted);
+  // Containers that start in this network wait for this request. A running one is busy with something else, which ends.
+  const mayBeDecided = (left: readonly ListedContainer[]) =>
+    left.filter(({ isRunning }) => !isRunning).length <= 1 &&
+    clock.monotonicMs() - startMs < requesterLimits.busyContainerMs;
   try {
     // Most requests are for new containers, so the few wanted ones are ruled out first.
-    const wanted = candidates.filter(isWanted);
-    locks.probe(wanted);
+    locks.probe(candidates.filter(isWanted));
     await locks.until((left) => left.length === 0, quietMs / 10);
     if (!locks.left().some(isWanted)) return [];
     locks.probe(candidates.filter((each) => !isWanted(each)));
-    await locks.until((left) => left.length <= 1 || !left.some(isWanted));
+    while (!(await locks.until(isDecided)) && mayBeDecided(locks.left()))
+      locks.keepOnly(candidatesAmong(await engine.allContainers(signal), search));
     return locks.left().some(isWanted) ? locks.left() : [];
   } finally {
     done.abort();
   }
 }
 
+/** The requester is in every such list, because its entry cannot change while it holds its lock. */
+function candidatesAmong(all: readonly ListedContainer[], { network, family }: RequesterSearch) {
+  const members = new Set(Object.values(network.endpointNames ?? {}));
+  // Docker accepts the beginning of an id for a network.
+  const isThisNetwork = (key: string) => key === network.name || network.id.startsWith(key);
+  const needsAddress = ({ keys, fixed }: ListedNetwork) =>
+    keys.some(isThisNetwork) && !fixed.includes(family);
+  return all.filter(
+    (each) => !members.has(each.name) && (each.isRunning || each.networks.some(needsAddress)),
+  );
+}
+
 /** The containers that are not ruled out yet. One whose inspection fails stays among them. */
 class LockProbes {
   readonly #search: RequesterSearch;
   readonly #quietMs: number;
-  readonly #left = new Set<ListedContainer>();
+  readonly #left = new Map<string, ListedContainer>();
   #answered = Promise.withResolvers<true>();
 
   constructor(search: RequesterSearch, quietMs: number) {
@@ -89,32 +106,43 @@ class LockProbes {
 
   probe(containers: readonly ListedContainer[]): void {
     const { engine, signal } = this.#search;
-    for (const each of containers) this.#left.add(each);
+    for (const each of containers) this.#left.set(each.id, each);
     const queue = containers.values();
     const work = async () => {
       for (const each of queue) {
         await engine.settled(each.id, signal);
-        this.#left.delete(each);
+        this.#left.delete(each.id);
         this.#answered.resolve(true);
       }
     };
     for (let at = 0; at < requesterLimits.lockProbesMax; at++) work().catch(() => undefined);
   }
 
-  left(): readonly ListedContainer[] {
-    for (const each of this.#left) if (this.#search.isStopping(each.id)) this.#left.delete(each);
-    return [...this.#left];
+  /** Rules out all others, and takes the newer entries of those that remain. */
+  keepOnly(containers: readonly ListedContainer[]): void {
+    const remaining = containers.filter(({ id }) => this.#left.has(id));
+    this.#left.clear();
+    for (const each of remaining) this.#left.set(each.id, each);
   }
 
-  /** Also returns when no inspection has ended for a while, although the engine answers other requests. */
-  async until(isDone: (left: readonly ListedContainer[]) => boolean, quietMs = this.#quietMs): Promise<void> {
+  left(): readonly ListedContainer[] {
+    for (const id of this.#left.keys()) if (this.#search.isStopping(id)) this.#left.delete(id);
+    return [...this.#left.values()];
+  }
+
+  /** Returns false when no inspection has ended for a while, although the engine answers other requests. */
+  async until(
+    isDone: (left: readonly ListedContainer[]) => boolean,
+    quietMs = this.#quietMs,
+  ): Promise<boolean> {
     const { engine, clock, signal } = this.#search;
     while (!isDone(this.left())) {
       this.#answered = Promise.withResolvers();
       if (await waitAtMost(clock, quietMs, this.#answered.promise)) continue;
       const before = this.#left.size;
       await engine.ping(signal);
-      if (this.#left.size === before) return;
+      if (this.#left.size === before) return isDone(this.left());
     }
+    return true;
   }
 }

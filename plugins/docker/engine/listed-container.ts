@@ -1,17 +1,30 @@
 /** A container in the engine's list. The engine answers that list from a copy, so a starting container does not delay it. */
 import * as z from "zod";
+import type { Family } from "../../../base/addr/index.ts";
 import { composeLabels } from "../../../registry/index.ts";
+
+export interface ListedNetwork {
+  /** Its name and its id, as far as they are known. */
+  readonly keys: readonly string[];
+  /** The families in which the container has a fixed address. */
+  readonly fixed: readonly Family[];
+}
 
 export interface ListedContainer {
   readonly id: string;
   readonly name: string;
   /** True also while it is paused or waits for its restart, because it can be connected to a network then. */
   readonly isRunning: boolean;
-  /** Names and ids of the networks that it is in, or joins at its start. */
-  readonly networks: readonly string[];
+  /** The networks that it is in, or joins at its start. */
+  readonly networks: readonly ListedNetwork[];
   /** Project, service, number and name: the same for each container that Compose creates for one replica. */
   readonly replica?: string;
 }
+
+const settingsSchema = z.object({
+  NetworkID: z.string().nullish(),
+  IPAMConfig: z.object({ IPv4Address: z.string().nullish(), IPv6Address: z.string().nullish() }).nullish(),
+});
 
 const listedSchema = z.object({
   Id: z.string().min(1),
@@ -20,7 +33,7 @@ const listedSchema = z.object({
   Labels: z.record(z.string(), z.string()).nullish(),
   NetworkSettings: z
     .object({
-      Networks: z.record(z.string(), z.object({ NetworkID: z.string().nullish() }).nullable()).nullish(),
+      Networks: z.record(z.string(), settingsSchema.nullable()).nullish(),
     })
     .nullish(),
 });
@@ -37,9 +50,10 @@ export function parseListedContainer(entry: unknown): ListedContainer | undefine
     id,
     name,
     isRunning: ["running", "paused", "restarting"].includes(State),
-    networks: Object.entries(NetworkSettings?.Networks ?? {}).flatMap(([key, settings]) =>
-      settings?.NetworkID ? [key, settings.NetworkID] : [key],
-    ),
+    networks: Object.entries(NetworkSettings?.Networks ?? {}).map(([key, settings]) => ({
+      keys: settings?.NetworkID ? [key, settings.NetworkID] : [key],
+      fixed: ([4, 6] as const).filter((family) => settings?.IPAMConfig?.[`IPv${family}Address`]),
+    })),
     ...(replica !== undefined && { replica }),
   };
 }

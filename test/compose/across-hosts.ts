@@ -40,11 +40,13 @@ export function fabricNetworks(
 }
 
 export function acrossHosts(project: Project, inFabric: Readonly<Record<string, FabricNetwork>>): Project {
-  const withDriver = (network: Network, { name }: FabricNetwork) => ({
-    ...network,
-    driver: "heddle",
-    ipam: { ...network.ipam, driver: "heddle", options: { "heddle.network": name } },
-  });
+  const withDriver = (network: Network, { name, pools }: FabricNetwork) => {
+    const config = pools.map(
+      ({ cidr }) => network.ipam?.config?.find(({ subnet }) => subnet === cidr) ?? { subnet: cidr },
+    );
+    const ipam = { ...network.ipam, driver: "heddle", config, options: { "heddle.network": name } };
+    return { ...network, driver: "heddle", ipam };
+  };
   return {
     ...project,
     services: mapValues(project.services, (each) =>

@@ -191,6 +191,20 @@ describe("pools", () => {
   });
 
   test.each([
+    ["the lack of an option", {}, {}, false],
+    ["the option of ipam", { Options: { "heddle.network": "demo" } }, {}, true],
+    ["the option for a Compose that drops it", {}, { "heddle.fixed-addresses": "true" }, true],
+  ])(
+    "%s decides whether a small subnet is shared address by address",
+    async (_, message, options, isSingle) => {
+      const rig = await dockerRig(await dockerNode(demo));
+      const pool = await createNetwork(rig, "n1", { Pool: "10.1.0.0/24", ...message }, options);
+      await requestAddress(rig, pool);
+      expect(rig.ipam.holdings().blocks).toHaveLength(isSingle ? 0 : 1);
+    },
+  );
+
+  test.each([
     ["--ipam-opt", { Options: { "heddle.network": "new" } }, {}],
     ["-o", {}, { "heddle.network": "new" }],
   ])(

@@ -79,7 +79,10 @@ export async function makeNetwork(parts: Parts, message: NetworkMessage<"CreateN
     reserved,
     createdAtMs: clock.wallMs(),
   });
-  for (const pool of pools) await journal.pools.put({ ...pool, network: name, takenBy: id });
+  for (const pool of pools) {
+    const mayHaveFixed = options.mayHaveFixed && !pool.range;
+    await journal.pools.put({ ...pool, network: name, takenBy: id, ...(mayHaveFixed && { mayHaveFixed }) });
+  }
   await journal.retired.delete(name);
 }
 

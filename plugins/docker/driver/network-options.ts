@@ -11,6 +11,8 @@ import { type BridgeOptions, bridgeOptionsIn } from "./bridge-options.ts";
 
 /** `-o` and `--ipam-opt`: the fabric network to join; created if it does not exist. */
 export const networkOption = "heddle.network";
+/** For a Compose that drops the options of `ipam`, as Debian 13's does. */
+const fixedOption = "heddle.fixed-addresses";
 /** Docker does not pass the labels of a network to its driver. */
 const labelPrefix = "heddle.label.";
 const genericKey = "com.docker.network.generic";
@@ -22,6 +24,8 @@ export interface NetworkOptions {
   readonly mtu?: number;
   /** `--internal` sets `internal`. */
   readonly policy?: Isolation;
+  /** Services of other hosts may have fixed addresses anywhere in the subnet. */
+  readonly mayHaveFixed?: true;
   readonly labels?: Readonly<Record<string, string>>;
   readonly bridgeOptions: BridgeOptions;
 }
@@ -36,6 +40,7 @@ const schema = z
     "heddle.backend": z.enum(backendNames).optional(),
     "heddle.masquerade": z.enum(["true", "false"]).optional(),
     "heddle.policy": z.enum(["isolated", "open", "internal"]).optional(),
+    [fixedOption]: z.enum(["true", "false"]).optional(),
     "com.docker.network.driver.mtu": size.optional(),
   })
   .check((context) => {
@@ -55,6 +60,7 @@ const known: ReadonlySet<string> = new Set([
   "heddle.backend",
   "heddle.masquerade",
   "heddle.policy",
+  fixedOption,
 ]);
 
 /** @throws DOCKER_OPTION_INVALID */
@@ -80,6 +86,7 @@ export function networkOptions(options: Readonly<Record<string, unknown>>): Netw
     ...(masquerade && { masquerade: masquerade === "true" }),
     ...(mtu !== undefined && { mtu }),
     ...(policy && { policy }),
+    ...(given[fixedOption] === "true" && { mayHaveFixed: true }),
   };
 }
 

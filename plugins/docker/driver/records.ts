@@ -21,7 +21,7 @@ export interface DockerPool {
   readonly cidr: Cidr;
   /** `--ip-range`: the source of this engine's addresses. */
   readonly range?: Cidr;
-  /** The subnet was named as in a Compose file, and without a range, so any of its addresses may be a fixed one. */
+  /** The subnet has no range, and comes from a Compose file or has the option for it, so any address may be a fixed one. */
   readonly mayHaveFixed?: true;
   /** `--ipam-opt heddle.network`. */
   readonly wanted?: string;

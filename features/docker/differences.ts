@@ -34,6 +34,8 @@ interface Difference {
 }
 
 const acceptLabel = "heddle.accept";
+const addIpv6 =
+  "add an IPv6 pool with `heddle network update NAME --pool CIDR` and recreate the Docker network with IPv6 and that subnet";
 
 export function differenceRows(
   containers: readonly ContainerFacts[],
@@ -134,13 +136,13 @@ function differencesOf(
       what: "`docker port` omits published ports",
       containers: containers.filter((each) => portsOf(each).length > 0),
       show: (each) => `${each.name} (${someOf(textsOf(each), 10)})`,
-      cure: "read them in the status",
+      cure: "look them up with `heddle status --json`",
     },
     {
       id: "ipv6-clients",
       what: "the published ports of containers without IPv6 do not answer at the host's IPv6 addresses",
       containers: withoutIpv6,
-      cure: "enable IPv6 in the network, or publish the port on `0.0.0.0` if IPv4 is enough",
+      cure: `publish the port on \`0.0.0.0\` if IPv4 is enough, or ${addIpv6}`,
       // Nearly every host has some IPv6 address, but clients come by a public one.
       isProblem: withoutIpv6.length > 0 && hasPublicIpv6(),
     },
@@ -148,7 +150,7 @@ function differencesOf(
       id: "ipv6-port",
       what: "containers without IPv6 name an IPv6 address for a port, which is closed, and will not start again",
       containers: containers.filter(hasRefusedPort),
-      cure: "enable IPv6 in the network, or remove that port",
+      cure: `remove that port, or ${addIpv6}`,
       isProblem: true,
     },
   ];

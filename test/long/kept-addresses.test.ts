@@ -194,6 +194,8 @@ describe("nginx in front of containers on another host", () => {
     await compose(h1, project("2"), "start");
     const now = addressesOn(h1);
     const moved = names.filter((name) => now[name] !== first[name]).toSorted();
+    const namesContainers = !/^2[0-8]\./.test(lab.docker(h1, "version", "-f", "{{.Server.Version}}"));
+    expect(moved.length).toBeLessThan(namesContainers ? 1 : names.length);
     await expect.poll(() => componentOf(h1, "docker-driver")?.details?.["moved"] ?? []).toEqual(moved);
     first = now;
     await expect

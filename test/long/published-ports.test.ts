@@ -225,11 +225,12 @@ test("with a public IPv6 address on the host, that note is a problem, and both o
   };
   host.run(["ip", "address", "add", "2001:db8::10/128", "dev", "eth0"]);
   await differences().toMatchObject({
-    problems: [
-      { fix: expect.stringContaining("enable IPv6 in the network, or publish the port on `0.0.0.0`") },
-    ],
+    problems: [{ fix: expect.stringContaining("`heddle network update NAME --pool CIDR`") }],
   });
-  recreate("heddle-dual", "8104");
+  host.run(host.heddle("network", "update", "net60", "--pool", "fd60::/64"));
+  const subnets = ["--subnet", "10.60.0.0/16", "--ipv6", "--subnet", "fd60::/64"];
+  await waitFor("the network with IPv6", () => engine.docker(...createNetwork, ...subnets, "grown"));
+  recreate("grown", "8104");
   await serveIn("shop");
   await expect.poll(() => answered(neighbour, [ipv4, ipv6], [8104]), polling).toHaveLength(4);
   await differences().toMatchObject(cured);

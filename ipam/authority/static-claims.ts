@@ -22,7 +22,7 @@ import { poolOf } from "../plan/network.ts";
 import { decide, readTogether, transaction } from "../plan/plan-reader.ts";
 import { blockOfIp, isUsable } from "../plan/pool-layout.ts";
 import { ipamKeys } from "../plan/records.ts";
-import { inUse, reservedAddress } from "../plan/refusals.ts";
+import { inOtherBlock, inUse, reservedAddress } from "../plan/refusals.ts";
 import { offsetOf } from "../recovery/index.ts";
 import { type BlockHold, isSameClaim, liveNetwork } from "./block-claims.ts";
 import { checkNodeLease } from "./node-leases.ts";
@@ -82,7 +82,7 @@ export async function claimStatic(
     const holder = snapshot.get<BlockClaim>(keys.block);
     const isLeft = isPinned && (holder?.node === node || holder?.reserved.includes(ip));
     if (holder && !isLeft && (holder.node !== node || holder.epoch !== epoch)) {
-      throw inUse(ip, name, `it is in block ${block} of node "${holder.node}"`, holder.node);
+      throw inOtherBlock(ip, name, block, holder.node);
     }
     const claim: StaticClaim = {
       network: name,

@@ -1,5 +1,5 @@
 /** Errors that both sides of the address plan return, with the same wording. */
-import type { Ip } from "../../base/addr/index.ts";
+import type { Cidr, Ip } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 
 export function networkNotFound(action: string, name: string): FabricError {
@@ -15,6 +15,14 @@ export function reservedAddress(network: string, ip: Ip): FabricError {
     "IPAM_ADDRESS_RESERVED",
     `take address ${ip} of network "${network}": the address is reserved (edge, gateway or excluded); choose another`,
     { details: { network, ip } },
+  );
+}
+
+export function inOtherBlock(ip: Ip, network: string, block: Cidr, node: string): FabricError {
+  return new FabricError(
+    "IPAM_ADDRESS_IN_USE",
+    `take address ${ip} of network "${network}": it is in block ${block} of node "${node}"`,
+    { fix: "choose another address, or use it on that node", details: { network, ip, node, block } },
   );
 }
 

@@ -205,6 +205,16 @@ describe("nginx in front of containers on another host", () => {
     await expectAllAsBefore();
   });
 
+  test("a fixed address in the block of another host is refused with the options that prevent this", () => {
+    const { ipv4 } = lab.inspect(h1, "shop", "api");
+    const { stderr } = lab
+      .engine(h2)
+      .tryDocker("run", "--rm", "--network", "shop", "--ip", ipv4, image, "true");
+    expect(stderr).toMatch(
+      /in block .* of node "\w+"; choose another address; .*heddle.fixed-addresses=true/,
+    );
+  });
+
   test("another container of the same name gets other addresses", () => {
     lab.docker(h1, "rm", "-f", "app");
     const { ipv4, ipv6 } = lab.run(h1, "shop", "app");

@@ -15,7 +15,7 @@ import {
   type Ip,
   parseIp,
 } from "../../../base/addr/index.ts";
-import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { FabricError, faultOfMessage, isFabricError } from "../../../base/errors/index.ts";
 import { gatewayOf, hasSegment, isGateway } from "../../../overlay/index.ts";
 import type { DockerAddresses, FabricPlan, OwnedLease } from "./fabric-plan.ts";
 import type { DockerJournal } from "./journal.ts";
@@ -259,9 +259,18 @@ export class AddressDriver {
         `take address ${ip} of network "${network}": a container on this node uses the address; choose another`,
         { details: { network, ip } },
       );
-    const owner = namedOwner(ip);
-    return only(await addresses.allocate({ network, owner, addresses: [ip], families: [familyOf(ip)] }));
+    const request = { network, owner: namedOwner(ip), addresses: [ip], families: [familyOf(ip)] };
+    return only(await addresses.allocate(request).catch(adviseOnBlocks));
   }
+}
+
+function adviseOnBlocks(cause: unknown): never {
+  if (!isFabricError(cause, "IPAM_ADDRESS_IN_USE") || !cause.details?.["block"]) throw cause;
+  throw new FabricError(cause.code, faultOfMessage(cause).summary, {
+    fix: "choose another address; to keep blocks away from fixed addresses, create the Docker network with an ip_range, or a small one with the option heddle.fixed-addresses=true",
+    cause,
+    details: cause.details,
+  });
 }
 
 function answer(ip: Ip, segment: Cidr = hostCidr(ip)): object {

@@ -96,14 +96,12 @@ export class KvWriter {
     const registry = this.#registry;
     // A history keeps few recursive deletions, and each part would count as many.
     if (registry.history.touches(prefix)) assertDeletable(registry, [prefix]);
-    else await this.#deletePartsIfLarge(registry.kvKeys(prefix));
+    else {
+      const keys = registry.kvKeys(prefix);
+      if (keys.length > treeWholeKeysMax)
+        for (const part of treeParts(keys)) await registry.applied((await this.#deleteTrees(part)).revision);
+    }
     return this.#deleted(await this.#deleteTrees([prefix]));
-  }
-
-  async #deletePartsIfLarge(keys: readonly string[]): Promise<void> {
-    if (keys.length <= treeWholeKeysMax) return;
-    for (const part of treeParts(keys))
-      await this.#registry.applied((await this.#deleteTrees(part)).revision);
   }
 
   #deleteTrees(prefixes: readonly string[]): Promise<TxnResult> {

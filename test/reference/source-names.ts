@@ -148,7 +148,7 @@ export function metadataKeys(): string[] {
     ),
     ...find(below("dns/"), /\bmeta\??\.?\["([\w-]+)"\]/g),
     ...find(below("policy/"), /const \w+Label = "([^"]+)"/g),
-    ...find(below("plugins/docker/driver/network-options.ts"), /"(heddle\.[a-z.]+)"/g),
+    ...find(below("plugins/docker/driver/network-options.ts"), /"(heddle\.[a-z.-]+)"/g),
   ];
 }
 

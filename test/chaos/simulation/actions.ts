@@ -66,7 +66,7 @@ export function actionsOf(fabric: Fabric): readonly Action[] {
     services(5, "register", (node) => node.register()),
     services(1, "deregister", (node) => node.deregister()),
     services(5, "a workload changes", (node) => node.workloads.change(`web-${random.below(4)}`)),
-    key(5, "put", ({ machine }) => keys.put(machine)),
+    key(10, "put", ({ machine }) => keys.put(machine)),
     key(2, "delete", ({ machine }) => keys.delete(machine)),
     key(3, "count", ({ machine }) => keys.count(machine)),
     key(1, "read", ({ machine }) => keys.read(machine)),

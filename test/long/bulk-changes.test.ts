@@ -1,6 +1,7 @@
 /**
  * Requests that change many records at once, at ten times the usual size, on SQLite and then on three servers. Other
- * clients must be served throughout, and a lock must survive. The test prints its times; `BULK_KEYS` sets another size.
+ * clients must be served throughout, and a lock must survive all but a restore. The test prints its times;
+ * `BULK_KEYS` sets another size.
  */
 import { afterAll, beforeAll, describe, expect, onTestFailed, test } from "vitest";
 import { ApiClient } from "../../api/index.ts";
@@ -77,7 +78,7 @@ async function expectEverywhere(path: string, length: number): Promise<void> {
   }
 }
 
-async function beside(name: string, work: () => Promise<unknown>): Promise<void> {
+async function beside(name: string, work: () => Promise<unknown>, keepsLocks = true): Promise<void> {
   onTestFailed(() => void process.stderr.write(fabric.logs()));
   const { workMs, waitMs, failures } = await besideClients(servers.map(clientOf), waitMaxMs, work);
   const [took, waited] = [workMs, waitMs].map((ms) => (ms / 1000).toFixed(1));
@@ -87,12 +88,14 @@ async function beside(name: string, work: () => Promise<unknown>): Promise<void>
   );
   expect(waitMs, failures.at(-1)).toBeLessThan(waitMaxMs);
   expect(await list(`session/info/${witness}`)).toHaveLength(1);
-  expect(await list("kv/witness")).toMatchObject([{ Session: witness }]);
+  const [lock] = await list<{ Session?: string }>("kv/witness");
+  expect(lock?.Session).toBe(keepsLocks ? witness : undefined);
 }
 
 async function restore(): Promise<void> {
-  await beside("restore", () => sendLarge("PUT", "snapshot", archive));
+  await beside("restore", () => sendLarge("PUT", "snapshot", archive), false);
   await expectEverywhere("kv/jobs/?keys", keys);
+  await send("PUT", `kv/witness?acquire=${witness}`);
 }
 
 beforeAll(async () => {

@@ -194,6 +194,12 @@ describe("pools", () => {
     ["the lack of an option", {}, {}, false],
     ["the option of ipam", { Options: { "heddle.network": "demo" } }, {}, true],
     ["the option for a Compose that drops it", {}, { "heddle.fixed-addresses": "true" }, true],
+    [
+      "its value false",
+      { Options: { "heddle.network": "demo" } },
+      { "heddle.fixed-addresses": "false" },
+      false,
+    ],
   ])(
     "%s decides whether a small subnet is shared address by address",
     async (_, message, options, isSingle) => {

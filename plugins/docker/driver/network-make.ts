@@ -80,8 +80,8 @@ export async function makeNetwork(parts: Parts, message: NetworkMessage<"CreateN
     createdAtMs: clock.wallMs(),
   });
   for (const pool of pools) {
-    const mayHaveFixed = options.mayHaveFixed && !pool.range;
-    await journal.pools.put({ ...pool, network: name, takenBy: id, ...(mayHaveFixed && { mayHaveFixed }) });
+    const mayHaveFixed = !pool.range && (options.mayHaveFixed ?? pool.mayHaveFixed ?? false);
+    await journal.pools.put({ ...pool, network: name, takenBy: id, mayHaveFixed });
   }
   await journal.retired.delete(name);
 }

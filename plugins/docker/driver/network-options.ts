@@ -11,7 +11,7 @@ import { type BridgeOptions, bridgeOptionsIn } from "./bridge-options.ts";
 
 /** `-o` and `--ipam-opt`: the fabric network to join; created if it does not exist. */
 export const networkOption = "heddle.network";
-/** For a Compose that drops the options of `ipam`, as Debian 13's does. */
+/** Overrides what the pool's options imply. Debian 13's Compose drops those. */
 const fixedOption = "heddle.fixed-addresses";
 /** Docker does not pass the labels of a network to its driver. */
 const labelPrefix = "heddle.label.";
@@ -25,7 +25,7 @@ export interface NetworkOptions {
   /** `--internal` sets `internal`. */
   readonly policy?: Isolation;
   /** Services of other hosts may have fixed addresses anywhere in the subnet. */
-  readonly mayHaveFixed?: true;
+  readonly mayHaveFixed?: boolean;
   readonly labels?: Readonly<Record<string, string>>;
   readonly bridgeOptions: BridgeOptions;
 }
@@ -86,7 +86,7 @@ export function networkOptions(options: Readonly<Record<string, unknown>>): Netw
     ...(masquerade && { masquerade: masquerade === "true" }),
     ...(mtu !== undefined && { mtu }),
     ...(policy && { policy }),
-    ...(given[fixedOption] === "true" && { mayHaveFixed: true }),
+    ...(given[fixedOption] && { mayHaveFixed: given[fixedOption] === "true" }),
   };
 }
 

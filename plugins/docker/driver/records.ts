@@ -22,7 +22,7 @@ export interface DockerPool {
   /** `--ip-range`: the source of this engine's addresses. */
   readonly range?: Cidr;
   /** The subnet has no range, and comes from a Compose file or has the option for it, so any address may be a fixed one. */
-  readonly mayHaveFixed?: true;
+  readonly mayHaveFixed?: boolean;
   /** `--ipam-opt heddle.network`. */
   readonly wanted?: string;
   /**

@@ -8,7 +8,8 @@
  * it only ends the search. See docs/internals/decisions/docker-addresses.md.
  *
  * Cost: one list, and one inspection per stopped container of the network. Only if a wanted container remains, one
- * inspection per running container outside of the network follows.
+ * inspection per running container outside of the network follows. While one of those is busy, the list is read again
+ * about three times per second.
  */
 import type { Family } from "../../../base/addr/index.ts";
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
@@ -40,9 +41,9 @@ export interface RequesterSearch {
   readonly clock: Clock;
   /** Read during the request. */
   readonly network: EngineNetwork;
-  /** Of the requested address. */
+  /** The family of the requested address. */
   readonly family: Family;
-  /** From the request, if the engine sends it. */
+  /** The container's name, if the engine sends it with the request. */
   readonly name: string | undefined;
   /** The search ends when no wanted container remains. */
   readonly isWanted: (container: ListedContainer) => boolean;

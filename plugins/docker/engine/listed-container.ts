@@ -4,7 +4,7 @@ import type { Family } from "../../../base/addr/index.ts";
 import { composeLabels } from "../../../registry/index.ts";
 
 export interface ListedNetwork {
-  /** Its name and its id, as far as they are known. */
+  /** The network's name and id, as far as they are known. */
   readonly keys: readonly string[];
   /** The families in which the container has a fixed address. */
   readonly fixed: readonly Family[];

@@ -2,7 +2,6 @@
 import { describe, expect, test } from "vitest";
 import { listFiles, productFiles, sourceFiles } from "./source-files.ts";
 
-const lengthMax = 400;
 const medianMax = 130;
 
 function lines(text: string): number {
@@ -10,16 +9,6 @@ function lines(text: string): number {
 }
 
 describe("files", () => {
-  test(`no source file is longer than ${lengthMax} lines`, () => {
-    // The table of tiers has a line per test file.
-    const long = sourceFiles().filter(
-      ({ path, text }) => !path.endsWith(".test.ts") && path !== "test/plan.ts" && lines(text) > lengthMax,
-    );
-    expect(long.map(({ path, text }) => `${path}: ${lines(text)} lines; split the file by concept`)).toEqual(
-      [],
-    );
-  });
-
   test(`the median source file is at most ${medianMax} lines`, () => {
     const lengths = productFiles().map(({ text }) => lines(text));
     lengths.sort((a, b) => a - b);

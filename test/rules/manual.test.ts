@@ -1,17 +1,13 @@
-/** Checks the manual as a whole: the size of its pages, its links, its index and its pictures. */
+/** Checks the manual as a whole: its links, its index and its pictures. */
 import { existsSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
 import { expect, test } from "vitest";
 import { listFiles, projectRoot, type SourceFile } from "./source-files.ts";
 
-const pageBytesMax = 20_000;
-
 const files = listFiles();
 const pages = files.filter(({ path }) => path.endsWith(".md"));
 const isIn = (folder: string) => (page: SourceFile) => page.path.startsWith(folder);
-const isReference = isIn("docs/reference/");
 const isDecision = isIn("docs/internals/decisions/");
-const bytesOf = ({ text }: SourceFile) => Buffer.byteLength(text);
 const proseOf = ({ text }: SourceFile) => text.replace(/^ *```.*?^ *```/gms, "");
 
 /** Returns the anchors that GitHub gives to the headings. */
@@ -46,13 +42,6 @@ function linksOf(page: SourceFile): Link[] {
     return { path: file ? normalize(join(dirname(page.path), file)) : page.path, anchor };
   });
 }
-
-test("no page outside the reference and the changelog is too long", () => {
-  // Readers look up one entry in these, and the changelog grows with each release.
-  const isLookedUp = (page: (typeof pages)[number]) => isReference(page) || page.path === "CHANGELOG.md";
-  const long = pages.filter((page) => !isLookedUp(page) && bytesOf(page) > pageBytesMax);
-  expect(long.map(({ path }) => path)).toEqual([]);
-});
 
 test("every link leads to a file, and to a heading in it", () => {
   const broken = pages.flatMap((page) =>

@@ -35,7 +35,7 @@ export async function rollBack(
     const ofPeers = offered.includes("peers") ? [] : await removeRouter(kernel, runDir, isDryRun);
     const ofKernel = await rollBackKernel(kernel, target, isDryRun);
     if (!isDryRun) for (const path of files) rmSync(path, { force: true });
-    if (!isDryRun) await forgetForwardingMark(dataDir, systemClock);
+    if (!isDryRun && target < "0.8.0") await forgetForwardingMark(dataDir, systemClock);
     return [...ofBgp, ...ofFastPath, ...ofPeers, ...ofKernel, ...files.map((path) => `rm ${path}`)];
   } finally {
     kernel.close();

@@ -228,7 +228,7 @@ export function defineProcesses(program: Command): void {
         "--rollback <release>",
         "prepare a downgrade to this release: also remove the kernel configuration that it does not know",
       )
-        .choices(["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"])
+        .choices(["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"])
         .conflicts("purge"),
     )
     .option(

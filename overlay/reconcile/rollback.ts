@@ -23,7 +23,7 @@ import { servicesTableName } from "../service-addresses/script.ts";
 import { listFilters } from "./docker-filter.ts";
 
 /** The releases to which a node can return. */
-export type RollbackTarget = "0.1.0" | "0.2.0" | "0.3.0" | "0.4.0" | "0.5.0" | "0.6.0" | "0.7.0";
+export type RollbackTarget = "0.1.0" | "0.2.0" | "0.3.0" | "0.4.0" | "0.5.0" | "0.6.0" | "0.7.0" | "0.8.0";
 
 interface Unknown {
   readonly tables: readonly (readonly [family: string, name: string])[];
@@ -49,6 +49,7 @@ const unknownTo: Readonly<Record<RollbackTarget, Unknown>> = {
   "0.5.0": { tables: [], hasEntry: () => false, hasDevice: () => false },
   "0.6.0": { tables: [], hasEntry: () => false, hasDevice: () => false },
   "0.7.0": { tables: [], hasEntry: () => false, hasDevice: () => false },
+  "0.8.0": { tables: [], hasEntry: () => false, hasDevice: () => false },
 };
 
 /** Returns the steps, one line per step; without `isDryRun` it also takes them. @throws KERNEL_REFUSED */
@@ -66,7 +67,7 @@ export async function rollBackKernel(
   const tables = unknownTables.filter((_table, i) => listed[i] !== undefined);
   // Releases before 0.4.0 lack public addresses. Each removes their routes and rules itself.
   const addresses = target >= "0.4.0" ? [] : await removeFloatingAddresses(kernel, isDryRun);
-  const ofDocker = (await listFilters(kernel)).flatMap(filterRollback);
+  const ofDocker = target >= "0.8.0" ? [] : (await listFilters(kernel)).flatMap(filterRollback);
   if (!isDryRun) {
     if (ofDocker.length > 0) await kernel.nftApply(ofDocker);
     await applyAll(kernel, operations);

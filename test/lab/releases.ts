@@ -17,6 +17,7 @@ const commits = {
   "0.5.0": "d148c7c3310287b4464e0f35e0ff043fdc465bfc",
   "0.6.0": "ca12d54c27a883c2f72ff75587aa1471a694da6c",
   "0.7.0": "6701313313e1aa6cff7aa4868270a4c610dd162d",
+  "0.8.0": "1d7ad2f306a871da99a180db6736ae0a925fdcf7",
 } as const;
 
 export interface EarlierRelease {
@@ -34,7 +35,7 @@ export function earlierRelease(version: EarlierRelease["version"]): EarlierRelea
 }
 
 /** The latest release before this checkout. */
-export const previous = earlierRelease("0.7.0");
+export const previous = earlierRelease("0.8.0");
 
 /** Returns the path of the release's `heddle` command. */
 export function programOf(release: EarlierRelease): string {

@@ -1,6 +1,6 @@
 /**
- * Three hosts with public addresses on their interfaces and without `--public-address`, in a fabric that the previous
- * release has created. The tests build on each other.
+ * Three hosts with public addresses on their interfaces and without `--public-address`, in a fabric that
+ * release 0.7.0 has created. The tests build on each other.
  */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { wireguardLinkOf } from "../lab/cloud-fabric.ts";
@@ -9,7 +9,7 @@ import { DistantLab, sites } from "../lab/distant-lab.ts";
 import { Fabric } from "../lab/fabric.ts";
 import type { Host } from "../lab/host.ts";
 import { componentsOf } from "../lab/local-api.ts";
-import { previous, programOf } from "../lab/releases.ts";
+import { earlierRelease, programOf } from "../lab/releases.ts";
 import {
   abuse,
   answers,
@@ -24,6 +24,9 @@ import {
 } from "../lab/site-traffic.ts";
 import { type Member, TestCluster } from "../lab/test-cluster.ts";
 
+/** The last release without encryption between sites. */
+const unencrypted = earlierRelease("0.7.0");
+
 const lab = new DistantLab({ roundTripMs: 40 });
 const upgraded = new Set<Host>();
 let cluster: TestCluster;
@@ -36,7 +39,7 @@ beforeAll(async () => {
     { lab, hosts, agent: () => ["--wireguard-go", "--no-docker"] },
     (first) => {
       const fabric = new Fabric(first);
-      fabric.programOf = (host) => (upgraded.has(host) ? undefined : programOf(previous));
+      fabric.programOf = (host) => (upgraded.has(host) ? undefined : programOf(unencrypted));
       return fabric;
     },
   );
@@ -62,7 +65,7 @@ function isEncrypted(host: Host): Promise<unknown> {
   return waitFor(`${host.name} to have no plain path`, isOk, settleMs);
 }
 
-describe("a fabric of the previous release on public addresses", { timeout: 4 * settleMs }, () => {
+describe("a fabric of release 0.7.0 on public addresses", { timeout: 4 * settleMs }, () => {
   test("keeps its paths through the upgrade, names them, and encrypts them on one command", async () => {
     await talk(m1, m2);
     const stop = await keepPinging(m1, m2);
@@ -90,7 +93,7 @@ describe("a fabric of the previous release on public addresses", { timeout: 4 * 
     expect(await stop()).toEqual([]);
   });
 
-  test("works beside a node of the previous release, and names that path", async () => {
+  test("works beside a node of release 0.7.0, and names that path", async () => {
     await talk(m1, m3);
     await statusSays(
       h1,
@@ -109,7 +112,7 @@ describe("a fabric of the previous release on public addresses", { timeout: 4 * 
     await loseTunnels(cluster, h2);
     await cluster.startAgent(h2);
     await cluster.fabric.startAgent(h3, "--no-docker");
-    // The previous release has sent some of its probes by the default route.
+    // Release 0.7.0 has sent some of its probes by the default route.
     lab.resetCounters();
     await talk(m2, m3);
     await talk(m1, m3);
@@ -138,7 +141,7 @@ describe("a fabric of the previous release on public addresses", { timeout: 4 * 
     await talk(m2, m3);
   });
 
-  test("stays encrypted while its server runs the previous release again", async () => {
+  test("stays encrypted while its server runs release 0.7.0 again", async () => {
     const seen = countVxlan(lab);
     upgraded.delete(h1);
     await cluster.fabric.server.stop();

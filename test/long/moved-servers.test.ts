@@ -1,4 +1,4 @@
-/** A fabric of the previous release in one private network gets a server at another provider. */
+/** A fabric of release 0.7.0 in one private network gets a server at another provider. */
 import { afterAll, beforeAll, beforeEach, expect, onTestFailed, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import { sites } from "../lab/distant-lab.ts";
@@ -6,7 +6,10 @@ import { DistantServers, publicly } from "../lab/distant-servers.ts";
 import { heddleCommand } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
 import { openProduction, type ProductionCluster } from "../lab/production-fabric.ts";
-import { previous, programOf } from "../lab/releases.ts";
+import { earlierRelease, programOf } from "../lab/releases.ts";
+
+/** The last release whose members of etcd have only private addresses. */
+const privateOnly = earlierRelease("0.7.0");
 
 let others: DistantServers;
 let cluster: ProductionCluster;
@@ -15,7 +18,7 @@ let [s1, s2, s3, s4] = [] as unknown as [Host, Host, Host, Host];
 beforeAll(async () => {
   others = new DistantServers();
   const hosts = { s1: sites.twin, s2: sites.twin, s3: sites.twin };
-  cluster = await openProduction({ lab: others.lab, hosts, program: programOf(previous) });
+  cluster = await openProduction({ lab: others.lab, hosts, program: programOf(privateOnly) });
   [s1, s2, s3] = cluster.hosts as [Host, Host, Host];
   s4 = others.lab.addHost("s4", sites.cloud);
 }, 300_000);
@@ -37,7 +40,7 @@ async function upgrade(host: Host): Promise<void> {
   await cluster.fabric.whole();
 }
 
-test("an upgrade moves no member, and no member moves beside the previous release", async () => {
+test("an upgrade moves no member, and no member moves beside release 0.7.0", async () => {
   const members = [s1, s2, s3].map((host) => cluster.fabric.etcdPid(host));
   expect(await others.refusal(s4, ...others.through(s2), "--public-address", "203.0.113.10")).toMatch(
     /upgrade all servers/,
@@ -80,6 +83,6 @@ test("a refused join names the move, which keeps the quorum and survives a kill"
 
   await others.start(s4, ...joining);
   await expect.poll(() => others.members(s4), slowly).toEqual(votersAt("publicAddress", s1, s2, s3, s4));
-  const rollback = s1.tryRun(s1.heddle("down", "--rollback", previous.version, "--data-dir", s1.dataDir));
+  const rollback = s1.tryRun(s1.heddle("down", "--rollback", privateOnly.version, "--data-dir", s1.dataDir));
   expect(rollback.stderr).toContain("etcd has public addresses");
 }, 600_000);

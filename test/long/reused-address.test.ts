@@ -6,9 +6,12 @@ import { waitFor } from "../lab/command.ts";
 import { Fabric } from "../lab/fabric.ts";
 import type { Host } from "../lab/host.ts";
 import { askApi } from "../lab/local-api.ts";
-import { previous, programOf } from "../lab/releases.ts";
+import { earlierRelease, programOf } from "../lab/releases.ts";
 import { keepPinging, loseTunnels, settleMs, talk } from "../lab/site-traffic.ts";
 import { ipv4Of, type Member, TestCluster } from "../lab/test-cluster.ts";
+
+/** The last release that probes the private addresses of other sites. */
+const former = earlierRelease("0.7.0");
 
 const backends = ["auto", "vxlan", "direct", "bridge", "wireguard", "bgp"];
 
@@ -21,7 +24,7 @@ async function open(hosts: readonly string[], earlier: string, networks: readonl
     },
     (first) => {
       const fabric = new Fabric(first);
-      fabric.programOf = ({ name }) => (name === earlier ? programOf(previous) : undefined);
+      fabric.programOf = ({ name }) => (name === earlier ? programOf(former) : undefined);
       return fabric;
     },
   );
@@ -67,7 +70,7 @@ async function allTalk(from: readonly Member[], to: readonly Member[]): Promise<
 }
 
 describe("a new machine at a vanished node's address", { timeout: 4 * settleMs }, () => {
-  test("works with every backend, also for an agent of the previous release", async () => {
+  test("works with every backend, also for an agent of release 0.7.0", async () => {
     const { cluster, fill, replace } = await open(["h0", "h1", "m2", "z2"], "h1", backends);
     const [h0, h1, m2, z2] = cluster.hosts as [Host, Host, Host, Host];
     cluster.fabric.ask(h0, "bgp", "peer", "add", "mesh", "--mesh");
@@ -102,7 +105,7 @@ describe("a new machine at a vanished node's address", { timeout: 4 * settleMs }
     expect(await stop()).toEqual([]);
   });
 
-  test("works through VXLAN with a server of the previous release", async () => {
+  test("works through VXLAN with a server of release 0.7.0", async () => {
     const { cluster, fill, replace } = await open(["h0", "h1", "m2", "z2"], "h0", ["vxlan"]);
     const [h0, h1, m2, z2] = cluster.hosts as [Host, Host, Host, Host];
     expect(h0.tryRun(h0.heddle("token", "create", "--ephemeral")).stderr).toContain("upgrade all servers");

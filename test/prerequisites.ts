@@ -4,7 +4,9 @@
  */
 import { existsSync } from "node:fs";
 import type { CacheEntry } from "./lab/cache.ts";
-import { buildable, compiledContainerd, compiledEtcd } from "./lab/compiled-etcd.ts";
+import { compiledEtcd } from "./lab/compiled-etcd.ts";
+import { buildable } from "./lab/compiled-go.ts";
+import { compiledContainerd, compiledDocker } from "./lab/compiled-runtimes.ts";
 import { containerDebian, manualDebian, minimalDebian } from "./lab/debian-root.ts";
 import { oldestNpm } from "./lab/oldest-npm.ts";
 import { condaPrograms, filesWithoutPrograms } from "./lab/programs.ts";
@@ -14,11 +16,12 @@ import type { TestFile } from "./test-files.ts";
 
 /** These modules name entries without using them. */
 const defining =
-  /^test\/(?:lab\/(?:compiled-etcd|debian-root|oldest-npm|programs|releases)|prerequisites)\.ts$/;
+  /^test\/(?:lab\/(?:compiled-etcd|compiled-runtimes|debian-root|oldest-npm|programs|releases)|prerequisites)\.ts$/;
 
 const compiled = [
   [/\bcompiledEtcd\b/, compiledEtcd],
   [/\bcompiledContainerd\b/, compiledContainerd],
+  [/\bcompiledDocker\b/, compiledDocker],
 ] as const;
 
 const uses: readonly (readonly [use: RegExp, entries: () => CacheEntry | CacheEntry[]])[] = [

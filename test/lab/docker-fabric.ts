@@ -2,7 +2,7 @@
  * A fabric whose hosts each run an agent and a Docker Engine, with methods to inspect containers and leaks.
  */
 import { type Background, waitFor } from "./command.ts";
-import { Engine, image } from "./engine.ts";
+import { Engine, type EngineOptions, image } from "./engine.ts";
 import { Fabric } from "./fabric.ts";
 import type { Host } from "./host.ts";
 import { Lab } from "./lab.ts";
@@ -30,11 +30,11 @@ export class DockerFabric {
   readonly hosts: readonly Host[];
   readonly #engines: ReadonlyMap<Host, Engine>;
 
-  /** `flags` are passed to each engine. */
-  constructor(hostCount: number, flags: readonly string[] = []) {
+  /** `flags` and `release` are the options of each engine. */
+  constructor(hostCount: number, flags: readonly string[] = [], release?: EngineOptions["release"]) {
     this.hosts = Array.from({ length: hostCount }, (_, i) => this.lab.addHost(`h${i + 1}`, i + 1));
     this.fabric = new Fabric(this.host(0));
-    this.#engines = new Map(this.hosts.map((host) => [host, new Engine(host, { flags })]));
+    this.#engines = new Map(this.hosts.map((host) => [host, new Engine(host, { flags, release })]));
   }
 
   host(index: number): Host {

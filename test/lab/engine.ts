@@ -4,16 +4,16 @@
  * mounts outlive the engine, as those of a machine do: live restore finds its containers' namespaces again.
  * All of it ends with the sandbox.
  *
- * Uses Debian's dockerd, or the one that `HEDDLE_TEST_DOCKER` names, with a `docker-proxy` beside it.
+ * Uses the dockerd of the option `release`, or else the one that `HEDDLE_TEST_DOCKER` names, with a `docker-proxy` beside it,
+ * or else Debian's.
  * `DOCKER_FIREWALL_BACKEND=nftables` is passed on to it.
  */
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
+import type { CacheEntry } from "./cache.ts";
 import { type Background, type Finished, run, tryRun, waitFor } from "./command.ts";
 import { mountHierarchies } from "./control-groups.ts";
 import type { Host } from "./host.ts";
-
-const program = process.env["HEDDLE_TEST_DOCKER"];
 
 /** The image that `loadImage` makes: busybox with links for its programs. */
 export const image = "busybox:lab";
@@ -35,12 +35,17 @@ const applets = [
 export interface EngineOptions {
   /** Additional dockerd flags. */
   readonly flags?: readonly string[];
+  /** A Docker of compiled-runtimes.ts. Its other firewall backend needs the flag `--firewall-backend=nftables`. */
+  readonly release?: CacheEntry | undefined;
 }
 
 /** Docker retries each call to an unavailable plugin for up to 30 s, and a stop makes three calls. */
 const timeoutMs = 100_000;
 /** An engine allows 10 s for its containers to stop, and 5 s more for itself. */
 const stopMs = 20_000;
+
+/** Debian 12's runc refuses a container that asks for a time namespace. */
+const besideOldRunc = ["--feature=time-namespaces=false"];
 
 export class Engine {
   readonly host: Host;
@@ -51,15 +56,17 @@ export class Engine {
   readonly specDir: string;
   readonly #directory: string;
   readonly #flags: readonly string[];
+  readonly #program: string | undefined;
   #room: Background | undefined;
   #process: Background | undefined;
 
-  constructor(host: Host, { flags = [] }: EngineOptions = {}) {
+  constructor(host: Host, { flags = [], release }: EngineOptions = {}) {
     this.host = host;
     this.#directory = join(host.dataDir, "..", "docker");
     this.socketPath = join(this.#directory, "docker.sock");
     this.pluginDir = join(this.#directory, "run", "plugins");
-    this.#flags = flags;
+    this.#program = release ? join(release.path, "dockerd") : process.env["HEDDLE_TEST_DOCKER"];
+    this.#flags = release ? [...besideOldRunc, ...flags] : flags;
     this.specDir = join(this.#directory, "spec");
     const etc = ["etc/docker/plugins", "etc-work"].map((name) => join(this.#directory, name));
     for (const each of [this.pluginDir, this.specDir, ...etc]) mkdirSync(each, { recursive: true });
@@ -70,6 +77,7 @@ export class Engine {
     const at = (name: string) => join(this.#directory, name);
     // Orphans are not reaped in the sandbox: a killed containerd would look alive by its pid file.
     for (const name of ["pid", "exec/containerd/containerd.pid"]) rmSync(at(name), { force: true });
+    const program = this.#program;
     const dockerd = [
       program ?? "dockerd",
       ...(program === undefined ? [] : [`--userland-proxy-path=${join(dirname(program), "docker-proxy")}`]),

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { compiledContainerd } from "../lab/compiled-etcd.ts";
+import { compiledContainerd } from "../lab/compiled-runtimes.ts";
 import { Containerd } from "../lab/containerd.ts";
 import type { Host } from "../lab/host.ts";
 import { TestCluster } from "../lab/test-cluster.ts";

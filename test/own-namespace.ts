@@ -5,10 +5,11 @@
  * namespaces.
  */
 import { spawnSync } from "node:child_process";
-import { basename } from "node:path";
+import { basename, delimiter } from "node:path";
 import koffi from "koffi";
 import { expect, inject } from "vitest";
 import { cacheFolder } from "./lab/cache.ts";
+import { compiledEtcd } from "./lab/compiled-etcd.ts";
 import { insideSandbox, settleNamespaces } from "./world.ts";
 
 const cloneNewNs = 0x0002_0000;
@@ -36,4 +37,7 @@ if (insideSandbox()) {
   const { status, stderr } = spawnSync("sh", ["-ec", settle, cacheFolder, ...names], { encoding: "utf8" });
   if (status !== 0) throw new Error(`prepare the namespaces of a test file: ${stderr}`);
   process.env["HOME"] = "/run/home";
+  // Servers then run the etcd that operators install, and not that of Debian.
+  if (entries.includes(compiledEtcd.path))
+    process.env["PATH"] = compiledEtcd.path + delimiter + process.env["PATH"];
 }

@@ -19,7 +19,7 @@ const defining =
   /^test\/(?:lab\/(?:compiled-etcd|compiled-runtimes|debian-root|oldest-npm|programs|releases)|prerequisites)\.ts$/;
 
 const compiled = [
-  [/\bcompiledEtcd\b/, compiledEtcd],
+  [/\bcompiledEtcd\b|\bclass (?:GrownFabric|EtcdMembers)\b/, compiledEtcd],
   [/\bcompiledContainerd\b/, compiledContainerd],
   [/\bcompiledDocker\b/, compiledDocker],
 ] as const;

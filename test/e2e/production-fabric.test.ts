@@ -6,6 +6,7 @@ import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { parse } from "yaml";
 import type { FabricStatus } from "../../api/index.ts";
 import { argumentsOf, sendSignal } from "../../base/process/index.ts";
+import { pinnedEtcd } from "../../packaging/etcd-package.ts";
 import { freeze } from "../lab/freeze.ts";
 import type { Host } from "../lab/host.ts";
 import { askApi } from "../lab/local-api.ts";
@@ -61,9 +62,9 @@ test("three idle servers make at most ten calls to etcd per second", async () =>
   await expect.poll(callsPerSecond, { timeout: 40_000 }).toBeLessThanOrEqual(10);
 }, 60_000);
 
-test("both kinds of status name the known fault of Debian's etcd", () => {
-  for (const flags of [[], ["--fabric"]])
-    expect(s2.run(s2.heddle("status", ...flags))).toMatch(/etcd 3\.4\.\d+ on s1, s2, s3 can end TTLs early/);
+test("the servers run the etcd of heddle-etcd, and the status has no advice on it", () => {
+  expect(s2.run(s2.heddle("server", "ls")).split(`answering ${pinnedEtcd()}`)).toHaveLength(4);
+  expect(s2.run(s2.heddle("status"))).not.toContain("heddle-etcd");
 });
 
 test("without a token, only root on a server may change the fabric", () => {

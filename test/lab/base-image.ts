@@ -11,7 +11,6 @@ import {
   mkdtempSync,
   readFileSync,
   realpathSync,
-  renameSync,
   rmSync,
   symlinkSync,
 } from "node:fs";
@@ -21,6 +20,7 @@ import { pageSourcesFile } from "../../cli/bundle/page.ts";
 import { packagedEtcd } from "../../daemon/server/replication/member/program.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import { run } from "./command.ts";
+import { compiledEtcd } from "./compiled-etcd.ts";
 
 const programs = [
   ..."sh cat cut env dirname head kill ln mkdir mount mv readlink rm sed seq sleep".split(" "),
@@ -41,15 +41,14 @@ export function importBaseImage(socketPath: string, name: string): void {
   }
 }
 
-/** Writes the folders, the programs and Node. This machine's etcd stands in for the one that the image compiles. */
+/** Writes the folders, the programs and Node. The etcd is the one that the image would compile. */
 export function writeBaseRoot(root: string): void {
   for (const each of ["bin", "tmp", "run", "etc", "usr/local/bin", "var/lib", "proc", "sys"])
     mkdirSync(join(root, each), { recursive: true });
   symlinkSync("/run", join(root, "var/run"));
   for (const program of programs) copyProgram(root, program);
-  copyProgram(root, "etcd");
   mkdirSync(dirname(join(root, packagedEtcd)), { recursive: true });
-  renameSync(join(root, "bin/etcd"), join(root, packagedEtcd));
+  copyFileSync(join(compiledEtcd.path, "etcd"), join(root, packagedEtcd));
   for (const table of ["/etc/protocols", "/etc/services"]) cpSync(table, join(root, table));
   copyFileSync(process.execPath, join(root, "bin/node"));
   copyLibraries(root, process.execPath);

@@ -7,10 +7,12 @@ import { pinnedEtcd } from "../../packaging/etcd-package.ts";
 import { put, write } from "../contract/store-subject.ts";
 import { compiledEtcd } from "../lab/compiled-etcd.ts";
 import { EtcdMembers } from "../lab/etcd-members.ts";
+import { useDebiansEtcd } from "../lab/packaged-etcd.ts";
 
 test("the advice of the status leads from 3.4 to 3.6, and no write is lost", {
   timeout: 300_000,
 }, async () => {
+  useDebiansEtcd();
   const debian = await findEtcd();
   expect(debian.version).toMatch(/^3\.4\./);
   await using lab = new EtcdMembers(1, { limits: { checkMs: 1000, careMs: 10_000 } });

@@ -1,4 +1,7 @@
-/** The production fabric goes from the previous release to this one and back, one machine after the other, under traffic. */
+/**
+ * The production fabric goes from the previous release to this one and back, one machine after the other, under traffic. Its
+ * servers keep the etcd of Debian.
+ */
 import { join } from "node:path";
 import { expect, onTestFailed, onTestFinished, test } from "vitest";
 import { ApiClient, type Flows } from "../../api/index.ts";
@@ -10,11 +13,13 @@ import { seeded } from "../fuzz/mutate.ts";
 import { heddleCommand } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
 import { askApi, componentsOf } from "../lab/local-api.ts";
+import { useDebiansEtcd } from "../lab/packaged-etcd.ts";
 import { PingStream } from "../lab/ping-stream.ts";
 import { openProduction } from "../lab/production-fabric.ts";
 import { previous, programOf } from "../lab/releases.ts";
 
 test("an upgrade and its rollback lose no packet and no write, and leave etcd running", async () => {
+  useDebiansEtcd();
   const cluster = await openProduction({ program: programOf(previous) });
   const { fabric, hosts } = cluster;
   onTestFinished(() => cluster.dispose());
@@ -69,4 +74,8 @@ test("an upgrade and its rollback lose no packet and no write, and leave etcd ru
   expect((await keyVerdicts(keys, apiOf(n1))).flatMap(({ against }) => against)).toEqual([]);
   expect(keys.groups.size).toBeGreaterThan(0);
   await reaches(await cluster.attach(cluster.host("s3")), client);
+  for (const flags of [[], ["--fabric"]]) {
+    const status = () => cluster.host("s2").tryRun(cluster.host("s2").heddle("status", ...flags)).stdout;
+    await expect.poll(status, poll).toMatch(/etcd 3\.4\.\d+ on s1, s2, s3 can end TTLs early/);
+  }
 });

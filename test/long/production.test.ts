@@ -69,7 +69,7 @@ const packageAndUnits: Interlude = async (machine) => {
   await whole();
 };
 
-/** No other etcd is at hand, so a copy with the next patch number stands in for the program of a newer package. */
+/** No later etcd is at hand, so a copy with the next patch number stands in for the program of a newer package. */
 const installNewerEtcd = String.raw`
 etcd=/usr/lib/heddle/etcd
 old=$($etcd --version | sed -n 's/^etcd Version: //p')

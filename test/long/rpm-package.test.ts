@@ -8,7 +8,7 @@ import { buildEtcdRpm } from "../../packaging/etcd-package.ts";
 import { buildRpm } from "../../packaging/rpm.ts";
 import { stage } from "../../packaging/stage.ts";
 import { run } from "../lab/command.ts";
-import { etcdPackage } from "../lab/debian-package.ts";
+import { etcdPackage } from "../lab/packaged-etcd.ts";
 import { projectRoot } from "../rules/source-files.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "heddle-rpm-test-"));

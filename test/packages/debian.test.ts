@@ -5,12 +5,13 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { buildEtcdDebian } from "../../packaging/etcd-package.ts";
+import { buildEtcdDebian, pinnedEtcd } from "../../packaging/etcd-package.ts";
 import { ready, run, waitFor } from "../lab/command.ts";
 import { DebianMachine } from "../lab/debian-machine.ts";
-import { debianPackage, etcdPackage } from "../lab/debian-package.ts";
+import { debianPackage } from "../lab/debian-package.ts";
 import { minimalDebian } from "../lab/debian-root.ts";
 import { Lab } from "../lab/lab.ts";
+import { etcdPackage } from "../lab/packaged-etcd.ts";
 import { projectRoot } from "../rules/source-files.ts";
 
 const lab = new Lab();
@@ -156,7 +157,7 @@ test("heddle-etcd brings only the programs and their licences", () => {
     "/usr/lib/heddle/etcd-3.5",
     "/usr/share/doc/heddle-etcd/copyright",
   ]);
-  expect(debian.run(["/usr/lib/heddle/etcd", "--version"])).toContain("etcd Version");
+  expect(debian.run(["/usr/lib/heddle/etcd", "--version"])).toContain(`etcd Version: ${pinnedEtcd()}`);
   apt("purge", "heddle-etcd");
   expect(filesOf(debian.root)).toEqual([...before]);
 });

@@ -5,7 +5,7 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
 import { plannedFiles } from "./test/plan.ts";
 import type { PlannedFile } from "./test/planned-files.ts";
 import { filesLeftOut } from "./test/prerequisites.ts";
-import { RecordedSeconds } from "./test/recorded-seconds.ts";
+import { ResultRecorder } from "./test/result-recorder.ts";
 import { RunSummary } from "./test/run-summary.ts";
 import { selectedTiers } from "./test/tiers.ts";
 
@@ -73,7 +73,7 @@ export default defineConfig({
     cache: false,
     globalSetup: ["test/fresh-run.ts", "test/declared-programs.ts", "test/bundled.ts"],
     setupFiles: ["test/own-namespace.ts", "test/wait-timeout.ts", "test/property-seed.ts"],
-    reporters: [new RecordedSeconds(), new RunSummary(planned.filter((file) => !file.isRule))],
+    reporters: [new ResultRecorder(planned), new RunSummary(planned.filter((file) => !file.isRule))],
     sequence: { sequencer: LongestFirst },
     testTimeout: 300_000,
     hookTimeout: 300_000,

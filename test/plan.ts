@@ -230,6 +230,7 @@ const plan: Plan = {
     [0, "test/fakes/manual-clock.test.ts"],
     [0, "test/fakes/pauseless-clock.test.ts"],
     [1, "test/fresh-run.test.ts"],
+    [0, "test/results.test.ts"],
     [5, "test/fuzz/dns.test.ts"],
     [4, "test/fuzz/grpc.test.ts"],
     [3, "test/fuzz/http.test.ts"],

@@ -1,25 +1,11 @@
-/** With `npm test -- --record`, writes the seconds of each file that passed into `test/plan.ts`. */
+/** For `npm test -- --record`, writes measured seconds into `test/plan.ts`. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Reporter, TestModule } from "vitest/node";
 
-export const recordVariable = "HEDDLE_TEST_RECORD";
 const planPath = join(import.meta.dirname, "plan.ts");
 
-export class RecordedSeconds implements Reporter {
-  onTestRunEnd(files: readonly TestModule[]): void {
-    if (process.env[recordVariable] !== "1") return;
-    const measured = files
-      .filter((file) => file.state() === "passed")
-      .map((file) => [file.relativeModuleId, secondsOf(file)] as const);
-    writeFileSync(planPath, withSeconds(readFileSync(planPath, "utf8"), new Map(measured)));
-  }
-}
-
-/** Includes the loading of the file, during which some files build their laboratory. */
-export function secondsOf(file: TestModule): number {
-  const { collectDuration, duration } = file.diagnostic();
-  return Math.round((collectDuration + duration) / 1000);
+export function recordSeconds(measured: ReadonlyMap<string, number>): void {
+  writeFileSync(planPath, withSeconds(readFileSync(planPath, "utf8"), measured));
 }
 
 /** A file without a row is a unit test, and gets one in `quick` if it takes more than a second. */

@@ -8,7 +8,7 @@ import {
 } from "vitest/node";
 import { entriesOf, failuresOf } from "./failure-summary.ts";
 import type { PlannedFile } from "./planned-files.ts";
-import { secondsOf } from "./recorded-seconds.ts";
+import { secondsOf } from "./result-recorder.ts";
 
 const shownFromSeconds = 5;
 const mainJob = "test/e2e/main-job.test.ts";
@@ -91,7 +91,7 @@ export class RunSummary extends MinimalReporter {
     return [
       "Heddle works on this machine's kernel: containers on two simulated hosts got addresses and reached each other over VXLAN,",
       "DNS and a Consul client found their service, and a network policy refused a connection.",
-      `\`npm run test:all\` also runs the other ${this.#planned.size - ran.size} files, with Docker, Kubernetes and upgrades. It takes about two hours.`,
+      `\`npm run test:all\` also runs the other ${this.#planned.size - ran.size} files, with Docker, Kubernetes and upgrades. It takes about 100 minutes.`,
     ];
   }
 }

@@ -1,4 +1,5 @@
 /** `npm test`: installs the packages of the selected tests, builds what they need, and starts Vitest in a sandbox. */
+import { join } from "node:path";
 import { parseCLI } from "vitest/node";
 import { messageOf } from "../base/errors/index.ts";
 import { installFor } from "../packaging/setup/packages.ts";
@@ -8,14 +9,18 @@ import { describeMissing } from "./lab/programs.ts";
 import { plannedFiles } from "./plan.ts";
 import type { PlannedFile } from "./planned-files.ts";
 import { filesLeftOut, prerequisitesOf } from "./prerequisites.ts";
-import { recordVariable } from "./recorded-seconds.ts";
+import { recordSeconds } from "./recorded-seconds.ts";
+import { recordVariable } from "./result-recorder.ts";
+import { Results } from "./results.ts";
 import { projectRoot } from "./rules/source-files.ts";
+import { TestedTree } from "./tested-tree.ts";
 import { tiersNamed, tiersVariable } from "./tiers.ts";
 import { checkSandboxPrivileges, runInSandbox } from "./world.ts";
 
 const usage = `npm test                          run the tier quick of test/plan.ts
 npm test -- ipam/                 run the files of any tier whose path contains this text
-npm test -- --tier landing        run another tier: landing, share1 to share7, share (that of this commit), shares or all
+npm test -- --tier landing        run another tier: landing, share1 to share5, share (that of test/landing-share), shares or all
+npm test -- --continue            leave out the files that have passed on this tree, and end with its verdict
 npm test -- --record              also write the measured seconds into test/plan.ts
 
 Other options go to Vitest, such as -t TITLE; \`npx vitest --help\` lists them.
@@ -28,16 +33,41 @@ async function main(words: readonly string[]): Promise<number> {
   }
   const names: string[] = [];
   const args: string[] = [];
+  const own = new Set<string>();
   const rest = words.values();
   for (const word of rest) {
-    if (word === "--record") process.env[recordVariable] = "1";
+    if (word === "--record" || word === "--continue") own.add(word);
     else if (word === "--tier") names.push(rest.next().value ?? "");
     else if (word.startsWith("--tier=")) names.push(word.slice("--tier=".length));
     else args.push(word);
   }
-  const files = select(names, parseCLI(["vitest", "run", ...args]).filter);
-  checkSandboxPrivileges();
+  const { filter, options } = parseCLI(["vitest", "run", ...args]);
+  const files = select(names, filter);
+  const isWhole = options.testNamePattern === undefined && !filter.some((each) => /:\d+$/.test(each));
+  if (isWhole) process.env[recordVariable] = "1";
+  if (own.size === 0) return run(files, args);
+  if (!isWhole)
+    throw new Error(`read ${[...own][0]}: only whole files have results; remove -t and line numbers`);
 
+  const results = new Results(new TestedTree());
+  const done = own.has("--continue") ? results.passed(files) : new Map();
+  const open = files.filter(({ path }) => !done.has(path));
+  if (done.size > 0) process.stdout.write(`${done.size} of ${files.length} files have passed already.\n`);
+  const paths = open.map(({ path }) => join(projectRoot, path));
+  const status =
+    open.length === 0 ? 0 : await run(open, [...args.filter((each) => !filter.includes(each)), ...paths]);
+  // The tree may have been edited meanwhile.
+  const current = new Results(new TestedTree());
+  const passed = current.passed(files);
+  if (own.has("--record")) recordSeconds(passed);
+  if (!own.has("--continue")) return status;
+  process.stdout.write(current.verdict(files));
+  return status || Number(passed.size < files.length);
+}
+
+/** Returns the exit status of Vitest. `args` must select these files among those of their tiers. */
+async function run(files: readonly PlannedFile[], args: readonly string[]): Promise<number> {
+  checkSandboxPrivileges();
   const selected = [...new Set(files.map(({ tier }) => tier))];
   installFor(purposeOf(selected));
   await fillCache(files.flatMap(prerequisitesOf));

@@ -9,7 +9,8 @@ import { plannedFiles } from "../plan.ts";
 import { minutesOf, type Plan, withTiers } from "../planned-files.ts";
 import { prerequisitesOf, programsOf } from "../prerequisites.ts";
 import { withSeconds } from "../recorded-seconds.ts";
-import { shareOf, tiersNamed } from "../tiers.ts";
+import { readBy } from "../tested-tree.ts";
+import { tiersNamed } from "../tiers.ts";
 import { projectRoot } from "./source-files.ts";
 
 /**
@@ -70,16 +71,21 @@ describe("the table of tiers", () => {
   });
 });
 
-test("seven commits in a row run all shares", () => {
-  expect([14, 15, 16, 17, 18, 19, 20].map(shareOf)).toEqual([
-    "share1",
-    "share2",
-    "share3",
-    "share4",
-    "share5",
-    "share6",
-    "share7",
-  ]);
+test("a landing runs one of at most five shares", () => {
+  expect(tiersNamed("shares").length).toBeLessThanOrEqual(5);
+  expect(tiersNamed("shares")).toContain(tiersNamed("share")[0]);
+});
+
+test.each([
+  ["SECURITY.md", "overlay/nft/source-table.test.ts"],
+  ["docs/guides/setup.md", "test/long/production.test.ts"],
+  ["docs/tutorials/haproxy.md", "test/long/tutorials.test.ts"],
+  ["docs/reference/metrics.md", "test/conformance/prometheus.test.ts"],
+  ["README.md", "test/long/readme-machines.test.ts"],
+])("a change of %s voids the result of %s, and few others", (page, reader) => {
+  const readers = files.filter((file) => readBy(file, [page]).length > 0).map(({ path }) => path);
+  expect(readers).toContain(reader);
+  expect(readers.length).toBeLessThan(15);
 });
 
 test("the previous release is the changelog's latest before this version, and a node can return to it", () => {

@@ -9,6 +9,7 @@ import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { messageOf } from "../base/errors/index.ts";
 import { architectures } from "./architecture.ts";
+import { chosen } from "./chosen.ts";
 import { buildDebian } from "./debian.ts";
 import { buildEtcdDebian, buildEtcdRpm, compileEtcd, pinnedEtcd } from "./etcd-package.ts";
 import { buildRpm } from "./rpm.ts";
@@ -73,14 +74,6 @@ async function main(): Promise<void> {
     const file = await run();
     if (file) process.stdout.write(`${file}\n`);
   }
-}
-
-function chosen<T>(flag: string, names: readonly string[], all: readonly T[], nameOf: (each: T) => string) {
-  return names.map((name) => {
-    const found = all.find((each) => nameOf(each) === name);
-    if (!found) throw new Error(`read --${flag} ${name}: expected ${all.map(nameOf).join(" or ")}`);
-    return found;
-  });
 }
 
 try {

@@ -402,6 +402,7 @@ const plan: Plan = {
     [420, "test/long/bulk-changes.test.ts"],
   ],
   share7: [
+    [40, "test/packages/release.test.ts"],
     [29, "test/long/readme-machines.test.ts"],
     [2, "test/e2e/foreign-process.test.ts"],
     [170, "test/long/podman.test.ts"],

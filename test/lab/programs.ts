@@ -1,5 +1,5 @@
 /**
- * Programs that Debian lacks: Kubernetes, CoreDNS, Helm, Nomad, Traefik and a current Compose. They come from the folder that
+ * Programs that Debian lacks: Kubernetes, CoreDNS, Helm, Nomad, Traefik, a current Compose and actionlint. They come from the folder that
  * `HEDDLE_TEST_PROGRAMS` names. Without that variable, micromamba installs them from conda-forge into the cache (1.2 GB).
  *
  * `test/prerequisites.ts` finds the calls of `programs` in a test and its tools, so write the names as literals.
@@ -24,6 +24,7 @@ const packageOf = {
   nomad: "nomad=1.11.3",
   traefik: "traefik=3.7.1",
   "docker-compose": "docker-compose=5.5.1",
+  actionlint: "actionlint=1.7.12",
 } as const;
 
 export type Program = keyof typeof packageOf;

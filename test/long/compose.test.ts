@@ -5,8 +5,11 @@
  */
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { version } from "../../daemon/index.ts";
+import { imageOf } from "../../packaging/release/assets.ts";
 import { importBaseImage } from "../lab/base-image.ts";
 import { tryRun, waitFor } from "../lab/command.ts";
+import { ownArchitecture } from "../lab/debian-package.ts";
 import { Engine } from "../lab/engine.ts";
 import { Lab } from "../lab/lab.ts";
 import { projectRoot } from "../rules/source-files.ts";
@@ -120,3 +123,17 @@ test("three-servers.yml survives the loss of its first server, and a stop of all
   compose("start");
   expect(await waitFor("a read", () => heddle(1, "kv", "get", "still"), 90_000)).toBe("works");
 }, 300_000);
+
+test("the image of a release can be loaded, and runs", () => {
+  const output = join(lab.directory, "release");
+  const target = ownArchitecture();
+  const env = { DOCKER_HOST: `unix://${engine.socketPath}`, HEDDLE_BASE: base, HEDDLE_GO_BASE: base };
+  const options = ["--part=image", `--arch=${target.debian}`, "--fast", `--output=${output}`];
+  host.run([process.execPath, join(projectRoot, "packaging/release/main.ts"), ...options], {
+    env,
+    timeoutMs: 240_000,
+  });
+  engine.docker("rmi", "--no-prune", `heddle:${version}`);
+  engine.docker("load", "--input", join(output, imageOf(version, target)));
+  expect(engine.docker("run", "--rm", `heddle:${version}`, "version")).toContain(version);
+});

@@ -1,0 +1,58 @@
+# A tag such as v0.9.0 becomes a release. `npm run release` has the logic, and docs/internals/releasing.md the steps before it.
+name: release
+
+on:
+  push:
+    tags: ["v*"]
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    uses: ./.github/workflows/test.yml
+
+  # Each image is built on its own architecture, because an emulator takes too long to compile etcd.
+  build:
+    strategy:
+      matrix:
+        include:
+          - { arch: amd64, runner: ubuntu-24.04 }
+          - { arch: arm64, runner: ubuntu-24.04-arm }
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: packaging/etcd/go.mod
+          cache: false
+      - run: sudo apt-get update && sudo apt-get install --yes rpm
+      - run: npm ci
+      - run: npm run release -- --tag "$GITHUB_REF_NAME" --arch ${{ matrix.arch }} --part packages --part image
+      - uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.arch }}
+          path: dist/assets/${{ github.ref_name }}/heddle*
+          if-no-files-found: error
+
+  publish:
+    needs: [test, build]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: npm ci
+      - uses: actions/download-artifact@v5
+        with:
+          path: dist/assets/${{ github.ref_name }}
+          merge-multiple: true
+      - run: npm run release -- --tag "$GITHUB_REF_NAME" --part tarball --part chart --publish
+        env:
+          GH_TOKEN: ${{ github.token }}

@@ -1,17 +1,7 @@
 /** Joins the table of `test/plan.ts` with the test files that exist. */
 import type { TestFile } from "./test-files.ts";
 
-export const tiers = [
-  "quick",
-  "landing",
-  "share1",
-  "share2",
-  "share3",
-  "share4",
-  "share5",
-  "share6",
-  "share7",
-] as const;
+export const tiers = ["quick", "landing", "share1", "share2", "share3", "share4", "share5"] as const;
 export type Tier = (typeof tiers)[number];
 
 /**

@@ -1,7 +1,7 @@
 /**
- * Requests that change many records at once, at ten times the usual size, on SQLite and then on three servers. Other
+ * Requests that change many records at once, at three times the usual size, on SQLite and then on three servers. Other
  * clients must be served throughout, and a lock must survive all but a restore. The test prints its times;
- * `BULK_KEYS` sets another size.
+ * `BULK_KEYS` sets another size, such as the 200,000 of docs/performance.md.
  */
 import { afterAll, beforeAll, describe, expect, onTestFailed, test } from "vitest";
 import { ApiClient } from "../../api/index.ts";
@@ -13,13 +13,15 @@ import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
 import { componentsOf } from "../lab/local-api.ts";
 
-const keys = Number(process.env["BULK_KEYS"] ?? 200_000);
+const keys = Number(process.env["BULK_KEYS"] ?? 60_000);
 const locks = keys / 10;
 const services = keys / 20;
 /** Nearly the default limit of an agent. */
 const agentServices = 4000;
 /** Far above the measured waits, and far below the minutes that quadratic work takes. */
 const waitMaxMs = 60_000;
+/** The longest wait of other clients grows with the size. */
+const othersWaitMaxMs = Math.min(waitMaxMs, keys / 2);
 const slow = { timeout: 300_000 };
 
 const fabric = new GrownFabric();
@@ -86,7 +88,7 @@ async function beside(name: string, work: () => Promise<unknown>, keepsLocks = t
   process.stdout.write(
     `${name}, servers: ${servers.length}: took ${took} s, others waited ${waited} s, peak ${peak} MiB, ${failures.length} retries ${failures[0] ?? ""}\n`,
   );
-  expect(waitMs, failures.at(-1)).toBeLessThan(waitMaxMs);
+  expect(waitMs, failures.at(-1)).toBeLessThan(othersWaitMaxMs);
   expect(await list(`session/info/${witness}`)).toHaveLength(1);
   const [lock] = await list<{ Session?: string }>("kv/witness");
   expect(lock?.Session).toBe(keepsLocks ? witness : undefined);

@@ -205,7 +205,7 @@ describe("an upgrade and its rollback lose no packet", () => {
   test.each([
     [second, "s1 h1 h2", {}],
     [previous, "s1 h1 h2", {}],
-    [previous, "h1 h2 s1", {}],
+    [earlierRelease("0.7.0"), "h1 h2 s1", {}],
     [previous, "h2 s1 h1 s2", { store: "etcd" }],
   ] as const)(
     "from $version with all backends, a policy and a service address, in the order $1",
@@ -293,15 +293,8 @@ describe("a feature that a host lacks", () => {
     for (const stream of closed) await stream.flows();
   });
 
-  test("leaves no link, route or BIRD of a backend behind in a forced rollback", async () => {
+  test("closes no container after a forced rollback, leaves nothing behind, and the status names the node", async () => {
     await start(current, allBackends);
-    await fabric.down("h2", "--rollback", "0.1.0", "--force");
-    expect(await fabric.purge("h2", first)).toEqual([]);
-    expect(existsSync(join(fabric.host("h2").runDir, "bird.pid"))).toBe(false);
-  });
-
-  test("closes no container after a forced rollback, and the status names the node", async () => {
-    await start(current, backendsOfFirst);
     await addPolicy();
     await addService();
     await expect(fabric.down("h2", "--rollback", "0.1.0")).rejects.toThrow("lacks network policies");
@@ -311,6 +304,7 @@ describe("a feature that a host lacks", () => {
       await reports(name, "degraded", "h2 (0.1.0) lacks network policies");
     await expectNewContainersTalk("vxlan");
     expect(await fabric.purge("h2", first)).toEqual([]);
+    expect(existsSync(join(fabric.host("h2").runDir, "bird.pid"))).toBe(false);
   });
 
   test("gives an earlier node that joins later no address in a network that it cannot encrypt", async () => {

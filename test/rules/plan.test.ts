@@ -6,7 +6,7 @@ import { createProgram } from "../../cli/program.ts";
 import manifest from "../../package.json" with { type: "json" };
 import { previous } from "../lab/releases.ts";
 import { plannedFiles } from "../plan.ts";
-import { minutesOf, type Plan, withTiers } from "../planned-files.ts";
+import { minutesOf, type Plan, tiers, withTiers } from "../planned-files.ts";
 import { prerequisitesOf, programsOf } from "../prerequisites.ts";
 import { withSeconds } from "../recorded-seconds.ts";
 import { readBy } from "../tested-tree.ts";
@@ -14,10 +14,10 @@ import { tiersNamed } from "../tiers.ts";
 import { projectRoot } from "./source-files.ts";
 
 /**
- * `npm test` has 5 minutes, and `.ci/run` has 40. Machines with two cores differ by a third, and the rows count neither the
- * start of a file, nor the checks, nor the builds of the cache.
+ * By the clock, `npm test` has 5 minutes with its installation, `.ci/run` has 65 with an empty cache, and `npm run test:all` has
+ * 100 with a full one. The rows count neither the start of a file, nor the checks, nor the builds of the cache.
  */
-const minutesMax = { quick: 3, landingAndShare: 23 };
+const minutesMax = { quick: 3, landingAndShare: 30, all: 90 };
 const files = plannedFiles();
 
 describe("the table of tiers", () => {
@@ -57,10 +57,11 @@ describe("the table of tiers", () => {
     expect(files.filter(({ company, tier }) => company === "idle" && tier !== alone[0]?.tier)).toEqual([]);
   });
 
-  test("keeps `npm test` and each landing within its minutes", () => {
+  test("keeps `npm test`, each landing and all tests within its minutes", () => {
     expect(minutesOf(files, "quick")).toBeLessThanOrEqual(minutesMax.quick);
     for (const share of tiersNamed("shares"))
       expect(minutesOf(files, "landing", share), share).toBeLessThanOrEqual(minutesMax.landingAndShare);
+    expect(minutesOf(files, ...tiers)).toBeLessThanOrEqual(minutesMax.all);
   });
 
   test("takes measured seconds, and a row for a unit test that has become slow", () => {

@@ -39,6 +39,7 @@ import { gapPart } from "./conntrack/gap-part.ts";
 import { flowsPart } from "./conntrack/part.ts";
 import { enginePart } from "./docker/engine-part.ts";
 import { containersPart, dockerDriverPart, registrarPart } from "./docker/part.ts";
+import { routedClientsPart } from "./docker/routed-clients-part.ts";
 import { egressNamesPart } from "./egress-names/part.ts";
 import { fastPathPart } from "./fast-path/part.ts";
 import { flowLogPart } from "./flow-log/agent/part.ts";
@@ -87,6 +88,7 @@ export const agentParts: readonly AgentPart[] = [
   peersPart,
   cniPart,
   dockerDriverPart,
+  routedClientsPart,
   catalogPart,
   rightsPart,
   kubernetesServicesPart,

@@ -39,6 +39,7 @@ export type { LabelChanges } from "./plan/network-labels.ts";
 export { drawPool, isDefaultRoute, type UsedRange, usesOf } from "./plan/pool-draw.ts";
 export { isUsable } from "./plan/pool-layout.ts";
 export { ipamKeys } from "./plan/records.ts";
+export { type RoutedClients, routedClientSettings, routedClientsOf } from "./plan/routed-clients.ts";
 export {
   encodeInventory,
   gatheringMark,

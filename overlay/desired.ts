@@ -73,6 +73,17 @@ export interface FabricNetwork {
   readonly policy: Isolation;
   /** Its containers and those on the hosts' own bridges do not reach each other. */
   readonly separate?: true;
+  /** Closes it to machines outside of the fabric: always, or if the node's Docker closes its own bridges to them. */
+  readonly routedClients?: "closed" | "auto";
+}
+
+/** Containers that an option of Docker opens to machines outside of the fabric. */
+export interface RoutedOpening {
+  readonly to: Cidr;
+  /** Absent: all packets. */
+  readonly port?: { readonly protocol: PublishedPort["protocol"]; readonly number: number };
+  /** Name of the incoming link. Absent: all links. */
+  readonly from?: string;
 }
 
 export interface RemotePrefix {
@@ -137,6 +148,7 @@ export interface NodeDesired {
   /** Adds the rules of nft/probes.ts. Without `readsAnswers`, they need no nflog in the kernel. */
   readonly pathProbes?: { readonly node: string; readonly readsAnswers: boolean };
   readonly published?: readonly PublishedPort[];
+  readonly routedOpenings?: readonly RoutedOpening[];
   readonly announced?: readonly AnnouncedPrefix[];
   /**
    * Pools that overlap with addresses the host itself uses. They are not closed (pool-guard.ts), which would cut

@@ -26,6 +26,7 @@ export type {
   PublishedPort,
   RemoteNode,
   RemotePrefix,
+  RoutedOpening,
   TunnelPorts,
 } from "./desired.ts";
 export { withdrawEndpoint } from "./endpoint/detach.ts";

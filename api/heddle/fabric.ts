@@ -1,6 +1,7 @@
 /** `/v1/heddle/networks`, `ipam`, `nodes`, and the state of the process on this node. */
 import * as z from "zod";
 import { FabricError } from "../../base/errors/index.ts";
+import { routedClientSettings } from "../../ipam/index.ts";
 import { backendNames } from "../../overlay/index.ts";
 import { empty } from "../http/request.ts";
 import { json } from "../http/route.ts";
@@ -18,6 +19,7 @@ const poolSpec = z.strictObject({
   exclude: z.array(z.string().max(64)).max(64).exactOptional(),
 });
 
+const routedClients = z.enum(routedClientSettings);
 const labelText = z.string().max(317);
 
 /** Checks the format only; the address plan validates the content. */
@@ -40,6 +42,11 @@ export const networkSpec = z
       .describe(
         "Its containers and those on the hosts' own bridges, such as Docker's, do not reach each other.",
       ),
+    routedClients: routedClients
+      .exactOptional()
+      .describe(
+        "Access of machines outside of the fabric to the addresses of its containers. `auto`, the default, which responses omit: closed on nodes whose Docker closes its own bridges, unless BGP announces the network. `closed`: closed on all nodes. `firewall`: only the hosts' firewalls decide.",
+      ),
     advertise: z.boolean().exactOptional().describe("Announce its blocks to BGP peers."),
     labels: z
       .record(labelText, labelText)
@@ -55,7 +62,12 @@ const network = z
     backend: z.enum(backendNames),
     masquerade: z.boolean(),
     createdAtMs: z.int(),
-    generation: z.int().exactOptional().describe("Number of changes since its creation."),
+    generation: z
+      .int()
+      .exactOptional()
+      .describe(
+        "Increases with each change. It is below 1,000,000 in a network of a release before 0.9.0, for which `auto` is not the default.",
+      ),
     deleting: z.literal(true).exactOptional(),
   })
   .register(models, { id: "Network" });
@@ -139,15 +151,22 @@ export function fabricOperations(fabric: FabricBackend): readonly Operation[] {
       method: "PUT",
       path: "/v1/heddle/networks/{name}",
       summary:
-        "Adds pools to a network, and sets `separate` and its labels. `null` removes a label, and labels that are not named stay.",
+        "Adds pools to a network, and sets `separate`, `routedClients` and its labels. `null` removes a label, and labels that are not named stay.",
       argument: { description: "Name of the network." },
       body: z
         .strictObject({
           labels: z.record(labelText, labelText.nullable()).exactOptional(),
           pools: networkSpec.shape.pools.exactOptional().describe("Pools to add. Existing ones stay."),
           separate: networkSpec.shape.separate,
+          routedClients: routedClients
+            .nullable()
+            .exactOptional()
+            .describe("`null` takes back `closed` or `firewall`."),
         })
-        .refine((changes) => Object.keys(changes).length > 0, "Give labels, pools or separate"),
+        .refine(
+          (changes) => Object.keys(changes).length > 0,
+          "Give labels, pools, separate or routedClients",
+        ),
       answers: { 200: { description: "The network.", schema: network } },
       handle: async (call, { body }) => json(call, await fabric.updateNetwork(call.rest, body)),
     }),

@@ -63,7 +63,7 @@ export const flowShape = z
         "`NETWORK/NAME` of the policies that allow the flow, or that select an end and do not allow it.",
       ),
     rule: name.describe(
-      "Cause of a refusal: `ingress`, `egress`, `isolated`, `internal`, `separate`, `not-router`, `outside-query`, `unencrypted`, `unlabelled`, `unchecked`, `ended`, `dns` or `source:ROW`.",
+      "Cause of a refusal: `ingress`, `egress`, `isolated`, `internal`, `separate`, `not-router`, `routed-client`, `outside-query`, `unencrypted`, `unlabelled`, `unchecked`, `ended`, `dns` or `source:ROW`.",
     ),
     reason: name.describe("The cause in words. For an allowed flow: why a new one would not be allowed."),
     audit: z

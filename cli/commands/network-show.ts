@@ -2,6 +2,7 @@
 import type { ContainerList } from "../../api/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { ago } from "../../base/text/index.ts";
+import { routedClientsOf } from "../../ipam/index.ts";
 import { type KubernetesPolicy, policyOf } from "../../policy/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
@@ -43,6 +44,7 @@ export async function show(name: string, options: RemoteOptions): Promise<void> 
         ["MTU", network.mtu ?? "automatic"],
         ["isolation", `${network.policy}: ${reach[network.policy]}`],
         ["separate", network.separate ? "yes" : "no"],
+        ["routed clients", routedClientsOf(network)],
         ["masquerade", network.masquerade ? "yes" : "no"],
         ["advertised", isAdvertised(network) ? "yes" : "no"],
         ["labels", showLabels(network.labels) ?? "none"],

@@ -4,7 +4,7 @@ import { FabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { count } from "../../base/text/index.ts";
 import { poolWarnings } from "../../daemon/index.ts";
-import type { NetworkRecord, NetworkSpec } from "../../ipam/index.ts";
+import type { NetworkRecord, NetworkSpec, RoutedClients } from "../../ipam/index.ts";
 import { type BackendName, backendOf } from "../../overlay/index.ts";
 import { isLabelKey, type Labels } from "../../policy/index.ts";
 import { connect } from "../connection.ts";
@@ -25,6 +25,7 @@ interface CreateOptions extends RemoteOptions, PoolOptions {
   readonly masquerade: boolean;
   readonly policy: "isolated" | "open" | "internal";
   readonly separate?: boolean;
+  readonly routedClients?: RoutedClients;
   readonly advertise?: boolean;
   readonly encrypt?: boolean;
   readonly label?: readonly string[];
@@ -40,18 +41,19 @@ export async function create(name: string, options: CreateOptions): Promise<void
 interface UpdateOptions extends RemoteOptions, PoolOptions {
   readonly label?: readonly string[];
   readonly separate?: boolean;
+  readonly routedClients?: RoutedClients;
   readonly removeLabel?: readonly string[];
   readonly force?: boolean;
 }
 
 export async function update(name: string, options: UpdateOptions): Promise<void> {
-  const { label = [], removeLabel = [], separate } = options;
+  const { label = [], removeLabel = [], separate, routedClients } = options;
   const fail = (why: string) =>
     new FabricError("CLI_USAGE", `update network ${JSON.stringify(name)}: ${why}`);
   const pools = poolSpecs(`update network ${JSON.stringify(name)}`, options);
   const hasLabels = label.length + removeLabel.length > 0;
-  if (!hasLabels && pools.length === 0 && separate === undefined)
-    throw fail("nothing to change; give --pool, --separate, --label or --remove-label");
+  if (!hasLabels && pools.length === 0 && separate === undefined && !routedClients)
+    throw fail("nothing to change; give --pool, --separate, --routed-clients, --label or --remove-label");
   const added = keyValues("--label", label);
   for (const key of removeLabel) {
     if (!isLabelKey(key))
@@ -69,6 +71,7 @@ export async function update(name: string, options: UpdateOptions): Promise<void
     ...(hasLabels && { labels: { ...added, ...removed } }),
     ...(pools.length > 0 && { pools }),
     ...(separate !== undefined && { separate }),
+    ...(routedClients && { routedClients }),
   });
   for (const warning of warnings) process.stderr.write(`heddle: ${printable(warning)}\n`);
   if (fresh.length > 0)
@@ -78,6 +81,7 @@ export async function update(name: string, options: UpdateOptions): Promise<void
   const changed = [
     ...(pools.length > 0 ? [showPools(network)] : []),
     ...(separate === undefined ? [] : [`${separate ? "" : "not "}separate from the hosts' bridges`]),
+    ...(routedClients ? [`routed clients: ${routedClients}`] : []),
     ...(hasLabels ? [showLabels(network.labels) ?? "no labels"] : []),
   ];
   print(options, network, () => `updated network ${name}: ${changed.join("; ")}`);
@@ -130,7 +134,18 @@ export async function remove(name: string, options: RemoveOptions): Promise<void
 
 function specOf(
   name: string,
-  { backend, mtu, masquerade, policy, separate, advertise, encrypt, label, ...rest }: CreateOptions,
+  {
+    backend,
+    mtu,
+    masquerade,
+    policy,
+    separate,
+    routedClients,
+    advertise,
+    encrypt,
+    label,
+    ...rest
+  }: CreateOptions,
 ): NetworkSpec {
   if (encrypt && backend !== undefined && backend !== "auto" && backend !== "wireguard") {
     throw new FabricError(
@@ -146,6 +161,7 @@ function specOf(
     masquerade,
     policy,
     ...(separate && { separate }),
+    ...(routedClients && { routedClients }),
     ...(advertise && { advertise }),
     ...(label && { labels: keyValues("--label", label) }),
     ...(mtu !== undefined && { mtu: wholeNumber("--mtu", mtu, 1, 65_535) }),

@@ -1,5 +1,6 @@
 /** `heddle network`. */
 import { type Command, Option } from "commander";
+import { routedClientSettings } from "../../ipam/index.ts";
 import { backendNames, knownBackends } from "../../overlay/index.ts";
 import { define, remote } from "./options.ts";
 
@@ -7,6 +8,12 @@ const backends = backendNames.map((name) => `${name}: ${knownBackends[name].summ
 
 const separateHelp =
   "keep the network apart from containers on the hosts' own bridges, such as Docker's; published ports stay open";
+
+const routedClients = () =>
+  new Option(
+    "--routed-clients <setting>",
+    "access of machines outside of the fabric to the containers' addresses: closed on nodes whose Docker closes its own bridges (auto, as in a new network), closed on all nodes (closed), or left to the hosts' firewalls (firewall)",
+  ).choices(routedClientSettings);
 
 export function defineNetwork(program: Command): void {
   const network = define(
@@ -55,6 +62,7 @@ export function defineNetwork(program: Command): void {
         .default("isolated"),
     )
     .option("--separate", separateHelp)
+    .addOption(routedClients())
     .option("--advertise", "announce the network's addresses to routers by BGP; see `heddle bgp peer`")
     .option(
       "--label <key=value...>",
@@ -65,9 +73,10 @@ export function defineNetwork(program: Command): void {
     define(
       network,
       "update",
-      "add pools to a network, separate it from the hosts' bridges, or change its labels",
+      "add pools to a network, change who reaches it from outside of the fabric, or change its labels",
       "heddle network update shop --pool 10.30.0.0/16",
       "heddle network update shop --separate",
+      "heddle network update shop --routed-clients firewall",
       "heddle network update shop --label stage=prod --remove-label team",
     ),
   )
@@ -79,6 +88,7 @@ export function defineNetwork(program: Command): void {
     )
     .option("--separate", separateHelp)
     .option("--no-separate", "let containers on those bridges count as their node again")
+    .addOption(routedClients())
     .option("--label <key=value...>", "labels to add or replace")
     .option("--remove-label <key...>", "labels to remove")
     .option("--force", "add a pool although it overlaps an address or route of this host")

@@ -17,7 +17,10 @@ import { isPublic, type NodeRecord } from "../../registry/index.ts";
 
 /** The contents of a fabric, or the additions of a request. */
 export interface FabricUse {
-  readonly networks?: readonly Pick<NetworkSpec, "backend" | "advertise" | "labels" | "separate">[];
+  readonly networks?: readonly Pick<
+    NetworkSpec,
+    "backend" | "advertise" | "labels" | "separate" | "routedClients"
+  >[];
   readonly policies?: readonly NetworkPolicy[];
   readonly nodes?: readonly NodeRecord[];
   readonly bgpPeers?: readonly BgpPeerChange[];
@@ -121,6 +124,11 @@ const features = {
     since: "0.8.0",
     isUsed: (use) => use.hasLeaseLengths,
     isServerOnly: true,
+  },
+  "closed-networks": {
+    title: "networks that are closed to routed clients",
+    since: "0.9.0",
+    isUsed: (use) => use.networks?.some(({ routedClients }) => routedClients === "closed"),
   },
   flows: { title: "flows", since: "0.4.0" },
 } as const satisfies Readonly<Record<string, Feature>>;

@@ -37,6 +37,8 @@ export function fabricBackend(
       assertFabricOffers(registry, `label network "${name}"`, { networks: [{ labels }] });
       if (changes.separate)
         assertFabricOffers(registry, `separate network "${name}"`, { networks: [{ separate: true }] });
+      if (changes.routedClients === "closed")
+        assertFabricOffers(registry, `close network "${name}"`, { networks: [{ routedClients: "closed" }] });
       const network = changes.pools && (await pools.networks()).find((each) => each.name === name);
       if (network)
         assertNoServiceRange(

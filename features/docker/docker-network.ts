@@ -54,6 +54,7 @@ export interface DockerNetworkOptions {
 }
 
 export interface DockerNetworkService {
+  readonly records: Pick<DockerDriver["journal"], "networks" | "endpoints">;
   published(): readonly PublishedPort[];
   /** Serves engines. @throws DOCKER_SOCKET_IN_USE for an explicitly configured directory */
   serve(teardown: Teardown): Promise<void>;
@@ -130,6 +131,7 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
     log,
   });
   return {
+    records: driver.journal,
     published: () => driver.published(),
     async serve(teardown) {
       teardown.add("Docker driver", () => driver.close());

@@ -148,6 +148,7 @@ export const dockerDriverPart = agentPart({
       ...(options.dockerPluginDir !== undefined && { pluginDir: options.dockerPluginDir }),
     });
     return {
+      value: docker.records,
       published: () => docker.published(),
       serve: () => docker.serve(teardown),
       status: () => [docker.component()],

@@ -19,7 +19,7 @@ test("updateNetwork() sets and removes the labels that it names, and keeps the o
 
 test("concurrent changes all take effect, and a repeated one is not counted", async () => {
   await Promise.all(["a", "b", "a"].map((key) => authority.updateNetwork("web", { labels: { [key]: "1" } })));
-  expect(await authority.networks()).toMatchObject([{ labels: { a: "1", b: "1" }, generation: 2 }]);
+  expect(await authority.networks()).toMatchObject([{ labels: { a: "1", b: "1" }, generation: 1_000_002 }]);
 });
 
 test.each([

@@ -89,7 +89,7 @@ export function updateNetwork(store: Store, name: string, changes: NetworkChange
     if (!record) throw networkNotFound("update", name);
     const changed = changeNetwork(record, changes);
     if (isDeepStrictEqual(changed, record)) return { kind: "answer", answer: record };
-    const next: NetworkRecord = { ...changed, generation: (record.generation ?? 0) + 1 };
+    const next: NetworkRecord = { ...changed, generation: (changed.generation ?? 0) + 1 };
     const compare = [snapshot.unchanged(key)];
     const writes: Write[] = [putRecord(key, next)];
     if (next.pools.length > record.pools.length) {

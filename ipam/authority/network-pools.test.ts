@@ -27,7 +27,7 @@ test("every server gives blocks of an added pool at once", async () => {
 test("updateNetwork() changes nothing for a pool that the network has", async () => {
   const changes = { pools: [{ cidr: "10.9.0.0/24" }, { cidr: "fd09::/64" }] };
   const once = await authority.updateNetwork("web", changes);
-  expect(once).toMatchObject({ generation: 1, pools: [{ blockPrefix: 26 }, { cidr: "fd09::/64" }] });
+  expect(once).toMatchObject({ generation: 1_000_001, pools: [{ blockPrefix: 26 }, { cidr: "fd09::/64" }] });
   expect(await authority.updateNetwork("web", changes)).toEqual(once);
 });
 

@@ -27,6 +27,12 @@ import {
 import { FabricError } from "../../base/errors/index.ts";
 import type { Labels } from "../../policy/index.ts";
 import { changeLabels, type LabelChanges } from "./network-labels.ts";
+import {
+  firstGeneration,
+  type RoutedClientFields,
+  type RoutedClients,
+  withRoutedClients,
+} from "./routed-clients.ts";
 
 /**
  * Which peers its containers can reach: their own network and the outside; also all open networks; only their
@@ -44,7 +50,7 @@ export interface PoolRecord {
 }
 
 /** Stored at `ipam/networks/<name>`. */
-export interface NetworkRecord {
+export interface NetworkRecord extends RoutedClientFields {
   readonly name: string;
   readonly pools: readonly PoolRecord[];
   /** How its nodes reach each other. Overlay defines the names, so the address plan stores any. */
@@ -57,8 +63,6 @@ export interface NetworkRecord {
   /** BGP peers learn its blocks, as they do with backend `bgp`. */
   readonly advertise?: true;
   readonly labels?: Labels;
-  /** Number of changes since its creation. A recovery keeps the copy with the highest. */
-  readonly generation?: number;
   /** Increases with every created network, which distinguishes two with the same name and pools. */
   readonly createdAtMs: number;
   /** The network is being deleted: no further claim succeeds. */
@@ -82,6 +86,8 @@ export interface NetworkSpec {
   /** Default `isolated`. */
   readonly policy?: Isolation;
   readonly separate?: boolean;
+  /** Default `auto`. */
+  readonly routedClients?: RoutedClients;
   readonly advertise?: boolean;
   readonly labels?: Labels;
 }
@@ -114,6 +120,7 @@ export const reservedRanges: readonly (readonly [Cidr, string])[] = (
 export interface NetworkChanges {
   readonly labels?: LabelChanges;
   readonly separate?: boolean;
+  readonly routedClients?: RoutedClients | null;
   /** Pools to add. */
   readonly pools?: NetworkSpec["pools"];
 }
@@ -142,8 +149,10 @@ export function defineNetwork(spec: NetworkSpec, createdAtMs: number): NetworkRe
     masquerade: spec.masquerade ?? true,
     policy: spec.policy ?? "isolated",
     ...(spec.separate && { separate: spec.separate }),
+    ...(spec.routedClients && spec.routedClients !== "auto" && { routedClients: spec.routedClients }),
     ...(spec.advertise && { advertise: spec.advertise }),
     ...(spec.labels && { labels: changeLabels({}, spec.labels, fail) }),
+    generation: firstGeneration,
     createdAtMs,
   };
 }
@@ -168,7 +177,7 @@ export function changeNetwork(network: NetworkRecord, changes: NetworkChanges): 
   if (pools.length > poolsMax) throw fail(`a network has at most ${poolsMax} pools; create another network`);
   assertDisjoint(pools, fail);
   const labels = changeLabels(network.labels ?? {}, changes.labels ?? {}, fail);
-  const { separate: wasSeparate, ...kept } = network;
+  const { separate: wasSeparate, ...kept } = withRoutedClients(network, changes.routedClients);
   const separate = changes.separate ?? wasSeparate;
   return {
     ...kept,

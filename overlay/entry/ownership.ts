@@ -48,6 +48,8 @@ export const ownForwarding = 72;
 export const acceptChain = "HEDDLE-FORWARD";
 /** The bit of the mark by which a packet skips that chain. kube-proxy, portmap, Calico and Tailscale use higher ones. */
 export const outsideMark = 0x1000;
+/** The bits by which that chain drops a packet: see nft/routed-clients.ts. They include `outsideMark`. */
+export const closedMark = 0x1800;
 
 /** The gateway of every container, and the address of every node's DNS listener. */
 export const gateway4: Ipv4 = parseIpv4("169.254.1.1");

@@ -28,6 +28,8 @@ export interface HostState {
   readonly hadGateway?: boolean;
   /** The families of unmarked-forwarding.ts, and the boot for which that holds. Releases before 0.8.0 do not write it. */
   readonly unmarked?: { readonly bootId: string; readonly families: readonly Family[] };
+  /** The host's Docker has closed its bridges to routed clients, in this boot or an earlier one (nft/routed-clients.ts). */
+  readonly dockerClosesBridges?: true;
 }
 
 /** Persists across restarts; defined by the overlay, stored in the agent's journal. */

@@ -102,3 +102,28 @@ test.each(["iptables-nft -D HEDDLE-FORWARD 2", "iptables-nft-save | iptables-nft
     expect(iptables("-S")).toBe(without);
   },
 );
+
+test.each([
+  ["beside Docker", startDocker, ["-j DOCKER-USER"], [call]],
+  ["without Docker", () => {}, [], []],
+])(
+  "%s, closed networks get a call that precedes a rule which accepts everything",
+  (_, prepare, first, calls) => {
+    prepare();
+    for (const rule of [refusal, "-j ACCEPT"]) append(rule);
+    apply(filterCommands(listed(), desired, true));
+    const isClosed = "-m mark --mark 0x1800/0x1800";
+    expect(forwardRules()).toEqual([
+      ...first,
+      refusal,
+      `${isClosed} -j HEDDLE-FORWARD`,
+      ...calls,
+      "-j ACCEPT",
+    ]);
+    expect(iptables("-S", "HEDDLE-FORWARD", "1")).toContain(`${isClosed} -j DROP`);
+    expect(inside("sh", "-c", "iptables-nft-save | iptables-nft-restore").status).toBe(0);
+    expect(filterCommands(listed(), desired, true)).toEqual([]);
+    apply(commands());
+    expect(forwardRules()).toEqual([...first, refusal, ...calls, "-j ACCEPT"]);
+  },
+);

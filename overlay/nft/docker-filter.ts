@@ -5,6 +5,9 @@
  * Invariant: that call overrules only the default. It follows DOCKER-USER and every other rule that chooses among packets,
  * and it skips the connections that outside-clients.ts has marked.
  *
+ * A second call in the same place drops the connections that routed-clients.ts has marked. Both use one chain, because
+ * release 0.8.0 then updates and purges everything after a rollback.
+ *
  * iptables refuses a table with an expression that it cannot read, such as nft's `ct`. The rules here therefore match
  * only links, addresses and the mark. They are known by their chain, because `iptables-restore` changes the form of comments.
  *
@@ -13,9 +16,9 @@
 import { isDeepStrictEqual } from "node:util";
 import { type Cidr, cidrFamily } from "../../base/addr/index.ts";
 import type { NodeDesired } from "../desired.ts";
-import { acceptChain, hostPrefix, outsideMark } from "../entry/ownership.ts";
+import { acceptChain, closedMark, hostPrefix, outsideMark } from "../entry/ownership.ts";
 import { wireguardPrefix } from "../wireguard/index.ts";
-import { accept, cidrElement, field, link, match, type NftObject, tunnelLinks } from "./syntax.ts";
+import { accept, cidrElement, drop, field, link, match, type NftObject, tunnelLinks } from "./syntax.ts";
 
 /** Tables of iptables-nft(8). */
 export const filterFamilies = ["ip", "ip6"] as const;
@@ -37,17 +40,20 @@ const forwardChain = "FORWARD";
 const userChain = "DOCKER-USER";
 const formerComment = "heddle";
 const containerLinks = `${hostPrefix}*`;
-const call = [
-  match("==", { "&": [{ meta: { key: "mark" } }, outsideMark] }, 0),
-  { jump: { target: acceptChain } },
-];
+/** Docker has this chain since version 28, together with the rules that close its bridges. */
+const closingChain = "DOCKER-FORWARD";
+const markIs = (mask: number, value: number) =>
+  match("==", { "&": [{ meta: { key: "mark" } }, mask] }, value);
+const isClosed = markIs(closedMark, closedMark);
+const jump = { jump: { target: acceptChain } };
 
 /** Returns the objects that this module reads. Other programs may keep thousands of rules in the table. */
 export function relevantPart({ family, objects }: ListedFilter): ListedFilter {
   const names = [forwardChain, userChain, acceptChain];
+  const signs = ["DOCKER", closingChain];
   const isRelevant = (object: unknown) => {
     const { chain, rule } = object as { chain?: { name: string }; rule?: ListedRule };
-    return chain?.name === "DOCKER" || names.includes(chain?.name ?? rule?.chain ?? "");
+    return signs.includes(chain?.name ?? "") || names.includes(chain?.name ?? rule?.chain ?? "");
   };
   return { family, objects: objects.filter(isRelevant) };
 }
@@ -57,13 +63,29 @@ export function isDockers(filter: ListedFilter): boolean {
   return hasChain(filter, "DOCKER") || hasChain(filter, userChain);
 }
 
-/** Returns the commands that bring the chain and its call up to date; none if they are. */
+export function closesBridges(filter: ListedFilter): boolean {
+  return hasChain(filter, closingChain);
+}
+
+export function filtersForwarding(filter: ListedFilter): boolean {
+  return hasChain(filter, forwardChain);
+}
+
+/** Returns the commands that bring the chain and its calls up to date; none if they are. */
 export function filterCommands(
   filter: ListedFilter,
   desired: Pick<NodeDesired, "networks" | "publicRanges">,
+  closesNetworks = false,
 ): unknown[] {
-  if (!isDockers(filter) || !hasChain(filter, forwardChain)) return filterRemoval(filter);
-  const wanted = acceptRules(filter, desired);
+  const jobs = [
+    ...(closesNetworks ? [{ call: [isClosed, jump], rules: [[isClosed, drop]] }] : []),
+    ...(isDockers(filter)
+      ? [{ call: [markIs(outsideMark, 0), jump], rules: acceptRules(filter, desired) }]
+      : []),
+  ];
+  if (jobs.length === 0 || !filtersForwarding(filter)) return filterRemoval(filter);
+  const wanted = jobs.flatMap((job) => job.rules);
+  const calls = jobs.map(({ call }) => call);
   const isFilled = isDeepStrictEqual(rulesIn(filter, acceptChain).map(statementsOf), wanted);
   const chain = { ...place(filter), name: acceptChain };
   const fill = [
@@ -74,12 +96,12 @@ export function filterCommands(
 
   const rules = rulesIn(filter, forwardChain);
   const end = rules.find(isDefault);
-  const last = end ? rules[rules.indexOf(end) - 1] : rules.at(-1);
-  const kept = last && isDeepStrictEqual(statementsOf(last), call) ? last : undefined;
+  const last = rules.slice(0, end && rules.indexOf(end)).slice(-calls.length);
+  const isInPlace = isDeepStrictEqual(last.map(statementsOf), calls);
   return [
     ...(isFilled ? [] : fill),
-    ...(kept ? [] : [addition(filter, { chain: forwardChain, expr: call }, end)]),
-    ...deletions(filter, kept),
+    ...(isInPlace ? [] : calls.map((expr) => addition(filter, { chain: forwardChain, expr }, end))),
+    ...deletions(filter, isInPlace ? last : []),
   ];
 }
 
@@ -131,10 +153,11 @@ function acceptRules(
   return [...byLink, ...byAddress].map((each) => [each, accept]);
 }
 
-/** True for a rule that refuses all remaining packets, and for the chain in which ufw logs them as blocked. */
+/** True for a rule that decides about all remaining packets, and for the chain in which ufw logs them as blocked. */
 function isDefault(rule: ListedRule): boolean {
   const [first = {}] = statementsOf(rule);
   return (
+    "accept" in first ||
     "drop" in first ||
     "reject" in first ||
     extensionOf(first) === "REJECT" ||
@@ -143,9 +166,9 @@ function isDefault(rule: ListedRule): boolean {
 }
 
 /** Deletes the calls of Heddle's chain, and the rules that releases before 0.8.0 kept in DOCKER-USER. */
-function deletions(filter: ListedFilter, kept?: ListedRule): unknown[] {
+function deletions(filter: ListedFilter, kept: readonly ListedRule[] = []): unknown[] {
   const calls = rulesIn(filter, forwardChain).filter(
-    (rule) => rule !== kept && rule.expr.some((each) => targetOf(each) === acceptChain),
+    (rule) => !kept.includes(rule) && rule.expr.some((each) => targetOf(each) === acceptChain),
   );
   const former = rulesIn(filter, userChain).filter(
     ({ comment, expr }) => comment === formerComment && !expr.some(isCounter),

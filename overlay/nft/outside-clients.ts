@@ -3,14 +3,16 @@
  * firewall. These are the connections of machines that a route leads to a container or to a service address.
  *
  * Only the first packet gets the mark. A flow that the firewall has admitted is established, and then passes that chain.
- * The rules exist only on a host with Docker's chains.
+ * The rules exist only on a host with Docker's chains. Before them, routed-clients.ts picks the connections to closed networks.
  */
 import { familyOf, type Ip } from "../../base/addr/index.ts";
 import { hostPrefix, outsideMark } from "../entry/ownership.ts";
 import { passingPools } from "./docker-filter.ts";
 import { publishedPorts } from "./isolation.ts";
+import { type ClosureInput, openingRules, routedClientRules } from "./routed-clients.ts";
 import type { SourceInput } from "./source-scope.ts";
 import {
+  addMark,
   branch,
   field,
   link,
@@ -23,21 +25,36 @@ import {
   tunnelLinks,
 } from "./syntax.ts";
 
-export interface DockerInput {
-  /** Present on a host with Docker's chains. `nodes` are the underlay addresses of the other nodes. */
-  readonly besideDocker?: { readonly nodes: readonly Ip[] };
+export interface DockerInput extends ClosureInput {
+  /** True on a host with Docker's chains. */
+  readonly isBesideDocker?: boolean;
+  /** Returns the underlay addresses of the other nodes. */
+  readonly nodeAddresses?: () => readonly Ip[];
 }
 
-const mark = { meta: { key: "mark" } };
-const setMark = { mangle: { key: mark, value: { "|": [mark, outsideMark] } } };
 const toContainer = link("oifname", "==", `${hostPrefix}*`);
 const toTunnel = link("oifname", "==", tunnelLinks);
 const fromTunnel = link("iifname", "==", tunnelLinks);
 
 /** Rules for forwarded packets that open a connection, with their sets. */
 export function outsideClientRules(name: string, input: SourceInput & DockerInput): NftObject[] {
-  const { besideDocker, serviceRanges = [] } = input;
-  if (!besideDocker) return [];
+  if (!input.isBesideDocker && !input.closure) return [];
+  const nodes = input.nodeAddresses?.() ?? [];
+  return [
+    ...protocols.map(([family]) =>
+      plainSet(
+        `nodes${family}`,
+        `ipv${family}_addr`,
+        nodes.filter((each) => familyOf(each) === family),
+      ),
+    ),
+    ...routedClientRules(name, input),
+    ...(input.isBesideDocker ? markingRules(name, input) : []),
+  ];
+}
+
+function markingRules(name: string, input: SourceInput & DockerInput): NftObject[] {
+  const { closure, serviceRanges = [] } = input;
   const inPools = protocols.flatMap(([family, ip]) =>
     ["saddr", "daddr"].map((side) => match("==", field(ip, side), `@pools${family}`)),
   );
@@ -47,18 +64,17 @@ export function outsideClientRules(name: string, input: SourceInput & DockerInpu
     rule(target, fromTunnel, toTunnel, pass),
     ...protocols.flatMap(([family, ip]) => {
       const is = (side: string, set: string) => match("==", field(ip, side), `@${set}${family}`);
-      const nodes = besideDocker.nodes.filter((each) => familyOf(each) === family);
       return [
         // source-table.ts has checked that this source may arrive here.
         rule(target, toContainer, is("saddr", "pools"), pass),
         // Without a tunnel, a node calls containers from its underlay address.
-        plainSet(`nodes${family}`, `ipv${family}_addr`, nodes),
         ...["direct", "bgp"].map((set) =>
           rule(target, toContainer, is("saddr", "nodes"), is("daddr", set), pass),
         ),
       ];
     }),
     ...publishedPorts(target, serviceRanges, pass),
-    ...accepted.map((each) => rule(target, each, setMark)),
+    ...openingRules(target, closure?.openings ?? [], toContainer),
+    ...accepted.map((each) => rule(target, each, addMark(outsideMark))),
   ]);
 }

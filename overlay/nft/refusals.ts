@@ -40,6 +40,7 @@ const reasons = {
   internal: "the client's network is internal",
   separate: "the network is separate from the bridges of the host",
   "not-router": "the host forwards only for containers",
+  "routed-client": "the network is closed to machines outside of the fabric",
   "outside-query": "the name server of containers does not serve other machines",
   unencrypted: "no encrypted path",
   "vxlan-sender": "the sender is no node that uses VXLAN with this one",

@@ -61,6 +61,11 @@ export const opensConnection = match("in", { ct: { key: "state" } }, ["invalid",
 
 export const isTranslated = match("in", { ct: { key: "status" } }, "dnat");
 
+export function addMark(bits: number): NftObject {
+  const mark = { meta: { key: "mark" } };
+  return { mangle: { key: mark, value: { "|": [mark, bits] } } };
+}
+
 export function field(protocol: string, name: string): NftObject {
   return { payload: { protocol, field: name } };
 }

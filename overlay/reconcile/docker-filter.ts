@@ -1,10 +1,13 @@
 /** The last observed state of the tables in which Docker filters forwarded packets: see nft/docker-filter.ts. */
+import type { Family } from "../../base/addr/index.ts";
 import type { Kernel, NftTopic } from "../../kernel/index.ts";
 import type { NodeDesired } from "../desired.ts";
 import {
+  closesBridges,
   filterCommands,
   filterFamilies,
   filterRemoval,
+  filtersForwarding,
   filterTable,
   isDockers,
   type ListedFilter,
@@ -12,7 +15,13 @@ import {
 } from "../nft/docker-filter.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
 
-export const dockerFilterTopics = filterFamilies.map((family): NftTopic => `nft ${family} ${filterTable}`);
+/** The table of Docker's nftables backend, which always closes the bridges. */
+const bridgesTable = "docker-bridges";
+
+export const dockerFilterTopics: readonly NftTopic[] = [
+  ...filterFamilies.map((family): NftTopic => `nft ${family} ${filterTable}`),
+  `nft ip ${bridgesTable}`,
+];
 
 /** @throws KERNEL_REFUSED */
 export function listFilters(kernel: Kernel): Promise<ListedFilter[]> {
@@ -31,6 +40,10 @@ export class DockerFilter {
   isStale = true;
   /** Docker forwards on this host. */
   isThere = false;
+  /** Docker has closed its bridges to routed clients. It stays true, because its rules are missing after each flush. */
+  closesBridges = false;
+  /** The families for which iptables has the chain FORWARD. */
+  filtered: readonly Family[] = [];
 
   constructor(kernel: Kernel) {
     this.#kernel = kernel;
@@ -42,6 +55,9 @@ export class DockerFilter {
     try {
       this.#listed = (await listFilters(this.#kernel)).map(relevantPart);
       this.isThere = this.#listed.some(isDockers);
+      this.filtered = this.#listed.filter(filtersForwarding).map(({ family }) => (family === "ip" ? 4 : 6));
+      this.closesBridges ||=
+        this.#listed.some(closesBridges) || (await this.#kernel.nftTable("ip", bridgesTable)) !== undefined;
       return [];
     } catch (error) {
       this.isStale = true;
@@ -50,8 +66,8 @@ export class DockerFilter {
   }
 
   /** Returns the commands that the tables need. Their rules get new handles, so the next pass lists them again. */
-  commands(desired: NodeDesired): unknown[] {
-    const commands = this.#listed.flatMap((filter) => filterCommands(filter, desired));
+  commands(desired: NodeDesired, closesNetworks: boolean): unknown[] {
+    const commands = this.#listed.flatMap((filter) => filterCommands(filter, desired, closesNetworks));
     if (commands.length > 0) this.isStale = true;
     return commands;
   }

@@ -31,6 +31,7 @@ export class HostSettings {
     state: HostState,
     operations: readonly KernelOperation[],
     observed: NodeObserved,
+    dockerClosesBridges: boolean,
   ): Promise<void> | undefined {
     const { bootId } = this;
     const unmarked = unmarkedFamilies(state, observed.sysctls, bootId);
@@ -39,8 +40,12 @@ export class HostSettings {
     const isRecorded = state.unmarked
       ? state.unmarked.families.length === unmarked.length
       : state.sysctls.length === 0;
-    if (next === state && isRecorded) return undefined;
-    return this.#journal.save({ ...next, unmarked: { bootId, families: unmarked } });
+    if (next === state && isRecorded && (state.dockerClosesBridges || !dockerClosesBridges)) return undefined;
+    return this.#journal.save({
+      ...next,
+      unmarked: { bootId, families: unmarked },
+      ...(dockerClosesBridges && { dockerClosesBridges }),
+    });
   }
 
   clear(): Promise<void> {

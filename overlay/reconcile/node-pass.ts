@@ -33,6 +33,7 @@ import {
 } from "../host/host-state.ts";
 import { observeSysctls } from "../host/sysctls.ts";
 import { type HostBridge, hostBridges, hostFacts } from "../nft/host-facts.ts";
+import { closureOf } from "../nft/routed-clients.ts";
 import { deleteTable, nodeTable } from "../nft/ruleset.ts";
 import { frameFamily, frameTable } from "../nft/segment.ts";
 import type { NftObject } from "../nft/syntax.ts";
@@ -137,6 +138,10 @@ export class NodePass {
     return this.#packetTable.recordingProblem ?? this.#frameTable.recordingProblem;
   }
 
+  get dockerClosesBridges(): boolean {
+    return this.#docker.closesBridges;
+  }
+
   /** True if the next pass for this desired state needs no dump. */
   isLight(desired: NodeDesired | undefined): boolean {
     return this.#tables !== undefined && this.#tables.desired === desired && this.#hasSameEndpoints;
@@ -211,7 +216,7 @@ export class NodePass {
     const observed = await this.#observe(desired, state, known);
     this.#tables = { read: observed, desired };
     let plan = this.#plan(desired, observed);
-    const saving = this.settings.save(state, plan.operations, observed);
+    const saving = this.settings.save(state, plan.operations, observed, this.#docker.closesBridges);
     if (saving) {
       await saving;
       plan = this.#plan(desired, observed);
@@ -256,7 +261,8 @@ export class NodePass {
     const observed = await observe(this.#options.kernel, { remotes: [] }, this.#paths);
     const sysctls = await observeSysctls(this.#options.kernel);
     // An engine that found forwarding on relies on it, and has left no sign of that.
-    const unneeded = this.#docker.isThere ? [] : unmarkedFamilies(state, sysctls, this.settings.bootId);
+    const hasEngine = this.#docker.isThere || this.#docker.closesBridges;
+    const unneeded = hasEngine ? [] : unmarkedFamilies(state, sysctls, this.settings.bootId);
     const operations = [
       ...planRemoval(observed),
       ...planFormerGateway(state, observed),
@@ -298,6 +304,8 @@ export class NodePass {
     const tables = known
       ? { ...known.read, links: await kernel.links(), proven: provenPaths() }
       : await observe(kernel, desired, this.#paths, provenPaths());
+    // After a boot, the agent may start long before Docker.
+    this.#docker.closesBridges ||= state.dockerClosesBridges === true;
     const changed = new Set(state.sysctls.map(([key]) => key));
     return { ...tables, sysctls: await observeSysctls(kernel), changed };
   }
@@ -310,17 +318,21 @@ export class NodePass {
     const design = this.#designs.design(now, observed);
     const operations = planDesign(design, now, observed, spared);
     const { problems, usesVxlan, candidates, poolGuards } = design;
+    const closure = closureOf(desired, this.#docker);
     const desiredTable = nodeTable({
       ...desired,
       ...hostFacts(desired, observed),
       poolGuards,
       devices: design.devices.map(({ link }) => link),
       transit: transitLinks(desired, observed),
-      ...(this.#docker.isThere && {
-        besideDocker: { nodes: desired.remotes.flatMap(({ underlay }) => underlay) },
-      }),
+      isBesideDocker: this.#docker.isThere,
+      nodeAddresses: () => desired.remotes.flatMap(({ underlay }) => underlay),
+      closure,
     });
-    const commands = [...this.#packetTable.commands(desiredTable), ...this.#docker.commands(desired)];
+    const commands = [
+      ...this.#packetTable.commands(desiredTable),
+      ...this.#docker.commands(desired, closure !== undefined),
+    ];
     const ruleset = commands.length > 0 ? { ruleset: commands } : {};
     return {
       operations,

@@ -172,6 +172,11 @@ export class Reconciler {
     return this.#pass.recordingProblem;
   }
 
+  /** True once this host's Docker has closed its own bridges to routed clients. */
+  get dockerClosesBridges(): boolean {
+    return this.#pass.dockerClosesBridges;
+  }
+
   get unmarkedForwarding(): readonly UnmarkedForwarding[] {
     return this.#pass.settings.unmarked;
   }

@@ -1,5 +1,9 @@
-/** Rules in DOCKER-USER that a unit appends at each boot. They open one published port, and let all other sources return. */
+/**
+ * Docker 29 with its iptables backend, and rules in DOCKER-USER that a unit appends at each boot. They open one published port,
+ * and let all other sources return.
+ */
 import { test } from "vitest";
+import { compiledDocker } from "../lab/compiled-runtimes.ts";
 import { compareWithDocker, comparisonMs } from "./comparison.ts";
 
 const rules = `for program in iptables ip6tables; do
@@ -25,8 +29,9 @@ test(
   { timeout: comparisonMs },
   () =>
     compareWithDocker({
-      ipv6: "ip6tables",
+      ipv6: "default",
       enable({ machine }) {
+        machine.installDocker(compiledDocker);
         machine.write("srv/rules", rules);
         machine.write("etc/systemd/system/rules.service", unit);
         machine.sh("systemctl enable rules");

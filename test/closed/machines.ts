@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
+import type { PackagedHost } from "../lab/packaged-hosts.ts";
 
 /** The policy and the first rule that Docker gives the chain FORWARD, for tests that need no engine. */
 export const dockersChains = ["iptables", "ip6tables"]
@@ -9,6 +10,19 @@ export const dockersChains = ["iptables", "ip6tables"]
     ["-N DOCKER-USER", "-I FORWARD -j DOCKER-USER", "-P FORWARD DROP"].map((words) => `${program} ${words}`),
   )
   .join("\n");
+
+export const forward = (value: number) =>
+  `sysctl -qw net.ipv4.ip_forward=${value} net.ipv6.conf.all.forwarding=${value}`;
+
+/** Does the job of a file in /etc/sysctl.d, which the machines of a lab do not load. */
+export function forwardAtBoot(machine: PackagedHost): void {
+  const write = "echo 1 | tee /proc/sys/net/ipv4/ip_forward /proc/sys/net/ipv6/conf/all/forwarding";
+  machine.write(
+    "etc/systemd/system/forward.service",
+    `[Unit]\nBefore=docker.service heddle.service\n[Service]\nType=oneshot\nExecStart=sh -c "${write}"\n[Install]\nWantedBy=multi-user.target\n`,
+  );
+  machine.sh("systemctl enable --now forward");
+}
 
 export function addressesOf({ address }: Host): [ipv4: string, ipv6: string] {
   const [, , segment, number] = address.split(".");

@@ -5,10 +5,8 @@ import { ready, waitFor } from "../lab/command.ts";
 import { commandPoll } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
-import { addressesOf, serve, sh } from "./machines.ts";
+import { addressesOf, forward, serve, sh } from "./machines.ts";
 
-const forward = (value: number) =>
-  `sysctl -qw net.ipv4.ip_forward=${value} net.ipv6.conf.all.forwarding=${value}`;
 const open = [true, true];
 const closed = [false, false];
 let lab: Lab;

@@ -41,8 +41,8 @@ const containers = {
   "unpublished-bridged": "bridge",
 };
 
-/** Whether the networks have IPv6, and how Docker publishes its ports. `ip6tables` is the default since version 27. */
-export type Ipv6Use = "none" | "proxy" | "ip6tables";
+/** Whether the networks have IPv6, and how Docker publishes its ports. The `default` since version 27 is `ip6tables`. */
+export type Ipv6Use = "none" | "proxy" | "ip6tables" | "default";
 
 export class Site {
   readonly machine: PackagedHost;

@@ -2,6 +2,7 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import type { CacheEntry } from "../lab/cache.ts";
 import { Comparison } from "./comparison.ts";
 import { readCase } from "./compose-case.ts";
 
@@ -12,8 +13,9 @@ export function casePaths(prefix = ""): string[] {
     .map((name) => join(folder, name));
 }
 
-export function testCases(prefix: string): void {
-  const comparison = new Comparison();
+/** `release` is the Docker of all hosts, instead of Debian's. */
+export function testCases(prefix: string, release?: CacheEntry): void {
+  const comparison = new Comparison(release);
   beforeAll(() => comparison.start());
   afterAll(() => comparison.dispose());
   for (const path of casePaths(prefix))

@@ -9,6 +9,7 @@ import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import type { ComponentStatus } from "../../api/index.ts";
 import { allApplied } from "../lab/barrier.ts";
+import type { CacheEntry } from "../lab/cache.ts";
 import { createNetwork, DockerFabric } from "../lab/docker-fabric.ts";
 import { Engine } from "../lab/engine.ts";
 import { askApi, componentsOf } from "../lab/local-api.ts";
@@ -39,11 +40,20 @@ const roundsMin = 3;
 const engineFlags = (dns: string) => [`--dns=${dns}`, "--dns-search=.", "--dns-opt=timeout:3"];
 
 export class Comparison {
-  readonly #fabric = new DockerFabric(2, engineFlags("169.254.1.1"));
-  readonly #plain = new Engine(this.#fabric.lab.addHost("plain", 1), { flags: engineFlags(outsideDns) });
-  readonly #engines = this.#fabric.hosts.map((host) => this.#fabric.engine(host));
+  readonly #fabric: DockerFabric;
+  readonly #plain: Engine;
+  readonly #engines: readonly Engine[];
   #outside: OutsideNames | undefined;
   #networkCount = 0;
+
+  constructor(release?: CacheEntry) {
+    this.#fabric = new DockerFabric(2, engineFlags("169.254.1.1"), release);
+    this.#plain = new Engine(this.#fabric.lab.addHost("plain", 1), {
+      flags: engineFlags(outsideDns),
+      release,
+    });
+    this.#engines = this.#fabric.hosts.map((host) => this.#fabric.engine(host));
+  }
 
   async start(): Promise<void> {
     const { lab, fabric } = this.#fabric;

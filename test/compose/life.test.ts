@@ -1,4 +1,5 @@
-/** A project behaves as on one plain Docker host through its whole life. */
+/** A project behaves as on one host with plain Docker 29 through its whole life. */
+import { compiledDocker } from "../lab/compiled-runtimes.ts";
 import { testCases } from "./cases.ts";
 
-testCases("life-");
+testCases("life-", compiledDocker);

@@ -44,8 +44,8 @@ const timeoutMs = 100_000;
 /** An engine allows 10 s for its containers to stop, and 5 s more for itself. */
 const stopMs = 20_000;
 
-/** Debian 12's runc refuses a container that asks for a time namespace. */
-const besideOldRunc = ["--feature=time-namespaces=false"];
+/** Debian's runc refuses a container that asks for a time namespace. */
+export const besideOldRunc = ["--feature=time-namespaces=false"];
 
 export class Engine {
   readonly host: Host;
@@ -56,7 +56,8 @@ export class Engine {
   readonly specDir: string;
   readonly #directory: string;
   readonly #flags: readonly string[];
-  readonly #program: string | undefined;
+  #program = process.env["HEDDLE_TEST_DOCKER"];
+  #releaseFlags: readonly string[] = [];
   #room: Background | undefined;
   #process: Background | undefined;
 
@@ -65,11 +66,17 @@ export class Engine {
     this.#directory = join(host.dataDir, "..", "docker");
     this.socketPath = join(this.#directory, "docker.sock");
     this.pluginDir = join(this.#directory, "run", "plugins");
-    this.#program = release ? join(release.path, "dockerd") : process.env["HEDDLE_TEST_DOCKER"];
-    this.#flags = release ? [...besideOldRunc, ...flags] : flags;
+    this.#flags = flags;
+    if (release) this.install(release);
     this.specDir = join(this.#directory, "spec");
     const etc = ["etc/docker/plugins", "etc-work"].map((name) => join(this.#directory, name));
     for (const each of [this.pluginDir, this.specDir, ...etc]) mkdirSync(each, { recursive: true });
+  }
+
+  /** Takes effect at the next start. */
+  install(release: CacheEntry): void {
+    this.#program = join(release.path, "dockerd");
+    this.#releaseFlags = besideOldRunc;
   }
 
   /** Resolves when its API answers. */
@@ -85,6 +92,7 @@ export class Engine {
       `--exec-root=${at("exec")}`,
       `--host=unix://${this.socketPath}`,
       `--pidfile=${at("pid")}`,
+      ...this.#releaseFlags,
       ...this.#flags,
     ];
     this.#room ??= await this.#makeRoom();

@@ -2,11 +2,13 @@
  * Debian 13 machines with Heddle's package, Docker, podman and etcd, all run by systemd with the units of their packages.
  * A machine that boots again has its files, and nothing else of its previous life.
  */
-import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import type { CacheEntry } from "./cache.ts";
 import { DebianMachine } from "./debian-machine.ts";
 import { debianPackage } from "./debian-package.ts";
 import { containerDebian } from "./debian-root.ts";
+import { besideOldRunc } from "./engine.ts";
 import { Lab } from "./lab.ts";
 
 /** Makes the file system of a container: busybox, and a page for its web server. */
@@ -36,6 +38,17 @@ export class PackagedHost extends DebianMachine {
   configure(settings: Readonly<Record<string, string>>): void {
     const lines = Object.entries(settings).map(([key, value]) => `${key}: "${value}"\n`);
     this.write("etc/heddle/heddle.yaml", lines.join(""));
+  }
+
+  /** Replaces Debian's dockerd by that of compiled-runtimes.ts. It takes effect at the engine's next start. */
+  installDocker(release: CacheEntry, ...flags: readonly string[]): void {
+    for (const name of ["dockerd", "docker-proxy"]) {
+      const file = join(this.root, "usr/sbin", name);
+      // A running program cannot be overwritten.
+      rmSync(file);
+      copyFileSync(join(release.path, name), file);
+    }
+    this.write("etc/default/docker", `DOCKER_OPTS="${[...besideOldRunc, ...flags].join(" ")}"\n`);
   }
 
   /** Runs a command line that must succeed. */

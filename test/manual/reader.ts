@@ -7,6 +7,7 @@ import { copyFileSync, mkdtempSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { inject } from "vitest";
 import { buildEtcdDebian } from "../../packaging/etcd-package.ts";
+import type { CacheEntry } from "../lab/cache.ts";
 import { waitFor } from "../lab/command.ts";
 import { debianPackage } from "../lab/debian-package.ts";
 import { manualDebian } from "../lab/debian-root.ts";
@@ -56,10 +57,15 @@ const commandMaxMs = 200_000;
 
 export class Reader {
   readonly #sites: Readonly<Record<string, number>> | undefined;
+  readonly #docker: CacheEntry | undefined;
   #etcdPackage: string | undefined;
 
-  /** @param sites the site of each machine in a `DistantLab`. Without it, the hosts have 10.77.1.10, 10.77.1.11 and so on. */
-  constructor(sites?: Readonly<Record<string, number>>) {
+  /**
+   * @param sites the site of each machine in a `DistantLab`. Without it, the hosts have 10.77.1.10, 10.77.1.11 and so on.
+   * @param docker the engine that the machines have instead of Debian's
+   */
+  constructor(sites?: Readonly<Record<string, number>>, docker?: CacheEntry) {
+    this.#docker = docker;
     this.#sites = sites;
   }
 
@@ -117,6 +123,7 @@ export class Reader {
   async #prepare(machine: PackagedHost): Promise<void> {
     // The machine's files are on an overlay already, and it has no name server.
     machine.write("etc/docker/daemon.json", JSON.stringify({ "storage-driver": "vfs" }));
+    if (this.#docker) machine.installDocker(this.#docker);
     machine.write("etc/resolv.conf", `nameserver ${machine.host.address.replace(/\d+$/, "1")}\n`);
     const [, file] = await Promise.all([machine.boot(), debianPackage()]);
     this.#etcdPackage ??= etcdPackage(buildEtcdDebian, mkdtempSync(join(inject("runFolder"), "etcd-")));

@@ -105,6 +105,8 @@ export const nodeProblems = {
   "docker-containers-waiting": {},
   /** Containers lose names or traffic that they would have on one Docker host. */
   "docker-difference": {},
+  /** A network of an earlier release is open to routed clients, although Docker closes its own bridges to them. */
+  "network-open-to-routed-clients": {},
   /** Containers in Heddle's networks use another resolver. */
   "docker-other-resolver": { isForDoctor: true },
   /** Containers of macvlan or ipvlan networks cannot reach Heddle, which is the name server of their engine. */

@@ -6,8 +6,20 @@
 import { type Cidr, hostCidr, type Ip } from "../../../base/addr/index.ts";
 import { type BgpPeer, bgpPeersPrefix } from "../../../bgp/index.ts";
 import { offers, releaseOfNode, type ViewHandle } from "../../../control/index.ts";
-import type { BlockClaim, NetworkRecord, StaticClaim } from "../../../ipam/index.ts";
-import type { FabricSelf, NodeDesired, RemoteNode, RemotePrefix } from "../../../overlay/index.ts";
+import {
+  type BlockClaim,
+  type NetworkRecord,
+  routedClientsOf,
+  type StaticClaim,
+} from "../../../ipam/index.ts";
+import {
+  backendOf,
+  type FabricNetwork,
+  type FabricSelf,
+  type NodeDesired,
+  type RemoteNode,
+  type RemotePrefix,
+} from "../../../overlay/index.ts";
 import {
   type EncryptionSetting,
   encryptionKey,
@@ -123,22 +135,31 @@ export function mustChangeMac({ nodes }: FabricView, self: Pick<FabricSelf, "nam
   return false;
 }
 
+/** False for a network that BGP opens to routed clients, and for one that is closed to them anyway. */
+export function followsDocker(network: NetworkRecord): boolean {
+  return !network.advertise && !backendOf(network)?.usesBgp && network.policy !== "internal";
+}
+
 /** Returns the desired kernel state of this node; endpoints come from the node itself. */
 export function desiredOf(
   view: FabricView,
   self: FabricSelf,
   endpoints: NodeDesired["endpoints"],
 ): NodeDesired {
-  const networks = [...view.networks.values()].map(
-    ({ name, pools, backend, masquerade, policy, separate }) => ({
+  const networks = [...view.networks.values()].map((network): FabricNetwork => {
+    const { name, pools, backend, masquerade, policy, separate } = network;
+    const setting = routedClientsOf(network);
+    const closes = setting === "closed" || (setting === "auto" && followsDocker(network));
+    return {
       name,
       pools: pools.map(({ cidr }) => cidr),
       backend,
       masquerade,
       policy,
       ...(separate && { separate }),
-    }),
-  );
+      ...(closes && { routedClients: setting }),
+    };
+  });
   const remotes: RemoteNode[] = [];
   const shared = sharedAddresses(view);
   for (const [name, prefixes] of view.prefixes) {

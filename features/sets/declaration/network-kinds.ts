@@ -21,7 +21,7 @@ export function networkKind(host: DeclarationHost): Kind<Entry<"networks">, Netw
     ...(Object.keys(labels).length > 0 && { labels }),
   });
   const recordOf = (spec: Network): NetworkRecord => ({ ...spec, createdAtMs: 0 });
-  const fixedPart = ({ labels: _, pools: __, separate: ___, ...rest }: Network) => rest;
+  const fixedPart = ({ labels: _, pools: __, separate: ___, routedClients: ____, ...rest }: Network) => rest;
   return {
     title: "network",
     define: (entry) => ({ name: entry.name, spec: specOf(defineNetwork(entry, 0)) }),
@@ -58,8 +58,13 @@ export function networkKind(host: DeclarationHost): Kind<Entry<"networks">, Netw
     put(spec, before) {
       if (!before) return fabric.createNetwork(spec);
       const removed = Object.fromEntries(Object.keys(before.labels ?? {}).map((label) => [label, null]));
-      const { name, labels, pools, separate = false } = spec;
-      return fabric.updateNetwork(name, { labels: { ...removed, ...labels }, pools, separate });
+      const { name, labels, pools, separate = false, routedClients = null } = spec;
+      return fabric.updateNetwork(name, {
+        labels: { ...removed, ...labels },
+        pools,
+        separate,
+        routedClients,
+      });
     },
     remove: ({ name }) => fabric.deleteNetwork(name, { force: false }),
     declare: (spec) => (spec.deleting ? undefined : spec),

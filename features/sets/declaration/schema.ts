@@ -46,7 +46,11 @@ const pool = z.union(
   [text.max(64).transform((cidr) => ({ cidr })), networkSpec.shape.pools.element],
   "expected a range such as 10.40.0.0/16, or the field cidr",
 );
-const network = networkSpec.extend({ pools: z.array(pool).min(1).max(8) });
+const network = networkSpec.extend({
+  pools: z.array(pool).min(1).max(8),
+  // A record has no field for `auto`, so a plan could not show that it closes a network of an earlier release.
+  routedClients: z.enum(["closed", "firewall"]).exactOptional(),
+});
 
 const peer = bgpPeerSpec
   .omit({ password: true })

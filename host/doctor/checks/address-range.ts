@@ -72,6 +72,7 @@ function optionsOf(network: NetworkRecord, pools: readonly Cidr[]): string[] {
   else if (backend !== (policy === "internal" ? "vxlan" : "auto")) options.push("--backend", backend);
   if (policy !== "isolated") options.push("--policy", policy);
   if (separate) options.push("--separate");
+  if (network.routedClients) options.push("--routed-clients", network.routedClients);
   if (!masquerade) options.push("--no-masquerade");
   if (advertise) options.push("--advertise");
   if (mtu !== undefined) options.push("--mtu", `${mtu}`);

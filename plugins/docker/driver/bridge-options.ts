@@ -1,11 +1,11 @@
 /**
  * The options of Docker's own drivers that restrict access. A Compose file keeps them when its driver changes, so Heddle
- * follows or refuses each one. Options that are harmless or only widen access, such as `bridge.name` and
- * `trusted_host_interfaces`, have no effect. Pure.
+ * follows or refuses each one. It also follows those that open a network to routed clients. Harmless options, such as
+ * `bridge.name`, have no effect. Pure.
  *
  * Source: https://docs.docker.com/engine/network/port-publishing/
  */
-import { type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
+import { type Family, type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 import type { PlannedNetwork } from "./fabric-plan.ts";
 
 export type BridgeOptions = Readonly<Record<string, string>>;
@@ -22,6 +22,9 @@ interface Restriction {
 const prefix = "com.docker.network.bridge.";
 const bindingKey = `${prefix}host_binding_ipv4`;
 const masqueradeKey = `${prefix}enable_ip_masquerade`;
+const trustedKey = `${prefix}trusted_host_interfaces`;
+/** Each trusted interface costs one rule per published port. */
+const trustedMax = 16;
 /** The spellings of Go's strconv.ParseBool. */
 const isTrue = (value = "") => /^(1|t|T|true|True|TRUE)$/.test(value);
 const isFalse = (value = "") => /^(0|f|F|false|False|FALSE)$/.test(value);
@@ -55,10 +58,11 @@ const restrictions: readonly Restriction[] = [
   },
 ];
 
-/** Returns only the options that can restrict access. */
+/** Returns only the options that can change access. */
 export function bridgeOptionsIn(options: Readonly<Record<string, unknown>>): BridgeOptions {
+  const keys = [...restrictions.map(({ key }) => key), trustedKey];
   return Object.fromEntries(
-    restrictions.flatMap(({ key }) => (options[key] === undefined ? [] : [[key, String(options[key])]])),
+    keys.flatMap((key) => (options[key] === undefined ? [] : [[key, String(options[key])]])),
   );
 }
 
@@ -75,6 +79,18 @@ export function unfollowedOptions(options: BridgeOptions, network: Network) {
 export function defaultHostIp(options: BridgeOptions = {}): Ip | undefined {
   const text = options[bindingKey] ?? "";
   return isIp(text) && text !== "0.0.0.0" ? parseIp(text) : undefined;
+}
+
+/** True if routed clients may reach all ports of the containers. */
+export function isUnprotected(options: BridgeOptions, family: Family): boolean {
+  return options[`${prefix}gateway_mode_ipv${family}`] === "nat-unprotected";
+}
+
+/** Returns the interfaces whose routed clients may reach published ports at a container's own address. */
+export function trustedInterfaces(options: BridgeOptions): string[] {
+  // nft would refuse the whole table for a name that no interface can have.
+  const names = (options[trustedKey] ?? "").split(":").filter((name) => /^\w[\w.-]{0,14}$/.test(name));
+  return names.slice(0, trustedMax);
 }
 
 export function allowsMasquerade(options: BridgeOptions): boolean {

@@ -1,0 +1,45 @@
+/**
+ * Whether machines outside of the fabric reach a network's containers by a route.
+ *
+ * The default must tell a new network from one of an earlier release, which stays as it is. It cannot be a field: a server of
+ * 0.8.0 compares a declared network with every field of its record but the generation and the time of creation, and would want
+ * to replace the network. So the generation carries the default, and only the other two settings are stored as a field.
+ */
+
+/**
+ * - `auto`: closed on the nodes whose Docker Engine closes its own bridges, unless BGP announces the network.
+ * - `closed`: closed on all nodes.
+ * - `firewall`: only the hosts' firewalls decide.
+ */
+export const routedClientSettings = ["auto", "closed", "firewall"] as const;
+export type RoutedClients = (typeof routedClientSettings)[number];
+
+/** The generation of a new network. Releases before 0.9.0 begin at 0, and every release adds 1 per change. */
+export const firstGeneration = 1_000_000;
+
+export interface RoutedClientFields {
+  readonly routedClients?: Exclude<RoutedClients, "auto">;
+  /** Increases with each change. A recovery keeps the copy with the highest. */
+  readonly generation?: number;
+}
+
+/** `unset` is a network of an earlier release, for which the operator has not chosen yet. It acts like `firewall`. */
+export function routedClientsOf({
+  routedClients,
+  generation = 0,
+}: RoutedClientFields): RoutedClients | "unset" {
+  return routedClients ?? (generation >= firstGeneration ? "auto" : "unset");
+}
+
+/** `null` takes back `closed` or `firewall`, so that the network has its previous setting again. */
+export function withRoutedClients<Network extends RoutedClientFields>(
+  network: Network,
+  setting: RoutedClients | null | undefined,
+): Network {
+  if (setting === undefined) return network;
+  if (setting === "closed" || setting === "firewall") return { ...network, routedClients: setting };
+  const { routedClients: _, ...rest } = network;
+  const { generation = 0 } = network;
+  const isMarked = setting === "auto" && generation < firstGeneration;
+  return { ...rest, ...(isMarked && { generation: firstGeneration + generation }) } as Network;
+}

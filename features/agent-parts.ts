@@ -43,6 +43,7 @@ import { routedClientsPart } from "./docker/routed-clients-part.ts";
 import { egressNamesPart } from "./egress-names/part.ts";
 import { fastPathPart } from "./fast-path/part.ts";
 import { flowLogPart } from "./flow-log/agent/part.ts";
+import { hostPortsPart } from "./host-ports/part.ts";
 import { kubernetesPart } from "./kubernetes/agent/part.ts";
 import { podsPart } from "./kubernetes/agent/pods/part.ts";
 import { kubernetesServicesPart } from "./kubernetes/agent/services/part.ts";
@@ -98,6 +99,7 @@ export const agentParts: readonly AgentPart[] = [
   ownServerPart,
   podmanPart,
   registrarPart,
+  hostPortsPart,
   leavePart,
   tracePart,
   flowLogPart,

@@ -1,13 +1,19 @@
 /** The interfaces to container engines: the endpoint service and the plugins that use it. */
 export { delegatedPools, isNodeGateway } from "./cni/delegated.ts";
-export { type InstallAction, installCni, uninstallCni } from "./cni/install.ts";
+export {
+  type InstallAction,
+  installCni,
+  installedNetwork,
+  installedSocket,
+  uninstallCni,
+} from "./cni/install.ts";
 export { listsBefore } from "./cni/list-names.ts";
 export { CniPlugin } from "./cni/plugin.ts";
 export { CniServer } from "./cni/server.ts";
 export { isUnprotected, trustedInterfaces, unfollowedOptions } from "./docker/driver/bridge-options.ts";
 export { DockerDriver, driverName } from "./docker/driver/docker-driver.ts";
 export type { FabricPlan } from "./docker/driver/fabric-plan.ts";
-export { installDocker, specPath, uninstallDocker } from "./docker/driver/install.ts";
+export { installDocker, installedDockerSocket, specPath, uninstallDocker } from "./docker/driver/install.ts";
 export { DockerJournal } from "./docker/driver/journal.ts";
 export { endpointRef } from "./docker/driver/network-driver.ts";
 export { isDockerOwner } from "./docker/driver/owners.ts";
@@ -26,7 +32,7 @@ export {
 export { type DnsChange, installEngineDns, uninstallEngineDns } from "./docker/engine-dns/install.ts";
 export { cutOffFromDns, hasOwnDns, lanFix, otherResolvers } from "./docker/engine-dns/other-resolvers.ts";
 export { DockerLabels } from "./docker/registrar/docker-labels.ts";
-export { type Attachment, type ContainerFacts, ownServersIn } from "./docker/registrar/facts.ts";
+export { type Attachment, type ContainerFacts, isIpv6Only, ownServersIn } from "./docker/registrar/facts.ts";
 export { isOfPodman, podmanEngineId, seenBy } from "./docker/registrar/owned.ts";
 export { markProcess } from "./docker/registrar/process-watch.ts";
 export { Registrar } from "./docker/registrar/registrar.ts";
@@ -38,7 +44,9 @@ export { nameRecords } from "./endpoint/endpoint-names.ts";
 export { hasLeases } from "./endpoint/leases.ts";
 export type { EndpointLimits } from "./endpoint/options.ts";
 export type { AddressSource, EndpointFlows, EndpointLinks, Lease, NetworkView } from "./endpoint/ports.ts";
+export { collides } from "./endpoint/published-ports.ts";
 export { EndpointService } from "./endpoint/service.ts";
 export * from "./netavark/index.ts";
 
 export const loadAccessReview = () => import("./docker/driver/access-review.ts");
+export const loadPortBindings = () => import("./docker/driver/port-bindings.ts");

@@ -282,6 +282,8 @@ const plan: Plan = {
     [115, "test/long/tutorials.test.ts"],
   ],
   share2: [
+    [27, "test/long/docker-recent-options.test.ts"],
+    [15, "test/long/previous-boot.test.ts"],
     [45, "overlay/policy/filter-under-load.test.ts", "timed"],
     [30, "test/closed/earlier-networks.test.ts"],
     [75, "test/closed/forwarding.test.ts"],

@@ -1,10 +1,18 @@
 /** `heddle cni install | uninstall`: the plugin's files on this host, with warnings if runtimes will not use them. */
 
 import { join, resolve } from "node:path";
+import type { Command } from "commander";
 import { isFabricError } from "../../base/errors/index.ts";
 import { cniSocket } from "../../daemon/index.ts";
-import { installCni, listsBefore, uninstallCni } from "../../plugins/index.ts";
+import {
+  installCni,
+  installedNetwork,
+  installedSocket,
+  listsBefore,
+  uninstallCni,
+} from "../../plugins/index.ts";
 import { connect } from "../connection.ts";
+import { installedRunDir } from "../installed-run-dir.ts";
 import { printActions } from "../print.ts";
 
 interface CniOptions {
@@ -13,7 +21,7 @@ interface CniOptions {
   readonly runDir: string;
   readonly network?: string;
   readonly name?: string;
-  readonly also?: readonly string[];
+  readonly also?: readonly string[] | false;
   readonly first?: boolean;
   readonly withStatus?: boolean;
   readonly verify?: boolean;
@@ -21,7 +29,9 @@ interface CniOptions {
   readonly json?: boolean;
 }
 
-export async function install(options: CniOptions): Promise<void> {
+export async function install(given: CniOptions, command: Command): Promise<void> {
+  const runDir = installedRunDir(command, installedSocket(resolve(given.binDir)));
+  const options = { ...given, runDir, network: given.network ?? installedNetwork(resolve(given.confDir)) };
   printActions(options, installCni(settle(options)));
   if (!options.dryRun) warnIfBehind(options);
   if (options.verify) await warnIfUnknown(options);
@@ -32,7 +42,7 @@ export async function uninstall(options: CniOptions): Promise<void> {
 }
 
 function settle(options: CniOptions) {
-  const { binDir, confDir, runDir, network, name, also = [], first = false, dryRun = false } = options;
+  const { binDir, confDir, runDir, network, name, also = [], first, withStatus, dryRun = false } = options;
   const socketPath = join(resolve(runDir), cniSocket);
   return {
     socketPath,
@@ -40,8 +50,8 @@ function settle(options: CniOptions) {
     confDir: resolve(confDir),
     dryRun,
     also,
-    first,
-    withStatus: options.withStatus ?? false,
+    ...(first !== undefined && { first }),
+    ...(withStatus !== undefined && { withStatus }),
     ...(network !== undefined && { network }),
     ...(name !== undefined && { name }),
   };
@@ -60,7 +70,7 @@ function warnIfBehind({ confDir }: CniOptions): void {
 async function warnIfUnknown({ runDir, network = "default", also = [] }: CniOptions): Promise<void> {
   try {
     const networks = await connect({ runDir }).networks();
-    for (const requested of [network, ...also]) {
+    for (const requested of [network, ...(also || [])]) {
       if (networks.some(({ name }) => name === requested)) continue;
       process.stderr.write(
         `heddle: network ${JSON.stringify(requested)} does not exist yet; create it with \`heddle network create\`\n`,

@@ -4,6 +4,7 @@
  */
 
 import { join, resolve } from "node:path";
+import type { Command } from "commander";
 import { systemClock } from "../../base/clock/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { someOf } from "../../base/text/index.ts";
@@ -17,10 +18,12 @@ import {
   findEngine,
   installDocker,
   installEngineDns,
+  installedDockerSocket,
   lanFix,
   uninstallDocker,
   uninstallEngineDns,
 } from "../../plugins/index.ts";
+import { installedRunDir } from "../installed-run-dir.ts";
 import { printActions } from "../print.ts";
 import { packagedRunDir } from "../service-manager.ts";
 
@@ -35,9 +38,9 @@ interface DockerOptions {
 
 const restart = "`systemctl restart docker` does that, and restarts the containers";
 
-export async function install(options: DockerOptions): Promise<void> {
+export async function install(options: DockerOptions, command: Command): Promise<void> {
   const { pluginDir, dryRun = false } = options;
-  const runDir = resolve(options.runDir);
+  const runDir = installedRunDir(command, installedDockerSocket(resolve(pluginDir)));
   const engine = options.dns ? findEngine() : undefined;
   const path = resolve(options.engineConfig ?? engineConfigPath(engine));
   const change = options.dns ? [installEngineDns({ path, runDir, dryRun }, engine)] : [];

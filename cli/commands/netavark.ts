@@ -1,8 +1,10 @@
 /** `heddle netavark install | uninstall`: the driver's file on this host. */
 
 import { join, resolve } from "node:path";
+import type { Command } from "commander";
 import { netavarkSocket, version } from "../../daemon/index.ts";
-import { installNetavark, uninstallNetavark } from "../../plugins/index.ts";
+import { installedSocket, installNetavark, uninstallNetavark } from "../../plugins/index.ts";
+import { installedRunDir } from "../installed-run-dir.ts";
 import { printActions } from "../print.ts";
 
 interface NetavarkOptions {
@@ -12,8 +14,9 @@ interface NetavarkOptions {
   readonly json?: boolean;
 }
 
-export async function install(options: NetavarkOptions): Promise<void> {
-  printActions(options, installNetavark(settle(options)));
+export async function install(options: NetavarkOptions, command: Command): Promise<void> {
+  const runDir = installedRunDir(command, installedSocket(resolve(options.pluginDir)));
+  printActions(options, installNetavark(settle({ ...options, runDir })));
 }
 
 export async function uninstall(options: NetavarkOptions): Promise<void> {

@@ -18,7 +18,7 @@ export function defineCni(program: Command): void {
       cni,
       action,
       action === "install"
-        ? "install the plugin and its network configuration"
+        ? "install the plugin and its network configuration; options of an earlier installation stay in effect"
         : "remove the plugin and its network configuration",
       ...examples[action],
     )
@@ -33,25 +33,31 @@ export function defineCni(program: Command): void {
       .option("--json", "print JSON");
     if (action === "install") {
       command
-        .option("--network <name>", "network that containers join by default", "default")
+        .option(
+          "--network <name>",
+          'network that containers join by default (default: the installed one, or else "default")',
+        )
         .option(
           "--name <name>",
-          'name of the network in the runtime (default: its name in Heddle; "heddle" for the network "default")',
+          'name of the network in the runtime (default: the installed one, or else its name in Heddle; "heddle" for the network "default")',
         )
         .option("--also <network...>", "additional networks, for containers that request them by name")
+        .option("--no-also", "remove the configurations of the additional networks")
         .option(
           "--first",
           "name the configuration file so that it sorts first; most runtimes use only the first file",
         )
+        .option("--no-first", "give the configuration file its usual name again")
         .option(
           "--with-status",
           "let runtimes use STATUS and GC of CNI 1.1.0; a Kubernetes node is then not ready while it cannot add a pod",
         )
+        .option("--no-with-status", "undo --with-status")
         .option(
           "--no-verify",
           "do not ask the agent whether the networks exist; use this if the agent is not running yet",
         );
     }
-    command.action(async (options) => (await import("../commands/cni.ts"))[action](options));
+    command.action(async (options) => (await import("../commands/cni.ts"))[action](options, command));
   }
 }

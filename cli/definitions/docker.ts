@@ -28,6 +28,6 @@ export function defineDocker(program: Command): void {
       .addOption(runDirOption("directory of the agent's sockets"))
       .option("--dry-run", "print the changes without making them")
       .option("--json", "print JSON")
-      .action(async (options) => (await import("../commands/docker.ts"))[action](options));
+      .action(async (options) => (await import("../commands/docker.ts"))[action](options, command));
   }
 }

@@ -19,7 +19,7 @@ export function defineNetavark(program: Command): void {
     "heddle netavark install",
   );
   for (const action of ["install", "uninstall"] as const) {
-    define(
+    const command = define(
       netavark,
       action,
       action === "install" ? "install the driver" : "remove the driver",
@@ -32,7 +32,7 @@ export function defineNetavark(program: Command): void {
       )
       .addOption(runDirOption("directory of the agent's sockets"))
       .option("--dry-run", "print the changes without making them")
-      .option("--json", "print JSON")
-      .action(async (options) => (await import("../commands/netavark.ts"))[action](options));
+      .option("--json", "print JSON");
+    command.action(async (options) => (await import("../commands/netavark.ts"))[action](options, command));
   }
 }

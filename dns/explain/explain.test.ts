@@ -3,8 +3,9 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Ip, parseIp } from "../../base/addr/index.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
+import { upstream } from "../../test/fixtures/forwarder.ts";
 import { type DnsServerOptions, dnsServer, type ServiceInstance } from "../index.ts";
-import { typeNumber } from "../wire/numbers.ts";
+import { rcodes, typeNumber } from "../wire/numbers.ts";
 import type { ExplainQuestion } from "./explanation.ts";
 
 const address = (n: number): Ip => parseIp(`10.0.0.${n}`);
@@ -195,4 +196,17 @@ test.each([
   catalog.setKey("skydns/local/skydns/web/1", value);
   const { reply } = await explain("web.skydns.local");
   expect(reply.meaning).toContain(`key skydns/local/skydns/web/1 is ignored: ${reason}`);
+});
+
+test.each([
+  ["REFUSED", "the upstream server refused the query"],
+  ["SERVFAIL", "the upstream server answered SERVFAIL"],
+  ["NOTIMP", "the upstream server answered NOTIMP"],
+] as const)("%s of the upstream server is attributed to that server", async (rcode, reason) => {
+  const server = await upstream((query) => ({ ...query, response: true, rcode: rcodes[rcode] }));
+  const { explain } = setUp({ forward: { servers: [server], allowed: () => true } });
+  expect((await explain("example.com")).reply).toMatchObject({
+    rcode,
+    meaning: expect.stringContaining(reason),
+  });
 });

@@ -34,6 +34,7 @@ export async function explain(request: ExplainQuestion, parts: ExplainParts): Pr
   const lookups: Lookup[] = [];
   const choices: ExplainedChoice[] = [];
   const forwards: { name: string; tookMs: number; failed: boolean }[] = [];
+  const upstreamRcodes = new Set<number>();
   const ignored = new Set<string>();
   let failure: string | undefined;
   const verdicts = new Set<string>();
@@ -47,7 +48,7 @@ export async function explain(request: ExplainQuestion, parts: ExplainParts): Pr
   const exchange = new Exchange({
     ...parts.exchange,
     resolver,
-    forwarder: parts.exchange.forwarder && watched(parts.exchange.forwarder, clock, forwards),
+    forwarder: parts.exchange.forwarder && watched(parts.exchange.forwarder, clock, forwards, upstreamRcodes),
     guard: parts.exchange.guard && dryRun(parts.exchange.guard, verdicts),
     cache: { mark: () => 0, offer: () => undefined },
     onReply: () => undefined,
@@ -76,6 +77,7 @@ export async function explain(request: ExplainQuestion, parts: ExplainParts): Pr
     failure,
     hidden,
     forwarded: isForwarded,
+    isRelayed: isForwarded && upstreamRcodes.has(fullReply.rcode),
     isBlocked,
     isStale: since !== undefined,
   };
@@ -171,6 +173,7 @@ function watched(
   forwarder: Forwarder,
   clock: Clock,
   forwards: { name: string; tookMs: number; failed: boolean }[],
+  upstreamRcodes: Set<number>,
 ): Forwarder {
   return {
     returned: (query) => forwarder.returned(query),
@@ -183,6 +186,7 @@ function watched(
         forwards.push({ name: question.name, tookMs: clock.monotonicMs() - startMs, failed });
       try {
         const reply = await forwarder.forward(question, bits);
+        upstreamRcodes.add(reply.message.rcode);
         done(false);
         return reply;
       } catch (error) {

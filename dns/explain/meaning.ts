@@ -17,6 +17,8 @@ export interface MeaningFacts {
   /** Reasons why results were withheld. */
   readonly hidden: readonly string[];
   readonly forwarded: boolean;
+  /** An upstream server has answered with the reply's code. */
+  readonly isRelayed: boolean;
   /** A network policy keeps the client from asking for an outside name. */
   readonly isBlocked: boolean;
   /** The node has no contact with a server. */
@@ -60,7 +62,7 @@ export function outcomeOf({ rcode, answers }: Message): Explanation["reply"]["ou
 }
 
 export function meaningOf(reply: Message, facts: MeaningFacts): string {
-  const by = facts.forwarded ? ", according to the upstream server" : "";
+  const by = facts.isRelayed ? ", according to the upstream server" : "";
   const count = reply.answers.length;
   switch (outcomeOf(reply)) {
     case "answer":
@@ -70,19 +72,29 @@ export function meaningOf(reply: Message, facts: MeaningFacts): string {
     case "nxdomain":
       if (facts.isBlocked)
         return "a network policy limits the queries of this client, and does not allow this name";
-      if (facts.forwarded) return `there is no such name${by}`;
+      if (facts.isRelayed) return `there is no such name${by}`;
+      if (facts.forwarded)
+        return "the upstream server gave no usable answer; Heddle denies the name, so that the client continues its search";
       if (facts.hidden.length > 0 && facts.choices.every(({ instances }) => instances.length === 0))
         return "ACLs hide this name, if it exists";
       return facts.isStale && facts.lookups.length > 0
         ? `there was no such name at the last contact with a server: ${whyAbsent(facts)}`
         : `there is no such name: ${whyAbsent(facts)}`;
     case "servfail":
-      return `the lookup failed, so the name may or may not exist: ${facts.failure ?? "no name server answered"}`;
+      return `the lookup failed, so the name may or may not exist: ${whyFailed(facts)}`;
     case "refused":
-      return "the name is outside of Heddle's domains, and this client may not use forwarding";
+      return facts.failure === undefined && !facts.isRelayed
+        ? "the name is outside of Heddle's domains, and this client may not use forwarding"
+        : `the name may or may not exist: ${facts.failure ?? "the upstream server refused the query"}`;
     case "other":
-      return `the query is invalid (${rcodeName(reply.rcode)})`;
+      return facts.isRelayed
+        ? `the name may or may not exist: the upstream server answered ${rcodeName(reply.rcode)}`
+        : `the query is invalid (${rcodeName(reply.rcode)})`;
   }
+}
+
+function whyFailed({ failure, isRelayed }: MeaningFacts): string {
+  return failure ?? (isRelayed ? "the upstream server answered SERVFAIL" : "no name server answered");
 }
 
 /** Explains a missing name in one of our domains. */

@@ -4,6 +4,7 @@
  * receives them.
  */
 
+import { readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { type AgentBackend, type ComponentStatus, statusRow } from "../../api/index.ts";
 import type { Ip } from "../../base/addr/index.ts";
@@ -21,6 +22,7 @@ import {
   type EndpointService,
   type EngineClient,
   endpointRef,
+  markProcess,
   ownServersIn,
   Registrar,
   seenBy,
@@ -44,6 +46,7 @@ export interface ContainersOptions {
   /** Learns the labels of the containers, for network policies. */
   readonly labels: DockerLabels;
   readonly names: Pick<ContainerNames, "learn">;
+  readonly onNames: () => void;
   readonly dns: EngineDns;
   readonly ownDns: OwnDns;
   /** Returns true if other nodes have addresses of the network. */
@@ -92,6 +95,7 @@ export async function followContainers(
     copiesTraefikLabels: options.copiesTraefikLabels,
     isInternal: options.isInternal,
     onNetwork: dns.noteNetwork,
+    onNames: options.onNames,
     async onSeveralNetworks({ name, pid, attachments }) {
       const ips = attachments.flatMap(({ network, addresses }) =>
         options.isInternal(network) ? [] : addresses,
@@ -126,7 +130,13 @@ export async function followContainers(
     cutOff.onAdded(({ containerId }) => registrar.noteCutOff(containerId)),
   );
   await registrar.start();
-  const surroundings = { ...options, isDiverted: ownDns.serves, hasPublicIpv6 };
+  const surroundings = {
+    ...options,
+    isDiverted: ownDns.serves,
+    hasPublicIpv6,
+    isEngineDns: dns.isServing,
+    interfacesOf,
+  };
   return {
     running: () => registrar.containers(),
     isConnected: () => registrar.status().engine === "connected",
@@ -136,6 +146,17 @@ export async function followContainers(
       ...(differences?.(registrar.containers(), surroundings) ?? []),
     ],
   };
+}
+
+function interfacesOf({ pid, id }: ContainerFacts): readonly string[] | undefined {
+  try {
+    return (
+      markProcess(pid, id) && (readFileSync(`/proc/${pid}/net/dev`, "utf8").match(/[^\s:]+(?=:)/g) ?? [])
+    );
+  } catch {
+    // The container has just ended.
+    return undefined;
+  }
 }
 
 /** Global unicast is 2000::/3 (RFC 4291). */

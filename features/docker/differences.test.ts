@@ -15,6 +15,8 @@ const surroundings: Surroundings = {
   elsewhere: () => [],
   isDiverted: () => true,
   hasPublicIpv6: () => false,
+  isEngineDns: () => false,
+  interfacesOf: () => undefined,
 };
 
 test.each([
@@ -61,4 +63,31 @@ test.each([
     },
   );
   expect(rows).toMatchObject([{ state, summary: expect.stringContaining("IPv6 addresses: web;") }]);
+});
+
+test.each<[string, Partial<Surroundings>, readonly string[], number]>([
+  ["is a problem if its network spans hosts", {}, ["fd50::2"], 1],
+  [
+    "is a problem if Heddle is its name server",
+    { spansHosts: () => false, isEngineDns: () => true },
+    ["fd50::2"],
+    1,
+  ],
+  ["misses nothing on one host with another name server", { spansHosts: () => false }, ["fd50::2"], 0],
+  ["has names if a further network has IPv4", {}, ["fd50::2", "10.50.0.2"], 0],
+])("a container in a network without IPv4 %s", (_, more, ips, count) => {
+  const attachments = ips.map((ip) => ({ network: "shop", addresses: [parseIp(ip)], names: [] }));
+  const web = containers.slice(0, 1).map((each) => ({ ...each, attachments }));
+  const problems = differenceRows(web, { ...surroundings, ...more }).flatMap((row) => row.problems ?? []);
+  expect(problems).toHaveLength(count);
+});
+
+test.each([
+  [["lo", "eth0"], 1],
+  [["lo", "front"], 0],
+  [undefined, 0],
+])("differenceRows() compares `interface_name` with the interfaces %j", (interfaces, count) => {
+  const attachments = [{ network: "shop", addresses: [], names: [], ifname: "front" }];
+  const web = containers.slice(0, 1).map((each) => ({ ...each, attachments }));
+  expect(differenceRows(web, { ...surroundings, interfacesOf: () => interfaces })).toHaveLength(count);
 });

@@ -7,7 +7,7 @@ import { type ComponentStatus, statusRow } from "../../api/index.ts";
 import { familyOf, type Ip } from "../../base/addr/index.ts";
 import { someOf } from "../../base/text/index.ts";
 import type { PublishedPort } from "../../overlay/index.ts";
-import { type ContainerFacts, hasOwnDns } from "../../plugins/index.ts";
+import { type ContainerFacts, hasOwnDns, isIpv6Only } from "../../plugins/index.ts";
 import { composeLabels } from "../../registry/index.ts";
 
 /** These versions omit the conversion of an address from an IPAM plugin (moby, libnetwork/endpoint.go, getEtcHostsAddrs). */
@@ -22,6 +22,10 @@ export interface Surroundings {
   /** Returns true if the agent sees the queries of a container to its own `dns`. */
   readonly isDiverted: (container: ContainerFacts) => boolean;
   readonly hasPublicIpv6: () => boolean;
+  /** Returns true if Heddle is the name server of the whole engine. */
+  readonly isEngineDns: () => boolean;
+  /** Returns the names of a container's interfaces, if the agent can see them. */
+  readonly interfacesOf: (container: ContainerFacts) => readonly string[] | undefined;
 }
 
 interface Difference {
@@ -71,7 +75,16 @@ function accepts({ labels }: ContainerFacts, id: string): boolean {
 
 function differencesOf(
   containers: readonly ContainerFacts[],
-  { engine, spansHosts, published, elsewhere, isDiverted, hasPublicIpv6 }: Surroundings,
+  {
+    engine,
+    spansHosts,
+    published,
+    elsewhere,
+    isDiverted,
+    hasPublicIpv6,
+    isEngineDns,
+    interfacesOf,
+  }: Surroundings,
 ): readonly Difference[] {
   const spread = containers.filter(({ attachments }) =>
     attachments.some(({ network }) => spansHosts(network)),
@@ -94,6 +107,7 @@ function differencesOf(
       ports.some(({ hostIp, port, protocol }) => hostIp === undefined && !forIpv4.has(`${port}/${protocol}`))
     );
   };
+  const asksHeddle = (container: ContainerFacts) => (container.dns ? !hasOwnDns(container) : isEngineDns());
   const withoutIpv6 = containers.filter(missesIpv6);
   return [
     {
@@ -111,9 +125,26 @@ function differencesOf(
       cure: "look up PROJECT-SERVICE to get all",
     },
     {
+      id: "ipv6-only",
+      what: "containers without IPv4 cannot reach Heddle's name server, and miss the names of other hosts",
+      containers: containers.filter(
+        (each) => isIpv6Only(each) && (spread.includes(each) || asksHeddle(each)),
+      ),
+      cure: "add an IPv4 pool with `heddle network update NAME --pool CIDR` and recreate the Docker network with IPv4 and that subnet",
+      isProblem: true,
+    },
+    {
+      id: "interface-name",
+      what: "containers lack the interface name that they ask for",
+      containers: containers.filter((each) =>
+        each.attachments.some(({ ifname }) => ifname && interfacesOf(each)?.includes(ifname) === false),
+      ),
+      cure: "restart them on Docker 29.7.2 or later",
+    },
+    {
       id: "own-dns",
       what: "containers miss the names of other hosts, because the agent cannot see the queries to their own `dns`",
-      containers: spread.filter((each) => hasOwnDns(each) && !isDiverted(each)),
+      containers: spread.filter((each) => hasOwnDns(each) && !isDiverted(each) && !isIpv6Only(each)),
       cure: "remove `dns`, and give those servers to the agent with `--upstream`",
       isProblem: true,
     },

@@ -56,6 +56,8 @@ export interface DockerNetworkOptions {
 export interface DockerNetworkService {
   readonly records: Pick<DockerDriver["journal"], "networks" | "endpoints">;
   published(): readonly PublishedPort[];
+  /** As `DockerDriver.noteNames`. */
+  noteNames(): void;
   /** Serves engines. @throws DOCKER_SOCKET_IN_USE for an explicitly configured directory */
   serve(teardown: Teardown): Promise<void>;
   component(): ComponentStatus;
@@ -133,6 +135,7 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
   return {
     records: driver.journal,
     published: () => driver.published(),
+    noteNames: () => driver.noteNames(),
     async serve(teardown) {
       teardown.add("Docker driver", () => driver.close());
       teardown.add("Docker plugin socket", () => pluginSocket.stop());

@@ -8,6 +8,7 @@ import {
   cutOffFromDns,
   EngineBridges,
   type EngineClient,
+  isIpv6Only,
   otherResolvers,
   watchResolver,
 } from "../../plugins/index.ts";
@@ -51,6 +52,7 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
   const isServing = () => ["heddle", "pending"].includes(setting?.()?.resolver ?? "");
   return {
     bridges,
+    isServing,
     /** Call it without an ID after each new connection to the engine. */
     noteNetwork(id?: string): void {
       if (id === undefined) setting = watchResolver(clock);
@@ -62,7 +64,9 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
       if (containers.length === 0) return [];
       const cutOff = lans.size > 0 && isServing() ? cutOffFromDns(containers, lans) : undefined;
       const { resolver, servers = [] } = setting?.() ?? {};
-      const { finding, note } = otherResolvers(containers, resolver, spansHosts);
+      // The row `docker differences` reports the others, which no other resolver would help.
+      const withIpv4 = containers.filter((each) => !isIpv6Only(each));
+      const { finding, note } = otherResolvers(withIpv4, resolver, spansHosts);
       if (finding || cutOff)
         return problemRows("docker dns", [
           ...(finding ? [{ code: "docker-other-resolver" as const, ...finding }] : []),

@@ -13,7 +13,7 @@ import {
   underlayPart,
 } from "../../daemon/agent/index.ts";
 import { dockerSocket } from "../../daemon/process/index.ts";
-import { DockerLabels, markProcess } from "../../plugins/index.ts";
+import { type ContainerFacts, DockerLabels, markProcess } from "../../plugins/index.ts";
 import { type FollowedContainers, followContainers } from "./containers.ts";
 import { openDockerNetwork } from "./docker-network.ts";
 import { openEngineDns } from "./engine-dns.ts";
@@ -30,94 +30,6 @@ export const containersPart = agentPart({
     const dns = engine && (await openEngineDns(engine, journal, clock, teardown));
     const hostUses = () => (dns?.servedLinks().length ? { dnsLinks: dns.servedLinks() } : {});
     return { value: { labels, dns }, ...(dns && { guests: dns.bridges, hostUses }) };
-  },
-});
-
-export const registrarPart = agentPart({
-  name: "docker",
-  needs: {
-    node: nodePart,
-    underlay: underlayPart,
-    facts: containersPart,
-    engine: enginePart,
-    registrations: registrationsPart,
-    dataplane: dataplanePart,
-    names: containerNamesPart,
-    catalog: catalogPart,
-    journal: journalPart,
-    dnsService: dnsPart,
-  },
-  async open({ options, kernel, clock, log, teardown, parts }, needed) {
-    const { node, underlay, facts, engine, registrations, dataplane, names } = needed;
-    const { labels, dns } = facts;
-    if (!engine || !dns) return {};
-    let containers: FollowedContainers | undefined;
-    const ownDns = await openOwnDns(
-      {
-        kernel,
-        clock,
-        containers: () => containers?.running(),
-        isVisible: ({ pid, id }) => markProcess(pid, id) !== undefined,
-        answer: (query, client) => needed.dnsService.answerForContainer(query, client),
-        onFailure: (error) =>
-          log.warn({ error }, "docker: divert the queries of containers with their own dns"),
-      },
-      needed.journal,
-      teardown,
-    );
-    containers = await followContainers(
-      {
-        engine,
-        kernel,
-        node: node.name,
-        nodeAddress: () => underlay.addresses[0],
-        registry: registrations.backend,
-        ipam: dataplane.ipam,
-        cutOff: dataplane.endpoints.cutOff,
-        clock,
-        labels,
-        names,
-        dns,
-        ownDns,
-        spansHosts: (network) =>
-          dataplane.view.prefixes
-            .entries()
-            .some(
-              ([name, prefixes]) => name !== node.name && prefixes.some((each) => each.network === network),
-            ),
-        published: () => parts.hooks.flatMap((part) => part.published?.() ?? []),
-        elsewhere(name, network, project) {
-          const found = needed.catalog.container(name, network.toLowerCase(), options.datacenter, project);
-          if (!(found instanceof Promise)) return found.filter((ip) => !dataplane.ipam.leaseAt(ip));
-          // The next status has the answer, and the row `server` reports a failure.
-          found.catch(() => undefined);
-          return [];
-        },
-        isInternal: (network) => dataplane.view.networks.get(network)?.policy === "internal",
-        copiesTraefikLabels: options.dockerTags === "traefik",
-        log,
-      },
-      teardown,
-    );
-    const { rows, isConnected } = containers;
-    return {
-      status: rows,
-      // Only Docker takes an interface over. Without the engine's API, no inspection would end the wait of a query.
-      admit: async ({ handover, addresses }) =>
-        handover && isConnected() ? ownDns.expect(addresses) : undefined,
-    };
-  },
-  async purge({ kernel }) {
-    const { ownDnsTable, removal } = await import("./own-dns/table.ts");
-    const { family, table } = ownDnsTable;
-    // Only an agent that was killed leaves it.
-    if (!(await kernel.nftTable(family, table))) return {};
-    return {
-      async undo(isDryRun) {
-        if (!isDryRun) await kernel.nftApply(removal);
-        return [`nft delete table ${family} ${table}`];
-      },
-    };
   },
 });
 
@@ -148,7 +60,7 @@ export const dockerDriverPart = agentPart({
       ...(options.dockerPluginDir !== undefined && { pluginDir: options.dockerPluginDir }),
     });
     return {
-      value: docker.records,
+      value: { records: docker.records, noteNames: () => docker.noteNames() },
       published: () => docker.published(),
       serve: () => docker.serve(teardown),
       status: () => [docker.component()],
@@ -157,4 +69,97 @@ export const dockerDriverPart = agentPart({
   purge: async ({ runDir, journal }) => ({
     files: [join(runDir, dockerSocket), ...(journal ? await rememberedSockets(journal) : [])],
   }),
+});
+
+export const registrarPart = agentPart({
+  name: "docker",
+  needs: {
+    node: nodePart,
+    underlay: underlayPart,
+    facts: containersPart,
+    driver: dockerDriverPart,
+    engine: enginePart,
+    registrations: registrationsPart,
+    dataplane: dataplanePart,
+    names: containerNamesPart,
+    catalog: catalogPart,
+    journal: journalPart,
+    dnsService: dnsPart,
+  },
+  async open({ options, kernel, clock, log, teardown, parts }, needed) {
+    const { node, underlay, facts, engine, registrations, dataplane, names } = needed;
+    const { labels, dns } = facts;
+    if (!engine || !dns) return { value: { running: (): readonly ContainerFacts[] => [] } };
+    let containers: FollowedContainers | undefined;
+    const ownDns = await openOwnDns(
+      {
+        kernel,
+        clock,
+        engine,
+        graceMs: options.dockerGraceMs,
+        containers: () => containers?.running(),
+        isVisible: ({ pid, id }) => markProcess(pid, id) !== undefined,
+        answer: (query, client) => needed.dnsService.answerForContainer(query, client),
+        onFailure: (error) =>
+          log.warn({ error }, "docker: divert the queries of containers with their own dns"),
+      },
+      needed.journal,
+      teardown,
+    );
+    containers = await followContainers(
+      {
+        engine,
+        kernel,
+        node: node.name,
+        nodeAddress: () => underlay.addresses[0],
+        registry: registrations.backend,
+        ipam: dataplane.ipam,
+        cutOff: dataplane.endpoints.cutOff,
+        clock,
+        labels,
+        names,
+        onNames: needed.driver.noteNames,
+        dns,
+        ownDns,
+        spansHosts: (network) =>
+          dataplane.view.prefixes
+            .entries()
+            .some(
+              ([name, prefixes]) => name !== node.name && prefixes.some((each) => each.network === network),
+            ),
+        published: () => parts.hooks.flatMap((part) => part.published?.() ?? []),
+        elsewhere(name, network, project) {
+          const found = needed.catalog.container(name, network.toLowerCase(), options.datacenter, project);
+          if (!(found instanceof Promise)) return found.filter((ip) => !dataplane.ipam.leaseAt(ip));
+          // The next status has the answer, and the row `server` reports a failure.
+          found.catch(() => undefined);
+          return [];
+        },
+        isInternal: (network) => dataplane.view.networks.get(network)?.policy === "internal",
+        copiesTraefikLabels: options.dockerTags === "traefik",
+        log,
+      },
+      teardown,
+    );
+    const { rows, isConnected, running } = containers;
+    return {
+      value: { running },
+      status: rows,
+      // Only Docker takes an interface over. Without the engine's API, no inspection would end the wait of a query.
+      admit: async ({ handover, addresses }) =>
+        handover && isConnected() ? ownDns.expect(addresses) : undefined,
+    };
+  },
+  async purge({ kernel }) {
+    const { ownDnsTable, removal } = await import("./own-dns/table.ts");
+    const { family, table } = ownDnsTable;
+    // Only an agent that was killed leaves it.
+    if (!(await kernel.nftTable(family, table))) return {};
+    return {
+      async undo(isDryRun) {
+        if (!isDryRun) await kernel.nftApply(removal);
+        return [`nft delete table ${family} ${table}`];
+      },
+    };
+  },
 });

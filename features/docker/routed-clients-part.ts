@@ -13,8 +13,8 @@ import { routedOpenings, watchDirectRouting } from "./routed-openings.ts";
 
 export const routedClientsPart = agentPart({
   name: "routed clients",
-  needs: { dataplane: dataplanePart, records: dockerDriverPart },
-  open(_context, { dataplane, records }) {
+  needs: { dataplane: dataplanePart, driver: dockerDriverPart },
+  open(_context, { dataplane, driver: { records } }) {
     const allowsDirectRouting = watchDirectRouting();
     const hasContainers = ({ pools }: NetworkRecord) =>
       dataplane.endpoints

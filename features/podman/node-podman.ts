@@ -1,7 +1,7 @@
 /** Runs a second registrar on podman's socket, which speaks Docker's API, and collects the facts for the row `podman`. */
 import { existsSync, realpathSync } from "node:fs";
 import type { AgentBackend, ComponentStatus } from "../../api/index.ts";
-import type { Ip } from "../../base/addr/index.ts";
+import { familyOf, type Ip } from "../../base/addr/index.ts";
 import type { AgentContext, Dataplane } from "../../daemon/agent/index.ts";
 import { EngineClient, isOfPodman, podmanEngineId, Registrar, seenBy } from "../../plugins/index.ts";
 import { containerNameKind } from "../../registry/index.ts";
@@ -73,12 +73,15 @@ export class NodePodman {
   rows(): readonly ComponentStatus[] {
     const { registry, dataplane, policies } = this.#needed;
     const registrar = this.#registrar;
+    const attached = dataplane.endpoints
+      .list()
+      .flatMap((each) => (each.phase === "attached" && each.request.origin.plugin === "podman" ? each : []));
+    const ipv6Only = new Set(attached.map(({ request }) => request.containerId));
+    for (const { request, addresses } of attached)
+      if (addresses.some(({ ip }) => familyOf(ip) === 4)) ipv6Only.delete(request.containerId);
     return podmanRows({
-      requests: dataplane.endpoints
-        .list()
-        .flatMap(({ phase, request }) =>
-          phase === "attached" && request.origin.plugin === "podman" ? request : [],
-        ),
+      requests: attached.map(({ request }) => request),
+      ipv6Only,
       policies: policies.all,
       services: registry.services().filter(isOfPodman).length,
       ...(registrar && { registrar: { ...registrar.status(), running: registrar.containers() } }),

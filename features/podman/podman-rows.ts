@@ -16,6 +16,8 @@ const problemsPerKindMax = 3;
 
 export interface PodmanFacts {
   readonly requests: readonly AttachRequest[];
+  /** The ids of the containers that have an IPv6 address in the fabric, and no IPv4 address. */
+  readonly ipv6Only?: ReadonlySet<string>;
   readonly policies: readonly NetworkPolicy[];
   readonly services: number;
   /** Absent if this part registers nothing. */
@@ -125,7 +127,7 @@ function serviceProblems({ requests, policies, services, registrar }: PodmanFact
   return found.length === 0 && services > 0 ? [socketProblem("its services may be outdated")] : found;
 }
 
-function nameProblems({ requests }: PodmanFacts): Problem[] {
+function nameProblems({ requests, ipv6Only }: PodmanFacts): Problem[] {
   const code = "podman-names";
   const beside = (upstream: "other" | "none", fix: (network: string) => string) =>
     grouped(
@@ -138,6 +140,15 @@ function nameProblems({ requests }: PodmanFacts): Problem[] {
       }),
     );
   return [
+    ...grouped(
+      requests,
+      ({ containerId }) => ipv6Only?.has(containerId) && "ipv6",
+      (names) => ({
+        code,
+        summary: `no name resolves in ${names}, because Heddle's name server needs IPv4`,
+        fix: "add an IPv4 pool with `heddle network update NAME --pool CIDR`, and restart these containers",
+      }),
+    ),
     ...beside(
       "other",
       (network) =>

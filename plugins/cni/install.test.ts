@@ -76,6 +76,13 @@ describe("beside a list of another plugin that comes first", () => {
     expect(readdirSync(options.confDir)).toEqual(["00-heddle.conflist", "10-flannel.conflist"]);
   });
 
+  test("--no-first moves the list back, with its network", () => {
+    installCni({ ...options, first: true, network: "web" });
+    installCni({ ...options, first: false });
+    expect(readdirSync(options.confDir)).toEqual(["10-flannel.conflist", "10-heddle.conflist"]);
+    expect(readFileSync(list, "utf8")).toContain('"network": "web"');
+  });
+
   test("other files do not count", () => {
     rmSync(flannel());
     for (const name of ["00-notes.txt", "00-broken.conflist", "00-empty.conf"])

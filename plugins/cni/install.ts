@@ -5,6 +5,8 @@
  *
  * The content identifies Heddle's files (network-list.ts). A list that an operator has extended stays
  * unchanged. A foreign file with the same name stops both operations before any change.
+ *
+ * The installed files are the record of the earlier options: an option that is absent keeps its value.
  */
 
 import { readFileSync, rmSync, statSync } from "node:fs";
@@ -12,9 +14,16 @@ import { dirname, join } from "node:path";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { makeDirectory, replaceFile } from "../../base/files/index.ts";
 import { pluginType } from "./config.ts";
-import { firstFileName, furtherFileName, mainFileName, ownFileNames } from "./list-names.ts";
-import { listNameOf, listText, type Owner, ownerOfList, ownListIn } from "./network-list.ts";
-import { buildShim, isShim } from "./shim/shim.ts";
+import {
+  firstFileName,
+  furtherFileName,
+  furtherFileNames,
+  mainFileName,
+  ownFileNames,
+  usualName,
+} from "./list-names.ts";
+import { listNameOf, listText, type Owner, offersStatus, ownerOfList, ownListIn } from "./network-list.ts";
+import { buildShim, isShim, socketOfShim } from "./shim/shim.ts";
 
 export interface CniInstallOptions {
   /** Socket of the agent. */
@@ -25,11 +34,11 @@ export interface CniInstallOptions {
   readonly confDir?: string;
   /** Name of the network for runtimes; default: the installed one, else `listNameOf` the network. */
   readonly name?: string;
-  /** The network that containers join; default `default`. */
+  /** The network that containers join; at first `default`. */
   readonly network?: string;
-  /** Further networks, each with its own list, for containers that request them by name. */
-  readonly also?: readonly string[];
-  /** Sorts the list before those of other plugins, because most runtimes use the first one. */
+  /** Further networks, each with its own list, for containers that request them by name. `false` removes all. */
+  readonly also?: readonly string[] | false;
+  /** Sorts the list before those of other plugins, because most runtimes use the first one. `false` undoes that. */
   readonly first?: boolean;
   /** Lets runtimes use CNI 1.1.0, with its commands STATUS and GC. */
   readonly withStatus?: boolean;
@@ -52,16 +61,34 @@ interface OwnFile {
 
 /** Idempotent. @throws CNI_FILE_FOREIGN before anything is changed, CNI_SHIM_UNSUPPORTED, CNI_INSTALL_FAILED, FILES_DIRECTORY_FAILED */
 export function installCni(options: CniInstallOptions): readonly InstallAction[] {
-  const { dryRun, confDir, first, network = "default", also = [] } = settled(options);
+  const { dryRun, confDir, first, also = [] } = settled(options);
   const current = mainFileName(confDir);
-  const name = options.name ?? installedName(join(confDir, current), network) ?? listNameOf(network);
-  const main = first ? firstFileName(confDir) : current;
+  const installed = ownListAt(join(confDir, current));
+  const network = options.network ?? installedNetwork(confDir);
+  const name =
+    options.name ?? (installed?.plugins[0].network === network ? installed.name : listNameOf(network));
+  const main = first === undefined ? current : first ? firstFileName(confDir) : usualName;
   const moved = main === current ? undefined : join(confDir, current);
-  const text = (listName: string, joined: string) => listText(listName, joined, options.withStatus);
+  const withStatus = (list = installed) => options.withStatus ?? (list !== undefined && offersStatus(list));
+  const earlier = furtherFileNames(confDir).flatMap((file) => {
+    const path = join(confDir, file);
+    const list = ownListAt(path);
+    return list ? [{ path, list }] : [];
+  });
+  const further = new Map(
+    (also ? earlier : []).map(({ path, list }) => [
+      path,
+      listText(list.name, list.plugins[0].network, withStatus(list)),
+    ]),
+  );
+  for (const each of also || []) {
+    const path = join(confDir, furtherFileName(each));
+    further.set(path, listText(listNameOf(each), each, withStatus(ownListAt(path))));
+  }
   const files = [
     binaryFile(options),
-    listFile(join(confDir, main), text(name, network), moved),
-    ...also.map((each) => listFile(join(confDir, furtherFileName(each)), text(listNameOf(each), each))),
+    listFile(join(confDir, main), listText(name, network, withStatus()), moved),
+    ...[...further].map(([path, text]) => listFile(path, text)),
   ].map((file) => ({ file, state: stateOf(file) }));
   const actions = files.map(({ file, state }): InstallAction => {
     if (state === "same" || state === "edited") return { kind: "keep", path: file.path };
@@ -71,9 +98,22 @@ export function installCni(options: CniInstallOptions): readonly InstallAction[]
     }
     return { kind: "write", path: file.path };
   });
-  return moved !== undefined && statSync(moved, { throwIfNoEntry: false })
-    ? [...actions, remove(moved, dryRun)]
-    : actions;
+  const obsolete = [
+    ...(moved !== undefined && statSync(moved, { throwIfNoEntry: false }) ? [moved] : []),
+    ...(also ? [] : earlier.map(({ path }) => path)),
+  ];
+  return [...actions, ...obsolete.map((path) => remove(path, dryRun))];
+}
+
+/** Returns the network of the installed main list; `default` if there is none, or an operator has edited it. */
+export function installedNetwork(confDir: string): string {
+  return ownListAt(join(confDir, mainFileName(confDir)))?.plugins[0].network ?? "default";
+}
+
+/** Returns the socket that Heddle's binary in this directory of CNI or netavark calls, if there is one. */
+export function installedSocket(directory: string): string | undefined {
+  const content = contentOf(join(directory, pluginType));
+  return content && socketOfShim(content);
 }
 
 /** Idempotent; removes the lists first. @throws CNI_FILE_FOREIGN before anything is changed, CNI_INSTALL_FAILED */
@@ -87,8 +127,8 @@ export function uninstallCni(options: CniInstallOptions): readonly InstallAction
 }
 
 function settled(options: CniInstallOptions) {
-  const { confDir = "/etc/cni/net.d", dryRun = false, first = false, ...rest } = options;
-  return { ...rest, confDir, dryRun, first };
+  const { confDir = "/etc/cni/net.d", dryRun = false, ...rest } = options;
+  return { ...rest, confDir, dryRun };
 }
 
 function binaryFile({ socketPath, binDir = "/opt/cni/bin" }: CniInstallOptions): OwnFile {
@@ -108,11 +148,18 @@ function listFile(path: string, text: string, from?: string): OwnFile {
   return { path, mode: 0o644, content, ownerOf: ownerOfList };
 }
 
-/** The name in an existing list, if it is Heddle's own for this network. */
-function installedName(path: string, network: string): string | undefined {
-  const present = statSync(path, { throwIfNoEntry: false })?.isFile() ? readFileSync(path) : undefined;
-  const list = present && ownListIn(present);
-  return list?.plugins[0].network === network ? list.name : undefined;
+function ownListAt(path: string): ReturnType<typeof ownListIn> {
+  const content = contentOf(path);
+  return content && ownListIn(content);
+}
+
+/** Undefined also if the file cannot be read; the step that checks or writes it reports the reason. */
+function contentOf(path: string): Buffer | undefined {
+  try {
+    return statSync(path).isFile() ? readFileSync(path) : undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 function remove(path: string, dryRun: boolean): InstallAction {

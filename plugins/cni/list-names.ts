@@ -8,7 +8,7 @@ import { networkNameIn } from "./network-list.ts";
 
 /** By preference; each name sorts before the previous one. */
 const mainNames = ["10-heddle.conflist", "00-heddle.conflist", "0-heddle.conflist"] as const;
-const [usualName] = mainNames;
+export const [usualName] = mainNames;
 const ownName = /^(10|00|0)-heddle\.conflist$|^20-heddle-.+\.conflist$/;
 const configuration = /\.(conflist|conf|json)$/;
 
@@ -40,6 +40,11 @@ export function furtherFileName(network: string): string {
 /** Files in the directory with a name that Heddle uses. */
 export function ownFileNames(confDir: string): readonly string[] {
   return filesIn(confDir).filter((file) => ownName.test(file));
+}
+
+/** The lists of further networks. */
+export function furtherFileNames(confDir: string): readonly string[] {
+  return ownFileNames(confDir).filter((file) => file.startsWith("20-"));
 }
 
 /** Lists of other plugins that sort before Heddle's, so that runtimes use them instead. */

@@ -58,6 +58,10 @@ export function ownListIn(content: Uint8Array): z.infer<typeof ownList> | undefi
   return ownList.safeParse(parseJson(content)).data;
 }
 
+export function offersStatus({ cniVersions }: z.infer<typeof ownList>): boolean {
+  return cniVersions.includes(statusVersion);
+}
+
 export function ownerOfList(content: Uint8Array): Owner {
   if (ownListIn(content)) return "ours";
   const { data } = anyList.safeParse(parseJson(content));

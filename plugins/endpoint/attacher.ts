@@ -34,6 +34,7 @@ export class Attacher {
   readonly #options: EndpointServiceOptions;
   readonly #journal: EndpointJournal;
   readonly #detacher: Detacher;
+  readonly #bootId: string;
   readonly #notify: (change: EndpointChange) => void;
 
   constructor(
@@ -45,6 +46,7 @@ export class Attacher {
     this.#options = options;
     this.#journal = journal;
     this.#detacher = detacher;
+    this.#bootId = options.bootId ?? "";
     this.#notify = notify;
   }
 
@@ -69,7 +71,7 @@ export class Attacher {
         existing.link,
       );
     this.#assertPossible(request);
-    const attaching = { phase: "attaching", request, createdAtMs } as const;
+    const attaching = { phase: "attaching", request, createdAtMs, bootId: this.#bootId } as const;
     // Takes its place and its ports at once, because other containers are checked while the disk writes.
     this.#journal.hold(attaching);
     try {
@@ -137,7 +139,7 @@ export class Attacher {
     earlier?: AttachedEndpoint,
   ): Promise<CompleteEndpoint> {
     const { network, form } = request;
-    const entry = { phase: "attached", request, createdAtMs, addresses } as const;
+    const entry = { phase: "attached", request, createdAtMs, bootId: this.#bootId, addresses } as const;
     const [first] = addresses;
     await this.#options.flows?.clear(addresses.map(({ ip }) => ip));
     if (form.kind === "addresses" || !first) {

@@ -100,6 +100,8 @@ interface Entry {
   readonly request: AttachRequest;
   /** Wall clock, for display only. */
   readonly createdAtMs: number;
+  /** The boot of the host in which the entry was written. Releases up to 0.8.0 omit it. */
+  readonly bootId?: string;
 }
 
 export type Endpoint =

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { parseIp, parseMac } from "../../base/addr/index.ts";
-import { MemoryStore, type Store } from "../../store/index.ts";
+import { MemoryStore, putRecord, type Store } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import {
   type EndpointRig,
@@ -266,12 +266,33 @@ describe("an endpoint that loses its lease", () => {
     expect(await namesAfter(await cutOff(), "second")).toEqual([]);
   });
 
+  test("is not cut off if it is from an earlier boot, although its path exists again", async () => {
+    const node = await endpointRig();
+    await node.endpoints.attach(request);
+    const { endpoints } = await endpointRig({ node, bootId: "second", netnsExists: () => true });
+    await node.addresses.release(undefined, request);
+    expect(await endpoints.detachVoid()).toEqual([]);
+    expect([endpoints.list(), endpoints.cutOff.names()]).toEqual([[], []]);
+  });
+
   test("is no longer cut off when its namespace is gone", async () => {
     let exists = true;
     const { endpoints } = await cutOff({ netnsExists: () => exists });
     exists = false;
     expect(endpoints.cutOff.names()).toEqual([]);
   });
+});
+
+test("an entry without a boot id belongs to the boot in which this release first reads it", async () => {
+  const node = await endpointRig();
+  const { bootId: _bootId, ...entry } = await node.endpoints.attach(request);
+  await node.store.txn({ success: [putRecord("endpoint/c1/eth0", entry)] });
+  const isEarlierIn = async (bootId: string) => {
+    const { endpoints } = await endpointRig({ node, bootId });
+    return endpoints.list().map((each) => endpoints.isOfEarlierBoot(each));
+  };
+  expect(await isEarlierIn("first")).toEqual([false]);
+  expect(await isEarlierIn("second")).toEqual([true]);
 });
 
 describe("check", () => {

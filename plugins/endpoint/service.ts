@@ -63,6 +63,7 @@ export class EndpointService {
   static async open(options: EndpointServiceOptions): Promise<EndpointService> {
     const limits = { ...endpointLimits, ...options.limits };
     const journal = await EndpointJournal.open(options.store, limits.endpointsMax);
+    await addBootIds(journal, options);
     const cutOff = await CutOffEndpoints.open(options);
     for (const endpoint of journal.list()) {
       if (endpoint.phase !== "attached" || hasLeases(endpoint, options.addresses)) continue;
@@ -108,7 +109,7 @@ export class EndpointService {
       this.#inTurn("detach", request, async () => {
         const now = this.#journal.get(request);
         if (!now || !isVoid(now)) return;
-        if (now.phase === "attached" && now.link)
+        if (now.phase === "attached" && now.link && !this.isOfEarlierBoot(now))
           await this.cutOff.add(now.link.hostIfname, request, now.link.netns);
         await this.#detacher.detach(request);
       }),
@@ -149,6 +150,11 @@ export class EndpointService {
     }
     if (endpoint.link) await this.#options.links.check(expected(endpoint.link));
     return endpoint;
+  }
+
+  /** A namespace at the path of such an endpoint belongs to another container. */
+  isOfEarlierBoot({ bootId }: Endpoint): boolean {
+    return bootId !== (this.#options.bootId ?? "");
   }
 
   get(ref: EndpointRef): Endpoint | undefined {
@@ -199,4 +205,17 @@ export class EndpointService {
     const deadlineMs = verb === "attach" ? this.#limits.deadlineMs : this.#limits.detachDeadlineMs;
     return this.#operations.run(ref.containerId, `${verb} ${showEndpoint(ref)}`, operation, { deadlineMs });
   }
+}
+
+/**
+ * Gives the entries of 0.8.0 and earlier the current boot, because nothing proves that they are older: a clock may have been set
+ * since, and a missing link is repaired. If the disk refuses the write, the next start repeats it.
+ */
+async function addBootIds(journal: EndpointJournal, { bootId = "" }: EndpointServiceOptions): Promise<void> {
+  const writes = journal.list().map(async (endpoint) => {
+    if (endpoint.bootId !== undefined) return;
+    journal.hold({ ...endpoint, bootId });
+    await journal.put({ ...endpoint, bootId });
+  });
+  await Promise.allSettled(writes);
 }

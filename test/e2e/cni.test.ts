@@ -74,6 +74,18 @@ describe("ADD and DEL", () => {
     expect(await cluster.leases(h1)).toEqual([]);
   });
 
+  test("a published port on which a program of the host listens is a problem until the program stops", async () => {
+    const program = h1.start(["busybox", "httpd", "-f", "-p", "0.0.0.0:8080", "-h", h1.dataDir]);
+    const portMappings = [{ hostPort: 8080, containerPort: 80, protocol: "tcp" }];
+    const attachment = { ...cluster.container(h1).attachment, capabilityArgs: { portMappings } };
+    await cni.add(attachment);
+    const summary = () => cluster.fabric.component(h1, "published ports")?.summary;
+    await expect.poll(summary).toContain("the program busybox both have the host's port 8080/tcp");
+    await program.killHard();
+    await expect.poll(summary).toBeUndefined();
+    await cni.del(attachment);
+  });
+
   test("ADD into a missing namespace is refused, names it and keeps no address", async () => {
     const error = await refused(cni.add({ containerId: "ghost", netns: "/run/netns/ghost" }));
     expect(error).toMatchObject({ code: 3, message: expect.stringContaining("/run/netns/ghost") });

@@ -12,8 +12,8 @@ import type { EngineNetwork } from "../../plugins/index.ts";
 
 export interface FakeContainer {
   readonly id: string;
-  readonly name: string;
-  readonly replica?: string;
+  name: string;
+  replica?: string;
   readonly lock: Slots;
   isRunning: boolean;
   /** False for a container that only `connect` brings into the network. */

@@ -1,18 +1,28 @@
 /**
  * Docker's containers keep their addresses, as seen by real programs that look a name up once: nginx, and a Redis Cluster
- * across two hosts. The tests build on each other.
+ * across two hosts. The first host has Docker 29, and the second Debian's earlier engine.
+ * The tests build on each other.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { run, waitFor } from "../lab/command.ts";
+import { compiledDocker } from "../lab/compiled-runtimes.ts";
 import { DockerFabric } from "../lab/docker-fabric.ts";
-import { image } from "../lab/engine.ts";
+import { Engine, image } from "../lab/engine.ts";
 import type { Host } from "../lab/host.ts";
 import { componentOf } from "../lab/local-api.ts";
 import { programs } from "../lab/programs.ts";
 
-const lab = new DockerFabric(2);
+class MixedEngines extends DockerFabric {
+  readonly #recent = new Engine(this.host(0), { release: compiledDocker });
+
+  override engine(host: Host): Engine {
+    return host === this.host(0) ? this.#recent : super.engine(host);
+  }
+}
+
+const lab = new MixedEngines(2);
 const h1 = lab.host(0);
 const h2 = lab.host(1);
 
@@ -62,37 +72,39 @@ beforeAll(async () => {
 
 afterAll(() => lab.dispose());
 
-describe("nginx in front of containers on another host", () => {
-  const names = ["app", "api", "admin"];
-  const project = (version: string) =>
-    Object.fromEntries(
-      names.map((name) => [
-        name,
-        {
-          image,
-          container_name: name,
-          restart: "always",
-          environment: { VERSION: name === "app" ? version : "1" },
-          command: ["/bin/sh", "-c", `trap exit TERM; echo ${name} >/index.html; httpd -f -h / & wait`],
-        },
-      ]),
-    );
-  let first: Record<string, string>;
+const names = ["app", "api", "admin"];
+const project = (version: string) =>
+  Object.fromEntries(
+    names.map((name) => [
+      name,
+      {
+        image,
+        container_name: name,
+        restart: "always",
+        environment: { VERSION: name === "app" ? version : "1" },
+        command: ["/bin/sh", "-c", `trap exit TERM; echo ${name} >/index.html; httpd -f -h / & wait`],
+      },
+    ]),
+  );
+/** Starts the containers on one host for the tests of a group, and nginx in front of them on the other. */
+function behindNginx(home: Host, front: Host) {
+  const known: { addresses: Record<string, string> } = { addresses: {} };
 
   async function expectAllAsBefore(): Promise<void> {
-    await waitFor("all containers to run", () => Object.keys(addressesOn(h1)).length === names.length).catch(
-      (error: unknown) => {
-        throw new Error(`${String(error)}\n${lab.docker(h1, "inspect", "-f", "{{json .State}}", ...names)}`);
-      },
-    );
-    expect(addressesOn(h1)).toEqual(first);
-    const { ipv4 } = lab.inspect(h2, "shop", "proxy");
+    await waitFor(
+      "all containers to run",
+      () => Object.keys(addressesOn(home)).length === names.length,
+    ).catch((error: unknown) => {
+      throw new Error(`${String(error)}\n${lab.docker(home, "inspect", "-f", "{{json .State}}", ...names)}`);
+    });
+    expect(addressesOn(home)).toEqual(known.addresses);
+    const { ipv4 } = lab.inspect(front, "shop", "proxy");
     for (const name of names)
       await waitFor(
         `nginx to reach ${name}`,
         () =>
           lab.docker(
-            h2,
+            front,
             "exec",
             "client",
             "/bin/busybox",
@@ -106,13 +118,13 @@ describe("nginx in front of containers on another host", () => {
   }
 
   beforeAll(async () => {
-    await compose(h1, project("1"), "up", "-d");
-    first = addressesOn(h1);
+    await compose(home, project("1"), "up", "-d");
+    known.addresses = addressesOn(home);
     const dns = ["--dns", "169.254.1.1"];
-    lab.run(h2, "shop", "client", ...dns);
+    lab.run(front, "shop", "client", ...dns);
     for (const name of names)
       await waitFor(`the name ${name}`, () =>
-        lab.docker(h2, "exec", "client", "wget", "-qO-", `http://${name}`),
+        lab.docker(front, "exec", "client", "wget", "-qO-", `http://${name}`),
       );
     const locations = names.map((name) => `location /${name}/ { proxy_pass http://${name}/; }`);
     const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
@@ -120,13 +132,25 @@ describe("nginx in front of containers on another host", () => {
     );
     const configuration = `daemon off; user root; pid /pid; error_log stderr; events {}
       http { access_log off; ${paths.join(" ")} server { listen 80; ${locations.join(" ")} } }`;
-    const volume = `${fileOn(h2, "nginx.conf", configuration)}:/nginx.conf`;
+    const volume = `${fileOn(front, "nginx.conf", configuration)}:/nginx.conf`;
     const nginx = [programsImage, "/usr/sbin/nginx", "-e", "stderr", "-c", "/nginx.conf"];
-    lab.docker(h2, "run", "-d", "--name", "proxy", "--network", "shop", ...dns, "-v", volume, ...nginx);
+    lab.docker(front, "run", "-d", "--name", "proxy", "--network", "shop", ...dns, "-v", volume, ...nginx);
     await expectAllAsBefore();
   });
 
   afterAll(() => lab.clear());
+
+  return { known, expectAllAsBefore };
+}
+
+const swap = [
+  ["app", "old"],
+  ["api", "app"],
+  ["old", "api"],
+] as const;
+
+describe("nginx in front of containers on Docker 29", () => {
+  const { known, expectAllAsBefore } = behindNginx(h1, h2);
 
   test("a restarted container keeps its addresses", async () => {
     lab.docker(h1, "restart", "app");
@@ -139,36 +163,9 @@ describe("nginx in front of containers on another host", () => {
     await lab.startAgent(h1);
     const other = lab.run(h1, "shop", "other");
     for (const ip of [other.ipv4, other.ipv6])
-      expect(Object.values(first).flatMap((both) => both.split(" "))).not.toContain(ip);
+      expect(Object.values(known.addresses).flatMap((both) => both.split(" "))).not.toContain(ip);
     lab.docker(h1, "rm", "-f", "other");
     lab.docker(h1, "start", "api", "app");
-    await expectAllAsBefore();
-  });
-
-  test("containers that Compose restarts at once keep theirs", async () => {
-    await compose(h1, project("1"), "restart");
-    await expectAllAsBefore();
-  });
-
-  test("they keep theirs while containers of another network and with a fixed address restart too", async () => {
-    const serving = ["-d", image, "/bin/sh", "-c", "trap exit TERM; sleep 9999 & wait"];
-    lab.docker(h1, "run", "--name", "bridged", ...serving);
-    lab.docker(
-      h1,
-      "run",
-      "--name",
-      "fixed",
-      "--network",
-      "shop",
-      "--ip",
-      "10.90.200.9",
-      "--ip6",
-      "fd90::200:9",
-      ...serving,
-    );
-    const others = ["bridged", "fixed"].map((name) => lab.engine(h1).dockerAsync("restart", name));
-    await Promise.all([compose(h1, project("1"), "restart"), ...others]);
-    lab.docker(h1, "rm", "-f", "bridged", "fixed");
     await expectAllAsBefore();
   });
 
@@ -189,19 +186,33 @@ describe("nginx in front of containers on another host", () => {
     },
   );
 
-  test("the status names those that lose theirs when Compose starts all at once, and its advice helps", async () => {
+  test("all keep theirs when Compose starts them at once", async () => {
     await compose(h1, project("2"), "stop");
     await compose(h1, project("2"), "start");
-    const now = addressesOn(h1);
-    const moved = names.filter((name) => now[name] !== first[name]).toSorted();
-    const namesContainers = !/^2[0-8]\./.test(lab.docker(h1, "version", "-f", "{{.Server.Version}}"));
-    expect(moved.length).toBeLessThan(namesContainers ? 1 : names.length);
-    await expect.poll(() => componentOf(h1, "docker-driver")?.details?.["moved"] ?? []).toEqual(moved);
-    first = now;
+    await expectAllAsBefore();
+  });
+
+  test("they keep theirs through a swap of names and a restart of the engine, which starts them itself", async () => {
+    for (const [from, to] of swap) lab.docker(h1, "rename", from, to);
+    known.addresses = addressesOn(h1);
+    // The agent has seen the last rename when the other host has the name.
+    const { ipv4 } = lab.inspect(h1, "shop", "api");
     await expect
-      .poll(() => names.map((name) => lab.docker(h2, "exec", "client", "wget", "-qO-", `http://${name}`)))
-      .toEqual(names);
-    lab.docker(h2, "restart", "proxy");
+      .poll(() => lab.engine(h2).tryDocker("exec", "client", "nslookup", "-type=a", "api.").stdout)
+      .toContain(ipv4);
+    await lab.engine(h1).stop();
+    await lab.engine(h1).start();
+    await expect.poll(() => addressesOn(h1)).toEqual(known.addresses);
+    expect(lab.engine(h1).log()).not.toContain("DOCKER_ENGINE_STARTING");
+  });
+
+  test("they keep theirs through a swap of names that the agent has missed", async () => {
+    await lab.fabric.agent(h1).killHard();
+    for (const [from, to] of swap) lab.docker(h1, "rename", from, to);
+    known.addresses = addressesOn(h1);
+    await lab.engine(h1).killHard();
+    await lab.startAgent(h1);
+    await lab.engine(h1).start();
     await expectAllAsBefore();
   });
 
@@ -218,7 +229,68 @@ describe("nginx in front of containers on another host", () => {
   test("another container of the same name gets other addresses", () => {
     lab.docker(h1, "rm", "-f", "app");
     const { ipv4, ipv6 } = lab.run(h1, "shop", "app");
-    for (const ip of [ipv4, ipv6]) expect(first["app"]?.split(" ")).not.toContain(ip);
+    for (const ip of [ipv4, ipv6]) expect(known.addresses["app"]?.split(" ")).not.toContain(ip);
+  });
+});
+
+describe("nginx in front of containers on an engine that sends no names", () => {
+  const { known, expectAllAsBefore } = behindNginx(h2, h1);
+
+  test("containers that Compose restarts at once keep theirs", async () => {
+    await compose(h2, project("1"), "restart");
+    await expectAllAsBefore();
+  });
+
+  test("they keep theirs while containers of another network and with a fixed address restart too", async () => {
+    const serving = ["-d", image, "/bin/sh", "-c", "trap exit TERM; sleep 9999 & wait"];
+    lab.docker(h2, "run", "--name", "bridged", ...serving);
+    lab.docker(
+      h2,
+      "run",
+      "--name",
+      "fixed",
+      "--network",
+      "shop",
+      "--ip",
+      "10.90.200.9",
+      "--ip6",
+      "fd90::200:9",
+      ...serving,
+    );
+    const others = ["bridged", "fixed"].map((name) => lab.engine(h2).dockerAsync("restart", name));
+    await Promise.all([compose(h2, project("1"), "restart"), ...others]);
+    lab.docker(h2, "rm", "-f", "bridged", "fixed");
+    await expectAllAsBefore();
+  });
+
+  test("a container that Compose recreates has the addresses of its predecessor", async () => {
+    await compose(h2, project("2"), "up", "-d");
+    await expectAllAsBefore();
+  });
+
+  test("all keep theirs when the engine is killed after a rename, and starts again", async () => {
+    const before = addressesOn(h2);
+    lab.docker(h2, "rename", "admin", "renamed");
+    await lab.engine(h2).killHard();
+    await lab.engine(h2).start();
+    await expect.poll(() => addressesOn(h2)["renamed"]).toBe(before["admin"]);
+    lab.docker(h2, "rename", "renamed", "admin");
+    await expectAllAsBefore();
+  });
+
+  test("the status names those that lose theirs when Compose starts all at once, and its advice helps", async () => {
+    await compose(h2, project("2"), "stop");
+    await compose(h2, project("2"), "start");
+    const now = addressesOn(h2);
+    const moved = names.filter((name) => now[name] !== known.addresses[name]).toSorted();
+    expect(moved.length).toBeLessThan(names.length);
+    await expect.poll(() => componentOf(h2, "docker-driver")?.details?.["moved"] ?? []).toEqual(moved);
+    known.addresses = now;
+    await expect
+      .poll(() => names.map((name) => lab.docker(h1, "exec", "client", "wget", "-qO-", `http://${name}`)))
+      .toEqual(names);
+    lab.docker(h1, "restart", "proxy");
+    await expectAllAsBefore();
   });
 });
 

@@ -120,8 +120,26 @@ test("a container keeps its own server while the agent is dead, and all names re
   await expect.poll(() => lookUp("app", "db"), polling).toBe(db);
 });
 
+test("the diversion lasts while such a container is stopped, and ends for good when the last is removed", async () => {
+  engine.docker("rm", "-f", "member", "foreign", "content");
+  engine.docker("stop", "-t0", "app");
+  await agent.stop();
+  agent = await lab.startAgent(h1);
+  lab.run(h1, "shop", "later");
+  expect(hasTable()).toBe(true);
+  engine.docker("rm", "app");
+  await expect.poll(hasTable, polling).toBe(false);
+  await agent.stop();
+  agent = await lab.startAgent(h1);
+  engine.docker("restart", "-t0", "later");
+  expect(hasTable()).toBe(false);
+  lab.run(h1, "shop", "app", "--dns", outsideDns);
+  await expect.poll(() => lookUp("app", "db"), polling).toBe(db);
+});
+
 test("a purge removes the table that a killed agent has left", async () => {
-  await lab.removeContainers(h1);
+  engine.docker("rm", "-f", "usual", "server", "later");
+  engine.docker("stop", "-t0", "app");
   await agent.killHard();
   expect(hasTable()).toBe(true);
   h1.run(h1.heddle("down", "--purge"));

@@ -183,6 +183,20 @@ describe("names", () => {
     expect(problems()).toEqual([]);
   });
 
+  test("a network without IPv4 gets them by the fix of the status", async () => {
+    server.sh("heddle network create six --pool fd60::/64");
+    await waitFor("the network", () => host.sh("podman network create -d heddle six"));
+    host.sh(`podman run -d --name v6 --network six ${webServer}`);
+    expect(problems()).toMatchObject([
+      { code: "podman-names", fix: expect.stringContaining("`heddle network update NAME --pool CIDR`") },
+    ]);
+    server.sh("heddle network update six --pool 10.60.0.0/16; heddle wait");
+    host.sh(`podman restart v6; podman run -d --name dual --network six ${webServer}`);
+    await expect.poll(() => get("v6", "dual"), poll).toBe("hello");
+    expect(problems()).toEqual([]);
+    host.sh("podman rm -f v6 dual");
+  });
+
   test("the status says that --dns has no effect", () => {
     run("--network shop --dns 192.0.2.53");
     expect(problems()).toMatchObject([{ summary: "Heddle does not use the --dns servers of both" }]);

@@ -250,6 +250,37 @@ test("a port takes no traffic for an address that has moved to another machine",
   expect(engine.tryDocker("restart", "-t0", "moved").stderr).toContain("does not have that address");
 });
 
+test("a port of a program or of Docker's bridge is refused, and one that they take later is a problem until they stop", async () => {
+  const conflicts = () =>
+    expect.poll(() => row("published ports")?.problems?.map(({ summary }) => summary), polling);
+  expect(engine.tryDocker(...runArguments("late", "heddle-dual", "7001")).stderr).toContain(
+    "DOCKER_PORT_TAKEN",
+  );
+  await conflicts().toBeUndefined();
+  // Heddle has 8002 by IPv4 only, and 8003 by IPv6 only.
+  engine.docker(...runArguments("apart", "docker-dual", "[::]:8002", "0.0.0.0:8003"));
+  engine.docker(...runArguments("rival", "docker-dual", "[::]:8001"));
+  const rival =
+    /^container heddle-dual and container rival both have the host's port 8001\/(tcp, 8001\/udp|udp, 8001\/tcp),/;
+  await conflicts().toEqual([expect.stringMatching(rival)]);
+  await startHeddle(heddleCommand());
+  await conflicts().toEqual([expect.stringMatching(rival)]);
+  engine.docker("rm", "-f", "late", "apart", "rival");
+  const program = host.start([
+    process.execPath,
+    join(import.meta.dirname, "../lab/who.ts"),
+    "serve",
+    "host",
+    "8002",
+  ]);
+  await conflicts().toEqual([
+    expect.stringMatching(/^container heddle-dual and the program .* 8002\/\w+, 8002\//),
+  ]);
+  await program.killHard();
+  await conflicts().toBeUndefined();
+  await expect.poll(() => reached("heddle"), polling).toEqual(reference);
+});
+
 test("the engine's default address for bridges applies to new networks, also to ranges and -P", async () => {
   // Written while the engine runs, because engines before 24.0 refuse this key at their start.
   const pid = host.run(["cat", join(engine.socketPath, "../pid")]).trim();

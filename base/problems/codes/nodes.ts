@@ -107,6 +107,8 @@ export const nodeProblems = {
   "docker-difference": {},
   /** A network of an earlier release is open to routed clients, although Docker closes its own bridges to them. */
   "network-open-to-routed-clients": {},
+  /** A port that Heddle publishes is also that of a container on one of Docker's bridges, or of a program of the host. */
+  "port-published-twice": {},
   /** Containers in Heddle's networks use another resolver. */
   "docker-other-resolver": { isForDoctor: true },
   /** Containers of macvlan or ipvlan networks cannot reach Heddle, which is the name server of their engine. */

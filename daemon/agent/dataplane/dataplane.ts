@@ -305,6 +305,7 @@ export class Dataplane {
     const gone = leftovers(this.endpoints.list(), {
       linkNames: new Set((await kernel.links()).map(({ name }) => name)),
       netnsExists,
+      isOfEarlierBoot: (endpoint) => this.endpoints.isOfEarlierBoot(endpoint),
       isLeased: (endpoint) => hasLeases(endpoint, this.ipam),
     });
     if (gone.length === 0) return;

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { parseCidr, parseIp, parseMac } from "../../../base/addr/index.ts";
+import { hostInterfaceName } from "../../../overlay/index.ts";
 import type { Endpoint } from "../../../plugins/index.ts";
 import { type HostFacts, leftovers } from "./leftovers.ts";
 
@@ -11,6 +12,7 @@ const request = {
   form: { kind: "interface", netns: "/run/netns/c1" },
   addresses: [],
 } as const;
+const hostIfname = hostInterfaceName("c1", "eth0");
 const attached: Endpoint = {
   phase: "attached",
   request,
@@ -20,7 +22,7 @@ const attached: Endpoint = {
     containerId: "c1",
     ifname: "eth0",
     netns: "/run/netns/c1",
-    hostIfname: "hd0123456789ab",
+    hostIfname,
     mac: parseMac("02:00:00:00:00:01"),
     hostMac: parseMac("02:00:00:00:00:02"),
     mtu: 1450,
@@ -30,9 +32,16 @@ const attached: Endpoint = {
 };
 const alive: HostFacts = {
   isLeased: () => true,
-  linkNames: new Set(["hd0123456789ab"]),
+  linkNames: new Set([hostIfname]),
+  isOfEarlierBoot: () => false,
   netnsExists: () => true,
 };
+const rebooted = { isOfEarlierBoot: () => true, linkNames: new Set<string>() };
+
+function addressesOnly(more: Partial<Endpoint["request"]> = {}): Endpoint {
+  const form = { kind: "addresses" } as const;
+  return { phase: "attached", request: { ...request, form, ...more }, createdAtMs: 0, addresses: [] };
+}
 
 describe("leftovers()", () => {
   test.each<[string, Endpoint, Partial<HostFacts>, number]>([
@@ -55,6 +64,28 @@ describe("leftovers()", () => {
       "keeps an interrupted attach, which the runtime retries or deletes",
       { phase: "attaching", request, createdAtMs: 0 },
       {},
+      0,
+    ],
+    ["returns one of an earlier boot, although its path exists again", attached, rebooted, 1],
+    [
+      "returns an interrupted attach of an earlier boot",
+      { phase: "attaching", request, createdAtMs: 0 },
+      rebooted,
+      1,
+    ],
+    ["keeps one with another boot id whose link exists", attached, { isOfEarlierBoot: () => true }, 0],
+    ["keeps the address of a container of another plugin", addressesOnly(), { linkNames: new Set() }, 0],
+    ["returns that address after a reboot", addressesOnly(), rebooted, 1],
+    [
+      "keeps the gateway of that plugin through a reboot",
+      addressesOnly({ containerId: ".gateway" }),
+      rebooted,
+      0,
+    ],
+    [
+      "keeps a peer through a reboot",
+      addressesOnly({ origin: { plugin: "peer", name: "laptop" } }),
+      rebooted,
       0,
     ],
   ])("%s", (_what, endpoint, changed, count) => {

@@ -1,18 +1,20 @@
 /**
  * Finds the endpoints in the journal that must be detached at startup. One kind belongs to containers that ended while
- * the agent was stopped, for example in a reboot: both the namespace and the host link are gone. The other lost its
- * lease under an earlier node lease before it could be detached; its address may already belong to another node.
+ * the agent was stopped: the host link is gone, and so is the namespace. A path does not identify a namespace, so after a
+ * reboot the namespace counts as gone even if its path exists. The other kind lost its lease under an earlier node lease
+ * before it could be detached; its address may already belong to another node.
  *
  * It also deletes host links without an endpoint.
  */
 import type { Kernel, Link } from "../../../kernel/index.ts";
 import { hostInterfaceName, isHostEnd, routeProtocol, wireguardPeersLink } from "../../../overlay/index.ts";
-import type { Endpoint, EndpointRef } from "../../../plugins/index.ts";
+import { type Endpoint, type EndpointRef, isNodeGateway } from "../../../plugins/index.ts";
 import type { Log } from "../../process/log.ts";
 
 export interface HostFacts {
   /** Returns true if the owner still has leases for all its addresses. */
   readonly isLeased: (endpoint: Extract<Endpoint, { phase: "attached" }>) => boolean;
+  readonly isOfEarlierBoot: (endpoint: Endpoint) => boolean;
   readonly linkNames: ReadonlySet<string>;
   readonly netnsExists: (path: string) => boolean;
 }
@@ -21,7 +23,15 @@ export function leftovers(endpoints: readonly Endpoint[], host: HostFacts): read
   return endpoints.filter((endpoint) => isLeftover(endpoint, host)).map(({ request }) => request);
 }
 
-function isLeftover(endpoint: Endpoint, { isLeased, linkNames, netnsExists }: HostFacts): boolean {
+function isLeftover(
+  endpoint: Endpoint,
+  { isLeased, isOfEarlierBoot, linkNames, netnsExists }: HostFacts,
+): boolean {
+  const { request } = endpoint;
+  // WireGuard peers and the gateways of other plugins' bridges are no containers, and keep their addresses.
+  const isContainer = request.origin.plugin !== "peer" && !isNodeGateway(request);
+  const hasLink = linkNames.has(hostInterfaceName(request.containerId, request.ifname));
+  if (isContainer && !hasLink && isOfEarlierBoot(endpoint)) return true;
   switch (endpoint.phase) {
     // The runtime retries or deletes an unfinished attach; the endpoint service completes an unfinished detach.
     case "attaching":
@@ -29,7 +39,7 @@ function isLeftover(endpoint: Endpoint, { isLeased, linkNames, netnsExists }: Ho
       return false;
     case "attached": {
       const { link } = endpoint;
-      const isGone = link !== undefined && !netnsExists(link.netns) && !linkNames.has(link.hostIfname);
+      const isGone = link !== undefined && !hasLink && !netnsExists(link.netns);
       return isGone || !isLeased(endpoint);
     }
     default:

@@ -1,28 +1,82 @@
 /**
- * Starts the diversion of queries (diversion.ts) once this host has had a container with its own `dns`, so that other
- * hosts pay nothing for it. The journal keeps that fact, because such a container may start before the engine answers.
+ * Runs the diversion of queries (diversion.ts) while this host has a container with its own `dns`, running or not, so that
+ * other hosts pay nothing for it. The journal keeps that fact, because such a container may start before the engine answers.
+ *
+ * Cost while no such container runs: one inspection per review if one is stopped, or else one per stopped container.
  */
 import type { Ip } from "../../../base/addr/index.ts";
+import { Runner } from "../../../base/clock/index.ts";
 import { readJson, writeJson } from "../../../daemon/agent/index.ts";
 import type { Teardown } from "../../../daemon/process/index.ts";
-import { type ContainerFacts, findEngine, hasOwnDns } from "../../../plugins/index.ts";
+import {
+  type ContainerFacts,
+  type EngineClient,
+  findEngine,
+  hasOwnDns,
+  ownServersIn,
+} from "../../../plugins/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { Diversion, DiversionOptions } from "./diversion.ts";
 
 const usedKey = "docker-own-dns";
 
+export interface OwnDnsOptions extends DiversionOptions {
+  readonly engine: Pick<EngineClient, "allContainers" | "inspect">;
+  /** The diversion ends when the engine has had no such container for at least this time, which outlasts a recreation. */
+  readonly graceMs: number;
+}
+
 export type OwnDns = Awaited<ReturnType<typeof openOwnDns>>;
 
-export async function openOwnDns(options: DiversionOptions, journal: Store, teardown: Teardown) {
+export async function openOwnDns(options: OwnDnsOptions, journal: Store, teardown: Teardown) {
+  const { engine, clock, graceMs } = options;
+  const ending = new AbortController();
   let opening: Promise<void> | undefined;
+  let closing: Promise<unknown> = Promise.resolve();
   let diversion: Diversion | undefined;
   let hasFailed = false;
-  let isClosed = false;
+  /** The previous review found no such container, and none has appeared since. */
+  let wasUnused = false;
+  let lastFoundId: string | undefined;
+  const isUsed = async () => {
+    if (options.containers()?.some((each) => hasOwnDns(each) && each.attachments.length > 0)) return true;
+    const stopped = (await engine.allContainers(ending.signal)).filter(({ id }) => !isKnownToRun(id));
+    for (const { id } of stopped.toSorted(
+      (a, b) => Number(b.id === lastFoundId) - Number(a.id === lastFoundId),
+    )) {
+      if (!hasOwnDns({ dns: ownServersIn(await engine.inspect(id, ending.signal)) })) continue;
+      lastFoundId = id;
+      return true;
+    }
+    return false;
+  };
+  const isKnownToRun = (id: string) => options.containers()?.some((each) => each.id === id);
+  const reviews = new Runner({
+    action: "look for containers with their own dns",
+    clock,
+    // The row `docker` reports an engine that does not answer.
+    hasOwnStatus: true,
+    retryMs: graceMs,
+    async pass() {
+      const isUnused = !(await isUsed());
+      if (!isUnused || !wasUnused) {
+        wasUnused = isUnused;
+        return reviews.requestIn(graceMs);
+      }
+      const ended = diversion;
+      opening = diversion = undefined;
+      const stored = writeJson(journal, usedKey, false).catch(options.onFailure);
+      closing = stored.then(() => ended?.close()).catch(options.onFailure);
+      await closing;
+    },
+  });
   const open = async () => {
     try {
+      await closing;
       diversion = await (await import("./diversion.ts")).Diversion.open(options);
       hasFailed = false;
-      if (!wasUsed) await writeJson(journal, usedKey, true);
+      reviews.requestIn(graceMs);
+      if (!(await readJson<boolean>(journal, usedKey))) await writeJson(journal, usedKey, true);
     } catch (error) {
       hasFailed = !diversion;
       if (hasFailed) opening = undefined;
@@ -30,12 +84,13 @@ export async function openOwnDns(options: DiversionOptions, journal: Store, tear
     }
   };
   const start = () => {
-    if (!isClosed) opening ??= open();
+    wasUnused = false;
+    if (!ending.signal.aborted) opening ??= open();
   };
-  const wasUsed = await readJson<boolean>(journal, usedKey);
-  if (wasUsed) start();
+  if (await readJson<boolean>(journal, usedKey)) start();
   teardown.add("own DNS of containers", async () => {
-    isClosed = true;
+    ending.abort();
+    await reviews.close();
     await opening;
     await diversion?.close();
   });
@@ -43,7 +98,7 @@ export async function openOwnDns(options: DiversionOptions, journal: Store, tear
   return {
     /** Call it when the engine has created a container. */
     async noteCreated(inspect: () => Promise<Pick<ContainerFacts, "dns">>): Promise<void> {
-      if (!opening && hasOwnDns(await inspect())) start();
+      if (hasOwnDns(await inspect())) start();
     },
     async expect(addresses: readonly Ip[]): Promise<void> {
       await opening;

@@ -49,6 +49,14 @@ export function isShim(content: Uint8Array): boolean {
   return bytes.subarray(1, 4).toString("latin1") === "ELF" && bytes.includes(shimSignature);
 }
 
+/** Returns the path of the socket that such a binary calls: its `sockaddr_un`, which begins with the family 1. */
+export function socketOfShim(content: Uint8Array): string | undefined {
+  const bytes = Buffer.from(content.buffer, content.byteOffset, content.byteLength);
+  const end = isShim(content) ? bytes.indexOf(".sock\0") : -1;
+  const start = end < 0 ? -1 : bytes.lastIndexOf("\x01\0/", end);
+  return start < 0 ? undefined : bytes.toString("utf8", start + 2, end + ".sock".length);
+}
+
 /** @throws CNI_SHIM_UNSUPPORTED for another architecture or an invalid socket path */
 export function buildShim(options: ShimOptions): Uint8Array {
   const { socketPath, arch = process.arch, protocol = cni, canned = cannedAnswers(socketPath) } = options;

@@ -121,6 +121,11 @@ export class DockerDriver {
     return this.#networks.published();
   }
 
+  /** Call it when a container was created or renamed, and when such events may have been missed. */
+  noteNames(): void {
+    this.#kept?.noteNames();
+  }
+
   /** Frees the published ports of containers that ended without a call of the engine, as in a power cut. */
   freeDeadPorts(): Promise<void> {
     return this.#networks.freeDeadPorts();

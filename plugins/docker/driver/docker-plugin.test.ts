@@ -224,6 +224,19 @@ describe("pools", () => {
 
   const right = "--ipv6 --subnet 10.1.0.0/24 --subnet fd01::/64 -o heddle.network=demo";
 
+  test("at the unspecified address is any block of that size, or the pool of that size of a named network", async () => {
+    const rig = await dockerRig(await dockerNode(demo));
+    expect((await requestPool(rig, { Pool: "0.0.0.0/26" })).Pool).toMatch(/^10\..*\/26$/);
+    expect((await requestPool(rig, { Pool: "0.0.0.0/0" })).Pool).toMatch(/^10\..*\/20$/);
+    expect((await requestPool(rig, { Pool: "::/56", V6: true })).Pool).toMatch(/^fd.*\/56$/);
+    const Options = { "heddle.network": "demo" };
+    const refusal = async (message: object) =>
+      (await rig.call("IpamDriver.RequestPool", { AddressSpace: "heddle", ...message }))["Error"];
+    expect(await refusal({ Pool: "0.0.0.0/8" })).toContain("no IPv4 block of that size");
+    expect(await refusal({ Pool: "0.0.0.0/16", Options })).toContain(right);
+    expect((await requestPool(rig, { Pool: "0.0.0.0/24", Options })).Pool).toBe("10.1.0.0/24");
+  });
+
   test("of an existing network is offered for any block, to each Docker network", async () => {
     const rig = await dockerRig(await dockerNode(demo));
     const Options = { "heddle.network": "demo" };

@@ -28,6 +28,11 @@ export function specPath(pluginDir: string): string {
   return join(pluginDir, "heddle.spec");
 }
 
+/** Returns the socket that the installed file names, if there is one. @throws DOCKER_FILE_FOREIGN, DOCKER_INSTALL_FAILED */
+export function installedDockerSocket(pluginDir: string): string | undefined {
+  return readOwn(specPath(pluginDir))?.trim().slice("unix://".length);
+}
+
 /** Idempotent. @throws DOCKER_FILE_FOREIGN, DOCKER_INSTALL_FAILED, FILES_DIRECTORY_FAILED */
 export function installDocker({
   pluginDir,

@@ -157,6 +157,60 @@ test("an engine that sends names keeps all addresses, even while it starts", asy
   api.resolve();
 });
 
+test.each([
+  ["has seen", true],
+  ["has missed, and refuses the starts until the engine answers", false],
+])("containers keep their addresses through a swap of names that the agent %s", async (_, isSeen) => {
+  const { engine, node, rig, restartAgent, during, start, all, ips } = await hostWithThree();
+  engine.sendsNames = true;
+  for (const [at, each] of all.entries()) each.name = "bca".charAt(at);
+  if (isSeen) rig().driver.noteNames();
+  await during(new Promise<void>((resolve) => node.clock.setTimer(100, resolve)));
+  engine.crash();
+  const api = Promise.withResolvers<void>();
+  engine.serving = api.promise;
+  if (isSeen) await rig().call("Plugin.Activate");
+  else {
+    await restartAgent();
+    for (const each of all) await expect(start(each)).rejects.toThrow("DOCKER_ENGINE_STARTING");
+    api.resolve();
+  }
+  for (const [at, each] of all.entries()) expect(await start(each)).toBe(ips[at]);
+  api.resolve();
+});
+
+test("a starting engine is refused if it stopped before the agent could read a new name", async () => {
+  const { engine, rig, start } = await host();
+  engine.sendsNames = true;
+  const app = engine.create("app");
+  await start(app);
+  engine.crash();
+  const api = Promise.withResolvers<void>();
+  engine.serving = api.promise;
+  app.name = "old";
+  const namesake = engine.create("app");
+  rig().driver.noteNames();
+  await rig().call("Plugin.Activate");
+  await expect(start(namesake)).rejects.toThrow("DOCKER_ENGINE_STARTING");
+  api.resolve();
+});
+
+test.each([false, true])(
+  "a renamed replica keeps its address beside a new one (names: %s)",
+  async (sendsNames) => {
+    const { engine, rig, start, stop } = await host();
+    engine.sendsNames = sendsNames;
+    const old = engine.create("app", { replica: "shop/app/1/app" });
+    const ip = await start(old);
+    await stop(old);
+    Object.assign(old, { name: "old", replica: "shop/app/1/old" });
+    rig().driver.noteNames();
+    await expect.poll(() => rig().driver.journal.kept.list()).toMatchObject([{ name: "old" }]);
+    expect(await start(engine.create("app", { replica: "shop/app/1/app" }))).not.toBe(ip);
+    expect(await start(old)).toBe(ip);
+  },
+);
+
 test("after a power cut, the starting engine is refused, and later starts get the previous addresses", async () => {
   const { engine, rig, restartAgent, start, all, ips } = await hostWithThree();
   engine.crash();

@@ -5,6 +5,8 @@
  * A record is only a wish. It holds no lease, and the allocator decides whether the address is still to be had, so a
  * lost or outdated record cannot give an address to two containers. A record ends with its container.
  *
+ * A name is no identity. It only selects a container in the engine's list, and a record belongs to that container's id.
+ *
  * These are the only calls to the engine during a call of the engine. Each has a time limit, and a failure costs only
  * the previous address.
  */
@@ -52,6 +54,12 @@ export class KeptAddresses {
   readonly #learning: Runner;
   /** Set while an engine that may be starting has not answered. */
   #silence: { readonly untilMs: number; readonly ended: Promise<unknown> } | undefined;
+  /**
+   * The engine's last list, unless a name may have passed to another container since. It is not stored, because the agent
+   * cannot know what was renamed while it was stopped.
+   */
+  #listed: readonly ListedContainer[] | undefined;
+  #nameChanges = 0;
 
   constructor(options: KeptAddressesOptions) {
     const { engine, clock, log } = options;
@@ -85,9 +93,16 @@ export class KeptAddresses {
     this.#silence = { untilMs: clock.monotonicMs() + patienceMs, ended };
   }
 
-  /** Reads in the background which containers have the endpoints that have no record yet. */
+  /** Reads in the background which containers have the endpoints that have no record yet, and which have the names. */
   learn(): void {
-    if (this.#unknown().length > 0) this.#learning.request();
+    if (this.#unknown().length > 0 || this.#lacksNames()) this.#learning.request();
+  }
+
+  /** Call it when a container was created or renamed, and when such events may have been missed. */
+  noteNames(): void {
+    this.#nameChanges++;
+    this.#listed = undefined;
+    this.learn();
   }
 
   /** Resolves when the endpoint's container is known, if possible. Once the endpoint is deleted, nothing tells it. */
@@ -110,11 +125,13 @@ export class KeptAddresses {
       .toSorted((a, b) => Number(b.networkId === networkId) - Number(a.networkId === networkId));
     if (networkId === undefined || records.length === 0) return undefined;
     if (await this.#isEngineStarting()) {
-      if (name === undefined) throw engineStarting();
-      // A starting engine starts only containers that have run before, so the name has not passed to a new one.
-      const named = records.filter((each) => each.name === name && each.networkId === networkId);
-      const [record] = named;
-      return record && named.length === 1 ? { record, container: record.container } : undefined;
+      const found = this.#listed?.find((each) => each.name === name);
+      if (!found) throw engineStarting();
+      const record = recordAmong(
+        records.filter((each) => each.networkId === networkId),
+        found,
+      );
+      return record && { record, container: found.id };
     }
     const late = new AbortController();
     const timer = clock.setTimer(keptAddressLimits.identifyMs, () => late.abort());
@@ -147,11 +164,11 @@ export class KeptAddresses {
 
   /** Returns the records whose container no longer exists. @throws DOCKER_ENGINE_* */
   async orphans(): Promise<readonly KeptAddress[]> {
-    const { journal, engine } = this.#options;
+    const { journal } = this.#options;
     const inUse = new Set(journal.endpoints.list().flatMap(({ addresses }) => addresses));
     const idle = journal.kept.list().filter(({ id }) => !inUse.has(id));
     if (idle.length === 0) return [];
-    const containers = await engine.allContainers(this.#stopped.signal);
+    const containers = await this.#list();
     return idle.filter((record) => !containers.some((each) => belongsTo(record, each)));
   }
 
@@ -180,8 +197,7 @@ export class KeptAddresses {
     const inUse = new Set(network?.addresses);
     const idle = records.filter(({ id }) => !inUse.has(id));
     if (!network || idle.length === 0) return undefined;
-    const recordOf = (container: ListedContainer) =>
-      idle.find((each) => each.container === container.id) ?? idle.find((each) => belongsTo(each, container));
+    const recordOf = (container: ListedContainer) => recordAmong(idle, container);
     const [found, ...others] = await findRequester({
       ...request,
       engine,
@@ -222,7 +238,7 @@ export class KeptAddresses {
     for (const [networkId, endpoints] of Map.groupBy(this.#unknown(), (each) => each.networkId)) {
       const network = await engine.network(networkId, signal);
       if (!endpoints.some(({ id }) => network?.endpointNames?.[id] !== undefined)) continue;
-      const containers = await engine.allContainers(signal);
+      const containers = await this.#list();
       for (const endpoint of endpoints) {
         // The engine lists the container's id only after Join.
         const found =
@@ -231,6 +247,28 @@ export class KeptAddresses {
         if (found && journal.endpoints.get(endpoint.id)) await this.#record(endpoint, found);
       }
     }
+    if (this.#lacksNames()) await this.#list();
+  }
+
+  #lacksNames(): boolean {
+    return !this.#listed && this.#options.journal.kept.list().length > 0;
+  }
+
+  /** Lists the containers, and gives the records their current names. A renamed container is no longer Compose's replica. */
+  async #list(): Promise<readonly ListedContainer[]> {
+    const { engine, journal } = this.#options;
+    const nameChanges = this.#nameChanges;
+    const containers = await engine.allContainers(this.#stopped.signal);
+    if (nameChanges !== this.#nameChanges) return containers;
+    this.#listed = containers;
+    const byId = new Map(containers.map((each) => [each.id, each]));
+    const renamed = (record: KeptAddress): KeptAddress => {
+      const { name, replica } = byId.get(record.container) ?? record;
+      return name === record.name ? record : { ...record, name, ...(replica && { replica }) };
+    };
+    for (const record of journal.kept.list())
+      if (renamed(record) !== record) await journal.kept.update(record.id, renamed);
+    return containers;
   }
 
   /** Replaces the container's earlier records, so that it keeps the address that its clients know now. */
@@ -252,6 +290,13 @@ export class KeptAddresses {
       for (const other of earlier) await journal.kept.delete(other.id);
     }
   }
+}
+
+function recordAmong(records: readonly KeptAddress[], container: ListedContainer): KeptAddress | undefined {
+  return (
+    records.find((each) => each.container === container.id) ??
+    records.find((each) => belongsTo(each, container))
+  );
 }
 
 function belongsTo(record: KeptAddress, { id, replica }: ListedContainer): boolean {

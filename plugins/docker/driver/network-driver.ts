@@ -26,6 +26,7 @@ import {
 } from "../../../overlay/index.ts";
 import type { EndpointRef } from "../../endpoint/endpoint.ts";
 import type { EndpointService } from "../../endpoint/service.ts";
+import { ifnameOption } from "../registrar/facts.ts";
 import { type BridgeOptions, defaultHostIp } from "./bridge-options.ts";
 import type { DockerAddresses, FabricPlan } from "./fabric-plan.ts";
 import type { DockerJournal } from "./journal.ts";
@@ -108,6 +109,7 @@ export class NetworkDriver {
         `create endpoint ${short(message.EndpointID)}: the endpoint exists with ${existing.addresses.join(", ")}; delete it first`,
       );
     }
+    const ifname = message.Options[ifnameOption];
     if (!existing) {
       await journal.endpoints.put({
         id: message.EndpointID,
@@ -115,6 +117,7 @@ export class NetworkDriver {
         network: network.network,
         addresses,
         mac,
+        ...(typeof ifname === "string" && ifname !== "" && { ifname }),
         ports: [],
         createdAtMs: clock.wallMs(),
       });
@@ -145,7 +148,11 @@ export class NetworkDriver {
     });
     const gatewayFor = (family: number) => gateways.find((ip) => familyOf(ip) === family) ?? "";
     return {
-      InterfaceName: { SrcName: link?.handover?.peerIfname ?? "", DstPrefix: ifnamePrefix },
+      InterfaceName: {
+        SrcName: link?.handover?.peerIfname ?? "",
+        DstPrefix: ifnamePrefix,
+        ...(endpoint.ifname && { DstName: endpoint.ifname }),
+      },
       Gateway: network.internal ? "" : gatewayFor(4),
       GatewayIPv6: network.internal ? "" : gatewayFor(6),
       StaticRoutes: this.#routes(endpoint, sandbox.key, gateways),

@@ -18,37 +18,41 @@ import {
   subnetCount,
 } from "../../../base/addr/index.ts";
 
-/** 2,048 blocks of 4,096 addresses. */
+/** By default 2,048 blocks of 4,096 addresses. */
 const drawRange: Cidr = parseCidr("10.128.0.0/9");
-const drawPrefix = 20;
+const defaultPrefixes = { 4: 20, 6: 64 } as const;
+/** The prefix lengths of that range, and of fd00::/8. */
+const shortestPrefixes = { 4: 9, 6: 8 } as const;
 /** Number of attempts before the range counts as full: with half of it in use, the probability of a failure is 2⁻⁶⁴. */
 const triesMax = 64;
 
-/** Undefined when every attempt found a block in `taken`. `random(n)` returns n random bytes. */
+/** Undefined when no block is that large, or every attempt found one in `taken`. `random(n)` returns n random bytes. */
 export function drawPool(
   family: Family,
   taken: readonly Cidr[],
   random: (size: number) => Uint8Array,
+  prefix: number = defaultPrefixes[family],
 ): Cidr | undefined {
+  if (prefix < shortestPrefixes[family]) return undefined;
   const rivals = taken.filter((cidr) => cidrFamily(cidr) === family);
   for (let tries = 0; tries < triesMax; tries++) {
-    const candidate = family === 4 ? draw4(random(4)) : draw6(random(5));
+    const candidate = family === 4 ? draw4(random(4), prefix) : draw6(random(5), prefix);
     if (!rivals.some((cidr) => cidrOverlaps(cidr, candidate))) return candidate;
   }
   return undefined;
 }
 
-function draw4(bytes: Uint8Array): Cidr {
+function draw4(bytes: Uint8Array, prefix: number): Cidr {
   const number = new DataView(bytes.buffer, bytes.byteOffset).getUint32(0);
-  return subnetAt(drawRange, drawPrefix, BigInt(number) % subnetCount(drawRange, drawPrefix));
+  return subnetAt(drawRange, prefix, BigInt(number) % subnetCount(drawRange, prefix));
 }
 
-/** A unique local /64 (RFC 4193): fd00::/8, 40 random bits, subnet 0. */
-function draw6(bytes: Uint8Array): Cidr {
+/** A unique local block (RFC 4193): fd00::/8, 40 random bits, subnet 0. */
+function draw6(bytes: Uint8Array, prefix: number): Cidr {
   const address = new Uint8Array(16);
   address[0] = 0xfd;
   address.set(bytes, 1);
-  return cidrFromIp(ipFromBytes(address), 64);
+  return cidrFromIp(ipFromBytes(address), prefix);
 }
 
 /** Number of addresses to try individually, in the order of the range. */

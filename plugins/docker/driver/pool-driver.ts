@@ -11,6 +11,7 @@ import {
   cidrFamily,
   cidrFromIp,
   cidrOverlaps,
+  cidrPrefix,
   type Family,
   hostCidr,
   parseIpWithPrefix,
@@ -58,10 +59,11 @@ export class PoolDriver {
     const family: Family = message.V6 ? 6 : 4;
     const requestedNetwork = message.Options[networkOption];
     const named = requestedNetwork === undefined ? undefined : plan.network(requestedNetwork);
-    const requestedBlock = message.Pool === "" ? named && this.#offer(named, family) : blockIn(message.Pool);
+    const { block, prefix } = subnetIn(message.Pool);
+    const requestedBlock = block ?? (named && this.#offer(named, family, prefix));
     const problem = named && subnetProblem(named, requestedBlock);
     if (problem !== undefined) throw poolInvalid(message.Pool, problem);
-    const cidr = requestedBlock ?? this.#draw(family);
+    const cidr = requestedBlock ?? this.#draw(family, prefix);
     if (cidrFamily(cidr) !== family) throw poolInvalid(message.Pool, `it is not IPv${family}`);
     const range = message.SubPool === "" ? undefined : blockIn(message.SubPool);
     if (range && !cidrContainsCidr(cidr, range))
@@ -75,7 +77,7 @@ export class PoolDriver {
       cidr,
       ...(range && range !== cidr && { range }),
       ...(requestedNetwork !== undefined && { wanted: requestedNetwork }),
-      ...(requestedNetwork !== undefined && message.Pool !== "" && !range && { mayHaveFixed: true }),
+      ...(requestedNetwork !== undefined && block && !range && { mayHaveFixed: true }),
       ...(network !== undefined && { network }),
       reserved: [],
       createdAtMs: clock.wallMs(),
@@ -96,9 +98,11 @@ export class PoolDriver {
    * Returns the network's pool for a request without a subnet, unless Docker has just declined it. Docker declines
    * a block that overlaps a route of a link, such as that to a running container, and asks again while it holds the block.
    */
-  #offer({ name, pools }: PlannedNetwork, family: Family): Cidr | undefined {
+  #offer({ name, pools }: PlannedNetwork, family: Family, prefix: number | undefined): Cidr | undefined {
     const { journal, clock } = this.#options;
-    const cidr = pools.find((pool) => cidrFamily(pool.cidr) === family)?.cidr;
+    const cidr = pools
+      .map((pool) => pool.cidr)
+      .find((each) => cidrFamily(each) === family && (prefix === undefined || cidrPrefix(each) === prefix));
     const isHeld = (pool: DockerPool) =>
       pool.wanted === name &&
       pool.cidr === cidr &&
@@ -107,15 +111,15 @@ export class PoolDriver {
     return journal.pools.list().some(isHeld) ? undefined : cidr;
   }
 
-  #draw(family: Family): Cidr {
+  #draw(family: Family, prefix: number | undefined): Cidr {
     const { journal, plan, random } = this.#options;
     const taken = [
       ...plan.networks().flatMap(({ pools }) => pools.map(({ cidr }) => cidr)),
       ...journal.pools.list().map(({ cidr }) => cidr),
     ];
-    const drawn = drawPool(family, taken, random);
+    const drawn = drawPool(family, taken, random, prefix);
     if (drawn) return drawn;
-    throw poolInvalid("", `no IPv${family} block is free for it; choose one with --subnet`);
+    throw poolInvalid("", `no IPv${family} block of that size is free; choose one with --subnet`);
   }
 
   /**
@@ -131,6 +135,14 @@ export class PoolDriver {
     }
     return undefined;
   }
+}
+
+/** Since Docker 29, a subnet at the unspecified address, such as 0.0.0.0/24, asks for any block of that size; /0 for any size. */
+function subnetIn(text: string): { readonly block?: Cidr; readonly prefix?: number } {
+  if (text === "") return {};
+  const block = blockIn(text);
+  if (!/^(0\.0\.0\.0|::)\//.test(block)) return { block };
+  return cidrPrefix(block) === 0 ? {} : { prefix: cidrPrefix(block) };
 }
 
 /** Parses the user's text, which Docker passes unchanged; it may have bits set beyond the prefix. */

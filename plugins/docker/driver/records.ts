@@ -61,6 +61,8 @@ export interface DockerEndpoint {
   /** One per family. */
   readonly addresses: readonly Ip[];
   readonly mac: Mac;
+  /** The name that the interface should have in the container, as by Compose's `interface_name`. */
+  readonly ifname?: string;
   /** Set between Join and Leave. */
   readonly sandbox?: { readonly key: string; readonly gatewayNumber: number };
   readonly ports: readonly PublishedPort[];

@@ -3,11 +3,14 @@
  * are omitted, because one invalid container must not hide the others.
  */
 import * as z from "zod";
-import { type Ip, isIp, isLinkLocal, isLoopback, parseIp } from "../../../base/addr/index.ts";
+import { familyOf, type Ip, isIp, isLinkLocal, isLoopback, parseIp } from "../../../base/addr/index.ts";
 import { composeLabels, composeName } from "../../../registry/index.ts";
 import { type PortSetting, portBindings, portSettingsIn } from "../engine/port-settings.ts";
 import type { RegistrarLimits } from "./limits.ts";
 import { signalNumber } from "./stop-signal.ts";
+
+/** The option of an endpoint that names its interface; Compose's `interface_name`. */
+export const ifnameOption = "com.docker.network.endpoint.ifname";
 
 export type Protocol = "tcp" | "udp";
 
@@ -39,6 +42,8 @@ export interface Attachment {
   readonly names: readonly string[];
   /** The container has a further IPv4 address by `link_local_ips`. */
   readonly hasLinkLocalIp?: true;
+  /** The name that the user has asked for its interface. */
+  readonly ifname?: string;
   /** Number of names beyond the limit. */
   readonly omittedNames?: number;
   /** The names by which only this container knows others, as with `--link`; in lower case. */
@@ -139,6 +144,7 @@ const inspectionSchema = z.object({
           Links: texts,
           Aliases: texts,
           DNSNames: texts,
+          DriverOpts: record,
           IPAMConfig: z.object({ LinkLocalIPs: texts }).nullish().catch(null),
         }),
       )
@@ -179,6 +185,7 @@ export function readFacts(
           .map((each) => each.toLowerCase()),
       );
       const links = (joined.Links ?? []).flatMap(linkOf).slice(0, limits.namesMax);
+      const ifname = joined.DriverOpts?.[ifnameOption];
       return network === undefined
         ? []
         : [
@@ -189,6 +196,7 @@ export function readFacts(
               ...(joined.EndpointID !== "" && { endpointId: joined.EndpointID }),
               names: [...names].slice(0, limits.namesMax),
               ...(names.size > limits.namesMax && { omittedNames: names.size - limits.namesMax }),
+              ...(ifname && { ifname }),
               ...(links.length > 0 && { links }),
               ...(joined.IPAMConfig?.LinkLocalIPs?.some((ip) => ip.includes(".")) && {
                 hasLinkLocalIp: true,
@@ -226,6 +234,12 @@ export function readFacts(
     ...(HostConfig.DnsOptions?.some((each) => /^ndots:0*[1-9]/.test(each)) && { hasNdots: true }),
     endpointIds: Object.values(NetworkSettings.Networks ?? {}).flatMap(({ EndpointID }) => EndpointID || []),
   };
+}
+
+/** Returns true if the container is in networks of the fabric, but cannot reach their name server, which has only IPv4. */
+export function isIpv6Only({ attachments }: Pick<ContainerFacts, "attachments">): boolean {
+  const addresses = attachments.flatMap((each) => each.addresses);
+  return addresses.length > 0 && addresses.every((ip) => familyOf(ip) === 6);
 }
 
 /** Returns the own name servers of a container, which need not run. */

@@ -41,6 +41,8 @@ export interface RegistrarOptions {
   readonly log: RegistrarLog;
   /** Called when the engine has created a container, which does not run yet. */
   readonly onCreated?: (id: string) => void;
+  /** Called when a name may have passed to another container: by a creation, by a rename, or in a gap of the events. */
+  readonly onNames?: () => void;
   /** Called after each inspection of a running container. */
   readonly onFacts?: (facts: ContainerFacts) => void;
   /** Awaited before a container with several networks is registered. Its pid is valid on this host. Must not throw. */
@@ -209,6 +211,7 @@ export class Registrar {
     this.#engineId = await engine.id(signal);
     const events = await engine.events(sinceMs, signal);
     this.#options.onNetwork?.();
+    this.#options.onNames?.();
     try {
       const ids = await engine.running(signal);
       await this.#effects.idle();
@@ -232,6 +235,7 @@ export class Registrar {
       for await (const event of events) {
         this.#lastContactMs = Math.max(this.#lastContactMs, event.atMs);
         if (event.networkId !== undefined) this.#options.onNetwork?.(event.networkId);
+        if (event.action === "create" || event.action === "rename") this.#options.onNames?.();
         if (event.action === "create") this.#options.onCreated?.(event.containerId);
         else this.#dispatch({ kind: "happened", event });
       }

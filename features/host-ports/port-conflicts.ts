@@ -1,0 +1,101 @@
+/** The row `published ports`: Heddle's ports that a container on one of Docker's bridges, or a program, has too. Pure. */
+import { type ComponentStatus, problemRows } from "../../api/index.ts";
+import { familyOf, type Ip, isIp, parseIp } from "../../base/addr/index.ts";
+import { printable } from "../../base/files/index.ts";
+import { someOf } from "../../base/text/index.ts";
+import { gateway4, type PublishedPort } from "../../overlay/index.ts";
+import { type ContainerFacts, collides, containerName, type Endpoint } from "../../plugins/index.ts";
+import type { Listener } from "./host-listeners.ts";
+
+export interface PortFacts {
+  /** The ports of Heddle's Docker driver. */
+  readonly ofDocker: readonly PublishedPort[];
+  /** The ports of CNI and netavark. */
+  readonly ofOthers: readonly PublishedPort[];
+  readonly endpoints: readonly Endpoint[];
+  /** Docker's running containers. */
+  readonly containers: readonly ContainerFacts[];
+  readonly listeners: readonly Listener[];
+}
+
+interface Rival {
+  readonly name: string;
+  readonly port: PublishedPort;
+  /** The socket may be the one with which a runtime reserves the port for its container in Heddle's network. */
+  readonly mayBeReservation?: boolean;
+}
+
+const conflictsShownMax = 5;
+/** These hold a socket for each port that they ask a plugin to publish. nerdctl leaves its sockets to `sleep`. */
+const reservingPrograms = [
+  "conmon",
+  "conmonrs",
+  "podman",
+  "crio",
+  "kubelet",
+  "cri-dockerd",
+  "nerdctl",
+  "sleep",
+];
+
+export function portConflictRows(facts: PortFacts): ComponentStatus[] {
+  const rivals = Map.groupBy(
+    [...facts.containers.flatMap(bridgeRivals), ...facts.listeners.flatMap(programRival)],
+    ({ port }) => port.hostPort,
+  );
+  const conflictsOf = (ports: readonly PublishedPort[], mayBeReserved: boolean) =>
+    ports.flatMap((port) => {
+      const rival = rivals
+        .get(port.hostPort)
+        ?.find((each) => collides(each.port, port) && !(mayBeReserved && each.mayBeReservation));
+      if (!rival) return [];
+      const owner = `container ${ownerOf(port.ip, facts)}`;
+      // Docker may let two networks of one container publish its port.
+      if (owner === rival.name) return [];
+      return { owners: `${owner} and ${rival.name}`, port: `${port.hostPort}/${port.protocol}` };
+    });
+  const conflicts = [...conflictsOf(facts.ofDocker, false), ...conflictsOf(facts.ofOthers, true)];
+  const problems = [...Map.groupBy(conflicts, ({ owners }) => owners)].map(([owners, ports]) => ({
+    code: "port-published-twice" as const,
+    summary: `${owners} both have the host's port ${someOf([...new Set(ports.map(({ port }) => port))])}, and only one gets its connections`,
+    fix: "stop one of them, or give it another port",
+  }));
+  return problemRows("published ports", problems.slice(0, conflictsShownMax));
+}
+
+/** Docker lists only the ports of its own drivers. Without its proxy, their sockets may not listen. */
+function bridgeRivals({ name, published, portSettings = [] }: ContainerFacts): readonly Rival[] {
+  return published.map(({ number, protocol, hostAddress, hostPort }) => {
+    // On a node with an IPv6 address, the facts show :: like 0.0.0.0.
+    const settings = portSettings.filter(({ port }) => port === `${number}/${protocol}`);
+    const any = settings.length > 0 && settings.every(({ hostIp }) => hostIp === "::") ? "::" : "0.0.0.0";
+    const ip = parseIp(isIp(hostAddress) ? hostAddress : any);
+    return { name: `container ${name}`, port: portAt({ protocol, ip, port: hostPort }) };
+  });
+}
+
+function programRival(listener: Listener): readonly Rival[] {
+  const { ip, program } = listener;
+  // The packet filter exempts the agent's name server from published ports.
+  if (ip === gateway4) return [];
+  const name = program === undefined ? "a program of the host" : `the program ${printable(program)}`;
+  const mayBeReservation = program === undefined || reservingPrograms.includes(program);
+  return [{ name, port: portAt(listener), mayBeReservation }];
+}
+
+function portAt({ protocol, ip, port }: Listener): PublishedPort {
+  const isAny = ip === (familyOf(ip) === 4 ? "0.0.0.0" : "::");
+  return { protocol, hostPort: port, ip, port, ...(!isAny && { hostIp: ip }) };
+}
+
+function ownerOf(ip: Ip, { containers, endpoints }: PortFacts): string {
+  const container = containers.find(({ attachments }) =>
+    attachments.some(({ addresses }) => addresses.includes(ip)),
+  );
+  if (container) return container.name;
+  const { request } =
+    endpoints.find(
+      (each) => each.phase === "attached" && each.addresses.some((address) => address.ip === ip),
+    ) ?? {};
+  return request && request.origin.plugin !== "docker" ? containerName(request) : ip;
+}

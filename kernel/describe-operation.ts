@@ -35,7 +35,16 @@ function wordsOf(operation: KernelOperation, name: (ref: LinkRef) => string): Wo
       const six = familyOf(operation.ip) === 6 && verb === "replace";
       const address = `${operation.ip}/${operation.prefix}`;
       const scope = operation.scope ? ["scope", operation.scope] : [];
-      return ["ip address", verb, address, "dev", name(operation.link), ...scope, six && "nodad"];
+      return [
+        "ip address",
+        verb,
+        address,
+        "dev",
+        name(operation.link),
+        ...scope,
+        six && "nodad",
+        operation.isDeprecated && "preferred_lft 0",
+      ];
     }
     case "route.put":
       return [

@@ -56,6 +56,8 @@ export interface Address {
   readonly scope: number;
   /** A global IPv6 address that changes for privacy (RFC 8981), or that has not passed the detection of duplicates. */
   readonly isUnstable?: true;
+  /** An IPv6 address whose preferred lifetime has ended (RFC 4862). */
+  readonly isDeprecated?: true;
 }
 
 export type RouteType = "unicast" | "local" | "unreachable" | "blackhole" | "prohibit";

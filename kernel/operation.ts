@@ -82,6 +82,8 @@ export type KernelOperation =
       readonly prefix: number;
       /** rtnetlink scope, default 0; IPv6 addresses are added without duplicate detection (nodad). */
       readonly scope?: number;
+      /** For IPv6: Linux chooses the address as a source only if it has no other. */
+      readonly isDeprecated?: true;
       /**
        * An address that moves between hosts. It has the metric 7272 as its mark, gets no route of its prefix, and is
        * deprecated, so that IPv6 does not choose it as a source. Linux removes it after its lifetime.

@@ -25,6 +25,8 @@ export interface NameServer {
   readonly port: number;
   /** Set for DNS over TLS (RFC 7858): the name that the certificate must contain. */
   readonly tlsName?: string;
+  /** Set if a forwarder must not ask the server over UDP. */
+  readonly isTcpOnly?: true;
 }
 
 export interface Codec {

@@ -1,6 +1,7 @@
 /**
  * A persistent connection to one name server over TCP or TLS. Questions are sent immediately and answered in any order
  * (RFC 7766). If the server closes an idle connection, the questions lost with it are sent once more over a new one.
+ * The same holds for a connection that has worked and falls silent, as after a change of the host's address.
  * TLS verifies the server's name and never falls back to plain text.
  */
 
@@ -41,6 +42,8 @@ export class StreamClient {
   readonly #pending = new Map<number, Pending>();
   #socket: Socket | undefined;
   #idle: Timer | undefined;
+  /** Number of chunks that the current connection has received. */
+  #received = 0;
 
   constructor(server: NameServer, options: StreamClientOptions) {
     this.#server = server;
@@ -53,9 +56,15 @@ export class StreamClient {
     const id = this.#freeId(original.id);
     const query = { ...original, id };
     return new Promise((resolve, reject) => {
+      const socket = this.#socket;
+      const received = this.#received;
       const timer = clock.setTimer(timeoutMs, () => {
+        const why = `no response within ${formatDuration(timeoutMs)}`;
         this.#pending.delete(id);
-        reject(queryFailed(this.#server, query, `no response within ${formatDuration(timeoutMs)}`));
+        reject(queryFailed(this.#server, query, why));
+        // A connection that has never answered may still be in its handshake, on a slow link.
+        const hasFallenSilent = received > 0 && socket === this.#socket && received === this.#received;
+        if (hasFallenSilent) this.#fail(why, undefined, true);
         this.#closeWhenIdle();
       });
       const reused = this.#socket !== undefined;
@@ -91,6 +100,7 @@ export class StreamClient {
     socket.on("error", (error) => gone(error.message, error));
     socket.on("close", () => gone("the server closed the connection"));
     socket.on("data", (chunk: Buffer) => {
+      this.#received++;
       const messages = frames.push(chunk);
       if (!messages) gone("it sent an empty message");
       for (const message of messages ?? []) this.#take(message);
@@ -112,6 +122,7 @@ export class StreamClient {
   #fail(why: string, cause: unknown, mayRetry: boolean): void {
     const socket = this.#socket;
     this.#socket = undefined;
+    this.#received = 0;
     this.#idle?.cancel();
     socket?.destroy();
     for (const [id, pending] of [...this.#pending]) {

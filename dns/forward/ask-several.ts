@@ -1,14 +1,20 @@
 /**
  * Sends one question to several name servers. The next server is asked when one fails, or in parallel when one takes
  * much longer than usual (hedging). The first good answer is used. The caller limits the number of hedges.
+ *
+ * A site often lists its own server before a public one, and the C library asks the second only if the first fails. So NXDOMAIN
+ * of another server counts only when the operator's first one has failed.
  */
 import type { Clock, Timer } from "../../base/clock/index.ts";
 import type { Message, Question } from "../wire/message.ts";
+import { rcodes } from "../wire/numbers.ts";
 import { isAnswer, type QueryBits, type Upstream } from "./upstream.ts";
 
 export interface HedgingOptions {
   readonly clock: Clock;
   readonly triesMax: number;
+  /** The first server in the operator's order that is not suspended. */
+  readonly preferred: Upstream | undefined;
   readonly hedgeMinMs: number;
   /** Also asks servers that forward questions back to us. */
   readonly evenIfTheyLoop: boolean;
@@ -43,13 +49,19 @@ export function askSeveral(
   bits: QueryBits,
   options: HedgingOptions,
 ): Promise<Message> {
-  const { clock, triesMax, hedgeMinMs, evenIfTheyLoop, mayHedge, endHedge } = options;
+  const { clock, triesMax, preferred, hedgeMinMs, evenIfTheyLoop, mayHedge, endHedge } = options;
   let started = 0;
   let open = 0;
   let hedges = 0;
   let last: Message | undefined;
   let failure: unknown;
   let timer: Timer | undefined;
+  let ofPreferred: Promise<Message> | undefined;
+  const confirmed = async (denial: Message) => {
+    ofPreferred ??= preferred?.ask(question, bits, evenIfTheyLoop);
+    const reply = await ofPreferred?.catch(() => undefined);
+    return reply && isAnswer(reply) ? reply : denial;
+  };
   return new Promise<Message>((resolve, reject) => {
     const end = (settle: () => void) => {
       timer?.cancel();
@@ -73,8 +85,12 @@ export function askSeveral(
           next();
         });
       }
-      upstream.ask(question, bits, evenIfTheyLoop).then(
+      const asking = upstream.ask(question, bits, evenIfTheyLoop);
+      if (upstream === preferred) ofPreferred ??= asking;
+      asking.then(
         (reply) => {
+          if (reply.rcode === rcodes.NXDOMAIN && upstream !== preferred)
+            return end(() => resolve(confirmed(reply)));
           if (isAnswer(reply)) return end(() => resolve(reply));
           last = reply;
           failed();

@@ -258,6 +258,15 @@ describe("the server's forwarding", () => {
   });
 });
 
+test.each([
+  ["options ndots:2 use-vc", true],
+  ["options use-vc rotate", true],
+  ["# options use-vc", undefined],
+  ["options ndots:2\nsearch use-vc", undefined],
+])("resolv.conf with %j makes its servers TCP only: %s", (lines, isTcpOnly) => {
+  expect(parseResolvConf(`nameserver 192.0.2.1\n${lines}\n`)[0]?.isTcpOnly).toBe(isTcpOnly);
+});
+
 test("resolv.conf yields its name servers and nothing else", () => {
   const text =
     "# comment\nnameserver 192.0.2.1\n nameserver\t2001:db8::1 \nnameserver fe80::1%eth0\nnameserver example\nsearch x\noptions ndots:5\n";

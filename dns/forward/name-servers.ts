@@ -49,13 +49,14 @@ function invalid(text: string, expected: string): FabricError {
   );
 }
 
-/** Parses the name servers in /etc/resolv.conf (resolv.conf(5)). Ignores invalid lines, as libc does. */
+/** Parses the name servers in /etc/resolv.conf (resolv.conf(5)), and its option `use-vc`. Ignores invalid lines, as libc does. */
 export function parseResolvConf(text: string): NameServer[] {
   const servers: NameServer[] = [];
+  const transport = /^options[ \t](?:.*[ \t])?use-vc(?!\S)/m.test(text) && ({ isTcpOnly: true } as const);
   for (const line of text.split("\n")) {
     const [keyword, address = ""] = line.trim().split(/\s+/);
     const [ip = ""] = address.split("%");
-    if (keyword === "nameserver" && isIp(ip)) servers.push({ address, port: dnsPort });
+    if (keyword === "nameserver" && isIp(ip)) servers.push({ address, port: dnsPort, ...transport });
   }
   return servers;
 }

@@ -152,6 +152,7 @@ function stubKey(server: NameServer): string {
   return `${serverKey(server)}, stub`;
 }
 
-function serverKey({ address, port, tlsName }: NameServer): string {
-  return tlsName === undefined ? `${address} port ${port}` : `tls://${address} port ${port} ${tlsName}`;
+function serverKey({ address, port, tlsName, isTcpOnly }: NameServer): string {
+  if (tlsName !== undefined) return `tls://${address} port ${port} ${tlsName}`;
+  return `${address} port ${port}${isTcpOnly ? " over TCP" : ""}`;
 }

@@ -105,6 +105,20 @@ describe("a slow server", () => {
     expect((await without.ask("a.example")).ips).toEqual(["192.0.2.2"]);
     expect(performance.now() - startMs).toBeGreaterThan(140);
   });
+
+  test("decides whether a name exists if it is the first one, unless it fails", async () => {
+    const denying = await upstream((query) => ({ ...query, response: true, rcode: rcodes.NXDOMAIN }));
+    // A truncated reply makes it slower than the hedge, which starts at once.
+    const slow = await upstream(
+      (query) => ({ ...query, response: true, truncated: true }),
+      answers("192.0.2.1"),
+    );
+    const bound = { timeoutMs: 300, hedgeMinMs: 0, pauseMinMs: 60_000 };
+    const silent = await upstream(() => undefined);
+    expect((await forwarder([silent, denying], bound).ask("a.example")).message.rcode).toBe(rcodes.NXDOMAIN);
+    const { ask } = forwarder([slow, denying], { ...bound, timeoutMs: 60_000 });
+    expect((await ask("a.example")).ips).toEqual(["192.0.2.1"]);
+  });
 });
 
 describe("zones", () => {

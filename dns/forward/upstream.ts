@@ -154,7 +154,7 @@ export class Upstream {
     const { clock } = this.#options;
     const startMs = clock.monotonicMs();
     this.#usedAtMs = startMs;
-    const reply = await (this.server.tlsName === undefined
+    const reply = await (this.server.tlsName === undefined && !this.server.isTcpOnly
       ? this.#askUdp(question, bits, timeoutMs)
       : this.#stream.ask(this.#query(question, bits, [])));
     this.#measured(clock.monotonicMs() - startMs);

@@ -1,8 +1,11 @@
 /** The agent as the name server of a whole Docker Engine: its bridges as clients, and the containers that ask another server. */
 import { type ComponentStatus, problemRows } from "../../api/index.ts";
+import { isIp, parseIp } from "../../base/addr/index.ts";
 import { type Clock, Runner } from "../../base/clock/index.ts";
 import { readJson, writeJson } from "../../daemon/agent/index.ts";
-import type { Teardown } from "../../daemon/process/index.ts";
+import type { AgentOptions, Teardown } from "../../daemon/process/index.ts";
+import type { HostUses } from "../../host/index.ts";
+import { gateway4 } from "../../overlay/index.ts";
 import {
   type ContainerFacts,
   cutOffFromDns,
@@ -55,11 +58,26 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
     isServing,
     /** Call it without an ID after each new connection to the engine. */
     noteNetwork(id?: string): void {
+      bridges.noteJoin();
       if (id === undefined) setting = watchResolver(clock);
       if (id === undefined || !known.has(id)) learner.request();
     },
-    /** Returns the bridges whose containers ask Heddle, or will after the engine's restart. */
-    servedLinks: () => (isServing() ? bridges.list() : []),
+    /** Returns what the host's checks need to know while containers ask Heddle, or will after the engine's restart. */
+    hostUses({ upstream, forwardZones }: Pick<AgentOptions, "upstream" | "forwardZones">): Partial<HostUses> {
+      if (!isServing()) return {};
+      const further = (setting?.()?.servers ?? [])
+        .filter((each) => each !== gateway4 && isIp(each))
+        .map(parseIp);
+      const ofZones = forwardZones.flatMap(({ servers }) => servers.map(({ address }) => address));
+      return {
+        dnsLinks: bridges.list(),
+        engineDns: {
+          further,
+          ofZones,
+          ...(upstream && { upstream: upstream.map(({ address }) => address) }),
+        },
+      };
+    },
     rows(containers: readonly ContainerFacts[], spansHosts: (network: string) => boolean): ComponentStatus[] {
       if (containers.length === 0) return [];
       const cutOff = lans.size > 0 && isServing() ? cutOffFromDns(containers, lans) : undefined;

@@ -25,10 +25,10 @@ import { rememberedSockets } from "./plugin-socket.ts";
 export const containersPart = agentPart({
   name: "docker-facts",
   needs: { journal: journalPart, engine: enginePart },
-  async open({ clock, log, teardown }, { journal, engine }) {
+  async open({ options, clock, log, teardown }, { journal, engine }) {
     const labels = await DockerLabels.open(journal, (error) => log.warn({ error }, "store labels"));
     const dns = engine && (await openEngineDns(engine, journal, clock, teardown));
-    const hostUses = () => (dns?.servedLinks().length ? { dnsLinks: dns.servedLinks() } : {});
+    const hostUses = () => dns?.hostUses(options) ?? {};
     return { value: { labels, dns }, ...(dns && { guests: dns.bridges, hostUses }) };
   },
 });

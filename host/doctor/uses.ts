@@ -67,6 +67,15 @@ export interface HostUses {
   readonly serviceRanges?: readonly Cidr[];
   /** Bridges of a container engine whose containers ask the agent for names. */
   readonly dnsLinks?: readonly { readonly link: string; readonly subnet: Cidr }[];
+  /** Present while Heddle is the first name server of a Docker Engine, or will be after its restart. */
+  readonly engineDns?: {
+    /** The engine's other name servers. */
+    readonly further: readonly Ip[];
+    /** The agent's `--upstream`; absent if it follows the host's resolv.conf. */
+    readonly upstream?: readonly string[];
+    /** The servers in the agent's `--forward`. */
+    readonly ofZones: readonly string[];
+  };
   /** The findings of the agent's container probes. */
   readonly probes?: ProbeFindings;
   /** Forwarding that an earlier release has turned on for all packets. */

@@ -79,6 +79,7 @@ function zoneItemsOf({ flow, trail }: Blocked): ZoneItems {
     case "direct":
     case "public":
     case "answers":
+    case "loopback":
     case "names":
       // A bridge of Docker stays in its zone, because `trusted` would open every port of the host to it.
       if (flow.linkPrefix !== undefined)

@@ -76,6 +76,12 @@ function matchesFor(flow: RequiredFlow): readonly Command[] {
       ]);
     case "answers":
       return ["udp", "tcp"].map((each) => [...toContainers, "-p", each, "--sport", "53"]);
+    case "loopback": {
+      const ports = packet.sourcePort
+        ? ["--sport", "53", "-m", "conntrack", "--ctstate", "ESTABLISHED"]
+        : ["--dport", "53"];
+      return [[hook === "output" ? "-o" : "-i", "lo", "-d", to, "-p", protocol, ...ports]];
+    }
     case "vxlan":
     case "wireguard":
     case "control":

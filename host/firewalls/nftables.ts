@@ -75,6 +75,20 @@ function ruleFor({ flow, filter, chain, before }: Blocked): Command {
       ];
     case "answers":
       return [...insert, ...toContainers, ...udpAndTcp, "sport", "53", "accept"];
+    case "loopback": {
+      const ports = flow.packet.sourcePort ? ["sport", "53", "ct", "state", "established"] : ["dport", "53"];
+      return [
+        ...insert,
+        hook === "output" ? "oifname" : "iifname",
+        "lo",
+        ip,
+        "daddr",
+        to,
+        protocol,
+        ...ports,
+        "accept",
+      ];
+    }
     case "vxlan":
     case "wireguard":
     case "control":

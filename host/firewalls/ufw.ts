@@ -43,6 +43,7 @@ function fixFor(blocked: Blocked): Fix {
       return allow("in", "on", inLink, "out", "on", tunnelExit(flow, "+"));
     case "direct":
       return allow("in", "on", inLink, "out", "on", containers, "from", `${flow.pool}`);
+    case "loopback":
     case "replies":
     case "public":
       return inRulesFile(blocked);

@@ -10,6 +10,8 @@ const headerLength = 8;
 const floatingMetric = 7272;
 /** IFA_F_TEMPORARY and IFA_F_TENTATIVE. */
 const temporaryOrTentative = 0x01 | 0x40;
+/** IFA_F_DEPRECATED. */
+const deprecated = 0x20;
 const forever = 2 ** 32 - 1;
 
 export function familyNumber(family: Family): number {
@@ -27,10 +29,11 @@ export function writeAddress(
   writer.u8(familyNumber(family)).u8(entry.prefix).u8(0).u8(scope).u32(entry.linkIndex);
   writer.attribute(ifa.local, bytes).attribute(ifa.address, bytes);
   if (family === 6) writer.attributeU32(ifa.flags, noDuplicateDetection | (floating ? noPrefixRoute : 0));
-  if (!floating) return;
+  if (!floating && !entry.isDeprecated) return;
   // `struct ifa_cacheinfo`: the preferred and the valid lifetime, and two times that Linux sets.
-  const lifetimes = Uint32Array.of(0, floating.lifetimeSeconds ?? forever, 0, 0);
-  writer.attribute(ifa.lifetimes, new Uint8Array(lifetimes.buffer)).attributeU32(ifa.metric, floatingMetric);
+  const lifetimes = Uint32Array.of(0, floating?.lifetimeSeconds ?? forever, 0, 0);
+  writer.attribute(ifa.lifetimes, new Uint8Array(lifetimes.buffer));
+  if (floating) writer.attributeU32(ifa.metric, floatingMetric);
 }
 
 /** @throws KERNEL_BAD_MESSAGE */
@@ -58,5 +61,6 @@ export function readAddress(body: Buffer): Address {
     prefix: body.readUInt8(1),
     scope,
     ...(isUnstable && { isUnstable }),
+    ...(familyOf(ip) === 6 && (body.readUInt8(2) & deprecated) !== 0 && { isDeprecated: true }),
   };
 }

@@ -39,7 +39,12 @@ export function requestOf(operation: EntryOperation, indexOf: (ref: LinkRef) => 
     }
     case "address.put":
     case "address.delete": {
-      const entry = { linkIndex: indexOf(operation.link), ip: operation.ip, prefix: operation.prefix };
+      const entry = {
+        linkIndex: indexOf(operation.link),
+        ip: operation.ip,
+        prefix: operation.prefix,
+        ...(operation.isDeprecated && { isDeprecated: operation.isDeprecated }),
+      };
       const write = (writer: MessageWriter) =>
         writeAddress(writer, entry, operation.scope, operation.floating);
       return operation.op === "address.put"

@@ -116,6 +116,37 @@ describe("a host that joins the fabric", () => {
   let host: Host;
   afterEach(() => host.end());
 
+  test("keeps its own IPv6 address as the source for the outside, also while that is deprecated", async () => {
+    host = new Host();
+    const lifetime = (verb: string, seconds: string) =>
+      host.run(`ip address ${verb} 2001:db8:1::1/64 dev up0 nodad preferred_lft ${seconds}`);
+    const sources = () =>
+      ["2001:db8:9::1", "fd00:1:2::5", "fd00:1:1::5"].map(
+        (to) => /src (\S+)/.exec(host.run(`ip route get ${to}`))?.[1],
+      );
+    const expected = ["2001:db8:1::1", "fd00:1:1::", "fd00:1:1::"];
+    lifetime("add", "0");
+    host.run("ip route add default via fe80::1 dev up0");
+    const reconciler = await host.join();
+    expect(sources()).toEqual(expected);
+    for (const seconds of ["forever", "0"]) {
+      lifetime("change", seconds);
+      await expect.poll(sources).toEqual(expected);
+      expect((await reconciler.dryRun()).words).toEqual([]);
+    }
+  });
+
+  test("leaves the anycast address of its uplink's prefix to the routers there", async () => {
+    host = new Host();
+    host.run("ip address add 2001:db8:1::1/64 dev up0 nodad; ip route add default via fe80::1 dev up0");
+    const reconciler = await host.join();
+    expect(host.run("ip route get 2001:db8:1::")).toMatch(/^2001:db8:1:: .*dev up0/);
+    expect(host.run("ip route get fd00:1:1::5 from 2001:db8:9::1 iif up0")).toContain(
+      `dev ${spec.hostIfname}`,
+    );
+    expect((await reconciler.dryRun()).words).toEqual([]);
+  });
+
   test("keeps the default routes that routers advertise on any link, and gets those of links that come later", async () => {
     host = new Host();
     const learns = (link: string) =>

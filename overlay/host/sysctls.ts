@@ -7,6 +7,9 @@
  * - `accept_ra` 2 where it is 1. With forwarding on, Linux ignores router advertisements on every link with 1:
  *   it drops the default routes learned from them and learns no new ones. This applies only if Heddle enabled
  *   forwarding; a host that already forwarded has the routes it needs.
+ * - IPv6 `forwarding` 0 on the uplinks, while only Heddle forwards. The host's setting alone decides whether packets pass. That
+ *   of a link makes the host a router there, which takes the first address of each prefix as its anycast address (RFC 4291
+ *   section 2.6.1), and answers its neighbours for it. The real router may have that address.
  * - Loose `rp_filter` on links on which the fabric's packets arrive. Strict filtering drops packets whose
  *   return path is another link, for example between a host's own address and a remote container. Linux uses
  *   the larger value of `all` and the link, and 2 is loose.
@@ -28,7 +31,14 @@ import {
 import { isDevice, isOurs } from "../entry/ownership.ts";
 import type { NodeObserved } from "../observed/observed.ts";
 import { underlayLinks } from "../underlay.ts";
-import { forwardedFamilies, forwardingKeys, hostForwarder, planForwarding } from "./forwarding.ts";
+import {
+  forwardedFamilies,
+  forwardingKeys,
+  hostForwarder,
+  linkForwarder,
+  planForwarding,
+} from "./forwarding.ts";
+import { ipv6Uplinks } from "./own-source.ts";
 
 type Path = readonly string[];
 
@@ -80,7 +90,29 @@ export function planSysctls(desired: NodeDesired, observed: NodeObserved): Kerne
     ...devices,
     ...desired.endpoints.flatMap(({ hostIfname }) => links.get(hostIfname) ?? []),
   ];
-  return [...operations, ...forwarded.flatMap((family) => planForwarding(family, carrying, observed))];
+  return [
+    ...operations,
+    ...planForwarding(4, carrying, observed),
+    ...(forwarded.includes(6) ? planIpv6Forwarding(carrying, observed) : []),
+  ];
+}
+
+function planIpv6Forwarding(carrying: readonly Link[], observed: NodeObserved): KernelOperation[] {
+  const forwarder = hostForwarder(6, observed.sysctls);
+  const indexes = forwarder === "others" ? [] : ipv6Uplinks(observed);
+  const isUplink = ({ index }: Link) => indexes.includes(index);
+  // Turning the host's setting on changes every link.
+  const getsMark = (link: Link) => linkForwarder(6, link) === (forwarder === "nobody" ? "nobody" : "heddle");
+  return [
+    ...planForwarding(
+      6,
+      carrying.filter((link) => !isUplink(link)),
+      observed,
+    ),
+    ...observed.links
+      .filter((link) => isUplink(link) && getsMark(link))
+      .map(({ name }) => putSetting(name, "ipv6/forwarding", 0)),
+  ];
 }
 
 /** Links of the host that carry packets of the fabric. */

@@ -68,13 +68,29 @@ export function deleteTable(name = nftTableName, family: string = nftFamily): un
   return [{ add: named }, { delete: named }];
 }
 
+/**
+ * UDP keeps its port while that is free, as on Docker's bridge: a program that learns its outside port from a STUN server
+ * expects its peers to see the same one (RFC 4787, REQ-1). Two kinds of packets get random ports:
+ *
+ * - TCP, because two connections that choose the same free port at once lose a SYN.
+ * - UDP from the port of one of the node's tunnels. The packets of other nodes could otherwise match the container's flow
+ *   as its replies, and the container would receive them.
+ */
 function masquerading(): NftObject[] {
-  return protocols.map(([family, ip]) =>
-    rule(
-      "source_nat",
+  const randomized = [
+    match("==", { meta: { key: "l4proto" } }, "tcp"),
+    match("==", field("udp", "sport"), "@own_ports"),
+  ];
+  return protocols.flatMap(([family, ip]) => {
+    const leaves = [
       match("==", field(ip, "saddr"), `@masquerade${family}`),
       match("!=", field(ip, "daddr"), `@pools${family}`),
-      { masquerade: { flags: "fully-random" } },
-    ),
-  );
+    ];
+    return [
+      ...randomized.map((kind) =>
+        rule("source_nat", ...leaves, kind, { masquerade: { flags: "fully-random" } }),
+      ),
+      rule("source_nat", ...leaves, { masquerade: null }),
+    ];
+  });
 }

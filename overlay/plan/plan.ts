@@ -13,6 +13,7 @@ import {
   isSameEntry,
   type TableEntry,
 } from "../entry/table-entry.ts";
+import { planOwnSource } from "../host/own-source.ts";
 import { planSysctls } from "../host/sysctls.ts";
 import { kernelHasIpv6 } from "../observed/kernel-entries.ts";
 import type { NodeObserved } from "../observed/observed.ts";
@@ -59,6 +60,7 @@ export function planDesign(
     ...devices.puts,
     ...endpointLinks(design, observed, spared, devices.gone),
     ...puts,
+    ...planOwnSource(desired, design.entries, observed, devices.gone),
     ...deletes,
     ...devices.deletes,
     ...orphans.map((link): KernelOperation => ({ op: "link.delete", link: link.index })),

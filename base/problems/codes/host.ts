@@ -30,6 +30,8 @@ export const hostProblems = {
   "host-ports": {},
   /** systemd-resolved has no name server but the host itself. */
   "host-resolver": {},
+  /** Heddle precedes a private name server in Docker's list, and does not forward to it. */
+  "host-engine-dns": {},
   /** Container runtimes use the network list of another CNI plugin. */
   "host-cni": {},
   /** The host loses probes of containers, and the cause is unknown. */

@@ -180,6 +180,19 @@ test("Docker's bridges need a rule for DNS while their containers ask Heddle", (
   ).toEqual([]);
 });
 
+test("the host's network needs rules for DNS while its containers ask Heddle, and --fix may add them", () => {
+  const closed = [":OUTPUT ACCEPT [0:0]", "-A OUTPUT -d 169.254.0.0/16 -j REJECT"];
+  const engineDns = { further: [], ofZones: [] };
+  expect(problems("filter", closed)).toEqual([]);
+  const [found, ...more] = findings("filter", closed, { engineDns });
+  expect(more).toEqual([]);
+  const rules = found?.safeFix?.commands.map((words) => `-A OUTPUT ${words.slice(4).join(" ")}`) ?? [];
+  expect(rules).toEqual(Array(4).fill(expect.stringContaining("-o lo -d 169.254.1.1 ")));
+  // iptables-save prints the length of the prefix.
+  const saved = rules.map((rule) => rule.replace("169.254.1.1", "169.254.1.1/32"));
+  expect(problems("filter", [...saved, ...closed], { engineDns })).toEqual([]);
+});
+
 test("an output filter that lets replies pass is no problem", () => {
   const closed = [":OUTPUT DROP [0:0]"];
   expect(problems("filter", closed).join()).toMatch(/blocks DNS of containers \| iptables -A OUTPUT -o hd\+/);

@@ -77,10 +77,11 @@ export const firewall: Check<FirewallFacts> = {
   },
 };
 
-/** firewalld and ufw have no commands for rules before routing. */
+/** firewalld and ufw have no commands for rules before routing, nor for loopback. */
 function ownerOf(blocked: Blocked): Firewall | undefined {
-  return (blocked.flow.packet.hook === "prerouting" ? [iptables, nftables] : firewalls).find(({ owns }) =>
-    owns(blocked),
+  const { kind, packet } = blocked.flow;
+  return (packet.hook === "prerouting" || kind === "loopback" ? [iptables, nftables] : firewalls).find(
+    ({ owns }) => owns(blocked),
   );
 }
 
@@ -142,7 +143,9 @@ function problem(by: Firewall, blocked: readonly Blocked[]): Finding[] {
   const warning = effects.length > 0 ? `; the fix ${effects.join(", and ")}` : "";
   const summary = `${by.name} blocks ${listed(blocked.map(({ flow }) => flow.purpose))}${warning}`;
   const { isSafe, ...fix } = by.open(blocked);
-  // A reply opens no connection.
-  const opensNothing = cautions.length === 0 && overruled.every(({ flow }) => flow.kind === "replies");
+  // A reply opens no connection, and no other machine sends on loopback.
+  const opensNothing =
+    cautions.length === 0 &&
+    overruled.every(({ flow: { kind } }) => kind === "replies" || kind === "loopback");
   return [isSafe && opensNothing ? fixedBy(summary, fix) : { summary, fix: shellLine(fix.commands) }];
 }

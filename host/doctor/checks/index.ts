@@ -5,6 +5,7 @@ import { clock } from "./clock.ts";
 import { cniOrder } from "./cni-order.ts";
 import { containerProbes, routingRule } from "./container-probes.ts";
 import { disk } from "./disk.ts";
+import { engineDns } from "./engine-dns.ts";
 import { firewall } from "./firewall.ts";
 import { forwarding } from "./forwarding.ts";
 import { ipsec } from "./ipsec.ts";
@@ -34,6 +35,7 @@ export const checks: readonly Check<any>[] = [
   underlayMtu,
   ports,
   nameLoop,
+  engineDns,
   cniOrder,
   containerProbes,
 ];

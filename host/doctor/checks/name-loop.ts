@@ -8,7 +8,7 @@ import type { Check } from "../check.ts";
 import { uplinkOf } from "../uplink.ts";
 
 /** Lists the servers of systemd-resolved, without those on loopback if it has others. */
-const upstreamFile = "/run/systemd/resolve/resolv.conf";
+export const resolvedServersFile = "/run/systemd/resolve/resolv.conf";
 const stub = "127.0.0.53";
 
 export interface ResolverFacts {
@@ -22,7 +22,7 @@ export const nameLoop: Check<ResolverFacts> = {
   name: "resolver",
   code: "host-resolver",
   read: (host) => {
-    const upstream = host.read(upstreamFile);
+    const upstream = host.read(resolvedServersFile);
     if (upstream === undefined) return undefined;
     const local = serversIn(host.read("/etc/resolv.conf") ?? "");
     return { local, upstream: serversIn(upstream), uplink: uplinkOf(host) };
@@ -41,7 +41,7 @@ export const nameLoop: Check<ResolverFacts> = {
   },
 };
 
-function serversIn(text: string): readonly Ip[] {
+export function serversIn(text: string): readonly Ip[] {
   return [...text.matchAll(/^nameserver\s+(\S+)/gm)]
     .map(([, address = ""]) => address.replace(/%.*$/, ""))
     .filter(isIp)

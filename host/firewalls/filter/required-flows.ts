@@ -17,7 +17,7 @@ import type { Packet } from "./packet-filter.ts";
 export interface RequiredFlow {
   readonly kind:
     | ("containers" | "outside" | "replies" | "tunnel" | "direct" | "public")
-    | ("names" | "answers" | "vxlan" | "wireguard" | "control");
+    | ("names" | "answers" | "loopback" | "vxlan" | "wireguard" | "control");
   /** Purpose of the traffic. */
   readonly purpose: string;
   readonly packet: Packet;
@@ -55,6 +55,7 @@ export function requiredFlows(
   const flows = [
     ...([4, 6] as const).flatMap((family) => containerFlows(uses, family, uplink)),
     ...bridgeQueries(uses),
+    ...(uses.engineDns ? hostNetworkDns() : []),
     ...(underlayLink === undefined ? [] : arrivingFlows(uses, underlayLink)),
     ...(uplink === undefined ? [] : nodeFlows(uses, uplink)),
   ];
@@ -194,6 +195,28 @@ function bridgeQueries({ dnsLinks = [] }: HostUses): RequiredFlow[] {
       inLink,
     },
   }));
+}
+
+/**
+ * A container in the host's network sends from the address that it asks, so queries and answers both go to that link-local
+ * address. Oracle Cloud's images reject it, with one rule per protocol.
+ */
+function hostNetworkDns(): RequiredFlow[] {
+  const ends = { from: containerDns.ip, to: containerDns.ip, isToHost: true, hasBenefitOfDoubt: true };
+  const passages = [
+    { hook: "output", inLink: "", outLink: "lo" },
+    { hook: "input", inLink: "lo" },
+  ] as const;
+  const directions = [{ port: containerDns.port }, { ...reply, sourcePort: containerDns.port, port: 45_678 }];
+  return containerDns.protocols.flatMap((protocol) =>
+    passages.flatMap((passage) =>
+      directions.map((direction) => ({
+        kind: "loopback",
+        purpose: "DNS of containers in the host's network",
+        packet: { ...ends, ...passage, ...direction, protocol },
+      })),
+    ),
+  );
 }
 
 function dnsFlows(container: Ip): RequiredFlow[] {

@@ -32,3 +32,13 @@ test("a bridge counts soon after it appears or gets its name, and no longer afte
   await clock.advance(10_000);
   expect(has("172.22.1.2")).toBe(false);
 });
+
+test("the list has a bridge soon after its first container has started", async () => {
+  const links: Record<string, string> = {};
+  const { clock, bridges } = host(links);
+  bridges.noteJoin();
+  expect(bridges.list()).toEqual([]);
+  links["docker0"] = "172.17.0.1/16";
+  await clock.advance(100);
+  expect(bridges.list()).toEqual([{ link: "docker0", subnet: "172.17.0.0/16" }]);
+});

@@ -5,7 +5,8 @@
  * The subnets come from the kernel, because an engine starts containers before it serves its API, as at every boot. Only
  * bridges with a name of the user's choice must be learned from the engine, and the caller stores those names.
  *
- * Cost: one getifaddrs(3) per `freshMs` while queries arrive, or per `missMs` while unknown clients ask.
+ * Cost: one getifaddrs(3) per `freshMs` while queries arrive, or per `missMs` while unknown clients ask or a container
+ * has just started.
  */
 import { type NetworkInterfaceInfo, networkInterfaces } from "node:os";
 import { type Cidr, cidrContains, cidrFromIp, type Ip, parseIpWithPrefix } from "../../../base/addr/index.ts";
@@ -27,6 +28,7 @@ export class EngineBridges {
   readonly #interfaces: () => NodeJS.Dict<readonly NetworkInterfaceInfo[]>;
   #bridges: readonly Bridge[] = [];
   #readAtMs = Number.NEGATIVE_INFINITY;
+  #joinedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock, interfaces = networkInterfaces) {
     this.#clock = clock;
@@ -35,7 +37,12 @@ export class EngineBridges {
 
   /** Returns the bridges that have a running container. */
   list(): readonly Bridge[] {
-    return this.#read(freshMs);
+    return this.#read(this.#clock.monotonicMs() - this.#joinedAtMs < freshMs ? missMs : freshMs);
+  }
+
+  /** Call it when a container has joined a network, whose bridge is then about to appear in `list`. */
+  noteJoin(): void {
+    this.#joinedAtMs = this.#clock.monotonicMs();
   }
 
   /** Returns the subnets as they were last read. */
@@ -45,7 +52,7 @@ export class EngineBridges {
 
   has(client: Ip): boolean {
     const isOnBridge = ({ subnet }: Bridge) => cidrContains(subnet, client);
-    return this.list().some(isOnBridge) || this.#read(missMs).some(isOnBridge);
+    return this.#read(freshMs).some(isOnBridge) || this.#read(missMs).some(isOnBridge);
   }
 
   #read(ageMaxMs: number): readonly Bridge[] {

@@ -16,7 +16,13 @@ type AddressOperation = Extract<KernelOperation, { readonly op: "address.put" | 
 export function putAddress(ns: MemoryNamespace, op: AddressOperation): void {
   const link = findLink(ns, op.link, op);
   if (op.prefix < 0 || op.prefix > familyBits(familyOf(op.ip))) throw refuse(op, "EINVAL");
-  const address = { linkIndex: link.index, ip: op.ip, prefix: op.prefix, scope: op.scope ?? 0 };
+  const address = {
+    linkIndex: link.index,
+    ip: op.ip,
+    prefix: op.prefix,
+    scope: op.scope ?? 0,
+    ...(op.isDeprecated && { isDeprecated: op.isDeprecated }),
+  };
   ns.addresses.set(addressKey(address), address);
   ns.changedEntry("address", { kind: "address", address, gone: false });
   if (link.up || familyOf(op.ip) === 4) addKernelRoutes(ns, address);

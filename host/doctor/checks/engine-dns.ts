@@ -1,0 +1,26 @@
+/**
+ * A name server in Docker's own list that containers no longer reach, because Heddle comes first and answers for every name.
+ * A public server knows the same names as any other, so only a private one counts.
+ */
+import { isPublicIp } from "../../../base/addr/index.ts";
+import type { Check } from "../check.ts";
+import { resolvedServersFile, serversIn } from "./name-loop.ts";
+
+export const engineDns: Check<{ readonly ofHost: readonly string[] }> = {
+  name: "docker dns",
+  code: "host-engine-dns",
+  read: (host) => ({
+    ofHost: ["/etc/resolv.conf", resolvedServersFile].flatMap((path) => serversIn(host.read(path) ?? "")),
+  }),
+  judge({ ofHost }, { engineDns }) {
+    const { further = [], upstream = ofHost, ofZones = [] } = engineDns ?? {};
+    const [first] = further;
+    if (first === undefined || isPublicIp(first) || [...upstream, ...ofZones].includes(first)) return [];
+    return [
+      {
+        summary: `Docker's containers ask Heddle before ${first}, and Heddle does not ask that server, so they miss the names that only it knows`,
+        fix: `start the agent with \`--upstream ${further.join(" ")}\`; if containers need no such name, remove the server from "dns" in Docker's daemon.json`,
+      },
+    ];
+  },
+};

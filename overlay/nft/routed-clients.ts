@@ -39,6 +39,7 @@ export interface Closure {
 
 export type ClosureInput = Pick<NodeDesired, "serviceRanges"> & { readonly closure?: Closure | undefined };
 
+export const routedClientsChain = "routed_clients";
 const toContainer = link("oifname", "==", `${hostPrefix}*`);
 
 /** Returns undefined if this node closes no network. */
@@ -56,7 +57,7 @@ export function closureOf(
 /** Rules for forwarded packets that open a connection, with their sets. They need the sets `nodes…` of outside-clients.ts. */
 export function routedClientRules(name: string, { closure, serviceRanges = [] }: ClosureInput): NftObject[] {
   if (!closure) return [];
-  return branch(name, [link("iifname", "!=", `${hostPrefix}*`)], "routed_clients", (target) => [
+  return branch(name, [link("iifname", "!=", `${hostPrefix}*`)], routedClientsChain, (target) => [
     ...publishedPorts(target, serviceRanges, pass),
     // The guests of this host, such as containers on docker0, count as their node. separation.ts can close that way.
     rule(

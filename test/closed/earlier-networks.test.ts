@@ -105,6 +105,16 @@ test("a server of the earlier release keeps the settings, and finds a declared n
 });
 
 test("after a rollback of the node, the earlier release takes the rules over and purges them", async () => {
+  const plan = fabric.heddle(
+    "h1",
+    "down",
+    "--rollback",
+    open.version,
+    "--dry-run",
+    "--data-dir",
+    host.dataDir,
+  );
+  expect(plan).toContain("release 0.8.0 will leave routed clients to the firewall");
   await fabric.install("h1", open, "--rollback", open.version);
   await expectOpen("shop", "office", "fresh");
   expect(sh(host, "iptables -S; ip6tables -S")).not.toContain("0x1800");

@@ -34,6 +34,8 @@ let vm: Machine;
 beforeAll(async () => {
   fabric = await PeerFabric.open();
   ({ gateway, other } = fabric);
+  // As beside a current Docker. A peer is no routed client.
+  other.run(other.heddle("network", "update", "demo", "--routed-clients", "closed"));
   near = await fabric.attach(gateway, "demo", { app: "web" });
   far = await fabric.attach(other, "demo", { app: "db" });
   foreign = await fabric.attach(other, "default");

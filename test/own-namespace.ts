@@ -9,7 +9,6 @@ import { basename, delimiter } from "node:path";
 import koffi from "koffi";
 import { expect, inject } from "vitest";
 import { cacheFolder } from "./lab/cache.ts";
-import { compiledEtcd } from "./lab/compiled-etcd.ts";
 import { insideSandbox, settleNamespaces } from "./world.ts";
 
 const cloneNewNs = 0x0002_0000;
@@ -38,6 +37,6 @@ if (insideSandbox()) {
   if (status !== 0) throw new Error(`prepare the namespaces of a test file: ${stderr}`);
   process.env["HOME"] = "/run/home";
   // Servers then run the etcd that operators install, and not that of Debian.
-  if (entries.includes(compiledEtcd.path))
-    process.env["PATH"] = compiledEtcd.path + delimiter + process.env["PATH"];
+  const etcd = entries.find((path) => basename(path).startsWith("etcd-"));
+  if (etcd) process.env["PATH"] = etcd + delimiter + process.env["PATH"];
 }

@@ -71,7 +71,7 @@ const demo = [
 ];
 
 /** The packages of `npm test`. */
-const quick = [...demo, cniPlugins, dnsmasq, etcd, need("etcd-client", "etcdctl", "administers etcd")];
+const quick = [...demo, cniPlugins];
 
 const needs: Readonly<Record<Purpose, readonly Need[]>> = {
   run: [nftables, netbase, curl, dig],
@@ -80,6 +80,9 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
   quick,
   test: [
     ...quick,
+    dnsmasq,
+    etcd,
+    need("etcd-client", "etcdctl", "administers etcd"),
     ...wireguard,
     ...distance,
     ...docker,

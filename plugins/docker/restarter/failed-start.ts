@@ -9,6 +9,8 @@ import { isTemporary } from "../../cni/failure.ts";
 export type FailureCause =
   /** Heddle refused for a reason that is worth retrying, or no agent responded. */
   | { readonly kind: "temporary" }
+  /** A network driver did not respond, and the engine does not say which. `networkIds` are those of the container. */
+  | { readonly kind: "unanswered"; readonly networkIds: readonly string[] }
   /** Heddle refused for another reason, such as a port that is taken. */
   | { readonly kind: "refused" }
   /** It shares namespaces of other containers (`--network container:NAME`), and one of them did not run. */
@@ -25,6 +27,8 @@ const text = z.string().catch("");
 
 const namespacesSchema = z.object({ NetworkMode: text, IpcMode: text, PidMode: text });
 
+const networksSchema = z.object({ Networks: z.record(z.string(), z.object({ NetworkID: text })) });
+
 const inspectionSchema = z.object({
   Id: z.string().min(1),
   Name: text,
@@ -32,10 +36,13 @@ const inspectionSchema = z.object({
   HostConfig: namespacesSchema.extend({
     RestartPolicy: z.object({ Name: z.enum(["always", "unless-stopped", "on-failure"]) }),
   }),
+  NetworkSettings: networksSchema.catch({ Networks: {} }),
 });
 
 /** The engine's words for a plugin that it does not find, and for a call without a response. */
-const noAgent = /plugin "heddle" not found|heddle[^\s"]*\.sock\/(?:Plugin|NetworkDriver|IpamDriver)\./;
+const noAgent = /plugin "heddle" not found|heddle[^\s"]*\.sock(?::|\/(?:Plugin|NetworkDriver|IpamDriver)\.)/;
+/** Later engines give every plugin this host name, and name its socket only if they cannot connect (moby, pkg/plugins/client.go). */
+const noDriver = /plugin\.moby\.localhost\/(?:NetworkDriver|IpamDriver)\.\w+": (?!dial )/;
 
 const retriedCodes: ReadonlySet<ErrorCode> = new Set([
   "DOCKER_ENGINE_STARTING",
@@ -53,15 +60,15 @@ const retriedCodes: ReadonlySet<ErrorCode> = new Set([
 export function readFailedStart(inspection: unknown): FailedStart | undefined {
   const parsed = inspectionSchema.safeParse(inspection);
   if (!parsed.success) return undefined;
-  const { Id: id, Name, State, HostConfig } = parsed.data;
-  const cause = causeOf(State.Error, sharedWith(HostConfig));
+  const { Id: id, Name, State, HostConfig, NetworkSettings } = parsed.data;
+  const cause = causeOf(State.Error, sharedWith(HostConfig), idsOf(NetworkSettings));
   return cause && { id, name: Name.replace(/^\//, ""), error: State.Error, cause };
 }
 
 const runningSchema = z.object({
   State: z.object({ Status: z.literal("running") }),
   HostConfig: namespacesSchema,
-  NetworkSettings: z.object({ Networks: z.record(z.string(), z.object({ NetworkID: text })) }),
+  NetworkSettings: networksSchema,
 });
 
 export interface RunningContainer {
@@ -76,18 +83,27 @@ export function readRunning(inspection: unknown): RunningContainer | undefined {
   if (!parsed.success) return undefined;
   const { NetworkSettings, HostConfig } = parsed.data;
   return {
-    networkIds: Object.values(NetworkSettings.Networks).map(({ NetworkID }) => NetworkID),
+    networkIds: idsOf(NetworkSettings),
     sharesWith: sharedWith(HostConfig),
   };
+}
+
+function idsOf({ Networks }: z.infer<typeof networksSchema>): readonly string[] {
+  return Object.values(Networks).map(({ NetworkID }) => NetworkID);
 }
 
 function sharedWith({ NetworkMode, IpcMode, PidMode }: z.infer<typeof namespacesSchema>): readonly string[] {
   return [NetworkMode, IpcMode, PidMode].flatMap((mode) => /^container:(.+)/.exec(mode)?.[1] ?? []);
 }
 
-function causeOf(error: string, on: readonly string[]): FailureCause | undefined {
+function causeOf(
+  error: string,
+  on: readonly string[],
+  networkIds: readonly string[],
+): FailureCause | undefined {
   const code = error.match(/\b[A-Z]+(?:_[A-Z]+)+(?=: )/g)?.find(isErrorCode);
   if (code) return { kind: isTemporary(code) || retriedCodes.has(code) ? "temporary" : "refused" };
   if (noAgent.test(error)) return { kind: "temporary" };
+  if (noDriver.test(error)) return { kind: "unanswered", networkIds };
   return on.length > 0 && /non[ -]running container/.test(error) ? { kind: "dependent", on } : undefined;
 }

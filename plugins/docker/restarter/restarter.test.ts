@@ -5,6 +5,9 @@ import { Restarter, restarterLimits } from "./restarter.ts";
 
 const fenced = "remote: IPAM_FENCED: allocate address: no server has confirmed the node lease";
 const portTaken = "driver failed programming external connectivity: remote: DOCKER_PORT_TAKEN: publish 8080";
+const noSocket = (path: string) =>
+  `legacy plugin: Post "http://plugin.moby.localhost/Plugin.Activate": dial unix ${path}: connect: connection refused`;
+const noReply = 'Post "http://plugin.moby.localhost/IpamDriver.RequestAddress": context deadline exceeded';
 
 interface Container {
   status: string;
@@ -87,6 +90,9 @@ test.each([
     "a stopped agent",
     { error: 'Post "http://%2Frun%2Fheddle%2Fdocker.sock/IpamDriver.RequestAddress": EOF' },
   ],
+  ["a stopped agent on Docker 29", { error: noSocket("/run/docker/plugins/heddle.sock") }],
+  ["a stopped agent behind a spec file", { error: noSocket("/run/heddle/docker.sock") }],
+  ["a silent agent on Docker 29", { error: noReply }],
   ["an exhausted pool", { error: "remote: IPAM_POOL_EXHAUSTED: take an address" }],
 ])("it starts a container with %s", async (_, container) => {
   const { node, pass } = setUp({ web: container });
@@ -100,6 +106,8 @@ test.each([
   ["never ran", { status: "created" }],
   ["has a port that is taken", { error: portTaken }],
   ["lacks another plugin", { error: 'plugin "weave" not found' }],
+  ["cannot connect to another plugin", { error: noSocket("/run/docker/plugins/weave.sock") }],
+  ["got no reply in another plugin's network", { error: noReply, networkMode: "weave" }],
   ["lacks a volume", { error: "error while mounting volume: NFS_ERROR: no such device" }],
   ["needs a stopped container", { error: "non running container", networkMode: "container:other" }],
 ])("it leaves a container alone that %s", async (_, container) => {

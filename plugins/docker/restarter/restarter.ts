@@ -128,7 +128,7 @@ export class Restarter {
     // address still belongs to an earlier node lease.
     const waiting = new Map<string, FailedStart>();
     for (const each of failed)
-      if (each.cause.kind === "temporary" || this.#waiting.has(each.id) || (await this.#wasTooEarly(each)))
+      if (this.#isTemporary(each) || this.#waiting.has(each.id) || (await this.#wasTooEarly(each)))
         waiting.set(each.id, each);
     // The iteration includes the entries that it adds, so it follows chains of any length.
     for (const needed of waiting.values())
@@ -140,6 +140,12 @@ export class Restarter {
           reason: error,
         });
     this.#waiting = waiting;
+  }
+
+  #isTemporary({ cause }: FailedStart): boolean {
+    return cause.kind === "unanswered"
+      ? cause.networkIds.some(this.#options.isOwnNetwork)
+      : cause.kind === "temporary";
   }
 
   /** An engine starts all containers at once, so one can fail while the driver still attaches the one that it needs. */

@@ -72,6 +72,11 @@ export function routedClientRules(name: string, { closure, serviceRanges = [] }:
       const verdict = closure.filtered.includes(family) ? [addMark(closedMark)] : refuse("routed-client");
       const close = (...way: readonly NftObject[]) =>
         rule(target, is("daddr", "unrouted"), ...way, ...verdict);
+      // A shared pool also contains machines of the host's LANs, so there only a tunnel shows that a container is meant.
+      const toOtherNodes = [
+        [link("oifname", "==", tunnelLinks)],
+        ...["direct", "bgp"].map((set) => [is("daddr", set), is("daddr", "unshared")]),
+      ];
       return [
         addressSet(`unrouted${family}`, family, closure.pools),
         // source-table.ts has checked that this source may arrive here.
@@ -83,7 +88,9 @@ export function routedClientRules(name: string, { closure, serviceRanges = [] }:
         // A service address. The node of the instance would take its client for this node.
         close(isTranslated),
         // The replies to a network without masquerading may enter at any node, and only the container's node knows their flows.
-        close(link("oifname", "==", tunnelLinks), match("!=", field(ip, "daddr"), `@unmasqueraded${family}`)),
+        ...toOtherNodes.map((way) =>
+          close(...way, match("!=", field(ip, "daddr"), `@unmasqueraded${family}`)),
+        ),
       ];
     }),
   ]);

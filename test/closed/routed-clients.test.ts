@@ -132,7 +132,9 @@ test.each([
   // Without Docker, a node is as open as its firewall.
   await reaches(h3.client, members[2].ips);
   expect(
-    (await Promise.all([openWays([h1, h2, h3], guarded), openWays([h1, h2], [service])])).flat(),
+    (
+      await Promise.all([openWays([h1, h2, h3], guarded), openWays([h1, h2], [service, ...members[2].ips])])
+    ).flat(),
   ).toEqual([]);
 
   await setRoutedClients(name, "closed");

@@ -20,7 +20,7 @@ const usage = `npm run release [-- OPTION…]    build the files of a release, w
   --tag v0.9.0    build from this tag, which must be checked out; without it, the build is a trial
   --part NAME     build only this part: ${parts.map(({ name }) => name).join(", ")}; can be repeated
   --arch NAME     build only for ${architectures.map(({ debian }) => debian).join(" or ")}
-  --output DIR    write the files there instead of dist/assets/TAG, or dist/assets/trial
+  --output DIR    write the files there instead of dist/assets/TAG, or dist/assets/trial-VERSION
   --fast          compress lightly, for a trial
   --publish       create the release of the tag on GitHub, if the folder then has all its files
 `;
@@ -51,7 +51,7 @@ function main(): void {
   if (tag !== undefined) checkTag(tag, changelog);
   checkNeeds([...selected.flatMap(({ needs }) => needs), ...(publish ? [github] : [])]);
 
-  const output = resolve(values.output ?? join(root, "dist/assets", tag ?? "trial"));
+  const output = resolve(values.output ?? join(root, "dist/assets", tag ?? `trial-${version}`));
   mkdirSync(output, { recursive: true });
   for (const part of selected) {
     process.stderr.write(`${Math.round(process.uptime())} s: building the ${part.name}\n`);

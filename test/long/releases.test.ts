@@ -293,8 +293,15 @@ describe("a feature that a host lacks", () => {
     for (const stream of closed) await stream.flows();
   });
 
-  test("closes no container after a forced rollback, leaves nothing behind, and the status names the node", async () => {
+  test("leaves no link, route or BIRD of a backend behind in a forced rollback", async () => {
     await start(current, allBackends);
+    await fabric.down("h2", "--rollback", "0.1.0", "--force");
+    expect(await fabric.purge("h2", first)).toEqual([]);
+    expect(existsSync(join(fabric.host("h2").runDir, "bird.pid"))).toBe(false);
+  });
+
+  test("closes no container after a forced rollback, and the status names the node", async () => {
+    await start(current, backendsOfFirst);
     await addPolicy();
     await addService();
     await expect(fabric.down("h2", "--rollback", "0.1.0")).rejects.toThrow("lacks network policies");
@@ -304,7 +311,6 @@ describe("a feature that a host lacks", () => {
       await reports(name, "degraded", "h2 (0.1.0) lacks network policies");
     await expectNewContainersTalk("vxlan");
     expect(await fabric.purge("h2", first)).toEqual([]);
-    expect(existsSync(join(fabric.host("h2").runDir, "bird.pid"))).toBe(false);
   });
 
   test("gives an earlier node that joins later no address in a network that it cannot encrypt", async () => {

@@ -1,20 +1,17 @@
 /**
  * Sends one question to several name servers. The next server is asked when one fails, or in parallel when one takes
- * much longer than usual (hedging). The first good answer is used. The caller limits the number of hedges.
+ * much longer than usual (hedging). The caller limits the number of hedges.
  *
- * A site often lists its own server before a public one, and the C library asks the second only if the first fails. So NXDOMAIN
- * of another server counts only when the operator's first one has failed.
+ * A site often lists its own server before a public one, which knows other names and other addresses. As in the C library, an
+ * answer therefore counts only when the servers before it have failed. A hedge has the next answer ready by then.
  */
 import type { Clock, Timer } from "../../base/clock/index.ts";
 import type { Message, Question } from "../wire/message.ts";
-import { rcodes } from "../wire/numbers.ts";
 import { isAnswer, type QueryBits, type Upstream } from "./upstream.ts";
 
 export interface HedgingOptions {
   readonly clock: Clock;
   readonly triesMax: number;
-  /** The first server in the operator's order that is not suspended. */
-  readonly preferred: Upstream | undefined;
   readonly hedgeMinMs: number;
   /** Also asks servers that forward questions back to us. */
   readonly evenIfTheyLoop: boolean;
@@ -25,21 +22,10 @@ export interface HedgingOptions {
 
 /** The hedging delay, as a multiple of a server's usual response time. */
 const hedgeFactor = 3;
-/** The first server in order is used unless another one is faster by this factor. */
-const slowFactor = 2;
-const slowMs = 20;
 
-/** Keeps the given order, except that much slower servers come after the others, and suspended ones last. */
+/** Keeps the given order, except that suspended servers come last. */
 export function inOrder(upstreams: readonly Upstream[]): Upstream[] {
-  const available = upstreams.filter(({ isSuspended }) => !isSuspended);
-  const limitMs = Math.min(...available.map(({ roundTripMs }) => roundTripMs)) * slowFactor + slowMs;
-  const isSlow = ({ roundTripMs }: Upstream) => roundTripMs > limitMs;
-  const slow = available.filter(isSlow).toSorted((a, b) => a.roundTripMs - b.roundTripMs);
-  return [
-    ...available.filter((each) => !isSlow(each)),
-    ...slow,
-    ...upstreams.filter(({ isSuspended }) => isSuspended),
-  ];
+  return upstreams.toSorted((a, b) => Number(a.isSuspended) - Number(b.isSuspended));
 }
 
 /** Returns the best reply, or throws the last failure. @param upstreams at least one, best first */
@@ -49,18 +35,21 @@ export function askSeveral(
   bits: QueryBits,
   options: HedgingOptions,
 ): Promise<Message> {
-  const { clock, triesMax, preferred, hedgeMinMs, evenIfTheyLoop, mayHedge, endHedge } = options;
+  const { clock, triesMax, hedgeMinMs, evenIfTheyLoop, mayHedge, endHedge } = options;
   let started = 0;
   let open = 0;
   let hedges = 0;
   let last: Message | undefined;
   let failure: unknown;
   let timer: Timer | undefined;
-  let ofPreferred: Promise<Message> | undefined;
-  const confirmed = async (denial: Message) => {
-    ofPreferred ??= preferred?.ask(question, bits, evenIfTheyLoop);
-    const reply = await ofPreferred?.catch(() => undefined);
-    return reply && isAnswer(reply) ? reply : denial;
+  /** The first attempt at each server that is expected to answer. */
+  const attempts = new Map<Upstream, Promise<Message | undefined>>();
+  const firstAnswer = async (from: Upstream, answer: Message) => {
+    for (const upstream of upstreams.slice(0, upstreams.indexOf(from))) {
+      const reply = await attempts.get(upstream);
+      if (reply && isAnswer(reply)) return reply;
+    }
+    return answer;
   };
   return new Promise<Message>((resolve, reject) => {
     const end = (settle: () => void) => {
@@ -86,12 +75,14 @@ export function askSeveral(
         });
       }
       const asking = upstream.ask(question, bits, evenIfTheyLoop);
-      if (upstream === preferred) ofPreferred ??= asking;
+      if (!upstream.isSuspended && !attempts.has(upstream))
+        attempts.set(
+          upstream,
+          asking.catch(() => undefined),
+        );
       asking.then(
         (reply) => {
-          if (reply.rcode === rcodes.NXDOMAIN && upstream !== preferred)
-            return end(() => resolve(confirmed(reply)));
-          if (isAnswer(reply)) return end(() => resolve(reply));
+          if (isAnswer(reply)) return end(() => resolve(firstAnswer(upstream, reply)));
           last = reply;
           failed();
         },

@@ -276,7 +276,6 @@ export class UpstreamForwarder implements Forwarder {
       const options = {
         clock,
         triesMax: evenIfTheyLoop ? all.length : triesMax,
-        preferred: others.find(({ isSuspended }) => !isSuspended),
         hedgeMinMs,
         evenIfTheyLoop,
         mayHedge: () => this.#hedges < hedgesMax && ++this.#hedges > 0,

@@ -93,20 +93,25 @@ describe("a server that does not reply", () => {
 });
 
 describe("a slow server", () => {
-  test("gets help from the next server, within the limit of hedges", async () => {
+  test("has the next server asked meanwhile, within the limit of hedges", async () => {
     const mute = await upstream(() => undefined);
     const quick = await upstream(answers("192.0.2.2"));
-    const bound = { timeoutMs: 2000, hedgeMinMs: 20, pauseMinMs: 60_000 };
-    const { ask } = forwarder([mute, quick], bound);
-    expect((await ask("a.example")).ips).toEqual(["192.0.2.2"]);
-    expect(mute.seen).toHaveLength(1);
-    const without = forwarder([mute, quick], { ...bound, hedgesMax: 0, timeoutMs: 150 });
-    const startMs = performance.now();
-    expect((await without.ask("a.example")).ips).toEqual(["192.0.2.2"]);
-    expect(performance.now() - startMs).toBeGreaterThan(140);
+    const bound = { timeoutMs: 500, hedgeMinMs: 20, pauseMinMs: 60_000 };
+    const { made, ask } = forwarder([mute, quick], { ...bound, timeoutMs: 2000 });
+    const asking = ask("a.example");
+    await expect.poll(() => quick.seen.length).toBe(1);
+    expect(made.stats().upstreams[0]?.rests).toBe(false);
+    expect((await asking).ips).toEqual(["192.0.2.2"]);
+    expect([mute.seen.length, quick.seen.length]).toEqual([1, 1]);
+
+    const without = forwarder([mute, quick], { ...bound, hedgesMax: 0 });
+    const waiting = without.ask("a.example");
+    await expect.poll(() => quick.seen.length).toBe(2);
+    expect(without.made.stats().upstreams[0]?.rests).toBe(true);
+    expect((await waiting).ips).toEqual(["192.0.2.2"]);
   });
 
-  test("decides whether a name exists if it is the first one, unless it fails", async () => {
+  test("decides whether a name exists and which address it has, unless it fails", async () => {
     const denying = await upstream((query) => ({ ...query, response: true, rcode: rcodes.NXDOMAIN }));
     // A truncated reply makes it slower than the hedge, which starts at once.
     const slow = await upstream(
@@ -116,8 +121,10 @@ describe("a slow server", () => {
     const bound = { timeoutMs: 300, hedgeMinMs: 0, pauseMinMs: 60_000 };
     const silent = await upstream(() => undefined);
     expect((await forwarder([silent, denying], bound).ask("a.example")).message.rcode).toBe(rcodes.NXDOMAIN);
-    const { ask } = forwarder([slow, denying], { ...bound, timeoutMs: 60_000 });
-    expect((await ask("a.example")).ips).toEqual(["192.0.2.1"]);
+    for (const next of [denying, await upstream(answers("192.0.2.2"))]) {
+      const { ask } = forwarder([slow, next], { ...bound, timeoutMs: 60_000 });
+      for (const name of ["a.example", "b.example"]) expect((await ask(name)).ips).toEqual(["192.0.2.1"]);
+    }
   });
 });
 

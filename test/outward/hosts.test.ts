@@ -127,7 +127,7 @@ function routerAt(ip: string): Omit<Resolvers, "name"> {
 
 const resolvers: readonly Resolvers[] = [
   {
-    name: "a distant server with the site's names, before a near one without them",
+    name: "a distant server with the site's names, before a near one that lacks them or has other addresses",
     lines: asking(nameServers.distant, nameServers.public),
     survey: onlyNames,
   },

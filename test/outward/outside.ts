@@ -83,7 +83,7 @@ export async function startOutside(lab: Lab): Promise<void> {
     host.start([...dnsmasq, "--local=/#/", "--bind-interfaces", `--listen-address=${ips}`, ...zone]);
   const started = [
     serve([...Object.values(ofSite), ...Object.values(standIns)], [...publicZone, ...siteZone]),
-    serve([publicServer], publicZone),
+    serve([publicServer], [...publicZone, `--host-record=files.corp.example,${servers[4][0]}`]),
   ];
   const mirror = join(import.meta.dirname, "mirror.ts");
   await ready(host.start([process.execPath, mirror, distant, nameServers.site, ...mirrored]));

@@ -1,12 +1,14 @@
 import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
+import { systemClock } from "../../base/clock/index.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
+import { call, startApi } from "../../test/fixtures/api.ts";
 import { kvKey } from "../keys.ts";
 import { Registry } from "../registry.ts";
 import { RegistryWriter } from "../registry-writer.ts";
 import { encodeKv } from "./kv-codec.ts";
-import { treeParts, treeWholeKeysMax } from "./large-trees.ts";
+import { treeKeysMax, treeParts, treeWholeKeysMax } from "./large-trees.ts";
 
 test("the parts of a folder are small, stay within it, and leave only keys that begin many others", () => {
   const name = fc.string({
@@ -53,4 +55,24 @@ test.for([
   await new RegistryWriter({ store, registry, clock }).kvDeleteTree("jobs/");
   expect(seen).toEqual(steps);
   expect(registry.kvKeys("")).toEqual(["jobs", "jobs0"]);
+});
+
+test("a transaction that deletes too many keys is refused whole, and longer prefixes work", async () => {
+  const store = new MemoryStore({ clock: systemClock });
+  const value = encodeKv({ flags: 0n, lockIndex: 0, value: Buffer.alloc(0) });
+  const keys = Array.from(
+    { length: treeKeysMax + 1 },
+    (_, at) => `${at < 100_000 ? "jobs-old" : "jobs"}/${at}`,
+  );
+  await store.replace({ items: keys.map((key) => ({ key: kvKey(key), value })), replaces: () => true });
+  const api = await startApi({ store });
+  const trees = (...prefixes: string[]) => prefixes.map((Key) => ({ KV: { Verb: "delete-tree", Key } }));
+  const refused = await call(api, "PUT /v1/txn", trees("jobs/", "jobs-old/"));
+  expect(refused.text).toMatch(
+    /more than 250000 keys; delete them in several requests, with longer prefixes/,
+  );
+  expect(api.registry.kvKeys("jobs")).toHaveLength(keys.length);
+  // Keys below several prefixes count once.
+  await call(api, "PUT /v1/txn", trees("jobs-", "jobs-o", "jobs-ol", "jobs-old", "jobs-old/"));
+  expect(api.registry.kvKeys("jobs")).toHaveLength(keys.length - 100_000);
 });

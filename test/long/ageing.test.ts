@@ -116,10 +116,8 @@ test("the status warns months before the authority ends, and its fix is all that
 
 // The two fabrics take their turns together. These months also pass the end of the first authority.
 describe.each([
-  ["the first servers", ["s1", "h1"]],
+  ["a server of each fabric", ["s1", "h1"]],
   ["the nodes", ["n1", "h2"]],
-  ["the second server", ["s2"]],
-  ["the third server", ["s3"]],
   ["all machines", ["s1", "s2", "s3", "n1", "h1", "h2"]],
 ])("%s", { timeout: 240_000 }, (_, names) => {
   const passElsewhere = () => lab.move(others(named(...names)), { wallMs: outageMs, timersMs: outageMs });

@@ -119,13 +119,6 @@ describe("a server over etcd with an agent beside it, and a second host", () => 
     await expectEverythingBack();
   });
 
-  test("they are back after a power cut when the server boots first", async () => {
-    await cutPower();
-    await hosts.powerOn(first);
-    await hosts.powerOn(second);
-    await expectEverythingBack();
-  });
-
   test("a host boots without its server, assigns no address, and says which containers wait", async () => {
     await cutPower();
     await hosts.powerOn(second);

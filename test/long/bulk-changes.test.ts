@@ -5,7 +5,6 @@
  */
 import { afterAll, beforeAll, describe, expect, onTestFailed, test } from "vitest";
 import { ApiClient } from "../../api/index.ts";
-import { registryLimits } from "../../registry/index.ts";
 import { besideClients, peakMiB } from "../lab/bystanders.ts";
 import { ready, waitFor } from "../lab/command.ts";
 import { GrownFabric, hasRecordedVoters } from "../lab/grown-fabric.ts";
@@ -176,22 +175,6 @@ function bulkChanges(): void {
     await expectEverywhere("catalog/service/web", 0);
   });
 }
-
-test(
-  "a transaction that deletes too many keys is refused whole, and longer prefixes work",
-  slow,
-  async () => {
-    const more = Math.max(1, registryLimits.treeKeysMax + 1 - keys);
-    await write(more, (at) => ({ KV: { Verb: "set", Key: `jobs-old/${at}` } }));
-    const trees = (...prefixes: string[]) => prefixes.map((Key) => ({ KV: { Verb: "delete-tree", Key } }));
-    const refusal = /more than 250000 keys; delete them in several requests, with longer prefixes/;
-    await expect(send("PUT", "txn", trees("jobs/", "jobs-old/"))).rejects.toThrow(refusal);
-    await expectEverywhere("kv/jobs?keys", keys + more);
-    // Keys below several prefixes count once.
-    await send("PUT", "txn", trees("jobs-", "jobs-o", "jobs-ol", "jobs-old", "jobs-old/"));
-    await expectEverywhere("kv/jobs?keys", keys);
-  },
-);
 
 describe("on SQLite", bulkChanges);
 

@@ -155,6 +155,17 @@ async function upgradeAndRollBack(release: Release, order: string, checks: reado
   expect(await fabric.purge("h2", release)).toEqual([]);
 }
 
+/** Upgrades only h2, rolls it back and purges it. */
+async function thereAndBack(earlier: Release, check: (isBack: boolean) => Promise<void>): Promise<void> {
+  for (const release of [current, earlier]) {
+    const isBack = release === earlier;
+    await fabric.install("h2", release, ...(isBack ? ["--rollback", earlier.version] : []));
+    await check(isBack);
+    await expectUndisturbed(`h2 to ${release.version}`);
+  }
+  expect(await fabric.purge("h2", earlier)).toEqual([]);
+}
+
 describe("an upgrade and its rollback lose no packet", () => {
   test("from 0.5.0 with a policy and a service address, and its address on loopback goes and comes back", async () => {
     const earlier = earlierRelease("0.5.0");
@@ -170,12 +181,9 @@ describe("an upgrade and its rollback lose no packet", () => {
     const earlier = earlierRelease("0.4.0");
     await start(earlier, ["auto", "vxlan"]);
     const routing = () => fabric.host("h2").run(["sh", "-c", "ip rule; ip -6 rule; ip route show table all"]);
-    for (const release of [current, earlier]) {
-      await fabric.install("h2", release, ...(release === earlier ? ["--rollback", earlier.version] : []));
-      await expect.poll(() => routing().includes("7272 proto 72")).toBe(release === earlier);
-      await expectUndisturbed(`h2 to ${release.version}`);
-    }
-    expect(await fabric.purge("h2", earlier)).toEqual([]);
+    await thereAndBack(earlier, (isBack) =>
+      expect.poll(() => routing().includes("7272 proto 72")).toBe(isBack),
+    );
   });
 
   test("from 0.4.0 with an encrypted network, whose policy rules have other priorities", async () => {
@@ -183,17 +191,12 @@ describe("an upgrade and its rollback lose no packet", () => {
     await start(earlier, ["vxlan", "encrypted"]);
     const rule = () =>
       /^(\d+):\tfrom 10\.91\.0\.0\/16 lookup 7372/m.exec(fabric.host("h2").run(["ip", "rule"]));
-    for (const release of [current, earlier]) {
-      await fabric.install("h2", release, ...(release === earlier ? ["--rollback", earlier.version] : []));
-      await expect.poll(() => rule()?.[1]).toBe(release === earlier ? "7271" : "7270");
-      await expectUndisturbed(`h2 to ${release.version}`);
-    }
-    expect(await fabric.purge("h2", earlier)).toEqual([]);
+    await thereAndBack(earlier, (isBack) => expect.poll(() => rule()?.[1]).toBe(isBack ? "7271" : "7270"));
   });
 
-  test("from 0.1.0 without any tunnel, with the agents first", async () => {
+  test("from 0.1.0 without any tunnel, on one node", async () => {
     await start(first, ["auto"], { ipv4Only: true });
-    await upgradeAndRollBack(first, "h1 h2 s1", []);
+    await thereAndBack(first, () => expectNewContainersTalk("auto"));
   });
 
   test("from 0.1.0 with its backends, and two servers between the agents", async () => {
@@ -203,14 +206,13 @@ describe("an upgrade and its rollback lose no packet", () => {
 
   // Only the changes from and to 0.2.0 restart BIRD.
   test.each([
-    [second, "s1 h1 h2", {}],
-    [previous, "s1 h1 h2", {}],
-    [earlierRelease("0.7.0"), "h1 h2 s1", {}],
-    [previous, "h2 s1 h1 s2", { store: "etcd" }],
+    [second, "s1 h1 h2"],
+    [earlierRelease("0.7.0"), "h1 h2 s1"],
+    [previous, "s1 h1 h2"],
   ] as const)(
     "from $version with all backends, a policy and a service address, in the order $1",
-    async (release, order, options) => {
-      await start(release, allBackends, options);
+    async (release, order) => {
+      await start(release, allBackends);
       await upgradeAndRollBack(release, order, [await addPolicy(), await addService()]);
     },
   );

@@ -16,6 +16,10 @@ const runnable = planned.filter((file) => selected.includes(file.tier) && filesL
 /** `vi.mock` needs Vite's module runner. */
 const withVite = { experimental: { viteModuleRunner: true } };
 
+const pollTimeoutMs = 120_000;
+/** Most polls of a system test start a program, which takes its CPU time from the awaited change. */
+const slowPolls = { expect: { poll: { timeout: pollTimeoutMs, interval: 200 } } };
+
 function projectOf(file: PlannedFile): string {
   if (file.isRule) return "rules";
   if (file.company) return file.company;
@@ -37,14 +41,28 @@ export const unitProjects = [
   project("unit", 3, { isolate: false }),
 ];
 
-/** Starts the longest files first, so that no core waits for one of them at the end. Files that share a process come last. */
-class LongestFirst extends BaseSequencer {
+/**
+ * Long files compute and short ones mostly wait, so half of the workers take the longest files that are left, and the others the
+ * shortest. Files that share a process come last, and fill the gaps at the end.
+ */
+class LongBesideShort extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const seconds = new Map(planned.map((file) => [file.path, file.seconds]));
     const secondsOf = ({ moduleId }: TestSpecification) =>
       seconds.get(relative(import.meta.dirname, moduleId)) ?? 0;
+    const longestFirst = files.toSorted((a, b) => secondsOf(b) - secondsOf(a));
+    const isMixed = ({ project }: TestSpecification) => project.name.endsWith("system");
+    const rest = longestFirst.filter(isMixed);
+    const mixed: TestSpecification[] = [];
+    for (let leadSeconds = 0; rest.length > 0; ) {
+      const [next] = rest.splice(leadSeconds > 0 ? -1 : 0, 1) as [TestSpecification];
+      leadSeconds += leadSeconds > 0 ? -secondsOf(next) : secondsOf(next);
+      mixed.push(next);
+    }
     const isShared = ({ project }: TestSpecification) => Number(!project.config.isolate);
-    return files.toSorted((a, b) => isShared(a) - isShared(b) || secondsOf(b) - secondsOf(a));
+    return [...mixed, ...longestFirst.filter((file) => !isMixed(file))].toSorted(
+      (a, b) => isShared(a) - isShared(b),
+    );
   }
 }
 
@@ -55,8 +73,8 @@ export default defineConfig({
       project("alone", 1),
       project("idle", 1, { setupFiles: ["test/idle-priority.ts"] }),
       project("timed", 2, { maxWorkers: 2 }),
-      project("system", 3),
-      project("mocking system", 3, withVite),
+      project("system", 3, slowPolls),
+      project("mocking system", 3, { ...withVite, ...slowPolls }),
       ...unitProjects,
       project("rules", 3),
     ],
@@ -74,11 +92,11 @@ export default defineConfig({
     globalSetup: ["test/fresh-run.ts", "test/declared-programs.ts", "test/bundled.ts"],
     setupFiles: ["test/own-namespace.ts", "test/wait-timeout.ts", "test/property-seed.ts"],
     reporters: [new ResultRecorder(planned), new RunSummary(planned.filter((file) => !file.isRule))],
-    sequence: { sequencer: LongestFirst },
+    sequence: { sequencer: LongBesideShort },
     testTimeout: 300_000,
     hookTimeout: 300_000,
-    expect: { poll: { timeout: 120_000 } },
-    // A system test waits for about a third of its time, so three workers fill two cores.
-    maxWorkers: 3,
+    expect: { poll: { timeout: pollTimeoutMs } },
+    // A system test uses about half a core, so four workers fill two cores.
+    maxWorkers: 4,
   },
 });

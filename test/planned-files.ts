@@ -5,7 +5,7 @@ export const tiers = ["quick", "landing", "share1", "share2", "share3", "share4"
 export type Tier = (typeof tiers)[number];
 
 /**
- * Limits the files that run at the same time, of which there are otherwise three.
+ * Limits the files that run at the same time, of which there are otherwise four.
  *
  * - `timed` judges seconds or lost packets, and runs beside at most one other file.
  * - `alone` runs only beside `idle` files. Only one file can have this mark.
@@ -62,5 +62,5 @@ export function minutesOf(files: readonly PlannedFile[], ...chosen: readonly Tie
       .map((file) => file.seconds);
     return Math.max(...seconds, seconds.reduce((sum, each) => sum + each, 0) / workers);
   };
-  return (Math.max(timeOf("alone", 1), timeOf("idle", 2)) + timeOf("timed", 2) + timeOf(undefined, 3)) / 60;
+  return (Math.max(timeOf("alone", 1), timeOf("idle", 2)) + timeOf("timed", 2) + timeOf(undefined, 4)) / 60;
 }

@@ -126,8 +126,9 @@ export class Background {
 
 /** Pause between probes. It grows with the time already waited and after a slow probe, so that a long wait costs little CPU. */
 const pauseMinMs = 5;
-const pauseMaxMs = 500;
-const pauseShare = 1 / 20;
+const pauseMaxMs = 1000;
+const pauseShare = 1 / 15;
+const pausePerProbe = 3;
 
 /** Polls until `probe` returns a value. On timeout, throws with the description and the last error. */
 export async function waitFor<T>(
@@ -147,8 +148,8 @@ export async function waitFor<T>(
       last = error;
     }
     const tookMs = performance.now() - startMs;
-    const pauseMs = Math.min(Math.max(pauseMinMs, tookMs, (startMs - beganMs) * pauseShare), pauseMaxMs);
-    await new Promise((resolve) => setTimeout(resolve, pauseMs));
+    const pauseMs = Math.max(pauseMinMs, tookMs * pausePerProbe, (startMs - beganMs) * pauseShare);
+    await new Promise((resolve) => setTimeout(resolve, Math.min(pauseMs, pauseMaxMs)));
   }
   throw new Error(`waited ${timeoutMs} ms for ${what}${last instanceof Error ? `: ${last.message}` : ""}`);
 }

@@ -20,10 +20,10 @@ export interface Probe {
   readonly observer?: string;
 }
 
-/** A problem of this kind whose subject and node together have all of these names. */
+/** A problem of this kind whose subject, node and code together have all of these names. */
 export type Cause = readonly [kind: ProblemKind, ...names: string[]];
 
-export type Problem = Pick<FabricProblem, "kind" | "subject" | "node" | "summary">;
+export type Problem = Pick<FabricProblem, "kind" | "subject" | "node" | "summary"> & { readonly code?: string };
 
 /** The status that a fault calls for. */
 export interface Expectation {
@@ -124,8 +124,9 @@ export function anyOf(node: string): Cause[] {
   return [...kinds.map((kind): Cause => [kind, node]), ["check", syncCheckId, node]];
 }
 
-export function isNamed([kind, ...names]: Cause, { kind: own, subject, node = "" }: Problem): boolean {
-  const words = `${subject} ${node}`.split(/[\s,():]+/);
+export function isNamed([kind, ...names]: Cause, problem: Problem): boolean {
+  const { kind: own, subject, node = "", code = "" } = problem;
+  const words = `${subject} ${node} ${code}`.split(/[\s,():]+/);
   return own === kind && names.every((name) => words.includes(name));
 }
 

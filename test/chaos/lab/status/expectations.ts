@@ -29,7 +29,9 @@ export function expectationOf(rig: Rig, kind: FaultKind, target: string): Expect
       masksOthers: true,
     };
   const [address = ""] = rig.etcd.addresses[Number(target.at(-1)) - 1]?.split(":") ?? [];
-  return { title, causes: at(target, ["store", address]), entails: [["store", address]] };
+  const lost: Cause = ["store", address];
+  // The reads of a server that uses this member fail, until it has noticed the silence and names the member.
+  return { title, causes: at(target, lost), entails: [lost, ["store", "store-unread"]] };
 }
 
 function ofAgent(kind: FaultKind, node: string): Omit<Expectation, "title"> {

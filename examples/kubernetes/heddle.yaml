@@ -244,7 +244,7 @@ spec:
         - name: install-plugin
           image: heddle:0.9.0
           imagePullPolicy: IfNotPresent
-          args: [cni, install, --network=pods, --no-verify, --first]
+          args: [cni, install, --network=pods, --no-verify, --no-with-status, --first]
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -29,7 +29,7 @@ spec:
       initContainers:
         - name: install-plugin
           {{- include "heddle.image" . | nindent 10 }}
-          args: [cni, install, --network=pods, --no-verify{{ if .Values.cni.first }}, --first{{ end }}]
+          args: [cni, install, --network=pods, --no-verify, --no-with-status, --{{ if not .Values.cni.first }}no-{{ end }}first]
           {{- include "heddle.root" (list "DAC_OVERRIDE") | nindent 10 }}
           volumeMounts:
             - { name: cni-bin, mountPath: /opt/cni/bin }

@@ -41,7 +41,8 @@ export const parts: readonly Part[] = [
     name: "tarball",
     needs: [[["npm", "--version"], "apt install npm"]],
     write(folder) {
-      run("npm", "pack", "--silent", `--pack-destination=${folder}`);
+      // The script `prepack` builds the program, whatever the user has set for the scripts of dependencies.
+      run("npm", "pack", "--silent", "--ignore-scripts=false", `--pack-destination=${folder}`);
       copyFileSync(join(root, "dist/release", componentsFile), join(folder, componentsFile));
     },
   },

@@ -35,7 +35,10 @@ const git = (...args: string[]) =>
   run(["git", "-C", copy, "-c", "user.name=test", "-c", "user.email=test@localhost", ...args]);
 const release = (...args: string[]) =>
   tryRun([process.execPath, join(copy, "packaging/release/main.ts"), ...args], {
-    env: { PATH: `${folder}/bin:${dirname(process.execPath)}:${process.env["PATH"]}` },
+    env: {
+      PATH: `${folder}/bin:${dirname(process.execPath)}:${process.env["PATH"]}`,
+      npm_config_ignore_scripts: "true",
+    },
     timeoutMs: 200_000,
   });
 

@@ -6,6 +6,9 @@ import { projectRoot } from "../rules/source-files.ts";
 /** The row that occurs in every case, but only with some versions of Docker. */
 export const mappedHostname = "mapped-hostname";
 
+/** The rows that need a current Docker. test/long/docker-recent-options.test.ts has them, and carries out the cure. */
+export const ofCurrentDocker: readonly string[] = ["ipv6-only", "interface-name"];
+
 /** The differences that any file with a published port has. No case needs to expect them. */
 export const commonDifferences = [
   { id: "docker-port", container: "", observations: "^docker port shows|reaches port (any|\\d+-\\d+):" },

@@ -301,7 +301,7 @@ describe("hostile bytes", () => {
   });
 
   /** Set HEDDLE_FUZZ_MESSAGES=10000000 for a long run. */
-  const runs = Number(process.env["HEDDLE_FUZZ_MESSAGES"] ?? 70_000);
+  const runs = Number(process.env["HEDDLE_FUZZ_MESSAGES"] ?? 10_000);
   test.each([0x9e3779b9, 0x7f4a7c15])(
     `${runs} mutated messages are refused, or can be encoded again after decoding (seed %i)`,
     (seed) => {

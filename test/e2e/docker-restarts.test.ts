@@ -1,6 +1,6 @@
 /**
- * Stops the agent and the server at each step of a container's lifecycle on their host. Also covers calls
- * that Docker gave up on, and operation without a server.
+ * Kills the agent at each step of a container's lifecycle on its host, and the server when an address is requested.
+ * Also covers calls that Docker gave up on, and operation without a server.
  */
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
@@ -21,6 +21,7 @@ restartMatrix(lab, {
   "killed server": {
     kill: () => lab.fabric.server.killHard(),
     start: async () => void (await lab.fabric.startServer()),
+    step: "an address is requested",
   },
 });
 

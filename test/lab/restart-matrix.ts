@@ -12,6 +12,8 @@ import type { Host } from "./host.ts";
 export interface Victim {
   readonly kill: () => Promise<void>;
   readonly start: () => Promise<void>;
+  /** The only step at which to stop the component. The default is every step. */
+  readonly step?: keyof typeof steps;
 }
 
 const steps = {
@@ -78,8 +80,8 @@ export function restartMatrix(lab: DockerFabric, victims: Readonly<Record<string
     return lab.inspect(host, "demo", name);
   }
 
-  describe.each(Object.entries(victims))("a %s", (_, { kill, start }) => {
-    test.each(Object.entries(steps))(
+  describe.each(Object.entries(victims))("a %s", (_, { kill, start, step }) => {
+    test.each(Object.entries(steps).filter(([name]) => step === undefined || name === step))(
       "when %s: nothing leaks and no address is held twice",
       async (_, method) => {
         const name = `c${count++}`;

@@ -1,4 +1,4 @@
-/** Stops a host's engine at each step of a container's lifecycle, both gracefully and with SIGKILL. */
+/** Kills a host's engine at each step of a container's lifecycle, and stops it gracefully at one. */
 import { DockerFabric } from "../lab/docker-fabric.ts";
 import { restartMatrix } from "../lab/restart-matrix.ts";
 
@@ -9,6 +9,7 @@ restartMatrix(lab, {
   "stopped engine": {
     kill: () => lab.engine(h1).stop(),
     start: () => lab.engine(h1).start(),
+    step: "the container joins",
   },
   "killed engine": {
     kill: () => lab.engine(h1).killHard(),

@@ -18,16 +18,21 @@ interface Kind {
 
 const kinds: readonly Kind[] = [
   {
-    name: "a client in a private range behind the default gateway",
+    name: "a client in a private range behind the default gateway, and a second uplink with a default route of its own",
     client: "10.72.3.0/24",
-    prepare: () => undefined,
+    prepare: ({ own, lab }) => {
+      lab.addUplink(own, "eth1", 2);
+      own.run(["ip", "route", "add", "default", "via", "10.77.2.1", "metric", "200"]);
+    },
   },
   {
-    name: "a VPN route over a private range",
+    name: "a VPN route over a private range, and IPv6 switched off",
     client: "10.172.3.0/24",
     prepare: ({ own, lab }) => {
       own.run(["ip", "route", "add", "10.0.0.0/8", "via", lab.router.address, "metric", "50"]);
       own.run(["ip", "route", "add", "172.16.0.0/12", "via", lab.router.address, "metric", "50"]);
+      for (const scope of ["all", "default"])
+        own.run(["sysctl", "-qw", `net.ipv6.conf.${scope}.disable_ipv6=1`]);
     },
   },
   {
@@ -39,20 +44,6 @@ const kinds: readonly Kind[] = [
       ]);
       const chain = `type filter hook prerouting priority 0; ${rules.join("; ")};`;
       lab.router.run(["nft", `table bridge cloud { chain ports { ${chain} }; }`]);
-    },
-  },
-  {
-    name: "IPv6 switched off",
-    prepare: ({ own }) => {
-      for (const scope of ["all", "default"])
-        own.run(["sysctl", "-qw", `net.ipv6.conf.${scope}.disable_ipv6=1`]);
-    },
-  },
-  {
-    name: "a second uplink with a default route of its own",
-    prepare: ({ own, lab }) => {
-      lab.addUplink(own, "eth1", 2);
-      own.run(["ip", "route", "add", "default", "via", "10.77.2.1", "metric", "200"]);
     },
   },
   {

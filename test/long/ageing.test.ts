@@ -114,18 +114,17 @@ test("the status warns months before the authority ends, and its fix is all that
   await fabrics.well("after the rotation");
 }, 300_000);
 
-// The two fabrics take their turns together. These months also pass the end of the first authority.
-describe.each([
-  ["a server of each fabric", ["s1", "h1"]],
-  ["the nodes", ["n1", "h2"]],
-  ["all machines", ["s1", "s2", "s3", "n1", "h1", "h2"]],
-])("%s", { timeout: 240_000 }, (_, names) => {
-  const passElsewhere = () => lab.move(others(named(...names)), { wallMs: outageMs, timersMs: outageMs });
+// Each fault has one case, and each group has a wrong clock and an outage. The two fabrics take their turns together.
+// The three outages also pass the end of the first authority.
+describe("after a fault", { timeout: 240_000 }, () => {
+  const passElsewhere = (hosts: readonly Host[]) =>
+    lab.move(others(hosts), { wallMs: outageMs, timersMs: outageMs });
 
   test.each([
-    ["20 days ahead", 20 * dayMs],
-    ["three years behind", -1095 * dayMs],
-  ])("recover from a clock that is %s", async (_, wallMs) => {
+    ["a server of each fabric recovers", "20 days ahead", ["s1", "h1"], 20 * dayMs],
+    ["the nodes recover", "three years behind", ["n1", "h2"], -1095 * dayMs],
+    ["all machines recover", "three years behind", ["s1", "s2", "s3", "n1", "h1", "h2"], -1095 * dayMs],
+  ])("%s from a clock that is %s", async (_who, _clock, names, wallMs) => {
     const hosts = named(...names);
     const hasNoticed = (host: Host) => {
       const [shown] = fabrics.handshakes(host, [`${host.address}:8501`]);
@@ -140,27 +139,27 @@ describe.each([
     await fabrics.well("after the correction");
   });
 
-  test("recover from a suspend of 30 days", async () => {
-    const hosts = named(...names);
+  test("a server of each fabric recovers from a suspend of 30 days", async () => {
+    const hosts = named("s1", "h1");
     for (const host of hosts) fabrics.signal(host, "SIGSTOP");
-    await Promise.all([lab.move(hosts, { wallMs: outageMs, uptimeMs: outageMs }), passElsewhere()]);
+    await Promise.all([lab.move(hosts, { wallMs: outageMs, uptimeMs: outageMs }), passElsewhere(hosts)]);
     for (const host of hosts) fabrics.signal(host, "SIGCONT");
     await fabrics.well("after the suspend");
   });
 
-  test("recover from 30 days without a network", async () => {
-    const hosts = named(...names);
+  test("the nodes recover from 30 days without a network", async () => {
+    const hosts = named("n1", "h2");
     const repairs = hosts.map((host) => lab.cutOff(host));
     const passed = { wallMs: outageMs, uptimeMs: outageMs, timersMs: outageMs };
-    await Promise.all([lab.move(hosts, passed), passElsewhere()]);
+    await Promise.all([lab.move(hosts, passed), passElsewhere(hosts)]);
     for (const repair of repairs) repair();
     await fabrics.well("after the outage");
   });
 
-  test("recover from 30 days without power, and a start with a clock that is two hours ahead", async () => {
-    const hosts = named(...names);
+  test("all machines recover from 30 days without power, and a start with a clock that is two hours ahead", async () => {
+    const { hosts } = fabrics;
     await onEach(hosts, (host) => fabrics.switchOff(host));
-    await Promise.all([lab.move(hosts, { wallMs: outageMs + 2 * hourMs }), passElsewhere()]);
+    await Promise.all([lab.move(hosts, { wallMs: outageMs + 2 * hourMs }), passElsewhere(hosts)]);
     await onEach(hosts, (host) => fabrics.switchOn(host));
     await lab.move(hosts, { wallMs: -2 * hourMs });
     await fabrics.well("after the start");

@@ -21,9 +21,16 @@ export const everyFeatureOptions = {
   agent: () => ["--naming", "mesos"],
 };
 
-/** @param lost the servers that are down */
-export function testEveryFeature(cluster: () => ProductionCluster, lost: readonly string[]): void {
-  describe.each(["s2", "n1"])(`asked at %s, with ${3 - lost.length} servers`, (name) => {
+/**
+ * @param name the machine that is asked
+ * @param lost the servers that are down
+ */
+export function testEveryFeature(
+  cluster: () => ProductionCluster,
+  name: "s2" | "n1",
+  lost: readonly string[],
+): void {
+  describe(`asked at ${name}, with ${3 - lost.length} servers`, () => {
     /** Keeps the objects of this round apart from those of the others. */
     const id = `${name}-${lost.length}`;
     const here = () => cluster().host(name);

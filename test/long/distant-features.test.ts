@@ -33,7 +33,15 @@ test("each node learns the servers at addresses that work from its site, and the
   await expect.poll(status, polling).toMatchObject({ problems: [], unobserved: [] });
 });
 
-testEveryFeature(() => fabric.cluster, []);
+testEveryFeature(() => fabric.cluster, "n1", []);
+
+test("a server's DNS names that server by its private address, and the others by their public ones", async () => {
+  const { cluster, hosts } = fabric;
+  const masters = cluster.fabric.servers.map(
+    (each) => (each !== hosts.s2 && each.publicAddress) || each.address,
+  );
+  await cluster.resolves("master.mesos", masters, [hosts.s2]);
+});
 
 test("the status names a node and a linked datacenter that reach one server, until the port is open", async () => {
   const { lab, cluster, hosts } = fabric;

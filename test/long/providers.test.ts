@@ -1,4 +1,4 @@
-/** A fabric at three providers survives the loss of each, and a site that is cut off lives on. The tests build on each other. */
+/** A fabric at three providers survives the loss of one, and a site that is cut off lives on. The tests build on each other. */
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
@@ -96,7 +96,8 @@ test("a service's name and address lead to the client's zone while that has a he
   await cluster.resolves("web.service.consul", ipsOn(n1), [n1]);
 });
 
-test.each(["cloud", "twin", "hosting"] as const)(
+// The server of `cloud` is behind NAT, like that of `twin`. The server of `hosting` has its public address on its interface.
+test.each(["cloud", "hosting"] as const)(
   "while the provider %s is lost, the others keep their names, traffic, locks and writes",
   async (site) => {
     const { lab, cluster, hosts } = fabric;

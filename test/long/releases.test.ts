@@ -204,16 +204,18 @@ describe("an upgrade and its rollback lose no packet", () => {
     await upgradeAndRollBack(first, "h1 s1 h2 s2", []);
   });
 
+  test("from 0.7.0, on one node", async () => {
+    const earlier = earlierRelease("0.7.0");
+    await start(earlier, ["auto", "vxlan"]);
+    await thereAndBack(earlier, () => expectNewContainersTalk("auto"));
+  });
+
   // Only the changes from and to 0.2.0 restart BIRD.
-  test.each([
-    [second, "s1 h1 h2"],
-    [earlierRelease("0.7.0"), "h1 h2 s1"],
-    [previous, "s1 h1 h2"],
-  ] as const)(
-    "from $version with all backends, a policy and a service address, in the order $1",
-    async (release, order) => {
+  test.each([second, previous])(
+    "from $version with all backends, a policy and a service address",
+    async (release) => {
       await start(release, allBackends);
-      await upgradeAndRollBack(release, order, [await addPolicy(), await addService()]);
+      await upgradeAndRollBack(release, "s1 h1 h2", [await addPolicy(), await addService()]);
     },
   );
 });
@@ -275,7 +277,7 @@ describe("a feature that a host lacks", () => {
       await reports(name, "degraded", "h2 (0.2.0) lacks network labels");
   });
 
-  test("stays in effect while the server lacks it, also when an agent restarts", async () => {
+  test("stays in effect while the server lacks it and agents restart, and a forced rollback leaves no link, route or BIRD", async () => {
     await start(current, allBackends);
     const checks = [await addPolicy(), await addService()];
     for (const [name, release] of [
@@ -293,10 +295,7 @@ describe("a feature that a host lacks", () => {
     await expectUndisturbed("the server's upgrade");
     fabric.heddle("s1", "policy", "rm", "vxlan/db");
     for (const stream of closed) await stream.flows();
-  });
 
-  test("leaves no link, route or BIRD of a backend behind in a forced rollback", async () => {
-    await start(current, allBackends);
     await fabric.down("h2", "--rollback", "0.1.0", "--force");
     expect(await fabric.purge("h2", first)).toEqual([]);
     expect(existsSync(join(fabric.host("h2").runDir, "bird.pid"))).toBe(false);

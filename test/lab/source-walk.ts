@@ -296,12 +296,11 @@ export interface WalkStep {
   run(lab: SourceLab): Promise<void>;
 }
 
-/** Each row with one backend and family, or with all to which it applies. */
-export function sourceWalk(extent: "short" | "full"): WalkStep[] {
-  const count = extent === "short" ? 1 : undefined;
+/** Returns each row with all backends and families to which it applies. */
+export function sourceWalk(): WalkStep[] {
   return Object.entries(steps).flatMap(([row, { backends, families = [4, 6] as const, run }]) =>
-    backends.slice(0, count).flatMap((backend) =>
-      families.slice(0, count).map((family) => ({
+    backends.flatMap((backend) =>
+      families.map((family) => ({
         row,
         backend,
         family,

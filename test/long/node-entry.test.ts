@@ -1,11 +1,11 @@
-/** The paths into a node with real agents: one walk over the source table, and the node's tables as others see them. */
+/** The paths into a node with real agents, and the node's tables as others see them. sources.test.ts walks the source table. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import { withoutRecords } from "../lab/host.ts";
 import { port, SourceLab } from "../lab/source-lab.ts";
-import { bySegment, byVxlan, sourceWalk } from "../lab/source-walk.ts";
+import { bySegment, byVxlan } from "../lab/source-walk.ts";
 
 let lab: SourceLab;
 
@@ -13,8 +13,6 @@ beforeAll(async () => {
   lab = await SourceLab.open();
 });
 afterAll(() => lab?.dispose());
-
-test.each(sourceWalk("short"))("row $row holds for backend $backend and IPv$family", ({ run }) => run(lab));
 
 describe.each([4, 6] as const)("a layer-2 network, with IPv%d,", (family) => {
   const ipv = `ipv${family}`;

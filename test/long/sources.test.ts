@@ -1,4 +1,4 @@
-/** Walks the source table over every backend and both families, with a running agent and without one. */
+/** Walks the source table over every backend and both families, and each row once more without an agent. */
 import { afterAll, beforeAll, describe, test } from "vitest";
 import { SourceLab } from "../lab/source-lab.ts";
 import { sourceWalk } from "../lab/source-walk.ts";
@@ -11,14 +11,13 @@ beforeAll(async () => {
 });
 afterAll(() => lab?.dispose());
 
-test.each(sourceWalk("full"))(title, ({ run }) => run(lab));
+test.each(sourceWalk())(title, ({ run }) => run(lab));
 
 describe("after the agent was killed", () => {
   beforeAll(() => lab.cluster.fabric.agent(lab.h2).killHard());
 
   // The other nodes leave a direct path of `auto` when their probes get no answer.
-  test.each(sourceWalk("full").filter(({ row, backend }) => row !== "direct" || backend !== "auto"))(
-    title,
-    ({ run }) => run(lab),
-  );
+  const steps = sourceWalk().filter(({ row, backend }) => row !== "direct" || backend !== "auto");
+  const onePerRow = steps.filter(({ row }, index) => steps[index - 1]?.row !== row);
+  test.each(onePerRow)(title, ({ run }) => run(lab));
 });

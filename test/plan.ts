@@ -366,7 +366,6 @@ const plan: Plan = {
     [243, "test/long/compose.test.ts"],
     [76, "test/long/consul-faults.test.ts"],
     [49, "test/long/demo.test.ts"],
-    [246, "test/long/docker-restarts-elsewhere.test.ts"],
     [238, "test/long/docker-restarts-engine.test.ts"],
     [6, "test/long/etcd-snapshot.test.ts"],
     [62, "test/long/etcd-upgrade.test.ts"],

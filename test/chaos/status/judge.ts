@@ -23,7 +23,9 @@ export interface Probe {
 /** A problem of this kind whose subject, node and code together have all of these names. */
 export type Cause = readonly [kind: ProblemKind, ...names: string[]];
 
-export type Problem = Pick<FabricProblem, "kind" | "subject" | "node" | "summary"> & { readonly code?: string };
+export type Problem = Pick<FabricProblem, "kind" | "subject" | "node" | "summary"> & {
+  readonly code?: string;
+};
 
 /** The status that a fault calls for. */
 export interface Expectation {

@@ -1,7 +1,7 @@
 /**
  * Decides whether a join token admits a node under the name that it asks for. Pure.
  *
- * Always holds: an ephemeral token never gets the name of an ordinary node, a relay or a living node. A machine gets the
+ * Always holds: an ephemeral token never gets the name of an ordinary node, a server, a relay or a live node. A machine gets the
  * name of an ephemeral node only after that node was removed, so it inherits nothing.
  */
 import { canonicalNodeName, type NodeRecord, type RelayList } from "../../registry/index.ts";
@@ -22,6 +22,8 @@ export interface Join {
   readonly earlier?: { readonly generation: number; readonly untilMs: number } | undefined;
   /** Whether the catalog finds an ordinary node under this name, which may be its id or differ in case. */
   readonly isInCatalog?: boolean;
+  /** A server has this name. An ordinary node may share it, as the agent on that server's machine does. */
+  readonly isServer?: boolean;
 }
 
 /** The store's records of the token and the name, at one revision. */
@@ -69,6 +71,7 @@ export function admit(
   const mayUseName = !isEphemeral && (token.node !== undefined || isItself || isReadmitted);
   if (relays?.includes(node) && !mayUseName) throw nameKnown(node, "this name is reserved for a relay");
   if (mark && isItself) return "itself";
+  if (isEphemeral && join.isServer) throw nameKnown(node, "a server has this name");
   // A store that was restored from a backup can have an older certificate than the machine.
   if (earlier && issued && issued.generation !== earlier.generation && issued.untilMs >= earlier.untilMs)
     throw dismissed(node, "replaced");

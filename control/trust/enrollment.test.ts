@@ -150,6 +150,11 @@ test("neither a server nor an agent of an earlier release takes an ephemeral tok
   expect(() => authorityIn(reply, server.address, parseToken(template))).toThrow("upgrade all servers");
 });
 
+test("an ephemeral token does not get the name of a server", async () => {
+  vi.spyOn(server.registry, "servers").mockReturnValue([{ name: "Spot" }] as never);
+  await (await boot(testDirectory(), template)).refused("a server has this name");
+});
+
 test("a server cannot join under the name of an ephemeral node until that node is gone", async () => {
   await joinAndStop(testDirectory(), template);
   const { address } = await fabric.server({ trust: issuer, admitServer: async () => "{}" });

@@ -25,7 +25,7 @@ async function start(stored: Record<string, unknown> = {}) {
     issuer,
     registry: server.registry,
     writer: server.writer,
-    servers: () => [{ name: "S1" }],
+    servers: () => [{ id: "id of the server", name: "S1" }],
     nowMs: () => clock.wallMs(),
     isGathering: async () => false,
     assertMayGrow: async () => {},
@@ -149,4 +149,11 @@ test("the machine of a server is not revoked", async () => {
   const { backend, generations } = await start();
   await expect(backend.revokeNode("s1")).rejects.toMatchObject({ code: "DAEMON_NODE_IS_SERVER" });
   expect(await generations()).toEqual({});
+});
+
+test("a machine that has joined under the name of a server is revoked", async () => {
+  const { backend, agent, generations } = await start();
+  await agent("s1");
+  await backend.revokeNode("s1");
+  expect(Object.values(await generations())).toEqual([1]);
 });

@@ -48,7 +48,7 @@ export interface TrustBackendOptions {
   readonly registry: Pick<RegistryReads, "node" | "nodes" | "servers">;
   readonly writer: Pick<RegistryWriter, "relayList" | "setRelayList" | "markRevoked">;
   /** Returns the servers, including the missing ones. */
-  readonly servers: () => readonly { readonly name: string }[];
+  readonly servers: () => readonly { readonly id: string; readonly name: string }[];
   readonly nowMs: () => number;
   /** Returns true while the address plan is recovered, because the store was lost or is an older copy. */
   readonly isGathering: () => Promise<boolean>;
@@ -93,7 +93,10 @@ export function trustBackend(options: TrustBackendOptions): TrustBackend {
     async revokeNode(nameOrId) {
       const node = fabricNodeName(registry, nameOrId);
       const server = options.servers().find(({ name }) => name.toLowerCase() === node.toLowerCase());
-      if (server) throw isServer(server.name, options.servers().length === 1);
+      // The agent of a server's own process has the id of the server, and needs no certificate. Any other one has joined.
+      const id = registry.node(node)?.id;
+      const hasJoined = id !== undefined && id !== server?.id && (await issuer.hasIssued(node));
+      if (server && !hasJoined) throw isServer(server.name, options.servers().length === 1);
       // A node that was removed from the catalog, or has not connected yet, can still have a valid certificate.
       if (!registry.node(node)?.fabric && !(await issuer.hasIssued(node))) {
         throw new FabricError(

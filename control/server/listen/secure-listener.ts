@@ -57,7 +57,7 @@ export interface SecureListenerOptions {
   readonly clusters: ReadonlyMap<string, ClusterReview> | undefined;
   /** Returns the reply, as JSON, to a server that has shown a valid token; undefined if no server can join. */
   readonly admitServer: ((joining: JoiningServer) => Promise<string> | undefined) | undefined;
-  readonly registry: Pick<RegistryReads, "node">;
+  readonly registry: Pick<RegistryReads, "node" | "servers">;
   readonly store: Store;
   readonly admission: Admission;
   readonly agentsMax: number;
@@ -155,7 +155,8 @@ function serveEnrollment(grpc: GrpcServer, { trust, clusters, registry, log }: S
     const found = registry.node(node);
     // The issuer reads an ephemeral node from the store, where it may be gone already.
     const isInCatalog = found !== undefined && !(found.name === node && found.fabric?.isEphemeral);
-    const join = { node: readNodeName(node), request, isInCatalog };
+    const isServer = registry.servers().some(({ name }) => name.toLowerCase() === node.toLowerCase());
+    const join = { node: readNodeName(node), request, isInCatalog, isServer };
     const earlier = generation > 0 ? { generation, untilMs: Number(message.earlierUntilMs) } : undefined;
     const issued = await (cluster === ""
       ? trust.enroll({ ...join, tokenId, secret, isEphemeral: message.isEphemeral, earlier })

@@ -66,7 +66,11 @@ export class ViewSaver {
       const puts = new Map(entries.filter((entry): entry is [string, string] => entry[1] !== undefined));
       const deletes = entries.filter(([, json]) => json === undefined).map(([key]) => key);
       const { cache, onFailure } = this.#options;
-      await cache.save(this.#view, { puts, deletes }, stamp).catch(onFailure);
+      await cache.save(this.#view, { puts, deletes }, stamp).catch((error: unknown) => {
+        // Without these changes, the next write would give an incomplete view a newer stamp.
+        this.#waiting = new Map([...entries, ...this.#waiting]);
+        onFailure(error);
+      });
     }
   }
 }

@@ -24,6 +24,7 @@ import {
   saveDismissal,
   saveIdentity,
 } from "./identity-files.ts";
+import { IdentitySaver } from "./identity-saver.ts";
 import { fingerprintOf, parseToken } from "./join-token.ts";
 import { trustLimits } from "./limits.ts";
 import {
@@ -81,6 +82,7 @@ export class AgentTrust {
   #current: NodeCertificate | undefined;
   #obtaining: Promise<NodeCertificate> | undefined;
   readonly #keeper: CertificateKeeper;
+  readonly #saver: IdentitySaver;
   #isRenewing = false;
   /** Authorities announced during the current renewal, whose result may be older than they are. */
   #announced: TrustSummary | undefined;
@@ -109,6 +111,7 @@ export class AgentTrust {
     this.#enrollment = new Enrollment(options.node);
     this.#current = current;
     this.#fabric = current && nodeOf(current)?.fabric;
+    this.#saver = new IdentitySaver(options.directory, "identity", options.clock, current);
     this.#keeper = new CertificateKeeper({
       title: "the node's certificate",
       clock: options.clock,
@@ -150,7 +153,7 @@ export class AgentTrust {
    */
   async clocksAgree(withinMs: number): Promise<void> {
     const current = this.#current;
-    if (!current || current === this.#compared) return;
+    if (!current || current === this.#compared || this.#saver.isBehind) return;
     this.#compared = current;
     const issuedMs = lifeOf(current).fromMs + skewMs;
     const arrivedMs = (await arrivalOf(this.#options.directory)) ?? issuedMs;
@@ -233,6 +236,7 @@ export class AgentTrust {
     this.#listeners.clear();
     const closing = this.#keeper.close();
     if (this.#isRenewing) await waitAtMost(this.#options.clock, trustLimits.renewalWaitMs, closing);
+    void this.#saver.close();
   }
 
   /** A node that has become a server joins through a socket, and neither needs nor can renew its former certificate. */
@@ -295,6 +299,7 @@ export class AgentTrust {
       if (current && isFabricError(error, "CONTROL_RETURN_REFUSED")) {
         const dismissal = error.details["dismissal"] === "revoked" ? "revoked" : "replaced";
         const ended = { ...current, dismissal } as const;
+        this.#saver.written(ended);
         // Stored first, so that a restart after the refusal has shown still knows it.
         await saveDismissal(this.#options.directory, ended).finally(() => (this.#current = ended));
       }
@@ -343,7 +348,9 @@ export class AgentTrust {
   async #renew(server: string, current: NodeCertificate): Promise<void> {
     const { node, log } = this.#options;
     try {
-      const { key, request } = await createKeyPair();
+      // The servers remember two keys. One of them must be that on the disk, or the node could not return after a restart.
+      const { saved, isBehind } = this.#saver;
+      const { key, request } = saved && isBehind ? currentKeyPair(saved) : await createKeyPair();
       const reply = await askToRenew(server, serverTls(current.authority, current), { node, request });
       await this.#keep({ ...current, ...reply, key }, "renewed");
     } catch (error) {
@@ -354,7 +361,11 @@ export class AgentTrust {
   }
 
   async #keep(certificate: NodeCertificate, how: Certified): Promise<NodeCertificate> {
-    await saveIdentity(this.#options.directory, certificate);
+    if (how === "enrolled" && certificate.key !== this.#saver.saved?.key) {
+      // Without its file, this identity would be lost at the next start, and the token spent.
+      await saveIdentity(this.#options.directory, certificate);
+      this.#saver.written(certificate);
+    } else await this.#saver.save(certificate);
     const before = this.#current;
     this.#current = certificate;
     this.#fabric = nodeOf(certificate)?.fabric;

@@ -76,15 +76,16 @@ export async function certifiedIdentity(directory: IdentityFiles): Promise<PeerI
 /** Writes of one file take turns, because they share its temporary file. */
 const writes = new KeyedQueue();
 
-/** @throws FILES_DIRECTORY_FAILED */
+/** `arrivedAt` becomes the time of the file. @throws FILES_DIRECTORY_FAILED */
 export async function saveIdentity(
   directory: IdentityFiles,
   identity: NodeCertificate,
   name: IdentityName = "identity",
+  arrivedAt?: Date,
 ): Promise<void> {
   makeDirectory(directory, 0o700);
   const path = join(directory, `${name}.json`);
-  await writes.run(path, () => replace(path, identity));
+  await writes.run(path, () => replace(path, identity, arrivedAt));
 }
 
 /** Keeps the time of the file, from which `heddle doctor` learns when the certificate has arrived. */

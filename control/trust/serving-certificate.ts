@@ -12,7 +12,8 @@ import { Listeners } from "../../base/listeners/index.ts";
 import { createKeyPair } from "./authority.ts";
 import type { IssuedCertificate } from "./certificate-issuer.ts";
 import { CertificateKeeper } from "./certificate-keeper.ts";
-import { type IdentityFiles, loadIdentity, type NodeCertificate, saveIdentity } from "./identity-files.ts";
+import { type IdentityFiles, loadIdentity, type NodeCertificate } from "./identity-files.ts";
+import { IdentitySaver } from "./identity-saver.ts";
 import { lifeOf } from "./node-certificate.ts";
 
 export interface ServingCertificateRenewalOptions {
@@ -34,6 +35,7 @@ export class ServingCertificateRenewal {
   readonly #listeners = new Listeners();
   #current: NodeCertificate | undefined;
   readonly #keeper: CertificateKeeper;
+  readonly #saver: IdentitySaver | undefined;
   #closed = false;
 
   /** Loads a stored certificate; a missing one is requested in the background. @throws CONTROL_IDENTITY_REFUSED */
@@ -48,9 +50,11 @@ export class ServingCertificateRenewal {
 
   private constructor(options: ServingCertificateRenewalOptions) {
     this.#options = options;
+    const { directory, clock } = options;
+    this.#saver = directory === undefined ? undefined : new IdentitySaver(directory, "serving", clock);
     this.#keeper = new CertificateKeeper({
       title: "the certificate for HTTPS",
-      clock: options.clock,
+      clock,
       renewAfter,
       life: () => this.#current && lifeOf(this.#current),
       renew: () => this.#replace(),
@@ -75,15 +79,15 @@ export class ServingCertificateRenewal {
   close(): void {
     this.#closed = true;
     void this.#keeper.close();
+    void this.#saver?.close();
     this.#listeners.clear();
   }
 
   async #replace(): Promise<void> {
-    const { issue, directory } = this.#options;
     const { key, request } = await createKeyPair();
-    const certificate = { ...(await issue(request)), key };
+    const certificate = { ...(await this.#options.issue(request)), key };
     if (this.#closed) return;
-    if (directory !== undefined) await saveIdentity(directory, certificate, "serving");
+    await this.#saver?.save(certificate);
     this.#current = certificate;
     this.#listeners.notify();
   }

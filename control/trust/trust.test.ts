@@ -1,5 +1,5 @@
 import { X509Certificate } from "node:crypto";
-import { rmSync, statSync } from "node:fs";
+import { mkdirSync, rmSync, statSync } from "node:fs";
 import { connect as connectTcp } from "node:net";
 import { join } from "node:path";
 import { connect } from "node:tls";
@@ -14,7 +14,9 @@ import { AgentTrust } from "./agent-trust.ts";
 import { Authority, createAuthority, createKeyPair } from "./authority.ts";
 import { CertificateIssuer } from "./certificate-issuer.ts";
 import { invalidCertificates } from "./certificate-keeper.ts";
+import { loadIdentity } from "./identity-files.ts";
 import { parseToken } from "./join-token.ts";
+import { currentKeyPair } from "./node-certificate.ts";
 import { parseIdentity, printIdentity } from "./peer-identity.ts";
 import { ServingCertificateRenewal } from "./serving-certificate.ts";
 import { namesOfNode } from "./serving-names.ts";
@@ -386,5 +388,51 @@ describe("over the wire", () => {
     const agent = fabric.agent([server.address], { trust, node: fabric.identity("n1", nodeId) });
     await connected(agent);
     await vi.waitFor(() => expect(events.slice(0, 2)).toEqual(["enrolled", "renewed"]));
+  });
+
+  test("a node that cannot save its certificates uses them, and can still return with the key on its disk", async () => {
+    const server = await fabric.server({ trust: issuer });
+    await connected(await agentOf(server, { token: (await issuer.createToken({})).text }));
+    const files = join(directory, "n1");
+    const saved = (await loadIdentity(files)) ?? expect.unreachable();
+    const blocker = join(files, "identity.json.new");
+    mkdirSync(blocker);
+    const clock = new ManualClock(Date.now());
+    const events: string[] = [];
+    const log = (event: { kind: string }) => events.push(event.kind);
+    const trust = await AgentTrust.open({
+      node: "n1",
+      directory: files,
+      servers: [server.address],
+      clock,
+      log,
+    });
+    trusts.push(trust);
+    for (let renewals = 1; renewals <= 3; renewals++) {
+      trust.applySummary({ signs: "another", believed: [] });
+      await clock.advance(10_000);
+      await vi.waitFor(() => expect(events).toEqual(Array(renewals).fill("certified")));
+    }
+    expect(await loadIdentity(files)).toEqual(saved);
+    await issuer.readmit("n1", currentKeyPair(saved).request);
+
+    rmSync(blocker, { recursive: true });
+    await vi.waitFor(async () => {
+      await clock.advance(10_000);
+      expect((await loadIdentity(files))?.chain).not.toBe(saved.chain);
+    });
+  });
+
+  test("a certificate for HTTPS is used although it cannot be saved", async () => {
+    mkdirSync(join(directory, "serving.json.new"));
+    const renewal = await ServingCertificateRenewal.open({
+      directory,
+      mustName: [],
+      clock: systemClock,
+      onFailure: (error) => expect.unreachable(String(error)),
+      issue: (request) => issuer.issueServing(namesOfNode("n1", "dc1", []), request),
+    });
+    onTestFinished(() => renewal.close());
+    await vi.waitFor(() => expect(renewal.current).toBeDefined());
   });
 });

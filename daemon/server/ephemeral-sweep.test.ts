@@ -97,6 +97,16 @@ test("a node that leaves frees its own blocks and its name, but not the blocks o
   expect((await keys("trust/")).filter((key) => key.includes("spot"))).toEqual([]);
 });
 
+test("an ordinary node that leaves does not free the blocks of the ephemeral node whose name it took", async () => {
+  const { join, connect, store, registry, backend, pools, issuer } = await openEphemeralFabric();
+  const old = await connect(await join("spot"));
+  await old.vanish();
+  const { epoch } = await connect(await join("spot", (await issuer.createToken({})).text));
+  await removeLeavingNode({ store, registry, fabric: backend, pools }, "spot", epoch);
+  expect((await pools.nodeLeases()).map((lease) => lease.epoch)).toEqual([old.epoch]);
+  expect(registry.node("spot")).toBeUndefined();
+});
+
 test("a replacement that fails at any write is completed by the next attempt or the sweep", async () => {
   for (let failing = 1, hasFailed = true; hasFailed; failing++) {
     const { join, connect, store, issuerOn, keys, pass, startSweep, template } = await openEphemeralFabric();

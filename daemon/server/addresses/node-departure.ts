@@ -9,7 +9,7 @@ export interface DepartureParts {
   readonly store: Pick<Store, "revokeLease">;
   readonly registry: Pick<RegistryReads, "barrier" | "node" | "liveness">;
   readonly fabric: Pick<FabricBackend, "forgetNode">;
-  readonly pools: Pick<PoolAuthority, "relinquish">;
+  readonly pools: Pick<PoolAuthority, "relinquish" | "nodeLeases">;
 }
 
 /** Succeeds for a node that is gone, so that a request can be repeated. @throws IPAM_STALE_EPOCH, IPAM_NODE_ALIVE */
@@ -34,7 +34,8 @@ export async function removeLeavingNode(
       if (!isFabricError(error, "STORE_LEASE_NOT_FOUND")) throw error;
     });
   // The earlier leases of an ephemeral name may belong to replaced machines, whose containers can still run.
-  const force = !node.fabric.isEphemeral;
+  const wasEphemeral = (await pools.nodeLeases()).some((each) => each.node === name && each.isEphemeral);
+  const force = !node.fabric.isEphemeral && !wasEphemeral;
   await fabric.forgetNode(name, { force });
   if (!force) await pools.relinquish(name, epoch);
   if (registry.node(name))

@@ -94,6 +94,7 @@ export { kernelHasIpv6 } from "./observed/kernel-entries.ts";
 export type { DemandSource } from "./path/path-demand.ts";
 export type { PathChoice, PathWithHistory } from "./path/path-history.ts";
 export { type PathReport, probePorts } from "./path/path-prober.ts";
+export type { BudgetSource } from "./path/probe-budget.ts";
 export { answerLogGroup } from "./path/probe-marks.ts";
 export { type EntryPath, type PathEntry, pathEntries } from "./plan/path-entries.ts";
 export { unsampledAuditMark } from "./policy/audit-recording.ts";

@@ -30,7 +30,7 @@ export class AbsentNodes {
   }
 
   /** Returns undefined if the node should answer, or if no server has said otherwise. */
-  excuse({ remote, backend }: MonitoredPath): string | undefined {
+  suppression({ remote, backend }: MonitoredPath): string | undefined {
     const view = this.#open();
     if (!view.confirmed) return undefined;
     const node = view.items.get(remote.name) as NodeListItem | undefined;

@@ -50,16 +50,17 @@ export const pathsPart = agentPart({
         socket,
         traffic: kernel.traffic,
         neighbours: kernel,
+        budget: dataplane.reconciler.probeBudget,
         clock,
         log,
         mesh: (name) => wireguard.pathTo(name),
         isUnassigned: (ip) => dataplane.reconciler.isUnassigned(ip).catch(() => false),
-        excuse(path) {
+        suppression(path) {
           if (probes?.disturbsPaths)
             return "rules on this host interfere with the containers' packets; see the row `host`";
           return path.backend === "bgp" && isInMaintenance
             ? "this node is in maintenance and withdraws its blocks"
-            : absent.excuse(path);
+            : absent.suppression(path);
         },
         async describe(state) {
           const underlayMtu = await linkMtu.read(state.self);

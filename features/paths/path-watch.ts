@@ -1,5 +1,5 @@
 /**
- * Runs the turns of the path monitor on the state that the reconciler has applied, and logs one line when the paths to a
+ * Runs the intervals of the path monitor on the state that the reconciler has applied, and logs one line when the paths to a
  * node begin or cease to fail. A node without other nodes loads no monitor and sets no timer.
  */
 import type { ComponentStatus, Metric } from "../../api/index.ts";
@@ -8,6 +8,7 @@ import { type Clock, Runner } from "../../base/clock/index.ts";
 import type { Log } from "../../daemon/process/index.ts";
 import type { SynSocket, Traffic } from "../../kernel/index.ts";
 import {
+  type BudgetSource,
   failingPath,
   type MeshPath,
   type MonitoredFabric,
@@ -27,9 +28,10 @@ export interface PathWatchOptions {
   readonly traffic: Pick<Traffic, "connections">;
   readonly neighbours: NeighbourSource;
   readonly clock: Clock;
+  readonly budget: BudgetSource;
   readonly log: Pick<Log, "info" | "warn" | "error">;
   readonly describe: (state: NodeDesired) => Promise<MonitoredFabric>;
-  readonly excuse: (path: MonitoredPath) => string | undefined;
+  readonly suppression: (path: MonitoredPath) => string | undefined;
   readonly isUnassigned: (destination: Ip) => Promise<boolean>;
   readonly mesh: (node: string) => MeshPath | undefined;
 }
@@ -40,7 +42,7 @@ export class PathWatch {
   #monitor: PathMonitor | undefined;
   /** The applied state, until the monitor has it. */
   #news: NodeDesired | undefined;
-  #turns = 0;
+  #intervals = 0;
   readonly #changed = new Set<string>();
   /** The cause that the log has named last, by node. */
   readonly #logged = new Map<string, string>();
@@ -50,8 +52,8 @@ export class PathWatch {
     this.#runner = new Runner({
       action,
       clock: options.clock,
-      pass: () => this.#turn(),
-      intervalMs: monitorLimits.monitorTurnMs,
+      pass: () => this.#tick(),
+      intervalMs: monitorLimits.monitorIntervalMs,
       onFailure: (error) => options.log.error({ error }, action),
     });
     this.#options = options;
@@ -96,7 +98,7 @@ export class PathWatch {
     return [...(this.#monitor?.observations() ?? [])];
   }
 
-  async #turn(): Promise<void> {
+  async #tick(): Promise<void> {
     this.#monitor ??= await openPathMonitor({
       ...this.#options,
       meshBytes: (node) => this.#meshBytes(node),
@@ -106,11 +108,14 @@ export class PathWatch {
     const news = this.#news;
     if (news) this.#monitor.follow(await this.#options.describe(news));
     if (this.#news === news) this.#news = undefined;
-    this.#monitor.turn();
-    if (this.#changed.size > 0 || (this.#logged.size > 0 && this.#turns % monitorLimits.neighbourTurns === 0))
+    this.#monitor.tick();
+    if (
+      this.#changed.size > 0 ||
+      (this.#logged.size > 0 && this.#intervals % monitorLimits.neighbourIntervals === 0)
+    )
       await this.#monitor.readNeighbours(this.#options.neighbours);
     if (this.#changed.size > 0) this.#logChanges();
-    this.#turns++;
+    this.#intervals++;
     await this.#monitor.readTraffic(this.#options.traffic);
   }
 

@@ -44,8 +44,8 @@ export function pathsComponent(
     .toSorted((a, b) => a.fault.sinceMs - b.fault.sinceMs)
     .slice(0, failingPathsMax)
     .map(failingPath);
-  const excused = unprobed.filter(({ reason }) => reason !== undefined);
-  const suspended = excused
+  const suppressed = unprobed.filter(({ reason }) => reason !== undefined);
+  const suspended = suppressed
     .flatMap(({ path, reason, suspended: fault }) => (fault && reason === nodeIsDown ? { path, fault } : []))
     .slice(0, failingPathsMax)
     .map((each) => failingPath({ ...each, state: "failing", hasRoute: true }));
@@ -56,7 +56,7 @@ export function pathsComponent(
     failing: listed,
     ...(suspended.length > 0 && { suspended }),
     ...(isHostAtFault && { isHostAtFault }),
-    nodes: worstPerNode([...failing, ...excused, ...working, ...unprobed]),
+    nodes: worstPerNode([...failing, ...suppressed, ...working, ...unprobed]),
   };
   const [first] = listed;
   if (!first)

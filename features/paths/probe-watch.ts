@@ -1,5 +1,5 @@
 /**
- * Runs the turns of the container probes, and words their findings for the checks of the host. A node without containers
+ * Runs the intervals of the container probes, and words their findings for the checks of the host. A node without containers
  * loads no probes, sets no timer and has no link for them.
  */
 import { isDeepStrictEqual } from "node:util";
@@ -39,7 +39,7 @@ export class ProbeWatch {
   /** Undefined without containers, and after `close`. */
   #state: NodeDesired | undefined;
   #timer: Timer | undefined;
-  #turning: Promise<void> | undefined;
+  #ticking: Promise<void> | undefined;
   #isClosed = false;
   findings: ProbeFindings = { losses: [] };
   /** True if the host untracks or diverts the containers' packets, which also silences the probes of its paths. */
@@ -57,17 +57,17 @@ export class ProbeWatch {
   applied(state: NodeDesired, isRulesetReplaced: boolean): void {
     if (isRulesetReplaced) this.#watch?.forgive();
     this.#state = state.endpoints.length > 0 && !this.#isClosed ? state : undefined;
-    if (!this.#turning) this.#continue(monitorLimits.containerDelayMs);
+    if (!this.#ticking) this.#continue(monitorLimits.containerDelayMs);
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#state = undefined;
-    await this.#turning;
+    await this.#ticking;
     this.#continue(0);
   }
 
-  /** Schedules the next turn, or ends the probes. */
+  /** Schedules the next interval, or ends the probes. */
   #continue(delayMs: number): void {
     const { clock, log } = this.#options;
     if (!this.#state) {
@@ -78,23 +78,23 @@ export class ProbeWatch {
       return;
     }
     this.#timer ??= clock.setTimer(delayMs, () => {
-      this.#turning = this.#turn()
+      this.#ticking = this.#tick()
         .catch((error: unknown) => log.error({ error }, "probe the containers' way through this host"))
         .then(() => {
           this.#timer = undefined;
-          this.#turning = undefined;
-          this.#continue(nextPassMs(clock, monitorLimits.monitorTurnMs));
+          this.#ticking = undefined;
+          this.#continue(nextPassMs(clock, monitorLimits.monitorIntervalMs));
         });
     });
   }
 
-  async #turn(): Promise<void> {
+  async #tick(): Promise<void> {
     this.#watch ??= await openContainerWatch(this.#options);
     if (!this.#options.hasTable()) {
       this.#watch.close();
       this.#publish({ lost: [], obstacle: "the node's nftables table is not loaded" });
     } else if (this.#state)
-      this.#publish(await this.#watch.turn(this.#state, this.#options.paths(), this.#options.isIdle()));
+      this.#publish(await this.#watch.tick(this.#state, this.#options.paths(), this.#options.isIdle()));
   }
 
   #publish({ lost, ...rest }: ContainerFindings): void {

@@ -136,7 +136,7 @@ test("an instance at the private address of a node in another network is left ou
   ]);
 
   paths.push({ node: "n2", wireguard: { endpoint: "192.168.0.2:51873" } } as MeshPath);
-  await clock.advance(wireguardLimits.turnEveryMs);
+  await clock.advance(wireguardLimits.intervalMs);
   expect(reached()).toEqual(["10.1.0.1", "10.1.0.2", "192.168.0.2"]);
   expect(services.components()).toMatchObject([{ state: "ok" }]);
 });

@@ -69,7 +69,7 @@ export class UnreachableNodes {
     this.#timer?.cancel();
     // An endpoint changes without a change of the tunnels.
     if (far.length > 0 && !this.#isClosed)
-      this.#timer = clock.setTimer(wireguardLimits.turnEveryMs, () => this.#poll());
+      this.#timer = clock.setTimer(wireguardLimits.intervalMs, () => this.#poll());
     const addresses = far.length > 0 ? this.#unreachable(far) : new Map();
     if (JSON.stringify([...addresses]) === JSON.stringify([...this.#addresses])) return;
     this.#addresses = addresses;

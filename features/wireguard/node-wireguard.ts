@@ -15,6 +15,7 @@ import type { FabricView } from "../../daemon/agent/index.ts";
 import type { Log, WireguardOptions } from "../../daemon/process/index.ts";
 import type { Kernel, Route } from "../../kernel/index.ts";
 import {
+  type BudgetSource,
   backendOf,
   type DemandSource,
   type FabricSelf,
@@ -46,6 +47,7 @@ export interface NodeWireguardOptions {
 
 interface MeshEvents {
   readonly demand: DemandSource;
+  readonly budget: BudgetSource;
   /** Called when `extend` has another result. */
   onChange(): void;
   /** Called when the servers need `identity` again. */
@@ -306,6 +308,11 @@ export class NodeWireguard {
       demand: {
         isWanted: (node) => this.#events?.demand.isWanted(node) ?? false,
         isDown: (node) => this.#events?.demand.isDown(node) ?? false,
+      },
+      budget: {
+        begin: (prober) => this.#events?.budget.begin(prober) ?? 0,
+        spend: (prober, bytes) => this.#events?.budget.spend(prober, bytes),
+        noteLate: () => this.#events?.budget.noteLate(),
       },
       isFiltered: () => this.#firewall.verdict !== "passes",
       onChange: () => this.#events?.onChange(),

@@ -16,6 +16,7 @@ export const wireguardPart = agentPart({
       start: () =>
         wireguard.start({
           demand: dataplane.reconciler.demand,
+          budget: dataplane.reconciler.probeBudget,
           onChange: () => dataplane.apply(),
           onNewKey: () => connection.client.rejoin(),
           keyChange,

@@ -38,9 +38,9 @@ class Rig {
   });
 
   /** Returns the lost probes. */
-  run(turns: number): string[] {
-    for (let turn = 0; turn < turns; turn++)
-      this.#probes.turn(
+  run(intervals: number): string[] {
+    for (let interval = 0; interval < intervals; interval++)
+      this.#probes.tick(
         [{ network: "shop", ip: container }],
         this.paths,
         [parseCidr("10.0.0.0/24")],
@@ -65,7 +65,7 @@ class Rig {
   }
 }
 
-test("a probe counts as lost after four missed turns, and no longer after one that passes", () => {
+test("a probe counts as lost after four missed intervals, and no longer after one that passes", () => {
   const rig = new Rig();
   const { fate } = rig;
   expect(rig.run(10)).toEqual([]);
@@ -106,12 +106,12 @@ test("the invitations move on until a node follows them", () => {
   expect(rig.sent).toHaveLength(20);
 });
 
-test("an idle node invites in every fourth turn, and in every turn after a miss", () => {
+test("an idle node invites in every fourth interval, and in every interval after a miss", () => {
   const rig = new Rig();
   const { fate } = rig;
   rig.isIdle = true;
   rig.run(20);
-  expect(rig.sent).toHaveLength(20 / monitorLimits.idleInvitationTurns);
+  expect(rig.sent).toHaveLength(20 / monitorLimits.idleInvitationIntervals);
   rig.fate = (source, destination) => (source === blockOf(1) ? undefined : fate(source, destination));
   expect(rig.run(containerMissesMax + 1)).toEqual(["inbound dropped"]);
 });

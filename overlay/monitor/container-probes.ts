@@ -9,10 +9,10 @@
  *   address. A node ignores the invitation if it has no containers, no running agent or an earlier release.
  *
  * `inbound` is judged only while it arrives, and `outbound` only while it has a route, so a cut path is never blamed on
- * this host. The caller runs the turns.
+ * this host. The caller runs the intervals.
  *
- * Cost per turn: at most `containerProbesMax` probes and as many for other nodes. Only invitations and those leave the host,
- * so an idle node invites only once in `idleInvitationTurns`.
+ * Cost per interval: at most `containerProbesMax` probes and as many for other nodes. Only invitations and those leave the host,
+ * so an idle node invites only once in `idleInvitationIntervals`.
  */
 import { type Cidr, cidrContains, familyOf, type Ip } from "../../base/addr/index.ts";
 import { type ProbeLink, refusedErrno, type SynSegment, type SynSocket } from "../../kernel/index.ts";
@@ -55,17 +55,17 @@ const sourcePorts = 256;
 /** No DNS message is this short, so the server would not answer it. */
 const payload = new Uint8Array(1);
 const syn = { ...probePorts, bytes: smallProbeBytes, ack: 0 };
-/** Consecutive turns without an inbound probe after which another node is invited. */
-const ignoredTurnsMax = 3;
+/** Consecutive intervals without an inbound probe after which another node is invited. */
+const ignoredIntervalsMax = 3;
 
 export class ContainerProbes {
   readonly #options: ContainerProbeOptions;
   readonly #ackBase: number;
   #sent: readonly ContainerProbe[] = [];
-  /** The probes that have missed in consecutive turns, by `keyOf`. */
-  #missed = new Map<string, { readonly turns: number; readonly probe: LostProbe }>();
+  /** The probes that have missed in consecutive intervals, by `keyOf`. */
+  #missed = new Map<string, { readonly intervals: number; readonly probe: LostProbe }>();
   #portOffset = 0;
-  #turns = 0;
+  #intervals = 0;
   /** Number of invitations after which no probe arrived, per group of paths. As it grows, other nodes are invited. */
   readonly #ignored = new Map<string, number>();
 
@@ -74,8 +74,8 @@ export class ContainerProbes {
     this.#ackBase = probeMarks(options.node).ackBase;
   }
 
-  /** True if a probe has missed in the last turn. */
-  get isDoubtful(): boolean {
+  /** True if a probe has missed in the last interval. */
+  get isSuspect(): boolean {
     return this.#missed.size > 0;
   }
 
@@ -86,7 +86,9 @@ export class ContainerProbes {
 
   get lost(): LostProbe[] {
     const missed = [...this.#missed.values()];
-    return missed.filter(({ turns }) => turns >= monitorLimits.containerMissesMax).map(({ probe }) => probe);
+    return missed
+      .filter(({ intervals }) => intervals >= monitorLimits.containerMissesMax)
+      .map(({ probe }) => probe);
   }
 
   /**
@@ -95,18 +97,18 @@ export class ContainerProbes {
    */
   forgive(): void {
     this.#sent = [];
-    for (const [key, { turns }] of this.#missed)
-      if (turns < monitorLimits.containerMissesMax) this.#missed.delete(key);
+    for (const [key, { intervals }] of this.#missed)
+      if (intervals < monitorLimits.containerMissesMax) this.#missed.delete(key);
   }
 
   /**
-   * Ends the current turn and begins the next. Returns false if the link is gone.
+   * Ends the current interval and begins the next. Returns false if the link is gone.
    * @param containers one per network and family
    * @param paths those that work
    * @param blocks those of this node
    * @param isIdle true while no path carries traffic or misses answers
    */
-  turn(
+  tick(
     containers: readonly ProbedContainer[],
     paths: Iterable<MonitoredPath>,
     blocks: readonly Cidr[],
@@ -126,14 +128,15 @@ export class ContainerProbes {
     }
     const placesOf = (key: string): Places => seen.get(key) ?? new Set();
     for (const probe of this.#sent) this.#conclude(probe, placesOf(keyOf(probe)));
-    const invites = this.#turns++ % monitorLimits.idleInvitationTurns === 0 || !isIdle || this.isDoubtful;
+    const invites =
+      this.#intervals++ % monitorLimits.idleInvitationIntervals === 0 || !isIdle || this.isSuspect;
     const planned = plan(containers, invites ? paths : [], (group) => this.#choice(group)).slice(
       0,
       monitorLimits.containerProbesMax,
     );
     const keys = new Set(planned.map(keyOf));
     this.#missed = new Map([...this.#missed].filter(([key]) => keys.has(key)));
-    if (this.isDoubtful) this.#portOffset = (this.#portOffset + 1) % sourcePorts;
+    if (this.isSuspect) this.#portOffset = (this.#portOffset + 1) % sourcePorts;
     this.#sent = planned.filter((probe) => this.#isInvited(probe));
     return this.#sent.every((probe) => this.#send(probe));
   }
@@ -141,7 +144,8 @@ export class ContainerProbes {
   /** Returns which path of a group to probe. Each node starts at another one, so that no node gets all invitations. */
   #choice(group: string): number {
     return (
-      probeMarks(this.#options.node).window + Math.floor((this.#ignored.get(group) ?? 0) / ignoredTurnsMax)
+      probeMarks(this.#options.node).window +
+      Math.floor((this.#ignored.get(group) ?? 0) / ignoredIntervalsMax)
     );
   }
 
@@ -168,13 +172,16 @@ export class ContainerProbes {
       const group = groupOf(probe.path);
       const ignored = this.#ignored.get(group) ?? 0;
       const hasArrived = isAt(places, "arrived");
-      this.#ignored.set(group, hasArrived ? ignored - (ignored % ignoredTurnsMax) : ignored + 1);
+      this.#ignored.set(group, hasArrived ? ignored - (ignored % ignoredIntervalsMax) : ignored + 1);
       if (!hasArrived) return;
     }
     const key = keyOf(probe);
     const cause = causeOf(probe, places);
     if (cause)
-      this.#missed.set(key, { turns: (this.#missed.get(key)?.turns ?? 0) + 1, probe: { ...probe, cause } });
+      this.#missed.set(key, {
+        intervals: (this.#missed.get(key)?.intervals ?? 0) + 1,
+        probe: { ...probe, cause },
+      });
     else this.#missed.delete(key);
   }
 

@@ -65,25 +65,25 @@ export class ContainerWatch {
     this.#opened?.probes.forgive();
   }
 
-  /** Deletes the link. The next turn creates it again. */
+  /** Deletes the link. The next interval creates it again. */
   close(): void {
     this.#opened?.link.close();
     this.#opened = undefined;
   }
 
-  async turn(state: State, paths: Iterable<MonitoredPath>, isIdle: boolean): Promise<ContainerFindings> {
+  async tick(state: State, paths: Iterable<MonitoredPath>, isIdle: boolean): Promise<ContainerFindings> {
     const { kernel } = this.#options;
     try {
-      const isDoubtful = this.#opened?.probes.isDoubtful;
-      if (this.#opened?.probes.hasNewMiss || (isDoubtful && (await this.#isDamaged())))
+      const isSuspect = this.#opened?.probes.isSuspect;
+      if (this.#opened?.probes.hasNewMiss || (isSuspect && (await this.#isDamaged())))
         await this.#configure();
-      if (isDoubtful || this.#chosen?.state !== state)
+      if (isSuspect || this.#chosen?.state !== state)
         this.#chosen = { state, containers: await this.#choose(state) };
       const { containers } = this.#chosen;
       if (containers.length === 0) this.close();
       const probes = containers.length === 0 ? undefined : (this.#opened?.probes ?? (await this.#open()));
       if (!probes) return { lost: [] };
-      if (!probes.turn(containers, paths, state.self.blocks ?? [], isIdle)) this.close();
+      if (!probes.tick(containers, paths, state.self.blocks ?? [], isIdle)) this.close();
       const { lost } = probes;
       const astray =
         lost.find(({ cause }) => cause === "diverted") ?? lost.find(({ kind }) => kind === "local");

@@ -1,7 +1,7 @@
 /**
  * Decides whether a path that still answers loses a large share of its packets. Pure.
  *
- * After a missed probe the path gets a burst of small probes per turn. Their log-likelihood ratio for "half are lost"
+ * After a missed probe the path gets a burst of small probes per interval. Their log-likelihood ratio for "half are lost"
  * against "a fifth are lost" is summed (Wald's sequential test), until it passes `alarmScore` or returns to zero. A burst
  * without any answer says nothing, because short interruptions are normal and long ones are called silence.
  */

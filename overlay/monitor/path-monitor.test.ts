@@ -5,7 +5,7 @@ import { addressOf, blockOf, fabricOf, node, Rig, refuse } from "../../test/fake
 import { monitorLimits } from "./limits.ts";
 import { monitoredPaths } from "./monitored-paths.ts";
 
-const { missedTurnsMax, newPathTurnsMax } = monitorLimits;
+const { missedIntervalsMax, newPathIntervalsMax } = monitorLimits;
 
 describe("a permanent neighbour entry for the other node", () => {
   const ip = parseIp("192.0.2.1");
@@ -27,7 +27,7 @@ describe("a permanent neighbour entry for the other node", () => {
     const { bytesMax = 0, permanent = true, route } = setting;
     const rig = new Rig();
     rig.passes = ({ bytes }) => bytes <= bytesMax;
-    rig.run(3 * newPathTurnsMax);
+    rig.run(3 * newPathIntervalsMax);
     await rig.monitor.readNeighbours({
       routeTo: async () => ({ linkIndex: eth0.index, ...route }),
       neighbours: async () => [{ linkIndex: eth0.index, ip, mac, permanent }],
@@ -39,14 +39,14 @@ describe("a permanent neighbour entry for the other node", () => {
 });
 
 describe("a path", () => {
-  test("gets one probe per turn, fails after six missed turns, and works after one answer of full size", () => {
+  test("gets one probe per interval, fails after six missed intervals, and works after one answer of full size", () => {
     const rig = new Rig();
     rig.run(1);
     expect(rig.sent).toMatchObject([{ source: addressOf(0), destination: addressOf(1), bytes: 1450 }]);
     expect(rig.run(1)).toMatchObject({ state: "working" });
     expect(rig.sent).toHaveLength(1);
     rig.passes = () => false;
-    expect(rig.run(missedTurnsMax)).toMatchObject({ state: "working" });
+    expect(rig.run(missedIntervalsMax)).toMatchObject({ state: "working" });
     expect(rig.run(1)).toMatchObject({ state: "failing", fault: { cause: "silent", sinceMs: 3000 } });
     expect(rig.sent).toMatchObject([{ bytes: 64 }]);
     rig.passes = () => true;
@@ -61,8 +61,8 @@ describe("a path", () => {
         const rig = new Rig();
         rig.run(2);
         rig.passes = ({ bytes }) => bytes <= first;
-        for (let turn = 0; turn < 2 && rig.sent.every(rig.passes); turn++) rig.run(1);
-        expect(rig.run(missedTurnsMax + 1)).toMatchObject({ fault: { cause: "size", sizeBytes: first } });
+        for (let interval = 0; interval < 2 && rig.sent.every(rig.passes); interval++) rig.run(1);
+        expect(rig.run(missedIntervalsMax + 1)).toMatchObject({ fault: { cause: "size", sizeBytes: first } });
         rig.passes = ({ bytes }) => bytes <= second;
         expect(rig.run(10)).toMatchObject({ fault: { cause: "size", sizeBytes: second } });
         expect(rig.changes).toEqual(["n1"]);
@@ -82,13 +82,13 @@ describe("a path", () => {
     expect(rig.changes).toEqual([]);
   });
 
-  test("that loses half of its packets is named within ten turns, until three bursts pass", () => {
+  test("that loses half of its packets is named within ten intervals, until three bursts pass", () => {
     const losses = fc.sample(fc.boolean(), { seed: 1, numRuns: 100_000, unbiased: true });
     const rig = new Rig();
     rig.run(2);
     for (let outage = 0; outage < 20; outage++) {
       rig.passes = () => losses.pop() === false;
-      for (let turn = 0; turn < 20 && rig.sent.length === 1; turn++) rig.run(1);
+      for (let interval = 0; interval < 20 && rig.sent.length === 1; interval++) rig.run(1);
       expect(rig.run(10)).toMatchObject({
         state: "failing",
         fault: { lossPercent: expect.closeTo(50, -1.7) },
@@ -100,8 +100,8 @@ describe("a path", () => {
 
   test("is not called lossy after short interruptions", () => {
     const rig = new Rig();
-    for (let turn = 0; turn < 100; turn++) {
-      rig.passes = () => turn % 5 === 0;
+    for (let interval = 0; interval < 100; interval++) {
+      rig.passes = () => interval % 5 === 0;
       rig.run(1);
     }
     expect(rig.changes).toEqual([]);
@@ -110,12 +110,12 @@ describe("a path", () => {
   test("gets more time when it is new, and again after the other node was down", () => {
     const rig = new Rig();
     rig.passes = () => false;
-    expect(rig.run(newPathTurnsMax)).toMatchObject({ state: "unprobed" });
+    expect(rig.run(newPathIntervalsMax)).toMatchObject({ state: "unprobed" });
     expect(rig.run(1)).toMatchObject({ state: "failing" });
-    rig.excuse = "the node is down";
+    rig.suppression = "the node is down";
     expect(rig.run(100)).toMatchObject({ state: "unprobed", reason: "the node is down" });
-    rig.excuse = undefined;
-    expect(rig.run(newPathTurnsMax)).toMatchObject({ state: "unprobed" });
+    rig.suppression = undefined;
+    expect(rig.run(newPathIntervalsMax)).toMatchObject({ state: "unprobed" });
     expect(rig.run(1)).toMatchObject({ state: "failing" });
   });
 
@@ -127,29 +127,29 @@ describe("a path", () => {
     const rig = new Rig([{ ...node(1, blocks), tunnel }], "wireguard");
     const carry = (bytes: number) => Object.assign(rig, { meshBytes: bytes, passes: () => bytes > 0 });
     carry(0);
-    expect(rig.run(newPathTurnsMax + 1)).toMatchObject({ state: "failing" });
-    rig.excuse = "the node is down";
+    expect(rig.run(newPathIntervalsMax + 1)).toMatchObject({ state: "failing" });
+    rig.suppression = "the node is down";
     expect(rig.run(5)).toMatchObject({ state: "unprobed", suspended: { cause: "silent" } });
-    rig.excuse = undefined;
+    rig.suppression = undefined;
     expect(rig.run(1)).toMatchObject({ state: "failing", fault: { cause: "silent" } });
     carry(1500);
     expect(rig.run(2)).toMatchObject({ state: "working" });
     carry(0);
-    const turnsMax = blocks.length > 0 ? missedTurnsMax : newPathTurnsMax;
-    expect(rig.run(turnsMax - 1)).toMatchObject({ state: "working" });
+    const intervalsMax = blocks.length > 0 ? missedIntervalsMax : newPathIntervalsMax;
+    expect(rig.run(intervalsMax - 1)).toMatchObject({ state: "working" });
   });
 
   test("fails if one of the other node's blocks has no route", () => {
     const rig = new Rig([node(1, [blockOf(1), blockOf(2), blockOf(3)])], "bgp");
     rig.passes = ({ destination }) => destination !== addressOf(3) || refuse("EHOSTUNREACH");
-    expect(rig.run(missedTurnsMax + 3)).toMatchObject({ state: "failing", hasRoute: false });
+    expect(rig.run(missedIntervalsMax + 3)).toMatchObject({ state: "failing", hasRoute: false });
   });
 
   test("fails, and blames no firewall, if the packet filter refuses the probes for lack of a route", async () => {
     const rig = new Rig();
     rig.passes = () => refuse("EPERM");
     rig.isUnassigned = true;
-    for (let turn = 0; turn <= newPathTurnsMax; turn++) await Promise.resolve(rig.run(1));
+    for (let interval = 0; interval <= newPathIntervalsMax; interval++) await Promise.resolve(rig.run(1));
     expect(rig.run(0)).toMatchObject({ state: "failing", hasRoute: false });
   });
 
@@ -184,7 +184,7 @@ describe("a path", () => {
     ]);
     expect(rig.run(2)).toMatchObject({ state: "working", path: { backend: "wireguard" } });
     rig.meshBytes = 0;
-    expect(rig.run(newPathTurnsMax + 1)).toMatchObject({ fault: { cause: "silent" } });
+    expect(rig.run(newPathIntervalsMax + 1)).toMatchObject({ fault: { cause: "silent" } });
   });
 
   test("ends its alarm when the other node leaves", () => {

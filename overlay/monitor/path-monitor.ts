@@ -1,14 +1,15 @@
 /**
  * Probes every path of a node at a bounded rate. A probe is a TCP SYN between addresses of the two nodes' blocks, so it
  * takes the routes, tunnels and source rules of containers' packets. The other node's kernel answers it (nft/probes.ts).
- * The caller runs the turns; an answer counts in the turn in which it is read.
+ * The caller runs the intervals; an answer counts in the interval in which it is read.
  *
- * path-queues.ts decides which paths get probes in a turn, and states the cost.
+ * path-queues.ts decides which paths get probes in an interval, and states the cost.
  */
 import type { Ip } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import { refusedErrno, type SynSocket, type Traffic } from "../../kernel/index.ts";
 import { probePorts } from "../path/path-prober.ts";
+import type { BudgetSource } from "../path/probe-budget.ts";
 import { probeMarks, specialAcks } from "../path/probe-marks.ts";
 import { monitorLimits } from "./limits.ts";
 import {
@@ -27,14 +28,15 @@ import {
   pinnedNeighbours,
 } from "./pinned-neighbours.ts";
 
-const { failingProbesMax, missedTurnsMax, excusedTurnsMax, wantedTurnsMax } = monitorLimits;
+const { failingProbesMax, missedIntervalsMax, suppressedIntervalsMax, wantedIntervalsMax } = monitorLimits;
 
 export interface MonitorOptions {
   readonly node: string;
   readonly socket: Pick<SynSocket, "send" | "resets">;
   readonly clock: Pick<Clock, "wallMs">;
+  readonly budget: BudgetSource;
   /** Returns the reason why the other node cannot answer, if there is one. It is called only after missed answers. */
-  readonly excuse: (path: MonitoredPath) => string | undefined;
+  readonly suppression: (path: MonitoredPath) => string | undefined;
   /** True if the node's packet filter refuses probes to the address for lack of a route. Never rejects. */
   readonly isUnassigned: (destination: Ip) => Promise<boolean>;
   /** Returns the largest packet that passes WireGuard according to the mesh; 0 if none does. */
@@ -65,25 +67,25 @@ export type PathObservation = { readonly path: MonitoredPath } & (
 interface Target {
   path: MonitoredPath;
   check: PathCheck;
-  /** Selects the block to probe. It advances after each answered turn, so the probes stay at a block that fails. */
+  /** Selects the block to probe. It advances after each answered interval, so the probes stay at a block that fails. */
   block: number;
-  /** Why Linux did not send the probes of the last turn. */
+  /** Why Linux did not send the probes of the last interval. */
   errno?: string | undefined;
   /** The reason why probes cannot be answered at present. While there is one, missed answers are no fault. */
-  excuse: string | undefined;
-  /** The turn from which the path has had an excuse. */
-  excusedSinceTurn?: number | undefined;
-  /** The turn of the first miss, while answers are missing. */
-  missedSinceTurn?: number | undefined;
+  suppression: string | undefined;
+  /** The interval from which the path has been suppressed. */
+  suppressedSinceInterval?: number | undefined;
+  /** The interval of the first miss, while answers are missing. */
+  missedSinceInterval?: number | undefined;
   /**
-   * The last fault of a path through WireGuard, until the next answer of full size. Unlike the check, it outlasts an
-   * excuse, because the mesh may take longer to repair a path than the other node takes to reach a server again.
+   * The last fault of a path through WireGuard, until the next answer of full size. Unlike the check, it outlasts a
+   * suppression, because the mesh may take longer to repair a path than the other node takes to reach a server again.
    */
   lastFault?: PathFault | undefined;
 }
 
-/** Missed turns after which the monitor asks whether the other node can answer at all. A single miss is too common. */
-const excuseAfterTurns = 2;
+/** Missed intervals after which the monitor asks whether the other node can answer at all. A single miss is too common. */
+const suppressAfterIntervals = 2;
 /** A filter of the host's own packets stops probes, but not containers' packets, which are forwarded. It is no fault. */
 const outputFiltered = `this host's firewall drops outgoing probes, TCP ${probePorts.port}`;
 
@@ -96,9 +98,9 @@ export class PathMonitor {
   readonly #use = new PathUse();
   #remotes: MonitoredFabric["remotes"] = [];
   /** The nodes with a path that has recently begun to miss answers. */
-  #doubted: ReadonlySet<string> = new Set();
-  #turns = 0;
-  /** The targets that were probed in the current turn. `#awaited` finds them by the address that will answer. */
+  #suspected: ReadonlySet<string> = new Set();
+  #intervals = 0;
+  /** The targets that were probed in the current interval. `#awaited` finds them by the address that will answer. */
   #probed: Target[] = [];
   readonly #awaited = new Map<Ip, Target>();
   #pinned: ReadonlyMap<Ip | undefined, PinnedNeighbour> = new Map();
@@ -109,6 +111,7 @@ export class PathMonitor {
     this.#options = options;
     this.#ackBase = probeMarks(options.node).ackBase;
     this.#queues = new PathQueues({
+      budget: options.budget,
       isRelayed: options.isRelayed,
       probe: (target, isFullDue) => this.#probe(target, isFullDue),
     });
@@ -116,12 +119,12 @@ export class PathMonitor {
 
   /** True while no path carries traffic or has recently begun to miss answers. */
   get isIdle(): boolean {
-    return this.#use.isIdle && this.#doubted.size === 0;
+    return this.#use.isIdle && this.#suspected.size === 0;
   }
 
   /** See `DemandSource`. */
   isWanted(node: string): boolean {
-    return this.#use.isBusy(node) || this.#doubted.has(node);
+    return this.#use.isBusy(node) || this.#suspected.has(node);
   }
 
   /** Probes since the start. */
@@ -131,7 +134,7 @@ export class PathMonitor {
 
   *observations(): Generator<PathObservation> {
     for (const target of this.#targets.values()) {
-      const { path, check, errno, excuse, lastFault } = target;
+      const { path, check, errno, suppression, lastFault } = target;
       const fault = faultOf(target);
       const pinned = isSilent(target) && this.#pinned.get(nextHopOf(path));
       if (fault)
@@ -143,7 +146,7 @@ export class PathMonitor {
           ...(pinned && { pinned }),
         };
       else if (check.hasWorked) yield { path, state: "working" };
-      else yield { path, state: "unprobed", reason: excuse, ...(lastFault && { suspended: lastFault }) };
+      else yield { path, state: "unprobed", reason: suppression, ...(lastFault && { suspended: lastFault }) };
     }
   }
 
@@ -179,10 +182,10 @@ export class PathMonitor {
     for (const [ip, target] of this.#awaited) if (!isCurrent(target)) this.#awaited.delete(ip);
   }
 
-  /** Finds the busy paths, if a reading is due in this turn. @throws KERNEL_REFUSED, once per series of failures */
+  /** Finds the busy paths, if a reading is due in this interval. @throws KERNEL_REFUSED, once per series of failures */
   async readTraffic(traffic: Pick<Traffic, "connections">): Promise<void> {
-    const fitsOneTurn = this.#targets.size <= monitorLimits.busyPathsMax;
-    await this.#use.read(traffic, this.#remotes, fitsOneTurn, (node) => {
+    const fitsOneInterval = this.#targets.size <= monitorLimits.busyPathsMax;
+    await this.#use.read(traffic, this.#remotes, fitsOneInterval, (node) => {
       for (const target of this.#byNode.get(node) ?? []) if (canAnswer(target.path)) this.#enqueue(target);
     });
   }
@@ -196,8 +199,8 @@ export class PathMonitor {
     this.#pinned = new Map(found.map((entry) => [entry.ip, entry]));
   }
 
-  /** Ends the current turn and begins the next. */
-  turn(): void {
+  /** Ends the current interval and begins the next. */
+  tick(): void {
     const { socket, clock } = this.#options;
     for (const { source, ack } of socket.resets()) {
       const check = this.#awaited.get(source)?.check;
@@ -207,14 +210,14 @@ export class PathMonitor {
     for (const target of this.#probed) this.#conclude(target);
     this.#probed = [];
     this.#beganAtMs = clock.wallMs();
-    this.#turns++;
+    this.#intervals++;
     for (const target of this.#queues.of("absent")) this.#reconsider(target);
     const troubled = [...this.#queues.of("suspect"), ...this.#queues.of("failing")];
     const recent = troubled.filter(
-      ({ missedSinceTurn: since }) => since !== undefined && this.#turns - since < wantedTurnsMax,
+      ({ missedSinceInterval: since }) => since !== undefined && this.#intervals - since < wantedIntervalsMax,
     );
-    this.#doubted = new Set(recent.map(({ path }) => path.remote.name));
-    const left = this.#queues.turn(this.#byNode.size);
+    this.#suspected = new Set(recent.map(({ path }) => path.remote.name));
+    const left = this.#queues.tick(this.#byNode.size);
     const counted = this.#probed.filter(({ check }) => check.wantsSamples);
     for (const target of counted.slice(0, Math.max(0, left) / monitorLimits.lossSamples))
       this.#sample(target);
@@ -232,10 +235,10 @@ export class PathMonitor {
 
   /** Resumes the probes as soon as the other node should answer again. */
   #reconsider(target: Target): void {
-    const excuse = this.#options.excuse(target.path);
-    target.excuse = excuse;
-    if (excuse !== undefined) return;
-    target.excusedSinceTurn = undefined;
+    const suppression = this.#options.suppression(target.path);
+    target.suppression = suppression;
+    if (suppression !== undefined) return;
+    target.suppressedSinceInterval = undefined;
     this.#enqueue(target);
     if (faultOf(target)) this.#options.onChange(target.path.remote.name);
   }
@@ -253,6 +256,7 @@ export class PathMonitor {
     this.#awaited.set(destination, target);
     target.errno = undefined;
     for (const bytes of sizes) {
+      this.#queues.spend(target.path, bytes);
       try {
         this.#options.socket.send({
           source,
@@ -278,37 +282,42 @@ export class PathMonitor {
   #conclude(target: Target): void {
     const { path, check } = target;
     const before = faultOf(target)?.cause;
-    const wasSilent = target.missedSinceTurn !== undefined || target.excuse !== undefined;
+    const wasSilent = target.missedSinceInterval !== undefined || target.suppression !== undefined;
     const hadWorked = check.hasWorked;
-    check.end(turnsMaxOf(target, this.#use.isBusy(path.remote.name)), this.#beganAtMs);
-    if (check.missedTurns === 0) target.block++;
-    const keepsFault = path.backend === "wireguard" && check.missedTurns > 0;
+    check.end(intervalsMaxOf(target, this.#use.isBusy(path.remote.name)), this.#beganAtMs);
+    if (check.missedIntervals === 0) target.block++;
+    const keepsFault = path.backend === "wireguard" && check.missedIntervals > 0;
     target.lastFault = keepsFault ? (check.fault ?? target.lastFault) : undefined;
-    const isDoubtful = check.missedTurns >= (target.excuse === undefined ? excuseAfterTurns : 1);
-    target.excuse = isDoubtful ? this.#excuseOf(target) : undefined;
-    if (target.excuse !== undefined) target.check = new PathCheck();
-    target.excusedSinceTurn =
-      target.excuse === undefined ? undefined : (target.excusedSinceTurn ?? this.#turns);
-    const isMissing = check.missedTurns > 0 && target.excuse === undefined;
-    target.missedSinceTurn = isMissing ? (target.missedSinceTurn ?? this.#turns) : undefined;
+    const isSuspect =
+      check.missedIntervals >= (target.suppression === undefined ? suppressAfterIntervals : 1);
+    target.suppression = isSuspect ? this.#suppressionOf(target) : undefined;
+    if (target.suppression !== undefined) target.check = new PathCheck();
+    target.suppressedSinceInterval =
+      target.suppression === undefined ? undefined : (target.suppressedSinceInterval ?? this.#intervals);
+    const isMissing = check.missedIntervals > 0 && target.suppression === undefined;
+    target.missedSinceInterval = isMissing ? (target.missedSinceInterval ?? this.#intervals) : undefined;
     this.#enqueue(target);
     // The paths to one node mostly fail and return together. A single miss is too common to say so.
-    if ((hadWorked && check.missedTurns === excuseAfterTurns) || (wasSilent && check.missedTurns === 0))
+    if (
+      (hadWorked && check.missedIntervals === suppressAfterIntervals) ||
+      (wasSilent && check.missedIntervals === 0)
+    )
       for (const other of this.#byNode.get(path.remote.name) ?? []) {
         const isAlike =
-          (other.excuse === undefined && other.check.missedTurns === 0) === (check.missedTurns === 0);
+          (other.suppression === undefined && other.check.missedIntervals === 0) ===
+          (check.missedIntervals === 0);
         if (other !== target && !isAlike) this.#queues.hurry(other);
       }
     if (faultOf(target)?.cause !== before) this.#options.onChange(path.remote.name);
   }
 
-  #excuseOf({ path, check, errno }: Target): string | undefined {
+  #suppressionOf({ path, check, errno }: Target): string | undefined {
     // While losses are counted, some probes were answered, so the firewall does not block them all.
     if (errno === "EPERM" && !check.losses.isCounting) return outputFiltered;
     const ipv4 = this.#targets.get(path.ipv4Key ?? "")?.check;
     // A node whose kernel has no IPv6 may still have a block of that family.
-    const lacksIpv6 = !check.hasWorked && ipv4?.hasWorked && ipv4.missedTurns < excuseAfterTurns;
-    return this.#options.excuse(path) ?? (lacksIpv6 ? "IPv6 is off on one of the two nodes" : undefined);
+    const lacksIpv6 = !check.hasWorked && ipv4?.hasWorked && ipv4.missedIntervals < suppressAfterIntervals;
+    return this.#options.suppression(path) ?? (lacksIpv6 ? "IPv6 is off on one of the two nodes" : undefined);
   }
 
   #enqueue(target: Target): void {
@@ -316,30 +325,30 @@ export class PathMonitor {
   }
 
   #queueOf(target: Target): QueueName {
-    const { check, path, excuse, excusedSinceTurn = this.#turns } = target;
+    const { check, path, suppression, suppressedSinceInterval = this.#intervals } = target;
     if (faultOf(target)) return "failing";
-    if (excuse !== undefined) {
-      if (this.#turns - excusedSinceTurn < excusedTurnsMax) return "excused";
-      return this.#options.excuse(path) === undefined ? "unanswerable" : "absent";
+    if (suppression !== undefined) {
+      if (this.#intervals - suppressedSinceInterval < suppressedIntervalsMax) return "suppressed";
+      return this.#options.suppression(path) === undefined ? "unanswerable" : "absent";
     }
-    if (check.missedTurns > 0 || check.losses.isCounting) return "suspect";
+    if (check.missedIntervals > 0 || check.losses.isCounting) return "suspect";
     if (!check.hasWorked) return "busy";
     if (!path.ends) return "mesh";
     return this.#use.isBusy(path.remote.name) ? "busy" : "idle";
   }
 }
 
-/** Returns the number of unanswered turns after which the path fails. After an excuse, the path counts as a new one. */
-function turnsMaxOf({ path, check }: Target, isBusy: boolean): number {
-  if (!check.hasWorked && path.remote.tunnel?.isVxlanClosed) return monitorLimits.handshakeTurnsMax;
+/** Returns the number of unanswered intervals after which the path fails. After a suppression, the path counts as a new one. */
+function intervalsMaxOf({ path, check }: Target, isBusy: boolean): number {
+  if (!check.hasWorked && path.remote.tunnel?.isVxlanClosed) return monitorLimits.handshakeIntervalsMax;
   // The mesh's probes stop while the other agent restarts, so their silence needs more time.
-  if (!path.ends || !check.hasWorked) return monitorLimits.newPathTurnsMax;
+  if (!path.ends || !check.hasWorked) return monitorLimits.newPathIntervalsMax;
   const isChosen = path.backend === "direct" || path.remote.tunnel !== undefined;
-  return missedTurnsMax + (isChosen && !isBusy ? monitorLimits.wakeTurns : 0);
+  return missedIntervalsMax + (isChosen && !isBusy ? monitorLimits.wakeIntervals : 0);
 }
 
-function faultOf({ check, excuse, lastFault }: Target): PathFault | undefined {
-  return check.fault ?? (excuse === undefined ? lastFault : undefined);
+function faultOf({ check, suppression, lastFault }: Target): PathFault | undefined {
+  return check.fault ?? (suppression === undefined ? lastFault : undefined);
 }
 
 /** Returns true if Linux sends the probes, and none is answered. */
@@ -353,6 +362,6 @@ function canAnswer({ ends, remote }: MonitoredPath): boolean {
 }
 
 function newTarget(path: MonitoredPath): Target {
-  const excuse = canAnswer(path) ? undefined : "its release answers no probes";
-  return { path, check: new PathCheck(), block: 0, excuse };
+  const suppression = canAnswer(path) ? undefined : "its release answers no probes";
+  return { path, check: new PathCheck(), block: 0, suppression };
 }

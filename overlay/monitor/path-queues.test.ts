@@ -3,9 +3,10 @@ import { describe, expect, test } from "vitest";
 import { addressOf, node, Rig, refuse } from "../../test/fakes/monitor-rig.ts";
 import { monitorLimits } from "./limits.ts";
 
-const { missedTurnsMax, busyPathsMax, doubtfulProbesMax, idleBytesPerTurn, idlePathsMax } = monitorLimits;
+const { missedIntervalsMax, busyPathsMax, suspectProbesMax, idleBytesPerInterval, idlePathsMax } =
+  monitorLimits;
 /** The rate in a large fabric. */
-const smallPerTurn = idlePathsMax / 2;
+const smallPerInterval = idlePathsMax / 2;
 const nodes = (count: number) => Array.from({ length: count }, (_, i) => node(i + 1));
 
 describe("the cost of an idle node", () => {
@@ -13,7 +14,7 @@ describe("the cost of an idle node", () => {
     const rig = new Rig(nodes(count));
     rig.run(5);
     expect(rig.count("working")).toBe(count);
-    expect(rig.bytesPerTurn(300)).toBeLessThanOrEqual(idleBytesPerTurn * 1.01);
+    expect(rig.bytesPerInterval(300)).toBeLessThanOrEqual(idleBytesPerInterval * 1.01);
     expect(rig.monitor.isIdle).toBe(true);
   });
 
@@ -22,13 +23,13 @@ describe("the cost of an idle node", () => {
     const dead = new Set(nodes(20).map((_, i) => addressOf(i + 1)));
     rig.run(2);
     rig.passes = ({ destination }) => !dead.has(destination);
-    rig.excuse = "the node is down";
+    rig.suppression = "the node is down";
     rig.run(45);
     rig.passes = ({ destination }) => !dead.has(destination) || expect.unreachable();
-    expect(rig.bytesPerTurn(300)).toBeLessThanOrEqual(idleBytesPerTurn * 1.01);
+    expect(rig.bytesPerInterval(300)).toBeLessThanOrEqual(idleBytesPerInterval * 1.01);
     expect([rig.count("unprobed"), rig.monitor.isIdle]).toEqual([20, true]);
     rig.passes = () => true;
-    rig.excuse = undefined;
+    rig.suppression = undefined;
     rig.run(2);
     expect([rig.count("working"), rig.changes]).toEqual([24, []]);
   });
@@ -38,7 +39,7 @@ describe("the cost of an idle node", () => {
       const rig = new Rig(nodes(count), "wireguard");
       rig.isRelayed = true;
       rig.run(5);
-      return count * rig.bytesPerTurn(6000);
+      return count * rig.bytesPerInterval(6000);
     };
     expect(sum(40)).toBeLessThan(1.1 * sum(4));
     expect(sum(40)).toBeGreaterThan(0);
@@ -53,7 +54,7 @@ describe("among 300 nodes", () => {
       await rig.use(...used);
       rig.run(40 + at);
       rig.passes = ({ destination, bytes }) => destination !== addressOf(number) || bytes <= 1300;
-      rig.run(monitorLimits.fullTurnsMax + missedTurnsMax + 1);
+      rig.run(monitorLimits.fullIntervalsMax + missedIntervalsMax + 1);
       expect(rig.changes).toEqual([`n${number}`]);
     }
   });
@@ -62,11 +63,12 @@ describe("among 300 nodes", () => {
     const rig = new Rig(nodes(300));
     rig.run(5);
     rig.passes = ({ destination }) => destination !== addressOf(7);
-    for (let turn = 0; turn <= 300 / smallPerTurn && !rig.monitor.isWanted("n7"); turn++) rig.run(1);
+    for (let interval = 0; interval <= 300 / smallPerInterval && !rig.monitor.isWanted("n7"); interval++)
+      rig.run(1);
     expect([rig.monitor.isWanted("n7"), rig.monitor.isWanted("n8"), rig.changes]).toEqual([true, false, []]);
-    rig.run(missedTurnsMax);
+    rig.run(missedIntervalsMax);
     expect(rig.changes).toEqual(["n7"]);
-    rig.run(monitorLimits.wantedTurnsMax);
+    rig.run(monitorLimits.wantedIntervalsMax);
     expect(rig.monitor.isWanted("n7")).toBe(false);
   });
 
@@ -75,7 +77,7 @@ describe("among 300 nodes", () => {
     rig.run(5);
     rig.passes = ({ destination }) => destination !== addressOf(200);
     await rig.use(200);
-    rig.run(missedTurnsMax + 1);
+    rig.run(missedIntervalsMax + 1);
     expect(rig.changes).toEqual(["n200"]);
   });
 
@@ -83,7 +85,7 @@ describe("among 300 nodes", () => {
     const rig = new Rig(nodes(300));
     const traffic = { connections: () => refuse("EOPNOTSUPP") };
     await expect(rig.monitor.readTraffic(traffic)).rejects.toMatchObject({ code: "KERNEL_REFUSED" });
-    for (let turn = 0; turn < 20; turn++) await rig.monitor.readTraffic(traffic);
+    for (let interval = 0; interval < 20; interval++) await rig.monitor.readTraffic(traffic);
     expect(rig.monitor.isWanted("n300")).toBe(true);
   });
 });
@@ -99,11 +101,11 @@ describe("with 10,000 nodes", () => {
     rig.run(2);
     expect(rig.sent.length).toBeLessThanOrEqual(idlePathsMax + 2);
     rig.passes = ({ destination }) => destination !== addressOf(9000);
-    rig.run(missedTurnsMax + 1);
+    rig.run(missedIntervalsMax + 1);
     expect(rig.changes).toEqual(["n9000"]);
     const probed = new Set<string>();
     rig.passes = ({ destination }) => Boolean(probed.add(destination));
-    rig.run(10_000 / smallPerTurn);
+    rig.run(10_000 / smallPerInterval);
     expect(probed.size).toBe(10_000);
   });
 
@@ -112,10 +114,10 @@ describe("with 10,000 nodes", () => {
     rig.run(101);
     const cut = new Set(remotes.flatMap((_, i) => (i % 2 === 0 ? [addressOf(i + 1)] : [])));
     rig.passes = ({ destination }) => !cut.has(destination);
-    for (let turn = 0; turn < 10_000 / smallPerTurn + 10; turn++) {
+    for (let interval = 0; interval < 10_000 / smallPerInterval + 10; interval++) {
       rig.run(1);
-      expect(rig.sent.length).toBeLessThanOrEqual(idlePathsMax + 1 + doubtfulProbesMax + 3);
-      if (turn === 10) expect(failing(rig).length).toBeGreaterThan(0);
+      expect(rig.sent.length).toBeLessThanOrEqual(idlePathsMax + 1 + suspectProbesMax + 3);
+      if (interval === 10) expect(failing(rig).length).toBeGreaterThan(0);
     }
     expect(failing(rig)).toHaveLength(5000);
   });

@@ -1,18 +1,18 @@
 /**
  * Keeps the set of nodes with which this node exchanges traffic. Where conntrack cannot tell, every node counts as busy.
  *
- * Cost: one reading of conntrack per `trafficTurns`. A large table is read less often.
+ * Cost: one reading of conntrack per `trafficIntervals`. A large table is read less often.
  */
 import type { Traffic } from "../../kernel/index.ts";
 import type { RemoteNode } from "../desired.ts";
 import { busyNodes } from "./busy-nodes.ts";
 import { monitorLimits } from "./limits.ts";
 
-const { trafficTurns, trafficConnectionsPerTurn, trafficConnectionsMax } = monitorLimits;
+const { trafficIntervals, trafficConnectionsPerInterval, trafficConnectionsMax } = monitorLimits;
 
 export class PathUse {
   #busy: ReadonlySet<string> = new Set();
-  #waitTurns = 0;
+  #waitIntervals = 0;
   #hasFailed = false;
 
   get isIdle(): boolean {
@@ -24,26 +24,26 @@ export class PathUse {
   }
 
   /**
-   * Call it once per turn. `onChange` gets each node that has begun or ceased to be busy.
-   * @param fitsOneTurn true if all paths can be probed in one turn, so that a sample of the table need not choose among them
+   * Call it once per interval. `onChange` gets each node that has begun or ceased to be busy.
+   * @param fitsOneInterval true if all paths can be probed in one interval, so that a sample of the table need not choose among them
    * @throws KERNEL_REFUSED, once per series of failures
    */
   async read(
     traffic: Pick<Traffic, "connections">,
     remotes: readonly RemoteNode[],
-    fitsOneTurn: boolean,
+    fitsOneInterval: boolean,
     onChange: (node: string) => void,
   ): Promise<void> {
-    if (--this.#waitTurns > 0) return;
-    this.#waitTurns = trafficTurns;
+    if (--this.#waitIntervals > 0) return;
+    this.#waitIntervals = trafficIntervals;
     const reachable = remotes.filter(({ prefixes }) => prefixes.length > 0);
     const all = () => new Set(reachable.map(({ name }) => name));
     if (reachable.length === 0) return this.#replace(all(), onChange);
     try {
       const { names, read } = await busyNodes(traffic.connections(), reachable);
-      this.#waitTurns += Math.floor(read / trafficConnectionsPerTurn);
+      this.#waitIntervals += Math.floor(read / trafficConnectionsPerInterval);
       this.#hasFailed = false;
-      this.#replace(read >= trafficConnectionsMax && fitsOneTurn ? all() : names, onChange);
+      this.#replace(read >= trafficConnectionsMax && fitsOneInterval ? all() : names, onChange);
     } catch (error) {
       this.#replace(all(), onChange);
       const isNew = !this.#hasFailed;

@@ -4,6 +4,7 @@ import type { Kernel, Link, OutgoingPacket } from "../../kernel/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import type { FabricSelf } from "../desired.ts";
 import { type DirectCandidate, PathProber } from "./path-prober.ts";
+import { ProbeBudget } from "./probe-budget.ts";
 
 const link = { mtu: 1500, up: true, detail: { kind: "other", type: "device" } } as const;
 const links: readonly Link[] = [
@@ -52,6 +53,7 @@ class Segment {
     };
     const node: Node = {
       prober: new PathProber({
+        budget: new ProbeBudget(this.clock),
         kernel,
         clock: this.clock,
         demand: { isWanted: (name) => this.earlier.has(n) || this.wanted.has(`${n} ${name}`) },
@@ -286,7 +288,7 @@ describe("PathProber", () => {
       expect(again.prober.proven.size).toBe(29);
     });
 
-    test("a node of release 0.7.0 gets a probe in every turn", async () => {
+    test("a node of release 0.7.0 gets a probe in every interval", async () => {
       segment.earlier.add(2);
       await rested();
       let probes = 0;

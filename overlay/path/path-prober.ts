@@ -9,11 +9,11 @@
  * replies to the other's. Sockets are bound to a link and an address, so they cannot be reached from outside
  * the fabric.
  *
- * A path gets a probe in every turn while it is wanted (path-demand.ts), while it is being proven, and while a packet is
+ * A path gets a probe in every interval while it is wanted (path-demand.ts), while it is being proven, and while a packet is
  * overdue. Those probes ask for an answer, because the other node may see no reason to hurry. All other paths rest. A node
  * of a release before 0.8.0 answers no requests and trusts the announced interval, so the path to it never rests.
  *
- * Cost per turn: `restingProbesMax` probes on an idle node, and at most `quickProbesMax` more, however many nodes share the link.
+ * Cost per interval: `restingProbesMax` probes on an idle node, and at most `quickProbesMax` more, however many nodes share the link.
  */
 import { randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
@@ -35,22 +35,23 @@ import {
   pathStateDefaults,
   type Requests,
 } from "./path-state.ts";
+import type { BudgetSource } from "./probe-budget.ts";
 import { decodeProbe, encodeProbe, type ProbeMessage } from "./probe-message.ts";
 import { type ProbePlace, ProbePorts } from "./probe-ports.ts";
-import { type Booking, newBooking, type Pace, ProbeSchedule } from "./probe-schedule.ts";
+import { type Pace, ProbeSchedule } from "./probe-schedule.ts";
 
 export const pathDefaults = {
   ...pathStateDefaults,
-  /** Direct paths: interval between turns. */
+  /** Direct paths: interval between probes. */
   probeEveryMs: 1000,
-  /** Probes per turn on direct paths that are in use or in doubt; with more such paths the interval grows. */
+  /** Probes per interval on direct paths that are in use or suspect; with more such paths the interval grows. */
   quickProbesMax: 100,
-  /** Probes per turn on all other direct paths together. */
+  /** Probes per interval on all other direct paths together. */
   restingProbesMax: 2,
   /** Time after which a path that is not proven gets fewer probes. */
   quietAfterMs: 30_000,
-  /** Such a path gets at most one probe in this many turns. */
-  quietTurns: 10,
+  /** Such a path gets at most one probe in this many intervals. */
+  quietIntervals: 10,
 };
 
 export type PathLimits = Readonly<typeof pathDefaults>;
@@ -60,8 +61,11 @@ const assumed: PathChoice = { way: "direct", reason: "its release routes directl
 export const probePorts = { sourcePort: 7273, port: 7272 } as const;
 const protocol = { ...probePorts, encode: encodeProbe, decode: decodeProbe };
 
+/** A probe on the wire, with its greeting or its answer. */
+const probeBytes = 480;
+
 /** Age from which a received packet no longer shows that the other node's requests arrive. */
-const staleTurns = 2;
+const staleIntervals = 2;
 
 /** A possible path without tunnel, according to the routing table. */
 export interface DirectCandidate {
@@ -93,6 +97,7 @@ export interface PathProberOptions {
   readonly kernel: Pick<Kernel, "openPacketPort">;
   readonly clock: Clock;
   readonly demand: Pick<DemandSource, "isWanted">;
+  readonly budget: BudgetSource;
   readonly limits?: Partial<PathLimits>;
   /** Called when `proven` has changed. */
   readonly onChange: () => void;
@@ -105,10 +110,11 @@ interface Target {
   state: PathState;
   /** In use without proof: while the node lacks probes, and after its upgrade until its VXLAN device works. */
   isAssumed: boolean;
-  readonly booking: Booking;
+  /** The interval that the last probe has announced for the next one. It never moves to a later one. */
+  dueIn: number;
   /** Defined while the probes ask for answers. */
   requests?: Requests | undefined;
-  /** A request was answered in this turn. */
+  /** A request was answered in this interval. */
   hasAnswered: boolean;
   recorded: PathWithHistory;
   /** Why the last probe was not sent. */
@@ -126,7 +132,7 @@ export class PathProber {
   #self: FabricSelf | undefined;
   #candidates: readonly DirectCandidate[] = [];
   #proven: ReadonlySet<string> = new Set();
-  readonly #turns: ProbeSchedule;
+  readonly #queues: ProbeSchedule<Target, "quick" | "resting">;
   #timer: Timer | undefined;
   #dueMs = 0;
   #stalledMs = 0;
@@ -134,7 +140,7 @@ export class PathProber {
   constructor(options: PathProberOptions) {
     this.#options = options;
     this.#limits = { ...pathDefaults, ...options.limits };
-    this.#turns = new ProbeSchedule(this.#limits.quickProbesMax, this.#limits.restingProbesMax);
+    this.#queues = new ProbeSchedule("direct", options.budget);
     this.#ports = new ProbePorts(options.kernel, protocol, (message, { ip }) =>
       this.#receive(message, familyOf(ip)),
     );
@@ -164,7 +170,7 @@ export class PathProber {
     this.#timer = undefined;
     this.#ports.close();
     this.#candidates = [];
-    this.#targets.clear();
+    for (const key of this.#targets.keys()) this.#forget(key);
     this.#byNode = new Map();
     this.#proven = new Set();
   }
@@ -193,7 +199,7 @@ export class PathProber {
   #retarget(): void {
     const nowMs = this.#nowMs();
     const desired = new Map(this.#candidates.map((candidate) => [pathKey(candidate), candidate]));
-    for (const key of this.#targets.keys()) if (!desired.has(key)) this.#targets.delete(key);
+    for (const key of this.#targets.keys()) if (!desired.has(key)) this.#forget(key);
     for (const [key, candidate] of desired) {
       const known = this.#targets.get(key)?.candidate;
       if (known && isDeepStrictEqual(known, candidate)) continue;
@@ -201,6 +207,7 @@ export class PathProber {
       const state = newPathState(this.#limits, nowMs);
       const isAssumed = candidate.lacksProbes ?? this.#targets.get(key)?.isAssumed ?? false;
       const recorded = recordPath(undefined, isAssumed ? assumed : unproven, this.#options.clock.wallMs());
+      this.#forget(key);
       this.#targets.set(key, {
         candidate,
         nonce,
@@ -208,7 +215,7 @@ export class PathProber {
         state,
         isAssumed,
         recorded,
-        booking: newBooking(),
+        dueIn: Number.POSITIVE_INFINITY,
         hasAnswered: false,
       });
     }
@@ -216,6 +223,12 @@ export class PathProber {
     const nodes = new Set(this.#candidates.map(addressKey));
     for (const key of this.#addresses.keys()) if (!nodes.has(key)) this.#addresses.delete(key);
     this.#settle();
+  }
+
+  #forget(key: string): void {
+    const target = this.#targets.get(key);
+    if (target) this.#queues.delete(target);
+    this.#targets.delete(key);
   }
 
   #receive(message: ProbeMessage, family: Family): void {
@@ -242,10 +255,10 @@ export class PathProber {
     if (message.asks) this.#answer(target);
   }
 
-  /** Sends a probe out of turn, unless the next turn has one. */
+  /** Sends a probe out of turn, unless the next interval has one. */
   #answer(target: Target): void {
-    const turns = this.#turns.turnsUntil(target.booking);
-    if (target.hasAnswered || turns <= 1 || !Number.isFinite(turns)) return;
+    const intervals = target.dueIn - this.#queues.interval;
+    if (target.hasAnswered || intervals <= 1 || !Number.isFinite(intervals)) return;
     target.hasAnswered = true;
     this.#probe(target, false);
   }
@@ -274,23 +287,48 @@ export class PathProber {
   /** Probes the nodes whose turn it is, and detects those that have become silent. */
   #tick(): void {
     this.#timer = undefined;
-    this.#stalledMs += Math.max(0, this.#nowMs() - this.#dueMs);
+    const { clock, budget } = this.#options;
+    const { probeEveryMs, quickProbesMax } = this.#limits;
+    const lateMs = Math.max(0, this.#nowMs() - this.#dueMs);
+    this.#stalledMs += lateMs;
+    if (lateMs > probeEveryMs) budget.noteLate();
+    const queues = this.#queues;
+    queues.beginInterval();
     if (this.#targets.size === 0) return;
-    const { probeEveryMs } = this.#limits;
     const nowMs = this.#nowMs();
     const targets = [...this.#targets.values()];
     for (const target of targets) {
       target.hasAnswered = false;
       this.#update(target, afterSilence(target.state, this.#limits, nowMs, target.requests));
       if (!this.#needsAnswers(target, nowMs)) target.requests = undefined;
+      if (!queues.queueOf(target) || this.#paceOf(target, nowMs) === "quick") queues.place(target, "quick");
     }
-    for (const target of this.#turns.advance(targets, (each) => this.#paceOf(each, nowMs))) {
-      const asks = this.#needsAnswers(target, nowMs);
-      const everyMs = this.#turns.turnsUntil(target.booking) * probeEveryMs;
-      if (asks) target.requests = { sinceMs: target.requests?.sinceMs ?? nowMs, everyMs };
-      this.#probe(target, asks);
-    }
-    this.#schedule(nextPassMs(this.#options.clock, probeEveryMs));
+    const quickRate = Math.min(quickProbesMax, Math.ceil(queues.allowedBytes / probeBytes));
+    const probe = (target: Target) => this.#probeInTurn(target, quickRate, nowMs);
+    // The other node expects an announced probe, so the budget can only lengthen the next announcement.
+    const announced = targets.filter(({ dueIn }) => dueIn <= queues.interval);
+    const quick = announced.filter((target) => queues.queueOf(target) === "quick").length;
+    for (const target of announced) queues.serveNow(target, { probe });
+    queues.serve("quick", { share: quickRate - quick, probe });
+    this.#schedule(nextPassMs(clock, probeEveryMs));
+  }
+
+  /** Announces the time that the target's queue needs for one round. Returns the number of probes. */
+  #probeInTurn(target: Target, quickRate: number, nowMs: number): number {
+    const queues = this.#queues;
+    const pace = this.#paceOf(target, nowMs);
+    queues.place(target, pace === "quick" ? "quick" : "resting");
+    const intervals = Math.ceil(
+      pace === "quick"
+        ? queues.of("quick").size / quickRate
+        : Math.max(pace, queues.of("resting").size / this.#limits.restingProbesMax),
+    );
+    target.dueIn = queues.interval + intervals;
+    const asks = this.#needsAnswers(target, nowMs);
+    const everyMs = intervals * this.#limits.probeEveryMs;
+    if (asks) target.requests = { sinceMs: target.requests?.sinceMs ?? nowMs, everyMs };
+    this.#probe(target, asks);
+    return 1;
   }
 
   #needsAnswers({ state, startedAtMs, candidate }: Target, nowMs: number): boolean {
@@ -302,7 +340,7 @@ export class PathProber {
   #paceOf(target: Target, nowMs: number): Pace {
     const { received, isProven } = target.state;
     if (received?.answersRequests === false || this.#needsAnswers(target, nowMs)) return "quick";
-    return isProven ? 1 : this.#limits.quietTurns;
+    return isProven ? 1 : this.#limits.quietIntervals;
   }
 
   #probe(target: Target, asks: boolean): void {
@@ -313,6 +351,7 @@ export class PathProber {
     const sender = { from: self.name, to: candidate.node, addresses: fabric, asks };
     const greeter = firstOf(4, underlay);
     target.failure = undefined;
+    this.#queues.spend(probeBytes);
     if (!state.isProven && greeter !== undefined) {
       // No route covers this path, so Linux treats the destination itself as the neighbour.
       const to = { source: greeter, destination: candidate.tunnelHop, nextHop: candidate.tunnelHop };
@@ -324,9 +363,9 @@ export class PathProber {
     const destination = this.#addresses.get(addressKey(candidate));
     if (ip === undefined || destination === undefined) return;
     const { link, network, source, via } = candidate;
-    const everyMs = this.#turns.turnsUntil(target.booking) * this.#limits.probeEveryMs;
+    const everyMs = (target.dueIn - this.#queues.interval) * this.#limits.probeEveryMs;
     const { received } = state;
-    const isStale = received && this.#nowMs() - received.atMs > staleTurns * this.#limits.probeEveryMs;
+    const isStale = received && this.#nowMs() - received.atMs > staleIntervals * this.#limits.probeEveryMs;
     const heard = received && { heard: received.nonce, ...(isStale && { isStale }) };
     const message: ProbeMessage = { ...sender, kind: "probe", network, nonce, everyMs, ...heard };
     target.failure ??= this.#ports.send({ link, ip }, { source, destination, nextHop: via }, message);

@@ -51,6 +51,8 @@ export const pathStateDefaults = {
   answersNeeded: 3,
   /** Maximum of the replies that prove a path, whose number doubles after each loss of the path. */
   answersNeededMax: 300,
+  /** Time for which a path must work until its earlier losses no longer count. */
+  stableMs: 3600_000,
   /** Consecutive missing probes after which a path counts as lost. */
   missingMax: 4,
 };
@@ -107,19 +109,16 @@ export function afterLoss(state: PathState, limits: PathStateLimits, nowMs: numb
   return rest;
 }
 
-/** Returns true if the packet that the other node has announced is late. Its turns last a little longer than it says. */
+/** Returns true if the packet that the other node has announced is late. Its intervals last a little longer than it says. */
 export function isOverdue({ received }: PathState, nowMs: number): boolean {
   return received !== undefined && nowMs - received.atMs > 1.05 * received.everyMs + overdueAfterMs;
 }
 
 const overdueAfterMs = 500;
 
-function lost(
-  state: PathState,
-  { answersNeededMax }: Pick<PathStateLimits, "answersNeededMax">,
-  nowMs: number,
-): PathState {
+function lost(state: PathState, limits: PathStateLimits, nowMs: number): PathState {
   if (!state.isProven) return { ...state, answers: 0 };
-  const answersNeeded = Math.min(answersNeededMax, state.answersNeeded * 2);
+  const before = nowMs - state.sinceMs >= limits.stableMs ? limits.answersNeeded : state.answersNeeded;
+  const answersNeeded = Math.min(limits.answersNeededMax, before * 2);
   return { ...state, isProven: false, answers: 0, answersNeeded, sinceMs: nowMs };
 }

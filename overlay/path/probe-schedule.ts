@@ -1,80 +1,126 @@
 /**
- * Gives a prober's targets their turns at two fixed rates, one for quick targets and one for resting ones. Pure.
+ * The scheduler of all probers. Each target is in one queue, and the targets of a queue take turns. Pure.
  *
- * Always holds: a target learns its next turn when it takes the current one, and that turn never moves to a later time.
- * A prober can therefore announce it to the other node, however much the fabric grows meanwhile.
+ * Always holds:
+ * - A target is served at most once per interval.
+ * - A queue is served until its share or the prober's part of the budget (probe-budget.ts) is spent. Its first target is served in
+ *   any case, so no queue starves.
  */
+import type { BudgetSource, Prober } from "./probe-budget.ts";
 
-/** A target's place in the schedule. Only the schedule changes it. */
-export interface Booking {
-  dueTurn: number;
-  isQuick: boolean;
+export interface Service<Target> {
+  /** Maximum sum of the results of `probe`. The last target can exceed it. */
+  readonly share: number;
+  /** Probes the target, and returns the part of the share that this took. A target that takes none keeps its place. */
+  readonly probe: (target: Target) => number;
+  /** The oldest targets are served in every interval, instead of taking turns. */
+  readonly keepsOrder?: boolean;
 }
 
-/** `quick`, or the minimum number of turns for which the target rests. */
-export type Pace = "quick" | number;
+export class ProbeSchedule<Target, Queue extends string> {
+  readonly #prober: Prober;
+  readonly #budget: BudgetSource;
+  readonly #queues = new Map<Queue, Set<Target>>();
+  readonly #places = new Map<Target, { queue: Queue; servedIn: number }>();
+  #interval = 0;
+  #allowedBytes = 0;
+  #spentBytes = 0;
 
-export function newBooking(): Booking {
-  return { dueTurn: Number.POSITIVE_INFINITY, isQuick: false };
-}
-
-/** Hands out consecutive slots, `perTurn` in each turn. */
-class Slots {
-  readonly #perTurn: number;
-  #last = 0;
-
-  constructor(perTurn: number) {
-    this.#perTurn = perTurn;
+  constructor(prober: Prober, budget: BudgetSource) {
+    this.#prober = prober;
+    this.#budget = budget;
   }
 
-  /** Returns the first turn after `turn` that has room. Abandoned slots cannot push it beyond one round of all targets. */
-  book(turn: number, targets: number): number {
-    const first = turn * this.#perTurn;
-    this.#last = Math.min(Math.max(this.#last, first) + 1, first + targets);
-    return Math.ceil(this.#last / this.#perTurn);
-  }
-}
-
-export class ProbeSchedule {
-  readonly #quick: Slots;
-  readonly #resting: Slots;
-  #turn = 0;
-
-  constructor(quickPerTurn: number, restingPerTurn: number) {
-    this.#quick = new Slots(quickPerTurn);
-    this.#resting = new Slots(restingPerTurn);
+  /** The number of the current interval. */
+  get interval(): number {
+    return this.#interval;
   }
 
-  /** Returns the number of turns until the target's next one. */
-  turnsUntil({ dueTurn }: Booking): number {
-    return dueTurn - this.#turn;
+  /** The prober's part of the budget in this interval. */
+  get allowedBytes(): number {
+    return this.#allowedBytes;
   }
 
-  /** Begins a turn, and returns the targets that take it. A new target takes its first turn like a quick one. */
-  advance<Target extends { readonly booking: Booking }>(
-    targets: readonly Target[],
-    paceOf: (target: Target) => Pace,
-  ): Target[] {
-    const turn = ++this.#turn;
-    const paces = targets.map(paceOf);
-    for (const [at, { booking }] of targets.entries()) {
-      const isNew = booking.dueTurn === Number.POSITIVE_INFINITY;
-      if (booking.isQuick || !(isNew || paces[at] === "quick")) continue;
-      booking.dueTurn = Math.min(booking.dueTurn, this.#quick.book(turn - 1, targets.length));
-      booking.isQuick = true;
+  get isSpent(): boolean {
+    return this.#spentBytes >= this.#allowedBytes;
+  }
+
+  of(queue: Queue): ReadonlySet<Target> {
+    return this.#queue(queue);
+  }
+
+  queueOf(target: Target): Queue | undefined {
+    return this.#places.get(target)?.queue;
+  }
+
+  /** Returns the number of intervals since the target was served; infinite if it never was. */
+  waitOf(target: Target): number {
+    return this.#interval - (this.#places.get(target)?.servedIn ?? Number.NEGATIVE_INFINITY);
+  }
+
+  /** Moves a target to the end of another queue. In the same queue, it keeps its place. */
+  place(target: Target, queue: Queue): void {
+    const known = this.#places.get(target);
+    if (known?.queue === queue) return;
+    this.delete(target);
+    this.#places.set(target, { queue, servedIn: known?.servedIn ?? Number.NEGATIVE_INFINITY });
+    this.#queue(queue).add(target);
+  }
+
+  delete(target: Target): void {
+    const queue = this.queueOf(target);
+    if (queue !== undefined) this.#queue(queue).delete(target);
+    this.#places.delete(target);
+  }
+
+  beginInterval(): void {
+    this.#interval++;
+    this.#allowedBytes = this.#budget.begin(this.#prober);
+    this.#spentBytes = 0;
+  }
+
+  /** Charges a probe and its answer, as they are on the wire. */
+  spend(bytes: number): void {
+    this.#spentBytes += bytes;
+    this.#budget.spend(this.#prober, bytes);
+  }
+
+  /** Returns the part of the share that was used. */
+  serve(queue: Queue, service: Service<Target>): number {
+    const targets = this.#queue(queue);
+    let used = 0;
+    for (const target of targets.values().take(targets.size)) {
+      if (used >= service.share || (used > 0 && this.isSpent)) break;
+      used += this.serveNow(target, service);
     }
-    return targets.filter(({ booking }, at) => {
-      if (booking.dueTurn > turn) return false;
-      const pace = paces[at] ?? "quick";
-      booking.isQuick = pace === "quick";
-      booking.dueTurn =
-        pace === "quick"
-          ? this.#quick.book(turn, targets.length)
-          : Math.max(turn + pace, this.#resting.book(turn, targets.length));
-      return true;
-    });
+    return used;
+  }
+
+  /** Serves one target out of turn, whatever the budget. */
+  serveNow(target: Target, { probe, keepsOrder }: Omit<Service<Target>, "share">): number {
+    if (this.waitOf(target) === 0) return 0;
+    const used = probe(target);
+    const place = this.#places.get(target);
+    if (used === 0 || !place) return used;
+    place.servedIn = this.#interval;
+    if (!keepsOrder) toEnd(this.#queue(place.queue), target);
+    return used;
+  }
+
+  #queue(name: Queue): Set<Target> {
+    const queue = this.#queues.get(name) ?? new Set();
+    this.#queues.set(name, queue);
+    return queue;
   }
 }
+
+export function toEnd<Item>(queue: Set<Item>, item: Item): void {
+  queue.delete(item);
+  queue.add(item);
+}
+
+/** `quick`, or the minimum number of intervals between two probes of a target that rests. */
+export type Pace = "quick" | number;
 
 export const restLimits = {
   /** Other nodes up to which unused paths get their whole budget. In a larger fabric they wait anyway, and get half. */

@@ -20,6 +20,7 @@ import { frameFamily } from "../nft/segment.ts";
 import { ownUdpPorts } from "../nft/source-scope.ts";
 import { PathDemand } from "../path/path-demand.ts";
 import { type PathLimits, PathProber, type PathReport } from "../path/path-prober.ts";
+import { ProbeBudget } from "../path/probe-budget.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
 import { type AttachmentLimits, Attachments } from "./attachments.ts";
 import { dockerFilterTopics } from "./docker-filter.ts";
@@ -99,6 +100,7 @@ const emptyResult: PassResult = {
 export class Reconciler {
   readonly churn: EndpointChurn;
   readonly demand = new PathDemand();
+  readonly probeBudget: ProbeBudget;
   readonly #kernel: Kernel;
   readonly #clock: Clock;
   readonly #limits: Readonly<typeof reconcilerDefaults>;
@@ -145,8 +147,16 @@ export class Reconciler {
     this.#onVxlan = onVxlan;
     this.#onPass = onPass;
     this.#attachments = new Attachments(kernel, clock, limits);
-    const { demand } = this;
-    this.#prober = new PathProber({ kernel, clock, limits, demand, onChange: () => this.#changePath() });
+    this.probeBudget = new ProbeBudget(clock);
+    const { demand, probeBudget: budget } = this;
+    this.#prober = new PathProber({
+      kernel,
+      clock,
+      limits,
+      demand,
+      budget,
+      onChange: () => this.#changePath(),
+    });
     this.#pass = new NodePass({
       kernel,
       clock,

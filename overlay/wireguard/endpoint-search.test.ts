@@ -11,17 +11,17 @@ const silent: EndpointFacts = {
   seenAt: [inside, outside],
 };
 
-function attempts(turns: number, factsAt: (turn: number) => Partial<EndpointFacts>) {
+function attempts(rounds: number, factsAt: (round: number) => Partial<EndpointFacts>) {
   const search = new EndpointSearch();
   return Array.from(
-    { length: turns },
-    (_, turn) => search.advance({ ...silent, ...factsAt(turn) }) ?? [],
+    { length: rounds },
+    (_, round) => search.advance({ ...silent, ...factsAt(round) }) ?? [],
   ).flat();
 }
 
-const receiving = (turn: number) => ({ peer: { endpoint: outside, receivedBytes: turn + 1 } });
+const receiving = (round: number) => ({ peer: { endpoint: outside, receivedBytes: round + 1 } });
 
-test("tries the endpoint that a relay sees and the underlay address in turn", () => {
+test("tries the endpoint that a relay sees and the underlay address in round", () => {
   expect(attempts(13, () => ({}))).toEqual([outside, inside, outside]);
 });
 
@@ -30,14 +30,14 @@ test("leaves an endpoint alone while packets arrive", () => {
 });
 
 test("tries a neighbour's underlay address a limited number of times", () => {
-  expect(attempts(100, (turn) => ({ ...receiving(turn), isNear: true }))).toEqual([inside, inside, inside]);
+  expect(attempts(100, (round) => ({ ...receiving(round), isNear: true }))).toEqual([inside, inside, inside]);
 });
 
-test("reports a peer as silent after 20 turns without a packet, until it is recreated or a packet arrives", () => {
+test("reports a peer as silent after 20 rounds without a packet, until it is recreated or a packet arrives", () => {
   const search = new EndpointSearch();
   const peerWith = (receivedBytes: number) => ({ endpoint: outside, receivedBytes });
-  const isSilentAfter = (turns: number, receivedBytes: number) => {
-    for (let i = 0; i < turns; i++) search.advance({ ...silent, peer: peerWith(receivedBytes) });
+  const isSilentAfter = (rounds: number, receivedBytes: number) => {
+    for (let i = 0; i < rounds; i++) search.advance({ ...silent, peer: peerWith(receivedBytes) });
     return search.hasFallenSilent(peerWith(receivedBytes));
   };
   expect([isSilentAfter(20, 148), isSilentAfter(1, 148)]).toEqual([false, true]);

@@ -10,7 +10,7 @@ import { printEndpoint, type UdpEndpoint, type WireguardPeer } from "../../kerne
 import { wireguardLimits } from "./limits.ts";
 import type { MeshNode } from "./members.ts";
 
-const { endpointTurns, endpointIdleTurns, peerResetTurns, underlayTriesMax } = wireguardLimits;
+const { endpointRounds, endpointIdleRounds, peerResetRounds, underlayTriesMax } = wireguardLimits;
 
 export interface EndpointFacts {
   readonly node: Pick<MeshNode, "underlay" | "port" | "publicAddress">;
@@ -26,37 +26,37 @@ export interface EndpointFacts {
 
 export class EndpointSearch {
   #receivedBytes = 0;
-  #silentTurns: number = endpointIdleTurns;
-  #waitTurns = 0;
+  #silentRounds: number = endpointIdleRounds;
+  #waitRounds = 0;
   #attempts = 0;
   #underlayTries = 0;
   #best = "";
 
-  /** Returns true if packets have arrived from the peer since it was created, but none for `peerResetTurns`. */
+  /** Returns true if packets have arrived from the peer since it was created, but none for `peerResetRounds`. */
   hasFallenSilent(peer: EndpointFacts["peer"]): boolean {
     const isUnchanged = this.#receivedBytes > 0 && peer?.receivedBytes === this.#receivedBytes;
-    return isUnchanged && this.#silentTurns >= peerResetTurns;
+    return isUnchanged && this.#silentRounds >= peerResetRounds;
   }
 
-  /** Ends a turn. Returns the endpoint to set, if any. */
+  /** Ends a round. Returns the endpoint to set, if any. */
   advance(facts: EndpointFacts): UdpEndpoint | undefined {
     const { receivedBytes = 0, endpoint } = facts.peer ?? {};
-    this.#silentTurns = receivedBytes > this.#receivedBytes ? 0 : this.#silentTurns + 1;
+    this.#silentRounds = receivedBytes > this.#receivedBytes ? 0 : this.#silentRounds + 1;
     this.#receivedBytes = receivedBytes;
-    this.#waitTurns--;
+    this.#waitRounds--;
     const candidates = candidatesOf(facts);
-    const isWorking = endpoint !== undefined && this.#silentTurns < endpointIdleTurns;
+    const isWorking = endpoint !== undefined && this.#silentRounds < endpointIdleRounds;
     const best = candidates[0] ? printEndpoint(candidates[0]) : "";
-    if (best !== this.#best) this.#waitTurns = 0;
+    if (best !== this.#best) this.#waitRounds = 0;
     if (best !== this.#best || isWorking) this.#attempts = 0;
     this.#best = best;
-    if (this.#waitTurns > 0) return undefined;
+    if (this.#waitRounds > 0) return undefined;
     if (isWorking) {
       // Neighbours may have met at a public address, which is slower and often billed.
       const isDetour = facts.isNear && !facts.node.underlay.includes(endpoint.ip);
       if (!isDetour || this.#underlayTries++ >= underlayTriesMax) return undefined;
     }
-    this.#waitTurns = endpointTurns;
+    this.#waitRounds = endpointRounds;
     return candidates[this.#attempts++ % candidates.length];
   }
 }

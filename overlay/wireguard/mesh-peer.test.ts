@@ -50,18 +50,18 @@ class Pair {
     return this.ends.map(({ tunnel }) => tunnel.avoidsVxlan);
   }
 
-  async turns(count: number, only?: Tunnel): Promise<this> {
+  async rounds(count: number, only?: Tunnel): Promise<this> {
     if (only) this.passes = (tunnel) => tunnel === only;
     const [a, b] = this.ends;
     for (let i = 0; i < count; i++) {
       await this.#clock.advance(1000);
-      this.#turn(a, b);
-      this.#turn(b, a);
+      this.#round(a, b);
+      this.#round(b, a);
     }
     return this;
   }
 
-  #turn(from: MeshPeer, to: MeshPeer): void {
+  #round(from: MeshPeer, to: MeshPeer): void {
     from.end([]);
     for (const [channel, ping] of from.begin([], 1420)) {
       const { tunnel } = channel;
@@ -74,68 +74,68 @@ class Pair {
 
 describe("a path between sites", () => {
   test("never tries VXLAN where that is closed, although only VXLAN would pass", async () => {
-    const pair = await new Pair("closed").turns(100, "vxlan");
+    const pair = await new Pair("closed").rounds(100, "vxlan");
     expect([pair.avoidsVxlan, pair.vxlanPackets]).toEqual([[true, true], 0]);
   });
 
   test("falls back to VXLAN after a delay, and leaves it for good at the first handshake", async () => {
-    const pair = await new Pair("fallback").turns(11, "vxlan");
+    const pair = await new Pair("fallback").rounds(11, "vxlan");
     expect(pair.vxlanPackets).toBe(0);
-    expect((await pair.turns(4)).avoidsVxlan).toEqual([false, false]);
+    expect((await pair.rounds(4)).avoidsVxlan).toEqual([false, false]);
     pair.passes = () => true;
-    expect((await pair.turns(2)).avoidsVxlan).toEqual([true, true]);
-    expect((await pair.turns(100, "vxlan")).avoidsVxlan).toEqual([true, true]);
+    expect((await pair.rounds(2)).avoidsVxlan).toEqual([true, true]);
+    expect((await pair.rounds(100, "vxlan")).avoidsVxlan).toEqual([true, true]);
   });
 
   test("does not fall back if one of the two nodes remembers a handshake", async () => {
     const remembering = new Contacts();
     remembering.note("b", { hasMet: true });
-    const pair = await new Pair("fallback", "public", [remembering, new Contacts()]).turns(100, "vxlan");
+    const pair = await new Pair("fallback", "public", [remembering, new Contacts()]).rounds(100, "vxlan");
     expect(pair.avoidsVxlan).toEqual([true, true]);
   });
 
   test("accepts VXLAN until the other node has left it too, however late that learns the setting", async () => {
-    const pair = await new Pair("open").turns(5);
+    const pair = await new Pair("open").rounds(5);
     const [a, b] = pair.ends;
     a.member = member("b", "closed", "public");
-    await pair.turns(50);
+    await pair.rounds(50);
     expect([pair.avoidsVxlan, a.tunnel.isVxlanClosed, a.report.isPlain]).toEqual([
       [true, false],
       undefined,
       true,
     ]);
     b.member = member("a", "closed", "public");
-    await pair.turns(5);
+    await pair.rounds(5);
     for (const end of pair.ends)
       expect([end.tunnel.isVxlanClosed, end.report.isPlain]).toEqual([true, undefined]);
   });
 
   test("takes a private address only after the node has answered there", async () => {
-    const pair = await new Pair("proof", "private").turns(30, "wireguard");
+    const pair = await new Pair("proof", "private").rounds(30, "wireguard");
     expect(pair.avoidsVxlan).toEqual([true, true]);
-    expect((await pair.turns(2, "vxlan")).avoidsVxlan).toEqual([false, false]);
+    expect((await pair.rounds(2, "vxlan")).avoidsVxlan).toEqual([false, false]);
   });
 
   test("probes a private address that has never answered only now and then, and still finds it", async () => {
-    const pair = await new Pair("proof", "private").turns(40, "wireguard");
+    const pair = await new Pair("proof", "private").rounds(40, "wireguard");
     pair.vxlanPackets = 0;
-    expect((await pair.turns(60)).vxlanPackets).toBe(4);
+    expect((await pair.rounds(60)).vxlanPackets).toBe(4);
     pair.passes = () => true;
-    expect((await pair.turns(31)).avoidsVxlan).toEqual([false, false]);
+    expect((await pair.rounds(31)).avoidsVxlan).toEqual([false, false]);
   });
 
   test("stops trying a private address that is silent, and keeps one that has answered", async () => {
-    const silent = await new Pair("trial", "unknown").turns(100, "wireguard");
+    const silent = await new Pair("trial", "unknown").rounds(100, "wireguard");
     expect(silent.vxlanPackets).toBe(6);
-    const routed = await new Pair("trial", "unknown").turns(5);
-    await routed.turns(20, "wireguard");
-    expect((await routed.turns(5, "vxlan")).avoidsVxlan).toEqual([false, false]);
+    const routed = await new Pair("trial", "unknown").rounds(5);
+    await routed.rounds(20, "wireguard");
+    expect((await routed.rounds(5, "vxlan")).avoidsVxlan).toEqual([false, false]);
   });
 
   test.each(["open", "closed"] as const)(
     "keeps its way and MTU for two hours with 5 %% loss, if VXLAN is %s",
     async (rule) => {
-      const pair = await new Pair(rule).turns(10);
+      const pair = await new Pair(rule).rounds(10);
       const state = () =>
         pair.ends
           .map(({ report }) => [report.sinceMs, report.wireguard.sinceMs, report.wireguard.mtu])
@@ -147,8 +147,8 @@ describe("a path between sites", () => {
         return seed % 100 >= 5;
       };
       const seen = new Set<string>();
-      for (let turn = 0; turn < 7200; turn++) {
-        await pair.turns(1);
+      for (let round = 0; round < 7200; round++) {
+        await pair.rounds(1);
         seen.add(state());
       }
       expect([...seen]).toEqual([before]);

@@ -1,13 +1,13 @@
-/** One other member of the mesh: the answers of the current turn, and the searches for its path, endpoint and MTU. */
+/** One other member of the mesh: the answers of the current round, and the searches for its path, endpoint and MTU. */
 import { randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../base/clock/index.ts";
 import { printEndpoint, type UdpEndpoint, type WireguardPeer } from "../../kernel/index.ts";
 import type { RemoteTunnel } from "../desired.ts";
 import { type PathWithHistory, recordPath } from "../path/path-history.ts";
-import { newBooking } from "../path/probe-schedule.ts";
 import type { Contacts } from "./contacts.ts";
 import { EndpointSearch } from "./endpoint-search.ts";
+import { Lateness } from "./lateness.ts";
 import { wireguardLimits } from "./limits.ts";
 import { wireguardMtu } from "./link.ts";
 import type { Member } from "./members.ts";
@@ -15,7 +15,7 @@ import type { MeshMessage } from "./mesh-message.ts";
 import { isNarrow, MtuSearch } from "./mtu-search.ts";
 import { type PathStart, PeerPath } from "./peer-path.ts";
 import { PeerRest } from "./peer-rest.ts";
-import type { Permission } from "./vxlan-use.ts";
+import { type VxlanVerdict, vxlanVerdict } from "./vxlan-rule.ts";
 
 /** Larger packets would pass the internet too, but as fragments. */
 const internetMtu = wireguardMtu(1500);
@@ -25,6 +25,8 @@ export interface Channel {
   readonly tunnel: "vxlan" | "wireguard";
   readonly hop: string;
 }
+
+export type Pings = (readonly [Channel, MeshMessage])[];
 
 export interface PeerStart extends PathStart {
   readonly mtu?: number | undefined;
@@ -58,10 +60,10 @@ export interface PeerContext {
 export class MeshPeer {
   readonly path: PeerPath;
   readonly rest = new PeerRest();
-  readonly booking = newBooking();
+  readonly lateness = new Lateness();
   readonly #context: PeerContext;
   #member: Member;
-  #turns = 0;
+  #rounds = 0;
   /** A relay or WireGuard itself has shown that the node's private address is of this site. */
   #isSameSite = false;
   readonly #nonce = randomBytes(8).toString("hex");
@@ -83,7 +85,7 @@ export class MeshPeer {
   constructor(context: PeerContext, member: Member, start: PeerStart) {
     this.#context = context;
     this.#member = member;
-    this.path = new PeerPath(context.self, member.name, start, this.#permission);
+    this.path = new PeerPath(context.self, member.name, start, this.#verdict(!start.avoidsVxlan).permission);
     this.#mtus = new MtuSearch(start.mtu);
     this.#plain = recordPath(
       undefined,
@@ -102,7 +104,7 @@ export class MeshPeer {
     if (!isDeepStrictEqual({ ...member, prefixes: [] }, { ...this.#member, prefixes: [] }))
       this.rest.search();
     this.#member = member;
-    this.path.vxlan.permit(this.#permission);
+    this.path.vxlan.permit(this.#verdict().permission);
   }
 
   /** True while the member answers through WireGuard without a relay. */
@@ -164,7 +166,7 @@ export class MeshPeer {
   observe(current: WireguardPeer | undefined): void {
     const before = this.#current;
     if (before && !current) this.rest.search();
-    else if (current && before?.receivedBytes === 0 && current.receivedBytes > 0) this.rest.doubt();
+    else if (current && before?.receivedBytes === 0 && current.receivedBytes > 0) this.rest.suspect();
     this.#current = current;
     this.#endpoint = current?.endpoint ?? this.#endpoint;
     this.#nextEndpoint ??= current?.endpoint ? undefined : this.#endpoint;
@@ -182,7 +184,7 @@ export class MeshPeer {
     return this.#nextEndpoint;
   }
 
-  /** Ends a turn. `relays` are those that this node reaches directly. */
+  /** Ends a round. `relays` are those that this node reaches directly. */
   end(relays: readonly string[]): void {
     const { path, member: node } = this;
     const { contacts } = this.#context;
@@ -191,8 +193,9 @@ export class MeshPeer {
     const address = node.far?.address;
     if (address && this.#answers.byVxlan) contacts.note(node.name, { answeredAt: address });
     if (this.isDirect && this.#current?.endpoint?.ip === address) this.#isSameSite = true;
-    this.#turns++;
-    vxlan.permit(this.#permission);
+    this.#rounds++;
+    this.lateness.end();
+    vxlan.permit(this.#verdict().permission);
     path.advance({ ...this.#answers, isNarrow: isNarrow(this.#mtus.mtu) });
     this.#rttMs = this.#answers.rttMs.get(path.hop);
     const { byVxlan, rttMs } = this.#answers;
@@ -217,7 +220,7 @@ export class MeshPeer {
         vxlan.isAvoided,
         vxlan.isUsed,
         vxlan.isAccepted,
-        this.#permission,
+        this.#verdict().permission,
         this.#mtus.mtu,
       ].join(),
       isDirect: this.isDirect,
@@ -225,15 +228,16 @@ export class MeshPeer {
     });
   }
 
-  /** Begins a turn, and returns its pings. */
-  begin(relays: readonly string[], linkMtu: number): (readonly [Channel, MeshMessage])[] {
+  /** Begins a round, and returns its pings. */
+  begin(relays: readonly string[], linkMtu: number): Pings {
     const { path, member: node } = this;
     const { self, clock, contacts, hasDevice } = this.#context;
     const { vxlan, hop } = path;
     this.#answers = { byVxlan: false, rttMs: new Map() };
-    if (this.rest.begin(this.booking.isQuick)) this.#mtus.restart();
+    const { isLate } = this.lateness;
+    if (this.rest.begin()) this.#mtus.restart();
     const bytesMax = vxlan.isNear && this.isDirect ? linkMtu : Math.min(linkMtu, internetMtu);
-    const sizes = this.#mtus.advance(bytesMax, this.#rttMs !== undefined);
+    const sizes = isLate ? this.#mtus.pause() : this.#mtus.advance(bytesMax, this.#rttMs !== undefined);
     const ping: MeshMessage = {
       kind: "ping",
       from: self,
@@ -242,21 +246,24 @@ export class MeshPeer {
       sentAtMs: clock.monotonicMs(),
       ...(hop !== node.name && { relay: hop }),
       ...(vxlan.isUsed && { usesVxlan: true }),
-      ...((path.isDoubtful || vxlan.isDoubtful) && { isUrgent: true }),
+      ...((path.isSuspect || vxlan.isSuspect) && !isLate && { isUrgent: true }),
     };
-    const pings = (channel: Channel, isDoubtful: boolean) =>
-      Array.from({ length: isDoubtful ? wireguardLimits.doubtProbes : 1 }, () => [channel, ping] as const);
+    const pings = (channel: Channel, isSuspect: boolean) =>
+      Array.from(
+        { length: isSuspect && !isLate ? wireguardLimits.suspectProbes : 1 },
+        () => [channel, ping] as const,
+      );
     // An address that has never answered may be a stranger's, or lead to the Internet.
     const isGuess = node.far?.rule !== "open" && node.far?.address !== contacts.of(node.name).answeredAt;
     const byVxlan =
       vxlan.isProbed && !(isGuess && vxlan.isBackingOff)
-        ? pings({ tunnel: "vxlan", hop: node.name }, vxlan.isDoubtful)
+        ? pings({ tunnel: "vxlan", hop: node.name }, vxlan.isSuspect)
         : [];
-    if (!hasDevice || this.#isHeldBack) return byVxlan;
+    if (!hasDevice || this.#verdict().holdsBackWireguard) return byVxlan;
     return [
       ...byVxlan,
       ...[...path.hopsToProbe(relays)].flatMap((each) =>
-        pings({ tunnel: "wireguard", hop: each }, each === hop && path.isDoubtful),
+        pings({ tunnel: "wireguard", hop: each }, each === hop && path.isSuspect),
       ),
       ...sizes.map(
         (bytes) =>
@@ -271,44 +278,39 @@ export class MeshPeer {
   /** Handles a message of the member. Returns the reply, if any. VXLAN is not authenticated, so it never sets the hop. */
   receive({ tunnel, hop }: Channel, message: MeshMessage): MeshMessage | undefined {
     const { kind, from, to, nonce, sentAtMs, bytes, seenAt } = message;
-    if (tunnel === "wireguard" && this.#isHeldBack) return undefined;
+    if (tunnel === "wireguard" && this.#verdict().holdsBackWireguard) return undefined;
     if (seenAt && hop !== from) this.#seenAt.set(hop, seenAt);
     if (hop !== from && message.isSameSite) this.#isSameSite = true;
     if (tunnel === "wireguard") this.#context.contacts.note(from, { hasMet: true });
     if (kind === "ping") {
       if (tunnel === "wireguard") this.#follow(message, hop);
       else if (!this.path.vxlan.isAccepted) return undefined;
-      if (message.isUrgent) this.rest.doubt();
+      if (message.isUrgent) this.rest.suspect();
       return { kind: "pong", from: to, to: from, nonce, sentAtMs, ...(bytes && { bytes }) };
     }
     if (nonce !== this.#nonce) return undefined;
+    const rttMs = this.#context.clock.monotonicMs() - sentAtMs;
+    this.lateness.answered(rttMs);
     if (tunnel === "vxlan") this.#answers.byVxlan = true;
-    else if (bytes === undefined) this.#answers.rttMs.set(hop, this.#context.clock.monotonicMs() - sentAtMs);
+    else if (bytes === undefined) this.#answers.rttMs.set(hop, rttMs);
     else if (hop === this.path.hop) this.#mtus.answered(bytes);
     return undefined;
   }
 
-  get #permission(): Permission {
-    const { contacts, hasDevice, hasRelay } = this.#context;
+  #verdict(usesVxlan = !this.path.vxlan.isAvoided): VxlanVerdict {
+    const { contacts, hasDevice, hasRelay, isFiltered } = this.#context;
     const { name, far } = this.#member;
-    if (!far || far.rule === "open" || far.rule === "proof") return "allowed";
-    const { hasMet, answeredAt } = contacts.of(name);
-    const hasAnswered = answeredAt !== undefined && answeredAt === far.address;
-    const isPrivate = far.reach === "unknown";
-    if (isPrivate && (hasAnswered || this.#isSameSite)) return "allowed";
-    // Without a relay, WireGuard has no other address of a node behind NAT.
-    const isHopeless = !hasDevice || hasAnswered || (isPrivate && !hasRelay);
-    const isDue = isHopeless || this.#turns >= wireguardLimits.fallbackTurns;
-    if (far.rule === "fallback" && !hasMet && isDue) return "allowed";
-    return isPrivate ? "unproven" : "forbidden";
-  }
-
-  /** An exchange through WireGuard would end VXLAN on both nodes, before this host can do without it. */
-  get #isHeldBack(): boolean {
-    const { name, far } = this.#member;
-    if (far?.reach !== "public" || (far.rule !== "closed" && far.rule !== "fallback")) return false;
-    const mayFallBack = far.rule === "fallback" && !this.#context.contacts.of(name).hasMet;
-    return (mayFallBack || !this.path.vxlan.isAvoided) && this.#context.isFiltered();
+    const { hasMet = false, answeredAt } = contacts.of(name);
+    return vxlanVerdict(far?.rule ?? "open", far?.reach ?? "link", {
+      hasMet,
+      hasAnswered: answeredAt !== undefined && answeredAt === far?.address,
+      isSameSite: this.#isSameSite,
+      hasWaited: this.#rounds >= wireguardLimits.fallbackRounds,
+      hasDevice,
+      hasRelay,
+      usesVxlan,
+      isFiltered: isFiltered(),
+    });
   }
 
   get #whyNotVxlan(): string {
@@ -325,7 +327,7 @@ export class MeshPeer {
     if (ping.nonce !== last?.nonce || ping.relay !== last.relay || ping.usesVxlan !== last.usesVxlan)
       this.rest.settle(this.isDirect);
     // The member looks for another path, which this node may have to choose.
-    else if (hop !== this.path.hop || this.#encrypted.way === "silent") this.rest.glance();
+    else if (hop !== this.path.hop || this.#encrypted.way === "silent") this.rest.probeOnce();
     this.#lastPing = ping;
     this.path.vxlan.hear(ping.usesVxlan === true);
     this.path.follow(ping.relay ?? ping.from);

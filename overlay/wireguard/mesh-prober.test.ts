@@ -57,7 +57,7 @@ class Network {
     return this.#probers.get(name) ?? expect.unreachable();
   }
 
-  async turns(
+  async rounds(
     count: number,
     change: Partial<Pick<Network, "cut" | "near" | "stopped" | "mtu">> = {},
   ): Promise<this> {
@@ -65,7 +65,7 @@ class Network {
     for (let i = 0; i < count; i++) {
       await this.#clock.advance(1000);
       for (const name of names.filter((each) => !this.stopped.includes(each)))
-        for (const outgoing of this.at(name).turn(1420)) this.#deliver(name, outgoing);
+        for (const outgoing of this.at(name).round(1420)) this.#deliver(name, outgoing);
     }
     return this;
   }
@@ -100,38 +100,38 @@ class Network {
 
 describe("MeshProber", () => {
   test("starts by a relay, changes to another when it dies, and to the direct path when that answers", async () => {
-    const network = await new Network().turns(5, { cut: ["a-b"] });
+    const network = await new Network().rounds(5, { cut: ["a-b"] });
     expect(network.carriers).toEqual(["r1", "r1"]);
-    expect((await network.turns(4, { stopped: ["r1"] })).carriers).toEqual(["r2", "r2"]);
-    expect((await network.turns(4, { cut: [] })).carriers).toEqual(["b", "a"]);
+    expect((await network.rounds(4, { stopped: ["r1"] })).carriers).toEqual(["r2", "r2"]);
+    expect((await network.rounds(4, { cut: [] })).carriers).toEqual(["b", "a"]);
     const { history = [] } = network.at("a").peers.get("b")?.report.wireguard ?? {};
     expect(history.map(({ way, relay }) => relay ?? way)).toEqual(["r2", "r1", "silent"]);
   });
 
   test("changes nothing while the other agent is stopped", async () => {
-    const network = await new Network().turns(5, { near: ["a-b"] });
-    await network.turns(20, { stopped: ["b"] });
+    const network = await new Network().rounds(5, { near: ["a-b"] });
+    await network.rounds(20, { stopped: ["b"] });
     expect([network.carriers, network.tunnel?.avoidsVxlan]).toEqual([["b", "a"], false]);
   });
 
   test("uses WireGuard while VXLAN does not pass", async () => {
-    const network = await new Network().turns(5, { near: ["a-b"] });
-    expect((await network.turns(4, { near: [] })).tunnel?.avoidsVxlan).toBe(true);
-    expect((await network.turns(4, { near: ["a-b"] })).tunnel?.avoidsVxlan).toBe(false);
+    const network = await new Network().rounds(5, { near: ["a-b"] });
+    expect((await network.rounds(4, { near: [] })).tunnel?.avoidsVxlan).toBe(true);
+    expect((await network.rounds(4, { near: ["a-b"] })).tunnel?.avoidsVxlan).toBe(false);
   });
 
   test("stays on the relay while the direct path is unstable", async () => {
-    const network = await new Network().turns(5);
+    const network = await new Network().rounds(5);
     for (let i = 0; i < 3; i++) {
-      await network.turns(5, { cut: ["a-b"] });
-      expect((await network.turns(5, { cut: [] })).carriers).toEqual(["r1", "r1"]);
+      await network.rounds(5, { cut: ["a-b"] });
+      expect((await network.rounds(5, { cut: [] })).carriers).toEqual(["r1", "r1"]);
     }
   });
 
   test("follows the MTU of a relayed path down and up", async () => {
-    const network = await new Network().turns(10, { cut: ["a-b"], mtu: 1379 });
+    const network = await new Network().rounds(10, { cut: ["a-b"], mtu: 1379 });
     expect(network.tunnel?.mtu).toBe(1320);
-    expect((await network.turns(35, { mtu: 1420 })).tunnel?.mtu).toBe(1420);
+    expect((await network.rounds(35, { mtu: 1420 })).tunnel?.mtu).toBe(1420);
   });
 
   test.each([
@@ -139,15 +139,15 @@ describe("MeshProber", () => {
     [1100, 1024],
     [500, 576],
   ])("gives a path of %d bytes the MTU %d, and avoids VXLAN until it widens", async (mtu, expected) => {
-    const network = await new Network().turns(10, { near: ["a-b"], mtu });
+    const network = await new Network().rounds(10, { near: ["a-b"], mtu });
     expect(network.tunnel).toMatchObject({ mtu: expected, avoidsVxlan: true });
-    expect((await network.turns(35, { mtu: 1420 })).tunnel).toMatchObject({ mtu: 1420, avoidsVxlan: false });
+    expect((await network.rounds(35, { mtu: 1420 })).tunnel).toMatchObject({ mtu: 1420, avoidsVxlan: false });
   });
 
-  test("keeps the MTU of a broken path, in whichever turn of a search", async () => {
-    for (let turns = 28; turns < 36; turns++) {
-      const network = await new Network().turns(turns, { mtu: 1380 });
-      expect((await network.turns(40, { stopped: ["b"] })).tunnel?.mtu).toBe(1380);
+  test("keeps the MTU of a broken path, in whichever round of a search", async () => {
+    for (let rounds = 28; rounds < 36; rounds++) {
+      const network = await new Network().rounds(rounds, { mtu: 1380 });
+      expect((await network.rounds(40, { stopped: ["b"] })).tunnel?.mtu).toBe(1380);
     }
   });
 
@@ -167,8 +167,8 @@ describe("MeshProber", () => {
     const steps = fc.array(fc.tuple(fc.subarray(pairs), fc.integer({ min: 1, max: 8 })), { maxLength: 4 });
     const property = fc.asyncProperty(steps, async (sequence) => {
       const network = new Network();
-      for (const [cut, turns] of sequence) await network.turns(turns, { cut });
-      const { cut, carriers } = await network.turns(25);
+      for (const [cut, rounds] of sequence) await network.rounds(rounds, { cut });
+      const { cut, carriers } = await network.rounds(25);
       const relays = ["r1", "r2"].filter(
         (relay) => !cut.includes(`a-${relay}`) && !cut.includes(`b-${relay}`),
       );
@@ -203,7 +203,7 @@ describe("a mesh of 30 nodes", () => {
     readonly sent = new Map<string, number>();
     readonly #clock = new ManualClock();
     readonly #probers = new Map(many.map((name) => [name, this.#open(name)]));
-    #turns = 0;
+    #rounds = 0;
 
     at(name: string): MeshProber {
       return this.#probers.get(name) ?? expect.unreachable();
@@ -213,12 +213,12 @@ describe("a mesh of 30 nodes", () => {
       return [this.at(a).peers.get(b)?.path.hop, this.at(b).peers.get(a)?.path.hop];
     }
 
-    /** `sent` then has the packets of these turns. */
-    async turns(count: number): Promise<this> {
+    /** `sent` then has the packets of these rounds. */
+    async rounds(count: number): Promise<this> {
       this.sent.clear();
       for (let i = 0; i < count; i++) {
         await this.#clock.advance(1000);
-        this.#turns++;
+        this.#rounds++;
         for (const name of many.filter((each) => !this.down.includes(each))) {
           const endpoint = { ip: parseIp("198.51.100.1"), port: 1 };
           const peer = { endpoint, keepaliveSeconds: 25, allowed: [] };
@@ -226,10 +226,10 @@ describe("a mesh of 30 nodes", () => {
             many.map((publicKey) => ({
               ...peer,
               publicKey,
-              receivedBytes: this.#passes(name, publicKey) ? this.#turns : 0,
+              receivedBytes: this.#passes(name, publicKey) ? this.#rounds : 0,
             })),
           );
-          for (const outgoing of this.at(name).turn(1420)) this.#deliver(name, outgoing);
+          for (const outgoing of this.at(name).round(1420)) this.#deliver(name, outgoing);
           this.at(name).desiredPeers();
         }
       }
@@ -259,51 +259,51 @@ describe("a mesh of 30 nodes", () => {
     }
   }
 
-  test("costs an idle node one packet per turn, and no reading of the device", async () => {
-    const mesh = await (await new Mesh().turns(20)).turns(58);
+  test("costs an idle node one packet per round, and no reading of the device", async () => {
+    const mesh = await (await new Mesh().rounds(20)).rounds(58);
     expect(Math.max(...mesh.sent.values())).toBeLessThanOrEqual(58 + 1);
-    expect(mesh.at("n10").isCalm).toBe(true);
+    expect(mesh.at("n10").isSteady).toBe(true);
     expect(
       [...mesh.at("n10").peers.values()].filter(({ report }) => report.wireguard.mtu === 1420),
     ).toHaveLength(29);
   });
 
   test.each(["n10 n11", "n11 n10"])(
-    "moves a broken path to a relay within six turns of traffic at %s",
+    "moves a broken path to a relay within six rounds of traffic at %s",
     async (end) => {
-      const mesh = await new Mesh().turns(20);
+      const mesh = await new Mesh().rounds(20);
       Object.assign(mesh, { isCut: (pair: string) => pair === "n10-n11", wanted: [end] });
-      expect((await mesh.turns(end === "n10 n11" ? 4 : 6)).hops("n10", "n11")).toEqual(["n38", "n38"]);
+      expect((await mesh.rounds(end === "n10 n11" ? 4 : 6)).hops("n10", "n11")).toEqual(["n38", "n38"]);
     },
   );
 
   test("moves a broken path without traffic within one round", async () => {
-    const mesh = await new Mesh().turns(20);
+    const mesh = await new Mesh().rounds(20);
     mesh.isCut = (pair) => pair === "n10-n11";
-    expect((await mesh.turns(2 * 29 + 5)).hops("n10", "n11")).toEqual(["n38", "n38"]);
+    expect((await mesh.rounds(2 * 29 + 5)).hops("n10", "n11")).toEqual(["n38", "n38"]);
   });
 
-  test("parks the peers of nodes that are down, and searches them as soon as they return", async () => {
-    const mesh = await new Mesh().turns(20);
-    const parked = () =>
+  test("idles the peers of nodes that are down, and searches them as soon as they return", async () => {
+    const mesh = await new Mesh().rounds(20);
+    const idle = () =>
       mesh
         .at("n10")
         .desiredPeers()
-        .filter(({ isParked }) => isParked);
+        .filter(({ isIdle }) => isIdle);
     mesh.down = many.slice(5, 25);
-    await (await mesh.turns(120)).turns(100);
+    await (await mesh.rounds(120)).rounds(100);
     expect(mesh.sent.get("n10")).toBeLessThanOrEqual(1.2 * 100);
-    expect(parked()).toHaveLength(20);
+    expect(idle()).toHaveLength(20);
     mesh.down = [];
-    await mesh.turns(3);
-    expect(parked()).toEqual([]);
+    await mesh.rounds(3);
+    expect(idle()).toEqual([]);
     expect([...mesh.at("n10").peers.values()].filter(({ isDirect }) => isDirect)).toHaveLength(29);
   });
 
-  test("costs a relay a few packets per turn while it carries all paths", async () => {
+  test("costs a relay a few packets per round while it carries all paths", async () => {
     const mesh = new Mesh();
     mesh.isCut = (pair) => !/n3[89]/.test(pair);
-    await (await mesh.turns(70)).turns(464);
+    await (await mesh.rounds(70)).rounds(464);
     expect(mesh.hops("n10", "n11")).toEqual(["n38", "n38"]);
     expect((mesh.sent.get("n38") ?? 0) / 464).toBeLessThan(6);
   });

@@ -5,24 +5,29 @@
  * path can be probed without moving traffic to it, and WireGuard authenticates the source of each probe. A relay's agent
  * forwards probes between two members only while its kernel would forward their traffic directly to both.
  *
- * Cost per member and turn: 2 pings, 3 by a relay, and one more per relay while the path is silent. A path that has
- * missed an answer gets `doubtProbes` pings in each of the next two turns. An idle node gives `restingNodesMax` members
- * a turn per interval (peer-rest.ts). A ping is answered at once, so the other node need not rest at the same times.
+ * Cost per member and round: 2 pings, 3 by a relay, and one more per relay while the path is silent. A path that has
+ * missed an answer gets `suspectProbes` pings in each of the next two rounds. An idle node gives `restingNodesMax` members
+ * a round per interval (peer-rest.ts). A ping is answered at once, so the other node need not rest at the same times.
+ * Late answers make the rounds of their member longer and smaller (lateness.ts), and path/probe-budget.ts bounds all of them.
  */
 import { type Cidr, hostCidr, type Ip, isPublicIp } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import type { WireguardPeer } from "../../kernel/index.ts";
 import { type DemandSource, PathDemand } from "../path/path-demand.ts";
+import { type BudgetSource, ProbeBudget } from "../path/probe-budget.ts";
 import { type Pace, ProbeSchedule, relayedRestFactor, restFactor } from "../path/probe-schedule.ts";
 import { Contacts } from "./contacts.ts";
 import { type InheritedPaths, newPath } from "./inherited-paths.ts";
 import { wireguardLimits } from "./limits.ts";
 import type { Member } from "./members.ts";
 import type { MeshMessage } from "./mesh-message.ts";
-import { type Channel, MeshPeer, type PeerContext } from "./mesh-peer.ts";
+import { type Channel, MeshPeer, type PeerContext, type Pings } from "./mesh-peer.ts";
 import type { DesiredPeer } from "./plan-peers.ts";
 
-const { turnNodesMax, restingNodesMax, downRestTurns, relaysMax } = wireguardLimits;
+const { quickNodesMax, restingNodesMax, downRestIntervals, relaysMax } = wireguardLimits;
+
+/** The headers of a tunnel, and a message without padding on the wire. */
+const wire = { tunnelBytes: 74, smallBytes: 204 };
 
 export interface Outgoing {
   readonly tunnel: Channel["tunnel"];
@@ -38,12 +43,13 @@ export class MeshProber {
   #peers = new Map<string, MeshPeer>();
   #byAddress = new Map<Ip, MeshPeer>();
   readonly #demand: DemandSource;
-  readonly #schedule = new ProbeSchedule(turnNodesMax, restingNodesMax);
+  readonly #budget: BudgetSource;
+  readonly #schedule: ProbeSchedule<MeshPeer, "quick" | "resting">;
   /** The members whose turn has begun. */
-  #probed: readonly MeshPeer[] = [];
-  /** The facts about this node on which all paths depend, and the relays that it reaches, at the last turn. */
+  #probed: MeshPeer[] = [];
+  /** The facts about this node on which all paths depend, and the relays that it reaches, at the last round. */
   #seen = { self: "", relays: "" };
-  #isCalm = false;
+  #isSteady = false;
 
   /** `onHopChange` is called when another member's choice has changed `desiredPeers`. */
   constructor(
@@ -55,7 +61,10 @@ export class MeshProber {
       isFiltered: () => false,
     },
     demand: DemandSource = new PathDemand(),
+    budget: BudgetSource = new ProbeBudget(clock),
   ) {
+    this.#budget = budget;
+    this.#schedule = new ProbeSchedule("mesh", budget);
     this.#demand = demand;
     this.#name = name;
     this.#context = { self: name, clock, ...host, hasDevice: true, hasRelay: false };
@@ -70,9 +79,9 @@ export class MeshProber {
     return this.#peers;
   }
 
-  /** True if the last turn has changed no path and no peer, and the next one needs no fresh `observe`. */
-  get isCalm(): boolean {
-    return this.#isCalm;
+  /** True if the last round has changed no path and no peer, and the next one needs no fresh `observe`. */
+  get isSteady(): boolean {
+    return this.#isSteady;
   }
 
   /** Replaces the members. A node that is not one of them has no peers. */
@@ -93,6 +102,8 @@ export class MeshProber {
       known.member = member;
       return known;
     });
+    const kept = new Set(peers);
+    for (const peer of this.#peers.values()) if (!kept.has(peer)) this.#schedule.delete(peer);
     this.#peers = new Map(peers.map((peer) => [peer.member.name, peer]));
     this.#byAddress = new Map(peers.map((peer) => [peer.member.probeAddress, peer]));
   }
@@ -104,28 +115,57 @@ export class MeshProber {
     for (const peer of this.#peers.values()) peer.observe(byKey.get(peer.member.publicKey));
   }
 
-  /** Ends the turns that have begun, begins those that are due, and returns their pings. */
-  turn(linkMtu: number): Outgoing[] {
+  /** Ends the rounds that have begun, begins those that are due, and returns their pings. */
+  round(linkMtu: number): Outgoing[] {
     const peers = [...this.#peers.values()];
     const reached = peers.filter((peer) => peer.member.isRelay && peer.isDirect);
     const relays = reached.slice(0, relaysMax).map(({ member }) => member.name);
     this.#wakeAfterChanges(peers, relays, linkMtu);
-    // The end of a turn chooses the endpoint, so a new member needs one before its first pings.
-    const ended = [...this.#probed, ...peers.filter(({ rest }) => rest.isNew)];
+    // The end of a round chooses the endpoint, so a new member needs one before its first pings.
+    const lasting = new Set(this.#probed.filter(({ lateness }) => lateness.goesOn()));
+    const ended = [
+      ...this.#probed.filter((peer) => !lasting.has(peer)),
+      ...peers.filter(({ rest }) => rest.isNew),
+    ];
     for (const peer of ended) peer.end(relays);
-    this.#isCalm = ended.every(({ nextEndpoint }) => nextEndpoint === undefined);
-    this.#probed = this.#schedule.advance(peers, (peer) => {
-      const pace = this.#paceOf(peer);
-      if (peer.rest.follow(pace, peer.hasSession) || pace === "quick") this.#isCalm = false;
-      return pace;
-    });
-    if (this.#probed.some(({ rest }) => rest.isParked)) this.#isCalm = false;
-    return this.#probed
-      .flatMap((peer) => peer.begin(relays, linkMtu))
-      .flatMap(([{ tunnel, hop }, message]) => {
+    this.#isSteady = ended.every(({ nextEndpoint }) => nextEndpoint === undefined);
+    if (ended.filter(({ lateness }) => lateness.isLate).length > ended.length / 2) this.#budget.noteLate();
+    this.#probed = [...lasting];
+    return this.#begin(peers, lasting, (peer) => peer.begin(relays, linkMtu));
+  }
+
+  #begin(
+    peers: readonly MeshPeer[],
+    lasting: ReadonlySet<MeshPeer>,
+    pingsOf: (peer: MeshPeer) => Pings,
+  ): Outgoing[] {
+    const schedule = this.#schedule;
+    const paces = new Map(peers.map((peer) => [peer, this.#paceOf(peer)]));
+    schedule.beginInterval();
+    for (const [peer, pace] of paces) {
+      if (peer.rest.follow(pace, peer.hasSession) || pace === "quick") this.#isSteady = false;
+      if (pace === "quick" || !schedule.queueOf(peer)) schedule.place(peer, "quick");
+    }
+    const outgoing: Outgoing[] = [];
+    const probe = (peer: MeshPeer) => {
+      const pace = paces.get(peer) ?? "quick";
+      const rests = pace !== "quick" && schedule.queueOf(peer) === "resting" && schedule.waitOf(peer) < pace;
+      if (rests || lasting.has(peer)) return 0;
+      schedule.place(peer, pace === "quick" ? "quick" : "resting");
+      this.#probed.push(peer);
+      if (peer.rest.isIdle) this.#isSteady = false;
+      for (const [{ tunnel, hop }, message] of pingsOf(peer)) {
         const to = this.#peers.get(hop)?.member.probeAddress;
-        return to === undefined ? [] : [{ tunnel, to, message }];
-      });
+        if (to !== undefined) outgoing.push({ tunnel, to, message });
+        schedule.spend(
+          (message.bytes ? message.bytes + wire.tunnelBytes : wire.smallBytes) + wire.smallBytes,
+        );
+      }
+      return 1;
+    };
+    schedule.serve("quick", { share: quickNodesMax, probe });
+    schedule.serve("resting", { share: restingNodesMax, probe });
+    return outgoing;
   }
 
   /** Returns the reply to a message, or the message as this relay forwards it. */
@@ -154,9 +194,9 @@ export class MeshProber {
       const { publicKey, probeAddress } = peer.member;
       const prefixes: Cidr[] = carried.get(peer)?.flatMap(({ member }) => member.prefixes) ?? [];
       const allowed = [hostCidr(probeAddress), ...prefixes];
-      const { isParked } = peer.rest;
+      const { isIdle } = peer.rest;
       const needsReset = peer.rest.takeReset() || peer.needsReset;
-      return { publicKey, allowed, endpoint: peer.takeEndpoint(), needsReset, isParked };
+      return { publicKey, allowed, endpoint: peer.takeEndpoint(), needsReset, isIdle };
     });
   }
 
@@ -165,8 +205,8 @@ export class MeshProber {
     rest.noteDown(isSilent && this.#demand.isDown(member.name));
     if (rest.isAwake || this.#demand.isWanted(member.name)) return "quick";
     const { size } = this.#peers;
-    if (rest.isDown) return downRestTurns * size;
-    // A member gets no more than its share, or a relay would get the turns that all other nodes save.
+    if (rest.isDown) return downRestIntervals * size;
+    // A member gets no more than its share, or a relay would get the rounds that all other nodes save.
     return size * restFactor(size) * (path.hop === member.name ? 1 : relayedRestFactor(size));
   }
 

@@ -1,9 +1,9 @@
 /**
  * The node's part in the WireGuard mesh: the I/O around mesh-prober.ts. A pass reads the device, applies the difference
- * to the desired peers and sends the probes that are due. Passes run one at a time: every `turnEveryMs`, and after a
+ * to the desired peers and sends the probes that are due. Passes run one at a time: every `intervalMs`, and after a
  * change of members or hops. The device keeps working while no agent runs. Without a device, the probes through VXLAN go on.
  *
- * Cost: while all paths rest, most passes only send their probes, so that an idle node reads `peersReadPerTurn` peers per
+ * Cost: while all paths rest, most passes only send their probes, so that an idle node reads `peersReadPerInterval` peers per
  * interval on average.
  */
 import { isDeepStrictEqual } from "node:util";
@@ -12,6 +12,7 @@ import type { Kernel, Link, WireguardDevice } from "../../kernel/index.ts";
 import type { FabricSelf, RemoteTunnel, SelfTunnel } from "../desired.ts";
 import { vxlanDevice } from "../entry/ownership.ts";
 import type { DemandSource } from "../path/path-demand.ts";
+import type { BudgetSource } from "../path/probe-budget.ts";
 import { ProbePorts } from "../path/probe-ports.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
 import { UnderlayMtu } from "../underlay-mtu.ts";
@@ -26,7 +27,7 @@ import type { MeshPath } from "./mesh-peer.ts";
 import { MeshProber, type Outgoing } from "./mesh-prober.ts";
 import { planPeers } from "./plan-peers.ts";
 
-const { turnEveryMs, deviceRetryMs, peersReadPerTurn, readTurnsMax } = wireguardLimits;
+const { intervalMs, deviceRetryMs, peersReadPerInterval, readIntervalsMax } = wireguardLimits;
 /** Both nodes send between the same two ports, so a stateful host firewall accepts the other's probes as replies. */
 const protocol = {
   sourcePort: meshProbePort,
@@ -46,6 +47,8 @@ export interface MeshOptions {
   readonly isFiltered?: () => boolean;
   /** Without it, no path rests. */
   readonly demand?: DemandSource;
+  /** Without it, the mesh has a whole budget of its own. */
+  readonly budget?: BudgetSource;
   /** Called when `tunnels` has changed. */
   readonly onChange: () => void;
   readonly onPath: (path: MeshPath) => void;
@@ -81,8 +84,8 @@ export class Mesh {
   #notified: unknown;
   #passes: Promise<void> = Promise.resolve();
   #isPassQueued = false;
-  /** The MTU of the link at the last reading, and the number of turns for which that reading is still used. */
-  #read = { mtu: 0, turnsLeft: 0 };
+  /** The MTU of the link at the last reading, and the number of rounds for which that reading is still used. */
+  #read = { mtu: 0, roundsLeft: 0 };
   #timer: Timer | undefined;
 
   static async open(options: MeshOptions): Promise<Mesh> {
@@ -103,6 +106,7 @@ export class Mesh {
         isFiltered: options.isFiltered ?? (() => false),
       },
       options.demand,
+      options.budget,
     );
     this.#ports = new ProbePorts(options.kernel, protocol, (message, { link }, source) => {
       const reply = this.#prober.receive(link === vxlanDevice ? "vxlan" : "wireguard", source, message);
@@ -140,7 +144,7 @@ export class Mesh {
     this.#prober.follow(membersOf(desired.nodes), this.#startOf);
     this.#startOf = newPath;
     if (this.#timer) this.#queuePass();
-    else this.#scheduleTurn(0);
+    else this.#scheduleRound(0);
   }
 
   /** Resolves when the device has the peers of the present desired state, or has refused them. */
@@ -158,22 +162,22 @@ export class Mesh {
     return this.#passes;
   }
 
-  #scheduleTurn(delayMs: number): void {
+  #scheduleRound(delayMs: number): void {
     const timer = this.#options.clock.setTimer(delayMs, () => {
       this.#passes = this.#passes.then(async () => {
-        await this.#turn();
-        if (this.#timer === timer) this.#scheduleTurn(nextPassMs(this.#options.clock, turnEveryMs));
+        await this.#round();
+        if (this.#timer === timer) this.#scheduleRound(nextPassMs(this.#options.clock, intervalMs));
       });
     });
     this.#timer = timer;
   }
 
-  async #turn(): Promise<void> {
+  async #round(): Promise<void> {
     const prober = this.#prober;
-    if (!this.#desired || this.#problem || !prober.isCalm || --this.#read.turnsLeft <= 0)
+    if (!this.#desired || this.#problem || !prober.isSteady || --this.#read.roundsLeft <= 0)
       return this.#pass(true);
-    for (const ping of prober.turn(this.#read.mtu)) this.#send(ping);
-    if (!prober.isCalm) await this.#pass(false);
+    for (const ping of prober.round(this.#read.mtu)) this.#send(ping);
+    if (!prober.isSteady) await this.#pass(false);
   }
 
   #queuePass(): void {
@@ -185,7 +189,7 @@ export class Mesh {
     });
   }
 
-  async #pass(isTurn: boolean): Promise<void> {
+  async #pass(isRound: boolean): Promise<void> {
     const desired = this.#desired;
     if (!desired) return;
     const { kernel, clock, link: settings } = this.#options;
@@ -197,8 +201,11 @@ export class Mesh {
           : await ensureLink(kernel, { ...settings, mtu, privateKey: desired.privateKey }).catch((error) =>
               this.#fail(error, deviceRetryMs),
             );
-      await this.#reconcile(opened, mtu, isTurn);
-      this.#read = { mtu, turnsLeft: Math.min(readTurnsMax, this.#prober.peers.size / peersReadPerTurn) };
+      await this.#reconcile(opened, mtu, isRound);
+      this.#read = {
+        mtu,
+        roundsLeft: Math.min(readIntervalsMax, this.#prober.peers.size / peersReadPerInterval),
+      };
       this.#contacts.save();
       if (opened) this.#problem = undefined;
     } catch (error) {
@@ -214,7 +221,7 @@ export class Mesh {
     this.#retryAtMs = Math.max(this.#retryAtMs, clock.monotonicMs() + retryMs);
   }
 
-  async #reconcile(opened: MeshLink | undefined, mtu: number, isTurn: boolean): Promise<void> {
+  async #reconcile(opened: MeshLink | undefined, mtu: number, isRound: boolean): Promise<void> {
     const { kernel, onChange } = this.#options;
     const { device, link, peers } = opened ?? {};
     const vxlan = await kernel.link(vxlanDevice);
@@ -222,7 +229,7 @@ export class Mesh {
     this.#engine = device?.engine;
     this.#listen([link, vxlan].filter((each) => each !== undefined));
     this.#prober.observe(peers);
-    const pings = isTurn ? this.#prober.turn(mtu) : [];
+    const pings = isRound ? this.#prober.round(mtu) : [];
     const changes = peers ? planPeers(this.#prober.desiredPeers(), peers) : [];
     if (changes.length > 0) await device?.change({ peers: changes });
     for (const ping of pings) this.#send(ping);

@@ -1,5 +1,5 @@
 /**
- * Chooses the path to one node from the answers to probes. Pure; time is counted in turns, so a suspended process does
+ * Chooses the path to one node from the answers to probes. Pure; time is counted in rounds, so a suspended process does
  * not mistake its own pause for silence.
  *
  * There are two choices:
@@ -12,11 +12,12 @@
  */
 import type { PathChoice } from "../path/path-history.ts";
 import { wireguardLimits } from "./limits.ts";
-import { type Permission, VxlanUse } from "./vxlan-use.ts";
+import type { Permission } from "./vxlan-rule.ts";
+import { VxlanUse } from "./vxlan-use.ts";
 
-const { silentTurnsMax, proofTurns, proofTurnsMax, spareRelayTurns } = wireguardLimits;
+const { silentRoundsMax, proofRounds, proofRoundsMax, spareRelayRounds } = wireguardLimits;
 
-/** The answers of one turn. */
+/** The answers of one round. */
 export interface Answers {
   readonly byVxlan: boolean;
   /** Round-trip time by hop. */
@@ -36,14 +37,14 @@ export class PeerPath {
   readonly #isChooser: boolean;
   #hop: string;
   #hopReason: string;
-  #turns = 0;
-  /** Consecutive turns with an answer on the direct path. */
-  #directTurns = 0;
-  /** Turns since the last answer by the hop. A path is unproven at first. */
-  #silentTurns: number = silentTurnsMax;
+  #rounds = 0;
+  /** Consecutive rounds with an answer on the direct path. */
+  #directRounds = 0;
+  /** Rounds since the last answer by the hop. A path is unproven at first. */
+  #silentRounds: number = silentRoundsMax;
   #hasBeenDirect = false;
   /** Answers that lead back to the direct path. Each loss doubles them, so an unstable path stays unused. */
-  #proofTurns: number = proofTurns;
+  #proofRounds: number = proofRounds;
 
   constructor(self: string, node: string, { hop, avoidsVxlan }: PathStart, permission: Permission) {
     this.#node = node;
@@ -59,13 +60,13 @@ export class PeerPath {
   }
 
   /** True after a missed answer by a hop that still counts as working. */
-  get isDoubtful(): boolean {
-    return this.#silentTurns > 0 && this.#silentTurns < silentTurnsMax;
+  get isSuspect(): boolean {
+    return this.#silentRounds > 0 && this.#silentRounds < silentRoundsMax;
   }
 
   /** The path of encrypted networks. */
   get encrypted(): PathChoice {
-    if (this.#silentTurns >= silentTurnsMax)
+    if (this.#silentRounds >= silentRoundsMax)
       return { way: "silent", reason: "no probe through WireGuard is answered" };
     const reason = this.#hopReason;
     return this.#hop === this.#node
@@ -82,11 +83,11 @@ export class PeerPath {
       : { way: "silent", reason: "no probe through VXLAN is answered" };
   }
 
-  /** Ends a turn. */
+  /** Ends a round. */
   advance({ byVxlan, rttMs, isNarrow }: Answers): void {
-    this.#turns++;
-    this.#directTurns = rttMs.has(this.#node) ? this.#directTurns + 1 : 0;
-    this.#silentTurns = rttMs.has(this.#hop) ? 0 : this.#silentTurns + 1;
+    this.#rounds++;
+    this.#directRounds = rttMs.has(this.#node) ? this.#directRounds + 1 : 0;
+    this.#silentRounds = rttMs.has(this.#hop) ? 0 : this.#silentRounds + 1;
     this.#hasBeenDirect ||= rttMs.has(this.#node);
     const byHop = rttMs.has(this.#hop);
     this.vxlan.advance({
@@ -104,26 +105,26 @@ export class PeerPath {
     if (!this.#isChooser && hop !== this.#hop) this.#move(hop);
   }
 
-  /** Returns the hops to probe in this turn. Spare relays report the node's address behind NAT, so they get a few too. */
+  /** Returns the hops to probe in this round. Spare relays report the node's address behind NAT, so they get a few too. */
   hopsToProbe(relays: readonly string[]): ReadonlySet<string> {
-    const isSearching = this.#hop !== this.#node && this.#turns % spareRelayTurns === 0;
-    return new Set([this.#node, this.#hop, ...(this.#silentTurns > 0 || isSearching ? relays : [])]);
+    const isSearching = this.#hop !== this.#node && this.#rounds % spareRelayRounds === 0;
+    return new Set([this.#node, this.#hop, ...(this.#silentRounds > 0 || isSearching ? relays : [])]);
   }
 
   #chooseHop(rttMs: Answers["rttMs"]): void {
     const isDirect = this.#hop === this.#node;
-    if (this.#directTurns > proofTurnsMax) this.#proofTurns = proofTurns;
-    if (!isDirect && this.#directTurns >= this.#proofTurns) this.#move(this.#node);
+    if (this.#directRounds > proofRoundsMax) this.#proofRounds = proofRounds;
+    if (!isDirect && this.#directRounds >= this.#proofRounds) this.#move(this.#node);
     const [fastest] = [...rttMs].sort(([, a], [, b]) => a - b);
-    if (this.#silentTurns < silentTurnsMax || !fastest) return;
-    if (isDirect && this.#hasBeenDirect) this.#proofTurns = Math.min(proofTurnsMax, this.#proofTurns * 2);
+    if (this.#silentRounds < silentRoundsMax || !fastest) return;
+    if (isDirect && this.#hasBeenDirect) this.#proofRounds = Math.min(proofRoundsMax, this.#proofRounds * 2);
     this.#move(rttMs.has(this.#node) ? this.#node : fastest[0]);
   }
 
   #move(hop: string): void {
     this.#hopReason = this.#reasonFor(hop);
     this.#hop = hop;
-    this.#silentTurns = 0;
+    this.#silentRounds = 0;
   }
 
   #reasonFor(hop: string): string {

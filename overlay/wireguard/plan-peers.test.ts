@@ -17,8 +17,8 @@ test("changes nothing on a device in the desired state", () => {
   expect(planPeers([relay], [relay])).toEqual([]);
 });
 
-test("ends the keepalive of a parked peer, and restores it", () => {
-  expect(planPeers([{ ...relay, isParked: true }], [relay])).toMatchObject([{ keepaliveSeconds: 0 }]);
+test("ends the keepalive of an idle peer, and restores it", () => {
+  expect(planPeers([{ ...relay, isIdle: true }], [relay])).toMatchObject([{ keepaliveSeconds: 0 }]);
   expect(planPeers([relay], [{ ...relay, keepaliveSeconds: 0 }])).toMatchObject([{ keepaliveSeconds: 25 }]);
 });
 

@@ -19,7 +19,7 @@ export interface DesiredPeer {
    */
   readonly needsReset?: boolean;
   /** The peer gets no keepalive. */
-  readonly isParked?: boolean;
+  readonly isIdle?: boolean;
 }
 
 export function planPeers(
@@ -29,8 +29,8 @@ export function planPeers(
   const remaining = new Map(current.map((peer) => [peer.publicKey, peer]));
   const inUse = new Set(desired.flatMap(({ allowed }) => allowed));
   const changes: WireguardPeerChange[] = [];
-  for (const { publicKey, allowed: all, endpoint: next, needsReset, isParked } of desired) {
-    const keepaliveSeconds = isParked ? 0 : wireguardLimits.keepaliveSeconds;
+  for (const { publicKey, allowed: all, endpoint: next, needsReset, isIdle } of desired) {
+    const keepaliveSeconds = isIdle ? 0 : wireguardLimits.keepaliveSeconds;
     const found = remaining.get(publicKey);
     remaining.delete(publicKey);
     if (needsReset) changes.push({ publicKey, isRemoved: true });

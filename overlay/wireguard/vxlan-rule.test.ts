@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import type { Route } from "../../kernel/index.ts";
-import { type PairFacts, reachOf, specificRoutes, vxlanRule } from "./vxlan-rule.ts";
+import { type PairFacts, reachOf, specificRoutes, vxlanRule, vxlanVerdict } from "./vxlan-rule.ts";
 
 /** `routes` has the form `10.0.0.0/8 via 10.0.0.1, 10.1.0.0/24`. */
 function reach(own: string, other: string, routes = "", { zone = "default", server = "" } = {}) {
@@ -80,4 +80,51 @@ test.each([
   [{ reach: "unknown", encrypts: false }, "trial"],
 ] as const)("vxlanRule() for %j is %s", (facts, expected) => {
   expect(vxlanRule({ ...declared, ...facts })).toBe(expected);
+});
+
+const firstContact = {
+  hasMet: false,
+  hasAnswered: false,
+  isSameSite: false,
+  hasWaited: false,
+  hasDevice: true,
+  hasRelay: true,
+  usesVxlan: false,
+  isFiltered: false,
+};
+
+test.each([
+  ["open", "link", { hasMet: true, isFiltered: true }, "allowed"],
+  ["proof", "private", { hasMet: true }, "allowed"],
+  ["closed", "public", {}, "forbidden"],
+  [
+    "closed",
+    "public",
+    { hasAnswered: true, isSameSite: true, hasWaited: true, hasDevice: false },
+    "forbidden",
+  ],
+  ["closed", "own", { hasAnswered: true, isSameSite: true }, "forbidden"],
+  ["closed", "unknown", { hasWaited: true, hasRelay: false }, "unproven"],
+  ["closed", "unknown", { hasAnswered: true }, "allowed"],
+  ["closed", "unknown", { isSameSite: true }, "allowed"],
+  ["trial", "unknown", {}, "unproven"],
+  ["trial", "unknown", { hasAnswered: true }, "allowed"],
+  ["fallback", "public", {}, "forbidden"],
+  ["fallback", "public", { hasRelay: false }, "forbidden"],
+  ["fallback", "public", { hasWaited: true }, "allowed"],
+  ["fallback", "public", { hasDevice: false }, "allowed"],
+  ["fallback", "public", { hasAnswered: true }, "allowed"],
+  ["fallback", "public", { hasMet: true, hasWaited: true, hasAnswered: true, hasDevice: false }, "forbidden"],
+  ["fallback", "unknown", {}, "unproven"],
+  ["fallback", "unknown", { hasRelay: false }, "allowed"],
+  ["fallback", "unknown", { hasMet: true, hasRelay: false }, "unproven"],
+  ["fallback", "unknown", { isFiltered: true }, "unproven"],
+  ["fallback", "public", { isFiltered: true }, "forbidden, without WireGuard"],
+  ["fallback", "public", { isFiltered: true, hasMet: true }, "forbidden"],
+  ["closed", "public", { isFiltered: true }, "forbidden"],
+  ["closed", "public", { isFiltered: true, usesVxlan: true }, "forbidden, without WireGuard"],
+  ["closed", "public", { usesVxlan: true }, "forbidden"],
+] as const)("vxlanVerdict() for %s, %s and %j is %s", (rule, way, evidence, expected) => {
+  const { permission, holdsBackWireguard } = vxlanVerdict(rule, way, { ...firstContact, ...evidence });
+  expect(`${permission}${holdsBackWireguard ? ", without WireGuard" : ""}`).toBe(expected);
 });

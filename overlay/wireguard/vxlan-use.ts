@@ -1,6 +1,6 @@
 /**
  * Follows the rule of vxlan-rule.ts for one node: whether this node probes VXLAN, accepts it, and routes through it. Pure;
- * time is counted in turns.
+ * time is counted in rounds.
  *
  * Always holds:
  * - Packets return from WireGuard to VXLAN only after VXLAN has answered, so both nodes must allow it.
@@ -8,15 +8,9 @@
  *   other node says through WireGuard that it has left too.
  */
 import { wireguardLimits } from "./limits.ts";
+import type { Permission } from "./vxlan-rule.ts";
 
-const { silentTurnsMax, proofTurns, drainTurns, guessTurns } = wireguardLimits;
-
-/**
- * - `allowed`: VXLAN is used while it answers
- * - `unproven`: the same for a path that is in use; after that it is not probed again
- * - `forbidden`: a path that is in use is left as soon as WireGuard answers
- */
-export type Permission = "allowed" | "unproven" | "forbidden";
+const { silentRoundsMax, proofRounds, drainRounds, guessRounds } = wireguardLimits;
 
 export interface VxlanAnswers {
   readonly byVxlan: boolean;
@@ -32,21 +26,21 @@ export class VxlanUse {
   #permission: Permission;
   #isAvoided: boolean;
   #isUsedByPeer: boolean;
-  /** Consecutive turns with an answer. */
+  /** Consecutive rounds with an answer. */
   #answered = 0;
-  /** Turns since the last answer. A path is unproven at first. */
-  #silent: number = silentTurnsMax;
-  /** Turns since the last answer in which the node answered by WireGuard. */
+  /** Rounds since the last answer. A path is unproven at first. */
+  #silent: number = silentRoundsMax;
+  /** Rounds since the last answer in which the node answered by WireGuard. */
   #failures = 0;
-  #turnsAvoided: number;
+  #roundsAvoided: number;
   /** The first answer is enough for a path that has never been lost. */
-  #proofTurns = 1;
+  #proofRounds = 1;
 
   constructor(isAvoided: boolean, permission: Permission) {
     this.#permission = permission;
     this.#isAvoided = isAvoided;
     this.#isUsedByPeer = !isAvoided;
-    this.#turnsAvoided = isAvoided ? drainTurns : 0;
+    this.#roundsAvoided = isAvoided ? drainRounds : 0;
   }
 
   get isAvoided(): boolean {
@@ -55,11 +49,11 @@ export class VxlanUse {
 
   /** True while VXLAN answers, so the node's underlay address is reachable. */
   get isNear(): boolean {
-    return this.#silent < silentTurnsMax;
+    return this.#silent < silentRoundsMax;
   }
 
   /** True after a missed answer on a path that is still in use. */
-  get isDoubtful(): boolean {
+  get isSuspect(): boolean {
     return this.isNear && this.#silent > 0;
   }
 
@@ -67,14 +61,14 @@ export class VxlanUse {
     return this.#permission === "allowed" || !this.#isAvoided;
   }
 
-  /** True in most turns after VXLAN has been silent for long, although the node answers through WireGuard. */
+  /** True in most rounds after VXLAN has been silent for long, although the node answers through WireGuard. */
   get isBackingOff(): boolean {
-    return this.#failures > guessTurns && this.#failures % guessTurns !== 0;
+    return this.#failures > guessRounds && this.#failures % guessRounds !== 0;
   }
 
-  /** Includes the turns in which the kernel's routes may still change. */
+  /** Includes the rounds in which the kernel's routes may still change. */
   get isUsed(): boolean {
-    return this.#turnsAvoided < drainTurns;
+    return this.#roundsAvoided < drainRounds;
   }
 
   get isUsedByPeer(): boolean {
@@ -94,17 +88,17 @@ export class VxlanUse {
     this.#isUsedByPeer = isUsed && this.isAccepted;
   }
 
-  /** Ends a turn. */
+  /** Ends a round. */
   advance({ byVxlan, byWireguard, byHop, isNarrow }: VxlanAnswers): void {
     this.#answered = byVxlan ? this.#answered + 1 : 0;
     this.#silent = byVxlan ? 0 : this.#silent + 1;
     if (byVxlan) this.#failures = 0;
     else if (byWireguard) this.#failures++;
     const wasAvoided = this.#isAvoided;
-    if (this.#failures >= silentTurnsMax) this.#isAvoided = true;
-    if (this.#answered >= this.#proofTurns && this.#permission === "allowed") this.#isAvoided = false;
+    if (this.#failures >= silentRoundsMax) this.#isAvoided = true;
+    if (this.#answered >= this.#proofRounds && this.#permission === "allowed") this.#isAvoided = false;
     if (isNarrow || (byHop && this.#permission === "forbidden")) this.#isAvoided = true;
-    if (!wasAvoided) this.#proofTurns = proofTurns;
-    this.#turnsAvoided = this.#isAvoided ? this.#turnsAvoided + 1 : 0;
+    if (!wasAvoided) this.#proofRounds = proofRounds;
+    this.#roundsAvoided = this.#isAvoided ? this.#roundsAvoided + 1 : 0;
   }
 }

@@ -14,6 +14,7 @@ import type { RemoteNode } from "../../overlay/desired.ts";
 import { monitorLimits } from "../../overlay/monitor/limits.ts";
 import type { MonitoredFabric } from "../../overlay/monitor/monitored-paths.ts";
 import { PathMonitor } from "../../overlay/monitor/path-monitor.ts";
+import { ProbeBudget } from "../../overlay/path/probe-budget.ts";
 
 const pool = parseCidr("10.0.0.0/8");
 const pool6 = parseCidr("fd00::/64");
@@ -48,36 +49,37 @@ export function fabricOf(remotes: readonly RemoteNode[], backend = "vxlan"): Mon
 
 export class Rig {
   passes = (_segment: SynSegment) => true;
-  excuse: string | undefined;
+  suppression: string | undefined;
   isUnassigned = false;
   meshBytes = 1420;
   isRelayed = false;
-  /** The probes of the last turn. */
+  /** The probes of the last interval. */
   sent: SynSegment[] = [];
   readonly changes: string[] = [];
   readonly monitor = new PathMonitor({
     node: "n0",
-    clock: { wallMs: () => this.#turns * 1000 },
+    clock: { wallMs: () => this.#intervals * 1000 },
+    budget: new ProbeBudget({ monotonicMs: () => this.#intervals * 1000 }),
     socket: { send: (segment) => this.#send(segment), resets: () => this.#resets.splice(0) },
-    excuse: () => this.excuse,
+    suppression: () => this.suppression,
     isUnassigned: async () => this.isUnassigned,
     meshBytes: () => this.meshBytes,
     isRelayed: () => this.isRelayed,
     onChange: (name) => this.changes.push(name),
   });
   readonly #resets: ReceivedReset[] = [];
-  #turns = 0;
+  #intervals = 0;
 
   constructor(remotes: readonly RemoteNode[] = [node(1)], backend?: string) {
     this.monitor.follow(fabricOf(remotes, backend));
   }
 
   /** Returns the observation of the first path. */
-  run(turns: number) {
-    for (let turn = 0; turn < turns; turn++) {
-      this.#turns++;
+  run(intervals: number) {
+    for (let interval = 0; interval < intervals; interval++) {
+      this.#intervals++;
       this.sent = [];
-      this.monitor.turn();
+      this.monitor.tick();
     }
     return this.monitor.observations().next().value;
   }
@@ -94,7 +96,7 @@ export class Rig {
       idleMs: 0,
     };
     const page = numbers.map((number) => ({ ...rest, source: addressOf(0), destination: addressOf(number) }));
-    for (let turn = 0; turn < monitorLimits.trafficTurns; turn++)
+    for (let interval = 0; interval < monitorLimits.trafficIntervals; interval++)
       await this.monitor.readTraffic({
         async *connections() {
           yield page;
@@ -102,14 +104,14 @@ export class Rig {
       });
   }
 
-  /** Returns the bytes per turn in VXLAN, with an answer to each probe. */
-  bytesPerTurn(turns: number): number {
+  /** Returns the bytes per interval in VXLAN, with an answer to each probe. */
+  bytesPerInterval(intervals: number): number {
     let bytes = 0;
-    for (let turn = 0; turn < turns; turn++) {
+    for (let interval = 0; interval < intervals; interval++) {
       this.run(1);
       for (const segment of this.sent) bytes += segment.bytes + 40 + 2 * 64;
     }
-    return bytes / turns;
+    return bytes / intervals;
   }
 
   count(state: string): number {

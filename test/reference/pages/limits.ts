@@ -125,6 +125,7 @@ const sections: readonly Section[] = [
       "pathDefaults",
       "pathHistoryMax",
       "restLimits",
+      "budgetLimits",
       "monitorLimits",
       "wireguardLimits",
       "attachmentsMaxDefault",

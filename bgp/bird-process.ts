@@ -18,12 +18,17 @@ import { bgpLimits } from "./limits.ts";
  */
 const noListener: ReadonlySet<unknown> = new Set(["ENOENT", "ECONNREFUSED", "ECONNRESET"]);
 
+/** The files of watchdog.ts. No other file's name begins with that of `withdrawal`. */
+export interface WatchdogFiles {
+  readonly deadline: string;
+  readonly withdrawal: string;
+}
+
 export class BirdProcess {
   readonly logFile: string;
   readonly socket: string;
-  /** The files of watchdog.ts. */
-  readonly heartbeatFile: string;
-  readonly withdrawalFile: string;
+  readonly served: WatchdogFiles;
+  readonly lease: WatchdogFiles;
   readonly #directory: string;
   readonly #configuration: string;
   readonly #draft: string;
@@ -34,8 +39,8 @@ export class BirdProcess {
   constructor(directory: string, clock: Clock, program = "bird") {
     const file = (name: string) => join(directory, `bird.${name}`);
     this.logFile = file("log");
-    this.heartbeatFile = file("heartbeat");
-    this.withdrawalFile = file("withdrawal");
+    this.served = { deadline: file("heartbeat"), withdrawal: file("withdrawal") };
+    this.lease = { deadline: file("lease"), withdrawal: file("lease-ended") };
     this.#directory = directory;
     this.#configuration = file("conf");
     this.#draft = file("conf.new");
@@ -53,8 +58,7 @@ export class BirdProcess {
   /** Files of BIRD that exist. */
   get files(): readonly string[] {
     const all = [
-      this.heartbeatFile,
-      this.withdrawalFile,
+      ...[this.served, this.lease].flatMap(({ deadline, withdrawal }) => [deadline, withdrawal]),
       this.#configuration,
       this.#draft,
       this.socket,

@@ -16,7 +16,7 @@ const directory = suiteDirectory();
 const place = {
   announced: { table: 7072, protocol: 72 },
   logFile: join(directory, "log"),
-  withdrawalFile: join(directory, "withdrawal"),
+  withdrawalFiles: [join(directory, "withdrawal"), join(directory, "lease-ended")] as const,
 };
 const self = { name: "a", zone: "", underlay: ["10.1.0.2", "fd00::2"].map(parseIp) };
 const others = [{ name: "b c", zone: "", underlay: [parseIp("fd00::3")] }];
@@ -102,7 +102,8 @@ test("BIRD accepts next hops of Heddle's choice, and the withdrawal of public ad
     { peer: tor.address, family: 6, address: parseIp("fd00::2") },
     { peer: tor.address, family: 4, address: undefined },
   ] as const;
-  writeFileSync(place.withdrawalFile, rejectServed);
+  writeFileSync(place.withdrawalFiles[0], rejectServed);
+  writeFileSync(place.withdrawalFiles[1], "reject;");
   expect(judged(birdConfiguration(desired([tor]), place, overrides))).toBe("accepted");
 });
 

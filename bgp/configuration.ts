@@ -12,7 +12,7 @@
  *   precedence.ts has the rule for other prefixes.
  * - Next hops are resolved in `hops4` and `hops6`. These tables have no route that is itself resolved, because BIRD
  *   declares a next hop unreachable if such a route covers it (BIRD user's guide, BGP, `gateway recursive`).
- * - Public addresses are rejected while the file of watchdog.ts exists. A pattern may match no file, unlike a name.
+ * - Routes are rejected while a withdrawal file of watchdog.ts exists. A pattern may match no file, unlike a name.
  *
  * Timers are shorter than BIRD's defaults, with which a peer may stay away for minutes after a failure.
  */
@@ -50,8 +50,8 @@ export interface SpeakerDesired {
 export interface ConfigurationPlace {
   readonly announced: AnnouncedTable;
   readonly logFile: string;
-  /** The file that contains `rejectServed` while no agent runs. */
-  readonly withdrawalFile: string;
+  /** The files with statements that reject routes. */
+  readonly withdrawalFiles: readonly string[];
 }
 
 /** Replaces BIRD's choice of the next hop for one family of a session. Without an address, nothing is announced there. */
@@ -150,9 +150,9 @@ function familyTables(
 }
 
 /** Returns the body of an export filter. BIRD reads `include` only on a line of its own. */
-function ownRoutes(family: Family, { withdrawalFile }: ConfigurationPlace, nextHop?: Ip): string {
+function ownRoutes(family: Family, { withdrawalFiles }: ConfigurationPlace, nextHop?: Ip): string {
   return `{ if proto != "announced${family}" then reject;
-include "${withdrawalFile}*";
+${withdrawalFiles.map((file) => `include "${file}*";`).join("\n")}
   bgp_med = krt_metric;${nextHop === undefined ? "" : ` bgp_next_hop = ${nextHop};`} accept; }`;
 }
 

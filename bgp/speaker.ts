@@ -8,10 +8,10 @@
  */
 
 import type { Family } from "../base/addr/index.ts";
-import { type Clock, Runner } from "../base/clock/index.ts";
+import { type Clock, every, Runner, type Timer } from "../base/clock/index.ts";
 import { FabricError, isFabricError, messageOf } from "../base/errors/index.ts";
 import { applyAll, type Kernel } from "../kernel/index.ts";
-import { BirdProcess } from "./bird-process.ts";
+import { BirdProcess, type WatchdogFiles } from "./bird-process.ts";
 import type { AnnouncedTable, NextHopOverride, SpeakerDesired } from "./configuration.ts";
 import type { ControlSocket } from "./control-socket.ts";
 import { type IgnoredRoute, readIgnoredRoutes } from "./ignored-routes.ts";
@@ -21,6 +21,7 @@ import { nextHopOverrides, withOverrides } from "./next-hops.ts";
 import type { Peering } from "./peering.ts";
 import { blocksUpgrade } from "./release-change.ts";
 import { changesRestartTime, keepSessionIds } from "./reload.ts";
+import { rejectServed } from "./route-marks.ts";
 import { type BgpSession, readSessions, sessionsWithoutPort, withBfd } from "./sessions.ts";
 import { Watchdog } from "./watchdog.ts";
 
@@ -55,10 +56,17 @@ export interface SpeakerStatus {
   readonly fix?: string | undefined;
 }
 
+const heartbeatMs = 1000;
+const servedMs = bgpLimits.servedWithoutAgentSeconds * 1000;
+
 export class BgpSpeaker {
   readonly #options: SpeakerOptions;
   readonly #bird: BirdProcess;
-  readonly #watchdog: Watchdog;
+  readonly #served: Watchdog;
+  /** Runs while the node has public addresses. */
+  #heartbeat: Timer | undefined;
+  readonly #lease: Watchdog;
+  #leaseEndMs = Number.POSITIVE_INFINITY;
   readonly #runner: Runner;
   #desired: DesiredSource | undefined;
   #peerings: readonly Peering[] = [];
@@ -81,18 +89,37 @@ export class BgpSpeaker {
       onFailure: (error) => this.#fail(error),
       hasOwnStatus: true,
     });
-    this.#watchdog = new Watchdog(this.#bird, options.clock, {
-      onEnded: () => this.#runner.request(),
-      onFailure: (error) => options.log({ kind: "failed", error }),
-    });
+    const watchdog = (files: WatchdogFiles, statement: string) =>
+      new Watchdog({
+        files,
+        statement,
+        socket: this.#bird.socket,
+        onEnded: () => this.#runner.request(),
+        onFailure: (error) => options.log({ kind: "failed", error }),
+      });
+    this.#served = watchdog(this.#bird.served, rejectServed);
+    this.#lease = watchdog(this.#bird.lease, "reject;");
   }
 
   /** Tells whether the table of announced routes has public addresses. BIRD announces those only while an agent runs. */
   setServing(isServing: boolean): void {
-    if (isServing === this.#watchdog.isOn || this.#runner.isClosed) return;
-    if (isServing) this.#watchdog.start();
-    else this.#watchdog.stop();
+    if (isServing === (this.#heartbeat !== undefined) || this.#runner.isClosed) return;
+    if (isServing) {
+      const hold = () => this.#served.hold(servedMs);
+      this.#heartbeat = every(heartbeatMs, this.#options.clock, hold);
+      hold();
+    } else this.#stopServing();
     this.#runner.request();
+  }
+
+  /** Sets the monotonic time from which BIRD announces nothing, also without an agent. Undefined: never. */
+  setLeaseEnd(endMs = Number.POSITIVE_INFINITY): void {
+    if (endMs === this.#leaseEndMs || this.#runner.isClosed) return;
+    const hadEnded = this.#leaseLeftMs <= 0;
+    this.#leaseEndMs = endMs;
+    if (!this.#desired) return;
+    this.#holdLease();
+    if (hadEnded) this.#runner.request();
   }
 
   /** Sets the source of the desired state; undefined if the node has no peer. */
@@ -125,7 +152,8 @@ export class BgpSpeaker {
 
   /** Leaves BIRD running. */
   async close(): Promise<void> {
-    this.#watchdog.close();
+    if (this.#heartbeat) this.#served.hold(bgpLimits.servedAfterStopSeconds * 1000);
+    this.#heartbeat?.cancel();
     await this.#runner.close();
     this.#control?.close();
   }
@@ -139,7 +167,7 @@ export class BgpSpeaker {
   async #settle(desired: SpeakerDesired): Promise<void> {
     const { birdConfiguration, scanHostRoutes } = await import("./configuration.ts");
     const { announced, log } = this.#options;
-    const { logFile, withdrawalFile } = this.#bird;
+    const { logFile, served, lease } = this.#bird;
     const previous = this.#bird.configuration();
     const peerings = keepSessionIds(desired.peerings, previous);
     this.#peerings = peerings;
@@ -149,10 +177,13 @@ export class BgpSpeaker {
     const overrides = nextHopOverrides(readSessions(shown, peerings), desired.addresses);
     const text = birdConfiguration(
       { ...desired, peerings },
-      { announced, logFile, withdrawalFile },
+      { announced, logFile, withdrawalFiles: [served.withdrawal, lease.withdrawal] },
       overrides,
     );
-    if (this.#watchdog.endWithdrawal()) this.#loaded = undefined;
+    // Until the agent serves, the table may have the public addresses of an earlier run.
+    if (this.#heartbeat && this.#served.endWithdrawal(servedMs)) this.#loaded = undefined;
+    if (this.#leaseLeftMs > 0 && this.#lease.endWithdrawal(this.#leaseLeftMs)) this.#loaded = undefined;
+    this.#holdLease();
     if (running && text === this.#loaded) {
       // BIRD has given up these sessions.
       for (const id of sessionsWithoutPort(shown)) await running.ask(`enable "${id}"`);
@@ -179,6 +210,23 @@ export class BgpSpeaker {
     }
     this.#loaded = text;
     this.#overrides = overrides;
+  }
+
+  get #leaseLeftMs(): number {
+    return this.#leaseEndMs - this.#options.clock.monotonicMs();
+  }
+
+  /** After the end of the lease, the last deadline stays as it is. */
+  #holdLease(): void {
+    const leftMs = this.#leaseLeftMs;
+    if (!Number.isFinite(leftMs)) this.#lease.stop();
+    else if (leftMs > 0) this.#lease.hold(leftMs);
+  }
+
+  #stopServing(): void {
+    this.#heartbeat?.cancel();
+    this.#heartbeat = undefined;
+    this.#served.stop();
   }
 
   /** Returns undefined if BIRD does not run. */
@@ -209,7 +257,8 @@ export class BgpSpeaker {
 
   async #stop(): Promise<void> {
     if (!this.#bird.wasStarted) return;
-    this.#watchdog.stop();
+    this.#stopServing();
+    this.#lease.stop();
     this.#control?.close();
     this.#control = undefined;
     this.#loaded = undefined;

@@ -48,6 +48,8 @@ async function handOverBird(
   isDryRun: boolean,
 ): Promise<readonly string[]> {
   const bird = new BirdProcess(runDir, systemClock);
+  // No earlier release renews or removes the deadline of the node lease.
+  if (!isDryRun) for (const path of Object.values(bird.lease)) rmSync(path, { force: true });
   if (target !== "0.2.0" || !blocksRollback(bird.configuration())) return [];
   if (!isDryRun) await bird.kill();
   return ["end BIRD for a graceful restart; its peers keep the routes if the agent starts within 2 minutes"];

@@ -11,8 +11,8 @@
  *   `reclaimAfter`, which covers clocks whose speeds differ by 4 %. A short lease has a larger share, which covers the
  *   node's tick and the time to remove its routes.
  *
- * Across restarts of the agent, the journal keeps the renewal as a `BootInstant` (boot-clock.ts). When the time since
- * then is unknown, the node is fenced until it is renewed.
+ * A renewal counts at once, so a full disk ends no lease. Across restarts of the agent, the journal keeps the renewal as a
+ * `BootInstant` (boot-clock.ts). When the time since then is unknown, the node is fenced until it is renewed.
  *
  * A restarted agent without servers therefore continues until its lease expires. After a reboot no container is
  * left that could use an address, so the node waits for a renewal.
@@ -56,6 +56,30 @@ export interface KnownNodeLease {
   readonly journaledAtMs?: number;
   /** The lease has ended, and the node is claiming its addresses in this epoch (node/regain.ts). */
   readonly nextEpoch?: number;
+}
+
+export interface Renewal {
+  readonly epoch: number;
+  readonly reclaimAfterMs: number;
+  /** Time at which the node sent it. */
+  readonly atMs: number;
+}
+
+/** Returns the lease with a renewal that is later than the known one; undefined if the renewal is of another lease. */
+export function withRenewal(
+  nodeLease: KnownNodeLease | undefined,
+  renewal: Renewal,
+): KnownNodeLease | undefined {
+  const { epoch, reclaimAfterMs, atMs } = renewal;
+  if (nodeLease?.epoch !== epoch || nodeLease.nextEpoch !== undefined) return undefined;
+  if (atMs <= (nodeLease.renewedAtMs ?? Number.NEGATIVE_INFINITY)) return nodeLease;
+  // With another length, the journal is outdated whatever its age.
+  return {
+    ...(reclaimAfterMs === nodeLease.reclaimAfterMs && nodeLease),
+    epoch,
+    reclaimAfterMs,
+    renewedAtMs: atMs,
+  };
 }
 
 export type FenceStatus =

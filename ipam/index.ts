@@ -21,7 +21,14 @@ export { ipamLimits } from "./limits.ts";
 export type { Shortage } from "./node/full-pools.ts";
 export { type LeaseJournal, storeLeaseJournal } from "./node/lease-journal.ts";
 export { NodeIpam } from "./node/node-ipam.ts";
-export type { AddressLease, BlockClaim, LeaseOwner, NodeLease, StaticClaim } from "./plan/claims.ts";
+export type {
+  AddressLease,
+  BlockClaim,
+  HeldClaim,
+  LeaseOwner,
+  NodeLease,
+  StaticClaim,
+} from "./plan/claims.ts";
 export {
   changeNetwork,
   checkPlan,

@@ -47,7 +47,7 @@ export interface NftSetName {
 export interface TimedElement {
   /** As the kernel stores it: each field is padded to four bytes, and a mark is in the host's byte order. */
   readonly key: Uint8Array;
-  /** A whole number. */
+  /** A whole number; 0 removes the element. */
   readonly timeoutMs: number;
 }
 

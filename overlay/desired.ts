@@ -142,6 +142,8 @@ export interface NodeDesired {
   readonly networks: readonly FabricNetwork[];
   readonly remotes: readonly RemoteNode[];
   readonly endpoints: readonly AttachedEndpoint[];
+  /** Monotonic time at which the kernel ends the node lease (nft/fence.ts). Absent: never. */
+  readonly leaseEndMs?: number | undefined;
   readonly tunnelPorts?: TunnelPorts;
   /** Absent: all. */
   readonly vxlanSenders?: VxlanSenders;

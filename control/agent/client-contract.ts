@@ -1,7 +1,8 @@
 /** Options and events of the agent's control client. */
+import type { Cidr, Ip } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import type { FabricError } from "../../base/errors/index.ts";
-import type { EmptyBlocksRequest } from "../../ipam/index.ts";
+import type { EmptyBlocksRequest, HeldClaim } from "../../ipam/index.ts";
 import type { Release } from "../../registry/index.ts";
 import type { AgentIdentity } from "../agent-identity.ts";
 import type { ControlClientLimits } from "../limits.ts";
@@ -25,6 +26,8 @@ export interface ServerWelcome extends JoinedNodeLease, Release {
   readonly revision: number;
   /** The node lease named in the hello continues in this store, so the node keeps its blocks and addresses. */
   readonly takenOver: boolean;
+  /** The prefixes of those `heldClaims` that the store does not have. */
+  readonly unconfirmed?: readonly (Cidr | Ip)[];
 }
 
 export type ControlEvent =
@@ -66,6 +69,8 @@ export interface ControlClientOptions {
   readonly random?: () => number;
   /** The node lease in the agent's journal, which the node asks to continue. */
   readonly knownNodeLease?: () => { readonly storeId: string; readonly epoch: number } | undefined;
+  /** The claims of that lease, which the server compares with the store. */
+  readonly heldClaims?: () => readonly HeldClaim[];
   /** Inventory of the node's blocks and addresses (from ipam), for servers that recover the address plan. */
   readonly inventory?: () => string | undefined;
   /** True if containers use addresses of the node lease. Only a node without them leaves its lease for another store. */

@@ -1,5 +1,6 @@
 /** Builds and reads the messages for hello, welcome and view subscriptions. */
 import { create } from "@bufbuild/protobuf";
+import type { Cidr, Ip } from "../../base/addr/index.ts";
 import { protocolVersion } from "../control-service.ts";
 import { type AgentMessage, type Hello, HelloSchema, type Welcome } from "../proto/gen/fabric_pb.ts";
 import { capabilities } from "../release/capabilities.ts";
@@ -8,9 +9,10 @@ import type { ControlClientOptions, ServerWelcome } from "./client-contract.ts";
 import type { ViewRequest } from "./view-table.ts";
 
 export function helloOf(
-  { node, knownNodeLease, onQuestion }: Pick<ControlClientOptions, "node" | "knownNodeLease" | "onQuestion">,
+  options: Pick<ControlClientOptions, "node" | "knownNodeLease" | "heldClaims" | "onQuestion">,
   welcome: ServerWelcome | undefined,
 ): Hello {
+  const { node, knownNodeLease, heldClaims, onQuestion } = options;
   const previous = knownNodeLease?.() ?? welcome;
   const { name, underlay, meta, taggedAddresses, ...rest } = node;
   return create(HelloSchema, {
@@ -24,6 +26,7 @@ export function helloOf(
     taggedAddresses: { ...taggedAddresses },
     storeId: previous?.storeId ?? "",
     epoch: BigInt(previous?.epoch ?? 0),
+    claims: (heldClaims?.() ?? []).map((claim) => ({ ...claim, serial: BigInt(claim.serial) })),
   });
 }
 
@@ -37,6 +40,7 @@ export function readWelcome(welcome: Welcome, sentAtMs: number): ServerWelcome {
     revision: Number(welcome.revision),
     epoch: Number(welcome.epoch),
     takenOver: welcome.takenOver,
+    ...(welcome.unconfirmed.length > 0 && { unconfirmed: welcome.unconfirmed as (Cidr | Ip)[] }),
     reclaimAfterMs: Number(welcome.reclaimAfterMs),
     sentAtMs,
   };

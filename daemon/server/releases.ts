@@ -79,6 +79,7 @@ export function guardedPools(pools: PoolAuthority, registry: RegistryReads): Poo
       return pools.claimStatic(node, epoch, request);
     },
     joinNode: pools.joinNode.bind(pools),
+    unconfirmed: pools.unconfirmed.bind(pools),
     renewNode: pools.renewNode.bind(pools),
     confirmNodeLease: pools.confirmNodeLease.bind(pools),
     releaseBlock: pools.releaseBlock.bind(pools),

@@ -88,7 +88,8 @@ export class BlockClaims {
       this.forgetNetwork(request.network);
       return { kind: "again" };
     }
-    const forgotten = request.held && index.forgottenBy(node, epoch, requestedPool.cidr, request.held);
+    const { held, within = requestedPool.cidr } = request;
+    const forgotten = held && index.forgottenBy(node, epoch, within, held);
     const block = forgotten ?? index.nextFree(requestedPool, node, request.within, search.collisions);
     if (block === undefined) {
       if (this.#refresh(index)) return { kind: "again" };

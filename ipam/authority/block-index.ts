@@ -61,12 +61,11 @@ export class BlockIndex {
     return this.#taken.get(pool) ?? 0;
   }
 
-  /** Returns a block of the pool that `node` holds in `epoch` and that is not in `known`. */
-  forgottenBy(node: string, epoch: number, pool: Cidr, known: readonly Cidr[]): Cidr | undefined {
+  /** Returns a block in the range that `node` holds in `epoch` and that is not in `known`. */
+  forgottenBy(node: string, epoch: number, range: Cidr, known: readonly Cidr[]): Cidr | undefined {
     for (const [block, holder] of this.#holders) {
-      if (holder.node === node && holder.epoch === epoch && holder.pool === pool && !known.includes(block)) {
-        return block;
-      }
+      const isOwn = holder.node === node && holder.epoch === epoch;
+      if (isOwn && cidrContainsCidr(range, block) && !known.includes(block)) return block;
     }
     return undefined;
   }

@@ -41,7 +41,7 @@ type LeaseTerms = Pick<NodeLease, "reclaimAfterMs" | "isEphemeral">;
 export interface KnownEpoch {
   readonly epoch: number;
   /** The store in which the node joined; absent: this one. */
-  readonly storeId?: string;
+  readonly storeId?: string | undefined;
 }
 
 /**

@@ -9,12 +9,13 @@ import { isFabricError } from "../../base/errors/index.ts";
 import { putRecord, type Store } from "../../store/index.ts";
 import type { BlockSource, EmptyBlocksRequest } from "../block-source.ts";
 import { reclaimAfterDefaultMs } from "../fence.ts";
-import type { BlockClaim, NodeLease, StaticClaim } from "../plan/claims.ts";
+import type { BlockClaim, HeldClaim, NodeLease, StaticClaim } from "../plan/claims.ts";
 import type { NetworkChanges, NetworkRecord, NetworkSpec } from "../plan/network.ts";
 import { readRecords, readStored, readTogether, transaction } from "../plan/plan-reader.ts";
 import { ipamKeys } from "../plan/records.ts";
 import { isGathering, loadRecovery } from "../recovery/index.ts";
 import { BlockClaims, type ClaimBlockRequest } from "./block-claims.ts";
+import { unconfirmedClaims } from "./confirm-claims.ts";
 import { type LeaseLengths, type NodeKind, reclaimTimesOf, setLeaseLengths } from "./lease-lengths.ts";
 import { type Contact, NodeLeaseWatch } from "./lease-watch.ts";
 import { NetworkCreations } from "./network-creations.ts";
@@ -144,11 +145,15 @@ export class PoolAuthority {
    * IPAM_LIMIT, IPAM_CONTENDED
    */
   async joinNode(node: string, knownEpoch?: number, storeId?: string): Promise<NodeLease> {
-    const known =
-      knownEpoch === undefined ? undefined : { epoch: knownEpoch, ...(storeId !== undefined && { storeId }) };
+    const known = knownEpoch === undefined ? undefined : { epoch: knownEpoch, storeId };
     const nodeLease = await joinNode(this.#store, node, known, this.#policy);
     this.#watch.expect(nodeLease.reclaimAfterMs);
     return nodeLease;
+  }
+
+  /** Returns those claims of a joining node that the store does not have in this epoch. */
+  unconfirmed(node: string, epoch: number, held: readonly HeldClaim[]): Promise<readonly HeldClaim[]> {
+    return unconfirmedClaims(this.#store, node, epoch, held);
   }
 
   /** @throws IPAM_STALE_EPOCH */

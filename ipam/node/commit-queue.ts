@@ -6,15 +6,17 @@
  * - No caller gets the effects of a step before its changes are on disk.
  * - After a failed commit, the state is read again from the journal before any other step, because it is
  *   unknown which changes reached the disk.
+ * - A renewal of the node lease waits for no commit, and outlasts a failed one.
  */
-import { FabricError } from "../../base/errors/index.ts";
+import { FabricError, faultOfMessage, isFabricError, messageOf } from "../../base/errors/index.ts";
+import { type Renewal, withRenewal } from "../fence.ts";
 import type { JournalChange, LeaseJournal } from "./lease-journal.ts";
 import type { NodeEffect, NodeInput } from "./node-messages.ts";
 import { type NodeState, restoreState, type StepContext } from "./node-state.ts";
 import { step } from "./node-step.ts";
 
 /** Number of changes that closes a group; the last step can at most double it. A store accepts 128 per transaction. */
-const changesPerCommit = 64;
+export const changesPerCommit = 64;
 /** Allocations and releases per node that wait for the disk. */
 export const waitingStepsMax = 4096;
 
@@ -34,6 +36,8 @@ export class CommitQueue {
   readonly #context: () => StepContext;
   readonly #waiting: Waiting[] = [];
   #state: NodeState;
+  /** The latest renewal of the lease in `#state`. */
+  #renewal: Renewal | undefined;
   #isCertain = true;
   #running = false;
 
@@ -49,6 +53,14 @@ export class CommitQueue {
 
   get state(): NodeState {
     return this.#state;
+  }
+
+  /** Applies a renewal without the journal. Returns false if it is of another lease. */
+  renew(renewal: Renewal): boolean {
+    if (!withRenewal(this.#state.nodeLease, renewal)) return false;
+    if (!this.#renewal || renewal.atMs > this.#renewal.atMs) this.#renewal = renewal;
+    this.#adopt(this.#state);
+    return true;
   }
 
   /** @throws IPAM_UNAVAILABLE when the journal fails, IPAM_LIMIT */
@@ -81,7 +93,7 @@ export class CommitQueue {
     const group: Outcome[] = [];
     const changes: JournalChange[] = [];
     try {
-      if (!this.#isCertain) this.#state = await this.#reload();
+      if (!this.#isCertain) this.#adopt(await this.#reload());
       let state = this.#state;
       while (changes.length < changesPerCommit) {
         const waiting = this.#waiting.shift();
@@ -94,13 +106,19 @@ export class CommitQueue {
         changes.push(...result.changes);
       }
       if (changes.length > 0) await this.#commit(changes);
-      this.#state = state;
+      this.#adopt(state);
       for (const { waiting, effects } of group) waiting.resolve(effects);
     } catch (error) {
       // If the group is empty, the state could not be loaded. No step can run then, so all queued steps fail.
       const failed = group.length > 0 ? group.map(({ waiting }) => waiting) : this.#waiting.splice(0);
       for (const { reject } of failed) reject(error);
     }
+  }
+
+  #adopt(state: NodeState): void {
+    const nodeLease = this.#renewal && withRenewal(state.nodeLease, this.#renewal);
+    if (!nodeLease) this.#renewal = undefined;
+    this.#state = nodeLease ? { ...state, nodeLease } : state;
   }
 
   async #commit(changes: readonly JournalChange[]): Promise<void> {
@@ -125,9 +143,9 @@ export class CommitQueue {
 }
 
 function journalFailed(verb: string, cause: unknown): FabricError {
-  return new FabricError(
-    "IPAM_UNAVAILABLE",
-    `${verb} the journal of leases: the write failed, so no address was assigned`,
-    { fix: "check the disk of the agent's data directory", cause },
+  const { summary, fix = "check the disk of the agent's data directory" } = faultOfMessage(
+    isFabricError(cause) ? cause : { message: messageOf(cause) },
   );
+  const message = `${verb} the journal of leases: no address was assigned (${summary})`;
+  return new FabricError("IPAM_UNAVAILABLE", message, { fix, cause });
 }

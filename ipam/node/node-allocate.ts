@@ -26,6 +26,7 @@ import { inUse, networkNotFound, reservedAddress } from "../plan/refusals.ts";
 import { type Block, cellOf, nextFree } from "./block.ts";
 import type { NodeEffect, NodeInput } from "./node-messages.ts";
 import { blockHolding, type NodeState, type StateDraft, type StepContext } from "./node-state.ts";
+import { isVoid } from "./regain.ts";
 
 /** Maximum length of a container id or interface name. */
 export const ownerTextMax = 256;
@@ -165,10 +166,10 @@ function outside({ name, pools }: NetworkRecord, range: Cidr): FabricError {
   );
 }
 
-/** False if the network was deleted by force and created again, because its blocks may then belong to other nodes. */
+/** False for a block that may belong to another node: a void one, or one of a network that was deleted by force and created again. */
 function isBlockOf(network: NetworkRecord, block: Block): boolean {
   const { claim } = block;
-  return claim.network === network.name && claim.networkCreatedAtMs === network.createdAtMs;
+  return claim.network === network.name && claim.networkCreatedAtMs === network.createdAtMs && !isVoid(claim);
 }
 
 /**
@@ -191,7 +192,8 @@ function pickNamed(
     throw inUse(ip, network.name, "it is in quarantine after another container");
   const take: Choice = { kind: "take", ip, isStatic: formerOwner === undefined };
   const staticLease = state.statics.get(ip);
-  if (staticLease?.releasing) throw inUse(ip, network.name, "this node is releasing it; try again shortly");
+  if (staticLease && (staticLease.releasing || isVoid(staticLease.claim)))
+    throw inUse(ip, network.name, "this node is releasing it; try again shortly");
   if (staticLease) {
     if (quarantine || isSameOwner(staticLease.claim.owner, owner)) return take;
     throw inUse(

@@ -61,7 +61,7 @@ export class NodeClaims {
     for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
   }
 
-  /** Claims the blocks and static addresses of the journal in a new epoch. @throws IPAM_UNAVAILABLE, IPAM_STALE_EPOCH */
+  /** Claims the blocks and static addresses of the journal that no claim of this epoch covers. @throws IPAM_UNAVAILABLE, IPAM_STALE_EPOCH */
   async regain(joiningEpoch: number): Promise<void> {
     await this.#regainEach(blocksToRegain(this.#queue.state, joiningEpoch), ({ network, pool, cidr }) => {
       // The server then returns this block, and no other, if the answer to an earlier attempt was lost.

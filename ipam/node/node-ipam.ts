@@ -10,8 +10,8 @@
  * died in between.
  */
 
-import type { Ip } from "../../base/addr/index.ts";
-import type { Clock, Timer } from "../../base/clock/index.ts";
+import type { Cidr, Ip } from "../../base/addr/index.ts";
+import { type Clock, type Timer, waitAtMost } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import type { BlockSource } from "../block-source.ts";
 import type { BootClock } from "../boot-clock.ts";
@@ -21,6 +21,7 @@ import {
   type AddressLease,
   type AllocateRequest,
   type BlockClaim,
+  type HeldClaim,
   isSameOwner,
   type LeaseOwner,
   type PoolStatus,
@@ -37,6 +38,7 @@ import { NodeClaims } from "./node-claims.ts";
 import type { NodeEffect, NodeInput } from "./node-messages.ts";
 import { blockHolding } from "./node-state.ts";
 import { poolStatus } from "./pool-status.ts";
+import { changesPerStepMax, isEntering, isVoid } from "./regain.ts";
 import { type Remains, remainsOf } from "./removed-networks.ts";
 
 export interface NodeIpamOptions {
@@ -62,6 +64,8 @@ export const quarantineDefaultMs = 30_000;
 export const tickIntervalMs = 5_000;
 /** Maximum number of claims per allocation: other allocations may use up a new block first. */
 export const claimsPerAllocationMax = 8;
+/** Time for which a join waits until its renewal is on disk. */
+const renewalWriteMs = 1000;
 
 export class NodeIpam {
   readonly #options: NodeIpamOptions;
@@ -153,9 +157,19 @@ export class NodeIpam {
     const { blocks, statics, nodeLease } = this.#queue.state;
     return {
       reclaimAfterMs: nodeLease?.reclaimAfterMs ?? reclaimAfterDefaultMs,
-      blocks: [...blocks.values()].map(({ claim }) => claim),
-      statics: [...statics.values()].map(({ claim }) => claim),
+      blocks: [...blocks.values()].flatMap(({ claim }) => (isVoid(claim) ? [] : claim)),
+      statics: [...statics.values()].flatMap(({ claim }) => (isVoid(claim) ? [] : claim)),
     };
+  }
+
+  /** The claims of `epoch()`, which a server confirms at each join. */
+  heldClaims(): readonly HeldClaim[] {
+    const { blocks, statics } = this.#queue.state;
+    return [...blocks, ...statics].flatMap(([prefix, { claim, releasing }]) =>
+      releasing || claim.epoch !== this.epoch()
+        ? []
+        : { network: claim.network, prefix, serial: claim.serial },
+    );
   }
 
   /** Returns the lease of an address, for any owner. */
@@ -236,15 +250,25 @@ export class NodeIpam {
     }
   }
 
-  /** Records a confirmed renewal. `atMonotonicMs`: when it was sent. @throws IPAM_STALE_EPOCH, IPAM_UNAVAILABLE */
+  /**
+   * Records a confirmed renewal, which counts before this call returns. `atMonotonicMs`: when it was sent. If the journal fails,
+   * the tick repeats the write. @throws IPAM_STALE_EPOCH
+   */
   async renewed(
     atMonotonicMs: number,
     epoch: number,
     reclaimAfterMs: number = reclaimAfterDefaultMs,
   ): Promise<void> {
-    answerOf(await this.#submit({ kind: "renewed", atMs: atMonotonicMs, epoch, reclaimAfterMs }));
+    const { clock } = this.#options;
+    if (!this.#queue.renew({ epoch, reclaimAfterMs, atMs: Math.min(atMonotonicMs, clock.monotonicMs()) }))
+      throw staleRenewal(epoch, this.#queue.state.nodeLease?.epoch);
     this.#pace.set(this.#tickMs());
     this.#checkFence();
+    await waitAtMost(
+      clock,
+      renewalWriteMs,
+      this.#queue.run({ kind: "renewed" }).catch(() => undefined),
+    );
   }
 
   /**
@@ -259,19 +283,26 @@ export class NodeIpam {
   }
 
   /**
-   * Enters a new epoch of the same store, with the addresses that nobody has taken. Returns the other leases, whose
-   * endpoints must be removed now. After a failure the node stays fenced until a later call succeeds.
+   * Enters or continues an epoch of the same store, with the addresses that nobody has taken. `unconfirmed` has the prefixes of
+   * those `heldClaims` that the store does not know. Returns the other leases, whose endpoints must be removed now. After a
+   * failure, the addresses in doubt stay unusable until a later call succeeds. A call that changes nothing needs no disk.
    * @throws IPAM_UNAVAILABLE, IPAM_STALE_EPOCH, IPAM_RECOVERING, IPAM_CONTENDED
    */
-  async enter(epoch: number, reclaimAfterMs: number): Promise<readonly AddressLease[]> {
-    const { blocks, statics } = this.#queue.state;
-    if (blocks.size + statics.size === 0 || this.epochs().every((own) => own === epoch))
-      return this.fence(epoch, reclaimAfterMs);
-    await this.#queue.run({ kind: "begin regain", epoch });
+  async enter(
+    epoch: number,
+    reclaimAfterMs: number,
+    unconfirmed: readonly (Cidr | Ip)[] = [],
+  ): Promise<readonly AddressLease[]> {
+    const { nodeLease, blocks, statics } = this.#queue.state;
+    const goesOn = nodeLease?.epoch === epoch && nodeLease.nextEpoch === undefined;
+    if (!goesOn && (!nodeLease || blocks.size + statics.size === 0)) return this.fence(epoch, reclaimAfterMs);
+    const groups = Map.groupBy(unconfirmed, (_, at) => Math.floor(at / changesPerStepMax));
+    await Promise.all(groups.values().map((prefixes) => this.#queue.run({ kind: "void", prefixes })));
+    if (!goesOn) await this.#queue.run({ kind: "begin regain", epoch });
     this.#checkFence();
     await this.#claims.regain(epoch);
     const lost: AddressLease[] = [];
-    while (this.#queue.state.nodeLease?.nextEpoch === epoch)
+    while (isEntering(this.#queue.state, epoch))
       lost.push(...(answerOf(await this.#queue.run({ kind: "end regain", epoch, reclaimAfterMs })) ?? []));
     return lost;
   }
@@ -352,6 +383,14 @@ function answerOf(effects: readonly NodeEffect[]): readonly AddressLease[] | und
     if (effect.kind === "answer") return effect.leases;
   }
   return undefined;
+}
+
+function staleRenewal(epoch: number, currentEpoch: number | undefined): FabricError {
+  return new FabricError(
+    "IPAM_STALE_EPOCH",
+    `renew epoch ${epoch}: this node is in ${currentEpoch === undefined ? "none" : `epoch ${currentEpoch}`}; fence it into the new epoch first`,
+    { details: { epoch, ...(currentEpoch !== undefined && { currentEpoch }) } },
+  );
 }
 
 function outrun(request: AllocateRequest): FabricError {

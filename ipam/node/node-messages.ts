@@ -26,13 +26,10 @@ export type NodeInput =
       readonly keep: number;
       readonly kept?: ReadonlySet<Ip>;
     }
-  | {
-      readonly kind: "renewed";
-      readonly atMs: number;
-      readonly epoch: number;
-      readonly reclaimAfterMs: number;
-    }
+  /** Journals the last renewal, if that is due. */
+  | { readonly kind: "renewed" }
   | { readonly kind: "fence"; readonly epoch: number; readonly reclaimAfterMs: number }
+  | { readonly kind: "void"; readonly prefixes: readonly (Cidr | Ip)[] }
   | { readonly kind: "begin regain"; readonly epoch: number }
   | { readonly kind: "regained"; readonly claim: BlockClaim | StaticClaim }
   | { readonly kind: "end regain"; readonly epoch: number; readonly reclaimAfterMs: number }

@@ -120,11 +120,6 @@ export class StateDraft {
     }
   }
 
-  /** Sets the node lease, also for a renewal that is not journaled. */
-  setNodeLease(nodeLease: KnownNodeLease): void {
-    this.#state = { ...this.#state, nodeLease: nodeLease };
-  }
-
   #put(record: JournalRecord): void {
     switch (record.kind) {
       case "term":
@@ -157,12 +152,13 @@ export class StateDraft {
     const spanMs = record.renewed && elapsedSince(record.renewed, this.#context.boot);
     const { epoch, reclaimAfterMs, nextEpoch } = record;
     const atMs = spanMs === undefined ? undefined : this.#context.nowMs - spanMs;
-    this.setNodeLease({
+    const nodeLease = {
       epoch,
       reclaimAfterMs,
       ...(nextEpoch !== undefined && { nextEpoch }),
       ...(atMs === undefined ? {} : { renewedAtMs: atMs, journaledAtMs: atMs }),
-    });
+    };
+    this.#state = { ...this.#state, nodeLease };
   }
 
   /** Adds a block. If the reply to its claim was lost before, the node may already hold single addresses of it. */

@@ -4,7 +4,6 @@
  * journal fails, it does neither.
  */
 
-import { FabricError } from "../../base/errors/index.ts";
 import type { BootInstant } from "../boot-clock.ts";
 import { marginOf } from "../fence.ts";
 import { type AddressLease, type BlockClaim, isSameOwner, type LeaseOwner } from "../plan/claims.ts";
@@ -13,7 +12,7 @@ import type { JournalChange } from "./lease-journal.ts";
 import { allocate } from "./node-allocate.ts";
 import type { NodeEffect, NodeInput } from "./node-messages.ts";
 import { type NodeState, StateDraft, type StepContext } from "./node-state.ts";
-import { beginRegain, endRegain, regained } from "./regain.ts";
+import { beginRegain, endRegain, regained, voidClaims } from "./regain.ts";
 
 export interface NodeStep {
   readonly state: NodeState;
@@ -68,9 +67,13 @@ function dispatch(draft: StateDraft, input: NodeInput, context: StepContext): re
     case "surrender":
       return surrender(draft, input);
     case "renewed":
-      return renewed(draft, input, context);
+      journalRenewal(draft, context);
+      return [];
     case "fence":
       return fence(draft, input.epoch, input.reclaimAfterMs);
+    case "void":
+      voidClaims(draft, input.prefixes);
+      return [];
     case "begin regain":
       beginRegain(draft, input.epoch);
       return [];
@@ -80,6 +83,7 @@ function dispatch(draft: StateDraft, input: NodeInput, context: StepContext): re
     case "end regain":
       return endRegain(draft, input.epoch, input.reclaimAfterMs);
     case "tick":
+      journalRenewal(draft, context);
       giveUp(draft, input.removed);
       return pendingReleases(draft.state);
     default:
@@ -164,36 +168,12 @@ function giveUp(draft: StateDraft, removed: readonly BlockClaim[]): void {
     draft.put({ kind: "block", claim, releasing: true });
 }
 
-function renewed(
-  draft: StateDraft,
-  input: Extract<NodeInput, { kind: "renewed" }>,
-  context: StepContext,
-): readonly NodeEffect[] {
+function journalRenewal(draft: StateDraft, context: StepContext): void {
   const { nodeLease } = draft.state;
-  if (nodeLease?.epoch !== input.epoch || nodeLease.nextEpoch !== undefined) {
-    return [
-      {
-        kind: "refuse",
-        error: new FabricError(
-          "IPAM_STALE_EPOCH",
-          `renew epoch ${input.epoch}: this node is in ${nodeLease ? `epoch ${nodeLease.epoch}` : "none"}; fence it into the new epoch first`,
-          { details: { epoch: input.epoch, ...(nodeLease ? { currentEpoch: nodeLease.epoch } : {}) } },
-        ),
-      },
-    ];
-  }
-  const atMs = Math.min(input.atMs, context.nowMs);
-  const lastMs = nodeLease.renewedAtMs ?? Number.NEGATIVE_INFINITY;
-  if (atMs <= lastMs) return [];
-  const { epoch, journaledAtMs = Number.NEGATIVE_INFINITY } = nodeLease;
-  const { reclaimAfterMs } = input;
-  const intervalMs = Math.min(renewalJournalIntervalMs, marginOf(reclaimAfterMs));
-  if (atMs - journaledAtMs >= intervalMs || reclaimAfterMs !== nodeLease.reclaimAfterMs) {
-    draft.put({ kind: "term", epoch, reclaimAfterMs, renewed: bootInstantAt(context, atMs) });
-  } else {
-    draft.setNodeLease({ ...nodeLease, renewedAtMs: atMs });
-  }
-  return [];
+  if (nodeLease?.renewedAtMs === undefined) return;
+  const { epoch, reclaimAfterMs, renewedAtMs, journaledAtMs = Number.NEGATIVE_INFINITY } = nodeLease;
+  if (renewedAtMs - journaledAtMs >= Math.min(renewalJournalIntervalMs, marginOf(reclaimAfterMs)))
+    draft.put({ kind: "term", epoch, reclaimAfterMs, renewed: bootInstantAt(context, renewedAtMs) });
 }
 
 /** Enters a new epoch. `renewed` reports the renewal of the new lease afterwards. */

@@ -1,9 +1,10 @@
-/** A node that returns after its lease has ended, and one that finds a network removed. */
+/** A node that returns after its lease has ended, one whose disk is restored or full, and one that finds a network removed. */
 import { describe, expect, test, vi } from "vitest";
-import { type Ip, parseCidr, parseIp } from "../../base/addr/index.ts";
+import { cidrContains, type Ip, parseCidr, parseIp } from "../../base/addr/index.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import {
+  type BlockClaim,
   type BlockSource,
   type NetworkRecord,
   NodeIpam,
@@ -27,7 +28,10 @@ async function fabric() {
     const self = {
       budget: Number.POSITIVE_INFINITY,
       disk,
+      isFull: false,
+      backUp,
       onExpired: vi.fn(),
+      onFenced: vi.fn(),
       start,
       join,
       allocate,
@@ -50,7 +54,11 @@ async function fabric() {
         claimStatic: (request) => counted(() => direct.claimStatic(request)),
       };
       ipam = await NodeIpam.open({
-        journal: { load: disk.load, commit: (changes) => counted(() => disk.commit(changes)) },
+        journal: {
+          load: disk.load,
+          commit: (changes) =>
+            counted(() => (self.isFull ? Promise.reject(new Error("full")) : disk.commit(changes))),
+        },
         source,
         clock,
         bootClock: {
@@ -58,13 +66,26 @@ async function fabric() {
         },
         knowsNetworks: () => true,
         onExpired: self.onExpired,
+        onFenced: self.onFenced,
       });
       return ipam;
     }
     /** Returns the addresses that the node has lost. */
     async function join() {
-      const lost = await ipam.joined(clock.monotonicMs(), await pools.joinNode(name, ipam.epoch()));
+      const unconfirmed = await pools.unconfirmed(name, ipam.epoch() ?? 0, ipam.heldClaims());
+      const { epoch, reclaimAfterMs } = await pools.joinNode(name, ipam.epoch());
+      const prefixes = epoch === ipam.epoch() ? unconfirmed.map(({ prefix }) => prefix) : [];
+      const lost = await ipam.enter(epoch, reclaimAfterMs, prefixes);
+      await ipam.renewed(clock.monotonicMs(), epoch, reclaimAfterMs);
       return lost.map(({ ip }) => ip);
+    }
+    /** Returns a function that restores the disk, and starts the node from it. */
+    async function backUp() {
+      const records = await disk.load();
+      return async () => {
+        await disk.commit([{ op: "clear" }, ...records.map((record) => ({ op: "put", record }) as const)]);
+        return start();
+      };
     }
     async function allocate(containerId: string, ip?: string) {
       const addresses = ip === undefined ? [] : [parseIp(ip)];
@@ -187,6 +208,107 @@ describe("a node that returns after its lease", () => {
   });
 });
 
+describe("a node that is restored from a backup", () => {
+  /** Since the backup, the node has returned its second block and a static address, and claimed a third block. */
+  async function restored() {
+    const made = await fabric();
+    const node = await made.joined("n1");
+    const ips = [];
+    for (let i = 0; i < 20; i++) ips.push(await node.allocate(`c${i}`));
+    const fixed = await node.allocate("fixed", "10.9.0.254");
+    const [first, second] = node.ipam.holdings().blocks as [BlockClaim, BlockClaim];
+    const restore = await node.backUp();
+    await made.pools.claimBlock("n1", first.epoch, { network: "web", pool });
+    const kept = 16 - first.reserved.length;
+    for (const containerId of [
+      "fixed",
+      ...ips
+        .keys()
+        .drop(kept)
+        .map((at) => `c${at}`),
+    ])
+      await node.ipam.release("web", { containerId, ifname: "eth0" });
+    await made.clock.advance(40_000);
+    await node.ipam.surrenderEmptyBlocks("web");
+    const ipam = await restore();
+    return { ...made, node, ipam, second, fixed, kept: ips.slice(0, kept), returned: ips.slice(kept) };
+  }
+
+  async function takeBoth({ pools, joined, second, fixed }: Awaited<ReturnType<typeof restored>>) {
+    const other = await joined("n2");
+    await other.allocate("theirs", fixed);
+    await pools.claimBlock("n2", other.ipam.epoch() ?? 0, { network: "web", pool, within: second.cidr });
+  }
+
+  test("loses what another node has taken, keeps the rest, and is never fenced", async () => {
+    const made = await restored();
+    const { node, ipam, second, fixed, kept, returned } = made;
+    await takeBoth(made);
+    const epoch = ipam.epoch();
+    expect(await node.join()).toEqual([...returned, fixed].toSorted());
+    expect([node.addresses(), ipam.epoch(), node.onFenced.mock.calls]).toEqual([kept.toSorted(), epoch, []]);
+    expect(cidrContains(second.cidr, await node.allocate("new"))).toBe(false);
+    await expect(node.allocate("again", fixed)).rejects.toMatchObject({ code: "IPAM_ADDRESS_IN_USE" });
+  });
+
+  test("claims again what nobody has taken", async () => {
+    const { node, ipam, pools } = await restored();
+    const before = node.addresses();
+    expect([await node.join(), node.addresses()]).toEqual([[], before]);
+    expect(ipam.heldClaims()).toHaveLength(3);
+    expect(await pools.unconfirmed("n1", ipam.epoch() ?? 0, ipam.heldClaims())).toEqual([]);
+  });
+
+  test("gives no address in doubt from its first write on, wherever its join is interrupted", async () => {
+    let interruptions = 0;
+    for (let budget = 0, isDone = false; !isDone && budget < 50; budget++) {
+      const made = await restored();
+      const { node, second, fixed, kept } = made;
+      await takeBoth(made);
+      node.budget = budget;
+      isDone = await node.join().then(
+        () => true,
+        () => false,
+      );
+      interruptions += Number(!isDone);
+      const ipam = await node.start();
+      await ipam.release("web", { containerId: "fixed", ifname: "eth0" });
+      await expect(node.allocate("again", fixed)).rejects.toMatchObject({ code: "IPAM_ADDRESS_IN_USE" });
+      const added = await node.allocate("new");
+      expect(cidrContains(second.cidr, added)).toBe(false);
+      await node.join();
+      expect(node.addresses()).toEqual([...kept, added].toSorted());
+    }
+    expect(interruptions).toBeGreaterThan(0);
+  });
+
+  test("does not trust a block that it has returned and claimed again", async () => {
+    const { node, joined, pools, second, returned } = await restored();
+    await (await joined("n2")).allocate("theirs", returned[0]);
+    await pools.claimBlock("n1", second.epoch, { network: "web", pool, within: second.cidr });
+    expect(await node.join()).toEqual([returned[0]]);
+  });
+});
+
+test("a node with a full disk stays in the fabric while it is renewed, and journals the renewal when there is room", async () => {
+  const { joined, clock } = await fabric();
+  const node = await joined("n1");
+  const ip = await node.allocate("c1");
+  await node.allocate("c2");
+  await node.ipam.release("web", { containerId: "c2", ifname: "eth0" });
+  node.isFull = true;
+  for (let minutes = 0; minutes < 120; minutes += 20) {
+    await clock.advance(20 * 60_000);
+    await node.join();
+    await expect(node.allocate("new")).rejects.toMatchObject({ code: "IPAM_UNAVAILABLE" });
+  }
+  expect([node.onFenced.mock.calls, node.addresses()]).toEqual([[], [ip]]);
+  node.isFull = false;
+  await clock.advance(5000);
+  const fence = node.ipam.fenceStatus();
+  expect([fence.kind, (await node.start()).fenceStatus()]).toEqual(["open", fence]);
+});
+
 describe("a network that was removed by force", () => {
   test.each(["is gone", "was created again"])(
     "and %s leaves no block once its addresses are released",
@@ -197,6 +319,7 @@ describe("a network that was removed by force", () => {
       await pools.deleteNetwork("web", { force: true });
       views.delete("web");
       if (state === "was created again") await createNetwork();
+      if (state === "is gone") expect(await node.join()).toEqual([]);
       await clock.advance(60_000);
       expect(node.ipam.remains()).toMatchObject({ blocks: [{ network: "web" }], leases: [{ ip }] });
       await node.ipam.release("web", { containerId: "c1", ifname: "eth0" });

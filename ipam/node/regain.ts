@@ -1,24 +1,51 @@
 /**
- * Carries a node's addresses from an ended lease into the next one, as far as nobody has taken them. Pure.
+ * Claims again the addresses of the journal that the store does not know, as far as nobody has taken them. Pure.
  *
- * The servers owe a returning node nothing. It claims each block and static address of its journal like a free one, in
- * the new epoch, so the transaction of every claim decides (authority/block-claims.ts). A machine without that journal
- * therefore inherits nothing, whatever its name.
+ * These are all addresses after the end of a lease, and some after a restore (authority/confirm-claims.ts). The servers owe such
+ * a node nothing. It claims each block and static address like a free one, so the transaction of every claim decides
+ * (authority/block-claims.ts). A machine without that journal therefore inherits nothing, whatever its name.
  *
  * Invariants:
  * - From `beginRegain` to the last `endRegain` the node is fenced, also after a restart, and no renewal opens the fence.
- * - An address lease enters the new epoch only if a claim of that epoch covers it. All others are dropped first.
+ * - A void claim gives no address. The node is not fenced meanwhile, so its other containers notice nothing.
+ * - An address lease stays only if a claim of the current epoch covers it.
  * - The journal names the new epoch before the first claim, so that an interrupted node continues that lease.
  * - `epoch` in the journal changes last. An earlier release ignores `nextEpoch`, and so drops everything at its join.
  */
-import type { Ip } from "../../base/addr/index.ts";
+import type { Cidr, Ip } from "../../base/addr/index.ts";
 import type { AddressLease, BlockClaim, StaticClaim } from "../plan/claims.ts";
+import { isEmptyBlock } from "./block.ts";
 import type { JournalChange } from "./lease-journal.ts";
 import type { NodeEffect } from "./node-messages.ts";
 import { blockHolding, type NodeState, type StateDraft } from "./node-state.ts";
 
 /** Maximum number of changes per step, because the journal limits a commit. */
-const changesPerStepMax = 16;
+export const changesPerStepMax = 16;
+/** No store uses this epoch. */
+const voidEpoch = 0;
+
+export function isVoid(claim: BlockClaim | StaticClaim): boolean {
+  return claim.epoch === voidEpoch;
+}
+
+/** Marks the claims of these prefixes as unknown to the store. An empty block is not worth another claim. */
+export function voidClaims(draft: StateDraft, prefixes: readonly (Cidr | Ip)[]): void {
+  for (const prefix of prefixes) {
+    const block = draft.state.blocks.get(prefix as Cidr);
+    const single = draft.state.statics.get(prefix as Ip);
+    if (block && isEmptyBlock(block)) draft.drop("block", prefix);
+    else if (block)
+      draft.put({ kind: "block", claim: { ...block.claim, epoch: voidEpoch }, releasing: false });
+    if (single) draft.put({ kind: "static", claim: { ...single.claim, epoch: voidEpoch }, releasing: false });
+  }
+}
+
+/** True until the node is in the epoch, and holds nothing that no claim of the epoch covers. */
+export function isEntering(state: NodeState, epoch: number): boolean {
+  const { nodeLease } = state;
+  if (nodeLease?.nextEpoch !== undefined) return nodeLease.nextEpoch === epoch;
+  return nodeLease?.epoch === epoch && !changesToEnter(state, epoch).next().done;
+}
 
 export function beginRegain(draft: StateDraft, nextEpoch: number): void {
   const { nodeLease } = draft.state;
@@ -43,7 +70,8 @@ export function staticsToRegain(state: NodeState, epoch: number): readonly Addre
 }
 
 export function regained(draft: StateDraft, claim: BlockClaim | StaticClaim): void {
-  if (claim.epoch !== draft.state.nodeLease?.nextEpoch) return;
+  const { epoch, nextEpoch = epoch } = draft.state.nodeLease ?? {};
+  if (claim.epoch !== nextEpoch) return;
   if ("cidr" in claim) draft.put({ kind: "block", claim, releasing: false });
   else draft.put({ kind: "static", claim, releasing: false });
 }
@@ -51,10 +79,11 @@ export function regained(draft: StateDraft, claim: BlockClaim | StaticClaim): vo
 /** Makes the next changes, and answers with the leases that they drop. The last step enters the epoch. */
 export function endRegain(draft: StateDraft, epoch: number, reclaimAfterMs: number): readonly NodeEffect[] {
   const { state } = draft;
-  if (state.nodeLease?.nextEpoch !== epoch) return [];
+  if (!isEntering(state, epoch)) return [];
   const changes = [...changesToEnter(state, epoch).take(changesPerStepMax)];
   for (const change of changes) draft.apply(change);
-  if (changes.length < changesPerStepMax) draft.put({ kind: "term", epoch, reclaimAfterMs });
+  if (changes.length < changesPerStepMax && state.nodeLease?.nextEpoch === epoch)
+    draft.put({ kind: "term", epoch, reclaimAfterMs });
   const leases = [...state.leases.values()].filter(({ ip }) => !draft.state.leases.has(ip));
   return [{ kind: "answer", leases }];
 }

@@ -46,6 +46,13 @@ export interface StaticClaim {
   readonly owner: LeaseOwner;
 }
 
+/** Identifies a block claim or a static claim that a node believes to hold. */
+export interface HeldClaim {
+  readonly network: string;
+  readonly prefix: Cidr | Ip;
+  readonly serial: number;
+}
+
 /** The lease of a node. Stored at `ipam/nodes/<node>`, and at `ipam/retired/<node>/<epoch>` once replaced. */
 export interface NodeLease {
   readonly node: string;

@@ -35,6 +35,13 @@ test("nftRenewElements() adds elements with their timeouts, and renews those tha
   expect(listed).toContain("10.0.0.2 timeout 3h");
 });
 
+test("nftRenewElements() removes an element without time, which the kernel would keep for ever", async () => {
+  await kernel.nftRenewElements(set, [element(1, 1), element(2, 1)]);
+  await kernel.nftRenewElements(set, [element(1, 0), element(3, 0)]);
+  await kernel.nftRenewElements(set, [element(2, 0), element(4, 1)]);
+  expect(nft("list set inet a s").match(/10\.0\.0\.\d/g)).toEqual(["10.0.0.4"]);
+});
+
 test("nftRenewElements() reports a refusal, and works afterwards with more elements than fit into one batch", async () => {
   await kernel.nftRenewElements(set, [element(0, 1)]);
   await expect(kernel.nftRenewElements({ ...set, set: "absent" }, [element(1, 1)])).rejects.toThrow(/ENOENT/);

@@ -61,11 +61,12 @@ export class NftBatches {
   /** Adding an element again does not renew it, and deleting a missing one fails. So each is added, deleted and added. */
   #renew({ family, table, set }: NftSetName, elements: readonly TimedElement[]): void {
     const { writer } = this.#socket;
-    const change = (sequence: number, type: number, flags: number) => {
+    const lasting = elements.filter(({ timeoutMs }) => timeoutMs > 0);
+    const change = (sequence: number, type: number, flags: number, changed = elements) => {
       writer.begin(typeOf(type), flag.request | flags, sequence).u32(familyNumber(family));
       writer.attributeText(nftables.tableName, table).attributeText(nfta.set, set);
       writer.nest(nested | nfta.elements, () => {
-        for (const { key, timeoutMs } of elements)
+        for (const { key, timeoutMs } of changed)
           writer.nest(nested | nfta.listItem, () => {
             writer.nest(nested | nfta.key, () => writer.attribute(nfta.value, key));
             if (type === message.newElements) writer.attribute(nfta.timeout, networkU64(timeoutMs));
@@ -75,8 +76,8 @@ export class NftBatches {
     };
     this.#commit(`add elements to nftables set ${family} ${table} ${set}`, (sequence) => {
       change(sequence, message.newElements, flag.create);
-      change(sequence, message.deleteElements, 0);
-      change(sequence, message.newElements, flag.create | flag.ack);
+      change(sequence, message.deleteElements, lasting.length > 0 ? 0 : flag.ack);
+      if (lasting.length > 0) change(sequence, message.newElements, flag.create | flag.ack, lasting);
     });
   }
 

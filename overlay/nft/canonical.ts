@@ -1,8 +1,9 @@
 /**
  * Canonical text of an nftables table. Ignores handles, counters and the order of keys, sets, elements and
  * chains; keeps the order of rules within a chain. Versions of nft list a single flag differently: as text, or
- * as an array with one item. Also ignores the record of refused packets, which the kernel fills.
+ * as an array with one item. Also ignores the record of refused packets, which the kernel fills, and the rest of the node lease.
  */
+import { withoutLease } from "./fence.ts";
 import { isRecording } from "./refusals.ts";
 import type { NftObject } from "./syntax.ts";
 
@@ -13,7 +14,7 @@ export function canonicalTable(objects: readonly unknown[]): string {
   const lines = objects
     .filter(isObject)
     .filter((object) => !isRecording(object))
-    .map((object) => [sectionOf(object), stable(object)] as const);
+    .map((object) => [sectionOf(object), stable(withoutLease(object))] as const);
   const unordered = lines.filter(([section]) => section === "").map(([, text]) => text);
   const chains = Map.groupBy(
     lines.filter(([section]) => section !== ""),

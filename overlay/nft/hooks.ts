@@ -8,6 +8,7 @@
 import { hostPrefix } from "../entry/ownership.ts";
 import type { PoolGuard } from "../pool-guard.ts";
 import { containerProbeRules, type ProbeInput, untrackedQueryRules } from "./container-probes.ts";
+import { type FenceInput, fenceForwardRules, fenceOutputRules } from "./fence.ts";
 import { invalidForwardRules, invalidOutputRules, isInvalid } from "./invalid-packets.ts";
 import { isolationInputRules, isolationRules, outsideQueryRules } from "./isolation.ts";
 import { type DockerInput, outsideClientRules } from "./outside-clients.ts";
@@ -33,6 +34,7 @@ import { wireguardForwardRules, wireguardOutputRules } from "./wireguard.ts";
 export type HookInput = SourceInput &
   ProbeInput &
   DockerInput &
+  FenceInput &
   SenderInput &
   TransitInput & { readonly poolGuards?: readonly PoolGuard[] };
 
@@ -75,6 +77,7 @@ function forwardChain(input: HookInput): NftObject[] {
     ...separationRules(opening, input),
     ...branch(opening, [], "isolation", (target) => isolationRules(target, networks, serviceRanges)),
     chain(name, "filter", name, priorities.forward),
+    ...fenceForwardRules(name, input),
     ...unassignedRules(name, poolGuards),
     ...wireguardForwardRules(name, input),
     rule(name, opensConnection, { goto: { target: opening } }),
@@ -107,6 +110,7 @@ function outputChain(input: HookInput): NftObject[] {
   const name = "output";
   return [
     chain(name, "filter", name, priorities.output),
+    ...fenceOutputRules(name, input),
     ...unassignedRules(name, input.poolGuards ?? []),
     ...redirectRules(name, input.networks),
     ...wireguardOutputRules(name, input),

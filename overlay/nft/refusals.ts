@@ -42,6 +42,7 @@ const reasons = {
   "not-router": "the host forwards only for containers",
   "routed-client": "the network is closed to machines outside of the fabric",
   "outside-query": "the name server of containers does not serve other machines",
+  "lease-ended": "the node lease has ended",
   unencrypted: "no encrypted path",
   "vxlan-sender": "the sender is no node that uses VXLAN with this one",
   unlabelled: "the container's labels are not known yet",

@@ -6,6 +6,7 @@
  *
  * - `antispoof` and `sources…` drop packets that arrive by the wrong path: see source-table.ts.
  * - `forward`, `input` and `output` call the chains that follow routing: see hooks.ts.
+ * - `fenced` keeps the addresses of an ended node lease on the node: see fence.ts.
  * - `source_nat` gives traffic that leaves the fabric the node's address, for networks that ask for it.
  * - `isolation` separates networks: see isolation.ts.
  * - `from_host_bridge` and `to_host_bridge` separate networks from the host's own bridges: see separation.ts.

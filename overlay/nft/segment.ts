@@ -6,6 +6,7 @@ import { cidrFamily } from "../../base/addr/index.ts";
 import { bridgeOf, encryptedPools, hasSegment, segmentLinks } from "../backends/index.ts";
 import type { FabricNetwork } from "../desired.ts";
 import { gatewayRanges, nftTableName } from "../entry/ownership.ts";
+import { type FenceInput, frameFence } from "./fence.ts";
 import { refusalChains, refuse } from "./refusals.ts";
 import { accept, cidrElement, drop, field, link, match, type NftObject, rule, toGroup } from "./syntax.ts";
 
@@ -57,13 +58,21 @@ export function redirectRules(name: string, networks: readonly FabricNetwork[]):
 }
 
 /** The table `bridge heddle`; empty without a layer-2 network. */
-export function frameTable(networks: readonly FabricNetwork[]): NftObject[] {
+export function frameTable(networks: readonly FabricNetwork[], fence: FenceInput = {}): NftObject[] {
   if (!networks.some(hasSegment)) return [];
   return [
     { table: { family: frameFamily, name: nftTableName } },
     ...gatewayChain(),
     ...encryptedChains(networks),
+    ...fenceChain(fence),
   ];
+}
+
+function fenceChain({ leaseLeftMs }: FenceInput): NftObject[] {
+  if (leaseLeftMs === undefined) return [];
+  const { set, rules } = frameFence(framePlace, leaseLeftMs);
+  const exprs = rules.map((statements) => ({ expr: [toTunnel, ...statements] }));
+  return [set, ...frameChain("fenced", "postrouting", exprs)];
 }
 
 /**

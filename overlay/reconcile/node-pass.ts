@@ -32,6 +32,7 @@ import {
   unmarkedFamilies,
 } from "../host/host-state.ts";
 import { observeSysctls } from "../host/sysctls.ts";
+import type { FenceInput } from "../nft/fence.ts";
 import { type HostBridge, hostBridges, hostFacts } from "../nft/host-facts.ts";
 import { closureOf } from "../nft/routed-clients.ts";
 import { deleteTable, nodeTable } from "../nft/ruleset.ts";
@@ -53,6 +54,7 @@ import { servicesTableName } from "../service-addresses/script.ts";
 import type { Attachments } from "./attachments.ts";
 import { DockerFilter } from "./docker-filter.ts";
 import { HostSettings } from "./host-settings.ts";
+import type { LeaseTimer } from "./lease-timer.ts";
 import { OwnTable, tableTopic } from "./own-table.ts";
 import { brokenEntries, isLearned, isUndoneByRepair, type LastPass } from "./quick-repair.ts";
 
@@ -87,6 +89,7 @@ export interface NodePassOptions {
   readonly clock: Clock;
   readonly journal: HostStateJournal;
   readonly attachments: Attachments;
+  readonly lease: LeaseTimer;
   readonly provenPaths: () => NodeObserved["proven"];
   /** Called with the paths found by a pass, after its plan was applied. */
   readonly onPlanned: (...planned: Parameters<PathProber["follow"]>) => void;
@@ -210,6 +213,7 @@ export class NodePass {
   async run(desired: NodeDesired, thorough: boolean): Promise<PassResult> {
     const { attachments } = this.#options;
     const state = await this.settings.load();
+    const wasChanged = this.#packetTable.isStale || this.#frameTable.isStale;
     const unread = await this.#refreshTables(thorough);
     const known = !thorough && this.isLight(desired) ? this.#tables : undefined;
     this.#calls = attachments.calls;
@@ -234,6 +238,9 @@ export class NodePass {
     // The rules of a pool go only after the packet filter has taken over from them.
     if (unread.length + unloaded.length === 0) entries.push(...(await this.#apply(late, observed)));
     const refused = [...entries, ...unread, ...unloaded, ...(await this.#loadFrameTable(desired))];
+    // Saved rules bring a timeout of their own, and the lease may have been renewed while nft loaded a table.
+    const unrenewed = await this.#options.lease.catchUp(wasChanged || plan.ruleset !== undefined);
+    if (unread.length + unloaded.length === 0) refused.push(...unrenewed);
     this.#poolGuards = plan.poolGuards;
     this.#last = { desired: plan.desiredEntries, links: observed.links };
     this.#options.onPlanned(desired.self, plan.candidates, observed.links);
@@ -328,6 +335,7 @@ export class NodePass {
       isBesideDocker: this.#docker.isThere,
       nodeAddresses: () => desired.remotes.flatMap(({ underlay }) => underlay),
       closure,
+      ...this.#fenceOf(desired),
     });
     const commands = [
       ...this.#packetTable.commands(desiredTable),
@@ -345,6 +353,10 @@ export class NodePass {
       poolGuards,
       hasIpv6: kernelHasIpv6(observed.links),
     };
+  }
+
+  #fenceOf({ leaseEndMs }: NodeDesired): FenceInput {
+    return leaseEndMs === undefined ? {} : { leaseLeftMs: this.#options.lease.leftMs };
   }
 
   #youngOrphans(desired: NodeDesired, observed: NodeObserved, spared: ReadonlySet<string>): string[] {
@@ -380,8 +392,8 @@ export class NodePass {
   }
 
   /** Has a transaction of its own, because a kernel may lack the family. */
-  #loadFrameTable({ networks }: NodeDesired): Promise<KernelFailure[]> {
-    const table = frameTable(networks);
+  #loadFrameTable(desired: NodeDesired): Promise<KernelFailure[]> {
+    const table = frameTable(desired.networks, this.#fenceOf(desired));
     return this.#frameTable.load(this.#frameTable.commands(table), table);
   }
 

@@ -24,6 +24,7 @@ import { ProbeBudget } from "../path/probe-budget.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
 import { type AttachmentLimits, Attachments } from "./attachments.ts";
 import { dockerFilterTopics } from "./docker-filter.ts";
+import { LeaseTimer } from "./lease-timer.ts";
 import { type Comparison, NodePass, type NodePlan, type PassResult } from "./node-pass.ts";
 import { tableTopic } from "./own-table.ts";
 import { Pace, type PaceLimits } from "./pace.ts";
@@ -105,6 +106,7 @@ export class Reconciler {
   readonly #clock: Clock;
   readonly #limits: Readonly<typeof reconcilerDefaults>;
   readonly #attachments: Attachments;
+  readonly #lease: LeaseTimer;
   readonly #pass: NodePass;
   readonly #pace: Pace;
   readonly #prober: PathProber;
@@ -157,11 +159,13 @@ export class Reconciler {
       budget,
       onChange: () => this.#changePath(),
     });
+    this.#lease = new LeaseTimer(kernel, clock);
     this.#pass = new NodePass({
       kernel,
       clock,
       journal,
       attachments: this.#attachments,
+      lease: this.#lease,
       orphanGraceMs: this.#limits.orphanGraceMs,
       provenPaths: () => this.#prober.proven,
       onPlanned: (...planned) => this.#running && this.#prober.follow(...planned),
@@ -209,10 +213,18 @@ export class Reconciler {
   setDesired(desired: NodeDesired, isApplied = false): void {
     this.#desired = desired;
     this.#isBehind = true;
+    void this.#lease.follow(desired);
     this.#attachments.confirm(desired.endpoints);
     this.#pace.forgive();
     if (isApplied) this.churn.note();
     this.#scheduleOnChange(isApplied);
+  }
+
+  /** Moves `leaseEndMs` of the desired state without a pass. */
+  async renewLease(leaseEndMs: number): Promise<void> {
+    if (this.#desired?.leaseEndMs === undefined) return;
+    const failures = await this.#lease.follow({ networks: this.#desired.networks, leaseEndMs });
+    if (failures.length > 0) this.#schedule(0);
   }
 
   /** @throws what attachEndpoint throws, and OVERLAY_QUEUE_FULL */

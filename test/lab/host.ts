@@ -124,7 +124,7 @@ export function withoutRecords(ruleset: string): string {
 function withoutCounters(line: string): string {
   return line
     .replace(/packets \d+ bytes \d+/g, "")
-    .replace(/(valid_lft|preferred_lft|expires) \S+/g, "")
+    .replace(/(valid_lft|preferred_lft|expires|(?<=\b(?:ip6?|arp) )timeout) \S+/g, "")
     .replace(/\s+/g, " ")
     .trim();
 }

@@ -15,7 +15,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file fabric.proto.
  */
 export const file_fabric: GenFile = /*@__PURE__*/
-  fileDesc("CgxmYWJyaWMucHJvdG8SEWhlZGRsZS5jb250cm9sLnYxIiMKEkF1dGhvcml0aWVzUmVxdWVzdBINCgVzaW5jZRgBIAEoCSI6CgpTdWNjZXNzaW9uEgsKA2tleRgBIAEoCRIMCgRuZXh0GAIgASgJEhEKCXNpZ25hdHVyZRgDIAEoCSJ2ChBBdXRob3JpdGllc1JlcGx5EhQKDGNlcnRpZmljYXRlcxgBIAMoCRIyCgtzdWNjZXNzaW9ucxgCIAMoCzIdLmhlZGRsZS5jb250cm9sLnYxLlN1Y2Nlc3Npb24SGAoQYWRtaXRzX2VwaGVtZXJhbBgDIAEoCCKtAQoNRW5yb2xsUmVxdWVzdBIMCgRub2RlGAEgASgJEhAKCHRva2VuX2lkGAIgASgJEg4KBnNlY3JldBgDIAEoCRIPCgdyZXF1ZXN0GAQgASgJEg8KB2NsdXN0ZXIYBSABKAkSFAoMaXNfZXBoZW1lcmFsGAYgASgIEhoKEmVhcmxpZXJfZ2VuZXJhdGlvbhgHIAEoDRIYChBlYXJsaWVyX3VudGlsX21zGAggASgEIqABChJBZG1pdFNlcnZlclJlcXVlc3QSEAoIdG9rZW5faWQYASABKAkSDgoGc2VjcmV0GAIgASgJEg0KBWNsYWltGAMgASgJEgwKBG5hbWUYBCABKAkSDwoHYWRkcmVzcxgFIAEoCRIQCghpc19wcm9iZRgGIAEoCBIWCg5wdWJsaWNfYWRkcmVzcxgHIAEoCRIQCghncmVldGluZxgIIAEoCSIgChBBZG1pdFNlcnZlclJlcGx5EgwKBGpzb24YASABKAkiLQoMUmVuZXdSZXF1ZXN0EgwKBG5vZGUYASABKAkSDwoHcmVxdWVzdBgCIAEoCSI0ChBDZXJ0aWZpY2F0ZVJlcGx5Eg0KBWNoYWluGAEgASgJEhEKCWF1dGhvcml0eRgCIAEoCSKmAwoMQWdlbnRNZXNzYWdlEikKBWhlbGxvGAEgASgLMhguaGVkZGxlLmNvbnRyb2wudjEuSGVsbG9IABIxCgloZWFydGJlYXQYAiABKAsyHC5oZWRkbGUuY29udHJvbC52MS5IZWFydGJlYXRIABIxCglzdWJzY3JpYmUYAyABKAsyHC5oZWRkbGUuY29udHJvbC52MS5TdWJzY3JpYmVIABI1Cgt1bnN1YnNjcmliZRgEIAEoCzIeLmhlZGRsZS5jb250cm9sLnYxLlVuc3Vic2NyaWJlSAASOQoNcmVnaXN0cmF0aW9ucxgFIAEoCzIgLmhlZGRsZS5jb250cm9sLnYxLlJlZ2lzdHJhdGlvbnNIABItCgdnb29kYnllGAYgASgLMhouaGVkZGxlLmNvbnRyb2wudjEuR29vZGJ5ZUgAEi8KBmFuc3dlchgHIAEoCzIdLmhlZGRsZS5jb250cm9sLnYxLk5vZGVBbnN3ZXJIABIrCgZyZXBvcnQYCCABKAsyGS5oZWRkbGUuY29udHJvbC52MS5SZXBvcnRIAEIGCgRraW5kIvQDCg1TZXJ2ZXJNZXNzYWdlEi0KB3dlbGNvbWUYASABKAsyGi5oZWRkbGUuY29udHJvbC52MS5XZWxjb21lSAASMQoJaGVhcnRiZWF0GAIgASgLMhwuaGVkZGxlLmNvbnRyb2wudjEuSGVhcnRiZWF0SAASLQoEdmlldxgDIAEoCzIdLmhlZGRsZS5jb250cm9sLnYxLlZpZXdVcGRhdGVIABJAChFyZWdpc3RyYXRpb25zX2FjaxgEIAEoCzIjLmhlZGRsZS5jb250cm9sLnYxLlJlZ2lzdHJhdGlvbnNBY2tIABItCgdyZW5ld2VkGAUgASgLMhouaGVkZGxlLmNvbnRyb2wudjEuUmVuZXdlZEgAEkMKE2VtcHR5X2Jsb2Nrc193YW50ZWQYBiABKAsyJC5oZWRkbGUuY29udHJvbC52MS5FbXB0eUJsb2Nrc1dhbnRlZEgAEjIKCnN0b3JlX2xvc3QYByABKAsyHC5oZWRkbGUuY29udHJvbC52MS5TdG9yZUxvc3RIABIzCghxdWVzdGlvbhgIIAEoCzIfLmhlZGRsZS5jb250cm9sLnYxLk5vZGVRdWVzdGlvbkgAEisKBnJlcG9ydBgJIAEoCzIZLmhlZGRsZS5jb250cm9sLnYxLlJlcG9ydEgAQgYKBGtpbmQihAQKBUhlbGxvEhAKCHByb3RvY29sGAEgASgNEgwKBG5vZGUYAiABKAkSCgoCaWQYAyABKAkSDwoHdmVyc2lvbhgEIAEoCRIPCgdhZGRyZXNzGAUgASgJEgwKBHpvbmUYBiABKAkSEAoIdW5kZXJsYXkYByADKAkSEAoIdnRlcF9tYWMYCCABKAkSEgoKdnhsYW5fcG9ydBgJIAEoDRIwCgRtZXRhGAogAygLMiIuaGVkZGxlLmNvbnRyb2wudjEuSGVsbG8uTWV0YUVudHJ5EkcKEHRhZ2dlZF9hZGRyZXNzZXMYCyADKAsyLS5oZWRkbGUuY29udHJvbC52MS5IZWxsby5UYWdnZWRBZGRyZXNzZXNFbnRyeRIQCghzdG9yZV9pZBgMIAEoCRINCgVlcG9jaBgNIAEoBBIOCgZrZXJuZWwYDiABKAkSDwoHYW5zd2VycxgPIAEoCBIUCgxjYXBhYmlsaXRpZXMYECADKAkSLwoJd2lyZWd1YXJkGCggASgLMhwuaGVkZGxlLmNvbnRyb2wudjEuV2lyZWd1YXJkGisKCU1ldGFFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBGjYKFFRhZ2dlZEFkZHJlc3Nlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiogEKCVdpcmVndWFyZBISCgpwdWJsaWNfa2V5GAEgASgJEgwKBHBvcnQYAiABKA0SEAoIaXNfcmVsYXkYAyABKAgSPAoOcHVibGljX2FkZHJlc3MYBCABKAsyJC5oZWRkbGUuY29udHJvbC52MS5XaXJlZ3VhcmQuQWRkcmVzcxojCgdBZGRyZXNzEgoKAmlwGAEgASgJEgwKBHBvcnQYAiABKA0i6wEKB1dlbGNvbWUSDgoGc2VydmVyGAEgASgJEg8KB3ZlcnNpb24YAiABKAkSEgoKZGF0YWNlbnRlchgDIAEoCRIQCghzdG9yZV9pZBgEIAEoCRIQCghyZXZpc2lvbhgFIAEoBBINCgVlcG9jaBgGIAEoBBIdChVoZWFydGJlYXRfaW50ZXJ2YWxfbXMYByABKA0SFQoNZGVhZF9hZnRlcl9tcxgIIAEoDRIYChByZWNsYWltX2FmdGVyX21zGAkgASgEEhIKCnRha2VuX292ZXIYCiABKAgSFAoMY2FwYWJpbGl0aWVzGAsgAygJIk0KCUhlYXJ0YmVhdBIQCghzZXF1ZW5jZRgBIAEoBBIVCg1yb3VuZF90cmlwX21zGAIgASgNEhcKD2FsbG93c19kaXN0YW5jZRgDIAEoCCIeCglTdG9yZUxvc3QSEQoJc2lsZW50X21zGAEgASgEIkQKB1JlbmV3ZWQSEAoIc2VxdWVuY2UYASABKAQSDQoFZXBvY2gYAiABKAQSGAoQcmVjbGFpbV9hZnRlcl9tcxgDIAEoBCI2ChFFbXB0eUJsb2Nrc1dhbnRlZBIPCgduZXR3b3JrGAEgASgJEhAKCGRlbGV0aW5nGAIgASgIIjsKCVN1YnNjcmliZRIMCgR2aWV3GAEgASgJEhAKCHJldmlzaW9uGAIgASgEEg4KBmRpZ2VzdBgDIAEoBiIbCgtVbnN1YnNjcmliZRIMCgR2aWV3GAEgASgJIvkBCgpWaWV3VXBkYXRlEgwKBHZpZXcYASABKAkSEAoIcmV2aXNpb24YAiABKAQSDgoGZGlnZXN0GAMgASgGEgwKBGxhc3QYBCABKAgSMQoJdW5jaGFuZ2VkGAUgASgLMhwuaGVkZGxlLmNvbnRyb2wudjEuVW5jaGFuZ2VkSAASMAoIc25hcHNob3QYBiABKAsyHC5oZWRkbGUuY29udHJvbC52MS5WaWV3SXRlbXNIABItCgVkZWx0YRgHIAEoCzIcLmhlZGRsZS5jb250cm9sLnYxLlZpZXdJdGVtc0gAEhEKB3JlZnVzZWQYCCABKAlIAEIGCgRib2R5IgsKCVVuY2hhbmdlZCJHCglWaWV3SXRlbXMSKQoEcHV0cxgBIAMoCzIbLmhlZGRsZS5jb250cm9sLnYxLlZpZXdJdGVtEg8KB2RlbGV0ZXMYAiADKAkiJQoIVmlld0l0ZW0SCwoDa2V5GAEgASgJEgwKBGpzb24YAiABKAkiowEKDVJlZ2lzdHJhdGlvbnMSEAoIc2VxdWVuY2UYASABKAQSDwoFcHJvYmUYAiABKAZIABIyCgRmdWxsGAMgASgLMiIuaGVkZGxlLmNvbnRyb2wudjEuUmVnaXN0cmF0aW9uU2V0SAASMwoFZGVsdGEYBCABKAsyIi5oZWRkbGUuY29udHJvbC52MS5SZWdpc3RyYXRpb25TZXRIAEIGCgRib2R5ImUKD1JlZ2lzdHJhdGlvblNldBIQCghzZXJ2aWNlcxgBIAMoCRIOCgZjaGVja3MYAiADKAkSGAoQcmVtb3ZlZF9zZXJ2aWNlcxgDIAMoCRIWCg5yZW1vdmVkX2NoZWNrcxgEIAMoCSJWChBSZWdpc3RyYXRpb25zQWNrEhAKCHNlcXVlbmNlGAEgASgEEhAKCHJldmlzaW9uGAIgASgEEg8KB2luX3N5bmMYAyABKAgSDQoFZXJyb3IYBCABKAkiFgoGUmVwb3J0EgwKBGpzb24YASABKAkiLAoMTm9kZVF1ZXN0aW9uEg4KBm51bWJlchgBIAEoBBIMCgRqc29uGAIgASgJIjkKCk5vZGVBbnN3ZXISDgoGbnVtYmVyGAEgASgEEgwKBGpzb24YAiABKAkSDQoFZXJyb3IYAyABKAkiPAoOQXNrTm9kZVJlcXVlc3QSDAoEbm9kZRgBIAEoCRIOCgZ0YXJnZXQYAiABKAkSDAoEanNvbhgDIAEoCSIcCgxBc2tOb2RlUmVwbHkSDAoEanNvbhgBIAEoCSIJCgdHb29kYnllIm0KEUNsYWltQmxvY2tSZXF1ZXN0EgwKBG5vZGUYASABKAkSDQoFZXBvY2gYAiABKAQSDwoHbmV0d29yaxgDIAEoCRIMCgRwb29sGAQgASgJEgwKBGhlbGQYBSADKAkSDgoGd2l0aGluGAYgASgJInQKEkNsYWltU3RhdGljUmVxdWVzdBIMCgRub2RlGAEgASgJEg0KBWVwb2NoGAIgASgEEg8KB25ldHdvcmsYAyABKAkSCgoCaXAYBCABKAkSFAoMY29udGFpbmVyX2lkGAUgASgJEg4KBmlmbmFtZRgGIAEoCSI8Cg5SZWxlYXNlUmVxdWVzdBIMCgRub2RlGAEgASgJEg0KBWVwb2NoGAIgASgEEg0KBWNsYWltGAMgASgJIjAKEVJlbGlucXVpc2hSZXF1ZXN0EgwKBG5vZGUYASABKAkSDQoFZXBvY2gYAiABKAQiWgoOUmVzdGF0ZVJlcXVlc3QSDAoEbm9kZRgBIAEoCRInCgVoZWxsbxgCIAEoCzIYLmhlZGRsZS5jb250cm9sLnYxLkhlbGxvEhEKCXN0YXRlbWVudBgDIAEoCSIbCgpDbGFpbVJlcGx5Eg0KBWNsYWltGAEgASgJIg4KDFJlbGVhc2VSZXBseSKNAQoLSHR0cFJlcXVlc3QSDAoEbm9kZRgBIAEoCRIOCgZtZXRob2QYAiABKAkSDgoGdGFyZ2V0GAMgASgJEi4KB2hlYWRlcnMYBCADKAsyHS5oZWRkbGUuY29udHJvbC52MS5IdHRwSGVhZGVyEgwKBGJvZHkYBSABKAwSEgoKYmF0Y2hlZF9pZBgGIAEoDSI4CglIdHRwQmF0Y2gSDAoEbm9kZRgBIAEoCRINCgVoZWFkcxgCIAEoCRIOCgZib2RpZXMYAyABKAwiXAoMSHR0cFJlc3BvbnNlEg4KBnN0YXR1cxgBIAEoDRIuCgdoZWFkZXJzGAIgAygLMh0uaGVkZGxlLmNvbnRyb2wudjEuSHR0cEhlYWRlchIMCgRib2R5GAMgASgMIlkKD0h0dHBSZXF1ZXN0UGFydBIuCgRoZWFkGAEgASgLMh4uaGVkZGxlLmNvbnRyb2wudjEuSHR0cFJlcXVlc3RIABIOCgRkYXRhGAIgASgMSABCBgoEa2luZCJbChBIdHRwUmVzcG9uc2VQYXJ0Ei8KBGhlYWQYASABKAsyHy5oZWRkbGUuY29udHJvbC52MS5IdHRwUmVzcG9uc2VIABIOCgRkYXRhGAIgASgMSABCBgoEa2luZCIpCgpIdHRwSGVhZGVyEgwKBG5hbWUYASABKAkSDQoFdmFsdWUYAiABKAky4gcKB0NvbnRyb2wSUAoHU2Vzc2lvbhIfLmhlZGRsZS5jb250cm9sLnYxLkFnZW50TWVzc2FnZRogLmhlZGRsZS5jb250cm9sLnYxLlNlcnZlck1lc3NhZ2UoATABElEKCkNsYWltQmxvY2sSJC5oZWRkbGUuY29udHJvbC52MS5DbGFpbUJsb2NrUmVxdWVzdBodLmhlZGRsZS5jb250cm9sLnYxLkNsYWltUmVwbHkSUgoMUmVsZWFzZUJsb2NrEiEuaGVkZGxlLmNvbnRyb2wudjEuUmVsZWFzZVJlcXVlc3QaHy5oZWRkbGUuY29udHJvbC52MS5SZWxlYXNlUmVwbHkSUwoLQ2xhaW1TdGF0aWMSJS5oZWRkbGUuY29udHJvbC52MS5DbGFpbVN0YXRpY1JlcXVlc3QaHS5oZWRkbGUuY29udHJvbC52MS5DbGFpbVJlcGx5ElMKDVJlbGVhc2VTdGF0aWMSIS5oZWRkbGUuY29udHJvbC52MS5SZWxlYXNlUmVxdWVzdBofLmhlZGRsZS5jb250cm9sLnYxLlJlbGVhc2VSZXBseRJTCgpSZWxpbnF1aXNoEiQuaGVkZGxlLmNvbnRyb2wudjEuUmVsaW5xdWlzaFJlcXVlc3QaHy5oZWRkbGUuY29udHJvbC52MS5SZWxlYXNlUmVwbHkSTgoFTGVhdmUSJC5oZWRkbGUuY29udHJvbC52MS5SZWxpbnF1aXNoUmVxdWVzdBofLmhlZGRsZS5jb250cm9sLnYxLlJlbGVhc2VSZXBseRJNCgdSZXN0YXRlEiEuaGVkZGxlLmNvbnRyb2wudjEuUmVzdGF0ZVJlcXVlc3QaHy5oZWRkbGUuY29udHJvbC52MS5SZWxlYXNlUmVwbHkSRwoESHR0cBIeLmhlZGRsZS5jb250cm9sLnYxLkh0dHBSZXF1ZXN0Gh8uaGVkZGxlLmNvbnRyb2wudjEuSHR0cFJlc3BvbnNlElkKCkh0dHBTdHJlYW0SIi5oZWRkbGUuY29udHJvbC52MS5IdHRwUmVxdWVzdFBhcnQaIy5oZWRkbGUuY29udHJvbC52MS5IdHRwUmVzcG9uc2VQYXJ0KAEwARJNCgtIdHRwQmF0Y2hlcxIcLmhlZGRsZS5jb250cm9sLnYxLkh0dHBCYXRjaBocLmhlZGRsZS5jb250cm9sLnYxLkh0dHBCYXRjaCgBMAESTQoHQXNrTm9kZRIhLmhlZGRsZS5jb250cm9sLnYxLkFza05vZGVSZXF1ZXN0Gh8uaGVkZGxlLmNvbnRyb2wudjEuQXNrTm9kZVJlcGx5MuMCCgpFbnJvbGxtZW50ElkKC0F1dGhvcml0aWVzEiUuaGVkZGxlLmNvbnRyb2wudjEuQXV0aG9yaXRpZXNSZXF1ZXN0GiMuaGVkZGxlLmNvbnRyb2wudjEuQXV0aG9yaXRpZXNSZXBseRJPCgZFbnJvbGwSIC5oZWRkbGUuY29udHJvbC52MS5FbnJvbGxSZXF1ZXN0GiMuaGVkZGxlLmNvbnRyb2wudjEuQ2VydGlmaWNhdGVSZXBseRJOCgZSZXR1cm4SHy5oZWRkbGUuY29udHJvbC52MS5SZW5ld1JlcXVlc3QaIy5oZWRkbGUuY29udHJvbC52MS5DZXJ0aWZpY2F0ZVJlcGx5ElkKC0FkbWl0U2VydmVyEiUuaGVkZGxlLmNvbnRyb2wudjEuQWRtaXRTZXJ2ZXJSZXF1ZXN0GiMuaGVkZGxlLmNvbnRyb2wudjEuQWRtaXRTZXJ2ZXJSZXBseTKpAQoHUmVuZXdhbBJNCgVSZW5ldxIfLmhlZGRsZS5jb250cm9sLnYxLlJlbmV3UmVxdWVzdBojLmhlZGRsZS5jb250cm9sLnYxLkNlcnRpZmljYXRlUmVwbHkSTwoHU2VydmluZxIfLmhlZGRsZS5jb250cm9sLnYxLlJlbmV3UmVxdWVzdBojLmhlZGRsZS5jb250cm9sLnYxLkNlcnRpZmljYXRlUmVwbHliBnByb3RvMw");
+  fileDesc("CgxmYWJyaWMucHJvdG8SEWhlZGRsZS5jb250cm9sLnYxIiMKEkF1dGhvcml0aWVzUmVxdWVzdBINCgVzaW5jZRgBIAEoCSI6CgpTdWNjZXNzaW9uEgsKA2tleRgBIAEoCRIMCgRuZXh0GAIgASgJEhEKCXNpZ25hdHVyZRgDIAEoCSJ2ChBBdXRob3JpdGllc1JlcGx5EhQKDGNlcnRpZmljYXRlcxgBIAMoCRIyCgtzdWNjZXNzaW9ucxgCIAMoCzIdLmhlZGRsZS5jb250cm9sLnYxLlN1Y2Nlc3Npb24SGAoQYWRtaXRzX2VwaGVtZXJhbBgDIAEoCCKtAQoNRW5yb2xsUmVxdWVzdBIMCgRub2RlGAEgASgJEhAKCHRva2VuX2lkGAIgASgJEg4KBnNlY3JldBgDIAEoCRIPCgdyZXF1ZXN0GAQgASgJEg8KB2NsdXN0ZXIYBSABKAkSFAoMaXNfZXBoZW1lcmFsGAYgASgIEhoKEmVhcmxpZXJfZ2VuZXJhdGlvbhgHIAEoDRIYChBlYXJsaWVyX3VudGlsX21zGAggASgEIqABChJBZG1pdFNlcnZlclJlcXVlc3QSEAoIdG9rZW5faWQYASABKAkSDgoGc2VjcmV0GAIgASgJEg0KBWNsYWltGAMgASgJEgwKBG5hbWUYBCABKAkSDwoHYWRkcmVzcxgFIAEoCRIQCghpc19wcm9iZRgGIAEoCBIWCg5wdWJsaWNfYWRkcmVzcxgHIAEoCRIQCghncmVldGluZxgIIAEoCSIgChBBZG1pdFNlcnZlclJlcGx5EgwKBGpzb24YASABKAkiLQoMUmVuZXdSZXF1ZXN0EgwKBG5vZGUYASABKAkSDwoHcmVxdWVzdBgCIAEoCSI0ChBDZXJ0aWZpY2F0ZVJlcGx5Eg0KBWNoYWluGAEgASgJEhEKCWF1dGhvcml0eRgCIAEoCSKmAwoMQWdlbnRNZXNzYWdlEikKBWhlbGxvGAEgASgLMhguaGVkZGxlLmNvbnRyb2wudjEuSGVsbG9IABIxCgloZWFydGJlYXQYAiABKAsyHC5oZWRkbGUuY29udHJvbC52MS5IZWFydGJlYXRIABIxCglzdWJzY3JpYmUYAyABKAsyHC5oZWRkbGUuY29udHJvbC52MS5TdWJzY3JpYmVIABI1Cgt1bnN1YnNjcmliZRgEIAEoCzIeLmhlZGRsZS5jb250cm9sLnYxLlVuc3Vic2NyaWJlSAASOQoNcmVnaXN0cmF0aW9ucxgFIAEoCzIgLmhlZGRsZS5jb250cm9sLnYxLlJlZ2lzdHJhdGlvbnNIABItCgdnb29kYnllGAYgASgLMhouaGVkZGxlLmNvbnRyb2wudjEuR29vZGJ5ZUgAEi8KBmFuc3dlchgHIAEoCzIdLmhlZGRsZS5jb250cm9sLnYxLk5vZGVBbnN3ZXJIABIrCgZyZXBvcnQYCCABKAsyGS5oZWRkbGUuY29udHJvbC52MS5SZXBvcnRIAEIGCgRraW5kIvQDCg1TZXJ2ZXJNZXNzYWdlEi0KB3dlbGNvbWUYASABKAsyGi5oZWRkbGUuY29udHJvbC52MS5XZWxjb21lSAASMQoJaGVhcnRiZWF0GAIgASgLMhwuaGVkZGxlLmNvbnRyb2wudjEuSGVhcnRiZWF0SAASLQoEdmlldxgDIAEoCzIdLmhlZGRsZS5jb250cm9sLnYxLlZpZXdVcGRhdGVIABJAChFyZWdpc3RyYXRpb25zX2FjaxgEIAEoCzIjLmhlZGRsZS5jb250cm9sLnYxLlJlZ2lzdHJhdGlvbnNBY2tIABItCgdyZW5ld2VkGAUgASgLMhouaGVkZGxlLmNvbnRyb2wudjEuUmVuZXdlZEgAEkMKE2VtcHR5X2Jsb2Nrc193YW50ZWQYBiABKAsyJC5oZWRkbGUuY29udHJvbC52MS5FbXB0eUJsb2Nrc1dhbnRlZEgAEjIKCnN0b3JlX2xvc3QYByABKAsyHC5oZWRkbGUuY29udHJvbC52MS5TdG9yZUxvc3RIABIzCghxdWVzdGlvbhgIIAEoCzIfLmhlZGRsZS5jb250cm9sLnYxLk5vZGVRdWVzdGlvbkgAEisKBnJlcG9ydBgJIAEoCzIZLmhlZGRsZS5jb250cm9sLnYxLlJlcG9ydEgAQgYKBGtpbmQisgQKBUhlbGxvEhAKCHByb3RvY29sGAEgASgNEgwKBG5vZGUYAiABKAkSCgoCaWQYAyABKAkSDwoHdmVyc2lvbhgEIAEoCRIPCgdhZGRyZXNzGAUgASgJEgwKBHpvbmUYBiABKAkSEAoIdW5kZXJsYXkYByADKAkSEAoIdnRlcF9tYWMYCCABKAkSEgoKdnhsYW5fcG9ydBgJIAEoDRIwCgRtZXRhGAogAygLMiIuaGVkZGxlLmNvbnRyb2wudjEuSGVsbG8uTWV0YUVudHJ5EkcKEHRhZ2dlZF9hZGRyZXNzZXMYCyADKAsyLS5oZWRkbGUuY29udHJvbC52MS5IZWxsby5UYWdnZWRBZGRyZXNzZXNFbnRyeRIQCghzdG9yZV9pZBgMIAEoCRINCgVlcG9jaBgNIAEoBBIOCgZrZXJuZWwYDiABKAkSDwoHYW5zd2VycxgPIAEoCBIUCgxjYXBhYmlsaXRpZXMYECADKAkSLAoGY2xhaW1zGBEgAygLMhwuaGVkZGxlLmNvbnRyb2wudjEuSGVsZENsYWltEi8KCXdpcmVndWFyZBgoIAEoCzIcLmhlZGRsZS5jb250cm9sLnYxLldpcmVndWFyZBorCglNZXRhRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ARo2ChRUYWdnZWRBZGRyZXNzZXNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIjwKCUhlbGRDbGFpbRIPCgduZXR3b3JrGAEgASgJEg4KBnByZWZpeBgCIAEoCRIOCgZzZXJpYWwYAyABKAQiogEKCVdpcmVndWFyZBISCgpwdWJsaWNfa2V5GAEgASgJEgwKBHBvcnQYAiABKA0SEAoIaXNfcmVsYXkYAyABKAgSPAoOcHVibGljX2FkZHJlc3MYBCABKAsyJC5oZWRkbGUuY29udHJvbC52MS5XaXJlZ3VhcmQuQWRkcmVzcxojCgdBZGRyZXNzEgoKAmlwGAEgASgJEgwKBHBvcnQYAiABKA0igAIKB1dlbGNvbWUSDgoGc2VydmVyGAEgASgJEg8KB3ZlcnNpb24YAiABKAkSEgoKZGF0YWNlbnRlchgDIAEoCRIQCghzdG9yZV9pZBgEIAEoCRIQCghyZXZpc2lvbhgFIAEoBBINCgVlcG9jaBgGIAEoBBIdChVoZWFydGJlYXRfaW50ZXJ2YWxfbXMYByABKA0SFQoNZGVhZF9hZnRlcl9tcxgIIAEoDRIYChByZWNsYWltX2FmdGVyX21zGAkgASgEEhIKCnRha2VuX292ZXIYCiABKAgSFAoMY2FwYWJpbGl0aWVzGAsgAygJEhMKC3VuY29uZmlybWVkGAwgAygJIk0KCUhlYXJ0YmVhdBIQCghzZXF1ZW5jZRgBIAEoBBIVCg1yb3VuZF90cmlwX21zGAIgASgNEhcKD2FsbG93c19kaXN0YW5jZRgDIAEoCCIeCglTdG9yZUxvc3QSEQoJc2lsZW50X21zGAEgASgEIkQKB1JlbmV3ZWQSEAoIc2VxdWVuY2UYASABKAQSDQoFZXBvY2gYAiABKAQSGAoQcmVjbGFpbV9hZnRlcl9tcxgDIAEoBCI2ChFFbXB0eUJsb2Nrc1dhbnRlZBIPCgduZXR3b3JrGAEgASgJEhAKCGRlbGV0aW5nGAIgASgIIjsKCVN1YnNjcmliZRIMCgR2aWV3GAEgASgJEhAKCHJldmlzaW9uGAIgASgEEg4KBmRpZ2VzdBgDIAEoBiIbCgtVbnN1YnNjcmliZRIMCgR2aWV3GAEgASgJIvkBCgpWaWV3VXBkYXRlEgwKBHZpZXcYASABKAkSEAoIcmV2aXNpb24YAiABKAQSDgoGZGlnZXN0GAMgASgGEgwKBGxhc3QYBCABKAgSMQoJdW5jaGFuZ2VkGAUgASgLMhwuaGVkZGxlLmNvbnRyb2wudjEuVW5jaGFuZ2VkSAASMAoIc25hcHNob3QYBiABKAsyHC5oZWRkbGUuY29udHJvbC52MS5WaWV3SXRlbXNIABItCgVkZWx0YRgHIAEoCzIcLmhlZGRsZS5jb250cm9sLnYxLlZpZXdJdGVtc0gAEhEKB3JlZnVzZWQYCCABKAlIAEIGCgRib2R5IgsKCVVuY2hhbmdlZCJHCglWaWV3SXRlbXMSKQoEcHV0cxgBIAMoCzIbLmhlZGRsZS5jb250cm9sLnYxLlZpZXdJdGVtEg8KB2RlbGV0ZXMYAiADKAkiJQoIVmlld0l0ZW0SCwoDa2V5GAEgASgJEgwKBGpzb24YAiABKAkiowEKDVJlZ2lzdHJhdGlvbnMSEAoIc2VxdWVuY2UYASABKAQSDwoFcHJvYmUYAiABKAZIABIyCgRmdWxsGAMgASgLMiIuaGVkZGxlLmNvbnRyb2wudjEuUmVnaXN0cmF0aW9uU2V0SAASMwoFZGVsdGEYBCABKAsyIi5oZWRkbGUuY29udHJvbC52MS5SZWdpc3RyYXRpb25TZXRIAEIGCgRib2R5ImUKD1JlZ2lzdHJhdGlvblNldBIQCghzZXJ2aWNlcxgBIAMoCRIOCgZjaGVja3MYAiADKAkSGAoQcmVtb3ZlZF9zZXJ2aWNlcxgDIAMoCRIWCg5yZW1vdmVkX2NoZWNrcxgEIAMoCSJWChBSZWdpc3RyYXRpb25zQWNrEhAKCHNlcXVlbmNlGAEgASgEEhAKCHJldmlzaW9uGAIgASgEEg8KB2luX3N5bmMYAyABKAgSDQoFZXJyb3IYBCABKAkiFgoGUmVwb3J0EgwKBGpzb24YASABKAkiLAoMTm9kZVF1ZXN0aW9uEg4KBm51bWJlchgBIAEoBBIMCgRqc29uGAIgASgJIjkKCk5vZGVBbnN3ZXISDgoGbnVtYmVyGAEgASgEEgwKBGpzb24YAiABKAkSDQoFZXJyb3IYAyABKAkiPAoOQXNrTm9kZVJlcXVlc3QSDAoEbm9kZRgBIAEoCRIOCgZ0YXJnZXQYAiABKAkSDAoEanNvbhgDIAEoCSIcCgxBc2tOb2RlUmVwbHkSDAoEanNvbhgBIAEoCSIJCgdHb29kYnllIm0KEUNsYWltQmxvY2tSZXF1ZXN0EgwKBG5vZGUYASABKAkSDQoFZXBvY2gYAiABKAQSDwoHbmV0d29yaxgDIAEoCRIMCgRwb29sGAQgASgJEgwKBGhlbGQYBSADKAkSDgoGd2l0aGluGAYgASgJInQKEkNsYWltU3RhdGljUmVxdWVzdBIMCgRub2RlGAEgASgJEg0KBWVwb2NoGAIgASgEEg8KB25ldHdvcmsYAyABKAkSCgoCaXAYBCABKAkSFAoMY29udGFpbmVyX2lkGAUgASgJEg4KBmlmbmFtZRgGIAEoCSI8Cg5SZWxlYXNlUmVxdWVzdBIMCgRub2RlGAEgASgJEg0KBWVwb2NoGAIgASgEEg0KBWNsYWltGAMgASgJIjAKEVJlbGlucXVpc2hSZXF1ZXN0EgwKBG5vZGUYASABKAkSDQoFZXBvY2gYAiABKAQiWgoOUmVzdGF0ZVJlcXVlc3QSDAoEbm9kZRgBIAEoCRInCgVoZWxsbxgCIAEoCzIYLmhlZGRsZS5jb250cm9sLnYxLkhlbGxvEhEKCXN0YXRlbWVudBgDIAEoCSIbCgpDbGFpbVJlcGx5Eg0KBWNsYWltGAEgASgJIg4KDFJlbGVhc2VSZXBseSKNAQoLSHR0cFJlcXVlc3QSDAoEbm9kZRgBIAEoCRIOCgZtZXRob2QYAiABKAkSDgoGdGFyZ2V0GAMgASgJEi4KB2hlYWRlcnMYBCADKAsyHS5oZWRkbGUuY29udHJvbC52MS5IdHRwSGVhZGVyEgwKBGJvZHkYBSABKAwSEgoKYmF0Y2hlZF9pZBgGIAEoDSI4CglIdHRwQmF0Y2gSDAoEbm9kZRgBIAEoCRINCgVoZWFkcxgCIAEoCRIOCgZib2RpZXMYAyABKAwiXAoMSHR0cFJlc3BvbnNlEg4KBnN0YXR1cxgBIAEoDRIuCgdoZWFkZXJzGAIgAygLMh0uaGVkZGxlLmNvbnRyb2wudjEuSHR0cEhlYWRlchIMCgRib2R5GAMgASgMIlkKD0h0dHBSZXF1ZXN0UGFydBIuCgRoZWFkGAEgASgLMh4uaGVkZGxlLmNvbnRyb2wudjEuSHR0cFJlcXVlc3RIABIOCgRkYXRhGAIgASgMSABCBgoEa2luZCJbChBIdHRwUmVzcG9uc2VQYXJ0Ei8KBGhlYWQYASABKAsyHy5oZWRkbGUuY29udHJvbC52MS5IdHRwUmVzcG9uc2VIABIOCgRkYXRhGAIgASgMSABCBgoEa2luZCIpCgpIdHRwSGVhZGVyEgwKBG5hbWUYASABKAkSDQoFdmFsdWUYAiABKAky4gcKB0NvbnRyb2wSUAoHU2Vzc2lvbhIfLmhlZGRsZS5jb250cm9sLnYxLkFnZW50TWVzc2FnZRogLmhlZGRsZS5jb250cm9sLnYxLlNlcnZlck1lc3NhZ2UoATABElEKCkNsYWltQmxvY2sSJC5oZWRkbGUuY29udHJvbC52MS5DbGFpbUJsb2NrUmVxdWVzdBodLmhlZGRsZS5jb250cm9sLnYxLkNsYWltUmVwbHkSUgoMUmVsZWFzZUJsb2NrEiEuaGVkZGxlLmNvbnRyb2wudjEuUmVsZWFzZVJlcXVlc3QaHy5oZWRkbGUuY29udHJvbC52MS5SZWxlYXNlUmVwbHkSUwoLQ2xhaW1TdGF0aWMSJS5oZWRkbGUuY29udHJvbC52MS5DbGFpbVN0YXRpY1JlcXVlc3QaHS5oZWRkbGUuY29udHJvbC52MS5DbGFpbVJlcGx5ElMKDVJlbGVhc2VTdGF0aWMSIS5oZWRkbGUuY29udHJvbC52MS5SZWxlYXNlUmVxdWVzdBofLmhlZGRsZS5jb250cm9sLnYxLlJlbGVhc2VSZXBseRJTCgpSZWxpbnF1aXNoEiQuaGVkZGxlLmNvbnRyb2wudjEuUmVsaW5xdWlzaFJlcXVlc3QaHy5oZWRkbGUuY29udHJvbC52MS5SZWxlYXNlUmVwbHkSTgoFTGVhdmUSJC5oZWRkbGUuY29udHJvbC52MS5SZWxpbnF1aXNoUmVxdWVzdBofLmhlZGRsZS5jb250cm9sLnYxLlJlbGVhc2VSZXBseRJNCgdSZXN0YXRlEiEuaGVkZGxlLmNvbnRyb2wudjEuUmVzdGF0ZVJlcXVlc3QaHy5oZWRkbGUuY29udHJvbC52MS5SZWxlYXNlUmVwbHkSRwoESHR0cBIeLmhlZGRsZS5jb250cm9sLnYxLkh0dHBSZXF1ZXN0Gh8uaGVkZGxlLmNvbnRyb2wudjEuSHR0cFJlc3BvbnNlElkKCkh0dHBTdHJlYW0SIi5oZWRkbGUuY29udHJvbC52MS5IdHRwUmVxdWVzdFBhcnQaIy5oZWRkbGUuY29udHJvbC52MS5IdHRwUmVzcG9uc2VQYXJ0KAEwARJNCgtIdHRwQmF0Y2hlcxIcLmhlZGRsZS5jb250cm9sLnYxLkh0dHBCYXRjaBocLmhlZGRsZS5jb250cm9sLnYxLkh0dHBCYXRjaCgBMAESTQoHQXNrTm9kZRIhLmhlZGRsZS5jb250cm9sLnYxLkFza05vZGVSZXF1ZXN0Gh8uaGVkZGxlLmNvbnRyb2wudjEuQXNrTm9kZVJlcGx5MuMCCgpFbnJvbGxtZW50ElkKC0F1dGhvcml0aWVzEiUuaGVkZGxlLmNvbnRyb2wudjEuQXV0aG9yaXRpZXNSZXF1ZXN0GiMuaGVkZGxlLmNvbnRyb2wudjEuQXV0aG9yaXRpZXNSZXBseRJPCgZFbnJvbGwSIC5oZWRkbGUuY29udHJvbC52MS5FbnJvbGxSZXF1ZXN0GiMuaGVkZGxlLmNvbnRyb2wudjEuQ2VydGlmaWNhdGVSZXBseRJOCgZSZXR1cm4SHy5oZWRkbGUuY29udHJvbC52MS5SZW5ld1JlcXVlc3QaIy5oZWRkbGUuY29udHJvbC52MS5DZXJ0aWZpY2F0ZVJlcGx5ElkKC0FkbWl0U2VydmVyEiUuaGVkZGxlLmNvbnRyb2wudjEuQWRtaXRTZXJ2ZXJSZXF1ZXN0GiMuaGVkZGxlLmNvbnRyb2wudjEuQWRtaXRTZXJ2ZXJSZXBseTKpAQoHUmVuZXdhbBJNCgVSZW5ldxIfLmhlZGRsZS5jb250cm9sLnYxLlJlbmV3UmVxdWVzdBojLmhlZGRsZS5jb250cm9sLnYxLkNlcnRpZmljYXRlUmVwbHkSTwoHU2VydmluZxIfLmhlZGRsZS5jb250cm9sLnYxLlJlbmV3UmVxdWVzdBojLmhlZGRsZS5jb250cm9sLnYxLkNlcnRpZmljYXRlUmVwbHliBnByb3RvMw");
 
 /**
  * @generated from message heddle.control.v1.AuthoritiesRequest
@@ -514,6 +514,13 @@ export type Hello = Message<"heddle.control.v1.Hello"> & {
   capabilities: string[];
 
   /**
+   * The claims of `epoch` in the agent's journal. Releases up to 0.8.0 neither send nor check them.
+   *
+   * @generated from field: repeated heddle.control.v1.HeldClaim claims = 17;
+   */
+  claims: HeldClaim[];
+
+  /**
    * Absent for agents of earlier releases.
    *
    * @generated from field: heddle.control.v1.Wireguard wireguard = 40;
@@ -527,6 +534,35 @@ export type Hello = Message<"heddle.control.v1.Hello"> & {
  */
 export const HelloSchema: GenMessage<Hello> = /*@__PURE__*/
   messageDesc(file_fabric, 10);
+
+/**
+ * @generated from message heddle.control.v1.HeldClaim
+ */
+export type HeldClaim = Message<"heddle.control.v1.HeldClaim"> & {
+  /**
+   * @generated from field: string network = 1;
+   */
+  network: string;
+
+  /**
+   * A block, or a static address.
+   *
+   * @generated from field: string prefix = 2;
+   */
+  prefix: string;
+
+  /**
+   * @generated from field: uint64 serial = 3;
+   */
+  serial: bigint;
+};
+
+/**
+ * Describes the message heddle.control.v1.HeldClaim.
+ * Use `create(HeldClaimSchema)` to create a new message.
+ */
+export const HeldClaimSchema: GenMessage<HeldClaim> = /*@__PURE__*/
+  messageDesc(file_fabric, 11);
 
 /**
  * @generated from message heddle.control.v1.Wireguard
@@ -560,7 +596,7 @@ export type Wireguard = Message<"heddle.control.v1.Wireguard"> & {
  * Use `create(WireguardSchema)` to create a new message.
  */
 export const WireguardSchema: GenMessage<Wireguard> = /*@__PURE__*/
-  messageDesc(file_fabric, 11);
+  messageDesc(file_fabric, 12);
 
 /**
  * @generated from message heddle.control.v1.Wireguard.Address
@@ -582,7 +618,7 @@ export type Wireguard_Address = Message<"heddle.control.v1.Wireguard.Address"> &
  * Use `create(Wireguard_AddressSchema)` to create a new message.
  */
 export const Wireguard_AddressSchema: GenMessage<Wireguard_Address> = /*@__PURE__*/
-  messageDesc(file_fabric, 11, 0);
+  messageDesc(file_fabric, 12, 0);
 
 /**
  * The node is joined, written to the catalog and alive.
@@ -650,6 +686,13 @@ export type Welcome = Message<"heddle.control.v1.Welcome"> & {
    * @generated from field: repeated string capabilities = 11;
    */
   capabilities: string[];
+
+  /**
+   * The prefixes of those claims in the hello that the store does not have.
+   *
+   * @generated from field: repeated string unconfirmed = 12;
+   */
+  unconfirmed: string[];
 };
 
 /**
@@ -657,7 +700,7 @@ export type Welcome = Message<"heddle.control.v1.Welcome"> & {
  * Use `create(WelcomeSchema)` to create a new message.
  */
 export const WelcomeSchema: GenMessage<Welcome> = /*@__PURE__*/
-  messageDesc(file_fabric, 12);
+  messageDesc(file_fabric, 13);
 
 /**
  * The server answers each heartbeat with its own number. Before the welcome, a server with a distant store sends the
@@ -691,7 +734,7 @@ export type Heartbeat = Message<"heddle.control.v1.Heartbeat"> & {
  * Use `create(HeartbeatSchema)` to create a new message.
  */
 export const HeartbeatSchema: GenMessage<Heartbeat> = /*@__PURE__*/
-  messageDesc(file_fabric, 13);
+  messageDesc(file_fabric, 14);
 
 /**
  * Sent with each heartbeat while the server has lost its store and cannot keep the node alive. Another server
@@ -713,7 +756,7 @@ export type StoreLost = Message<"heddle.control.v1.StoreLost"> & {
  * Use `create(StoreLostSchema)` to create a new message.
  */
 export const StoreLostSchema: GenMessage<StoreLost> = /*@__PURE__*/
-  messageDesc(file_fabric, 14);
+  messageDesc(file_fabric, 15);
 
 /**
  * The node lease was renewed some time after the agent sent this heartbeat.
@@ -742,7 +785,7 @@ export type Renewed = Message<"heddle.control.v1.Renewed"> & {
  * Use `create(RenewedSchema)` to create a new message.
  */
 export const RenewedSchema: GenMessage<Renewed> = /*@__PURE__*/
-  messageDesc(file_fabric, 15);
+  messageDesc(file_fabric, 16);
 
 /**
  * The pool is exhausted: nodes should release their empty blocks of it.
@@ -768,7 +811,7 @@ export type EmptyBlocksWanted = Message<"heddle.control.v1.EmptyBlocksWanted"> &
  * Use `create(EmptyBlocksWantedSchema)` to create a new message.
  */
 export const EmptyBlocksWantedSchema: GenMessage<EmptyBlocksWanted> = /*@__PURE__*/
-  messageDesc(file_fabric, 16);
+  messageDesc(file_fabric, 17);
 
 /**
  * Digest and revision of the agent's current copy of the view, if it has one.
@@ -797,7 +840,7 @@ export type Subscribe = Message<"heddle.control.v1.Subscribe"> & {
  * Use `create(SubscribeSchema)` to create a new message.
  */
 export const SubscribeSchema: GenMessage<Subscribe> = /*@__PURE__*/
-  messageDesc(file_fabric, 17);
+  messageDesc(file_fabric, 18);
 
 /**
  * @generated from message heddle.control.v1.Unsubscribe
@@ -814,7 +857,7 @@ export type Unsubscribe = Message<"heddle.control.v1.Unsubscribe"> & {
  * Use `create(UnsubscribeSchema)` to create a new message.
  */
 export const UnsubscribeSchema: GenMessage<Unsubscribe> = /*@__PURE__*/
-  messageDesc(file_fabric, 18);
+  messageDesc(file_fabric, 19);
 
 /**
  * A snapshot or a delta of a view. A long update comes in parts; only the last part has `last` set, and
@@ -880,7 +923,7 @@ export type ViewUpdate = Message<"heddle.control.v1.ViewUpdate"> & {
  * Use `create(ViewUpdateSchema)` to create a new message.
  */
 export const ViewUpdateSchema: GenMessage<ViewUpdate> = /*@__PURE__*/
-  messageDesc(file_fabric, 19);
+  messageDesc(file_fabric, 20);
 
 /**
  * @generated from message heddle.control.v1.Unchanged
@@ -893,7 +936,7 @@ export type Unchanged = Message<"heddle.control.v1.Unchanged"> & {
  * Use `create(UnchangedSchema)` to create a new message.
  */
 export const UnchangedSchema: GenMessage<Unchanged> = /*@__PURE__*/
-  messageDesc(file_fabric, 20);
+  messageDesc(file_fabric, 21);
 
 /**
  * @generated from message heddle.control.v1.ViewItems
@@ -915,7 +958,7 @@ export type ViewItems = Message<"heddle.control.v1.ViewItems"> & {
  * Use `create(ViewItemsSchema)` to create a new message.
  */
 export const ViewItemsSchema: GenMessage<ViewItems> = /*@__PURE__*/
-  messageDesc(file_fabric, 21);
+  messageDesc(file_fabric, 22);
 
 /**
  * @generated from message heddle.control.v1.ViewItem
@@ -937,7 +980,7 @@ export type ViewItem = Message<"heddle.control.v1.ViewItem"> & {
  * Use `create(ViewItemSchema)` to create a new message.
  */
 export const ViewItemSchema: GenMessage<ViewItem> = /*@__PURE__*/
-  messageDesc(file_fabric, 22);
+  messageDesc(file_fabric, 23);
 
 /**
  * The node's registrations. A probe asks whether the server's copy matches the digest.
@@ -979,7 +1022,7 @@ export type Registrations = Message<"heddle.control.v1.Registrations"> & {
  * Use `create(RegistrationsSchema)` to create a new message.
  */
 export const RegistrationsSchema: GenMessage<Registrations> = /*@__PURE__*/
-  messageDesc(file_fabric, 23);
+  messageDesc(file_fabric, 24);
 
 /**
  * @generated from message heddle.control.v1.RegistrationSet
@@ -1011,7 +1054,7 @@ export type RegistrationSet = Message<"heddle.control.v1.RegistrationSet"> & {
  * Use `create(RegistrationSetSchema)` to create a new message.
  */
 export const RegistrationSetSchema: GenMessage<RegistrationSet> = /*@__PURE__*/
-  messageDesc(file_fabric, 24);
+  messageDesc(file_fabric, 25);
 
 /**
  * @generated from message heddle.control.v1.RegistrationsAck
@@ -1049,7 +1092,7 @@ export type RegistrationsAck = Message<"heddle.control.v1.RegistrationsAck"> & {
  * Use `create(RegistrationsAckSchema)` to create a new message.
  */
 export const RegistrationsAckSchema: GenMessage<RegistrationsAck> = /*@__PURE__*/
-  messageDesc(file_fabric, 25);
+  messageDesc(file_fabric, 26);
 
 /**
  * The state of the sender as a JSON object, which replaces its previous one. It follows the welcome and every change.
@@ -1069,7 +1112,7 @@ export type Report = Message<"heddle.control.v1.Report"> & {
  * Use `create(ReportSchema)` to create a new message.
  */
 export const ReportSchema: GenMessage<Report> = /*@__PURE__*/
-  messageDesc(file_fabric, 26);
+  messageDesc(file_fabric, 27);
 
 /**
  * A question of another node, as JSON. The number is the server's.
@@ -1093,7 +1136,7 @@ export type NodeQuestion = Message<"heddle.control.v1.NodeQuestion"> & {
  * Use `create(NodeQuestionSchema)` to create a new message.
  */
 export const NodeQuestionSchema: GenMessage<NodeQuestion> = /*@__PURE__*/
-  messageDesc(file_fabric, 27);
+  messageDesc(file_fabric, 28);
 
 /**
  * @generated from message heddle.control.v1.NodeAnswer
@@ -1122,7 +1165,7 @@ export type NodeAnswer = Message<"heddle.control.v1.NodeAnswer"> & {
  * Use `create(NodeAnswerSchema)` to create a new message.
  */
 export const NodeAnswerSchema: GenMessage<NodeAnswer> = /*@__PURE__*/
-  messageDesc(file_fabric, 28);
+  messageDesc(file_fabric, 29);
 
 /**
  * @generated from message heddle.control.v1.AskNodeRequest
@@ -1151,7 +1194,7 @@ export type AskNodeRequest = Message<"heddle.control.v1.AskNodeRequest"> & {
  * Use `create(AskNodeRequestSchema)` to create a new message.
  */
 export const AskNodeRequestSchema: GenMessage<AskNodeRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 29);
+  messageDesc(file_fabric, 30);
 
 /**
  * @generated from message heddle.control.v1.AskNodeReply
@@ -1168,7 +1211,7 @@ export type AskNodeReply = Message<"heddle.control.v1.AskNodeReply"> & {
  * Use `create(AskNodeReplySchema)` to create a new message.
  */
 export const AskNodeReplySchema: GenMessage<AskNodeReply> = /*@__PURE__*/
-  messageDesc(file_fabric, 30);
+  messageDesc(file_fabric, 31);
 
 /**
  * The agent is shutting down deliberately: its node is no longer alive.
@@ -1183,7 +1226,7 @@ export type Goodbye = Message<"heddle.control.v1.Goodbye"> & {
  * Use `create(GoodbyeSchema)` to create a new message.
  */
 export const GoodbyeSchema: GenMessage<Goodbye> = /*@__PURE__*/
-  messageDesc(file_fabric, 31);
+  messageDesc(file_fabric, 32);
 
 /**
  * @generated from message heddle.control.v1.ClaimBlockRequest
@@ -1230,7 +1273,7 @@ export type ClaimBlockRequest = Message<"heddle.control.v1.ClaimBlockRequest"> &
  * Use `create(ClaimBlockRequestSchema)` to create a new message.
  */
 export const ClaimBlockRequestSchema: GenMessage<ClaimBlockRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 32);
+  messageDesc(file_fabric, 33);
 
 /**
  * @generated from message heddle.control.v1.ClaimStaticRequest
@@ -1272,7 +1315,7 @@ export type ClaimStaticRequest = Message<"heddle.control.v1.ClaimStaticRequest">
  * Use `create(ClaimStaticRequestSchema)` to create a new message.
  */
 export const ClaimStaticRequestSchema: GenMessage<ClaimStaticRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 33);
+  messageDesc(file_fabric, 34);
 
 /**
  * @generated from message heddle.control.v1.ReleaseRequest
@@ -1301,7 +1344,7 @@ export type ReleaseRequest = Message<"heddle.control.v1.ReleaseRequest"> & {
  * Use `create(ReleaseRequestSchema)` to create a new message.
  */
 export const ReleaseRequestSchema: GenMessage<ReleaseRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 34);
+  messageDesc(file_fabric, 35);
 
 /**
  * The node no longer uses any address of this earlier node lease.
@@ -1325,7 +1368,7 @@ export type RelinquishRequest = Message<"heddle.control.v1.RelinquishRequest"> &
  * Use `create(RelinquishRequestSchema)` to create a new message.
  */
 export const RelinquishRequestSchema: GenMessage<RelinquishRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 35);
+  messageDesc(file_fabric, 36);
 
 /**
  * @generated from message heddle.control.v1.RestateRequest
@@ -1354,7 +1397,7 @@ export type RestateRequest = Message<"heddle.control.v1.RestateRequest"> & {
  * Use `create(RestateRequestSchema)` to create a new message.
  */
 export const RestateRequestSchema: GenMessage<RestateRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 36);
+  messageDesc(file_fabric, 37);
 
 /**
  * @generated from message heddle.control.v1.ClaimReply
@@ -1371,7 +1414,7 @@ export type ClaimReply = Message<"heddle.control.v1.ClaimReply"> & {
  * Use `create(ClaimReplySchema)` to create a new message.
  */
 export const ClaimReplySchema: GenMessage<ClaimReply> = /*@__PURE__*/
-  messageDesc(file_fabric, 37);
+  messageDesc(file_fabric, 38);
 
 /**
  * @generated from message heddle.control.v1.ReleaseReply
@@ -1384,7 +1427,7 @@ export type ReleaseReply = Message<"heddle.control.v1.ReleaseReply"> & {
  * Use `create(ReleaseReplySchema)` to create a new message.
  */
 export const ReleaseReplySchema: GenMessage<ReleaseReply> = /*@__PURE__*/
-  messageDesc(file_fabric, 38);
+  messageDesc(file_fabric, 39);
 
 /**
  * One request to the HTTP API, made on another node.
@@ -1432,7 +1475,7 @@ export type HttpRequest = Message<"heddle.control.v1.HttpRequest"> & {
  * Use `create(HttpRequestSchema)` to create a new message.
  */
 export const HttpRequestSchema: GenMessage<HttpRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 39);
+  messageDesc(file_fabric, 40);
 
 /**
  * Requests or answers; see http-batch.ts.
@@ -1467,7 +1510,7 @@ export type HttpBatch = Message<"heddle.control.v1.HttpBatch"> & {
  * Use `create(HttpBatchSchema)` to create a new message.
  */
 export const HttpBatchSchema: GenMessage<HttpBatch> = /*@__PURE__*/
-  messageDesc(file_fabric, 40);
+  messageDesc(file_fabric, 41);
 
 /**
  * @generated from message heddle.control.v1.HttpResponse
@@ -1494,7 +1537,7 @@ export type HttpResponse = Message<"heddle.control.v1.HttpResponse"> & {
  * Use `create(HttpResponseSchema)` to create a new message.
  */
 export const HttpResponseSchema: GenMessage<HttpResponse> = /*@__PURE__*/
-  messageDesc(file_fabric, 41);
+  messageDesc(file_fabric, 42);
 
 /**
  * The head comes first and its body is empty.
@@ -1525,7 +1568,7 @@ export type HttpRequestPart = Message<"heddle.control.v1.HttpRequestPart"> & {
  * Use `create(HttpRequestPartSchema)` to create a new message.
  */
 export const HttpRequestPartSchema: GenMessage<HttpRequestPart> = /*@__PURE__*/
-  messageDesc(file_fabric, 42);
+  messageDesc(file_fabric, 43);
 
 /**
  * @generated from message heddle.control.v1.HttpResponsePart
@@ -1554,7 +1597,7 @@ export type HttpResponsePart = Message<"heddle.control.v1.HttpResponsePart"> & {
  * Use `create(HttpResponsePartSchema)` to create a new message.
  */
 export const HttpResponsePartSchema: GenMessage<HttpResponsePart> = /*@__PURE__*/
-  messageDesc(file_fabric, 43);
+  messageDesc(file_fabric, 44);
 
 /**
  * @generated from message heddle.control.v1.HttpHeader
@@ -1576,7 +1619,7 @@ export type HttpHeader = Message<"heddle.control.v1.HttpHeader"> & {
  * Use `create(HttpHeaderSchema)` to create a new message.
  */
 export const HttpHeaderSchema: GenMessage<HttpHeader> = /*@__PURE__*/
-  messageDesc(file_fabric, 44);
+  messageDesc(file_fabric, 45);
 
 /**
  * @generated from service heddle.control.v1.Control

@@ -3,6 +3,7 @@ import type {
   BlockClaim,
   ClaimBlockRequest,
   ClaimStaticRequest,
+  HeldClaim,
   NodeLease,
   StaticClaim,
 } from "../../../ipam/index.ts";
@@ -10,6 +11,8 @@ import type {
 export interface PoolService {
   /** @throws IPAM_RECOVERING */
   joinNode(node: string, previousEpoch?: number, storeId?: string): Promise<NodeLease>;
+  /** Returns those claims that the store does not have in this epoch. */
+  unconfirmed(node: string, epoch: number, held: readonly HeldClaim[]): Promise<readonly HeldClaim[]>;
   /** @throws IPAM_STALE_EPOCH */
   renewNode(node: string, epoch: number): Promise<NodeLease>;
   /** @throws IPAM_STALE_EPOCH */

@@ -40,7 +40,7 @@ test("a node whose blocks are freed after its node lease was renewed is not welc
     await pools.forgetNode("n1", { force: true });
     return nodeLease;
   };
-  for (const name of ["renewNode", "confirmNodeLease"] as const)
+  for (const name of ["renewNode", "confirmNodeLease", "unconfirmed"] as const)
     racing[name] = pools[name].bind(pools) as never;
   const server = await fabric.server({ pools: racing });
   const welcomed: number[] = [];

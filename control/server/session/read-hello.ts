@@ -3,9 +3,10 @@
  * checked.
  */
 
-import { isHostLabel, parseFqdn, parseIp, parseMac } from "../../../base/addr/index.ts";
+import { isHostLabel, parseCidr, parseFqdn, parseIp, parseMac } from "../../../base/addr/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { interned } from "../../../base/memory/index.ts";
+import type { HeldClaim } from "../../../ipam/index.ts";
 import type { NodeRecord, Release } from "../../../registry/index.ts";
 import type { AgentIdentity } from "../../agent-identity.ts";
 import { protocolVersion } from "../../control-service.ts";
@@ -19,6 +20,8 @@ const uuid = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 const textMax = 512;
 const metaEntriesMax = 64;
 const capabilitiesMax = 128;
+/** Far more blocks and static addresses than one machine has containers. */
+const claimsMax = 20_000;
 const capabilityName = /^[a-z0-9-]{1,32}$/;
 
 /** A node as its hello describes it. */
@@ -81,6 +84,23 @@ export function readHello(hello: Hello, certified?: Certified): HelloNode {
     if (error instanceof FabricError && error.code !== "CONTROL_INVALID_NODE") refuse(name, error.message);
     throw error;
   }
+}
+
+/** Their texts become keys of the store. @throws CONTROL_INVALID_NODE */
+export function readClaims({ node, claims }: Hello): readonly HeldClaim[] {
+  if (claims.length > claimsMax) refuse(node, `it has more than ${claimsMax} blocks and static addresses`);
+  return claims.map(({ network, prefix, serial }) => {
+    if (network.length > textMax) refuse(node, "the name of a network is too long");
+    try {
+      return {
+        network,
+        prefix: prefix.includes("/") ? parseCidr(prefix) : parseIp(prefix),
+        serial: Number(serial),
+      };
+    } catch {
+      return refuse(node, "one of its claims is neither a block nor an address");
+    }
+  });
 }
 
 export function nodeRecordOf(agent: HelloNode, datacenter: string, epoch: number): NodeRecord {

@@ -41,7 +41,7 @@ import type { JoinQueue } from "./join-queue.ts";
 import { Liveness, type Pulse, renewDuringJoin } from "./liveness.ts";
 import { NodeLeaseRenewal } from "./node-lease-renewal.ts";
 import { NodeQuestions, nodeUnreachable, type QuestionOrder } from "./node-questions.ts";
-import { nodeRecordOf, readHello } from "./read-hello.ts";
+import { nodeRecordOf, readClaims, readHello } from "./read-hello.ts";
 import { handleRegistrations } from "./registrations.ts";
 import type { ReportOrder } from "./report-sender.ts";
 import { SendQueue } from "./send-queue.ts";
@@ -280,14 +280,18 @@ export class Session implements Due, MessageReader<AgentMessage> {
   async #join(hello: Hello): Promise<void> {
     const { table, pools, writer, registry, store, pulse, clock, limits, random } = this.#context;
     const agent = readHello(hello, this.#stream.caller.certified);
+    const held = readClaims(hello);
     table.add(agent, this);
     this.#agent = agent;
     this.#answersQuestions = hello.answers;
     const { storeId } = hello;
     const previousEpoch = storeId !== "" && hello.epoch > 0n ? Number(hello.epoch) : undefined;
-    const nodeLease = await (previousEpoch === undefined
-      ? pools.joinNode(agent.name)
-      : pools.joinNode(agent.name, previousEpoch, storeId));
+    const [nodeLease, unconfirmed] = await Promise.all([
+      previousEpoch === undefined
+        ? pools.joinNode(agent.name)
+        : pools.joinNode(agent.name, previousEpoch, storeId),
+      pools.unconfirmed(agent.name, previousEpoch ?? 0, previousEpoch === undefined ? [] : held),
+    ]);
     const isTakenOver =
       storeId !== store.id && nodeLease.epoch === previousEpoch && nodeLease.madeIn === storeId;
     if (this.#isClosed()) return; // A later session may have written a newer record.
@@ -335,7 +339,11 @@ export class Session implements Due, MessageReader<AgentMessage> {
     // The agent sends nothing while it waits for the welcome.
     this.#contactAtMs = clock.monotonicMs();
     this.due();
-    const value = welcomeOf(this.#context, promisedTo(agent.release, nodeLease), isTakenOver);
+    const value = welcomeOf(this.#context, promisedTo(agent.release, nodeLease), {
+      takenOver: isTakenOver,
+      // In a new epoch, the node claims everything again.
+      unconfirmed: nodeLease.epoch === previousEpoch ? unconfirmed.map(({ prefix }) => prefix) : [],
+    });
     this.#sendQueue.send("welcome", { case: "welcome", value });
     this.#reportStoreLost(live);
     this.#context.joined(this.#stream, this);

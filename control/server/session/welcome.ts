@@ -21,7 +21,7 @@ export interface WelcomingServer {
 export function welcomeOf(
   { server, version, registry, store, limits, table }: WelcomingServer,
   { epoch, reclaimAfterMs }: NodeLease,
-  takenOver: boolean,
+  ofHello: Pick<Welcome, "takenOver" | "unconfirmed">,
 ): Welcome {
   return create(WelcomeSchema, {
     server,
@@ -33,7 +33,7 @@ export function welcomeOf(
     heartbeatIntervalMs: heartbeatIntervalMs(table.size, limits),
     deadAfterMs: limits.deadAfterMs,
     reclaimAfterMs: BigInt(reclaimAfterMs),
-    takenOver,
+    ...ofHello,
     capabilities: [...capabilities],
   });
 }

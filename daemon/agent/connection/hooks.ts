@@ -48,6 +48,7 @@ interface LeaseHooks
     Pick<
       ControlClientOptions,
       | "knownNodeLease"
+      | "heldClaims"
       | "inventory"
       | "hasContainers"
       | "nodeCount"

@@ -109,6 +109,7 @@ export const connectionPart = agentPart({
       node: agentIdentity({ identity: node, underlay, kernel, zone, vxlanPort, wireguard, meta }),
       clock,
       knownNodeLease: () => lease()?.knownNodeLease(),
+      heldClaims: () => lease()?.heldClaims() ?? [],
       inventory: () => lease()?.inventory(),
       hasContainers: () => lease()?.hasContainers() ?? false,
       nodeCount: () => lease()?.nodeCount() ?? 0,

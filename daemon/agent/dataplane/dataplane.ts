@@ -3,7 +3,8 @@
  * agent add their share through hooks.ts.
  *
  * A node whose right to allocate has expired keeps its containers but leaves the fabric. Its plan then contains no
- * other node, so packets to a pool reach the unreachable route. If its lease has ended meanwhile, the node
+ * other node, so packets to a pool reach the unreachable route. The kernel and BIRD learn the end of the lease in advance, and
+ * need no agent for that. If its lease has ended meanwhile, the node
  * returns in a new epoch, after it has detached the endpoints whose addresses others have taken (see node-lease-holder.ts).
  */
 import { existsSync } from "node:fs";
@@ -33,7 +34,7 @@ import {
   type ReconcilerStatus,
 } from "../../../overlay/index.ts";
 import { delegatedPools, type EndpointService, hasLeases } from "../../../plugins/index.ts";
-import { type AgentState, nodeMaintenanceCheck } from "../../../registry/index.ts";
+import { type AgentState, type NodeRecord, nodeMaintenanceCheck } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { ProcessLimits } from "../../process/limits.ts";
 import type { Log } from "../../process/log.ts";
@@ -67,12 +68,18 @@ export interface DataplaneOptions {
   readonly relinquish: (epoch: number) => Promise<void>;
   /** Asks for a renewal now. After a suspend the session may have outlived the lease, and its next renewal be far away. */
   readonly renew?: () => void;
+  /** Returns true if the fabric has no server on another machine. Default: false. */
+  readonly hasOnlyOwnServer?: () => boolean;
   /** Registrations of this node, among them its maintenance mode. */
   readonly registrations: Pick<AgentState, "check" | "onChange">;
   readonly hooks: readonly DataplaneHooks[];
   readonly log: Log;
   /** Overrides the defaults of the allocator and of this host. */
-  readonly fencing?: { readonly bootClock: BootClock; readonly marginMs?: number };
+  readonly fencing?: {
+    readonly bootClock: BootClock;
+    readonly marginMs?: number;
+    readonly quarantineMs?: number;
+  };
   readonly netnsExists?: (path: string) => boolean;
 }
 
@@ -92,6 +99,7 @@ export class Dataplane {
   #delegated: { readonly pools: readonly Cidr[]; applied?: Promise<void> } = { pools: [] };
   #isRunning = false;
   #isMember = false;
+  #hasFence = false;
   #isDraining = false;
   /** The view's data about this node comes from the servers, not from the cache of an earlier run. */
   #isJoined = false;
@@ -215,10 +223,14 @@ export class Dataplane {
     this.#isMember = this.ipam.fenceStatus().kind === "open";
     this.#isDraining = this.#isInMaintenance;
     const node = { view, isMember: this.#isMember, isDraining: this.#isDraining };
+    const leaseEndMs = this.#leaseEndMs();
+    this.#hasFence = leaseEndMs !== undefined;
+    for (const part of hooks) part.leased?.(leaseEndMs);
     let state: NodeDesired = {
       ...desiredOf(view, self, this.endpoints.links()),
       published,
       delegatedPools: pools,
+      leaseEndMs,
     };
     for (const part of hooks) state = part.desired?.(state, node) ?? state;
     this.reconciler.setDesired(this.#isMember ? state : { ...state, remotes: [] }, isApplied);
@@ -272,8 +284,14 @@ export class Dataplane {
 
   /** Handles a renewal of this node's lease. A node that had left the fabric returns to it. */
   async renewed({ sentAtMs, epoch, reclaimAfterMs }: JoinedNodeLease): Promise<void> {
-    await this.ipam.renewed(sentAtMs, epoch, reclaimAfterMs);
-    if (!this.#isMember) this.apply();
+    const saved = this.ipam.renewed(sentAtMs, epoch, reclaimAfterMs);
+    const leaseEndMs = this.#leaseEndMs();
+    if (!this.#isMember || this.#hasFence !== (leaseEndMs !== undefined)) this.apply();
+    else if (this.#isRunning && leaseEndMs !== undefined) {
+      for (const part of this.#options.hooks) part.leased?.(leaseEndMs);
+      void this.reconciler.renewLease(leaseEndMs);
+    }
+    await saved;
   }
 
   /** Returns the blocks that the servers request. @throws IPAM_UNAVAILABLE */
@@ -294,6 +312,15 @@ export class Dataplane {
       }),
       ...cutOffComponents(this.endpoints.cutOff.names()),
     ];
+  }
+
+  /** Undefined for the only machine of a fabric: nobody can take its addresses, however long Heddle is stopped. */
+  #leaseEndMs(): number | undefined {
+    const { self, hasOnlyOwnServer } = this.#options;
+    const isOther = ({ name, fabric }: NodeRecord) => fabric !== undefined && name !== self.name;
+    if (!this.view.nodes.values().some(isOther) && hasOnlyOwnServer?.()) return undefined;
+    const fence = this.ipam.fenceStatus();
+    return fence.kind === "open" ? fence.untilMs : 0;
   }
 
   get #isInMaintenance(): boolean {

@@ -12,6 +12,11 @@ export interface DataplaneHooks {
    * be cheap. Call `dataplane.apply()` when the share changes for a reason of its own.
    */
   desired?(state: NodeDesired, node: NodeFacts): NodeDesired;
+  /**
+   * Receives the monotonic time at which the node lease ends, after each renewal; undefined if it need not end without the agent.
+   * A part that leaves anything behind which uses the node's addresses must end that by then.
+   */
+  leased?(endMs: number | undefined): void;
   /** Returns the host ports that this part publishes. CNI and netavark refuse them for other containers. */
   published?(): readonly PublishedPort[];
   /** Resolves when the endpoint may get its interface. A rejection fails the attachment. */

@@ -30,13 +30,16 @@ export function ipamComponent(ipam: IpamFacts, claimed: readonly Cidr[] | undefi
   const used = `${count(leases.length, "address")} in use`;
   const details = { epoch: ipam.epoch(), pools, ...(lost.length > 0 && { unclaimed: lost }) };
   if (fence.kind === "fenced") {
-    const summary = `no new addresses (${fence.why}), ${used}`;
+    const cutOff = leases.some((lease) => !isNodeAddress(lease))
+      ? "; its containers reach no other node"
+      : "";
+    const summary = `no new addresses (${fence.why}), ${used}${cutOff}`;
     return statusRow("ipam", [{ code: "ipam-fenced", summary, fix: "see the row `server`" }], { details });
   }
   if (lost.length > 0) {
     const summary = `the servers do not know the blocks ${lost.join(", ")} of this node`;
     const fix =
-      "if this persists, their store was restored from an older copy: run `heddle node forget` for this node";
+      "if this persists, their store or this node's disk was restored from an older copy: run `heddle node forget` for this node";
     return statusRow("ipam", [{ code: "blocks-unknown", summary, fix }], { details });
   }
   const shortages = ipam.shortages();

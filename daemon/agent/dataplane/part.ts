@@ -1,7 +1,7 @@
 /** The part with the node's addresses, endpoints and kernel state. It also keeps the node lease. */
 import { counter, gauge, type Metric } from "../../../api/index.ts";
 import { parseVni } from "../../../base/addr/index.ts";
-import { controlBlockSource, relinquishNodeLease } from "../../../control/index.ts";
+import { controlBlockSource, isSocket, relinquishNodeLease } from "../../../control/index.ts";
 import type { NodeIpam } from "../../../ipam/index.ts";
 import { type HostStateJournal, Reconciler } from "../../../overlay/index.ts";
 import { agentPart } from "../agent-part.ts";
@@ -59,6 +59,7 @@ export const dataplanePart = agentPart({
         renew: () => {
           if (client.state.connected) client.rejoin("the node lease has expired");
         },
+        hasOnlyOwnServer: () => connection.fabricServers().every(isSocket),
         registrations: registrations.state,
         hooks: parts.hooks,
         log,
@@ -98,6 +99,7 @@ export const dataplanePart = agentPart({
       metrics: () => dataplaneMetrics(dataplane),
       lease: {
         knownNodeLease: () => dataplane.nodeLease.current,
+        heldClaims: () => dataplane.ipam.heldClaims(),
         worksAlone: () => dataplane.worksAlone,
         inventory: () => dataplane.inventory(),
         // After a reboot or the end of the node lease, the endpoints in the journal have no valid address.

@@ -4,6 +4,8 @@
  * with the others, and only then uses the new node lease. Failed detaches are retried until all are done. If the old lease
  * still has blocks, the servers may assign them only some time after that, or after `reclaimAfter` if the agent crashes.
  *
+ * A welcome under the same node lease does that for the claims that the store does not know, as after a restored disk.
+ *
  * When a new store takes over the node lease from another one, the node lease continues and nothing is released.
  *
  * Always holds: welcomes are processed one at a time, in order of arrival, so that store and epoch belong together.
@@ -40,6 +42,8 @@ export class NodeLeaseHolder {
   /** Earlier node leases of the current plan whose blocks are still claimed. */
   readonly #owed = new Set<number>();
   #retrying = false;
+  /** Stays true after a failure, which may follow the loss of some leases. */
+  #isEntering = false;
 
   static async open(options: NodeLeaseHolderOptions): Promise<NodeLeaseHolder> {
     return new NodeLeaseHolder(options, await knownPlan(options.journal));
@@ -63,7 +67,8 @@ export class NodeLeaseHolder {
     return entering;
   }
 
-  async #enter({ storeId, epoch, reclaimAfterMs, sentAtMs, takenOver }: ServerWelcome): Promise<void> {
+  async #enter(welcome: ServerWelcome): Promise<void> {
+    const { storeId, epoch, reclaimAfterMs, sentAtMs, takenOver, unconfirmed } = welcome;
     const { journal, ipam } = this.#options;
     if (this.#plan !== storeId) {
       const goesOn = takenOver && ipam.epoch() === epoch;
@@ -74,10 +79,13 @@ export class NodeLeaseHolder {
       this.#owed.clear();
     }
     const earlier = ipam.epochs();
-    await ipam.enter(epoch, reclaimAfterMs);
+    const hasFailed = this.#isEntering;
+    this.#isEntering = true;
+    const lost = await ipam.enter(epoch, reclaimAfterMs, unconfirmed);
+    this.#isEntering = false;
     for (const each of earlier) if (each !== 0) this.#owed.add(each);
     this.#owed.delete(epoch);
-    if (earlier[0] !== epoch) await this.clear();
+    if (earlier[0] !== epoch || lost.length > 0 || hasFailed) await this.clear();
     await ipam.renewed(sentAtMs, epoch, reclaimAfterMs);
   }
 

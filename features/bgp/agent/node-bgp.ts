@@ -127,6 +127,11 @@ export class NodeBgp {
     this.#speaker.setServing(served.length > 0);
   }
 
+  /** Sets the monotonic time from which nothing is announced, also without an agent. Undefined: never. */
+  setLeaseEnd(endMs: number | undefined): void {
+    this.#speaker.setLeaseEnd(endMs);
+  }
+
   /** Empty for a node without a peer. */
   async components(): Promise<readonly ComponentStatus[]> {
     const ofBird = await this.#speaker.status();

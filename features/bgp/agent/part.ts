@@ -21,6 +21,7 @@ export const bgpPart = agentPart({
           ...(isDraining && { remaining: state.endpoints.flatMap(({ addresses }) => addresses) }),
         }),
       }),
+      leased: (endMs) => bgp.setLeaseEnd(endMs),
       applied: ({ announced = [] }) =>
         bgp.serve(announced.flatMap(({ cidr, isServed }) => (isServed ? [cidr] : []))),
       status: () => bgp.components(),

@@ -83,6 +83,8 @@ export function actionsOf(fabric: Fabric): readonly Action[] {
     fault(1, "stop", (node) => node.stop()),
     fault(2, "power off", (node) => node.powerOff()),
     fault(1, "the disk is lost", (node) => node.loseDisk()),
+    addresses(2, "the disk is backed up", ({ disk }) => disk.backUp()),
+    fault(1, "the disk is restored", (node) => node.restoreDisk()),
     fault(1, "the disk is slow", ({ disk }) => {
       disk.syncMs = random.pick(slowMs);
     }),

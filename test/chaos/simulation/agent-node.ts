@@ -4,7 +4,7 @@
  * expired.
  */
 import type { Ip } from "../../../base/addr/index.ts";
-import { lengthOf } from "../../../ipam/index.ts";
+import { ipamKeys, ipamLimits, lengthOf, type NodeLease } from "../../../ipam/index.ts";
 import type { AttachRequest } from "../../../plugins/index.ts";
 import type { AgentDelta } from "../../../registry/index.ts";
 import type { ServerAt } from "./agent-channel.ts";
@@ -23,6 +23,8 @@ export interface Container {
 
 const servicesMax = 4;
 const detachRetryMs = 2000;
+/** The clock of a machine may be fast. */
+const quarantineMinMs = 0.95 * ipamLimits.quarantineMs;
 
 export class AgentNode {
   readonly machine: Machine;
@@ -121,6 +123,14 @@ export class AgentNode {
     this.disk.lose();
     this.#leased.clear();
     this.#answered.clear();
+    const { releases } = this.#simulation;
+    for (const [ip, { node }] of releases) if (node === this.name) releases.delete(ip);
+  }
+
+  /** Puts the disk back to its backup. */
+  restoreDisk(): void {
+    this.loseDisk();
+    this.disk.restore();
   }
 
   /** Runs ADD as a runtime does: DEL follows if it fails. */
@@ -145,6 +155,7 @@ export class AgentNode {
       const ips = addresses.map(({ ip }) => ip);
       const epoch = process.dataplane.ipam.epoch() ?? 0;
       for (const ip of ips) this.#leased.set(ip, { id, epoch, boot: this.machine.boot });
+      for (const ip of ips) this.#checkQuarantine(ip, address !== undefined);
       this.containers.add({ id, ips });
       this.allocated++;
     } catch (error) {
@@ -157,7 +168,13 @@ export class AgentNode {
     const [container] = this.containers;
     if (!container || !this.process) return;
     this.containers.delete(container);
-    for (const ip of container.ips) this.#leased.delete(ip);
+    const { releases, storeMachine } = this.#simulation;
+    for (const ip of container.ips) {
+      const epoch = this.#leased.get(ip)?.epoch;
+      if (epoch !== undefined && this.isMember)
+        releases.set(ip, { node: this.name, epoch, atMs: storeMachine.nowMs });
+      this.#leased.delete(ip);
+    }
     await this.#detach(container.id);
   }
 
@@ -189,12 +206,13 @@ export class AgentNode {
   }
 
   /**
-   * Whether other nodes reach the container at its addresses. False for a dead agent whose node lease has
-   * expired.
+   * Whether the kernel would deliver packets of the containers to other machines, whatever the agent believes or does. The
+   * manual names two exceptions: a machine that was paused beyond its lease, and rules that another program has removed.
    */
-  isOnFabric({ id, ips }: Container): boolean {
-    const ipam = this.machine.isFrozen ? undefined : this.process?.dataplane.ipam;
-    return this.isMember && (!ipam || ips.every((ip) => ipam.leaseAt(ip)?.owner.containerId === id));
+  get isOnFabric(): boolean {
+    const { forwards } = this.host;
+    const isExcepted = forwards === undefined || this.machine.pausedSince(this.#renewal.atMs) > 0;
+    return forwards !== false && (!isExcepted || this.isMember);
   }
 
   /**
@@ -209,6 +227,18 @@ export class AgentNode {
     if (!process || machine.isFrozen) return hasNodeLease && !this.#wasFenced;
     this.#wasFenced = process.dataplane.ipam.fenceStatus().kind !== "open";
     return !this.#wasFenced && (pausedMs === 0 || hasNodeLease);
+  }
+
+  /** A quarantine ends early only for a request on the same node, and with the lease under which the address was released. */
+  #checkQuarantine(ip: Ip, isRequested: boolean): void {
+    const { releases, storeMachine, truth } = this.#simulation;
+    const released = releases.get(ip);
+    if (!released || (isRequested && released.node === this.name)) return;
+    const stored = truth.at(ipamKeys.node(released.node), truth.revision);
+    const { epoch } = JSON.parse(Buffer.from(stored?.value ?? "{}").toString()) as Partial<NodeLease>;
+    const agoMs = storeMachine.nowMs - released.atMs;
+    if (epoch === released.epoch && agoMs < quarantineMinMs)
+      this.#simulation.broken(`${this.name} gave ${ip} away in quarantine, ${agoMs} ms after its release`);
   }
 
   /** Retries DEL until it succeeds, across restarts. */

@@ -82,13 +82,16 @@ export async function startAgentProcess(options: AgentProcessOptions): Promise<A
     clock,
     random,
     knownNodeLease: () => dataplane.nodeLease.current,
+    heldClaims: () => (simulation.bug === "unconfirmed journal" ? [] : dataplane.ipam.heldClaims()),
     inventory: () => dataplane.inventory(),
     onJoined: async (welcome) => {
       await dataplane.joined(welcome);
       onNodeLease(welcome);
     },
     onRenewed: (nodeLease) => {
-      simulation.start(dataplane.renewed(nodeLease).then(() => onNodeLease(nodeLease)));
+      if (simulation.bug === "renewal needs the disk" && disk.isFull) return;
+      simulation.start(dataplane.renewed(nodeLease));
+      onNodeLease(nodeLease);
     },
     onEmptyBlocksWanted: (request) => simulation.start(dataplane.surrender(request)),
     registrations: registrationSource(registrations.state),
@@ -119,6 +122,7 @@ export async function startAgentProcess(options: AgentProcessOptions): Promise<A
           now: () => ({ bootId: String(machine.boot), steadyMs: steady(), uptimeMs: steady() }),
         },
         ...(simulation.bug === "no fence" && { marginMs: -100 * pace.reclaimAfterMs }),
+        ...(simulation.bug === "no quarantine" && { quarantineMs: 0 }),
       },
       netnsExists: (path) => host.hasNetns(path),
     },

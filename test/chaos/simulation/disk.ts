@@ -1,8 +1,8 @@
 /**
  * A simulated disk that has latency and loses unsynced data. Writes are transactions in a log. A commit is
  * written, synced and acknowledged, each at a scheduling point; a slow disk takes seconds to sync. After a
- * crash, a process finds all synced transactions and a prefix of the rest. A full disk refuses writes, and a
- * lost disk is empty.
+ * crash, a process finds all synced transactions and a prefix of the rest. A full disk refuses writes, a
+ * lost disk is empty, and a restored one is as it was at its backup.
  */
 import { FabricError } from "../../../base/errors/index.ts";
 import {
@@ -32,6 +32,7 @@ export class Disk {
   readonly #options: DiskOptions;
   readonly #log: Txn[] = [];
   #synced = 0;
+  #backup: readonly Txn[] = [];
   /** How long a sync takes. */
   syncMs = 0;
   isFull = false;
@@ -58,6 +59,16 @@ export class Disk {
   lose(): void {
     this.#log.length = 0;
     this.#synced = 0;
+  }
+
+  backUp(): void {
+    this.#backup = this.#log.slice(0, this.#synced);
+  }
+
+  /** No process may have the disk open. */
+  restore(): void {
+    this.#log.splice(0, this.#log.length, ...this.#backup);
+    this.#synced = this.#log.length;
   }
 
   #errs(): boolean {

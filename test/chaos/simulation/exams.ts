@@ -3,7 +3,7 @@
  * at a time, and each reaction must meet its deadline. Time advances in rounds, in which every process
  * finishes its pending work.
  */
-import { ipamKeys, isGathering, type NodeLease } from "../../../ipam/index.ts";
+import { ipamKeys, ipamLimits, isGathering, type NodeLease } from "../../../ipam/index.ts";
 import { liveKey } from "../../../registry/index.ts";
 import type { AgentNode } from "./agent-node.ts";
 import { agentsResolving, kernelLag, viewsLag } from "./convergence.ts";
@@ -54,6 +54,7 @@ export class Exams {
       () => this.#serverWithoutStore(),
       () => this.#frozenServer(),
       () => this.#lostNode(),
+      () => this.#restoredNode(),
     ];
     await simulation.random.pick(exams)();
     if (!simulation.violation) await this.#deadNode();
@@ -170,7 +171,7 @@ export class Exams {
 
   /**
    * A node stays away beyond its node lease. Other nodes may get its blocks, but never an address that it still
-   * claims. Sometimes its machine is paused meanwhile.
+   * claims. Sometimes its machine is paused meanwhile, or its agent is dead. Another node has a full disk, and stays in the fabric.
    */
   async #lostNode(): Promise<void> {
     const { simulation, nodes } = this.#fabric;
@@ -184,13 +185,48 @@ export class Exams {
     const stored = simulation.truth.at(ipamKeys.node(lost.name), simulation.truth.revision);
     const { reclaimAfterMs } = JSON.parse(Buffer.from(stored?.value ?? "{}").toString()) as NodeLease;
     const rivals = simulation.random.chance(0.3) ? [] : nodes;
-    if (simulation.random.chance(0.25)) lost.machine.pause();
+    const fault = simulation.random.pick(["none", "pause", "crash", "crash"]);
+    if (fault === "pause") lost.machine.pause();
+    lost.staysOff = fault === "crash";
+    if (lost.staysOff) lost.crash();
+    const full = simulation.random.pick(nodes.filter((node) => node !== lost));
+    full.disk.isFull = true;
     for (let ms = 0; ms < 1.5 * reclaimAfterMs && !simulation.violation; ms += allocationIntervalMs) {
       for (const node of rivals) simulation.start(node.attach(networkName));
-      for (let round = 0; round < allocationIntervalMs; round += longRoundMs) await this.#round(longRoundMs);
+      for (let round = 0; round < allocationIntervalMs; round += longRoundMs) {
+        await this.#round(longRoundMs);
+        if (!full.host.forwards) simulation.broken(`the full disk of ${full.name} has ended its lease`);
+      }
     }
+    full.disk.isFull = false;
+    lost.staysOff = false;
     await lost.machine.thaw();
     simulation.network.heal();
+    await this.#until("the fabric converges", convergeMs, () => this.#lag());
+  }
+
+  /** A node returns its addresses after a backup, and is restored when the others have had time to take them. */
+  async #restoredNode(): Promise<void> {
+    const { simulation, nodes } = this.#fabric;
+    const restored = simulation.random.pick(nodes);
+    const compete = async (rivals: readonly AgentNode[], forMs: number) => {
+      for (let ms = 0; ms < forMs && !simulation.violation; ms += longRoundMs) {
+        if (ms % allocationIntervalMs === 0)
+          for (const node of rivals) simulation.start(node.attach(networkName));
+        await this.#round(longRoundMs);
+      }
+    };
+    await compete([restored, restored], allocationIntervalMs);
+    restored.disk.backUp();
+    for (let left = restored.containers.size; left > 0; left--) await this.#work(restored.release());
+    await compete(
+      nodes.filter((node) => node !== restored),
+      2 * ipamLimits.quarantineMs,
+    );
+    simulation.trace.add(`* ${restored.name}: the disk is restored`);
+    restored.restoreDisk();
+    // The addresses of the backup's containers are in quarantine again.
+    await compete([restored], ipamLimits.quarantineMs + 3 * allocationIntervalMs);
     await this.#until("the fabric converges", convergeMs, () => this.#lag());
   }
 

@@ -5,6 +5,8 @@
  */
 import { type Ip, parseCidr } from "../../../base/addr/index.ts";
 import type { Kernel, KernelOperation, NetnsPath, Route } from "../../../kernel/index.ts";
+import { refusal } from "../../../kernel/refusal.ts";
+import { leaseSet } from "../../../overlay/nft/fence.ts";
 import { MemoryKernel } from "../../fakes/kernel/memory-kernel.ts";
 import type { Life, Machine } from "./life.ts";
 import type { Simulation } from "./simulation-state.ts";
@@ -20,6 +22,10 @@ const main = 254;
 
 const never = new Promise<never>(() => undefined);
 
+interface SetCommand {
+  readonly add?: { readonly set?: { name: string; elem?: readonly { elem: { timeout: number } }[] } };
+}
+
 export class Host {
   readonly #simulation: Simulation;
   readonly #machine: Machine;
@@ -28,6 +34,8 @@ export class Host {
   #kernel: MemoryKernel | undefined;
   #boot = 0;
   #local: { readonly applied: number; readonly ips: readonly string[] } | undefined;
+  /** The end of the timeouts in the table of the node, on the clock of the machine. Undefined without that table. */
+  #leaseEndMs: number | undefined;
   /** Disables injected refusals and crashes. */
   isCalm = false;
   /** Number of operations to refuse in the next batch, regardless of `isCalm`. */
@@ -42,6 +50,12 @@ export class Host {
   /** The kernel of the current boot; undefined until something has run on the machine. */
   get kernel(): MemoryKernel | undefined {
     return this.#boot === this.#machine.boot ? this.#kernel : undefined;
+  }
+
+  /** Whether packets of containers can leave the machine. Undefined while another program has removed the table. */
+  get forwards(): boolean | undefined {
+    if (!this.kernel) return false;
+    return this.#leaseEndMs === undefined ? undefined : this.#machine.nowMs < this.#leaseEndMs;
   }
 
   addNetns(path: NetnsPath): void {
@@ -106,7 +120,10 @@ export class Host {
       ["a notification is lost", async () => kernel.overrun()],
       [
         "the table is gone",
-        () => kernel.nftApply([{ delete: { table: { family: "inet", name: "heddle" } } }]),
+        () => {
+          this.#leaseEndMs = undefined;
+          return kernel.nftApply([{ delete: { table: { family: "inet", name: "heddle" } } }]);
+        },
       ],
     ];
     if (route)
@@ -146,6 +163,7 @@ export class Host {
     const kernel = new MemoryKernel({ clock: this.#machine.clock });
     this.#kernel = kernel;
     this.#local = undefined;
+    this.#leaseEndMs = undefined;
     kernel.addDevice("eth0");
     for (const ip of this.#underlay)
       await kernel.apply([{ op: "address.put", link: "eth0", ip, prefix: 24 }]);
@@ -181,11 +199,25 @@ export class Host {
       nftApply: async (commands) => {
         if (!life.isAlive) return never;
         await kernel.nftApply(commands);
+        const set = (commands as readonly SetCommand[]).find?.(({ add }) => add?.set?.name === leaseSet)?.add
+          ?.set;
+        if (set) this.#setTimeout(1000 * (set.elem?.[0]?.elem.timeout ?? 0));
         await scheduler.point(life, "nft");
+      },
+      nftRenewElements: async (_set, [element]) => {
+        if (!life.isAlive) return never;
+        if (this.#leaseEndMs === undefined) throw refusal("renew elements", "ENOENT");
+        this.#setTimeout(element?.timeoutMs ?? 0);
       },
       inside: async (netns) => this.#handleTo(await kernel.inside(netns), life),
       close: () => undefined,
     };
+  }
+
+  #setTimeout(timeoutMs: number): void {
+    // A planted bug: only an agent that notices the end of the lease closes the kernel.
+    const isEndless = this.#simulation.bug === "endless rules" && timeoutMs > 0;
+    this.#leaseEndMs = isEndless ? Number.POSITIVE_INFINITY : this.#machine.nowMs + timeoutMs;
   }
 
   /** Applies the batch immediately, since a process sends it in one write. Only the response is delayed. */

@@ -16,24 +16,9 @@ export class Invariants {
   }
 
   async check(): Promise<void> {
-    this.#containers();
     this.#leases();
     await this.#kernels();
     for (const { keys } of this.#serverAt()) keys.check();
-  }
-
-  /** No two reachable containers share an address. */
-  #containers(): void {
-    const holders = new Map<Ip, string>();
-    for (const node of this.#nodes)
-      for (const container of node.containers) {
-        if (!node.isOnFabric(container)) continue;
-        for (const ip of container.ips) {
-          const other = holders.get(ip);
-          if (other) this.#simulation.broken(`${ip} is held by container ${container.id} and by ${other}`);
-          holders.set(ip, container.id);
-        }
-      }
   }
 
   /** No two nodes that may allocate hold the same lease. */
@@ -49,11 +34,11 @@ export class Invariants {
     }
   }
 
-  /** No container address is in the kernels of two members of the fabric. */
+  /** No two kernels would deliver packets from containers with the same address. */
   async #kernels(): Promise<void> {
     const holders = new Map<string, string>();
-    for (const { host, name, isMember } of this.#nodes) {
-      if (!isMember) continue;
+    for (const { host, name, isOnFabric } of this.#nodes) {
+      if (!isOnFabric) continue;
       for (const ip of await host.localAddresses()) {
         const other = holders.get(ip);
         if (other) this.#simulation.broken(`the kernels of ${name} and of ${other} have ${ip}`);

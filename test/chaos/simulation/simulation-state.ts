@@ -18,6 +18,10 @@ export const plantedBugs = [
   "no fence",
   "early reclaim",
   "blind return",
+  "unconfirmed journal",
+  "endless rules",
+  "renewal needs the disk",
+  "no quarantine",
   "no fsync",
   "late resume",
   "no lease",
@@ -117,6 +121,11 @@ export class Simulation {
   readonly ephemeral: readonly string[];
   /** Probability that a server starts with release 0.7.0, so that upgrades and rollbacks occur. */
   readonly earlierChance: number;
+  /** The last release of each address. */
+  readonly releases = new Map<
+    string,
+    { readonly node: string; readonly epoch: number; readonly atMs: number }
+  >();
   #violation: Violation | undefined;
 
   constructor(seed: number, bug?: PlantedBug, pace?: Pace["name"]) {

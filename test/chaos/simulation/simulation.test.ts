@@ -8,12 +8,16 @@ import type { PlantedBug } from "./simulation-state.ts";
 
 /** Short runs for many seeds, longer runs to reach the planted bugs. */
 const steps = 400;
-const huntSteps = 1000;
+const hunt = { seed: 1, steps: 1000 };
+type Start = typeof hunt;
+/** For a bug that an exam finds, after few random steps. */
+const examOf = (seed: number): Start => ({ seed, steps: 30 });
 const seeds = Array.from({ length: 200 }, (_, at) => at + 1);
 
-async function firstFailure(bug: PlantedBug, seedsMax: number): Promise<RunResult | undefined> {
-  for (let seed = 1; seed <= seedsMax; seed++) {
-    const result = await simulate({ seed, steps: huntSteps, bug, pace: "minutes" });
+/** Begins at a seed that has found the bug before. A change of the simulation then only makes the search longer. */
+async function firstFailure(bug: PlantedBug, start: Start): Promise<RunResult | undefined> {
+  for (let seed = start.seed; seed < start.seed + 300; seed++) {
+    const result = await simulate({ ...start, seed, bug, pace: "minutes" });
     if (result.violation !== undefined) return result;
   }
   return undefined;
@@ -52,19 +56,23 @@ test("a seed gives the same run every time, and another seed another one", async
   expect(other.digest).not.toBe(one.digest);
 });
 
-const plantedBugs: readonly [PlantedBug, RegExp][] = [
-  ["no fence", /is (held|leased) by|the kernels of/],
-  ["early reclaim", /is (held|leased) by|the kernels of/],
-  ["blind return", /is (held|leased) by|the kernels of/],
-  ["no fsync", /the restart of n\d lost the (lease|registration|deregistration)/],
-  ["late resume", /shows kv\/|the watch of|the fabric converges/],
-  ["no lease", /the lease of n\d ends/],
-  ["forgotten entry", /the kernel of n\d is repaired|the fabric converges: the kernel/],
+const plantedBugs: readonly [PlantedBug, RegExp, Start][] = [
+  ["no fence", /is leased by|the kernels of/, examOf(31)],
+  ["early reclaim", /is leased by|the kernels of/, hunt],
+  ["blind return", /is leased by|the kernels of/, hunt],
+  ["unconfirmed journal", /is leased by|the kernels of/, examOf(6)],
+  ["endless rules", /the kernels of/, examOf(31)],
+  ["renewal needs the disk", /the full disk of n\d has ended its lease/, examOf(9)],
+  ["no quarantine", /away in quarantine/, examOf(6)],
+  ["no fsync", /the restart of n\d lost the (lease|registration|deregistration)/, hunt],
+  ["late resume", /shows kv\/|the watch of|the fabric converges/, hunt],
+  ["no lease", /the lease of n\d ends/, hunt],
+  ["forgotten entry", /the kernel of n\d is repaired|the fabric converges: the kernel/, hunt],
 ];
 
-test.each(plantedBugs)("finds the planted bug: %s", { timeout: 600_000 }, async (bug, message) => {
-  const found = await firstFailure(bug, 300);
+test.each(plantedBugs)("finds the planted bug: %s", { timeout: 600_000 }, async (bug, message, start) => {
+  const found = await firstFailure(bug, start);
   expect(found?.violation).toMatch(message);
-  const replayed = await simulate({ seed: found?.seed ?? 0, steps: huntSteps, bug, pace: "minutes" });
+  const replayed = await simulate({ ...start, seed: found?.seed ?? 0, bug, pace: "minutes" });
   expect(replayed).toEqual(found);
 });

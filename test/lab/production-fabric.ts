@@ -103,7 +103,7 @@ export class ProductionFabric extends LabFabric {
   async startAgent(host: Host, ...options: readonly string[]): Promise<Background> {
     const isServer = this.#servers.includes(host);
     const etc = join(host.dataDir, "..", "etc");
-    const joining = existsSync(etc) ? [] : this.#setUp(host, etc);
+    const joining = existsSync(etc) ? [] : this.#setUp(host, etc, options.includes("--join-token"));
     const role = isServer ? ["up", ...this.#serverOptions] : ["agent"];
     const places = ["--data-dir", host.dataDir, "--run-dir", host.runDir, "--json"];
     const program = this.programs.get(host) ?? this.#program;
@@ -162,7 +162,7 @@ export class ProductionFabric extends LabFabric {
   }
 
   /** Writes the machine's files, and returns the options of its first start. */
-  #setUp(host: Host, etc: string): string[] {
+  #setUp(host: Host, etc: string, hasToken: boolean): string[] {
     const isFirst = this.#processes.size === 0;
     const isServer = this.#servers.includes(host);
     const { firstServer, furtherServer, node } = productionSettings;
@@ -183,6 +183,7 @@ export class ProductionFabric extends LabFabric {
       return [];
     }
     if (!isServer) host.token = this.adminToken;
+    if (hasToken) return [];
     const body = isServer ? { role: "server" } : {};
     const { token } = askApi<{ token: string }>(admitting, "tokens", { body });
     return [...(isServer ? ["--server", `${address}:8502`] : []), "--join-token", token];

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { elapsedSince } from "./boot-clock.ts";
+import { elapsedSince, systemBootClock } from "./boot-clock.ts";
 import { fenceStatus, lengthOf, marginOf, promisedToEarlierAgent, reclaimAfterOf } from "./fence.ts";
 
 const nodeLease = { epoch: 7, reclaimAfterMs: 1000, renewedAtMs: 100 };
@@ -47,4 +47,8 @@ test("the lease of an earlier release keeps its margin of an hour", () => {
 test("an earlier agent, which subtracts an hour, stops no later than a current one", () => {
   const promised = [2, 23, 14 * 24].map((hours) => promisedToEarlierAgent(reclaimAfterOf(hours * hourMs)));
   expect(promised).toEqual([reclaimAfterOf(2 * hourMs), 24 * hourMs, (14 * 24 + 1) * hourMs]);
+});
+
+test("the boot clock has the id that Linux has chosen for this boot", () => {
+  expect(systemBootClock().now().bootId).toMatch(/^[\da-f-]{36}$/);
 });

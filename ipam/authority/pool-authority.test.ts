@@ -60,6 +60,27 @@ test("servers that claim at the same time never return the same block", async ()
   expect(new Set(claims.map(({ cidr }) => cidr)).size).toBe(4);
 });
 
+test.each([
+  [
+    "a block",
+    (pools: PoolAuthority, epoch: number) => pools.claimBlock("n1", epoch, { network: "web", pool }),
+  ],
+  [
+    "a static address",
+    (pools: PoolAuthority, epoch: number) =>
+      pools.claimStatic("n1", epoch, { network: "web", ip: parseIp("10.9.0.7"), owner }),
+  ],
+])("the claim of %s fails if the node lease ends between its read and its write", async (_, claimBy) => {
+  const { epoch } = await authority.joinNode("n1");
+  const racing = Object.create(store) as Store;
+  racing.range = store.range.bind(store);
+  racing.txn = async (txn) => {
+    if (txn.success.some(({ op }) => op === "put")) await authority.joinNode("n1");
+    return store.txn(txn);
+  };
+  await expect(claimBy(new PoolAuthority(racing, clock), epoch)).rejects.toEqual(code("IPAM_STALE_EPOCH"));
+});
+
 test("a network is deleted after its nodes have released their empty blocks, and stays when they cannot", async () => {
   let givesBack = false;
   const asked: unknown[] = [];

@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import { cidrContains, type Ip, parseCidr, parseIp } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { MemoryStore } from "../../store/index.ts";
@@ -12,6 +12,9 @@ import {
   PoolAuthority,
   storeLeaseJournal,
 } from "../index.ts";
+import { changesPerCommit } from "./commit-queue.ts";
+import { restoreState } from "./node-state.ts";
+import { step } from "./node-step.ts";
 
 const hourMs = 3600 * 1000;
 let clock: ManualClock;
@@ -74,6 +77,7 @@ function open(): Promise<NodeIpam> {
     clock,
     bootClock: { now: () => ({ bootId, steadyMs: clock.monotonicMs(), uptimeMs: clock.monotonicMs() }) },
     onFenced: (leases) => fencedLeases.push(leases),
+    knowsNetworks: () => true,
   });
 }
 
@@ -167,6 +171,20 @@ test("allocate() skips addresses in quarantine, and reuses them after 30 s", asy
   await expect(ask("c3", undefined, "tiny")).rejects.toEqual(code("IPAM_POOL_EXHAUSTED"));
   await clock.advance(1);
   expect(only(await ask("c3", undefined, "tiny"))).toBe(ips[0]);
+});
+
+test("a kept address leaves its quarantine early only for the container that had it", async () => {
+  const ip = only(await ask("first"));
+  await ipam.release("web", ownerOf("first"));
+  const askAs = (formerOwner: string) =>
+    ipam.allocate({
+      network: "web",
+      owner: ownerOf("next"),
+      addresses: [ip],
+      formerOwner: ownerOf(formerOwner),
+    });
+  await expect(askAs("other")).rejects.toThrow("it is in quarantine after another container");
+  expect(await askAs("first")).toMatchObject([{ ip, isStatic: false }]);
 });
 
 test("a quarantine starts again after a restart", async () => {
@@ -387,4 +405,78 @@ test("blocks of a network deleted by force are not used for its successor", asyn
   const [mine] = await ask("c2");
   expect(mine?.ip).not.toBe(old);
   expect(ipam.status("web")[0]?.blocks).not.toContain(theirs.cidr);
+});
+
+test("remains() has the blocks and leases of a removed network, and no others", async () => {
+  await ask("stays");
+  const [lease] = await ask("goes", undefined, "tiny");
+  views.delete("tiny");
+  expect(ipam.remains()).toMatchObject({ blocks: [{ network: "tiny" }], leases: [lease] });
+});
+
+test.each([
+  ["no container id", { owner: ownerOf("") }, "must have 1-256 characters"],
+  ["a long container id", { owner: ownerOf("c".repeat(257)) }, "must have 1-256 characters"],
+  [
+    "a second address",
+    { addresses: [parseIp("10.9.0.200")] },
+    /c1.* already has 10\.9\.0\.\d+; release that first/,
+  ],
+])("allocate() refuses %s", async (_, request, message) => {
+  await ask("c1");
+  await expect(ipam.allocate({ network: "web", owner: ownerOf("c1"), ...request })).rejects.toThrow(message);
+});
+
+test("a full pool's error adds the node's own use", async () => {
+  for (const id of ["c1", "c2"]) await ask(id, undefined, "tiny");
+  await expect(ask("c3", undefined, "tiny")).rejects.toThrow("; this node has 2 in use and 0 in quarantine");
+});
+
+test("a failed allocation abandons the static address that it has claimed, and not one of another network", async () => {
+  const epoch = ipam.epoch() ?? 0;
+  const claimIn = (name: string, ip: string) =>
+    authority.claimStatic("n1", epoch, { network: name, ip: parseIp(ip), owner: ownerOf("c1") });
+  const claims = [await claimIn("web", "10.9.0.200"), await claimIn("tiny", "10.8.0.1")];
+  const context = {
+    nowMs: 0,
+    wallMs: 0,
+    quarantineMs: 0,
+    marginMs: 0,
+    boot: { bootId, steadyMs: 0, uptimeMs: 0 },
+  };
+  let state = restoreState([{ kind: "term", epoch, reclaimAfterMs: hourMs }], context);
+  for (const claim of claims) ({ state } = step(state, { kind: "static claimed", claim }, context));
+  const { effects } = step(state, { kind: "abandon", network: "web", owner: ownerOf("c1") }, context);
+  expect(effects).toEqual([{ kind: "release static", claim: claims[0] }]);
+});
+
+test("only the empty blocks of the named network are surrendered, each by one request, and a restart keeps that", async () => {
+  for (const name of ["web", "tiny"]) await ipam.assertCanAllocate(name);
+  await Promise.all([ipam.surrenderEmptyBlocks("web"), ipam.tick(), ipam.tick()]);
+  expect(calls.filter((name) => name === "releaseBlock")).toHaveLength(1);
+  await restart();
+  expect(ipam.holdings().blocks.map(({ network: name }) => name)).toEqual(["tiny"]);
+});
+
+test("fence() keeps everything in the node's own epoch, and returns all leases in another", async () => {
+  const leases = await ask("c1");
+  const epoch = ipam.epoch() ?? 0;
+  expect(await ipam.fence(epoch)).toEqual([]);
+  expect([await ipam.fence(epoch + 1), ipam.leases()]).toEqual([leases, []]);
+});
+
+test("concurrent allocations share commits of bounded size, and read nothing", async () => {
+  await network("large", "10.6.0.0/24", 24);
+  await ask("first", undefined, "large");
+  const txn = vi.spyOn(disk, "txn");
+  const range = vi.spyOn(disk, "range");
+  await Promise.all(Array.from({ length: 100 }, (_, at) => ask(`c${at}`, undefined, "large")));
+  expect(Math.max(...txn.mock.calls.map(([{ success }]) => success.length))).toBe(changesPerCommit);
+  expect(range).not.toHaveBeenCalled();
+});
+
+test("the error of a failing journal has its cause and a fix", async () => {
+  await ask("c1");
+  journalFails = true;
+  await expect(ask("c2")).rejects.toThrow("no address was assigned (EIO); check the disk");
 });

@@ -120,3 +120,13 @@ test("an excluded range of half an IPv6 pool costs one step", () => {
   const pool = poolOf({ cidr: "fd00::/64", exclude: ["fd00::/65"] });
   expect(blocksFrom(pool, 0n).next().value).toBe("fd00::8000:0:0:0/122");
 });
+
+test("a network has at most eight pools", () => {
+  const define = (count: number) =>
+    defineNetwork(
+      { name: "web", pools: Array.from({ length: count }, (_, at) => ({ cidr: `10.${at}.0.0/16` })) },
+      1,
+    );
+  expect(define(8).pools).toHaveLength(8);
+  expect(() => define(9)).toThrow("give 1-8 pools");
+});

@@ -91,9 +91,17 @@ export function decide<T>(store: Store, action: string, attempt: () => Promise<D
     );
   return retry<T>({ attemptsMax, error }, async () => {
     const decision = await attempt();
-    if (decision.kind === "again") return again;
-    if (decision.kind === "answer") return decision.answer;
-    const { succeeded, revision } = await store.txn(decision.txn);
-    return succeeded ? decision.answer(revision) : again;
+    switch (decision.kind) {
+      case "again":
+        return again;
+      case "answer":
+        return decision.answer;
+      case "write": {
+        const { succeeded, revision } = await store.txn(decision.txn);
+        return succeeded ? decision.answer(revision) : again;
+      }
+      default:
+        return decision satisfies never;
+    }
   });
 }

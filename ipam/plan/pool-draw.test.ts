@@ -20,6 +20,11 @@ describe("drawPool()", () => {
     expect(drawPool(routes("0.0.0.0/0", "192.168.1.0/24"), first)).toBe("10.112.64.0/18");
   });
 
+  test("avoids the range of Alibaba's metadata service and Tailscale's name server", () => {
+    const used = routes("10.0.0.0/8", "172.16.0.0/12", "100.64.0.0/11", "100.96.0.0/14");
+    expect(drawPool(used, first)).toBe("100.101.64.0/18");
+  });
+
   test("has hundreds of candidates, so that two fabrics rarely choose the same pool", () => {
     expect(choices().length).toBeGreaterThan(300);
   });

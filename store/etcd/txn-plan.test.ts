@@ -12,3 +12,9 @@ test("a transaction that only compares has a linearizable read, which is no resu
   ]);
   expect(answer(true, [], 1)).toEqual([]);
 });
+
+test("a transaction that writes a key twice first reads that key, and then writes it once", () => {
+  const put = { op: "put", key: "k", value: new Uint8Array() } as const;
+  const { request } = planTxn(new Keyspace("heddle/"), { success: [put, put] });
+  expect(request.success?.map((each) => each.request?.case)).toEqual(["requestRange", "requestPut"]);
+});

@@ -132,7 +132,8 @@ describe("GroupCommit", () => {
     submit("b", 3);
     await disk.answer("unknown");
     expect(log).toEqual(["reset", "fail a: STORE_AMBIGUOUS", "fail b: STORE_UNAVAILABLE"]);
-    expect(() => group.assertRoom()).toThrow(expect.objectContaining({ code: "STORE_UNAVAILABLE" }));
+    const refusal = { code: "STORE_UNAVAILABLE", fix: "check the disk and restart" };
+    expect(() => group.assertRoom()).toThrow(expect.objectContaining(refusal));
   });
 
   test("refuses jobs above the limit", async () => {

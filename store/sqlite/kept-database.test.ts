@@ -5,7 +5,10 @@ import { DatabaseSync } from "node:sqlite";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { testDirectory } from "../../test/fixtures/directory.ts";
 import { KeptDatabase } from "./kept-database.ts";
+import { readMarker } from "./move-marker.ts";
 import { SqliteStore } from "./sqlite-store.ts";
+
+const marker = { spec: "etcd:https://192.0.2.1:8504", move: "move" };
 
 async function start() {
   const path = join(testDirectory(), "data", "store.sqlite");
@@ -102,6 +105,55 @@ test.each([
     expect(readdirSync(dirname(path))).toEqual(["store.sqlite", "store.sqlite-wal"]);
     kept.close();
   }
+});
+
+test("a commit returns only when the files have it, although they vanish after the last check", async () => {
+  const path = join(testDirectory(), "data", "store.sqlite");
+  const kept = new KeptDatabase({ path, newId: "id", fileBytesMax: 2 ** 30, isEarlierCopy: false }, () => {});
+  onTestFinished(() => kept.close());
+  rmSync(dirname(path), { recursive: true });
+  kept.commit({ deletes: [], puts: [], leasesGranted: [], leasesEnded: [], revision: 7 });
+  expect(await afterCrash(path)).toEqual({ id: "id", keys: [] });
+});
+
+test("a repair is reported once, a replaced file is refused with its fix, and a closed file can be opened again", () => {
+  const options = {
+    path: join(testDirectory(), "store.sqlite"),
+    newId: "id",
+    fileBytesMax: 2 ** 30,
+    isEarlierCopy: false,
+  };
+  const onRestored = vi.fn();
+  const kept = new KeptDatabase(options, onRestored);
+  rmSync(options.path);
+  for (let check = 0; check < 3; check++) kept.ensurePresent();
+  expect(onRestored).toHaveBeenCalledOnce();
+  kept.close();
+  const again = new KeptDatabase(options, onRestored);
+  onTestFinished(() => again.close());
+  rmSync(options.path);
+  writeFileSync(options.path, "other");
+  expect(() => again.ensurePresent()).toThrow("remove that file from the directory");
+});
+
+test("the marker of a move replaces even a file that was removed, and leaves no log", () => {
+  const path = join(testDirectory(), "store.sqlite");
+  const kept = new KeptDatabase({ path, newId: "id", fileBytesMax: 2 ** 30, isEarlierCopy: false }, () => {});
+  rmSync(path);
+  kept.retire(marker);
+  expect([readMarker(path), readdirSync(dirname(path))]).toMatchObject([marker, ["store.sqlite"]]);
+});
+
+test("a retired store takes no more writes, and counts as broken", async () => {
+  const { path, store, put } = await start();
+  const isBroken = () => (store as unknown as { broken: boolean }).broken;
+  expect(isBroken()).toBe(false);
+  await store.hold();
+  await store.retire(marker);
+  store.release();
+  await expect(put("later")).rejects.toMatchObject({ code: "STORE_UNAVAILABLE" });
+  expect([readMarker(path), isBroken()]).toMatchObject([marker, true]);
+  await store.close();
 });
 
 test("writes are refused while another file has the store's path, and the advice ends that", async () => {

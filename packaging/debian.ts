@@ -45,7 +45,7 @@ export async function buildDebian(
 /** Returns the file. */
 export function packDebian(directory: string, name: string, { output, fast }: PackageOptions): string {
   const file = join(output, name);
-  const compression = fast ? ["-Zgzip", "-z1"] : ["-Zxz", "-z6"];
+  const compression = fast ? ["-Zzstd", "-z1"] : ["-Zxz", "-z6"];
   runTool("dpkg-deb", ["--root-owner-group", ...compression, "--build", directory, file], "dpkg");
   return file;
 }

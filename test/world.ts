@@ -27,9 +27,13 @@ const hiddenFolders = [
 /**
  * A script for new network and mount namespaces. It brings up loopback, and mounts an empty /run, so that no program finds the
  * machine's sockets or leaves a file for a later one. Only the target of /etc/resolv.conf is copied, if it is there.
+ * From Linux 6.1 on, the namespaces below get their own tables of TCP sockets, of the size that a host with 4 GB has. To list the
+ * sockets of a namespace, the kernel would otherwise walk the table of the whole machine.
  */
 export const settleNamespaces = `
 ip link set lo up
+table=/proc/sys/net/ipv4/tcp_child_ehash_entries
+[ ! -w $table ] || echo 32768 >$table
 conf=$(readlink -m /etc/resolv.conf)
 case $conf in /run/*) servers=$(cat "$conf" 2>/dev/null || true) ;; esac
 mount -t tmpfs -o mode=755 tmpfs /run

@@ -373,7 +373,10 @@ test("a gateway without peers has no namespace, and a purge of one with peers le
   expect(fabric.peer("rm", "laptop").status).toBe(0);
   await allApplied(other);
   expect(existsSync(namespace)).toBe(false);
-  expect(gateway.snapshot().filter((line) => line.includes("hdpeers"))).toEqual([]);
+  // Every node has this rule of the fence, so that it is in place before the link.
+  expect(gateway.snapshot().filter((line) => line.includes("hdpeers"))).toEqual([
+    expect.stringMatching(/^oifname "hdpeers" .* goto refuse$/),
+  ]);
   expect(componentOf(gateway, "peers")).toBeUndefined();
 
   await reaches(fabric.add("laptop", "demo").place, far.addresses);

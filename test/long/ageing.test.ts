@@ -60,7 +60,7 @@ test("a week passes, and half of all stream ids, without a failed request, strea
     await expect.poll(() => [...failures(), ...missing()], poll).toEqual([]);
   };
   const pings = new PingStream("the encrypted network", near.container, far.ipv4);
-  const connections = () => fabrics.logs().match(/"(?:dis)?connected"/g)?.length;
+  const connections = () => fabrics.logs().match(/"msg":"(?:dis)?connected"/g)?.length;
   const socketsOf = (host: Host): readonly string[] => {
     const filter = ["state", "established", "dst", `${fabrics.h1.address}:8502`];
     return host.run(["ss", "-Htn", ...filter]).match(/[\d.]+:\d+(?= +[\d.]+:8502)/g) ?? [];

@@ -115,16 +115,21 @@ export class Host {
   }
 }
 
-/** Drops the elements of the nftables sets that record refused packets. */
+/**
+ * Drops the elements of the nftables sets that record refused packets.
+ * Also removes the rest of the node lease, which each renewal changes.
+ */
 export function withoutRecords(ruleset: string): string {
-  return ruleset.replaceAll(/(set record_\w+ \{[^{}]*?)\s*elements = \{[^}]*\}/g, "$1");
+  return ruleset
+    .replaceAll(/(set record_\w+ \{[^{}]*?)\s*elements = \{[^}]*\}/g, "$1")
+    .replace(/(?<=\b(?:ip6?|arp)) timeout \S+/g, "");
 }
 
 /** Drops volatile values: lifetimes, timers, counters. */
 function withoutCounters(line: string): string {
   return line
     .replace(/packets \d+ bytes \d+/g, "")
-    .replace(/(valid_lft|preferred_lft|expires|(?<=\b(?:ip6?|arp) )timeout) \S+/g, "")
+    .replace(/(valid_lft|preferred_lft|expires) \S+/g, "")
     .replace(/\s+/g, " ")
     .trim();
 }

@@ -7,6 +7,7 @@ import type {
   RegistryReads,
   RegistryWrites,
   SnapshotRecord,
+  Tenants,
 } from "../registry/index.ts";
 import type { RightsSource, ServerAcl } from "./access/access.ts";
 import type { AgentBackend, SelfInfo } from "./agent/agent-backend.ts";
@@ -38,6 +39,8 @@ export interface ApiOptions {
   readonly featureOperations?: readonly Operation[];
   /** Returns the rights of a request's token in this process; absent: the server decides. */
   readonly rightsOf?: RightsSource;
+  /** Set on agents: returns the tenants of the fabric, as the same object until one changes. */
+  readonly tenants?: () => Tenants;
   /** Time without events after which an event stream sends a heartbeat. */
   readonly heartbeatEveryMs?: number;
   /** Set on agents. */

@@ -120,6 +120,7 @@ describe("/v1/heddle", () => {
       calls.push(spec);
       return network;
     },
+    drawPools: async () => [],
     updateNetwork: async () => network,
     deleteNetwork: async (name, options) => {
       calls.push([name, options]);

@@ -220,9 +220,18 @@ function contextOf(
   };
 }
 
-function rightsSourceOf({ rightsOf, server }: ApiOptions): RightsSource {
+function rightsSourceOf({ rightsOf, server, tenants }: ApiOptions): RightsSource {
   const acl = server?.acl;
-  return rightsOf ?? (acl ? (secret) => acl.rights.of(secret) : everybody);
+  const source = rightsOf ?? (acl ? (secret: string) => acl.rights.of(secret) : everybody);
+  if (source === everybody) return everybody;
+  const confine = (rights: Rights) => {
+    const known = server?.registry.acl.tenants ?? tenants?.();
+    return known ? rights.among(known) : rights;
+  };
+  return (secret) => {
+    const rights = source(secret);
+    return rights instanceof Promise ? rights.then(confine) : confine(rights);
+  };
 }
 
 async function refuseWithoutServer(): Promise<never> {

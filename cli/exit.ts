@@ -86,7 +86,8 @@ function missingRightFix({ code, message }: FabricError): string | undefined {
   // A Consul that serves as the store refuses Heddle's own token in the same words.
   if (code !== "REGISTRY_PERMISSION_DENIED" && code !== "API_RESPONSE") return undefined;
   const access = /lacks permission '\w+:(\w+)'/.exec(message)?.[1];
-  if (access === undefined) return undefined;
+  // The refusal of a tenant's token names its own fix.
+  if (access === undefined || /; tenant \w+ (?:uses|leaves) /.test(message)) return undefined;
   const policy = access === "read" ? "builtin/global-read-only" : "global-management";
   return `set HEDDLE_TOKEN to a token with this right; root on a server's host creates one with \`heddle acl token create --policy ${policy} --ttl 8h --http unix:/run/heddle/server.sock\``;
 }

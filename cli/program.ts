@@ -35,6 +35,7 @@ import { defineService } from "./definitions/service.ts";
 import { defineSetup } from "./definitions/setup.ts";
 import { defineSnapshot } from "./definitions/snapshot.ts";
 import { defineStatus } from "./definitions/status.ts";
+import { defineTenant } from "./definitions/tenant.ts";
 import { defineToken } from "./definitions/token.ts";
 import { defineTrace } from "./definitions/trace.ts";
 import { defineVersion } from "./definitions/version.ts";
@@ -110,7 +111,15 @@ const groups: Readonly<Record<string, readonly Definition[]>> = {
     defineEvent,
   ],
   "Declarations:": [defineDeclaration, defineWait],
-  "Machines and access:": [defineNode, defineForget, defineLease, defineToken, defineAcl, defineCa],
+  "Machines and access:": [
+    defineNode,
+    defineForget,
+    defineLease,
+    defineTenant,
+    defineToken,
+    defineAcl,
+    defineCa,
+  ],
   "Backup and recovery:": [defineSnapshot, defineRecover],
   "Other datacenters:": [defineLink, defineExport],
   "Container runtimes:": [defineDocker, defineCni, defineNetavark, defineKubernetes],

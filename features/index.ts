@@ -22,6 +22,7 @@ export type { Declaration } from "./sets/declaration/schema.ts";
 export { setLimits } from "./sets/limits.ts";
 export type { ImportedSet, PlanStep, SetPlan, SetRequest, SetSummary } from "./sets/shapes.ts";
 export { loadParts, startAgent, startServer, startUp } from "./start.ts";
+export type { Holdings, NewTenant, QuotaChanges, Tenant } from "./tenants/shapes.ts";
 
 /** Loads the schema of declarations, which only the commands for sets need. */
 export const loadDeclarations = () => import("./sets/declaration/index.ts");

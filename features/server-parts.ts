@@ -44,6 +44,7 @@ import { peersPart } from "./peers/server/part.ts";
 import { policyPart } from "./policy/server/part.ts";
 import { announcementsPart, publicAddressesPart } from "./public-addresses/server/part.ts";
 import { setsPart } from "./sets/part.ts";
+import { tenantsPart } from "./tenants/server/part.ts";
 
 export const serverParts: readonly ServerPart[] = [
   machinePart,
@@ -77,6 +78,7 @@ export const serverParts: readonly ServerPart[] = [
   encryptionPart,
   leaseLengthsPart,
   peersPart,
+  tenantsPart,
   setsPart,
   // Collects the hooks `backends` and `operations` of the parts above.
   apiPart,

@@ -43,7 +43,7 @@ export {
   reservedRanges,
 } from "./plan/network.ts";
 export type { LabelChanges } from "./plan/network-labels.ts";
-export { drawPool, isDefaultRoute, type UsedRange, usesOf } from "./plan/pool-draw.ts";
+export { drawPool, isDefaultRoute, poolCandidates, type UsedRange, usesOf } from "./plan/pool-draw.ts";
 export { isUsable } from "./plan/pool-layout.ts";
 export { ipamKeys } from "./plan/records.ts";
 export { type RoutedClients, routedClientSettings, routedClientsOf } from "./plan/routed-clients.ts";

@@ -73,3 +73,12 @@ export {
 export const loadPolicyReader = () => import("./read-policies.ts");
 export const loadPolicyWriter = () => import("./describe-policy.ts");
 export const loadMistakeFinder = () => import("./explain-mistake.ts");
+export {
+  nameInTenant,
+  type TenantNames,
+  tenantLabel,
+  tenantNameGrammar,
+  tenantOfKey,
+  tenantOfName,
+  tenantOfNetwork,
+} from "./tenant.ts";

@@ -120,6 +120,7 @@ const sessionSchema = z.object({
   serviceChecks: texts,
   legacyChecks: z.array(z.string()).exactOptional(),
   lease: z.string().exactOptional(),
+  tenant: z.string().exactOptional(),
   ending: z.boolean().default(false),
 });
 

@@ -16,6 +16,7 @@ export {
   type BindingRuleEntry,
   bindTypes,
   type Grants,
+  noGrants,
   type PolicyEntry,
   type RoleEntry,
   type TokenEntry,
@@ -34,7 +35,20 @@ export {
 } from "./acl/subjects.ts";
 export type { TableWriter } from "./acl/table-writer.ts";
 export { policyTemplate, policyTemplates, syntheticPolicy } from "./acl/templates.ts";
-export { expandToken, isValidToken, TokenRights, unknownSecret } from "./acl/token-rights.ts";
+export {
+  assertQuota,
+  knownTenant,
+  type QuotaName,
+  quotaNames,
+  quotaOf,
+  readTenant,
+  type TenantRecord,
+  type Tenants,
+  tenantQuotas,
+  tenantsPrefix,
+} from "./acl/tenant-record.ts";
+export { tenantTemplate } from "./acl/tenant-rules.ts";
+export { expandToken, isValidToken, TokenRights, tenantUses, unknownSecret } from "./acl/token-rights.ts";
 export { type AgentDelta, AgentState } from "./agent/agent-state.ts";
 export {
   type AgentLimits,
@@ -84,6 +98,8 @@ export {
   checkKey,
   clusterPoliciesPrefix,
   declaredSetsPrefix,
+  eventKey,
+  historyPrefix,
   kvPrefix,
   liveKey,
   livePrefix,

@@ -9,7 +9,7 @@ import { rightsCachedMax } from "./acl/token-rights.ts";
 import { writesBytesMax, writesPerTxnMax } from "./catalog/catalog-writer.ts";
 import { changeBytesMax, changesMax } from "./change/change-log.ts";
 import { segmentBytesMax, segmentsPerNodeMax } from "./coordinate/coordinate-writer.ts";
-import { eventPayloadBytesMax, eventsMax, eventTextBytesMax } from "./event/event-writer.ts";
+import { eventPayloadBytesMax, eventsMax, eventTextBytesMax, tenantEventsMax } from "./event/event-writer.ts";
 import { endsInFlightMax } from "./expiry-worker.ts";
 import {
   historyAgeDefaultMs,
@@ -98,6 +98,7 @@ export const registryLimits = {
   segmentsPerNodeMax,
   segmentBytesMax,
   eventsMax,
+  tenantEventsMax,
   eventPayloadBytesMax,
   eventTextBytesMax,
   sessionsMax,

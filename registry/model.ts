@@ -174,6 +174,8 @@ export interface SessionRecord {
   readonly legacyChecks?: readonly string[];
   /** Lease of the store; when nobody renews it, the store deletes `session-ttl/<id>`. Absent without TTL. */
   readonly lease?: string;
+  /** The tenant whose token created it. */
+  readonly tenant?: string;
   /** An ending session cannot lock further keys. It is deleted when its last key is released. */
   readonly ending: boolean;
 }

@@ -61,8 +61,8 @@ export interface RegistryStatus extends StoreContact {
 
 export interface RegistryReads {
   readonly datacenter: string;
-  /** Approximate size of all keys in the store. */
-  readonly kvUse: { readonly bytes: number };
+  /** Approximate size of all keys in the store, and of those in a top folder, such as a tenant's. */
+  readonly kvUse: { readonly bytes: number; bytesIn(folder: string): number };
   /** Last applied store revision; at least 1. */
   readonly index: number;
   /** Resolves when the revision is applied, so that clients read their own writes. Rejects with the signal's reason. */

@@ -55,7 +55,7 @@ export function guardedAgent(agent: AgentBackend, node: string, rights: Rights):
   };
   return {
     get hasFiltered() {
-      return hasFiltered;
+      return hasFiltered && !rights.isConfined;
     },
     service(id) {
       const registered = open.service(id);

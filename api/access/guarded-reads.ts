@@ -75,9 +75,9 @@ export class GuardedReads implements ContentReads {
     this.#rights = rights;
   }
 
-  /** Whether entries have been omitted since this view was created. */
+  /** Whether entries have been omitted since this view was created. False if that could reveal a tenant. */
   get hasFiltered(): boolean {
-    return this.#hasFiltered;
+    return this.#hasFiltered && !this.#rights.isConfined;
   }
 
   get datacenter(): string {
@@ -232,7 +232,9 @@ export class GuardedReads implements ContentReads {
 
   /** Executing a query requires only the right to read its service. */
   resolveQuery(nameOrId: string): QueryEntry | undefined {
-    return this.#registry.resolveQuery(nameOrId);
+    if (this.#rights.hides("query", nameOrId)) return undefined;
+    const query = this.#registry.resolveQuery(nameOrId);
+    return query && this.#rights.hides("query", query.name) ? undefined : query;
   }
 
   coordinates(): readonly CoordinateEntry[] {
@@ -244,6 +246,7 @@ export class GuardedReads implements ContentReads {
   }
 
   #readable(query: QueryEntry | undefined): QueryEntry | undefined {
+    if (query && this.#rights.hides("query", query.name)) return undefined;
     if (query && isNamed(query)) this.#rights.assert("query", query.name, "read");
     return query;
   }
@@ -260,7 +263,10 @@ export class GuardedReads implements ContentReads {
   }
 
   #sessions(all: readonly SessionEntry[]): readonly SessionEntry[] {
-    return this.#only(all, ({ node }) => this.#rights.allows("session", node, "read"));
+    return this.#only(
+      all,
+      ({ node, tenant }) => this.#rights.seesTenant(tenant) && this.#rights.allows("session", node, "read"),
+    );
   }
 
   #seesNode(name: string): boolean {

@@ -11,6 +11,7 @@ import {
 } from "../../registry/index.ts";
 import { isNamed } from "./guarded-reads.ts";
 import { assertTxn } from "./guarded-txn.ts";
+import { assertMayKeepHistory, assertQueryOfTenant, sessionOfTenant } from "./tenant-guards.ts";
 
 export type ApiWrites = Pick<
   RegistryWrites,
@@ -40,13 +41,15 @@ type Query = Parameters<RegistryWrites["createQuery"]>[0];
 export function guardedWrites(writer: RegistryWrites, registry: RegistryReads, rights: Rights): ApiWrites {
   const assertSession = (id: string) => {
     const session = registry.session(id);
+    if (session && !rights.seesTenant(session.tenant)) throw rights.denied("session", "", "write");
     if (session) rights.assert("session", session.node, "write");
   };
   const assertKeysUnder = (prefix: string) => {
     if (!rights.allowsWritingUnder(prefix)) throw rights.denied("key", prefix, "write");
   };
-  const assertQuery = (query: Pick<Query, "name" | "template"> | undefined) => {
+  const assertQuery = (query: Pick<Query, "name" | "template"> | undefined, isNew = false) => {
     if (query && isNamed(query)) rights.assert("query", query.name, "write");
+    if (query) assertQueryOfTenant(query, isNew, registry, rights);
   };
   return {
     async kvPut(key, value, options) {
@@ -63,6 +66,7 @@ export function guardedWrites(writer: RegistryWrites, registry: RegistryReads, r
     },
     async putHistoryRule(rule) {
       assertKeysUnder(rule.prefix);
+      assertMayKeepHistory(rights);
       return writer.putHistoryRule(rule);
     },
     async deleteHistoryRule(prefix) {
@@ -73,11 +77,12 @@ export function guardedWrites(writer: RegistryWrites, registry: RegistryReads, r
     staleTxn: (operations) => writer.staleTxn(operations, () => assertTxn(operations, registry, rights)),
     async createSession(spec) {
       rights.assert("session", catalogNodeName(registry, spec.node), "write");
-      return writer.createSession(spec);
+      return writer.createSession(sessionOfTenant(spec, registry, rights));
     },
     async createSessionIf(spec, onlyIf) {
       const isAllowed = rights.allows("session", catalogNodeName(registry, spec.node), "write");
-      return isAllowed ? writer.createSessionIf(spec, onlyIf) : undefined;
+      // The checks of a tenant need confirmed memory.
+      return isAllowed && !rights.isConfined ? writer.createSessionIf(spec, onlyIf) : undefined;
     },
     async renewSession(id) {
       assertSession(id);
@@ -88,7 +93,7 @@ export function guardedWrites(writer: RegistryWrites, registry: RegistryReads, r
       return writer.endSession(id);
     },
     async createQuery(query) {
-      assertQuery(query);
+      assertQuery(query, true);
       return writer.createQuery(query);
     },
     async updateQuery(id, query) {

@@ -32,7 +32,8 @@ const dnsForm = /^(?:.*\.)?_?([^.]+)\.(?:service|virtual|connect)\./i;
 const srvForm = /^_([^.]+)\._[^.]+\./;
 
 export function readsEveryService(rights: Rights): boolean {
-  const rules = rights.spec.rules.filter(({ resource }) => resource === "service");
+  if (rights.isConfined) return false;
+  const rules = rights.rules.filter(({ resource }) => resource === "service");
   const hasDefault =
     rights.spec.defaultAccess !== "deny" ||
     rules.some(({ match, name }) => match === "prefix" && name === "");

@@ -89,6 +89,8 @@ function samples({ name, session, query, accessor, policy }: Entries): Record<st
     "/v1/heddle/relays": { body: { allowed: [] } },
     "/v1/heddle/restore": { query: `?key=${name}`, body: emptyBackup },
     "/v1/heddle/revocations": { body: { node: "n1" } },
+    "/v1/heddle/tenants": { body: { name } },
+    "/v1/heddle/tenants/*": { body: { quotas: {} } },
     "/v1/heddle/trace": { body: { from: "a", to: "b" } },
     "/v1/heddle/watch/checks/*": node,
     "/v1/heddle/watch/nodes/*": node,

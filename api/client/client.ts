@@ -87,8 +87,9 @@ export class ApiClient {
     return this.json("GET", "/v1/heddle/networks");
   }
 
-  createNetwork(spec: NetworkSpec): Promise<NetworkRecord> {
-    return this.json("POST", "/v1/heddle/networks", spec);
+  /** The server draws the pools if the spec has none. */
+  createNetwork({ pools, ...spec }: NetworkSpec): Promise<NetworkRecord> {
+    return this.json("POST", "/v1/heddle/networks", { ...spec, ...(pools.length > 0 && { pools }) });
   }
 
   labelNetwork(name: string, labels: LabelChanges): Promise<NetworkRecord> {

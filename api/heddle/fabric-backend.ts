@@ -3,6 +3,7 @@
  * own state.
  */
 
+import type { Cidr } from "../../base/addr/index.ts";
 import type { ExplainQuestion, Explanation } from "../../dns/index.ts";
 import type { NetworkChanges, NetworkRecord, NetworkSpec, PoolUse } from "../../ipam/index.ts";
 import type { SnapshotRecord } from "../../registry/index.ts";
@@ -25,7 +26,9 @@ export interface CountedPool extends PoolUse {
 /** Address plan and fabric nodes; present on servers. */
 export interface FabricBackend {
   networks(): Promise<readonly NetworkRecord[]>;
-  /** @throws IPAM_NETWORK_INVALID, IPAM_NETWORK_EXISTS */
+  /** Returns free pools for a network, which overlap none of `avoided` either. @throws IPAM_POOL_EXHAUSTED */
+  drawPools(network: string, avoided?: readonly Cidr[]): Promise<readonly Cidr[]>;
+  /** Draws the pools if the spec has none. @throws IPAM_NETWORK_INVALID, IPAM_NETWORK_EXISTS, TENANT_NOT_FOUND */
   createNetwork(spec: NetworkSpec): Promise<NetworkRecord>;
   /** @throws IPAM_NETWORK_NOT_FOUND, IPAM_NETWORK_INVALID */
   updateNetwork(name: string, changes: NetworkChanges): Promise<NetworkRecord>;

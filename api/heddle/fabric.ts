@@ -140,10 +140,11 @@ export function fabricOperations(fabric: FabricBackend): readonly Operation[] {
       needs: "operator:write",
       method: "POST",
       path: "/v1/heddle/networks",
-      summary: "Creates a network.",
-      body: networkSpec,
+      summary: "Creates a network. Without `pools`, it gets an IPv4 and an IPv6 pool that no node uses.",
+      body: networkSpec.partial({ pools: true }),
       answers: { 201: { description: "The network.", schema: network } },
-      handle: async (call, { body }) => json(call, await fabric.createNetwork(body), {}, 201),
+      handle: async (call, { body: { pools = [], ...spec } }) =>
+        json(call, await fabric.createNetwork({ ...spec, pools }), {}, 201),
     }),
     operation({
       id: "updateNetwork",

@@ -44,9 +44,10 @@ export interface Operation {
 
 /**
  * Rights that the token needs: none (`open`); those that the guarded registry checks for each entry (`guarded`); or a
- * right over the fabric or over the responding process.
+ * right over the fabric or over the responding process. `tenant:…` is that right over the fabric, or the token of a
+ * tenant, for which the handler must then leave out everything that is not the tenant's.
  */
-export type Needs = "open" | "guarded" | `${"operator" | "agent"}:${"read" | "write"}`;
+export type Needs = "open" | "guarded" | `${"operator" | "tenant" | "agent"}:${"read" | "write"}`;
 
 interface Spec<Query extends z.ZodObject, Body extends z.ZodType | "bytes">
   extends Omit<Operation, "query" | "body" | "handle"> {
@@ -96,6 +97,11 @@ function assertNeeds(call: Call, needs: Needs): void {
       return;
     case "operator:write":
       call.rights().assert("operator", "", "write");
+      return;
+    case "tenant:read":
+    case "tenant:write":
+      if (call.rights().tenant === undefined)
+        call.rights().assert("operator", "", needs === "tenant:read" ? "read" : "write");
       return;
     case "agent:read":
       call.rights().assert("agent", call.node, "read");

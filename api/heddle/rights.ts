@@ -23,6 +23,7 @@ const rightsShape = z
     accessor: z.string().describe("Accessor ID of the token; empty for the anonymous token."),
     defaultAccess: z.enum(["deny", "write"]).describe("Access where no rule applies."),
     rules: z.array(rule),
+    tenant: z.string().exactOptional().describe("The tenant whose token it is. Its rights add to the rules."),
     expiresAtMs: z.number().exactOptional().describe("Unix time in milliseconds at which the token expires."),
     createdAtMs: z
       .number()

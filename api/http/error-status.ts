@@ -100,6 +100,12 @@ const statusOfCode: Partial<Record<ErrorCode, number>> = {
   SET_NOT_FOUND: 404,
   SET_PLAN_OUTDATED: 409,
   STORE_LIMIT: 413,
+  TENANT_EXISTS: 409,
+  TENANT_IN_USE: 409,
+  TENANT_INVALID: 400,
+  TENANT_NAMES_TAKEN: 409,
+  TENANT_NOT_FOUND: 404,
+  TENANT_QUOTA: 429,
 };
 
 /** Consul uses 500 for these errors, but the request caused them, so they do not belong in the log. */

@@ -28,6 +28,7 @@ import { registryCodes } from "./codes/registry.ts";
 import { renderCodes } from "./codes/render.ts";
 import { setCodes } from "./codes/set.ts";
 import { storeCodes } from "./codes/store.ts";
+import { tenantCodes } from "./codes/tenant.ts";
 
 export const errorCodes = [
   ...addrCodes,
@@ -54,6 +55,7 @@ export const errorCodes = [
   ...renderCodes,
   ...setCodes,
   ...storeCodes,
+  ...tenantCodes,
 ] as const;
 
 export type ErrorCode = (typeof errorCodes)[number];

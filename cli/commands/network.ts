@@ -6,7 +6,7 @@ import { count } from "../../base/text/index.ts";
 import { poolWarnings } from "../../daemon/index.ts";
 import type { NetworkRecord, NetworkSpec, RoutedClients } from "../../ipam/index.ts";
 import { type BackendName, backendOf } from "../../overlay/index.ts";
-import { isLabelKey, type Labels } from "../../policy/index.ts";
+import { isLabelKey, type Labels, tenantLabel } from "../../policy/index.ts";
 import { connect } from "../connection.ts";
 import { keyValues } from "../key-values.ts";
 import { type RemoteOptions, wholeNumber } from "../options.ts";
@@ -19,7 +19,7 @@ interface PoolOptions {
 }
 
 interface CreateOptions extends RemoteOptions, PoolOptions {
-  readonly pool: readonly string[];
+  readonly tenant?: string;
   readonly backend?: BackendName;
   readonly mtu?: string;
   readonly masquerade: boolean;
@@ -32,7 +32,7 @@ interface CreateOptions extends RemoteOptions, PoolOptions {
 }
 
 export async function create(name: string, options: CreateOptions): Promise<void> {
-  const warnings = options.http === undefined ? poolWarnings(options.pool) : [];
+  const warnings = options.http === undefined ? poolWarnings(options.pool ?? []) : [];
   const network = await connect(options).createNetwork(specOf(name, options));
   for (const warning of warnings) process.stderr.write(`heddle: ${printable(warning)}\n`);
   print(options, network, () => `created network ${network.name}: ${showPools(network)}`);
@@ -143,7 +143,8 @@ function specOf(
     routedClients,
     advertise,
     encrypt,
-    label,
+    label = [],
+    tenant,
     ...rest
   }: CreateOptions,
 ): NetworkSpec {
@@ -153,6 +154,7 @@ function specOf(
       `create network ${JSON.stringify(name)}: backend ${backend} does not encrypt; omit --backend or --encrypt`,
     );
   }
+  const labels = { ...keyValues("--label", label), ...(tenant !== undefined && { [tenantLabel]: tenant }) };
   return {
     name,
     pools: poolSpecs(`create network ${JSON.stringify(name)}`, rest),
@@ -163,7 +165,7 @@ function specOf(
     ...(separate && { separate }),
     ...(routedClients && { routedClients }),
     ...(advertise && { advertise }),
-    ...(label && { labels: keyValues("--label", label) }),
+    ...(Object.keys(labels).length > 0 && { labels }),
     ...(mtu !== undefined && { mtu: wholeNumber("--mtu", mtu, 1, 65_535) }),
   };
 }

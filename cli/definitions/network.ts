@@ -28,6 +28,7 @@ export function defineNetwork(program: Command): void {
       network,
       "create",
       "create a network",
+      "heddle network create shop",
       "heddle network create shop --pool 10.20.0.0/16",
       "heddle network create shop --pool 10.20.0.0/16 fd00:20::/48 --policy open",
       "heddle network create shop --pool 10.20.0.0/16 --advertise",
@@ -36,7 +37,14 @@ export function defineNetwork(program: Command): void {
     ),
   )
     .argument("<name>", "name of the network")
-    .requiredOption("--pool <cidr...>", "address pools (IPv4, IPv6 or both)")
+    .option(
+      "--pool <cidr...>",
+      "address pools, of IPv4, IPv6 or both (default: one of each that no node uses)",
+    )
+    .option(
+      "--tenant <name>",
+      "create a further network of this tenant; its name is TENANT or begins with TENANT-",
+    )
     .addOption(
       new Option(
         "--backend <name>",

@@ -11,6 +11,7 @@ import {
   type NetworkPolicy,
   peerGroupsOf,
   spansKinds,
+  tenantOfNetwork,
   usesDomainNames,
 } from "../../policy/index.ts";
 import { isPublic, type NodeRecord } from "../../registry/index.ts";
@@ -31,6 +32,7 @@ export interface FabricUse {
   readonly hasEphemeralTokens?: boolean;
   readonly encryptsPublicPaths?: boolean;
   readonly hasLeaseLengths?: boolean;
+  readonly hasTenants?: boolean;
 }
 
 interface Feature {
@@ -129,6 +131,12 @@ const features = {
     title: "networks that are closed to routed clients",
     since: "0.9.0",
     isUsed: (use) => use.networks?.some(({ routedClients }) => routedClients === "closed"),
+  },
+  tenants: {
+    title: "tenants",
+    since: "0.9.0",
+    isUsed: (use) =>
+      use.hasTenants || use.networks?.some((network) => tenantOfNetwork(network) !== undefined),
   },
   flows: { title: "flows", since: "0.4.0" },
 } as const satisfies Readonly<Record<string, Feature>>;

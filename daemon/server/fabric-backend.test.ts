@@ -16,7 +16,14 @@ test.each([false, true])(
     const writer = new RegistryWriter({ store, registry, clock });
     const pools = new PoolAuthority(store, clock, { liveKeyOf: liveKey });
     const issuer = { forget: vi.fn(async () => {}), validUntilMs: async () => undefined };
-    const backend = fabricBackend(pools, registry, writer, issuer, { share: () => undefined });
+    const backend = fabricBackend(
+      pools,
+      registry,
+      writer,
+      issuer,
+      { share: () => undefined },
+      { ask: async () => new Map() },
+    );
     const { fabric: _, ...external } = nodeRecord("db");
     await writer.upsertNode(external);
     await writer.upsertNode(nodeRecord("s2"));

@@ -2,12 +2,21 @@
 import { type FabricBackend, nodeOf } from "../../api/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import type { CertificateIssuer } from "../../control/index.ts";
-import { changeNetwork, defineNetwork, type PoolAuthority } from "../../ipam/index.ts";
-import { fabricNodeName, type RegistryReads, type RegistryWrites } from "../../registry/index.ts";
+import { changeNetwork, defineNetwork, type NetworkSpec, type PoolAuthority } from "../../ipam/index.ts";
+import { tenantOfNetwork } from "../../policy/index.ts";
+import {
+  fabricNodeName,
+  knownTenant,
+  type RegistryReads,
+  type RegistryWrites,
+} from "../../registry/index.ts";
+import type { PoolSources } from "./addresses/free-pools.ts";
 import { countPool } from "./addresses/pool-counts.ts";
 import { assertFabricOffers } from "./releases.ts";
 import type { NodeReports } from "./reports/node-reports.ts";
 import { assertNoServiceRange } from "./service-ranges.ts";
+
+const drawsMax = 8;
 
 export function fabricBackend(
   pools: PoolAuthority,
@@ -15,18 +24,42 @@ export function fabricBackend(
   writer: RegistryWrites,
   issuer: Pick<CertificateIssuer, "forget" | "validUntilMs">,
   reports: Pick<NodeReports, "share">,
+  questions: PoolSources["questions"],
 ): FabricBackend {
+  const drawPools: FabricBackend["drawPools"] = async (network, avoided) =>
+    (await import("./addresses/free-pools.ts")).drawFreePools(
+      { pools, registry, questions },
+      network,
+      avoided,
+    );
+  const create = (spec: NetworkSpec) => {
+    const action = `create network "${spec.name}"`;
+    assertNoServiceRange(
+      defineNetwork(spec, 0),
+      registry.serviceRanges,
+      "create",
+      registry.publicAddresses.ranges,
+    );
+    assertFabricOffers(registry, action, { networks: [spec] });
+    const tenant = tenantOfNetwork(spec);
+    if (tenant !== undefined) knownTenant(action, tenant, registry.acl.tenants);
+    return pools.createNetwork(spec);
+  };
   return {
     networks: () => pools.networks(),
+    drawPools,
     async createNetwork(spec) {
-      assertNoServiceRange(
-        defineNetwork(spec, 0),
-        registry.serviceRanges,
-        "create",
-        registry.publicAddresses.ranges,
-      );
-      assertFabricOffers(registry, `create network "${spec.name}"`, { networks: [spec] });
-      return pools.createNetwork(spec);
+      if (spec.pools.length > 0) return create(spec);
+      for (let attempt = 1; ; attempt++) {
+        const drawn = (await drawPools(spec.name)).map((cidr) => ({ cidr }));
+        try {
+          return await create({ ...spec, pools: drawn });
+        } catch (error) {
+          // A concurrent request has drawn the same range.
+          const isTaken = isFabricError(error, "IPAM_NETWORK_INVALID") && "otherPool" in error.details;
+          if (!isTaken || attempt === drawsMax) throw error;
+        }
+      }
     },
     async updateNetwork(name, changes) {
       const labels = Object.fromEntries(

@@ -16,7 +16,7 @@ import {
   type PoolService,
 } from "../../control/index.ts";
 import type { PoolAuthority } from "../../ipam/index.ts";
-import { policyOf } from "../../policy/index.ts";
+import { policyOf, tenantOfNetwork } from "../../policy/index.ts";
 import {
   encryptionKey,
   hasPublicAddress,
@@ -52,16 +52,20 @@ export function assertFabricOffers(registry: RegistryReads, action: string, use:
 }
 
 /**
- * Gives a node no address in a network whose backend it lacks. Such a node may join after the network was created, and
- * its containers would send the packets of an encrypted network in clear.
+ * Gives a node no address in a network whose backend it lacks, nor in a tenant's if it lacks tenants. Such a node may join
+ * after the network was created. It would send the packets of an encrypted network in clear, or mix the names of tenants.
  */
 export function guardedPools(pools: PoolAuthority, registry: RegistryReads): PoolService {
   const assertCarries = async (name: string, network: string) => {
     const node = registry.node(name);
     const release = node?.fabric?.release;
     if (!release || capabilities.every((capability) => offers(release, capability))) return;
-    const backend = (await pools.networks()).find((each) => each.name === network)?.backend;
-    const [shortfall] = backend ? findShortfalls({ networks: [{ backend }] }, membersOf([node])) : [];
+    const record = (await pools.networks()).find((each) => each.name === network);
+    const use = {
+      networks: record ? [{ backend: record.backend }] : [],
+      hasTenants: !!tenantOfNetwork(record),
+    };
+    const [shortfall] = findShortfalls(use, membersOf([node]));
     if (!shortfall) return;
     // An earlier agent reports any other code as a lost connection.
     throw new FabricError(
@@ -121,6 +125,7 @@ async function readUse({ registry, writer, pools, federation, store }: FabricPar
     hasPeers: gateways.items.length > 0,
     encryptsPublicPaths:
       encryption.items.length > 0 && registry.nodes().some(({ fabric }) => hasPublicAddress(fabric)),
+    hasTenants: registry.acl.tenants.size > 0,
     hasLinks: federation.linked().length > 0,
   };
 }

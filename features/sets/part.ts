@@ -56,6 +56,10 @@ export const setsPart = serverPart({
       if (mirror.records.size > 0 && api.registry.contact().following) await (await load()).restorer.check();
     };
     return {
+      declaredSets: {
+        list: async () => (await sets()).list(),
+        release: async (name) => (await sets()).release(name),
+      },
       operations: async () => (await import("./routes.ts")).setOperations(sets),
       async setOfPeer(peer) {
         const has = ({ section, name }: SetMember) => section === "peers" && name === peer;

@@ -5,6 +5,7 @@
  * - No two pools of the fabric overlap, so an address identifies one pool.
  * - No pool overlaps a range with a special meaning.
  * - A block fits into its pool.
+ * - A network belongs to the same tenant, or to none, for all its life. A tenant's network is separate and never open.
  *
  * The default block size is 64 addresses (/26, /122, like Calico), but at most a sixteenth of the pool, so that
  * nodes can share a small one: /24 → /28, /28 and smaller → single addresses. Small blocks cost more claims and
@@ -25,7 +26,7 @@ import {
   parseIp,
 } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import type { Labels } from "../../policy/index.ts";
+import { type Labels, tenantLabel, tenantOfNetwork } from "../../policy/index.ts";
 import { changeLabels, type LabelChanges } from "./network-labels.ts";
 import {
   firstGeneration,
@@ -140,6 +141,8 @@ export function defineNetwork(spec: NetworkSpec, createdAtMs: number): NetworkRe
   }
   const pools = spec.pools.map((pool) => definePool(pool, fail));
   assertDisjoint(pools, fail);
+  const tenant = tenantOfNetwork(spec);
+  if (tenant !== undefined) assertSuitsTenant(spec, tenant, fail);
   return {
     name: spec.name,
     pools,
@@ -148,7 +151,7 @@ export function defineNetwork(spec: NetworkSpec, createdAtMs: number): NetworkRe
     ...(spec.mtu === undefined ? {} : { mtu: spec.mtu }),
     masquerade: spec.masquerade ?? true,
     policy: spec.policy ?? "isolated",
-    ...(spec.separate && { separate: spec.separate }),
+    ...((spec.separate || tenant !== undefined) && { separate: true }),
     ...(spec.routedClients && spec.routedClients !== "auto" && { routedClients: spec.routedClients }),
     ...(spec.advertise && { advertise: spec.advertise }),
     ...(spec.labels && { labels: changeLabels({}, spec.labels, fail) }),
@@ -179,12 +182,28 @@ export function changeNetwork(network: NetworkRecord, changes: NetworkChanges): 
   const labels = changeLabels(network.labels ?? {}, changes.labels ?? {}, fail);
   const { separate: wasSeparate, ...kept } = withRoutedClients(network, changes.routedClients);
   const separate = changes.separate ?? wasSeparate;
+  const tenant = tenantOfNetwork(network);
+  if (labels[tenantLabel] !== tenant)
+    throw fail(`its label ${tenantLabel} cannot change; remove the network, and create it again`);
+  if (tenant !== undefined && changes.separate === false)
+    throw fail("the network of a tenant is always separate; omit --no-separate");
   return {
     ...kept,
     pools,
     ...(separate && { separate }),
     ...(!isDeepStrictEqual(labels, network.labels ?? {}) && { labels }),
   };
+}
+
+function assertSuitsTenant({ name, policy = "isolated" }: NetworkSpec, tenant: string, fail: Fail): void {
+  if (name !== tenant && !name.startsWith(`${tenant}-`))
+    throw fail(
+      `a network of tenant ${JSON.stringify(tenant)} has its name, or begins with it and a hyphen; rename it`,
+    );
+  if (policy !== "isolated" && policy !== "internal")
+    throw fail(
+      `the network of a tenant cannot be ${policy}; put common services into a network with --policy shared`,
+    );
 }
 
 function assertDisjoint(pools: readonly PoolRecord[], fail: Fail): void {

@@ -1,5 +1,5 @@
 /**
- * Chooses the first IPv4 pool of a new fabric so that it does not overlap addresses in use.
+ * Chooses an IPv4 pool so that it does not overlap addresses in use.
  *
  * Candidates are blocks of /18 (16,384 addresses, 256 nodes). A small pool is less likely to collide with hosts
  * behind the default route, which no host can list. There are about 400 candidates, so two fabrics rarely
@@ -35,6 +35,8 @@ const tiers: readonly (readonly Cidr[])[] = [
   // 100.100.0.0/16 contains Alibaba's metadata service and Tailscale's name server.
   blocksOf(100, 65, 126).filter((cidr) => !cidr.startsWith("100.100.")),
 ];
+
+export const poolCandidates: readonly Cidr[] = tiers.flat();
 
 /**
  * Returns a random free candidate of the first range that has one; undefined when all are in use. `random(n)`

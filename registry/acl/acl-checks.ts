@@ -4,6 +4,8 @@ import type { AclKind, AclRecords, Grants } from "./acl-model.ts";
 import type { AclReads } from "./acl-state.ts";
 import { parseRules } from "./parse-rules.ts";
 import { syntheticPolicies } from "./templates.ts";
+import { knownTenant } from "./tenant-record.ts";
+import { tenantTemplate } from "./tenant-rules.ts";
 
 export const aclLimits = {
   /** ACL tokens. */
@@ -26,7 +28,7 @@ export const aclLimits = {
   tokenLifetimeMaxMs: 3650 * 86_400_000,
 } as const;
 
-/** Each check throws REGISTRY_INVALID or REGISTRY_LIMIT. */
+/** Each check throws REGISTRY_INVALID, REGISTRY_LIMIT or TENANT_NOT_FOUND. */
 export const aclChecks: { readonly [Kind in AclKind]: (record: AclRecords[Kind], acl: AclReads) => void } = {
   tokens(token, acl) {
     assertGrants(token, acl, token.roles);
@@ -65,6 +67,12 @@ function assertGrants(grants: Grants, acl: AclReads, roles: readonly string[]): 
   if (nodeIdentities.some(({ datacenter }) => datacenter === ""))
     throw invalid("Node identity is missing the Datacenter field");
   syntheticPolicies(grants);
+  const [tenant, other] = new Set(
+    templates.filter(({ template }) => template === tenantTemplate).map(({ name }) => name),
+  );
+  if (other !== undefined)
+    throw invalid(`apply ${tenantTemplate}: it is given for two tenants; create a token for each`);
+  if (tenant !== undefined) knownTenant(`apply ${tenantTemplate}`, tenant, acl.tenants);
 }
 
 function assertName(title: string, name: string, lengthMax: number): void {

@@ -8,6 +8,7 @@
 import * as z from "zod";
 import { encodeRecord } from "../../store/index.ts";
 import { type AclKind, type AclRecords, anonymousTokenId, bindTypes, type TokenRecord } from "./acl-model.ts";
+import { tenantsPrefix } from "./tenant-record.ts";
 
 /** Exists once the first token was created. */
 export const bootstrapKey = "acl/bootstrap";
@@ -34,7 +35,11 @@ export const layouts: { readonly [Kind in AclKind]: Layout<AclRecords[Kind]> } =
 };
 
 /** Prefixes of the keys that the registry keeps in memory. */
-export const aclPrefixes = [bootstrapKey, ...Object.values(layouts).map(({ prefix }) => prefix)];
+export const aclPrefixes = [
+  bootstrapKey,
+  tenantsPrefix,
+  ...Object.values(layouts).map(({ prefix }) => prefix),
+];
 
 /** Ids are UUIDs, so their case does not matter. */
 export function recordKey(kind: AclKind, id: string): string {

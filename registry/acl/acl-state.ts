@@ -2,6 +2,7 @@
 import type { StoreItem } from "../../store/index.ts";
 import { bootstrapKey, decodeAcl, layouts, recordKey } from "./acl-codec.ts";
 import { type AclEntry, type AclKind, anonymousToken, builtinPolicies } from "./acl-model.ts";
+import { readTenant, type Tenants, tenantsPrefix } from "./tenant-record.ts";
 
 export interface AclTableReads<Entry> {
   readonly size: number;
@@ -18,6 +19,8 @@ export interface AclReads extends AclTables {
   /** Increases with each change. */
   readonly version: number;
   readonly isBootstrapped: boolean;
+  /** The same object until a tenant changes. */
+  readonly tenants: Tenants;
   /** Returns the revision of the record with this store key; 0 if there is none. */
   revisionOf(key: string): number;
 }
@@ -32,6 +35,7 @@ export class AclState implements AclReads {
   readonly #stored = new Map<string, number>();
   readonly #mark: () => void;
   #version = 0;
+  #tenants: Tenants = new Map();
 
   constructor(mark: () => void) {
     this.#mark = mark;
@@ -45,8 +49,14 @@ export class AclState implements AclReads {
     return this.#stored.has(bootstrapKey);
   }
 
+  get tenants(): Tenants {
+    return this.#tenants;
+  }
+
   /** Returns false for a damaged record. */
   put(item: StoreItem): boolean {
+    const tenant = item.key.startsWith(tenantsPrefix) && readTenant(item.key, item.value);
+    if (tenant) this.#tenants = new Map(this.#tenants).set(tenant.name, tenant);
     if (this.#tableOf(item.key)?.put(item) === false) return false;
     this.#stored.set(item.key, item.modRevision);
     this.#changed();
@@ -56,6 +66,8 @@ export class AclState implements AclReads {
   delete(key: string): void {
     if (!this.#stored.delete(key)) return;
     this.#tableOf(key)?.delete(key);
+    if (key.startsWith(tenantsPrefix))
+      this.#tenants = new Map([...this.#tenants].filter(([name]) => tenantsPrefix + name !== key));
     this.#changed();
   }
 

@@ -3,15 +3,17 @@
  *
  * Always holds: the rule for the exact name decides, else the rule for its longest prefix, else the default. If
  * several policies have a rule for the same name or prefix, `deny` precedes `write` and `write` precedes `read`.
- * Managing tokens always requires an explicit rule.
+ * Managing tokens always requires an explicit rule. No rule gives confined rights the names of another tenant.
  *
  * Cost: one look-up, plus one per distinct prefix length among the rules of the resource.
  */
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import type { TenantNames } from "../../policy/index.ts";
 import type { Compare } from "../../store/index.ts";
 import { type Access, comparedName, contains, type Resource, type Rule, stronger } from "./rule.ts";
 import type { Subject } from "./subjects.ts";
+import { ownerOf, tenantAdvice, tenantRules } from "./tenant-rules.ts";
 
 interface Compiled {
   readonly exact: Map<string, Access>;
@@ -25,6 +27,8 @@ export interface RightsSpec {
   readonly accessor: string;
   readonly defaultAccess: "deny" | "write";
   readonly rules: readonly Rule[];
+  /** Adds the rules of this tenant. They are not in `rules`, so that an agent without tenants grants none of them. */
+  readonly tenant?: string;
   readonly expiresAtMs?: number;
   /** Only with `expiresAtMs`, and not from servers before 0.8.0. */
   readonly createdAtMs?: number;
@@ -38,12 +42,18 @@ export class Rights {
   readonly spec: RightsSpec;
   /** Holds in the store as long as the records of these rights are unchanged. Absent if they are many or unknown. */
   readonly basis: readonly Compare[] | undefined;
+  /** Those of `spec`, and those of its tenant. */
+  readonly rules: readonly Rule[];
   readonly #compiled = new Map<Resource, Compiled>();
+  /** Set in confined rights. */
+  #tenants: TenantNames | undefined;
+  #confined: Rights | undefined;
 
   constructor(spec: RightsSpec, basis?: readonly Compare[]) {
     this.spec = spec;
     this.basis = basis;
-    for (const { resource, match, name, access } of spec.rules) {
+    this.rules = spec.tenant === undefined ? spec.rules : [...spec.rules, ...tenantRules(spec.tenant)];
+    for (const { resource, match, name, access } of this.rules) {
       const compiled = this.#of(resource);
       const table = match === "exact" ? compiled.exact : compiled.prefixes;
       const compared = comparedName(resource, name);
@@ -56,7 +66,40 @@ export class Rights {
       );
   }
 
+  /** The tenant whose token this is. */
+  get tenant(): string | undefined {
+    return this.spec.tenant;
+  }
+
+  /** Whether tenants are hidden. A response must then not even tell that it leaves something out. */
+  get isConfined(): boolean {
+    return this.#tenants !== undefined || this.tenant !== undefined;
+  }
+
+  /** Returns the rights that the API grants: the anonymous token sees no tenant, and a tenant's token no other one. */
+  among(tenants: TenantNames): Rights {
+    const isAnonymous = this.spec.accessor === "" && this !== allRights;
+    if (tenants.size === 0 || (!isAnonymous && this.tenant === undefined)) return this;
+    if (!this.#confined || this.#confined.#tenants !== tenants) {
+      this.#confined = new Rights(this.spec, this.basis);
+      this.#confined.#tenants = tenants;
+    }
+    return this.#confined;
+  }
+
+  /** Whether something that has no name of its own, such as a session or a network, is visible. Undefined: the operator's. */
+  seesTenant(owner: string | undefined): boolean {
+    return !this.isConfined || owner === this.tenant;
+  }
+
+  /** Whether the name belongs to a tenant that is hidden, and must be treated as absent. */
+  hides(resource: Resource, name: string): boolean {
+    const owner = this.#tenants && ownerOf(resource, name, this.#tenants);
+    return owner !== undefined && owner !== this.tenant;
+  }
+
   access(resource: Resource, name = ""): Access {
+    if (this.hides(resource, name)) return "deny";
     const compiled = this.#compiled.get(resource);
     if (!compiled) return resource === "acl" ? "deny" : this.spec.defaultAccess;
     const compared = comparedName(resource, name);
@@ -88,21 +131,24 @@ export class Rights {
 
   /** Uses Consul's wording, which clients match. */
   denied(resource: Resource, name: string, required: Access): FabricError {
-    const { accessor } = this.spec;
+    const { accessor, tenant } = this.spec;
     const who = accessor === "" ? "anonymous token" : `token with AccessorID '${accessor}'`;
     const on = name === "" ? "" : ` on ${JSON.stringify(name)}`;
     const why =
       accessor === ""
         ? ". The anonymous token is used implicitly when a request does not specify a token."
         : "";
+    const advice = tenant === undefined ? "" : `; ${tenantAdvice(tenant, resource, name)}`;
     return new FabricError(
       "REGISTRY_PERMISSION_DENIED",
-      `Permission denied: ${who} lacks permission '${resource}:${required}'${on}${why}`,
-      { details: { accessor, resource, name, wanted: required } },
+      `Permission denied: ${who} lacks permission '${resource}:${required}'${on}${why}${advice}`,
+      { details: { accessor, resource, name, wanted: required, ...(tenant && { tenant }) } },
     );
   }
 
   #allowsUnder(prefix: string, required: Access): boolean {
+    const coversTenant = (other: string) => other !== this.tenant && other.startsWith(prefix);
+    if (this.hides("key", prefix) || this.#tenants?.keys().some(coversTenant)) return false;
     const compiled = this.#compiled.get("key");
     if (!compiled) return contains(this.spec.defaultAccess, required);
     if (!contains(this.#ofPrefix(compiled, prefix), required)) return false;

@@ -4,7 +4,9 @@
  */
 import { hash } from "node:crypto";
 import { FabricError } from "../../base/errors/index.ts";
+import { tenantNameGrammar } from "../../policy/index.ts";
 import type { Grants, PolicyEntry, TemplateUse } from "./acl-model.ts";
+import { tenantRules, tenantTemplate } from "./tenant-rules.ts";
 
 export interface PolicyTemplate {
   readonly description: string;
@@ -43,6 +45,13 @@ export const policyTemplates: ReadonlyMap<string, PolicyTemplate> = new Map(
     "builtin/nomad-client": {
       description: "Runs a Nomad client, which registers any service and reads all keys",
       rules: readAll("agent", "node", "key") + write("service_prefix", ""),
+    },
+    [tenantTemplate]: {
+      description: "Manages everything that one tenant owns",
+      rules: tenantRules("{{.Name}}")
+        .map(({ resource, name, access }) => `${resource}_prefix "${name}" { policy = "${access}" }\n`)
+        .join(""),
+      names: tenantNameGrammar,
     },
   }),
 );

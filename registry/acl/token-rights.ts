@@ -3,7 +3,7 @@
  * any ACL record changes, so that a revoked token or role fails on the next request.
  *
  * Always holds: unreadable rules deny access. If a policy's rules do not parse, all tokens with that policy lose
- * every right. A token ends at its expiry and with its auth method, whether or not its record is deleted yet.
+ * every right. So does a token of a removed tenant, or of two tenants. A token ends at its expiry and with its auth method, whether or not its record is deleted yet.
  */
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
@@ -14,12 +14,15 @@ import {
   anonymousTokenId,
   type PolicyEntry,
   type RoleEntry,
+  type TemplateUse,
   type TokenEntry,
 } from "./acl-model.ts";
 import type { AclReads } from "./acl-state.ts";
 import { parseRules } from "./parse-rules.ts";
 import { hasExpired, Rights } from "./rights.ts";
 import { syntheticPolicies } from "./templates.ts";
+import { tenantsPrefix } from "./tenant-record.ts";
+import { isSharable, tenantTemplate } from "./tenant-rules.ts";
 
 /** Maximum number of tokens with cached rights; beyond it, the oldest cache entry is dropped. */
 export const rightsCachedMax = 4096;
@@ -75,18 +78,32 @@ export class TokenRights {
       accessor: id === anonymousTokenId ? "" : id,
       ...(expiresAtMs !== undefined && { expiresAtMs, createdAtMs }),
     };
+    const refused = new Rights({ ...holder, defaultAccess: "deny", rules: [] });
     try {
       const { roles, policies } = expandToken(token, this.#acl);
-      const rules = policies
-        .filter(({ datacenters }) => datacenters.length === 0 || datacenters.includes(this.#datacenter))
-        .flatMap((policy) => parseRules(policy.rules));
+      const rulesOf = (all: readonly PolicyEntry[]) =>
+        all.filter((policy) => this.#appliesHere(policy)).flatMap((policy) => parseRules(policy.rules));
+      const basis = this.#basisOf(token, roles);
+      const uses = tenantUses(token, this.#acl);
+      if (uses.length === 0)
+        return new Rights({ ...holder, defaultAccess: this.#defaultAccess, rules: rulesOf(policies) }, basis);
+      const [tenant, ...others] = new Set(
+        uses.filter((use) => this.#appliesHere(use)).map(({ name }) => name),
+      );
+      if (tenant === undefined || others.length > 0 || !this.#acl.tenants.has(tenant)) return refused;
+      const further = expandToken(token, this.#acl, (use) => use.template !== tenantTemplate).policies;
+      const key = tenantsPrefix + tenant;
       return new Rights(
-        { ...holder, defaultAccess: this.#defaultAccess, rules },
-        this.#basisOf(token, roles),
+        { ...holder, defaultAccess: "deny", rules: rulesOf(further).filter(isSharable), tenant },
+        basis && [...basis, { key, modRevision: this.#acl.revisionOf(key) }],
       );
     } catch {
-      return new Rights({ ...holder, defaultAccess: "deny", rules: [] });
+      return refused;
     }
+  }
+
+  #appliesHere({ datacenters }: Pick<PolicyEntry, "datacenters">): boolean {
+    return datacenters.length === 0 || datacenters.includes(this.#datacenter);
   }
 
   /** Includes the records that are named but absent, because one that appears may deny something. */
@@ -111,11 +128,22 @@ export function isValidToken(token: TokenEntry, { authMethods }: AclReads, clock
 export function expandToken(
   token: TokenEntry,
   acl: AclReads,
+  takes: (use: TemplateUse) => boolean = () => true,
 ): { roles: RoleEntry[]; policies: PolicyEntry[] } {
   const roles = token.roles.flatMap((id) => acl.roles.get(id) ?? []);
   const holders = [token, ...roles];
   const stored = holders.flatMap(({ policies }) => policies).flatMap((id) => acl.policies.get(id) ?? []);
-  return { roles, policies: [...new Set(stored), ...holders.flatMap(syntheticPolicies)] };
+  const synthetic = holders.flatMap((holder) =>
+    syntheticPolicies({ ...holder, templates: holder.templates.filter(takes) }),
+  );
+  return { roles, policies: [...new Set(stored), ...synthetic] };
+}
+
+/** Returns the templates that make a token a tenant's, its own and those of its roles. */
+export function tenantUses(token: TokenEntry, acl: AclReads): TemplateUse[] {
+  return [token, ...token.roles.flatMap((id) => acl.roles.get(id) ?? [])]
+    .flatMap(({ templates }) => templates)
+    .filter(({ template }) => template === tenantTemplate);
 }
 
 /** Clients compare the whole text to decide whether to log in again. */

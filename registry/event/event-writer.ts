@@ -1,5 +1,6 @@
 /** Fires user events. Each event is one key, written once; the same transaction deletes the oldest event. */
 import { FabricError } from "../../base/errors/index.ts";
+import { tenantOfName } from "../../policy/index.ts";
 import type { Store, Write } from "../../store/index.ts";
 import { writesPerTxnMax } from "../catalog/catalog-writer.ts";
 import { encodeEvent } from "../codec.ts";
@@ -10,6 +11,8 @@ import { transaction } from "../transaction.ts";
 
 /** User events kept; the oldest are dropped first. */
 export const eventsMax = 256;
+/** User events kept of each tenant, beside the others. */
+export const tenantEventsMax = 64;
 /** Payload of a user event; larger ones return 413. */
 export const eventPayloadBytesMax = 8 * 1024;
 /** Name and each filter of a user event. */
@@ -31,9 +34,12 @@ export class EventWriter {
   ): Promise<{ readonly event: EventEntry; readonly revision: number }> {
     assertBounds(spec);
     const record = { ...spec, id: this.#newId() };
-    const stored = this.#registry.events();
+    const { tenants } = this.#registry.acl;
+    const tenant = tenantOfName(spec.name, tenants);
+    const stored = this.#registry.events().filter(({ name }) => tenantOfName(name, tenants) === tenant);
+    const max = tenant === undefined ? eventsMax : tenantEventsMax;
     // Other servers may have left more than one transaction can delete.
-    const oldest = stored.slice(0, Math.min(writesPerTxnMax, Math.max(0, stored.length + 1 - eventsMax)));
+    const oldest = stored.slice(0, Math.min(writesPerTxnMax, Math.max(0, stored.length + 1 - max)));
     const gone = oldest.map(({ id }): Write => ({ op: "delete", key: eventKey(id) }));
     const { revision } = await this.#store.txn(
       transaction([], [{ op: "put", key: eventKey(record.id), value: encodeEvent(record) }, ...gone]),

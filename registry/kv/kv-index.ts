@@ -31,6 +31,8 @@ export class KvIndex {
 
   readonly times: KvTtls;
   #bytes = 0;
+  /** Only the folders that `bytesIn` was asked for. */
+  readonly #folderBytes = new Map<string, number>();
 
   /** `onReleased` is called for each lease that no longer belongs to its key or whose TTL is over. */
   constructor(onReleased: (lease: string) => void = () => undefined) {
@@ -44,6 +46,15 @@ export class KvIndex {
   /** Approximate size of all keys in the store. */
   get bytes(): number {
     return this.#bytes;
+  }
+
+  /** Approximate size of the keys below `FOLDER/`. Only the first call visits them, so it is meant for few folders. */
+  bytesIn(folder: string): number {
+    const bytes =
+      this.#folderBytes.get(folder) ??
+      this.list(`${folder}/`).reduce((sum, entry) => sum + storedBytes(entry), 0);
+    this.#folderBytes.set(folder, bytes);
+    return bytes;
   }
 
   get tombstoneCount(): number {
@@ -73,7 +84,7 @@ export class KvIndex {
     this.#hold(entry.key, before?.session, entry.session);
     this.times.wrote(entry.key, before?.lease, entry.lease);
     this.#entries.set(entry.key, entry);
-    this.#bytes += storedBytes(entry) - (before ? storedBytes(before) : 0);
+    this.#count(entry.key, storedBytes(entry) - (before ? storedBytes(before) : 0));
     if (this.#tombstones.delete(entry.key)) this.#deletedKeys.delete(entry.key);
     this.#changed(entry.key, entry.modifyIndex);
   }
@@ -85,7 +96,7 @@ export class KvIndex {
     this.#hold(key, entry.session, undefined);
     this.times.wrote(key, entry.lease, undefined);
     this.#entries.delete(key);
-    this.#bytes -= storedBytes(entry);
+    this.#count(key, -storedBytes(entry));
     this.#keys.delete(key);
     this.#deletedKeys.add(key);
     this.#tombstones.add(key, revision);
@@ -154,6 +165,14 @@ export class KvIndex {
         this.#prefixIndexes.delete(oldest);
     }
     return Math.max(index, this.#tombstones.floor);
+  }
+
+  #count(key: string, growth: number): void {
+    this.#bytes += growth;
+    if (this.#folderBytes.size === 0) return;
+    const folder = key.slice(0, Math.max(0, key.indexOf("/")));
+    const bytes = this.#folderBytes.get(folder);
+    if (bytes !== undefined) this.#folderBytes.set(folder, bytes + growth);
   }
 
   #isUsed(prefix: string): boolean {

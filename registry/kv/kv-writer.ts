@@ -8,7 +8,9 @@
  */
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { tenantOfKey } from "../../policy/index.ts";
 import type { Store, StoreItem, TxnResult, Write } from "../../store/index.ts";
+import { assertQuota } from "../acl/tenant-record.ts";
 import { kvKey, kvTtlKey } from "../keys.ts";
 import type { KvRecord } from "../model.ts";
 import type { RegistryReads } from "../reads.ts";
@@ -227,16 +229,30 @@ export function assertValue(key: string, value: Uint8Array, max: number): void {
   );
 }
 
-/** Allows writes that do not make the keys larger. Concurrent writes can pass the limit slightly. @throws REGISTRY_LIMIT */
+/** Allows writes that do not make the keys larger. Concurrent writes can pass a limit slightly. @throws REGISTRY_LIMIT, TENANT_QUOTA */
 export function assertRoom(
-  registry: Pick<RegistryReads, "kv" | "kvUse">,
+  registry: Pick<RegistryReads, "kv" | "kvUse" | "acl">,
   writes: readonly { readonly key: string; readonly value: Uint8Array }[],
 ): void {
-  let growth = 0;
-  for (const write of writes) {
-    const current = registry.kv(write.key);
-    growth += storedBytes(write) - (current ? storedBytes(current) : 0);
-  }
+  const growthOf = (some: typeof writes) =>
+    some.reduce((sum, write) => {
+      const current = registry.kv(write.key);
+      return sum + storedBytes(write) - (current ? storedBytes(current) : 0);
+    }, 0);
+  const { tenants } = registry.acl;
+  if (tenants.size > 0)
+    for (const [name = "", own] of Map.groupBy(writes, ({ key }) => tenantOfKey(key, tenants))) {
+      const tenant = tenants.get(name);
+      const growth = growthOf(own);
+      if (tenant && growth > 0)
+        assertQuota(
+          `put ${JSON.stringify(own[0]?.key)}`,
+          tenant,
+          "keyBytes",
+          registry.kvUse.bytesIn(name) + growth,
+        );
+    }
+  const growth = growthOf(writes);
   if (growth <= 0 || registry.kvUse.bytes + growth <= kvTotalBytesMax) return;
   throw new FabricError(
     "REGISTRY_LIMIT",

@@ -29,6 +29,7 @@ export interface SessionSpec {
   readonly nodeChecks: readonly string[];
   readonly serviceChecks: readonly string[];
   readonly legacyChecks?: readonly string[];
+  readonly tenant?: string;
 }
 
 /** Lifetime of the session's lease without renewal; undefined: unlimited. @throws REGISTRY_SESSION_INVALID */
@@ -56,6 +57,7 @@ export function planSession(spec: SessionSpec, id: string, lease: string | undef
     nodeChecks,
     serviceChecks,
     ...(spec.legacyChecks && { legacyChecks: spec.legacyChecks }),
+    ...(spec.tenant !== undefined && { tenant: spec.tenant }),
     ...(lease !== undefined && { lease }),
     ending: false,
   };

@@ -168,6 +168,11 @@ const rows = `
 /v1/heddle/sets/* | DELETE | operator:write | - | no no yes
 /v1/heddle/status | GET | agent:read | - | no no yes
 /v1/heddle/status/fabric | GET | operator:read | - | no no yes
+/v1/heddle/tenants | GET | operator:read | - | no no yes
+/v1/heddle/tenants | POST | operator:write acl:write | - | no no no
+/v1/heddle/tenants/* | GET | operator:read | - | no no yes
+/v1/heddle/tenants/* | PUT | operator:write | - | no no yes
+/v1/heddle/tenants/* | DELETE | operator:write acl:write | - | no no no
 /v1/heddle/tokens | GET POST | operator:write | - | no no yes
 /v1/heddle/tokens/* | DELETE | operator:write | - | no no yes
 /v1/heddle/trace | POST | operator:read | agent:write | no no yes

@@ -18,6 +18,8 @@ export const serverProblems = {
   "writes-refused": { explainedBy: ["etcd-disk-unusable", "host-disk"] },
   /** Writes keep ending with an unknown outcome, for example because the leader of the store keeps changing. */
   "writes-uncertain": { explainedBy: ["etcd-disk-slow"] },
+  /** The fabric has tenants, but its ACLs no longer deny by default. */
+  "tenants-unprotected": {},
   /** Records of the store cannot be read. */
   "store-damaged": {},
   /** The operator's own etcd or Consul has lost its quorum. */

@@ -20,6 +20,7 @@ import {
   networkPoliciesPrefix,
   nodesPrefix,
   publicAddressPrefix,
+  tenantsPrefix,
   wireguardPeerKeys,
 } from "../../../registry/index.ts";
 import {
@@ -46,6 +47,7 @@ const prefixes: readonly string[] = [
   wireguardPeerKeys.gateways,
   publicAddressPrefix,
   encryptionKey,
+  tenantsPrefix,
 ];
 /** The entries that a change of policies writes. */
 const policyPrefixes = [ipamKeys.networks, networkPoliciesPrefix, clusterPoliciesPrefix, committedChangeKey];

@@ -2,7 +2,8 @@
 import { attachedContainers } from "../../../api/index.ts";
 import { parseIp } from "../../../base/addr/index.ts";
 import { controlServerLimits } from "../../../control/index.ts";
-import type { NodeIpam } from "../../../ipam/index.ts";
+import { usedRanges } from "../../../host/index.ts";
+import { type NodeIpam, poolCandidates, usesOf } from "../../../ipam/index.ts";
 import {
   type AddressAnswer,
   addressQuestion,
@@ -40,4 +41,10 @@ export function answerContainers(json: string, names: Pick<ContainerNames, "leas
     return bytes <= controlServerLimits.answerMaxBytes;
   });
   return { containers, omitted: all.length - containers.length };
+}
+
+/** Returns the ranges that a server must not draw as a pool, because this host uses them. */
+export function answerUsedPools(): readonly string[] {
+  const used = usedRanges();
+  return poolCandidates.filter((cidr) => usesOf(cidr, used).length > 0);
 }

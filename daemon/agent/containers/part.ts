@@ -45,6 +45,7 @@ export const containerNamesPart = agentPart({
       records: () => published.filter(({ id }) => !registrations.state.service(id)),
       answers: {
         address: async (json) => JSON.stringify((await load()).answerAddress(json, ipam, names)),
+        "used-pools": async () => JSON.stringify((await load()).answerUsedPools()),
         containers: async (json) => JSON.stringify((await load()).answerContainers(json, names)),
       },
     };

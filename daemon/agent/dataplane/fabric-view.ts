@@ -20,12 +20,17 @@ import {
   type RemoteNode,
   type RemotePrefix,
 } from "../../../overlay/index.ts";
+import { tenantOfNetwork } from "../../../policy/index.ts";
 import {
   type EncryptionSetting,
   encryptionKey,
   encryptionOf,
   type NodeRecord,
   nodesPrefix,
+  readTenant,
+  type TenantRecord,
+  type Tenants,
+  tenantsPrefix,
 } from "../../../registry/index.ts";
 import { tunnelPortsOf } from "./tunnel-ports.ts";
 
@@ -37,6 +42,8 @@ export interface FabricView {
   readonly prefixes: ReadonlyMap<string, readonly RemotePrefix[]>;
   readonly nodes: ReadonlyMap<string, NodeRecord>;
   readonly peers: readonly BgpPeer[];
+  /** Includes a tenant that only the label of a network names, so that a lost record opens nothing. */
+  readonly tenants: Tenants;
   /** Whether nodes must use WireGuard between public addresses. */
   readonly encryption: EncryptionSetting;
   readonly damaged: number;
@@ -48,6 +55,7 @@ export const emptyFabricView: FabricView = {
   prefixes: new Map(),
   nodes: new Map(),
   peers: [],
+  tenants: new Map(),
   encryption: "unset",
   damaged: 0,
 };
@@ -87,6 +95,7 @@ export function readFabricView(items: ReadonlyMap<string, unknown>): FabricView 
   const prefixes = new Map<string, RemotePrefix[]>();
   const nodes = new Map<string, NodeRecord>();
   const peers: BgpPeer[] = [];
+  const tenants = new Map<string, TenantRecord>();
   let damaged = 0;
   const hold = (node: string, network: string, cidr: Cidr) => {
     const nodePrefixes = prefixes.get(node);
@@ -108,6 +117,12 @@ export function readFabricView(items: ReadonlyMap<string, unknown>): FabricView 
     else if (key.startsWith(nodesPrefix)) nodes.set((record as NodeRecord).name, record as NodeRecord);
     else if (key.startsWith(bgpPeersPrefix)) peers.push(record as BgpPeer);
   }
+  const addTenant = (key: string) => {
+    const tenant = readTenant(key, items.get(key));
+    if (tenant) tenants.set(tenant.name, tenant);
+  };
+  for (const key of items.keys()) if (key.startsWith(tenantsPrefix)) addTenant(key);
+  for (const network of networks.values()) addTenant(tenantsPrefix + (tenantOfNetwork(network) ?? ""));
   const pools = [...networks.values()].flatMap((network) => network.pools.map(({ cidr }) => cidr));
   return {
     networks,
@@ -115,6 +130,7 @@ export function readFabricView(items: ReadonlyMap<string, unknown>): FabricView 
     prefixes,
     nodes,
     peers,
+    tenants,
     encryption: encryptionOf(items.get(encryptionKey)),
     damaged,
   };

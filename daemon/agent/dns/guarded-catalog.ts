@@ -140,10 +140,10 @@ export class GuardedCatalog implements CatalogReader {
 }
 
 /** Returns the reason if these rights hide the names of all services. Instances need the right to their node as well. */
-export function whyAllHidden({ spec }: Rights): string | undefined {
+export function whyAllHidden({ spec, rules }: Rights): string | undefined {
   const readsSome = (resource: string) =>
     spec.defaultAccess !== "deny" ||
-    spec.rules.some((rule) => rule.resource === resource && rule.access !== "deny");
+    rules.some((rule) => rule.resource === resource && rule.access !== "deny");
   const unreadable = ["service", "node"].find((resource) => !readsSome(resource));
   return unreadable && mayNotRead(`any ${unreadable}`);
 }

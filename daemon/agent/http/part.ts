@@ -65,6 +65,7 @@ export const httpPart = agentPart({
       agent: seenByServer(registrations.backend, client, clock),
       agentTokens: rights.tokens.backend(rights.own),
       rightsOf: rights.ofRequest,
+      tenants: () => dataplane.view.tenants,
       meters: [() => parts.metrics(), () => server?.metrics() ?? []],
       ...(server
         ? { server: server.api }

@@ -79,7 +79,7 @@ export const backendsPart = serverPart({
     const acl = serverAcl(store, registry, clock, settings.acl);
     if (acl && options.aclInitialToken !== undefined)
       await createInitialToken(acl, options.aclInitialToken, log);
-    const fabric = fabricBackend(pools, registry, writer, authority.issuer, reports);
+    const fabric = fabricBackend(pools, registry, writer, authority.issuer, reports, questions);
     const authorities = authorityBackend(authority.issuer);
     const loadAddresses = async () =>
       (await import("../addresses/address-backend.ts")).addressBackend({

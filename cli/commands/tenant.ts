@@ -1,0 +1,201 @@
+/** `heddle tenant add | ls | show | update | rm`. */
+import { createInterface } from "node:readline/promises";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { ApiClient } from "../../api/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { printable, printableLines } from "../../base/files/index.ts";
+import { count, formatNumber, someOf } from "../../base/text/index.ts";
+import { poolWarnings } from "../../daemon/index.ts";
+import type { Holdings, NewTenant, QuotaChanges, Tenant } from "../../features/index.ts";
+import { type QuotaName, quotaNames, tenantQuotas } from "../../registry/index.ts";
+import { parseQuantity } from "../config/quantity.ts";
+import { connect } from "../connection.ts";
+import { keyValues } from "../key-values.ts";
+import type { RemoteOptions } from "../options.ts";
+import { print } from "../print.ts";
+import { table } from "../table.ts";
+
+const path = "/v1/heddle/tenants";
+const pathOf = (name: string) => `${path}/${encodeURIComponent(name)}`;
+/** Together they outlast the quarantine of an address, which is 30 s. */
+const removalAttemptsMax = 20;
+const removalPauseMs = 3000;
+
+interface AddOptions extends RemoteOptions {
+  readonly pool?: readonly string[];
+  readonly encrypt?: boolean;
+  readonly quota?: readonly string[];
+  readonly adopt?: boolean;
+}
+
+export async function add(name: string, options: AddOptions): Promise<void> {
+  const { pool = [], encrypt, adopt } = options;
+  const warnings = options.http === undefined ? poolWarnings(pool) : [];
+  const tenant = await connect(options).json<NewTenant>("POST", path, {
+    name,
+    network: {
+      ...(pool.length > 0 && { pools: pool.map((cidr) => ({ cidr })) }),
+      ...(encrypt && { backend: "wireguard" }),
+    },
+    quotas: Object.fromEntries(Object.entries(readQuotas(options.quota)).filter(([, max]) => max !== null)),
+    ...(adopt && { adopt }),
+  });
+  for (const warning of warnings) process.stderr.write(`heddle: ${printable(warning)}\n`);
+  print(options, tenant, () => instructions(tenant));
+}
+
+function instructions({ name, networks, token, httpsPort }: NewTenant): string {
+  const pools = networks.find((network) => network.name === name)?.pools ?? [];
+  const subnet = pools.find((pool) => !pool.includes(":"));
+  const api = httpsPort
+    ? `Containers reach the API at https://NODE:${httpsPort}.`
+    : "Programs on the nodes reach the API at 127.0.0.1:8500. For containers, set `https: 0.0.0.0:8501` on the nodes.";
+  return `created tenant ${name} with network ${name}: ${pools.join(", ")}
+
+Give the team the following text. Keep the token secret.
+
+Your token manages the keys below ${name}/, and the services, queries, events, sets and peers
+whose names begin with ${name}-. ${api}
+
+  export HEDDLE_TOKEN=${token.secret}    # CONSUL_HTTP_TOKEN for Consul's clients
+  heddle tenant show ${name}
+
+Add this to each Compose file. Begin each project's name with ${name}-, so that it differs from those of other teams.
+
+  name: ${name}-app
+  networks:
+    default:
+      driver: heddle
+      driver_opts: { heddle.network: ${name} }${subnet ? "" : "\n      enable_ipv6: true"}
+      ipam:
+        driver: heddle
+        config: [subnet: "${subnet ?? pools[0]}"]`;
+}
+
+export async function list(options: RemoteOptions): Promise<void> {
+  const tenants = await connect(options).json<readonly Tenant[]>("GET", path);
+  print(options, tenants, () =>
+    table(
+      ["NAME", "NETWORKS", "CONTAINERS", "INSTANCES", "KEYS", "PROBLEMS"],
+      tenants.map(({ name, networks, quotas, problems }) => [
+        name,
+        networks.map((network) => network.name).join(" "),
+        networks.reduce((sum, { containers }) => sum + containers, 0),
+        quotas.services.used,
+        shownAmount("keyBytes", quotas.keyBytes.used),
+        problems.length,
+      ]),
+    ),
+  );
+}
+
+export async function show(name: string, options: RemoteOptions): Promise<void> {
+  const tenant = await connect(options).json<Tenant>("GET", pathOf(name));
+  print(options, tenant, () => describe(tenant));
+}
+
+export async function update(
+  name: string,
+  options: RemoteOptions & { readonly quota: readonly string[] },
+): Promise<void> {
+  const quotas = readQuotas(options.quota);
+  const tenant = await connect(options).json<Tenant>("PUT", pathOf(name), { quotas });
+  print(options, tenant, () => describe(tenant));
+}
+
+function describe({ name, networks, tokens, quotas, problems }: Tenant): string {
+  return [
+    `tenant ${name}: ${count(tokens, "token")}, ${problems.length === 0 ? "no problems" : count(problems.length, "problem")}`,
+    ...problems.map(({ summary, fix }) => `  ${printable(summary)}\n    fix: ${printable(fix)}`),
+    "",
+    table(
+      ["NETWORK", "POOLS", "CONTAINERS"],
+      networks.map((network) => [network.name, network.pools.join(" "), network.containers]),
+    ),
+    "",
+    table(
+      ["QUOTA", "USED", "MAXIMUM", "COUNTS"],
+      quotaNames.map((quota) => [
+        tenantQuotas[quota].flag,
+        shownAmount(quota, quotas[quota].used),
+        shownAmount(quota, quotas[quota].max),
+        tenantQuotas[quota].title,
+      ]),
+    ),
+  ].join("\n");
+}
+
+function shownAmount(quota: QuotaName, amount: number): string {
+  if (quota !== "keyBytes") return formatNumber(amount);
+  if (amount < 1024) return `${amount} B`;
+  const [unit, size] = amount < 1024 ** 2 ? ["KiB", 1024] : ["MiB", 1024 ** 2];
+  return `${Number((amount / size).toFixed(1))} ${unit}`;
+}
+
+/** @throws CLI_USAGE */
+function readQuotas(texts: readonly string[] | undefined): QuotaChanges {
+  const quotas = Object.entries(keyValues("--quota", texts)).map(([flag, text]) => {
+    const fail = (why: string) => new FabricError("CLI_USAGE", `read --quota ${flag}=${text}: ${why}`);
+    const quota = quotaNames.find((each) => tenantQuotas[each].flag === flag);
+    if (!quota)
+      throw fail(
+        `there is no such quota; use ${quotaNames.map((each) => tenantQuotas[each].flag).join(", ")}`,
+      );
+    if (text === "default") return [quota, null];
+    const max = parseQuantity(text, quota === "keyBytes" ? "size" : "count");
+    if (max !== undefined) return [quota, max];
+    throw fail(`give ${quota === "keyBytes" ? "a size such as 64MiB" : "a whole number"}, or \`default\``);
+  });
+  return Object.fromEntries(quotas);
+}
+
+interface RemoveOptions extends RemoteOptions {
+  readonly dryRun?: boolean;
+  readonly yes?: boolean;
+}
+
+export async function remove(name: string, options: RemoveOptions): Promise<void> {
+  const client = connect(options);
+  const holdings = await client.json<Holdings>("DELETE", `${pathOf(name)}?dry-run`);
+  const listed = holdings
+    .map(({ kind, count: n, names }) => `\n  ${count(n, kind)}: ${printable(someOf(names, 5, n))}`)
+    .join("");
+  const owns = `tenant ${name} owns${listed === "" ? " nothing" : `:${listed}`}`;
+  if (options.dryRun) return print(options, holdings, () => owns);
+  if (!options.yes) await confirm(name, owns);
+  await removeAfterQuarantine(client, name);
+  const onHosts = "Remove Docker's networks that refer to its networks on each host.";
+  print(
+    options,
+    holdings,
+    () => `removed tenant ${name}${options.yes && listed ? `, with:${listed}` : ""}\n${onHosts}`,
+  );
+}
+
+/** @throws CLI_USAGE */
+async function confirm(name: string, owns: string): Promise<void> {
+  const refuse = (why: string) =>
+    new FabricError("CLI_USAGE", `remove tenant ${name}: ${why}. Nothing was removed`);
+  process.stderr.write(`${printableLines(owns)}\n`);
+  if (!process.stdin.isTTY) throw refuse("there is no terminal to ask; confirm with --yes");
+  const terminal = createInterface({ input: process.stdin, output: process.stderr });
+  const typed = await terminal.question("Type its name to remove all of this: ").catch(() => "");
+  terminal.close();
+  if (typed.trim() !== name) throw refuse("the answer was not its name; run the command again");
+}
+
+async function removeAfterQuarantine(client: ApiClient, name: string): Promise<void> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      await client.send("DELETE", pathOf(name));
+      return;
+    } catch (error) {
+      if (!isFabricError(error, "IPAM_NETWORK_IN_USE") || attempt === removalAttemptsMax) throw error;
+      if (attempt === 1)
+        process.stderr.write(
+          "heddle: waiting until the addresses of its last containers leave the quarantine\n",
+        );
+      await sleep(removalPauseMs);
+    }
+  }
+}

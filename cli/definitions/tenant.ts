@@ -1,0 +1,75 @@
+/** `heddle tenant`. */
+import type { Command } from "commander";
+import { quotaNames, tenantQuotas } from "../../registry/index.ts";
+import { define, remote } from "./options.ts";
+
+const load = () => import("../commands/tenant.ts");
+const quotaHelp = `quotas, each a number or \`default\`; key-bytes also takes a size such as 64MiB: ${quotaNames
+  .map((quota) => tenantQuotas[quota].flag)
+  .join(", ")}`;
+
+export function defineTenant(program: Command): void {
+  const tenant = define(
+    program,
+    "tenant",
+    "manage tenants: teams that share the fabric, and do not notice each other",
+    "heddle tenant add physics",
+    "heddle tenant show physics",
+  );
+  remote(
+    define(
+      tenant,
+      "add",
+      "create a tenant with a network and a token, and print what its team needs",
+      "heddle tenant add physics",
+      "heddle tenant add physics --pool 10.60.0.0/16 --quota key-bytes=128MiB",
+    ),
+  )
+    .argument("<name>", "name of the tenant: lower-case letters and digits")
+    .option(
+      "--pool <cidr...>",
+      "address pools of its network (default: an IPv4 and an IPv6 pool that no node uses)",
+    )
+    .option("--encrypt", "encrypt the traffic of its network between nodes with WireGuard")
+    .option("--quota <name=value...>", quotaHelp)
+    .option("--adopt", "hand existing keys, services and other entries with its prefix to the tenant")
+    .action(async (name, options) => (await load()).add(name, options));
+  remote(define(tenant, "ls", "list the tenants", "heddle tenant ls")).action(async (options) =>
+    (await load()).list(options),
+  );
+  remote(
+    define(
+      tenant,
+      "show",
+      "show the use, the limits and the problems of a tenant",
+      "heddle tenant show physics",
+    ),
+  )
+    .argument("<name>", "name of the tenant")
+    .action(async (name, options) => (await load()).show(name, options));
+  remote(
+    define(
+      tenant,
+      "update",
+      "change the quotas of a tenant",
+      "heddle tenant update physics --quota services=5000",
+      "heddle tenant update physics --quota services=default",
+    ),
+  )
+    .argument("<name>", "name of the tenant")
+    .requiredOption("--quota <name=value...>", quotaHelp)
+    .action(async (name, options) => (await load()).update(name, options));
+  remote(
+    define(
+      tenant,
+      "rm",
+      "remove a tenant with its tokens, networks, keys and everything else that it owns",
+      "heddle tenant rm physics",
+      "heddle tenant rm physics --dry-run",
+    ),
+  )
+    .argument("<name>", "name of the tenant")
+    .option("--dry-run", "only list what the tenant owns")
+    .option("--yes", "do not ask")
+    .action(async (name, options) => (await load()).remove(name, options));
+}

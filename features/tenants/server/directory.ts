@@ -1,0 +1,222 @@
+/**
+ * Adds, changes and removes tenants.
+ *
+ * Always holds: a tenant's record is written before anything that it owns, and deleted after it. A server that dies in
+ * between therefore leaves a tenant that `tenant show` can explain, and that `tenant rm` can finish.
+ */
+import { FabricError } from "../../../base/errors/index.ts";
+import { count, someOf } from "../../../base/text/index.ts";
+import { assertFabricOffers } from "../../../daemon/server/index.ts";
+import type { NetworkSpec } from "../../../ipam/index.ts";
+import { tenantLabel, tenantNameGrammar, tenantOfNetwork } from "../../../policy/index.ts";
+import {
+  knownTenant,
+  noGrants,
+  type TenantRecord,
+  tenantsPrefix,
+  tenantTemplate,
+} from "../../../registry/index.ts";
+import { putRecord } from "../../../store/index.ts";
+import type { Holdings, NewTenant, QuotaChanges, Tenant } from "../shapes.ts";
+import { type HoldingKind, readHoldings, removeKeys } from "./holdings.ts";
+import { overviewOf } from "./overview.ts";
+import type { TenantSources } from "./sources.ts";
+
+/** Their prefixes begin names and IDs that Heddle or Consul's clients use themselves. */
+const reservedNames = ["consul", "default", "heddle", "policy"];
+const namesShownMax = 100;
+
+export interface TenantSpec {
+  readonly name: string;
+  readonly quotas?: TenantRecord["quotas"];
+  /** Hands existing entries with the tenant's prefix to it. */
+  readonly adopt?: boolean;
+}
+
+export class TenantDirectory {
+  readonly #sources: TenantSources;
+
+  constructor(sources: TenantSources) {
+    this.#sources = sources;
+  }
+
+  /** Returns all tenants, or only the named one, sorted by name. @throws STORE_UNAVAILABLE */
+  async list(only?: string): Promise<readonly Tenant[]> {
+    const { registry } = this.#sources;
+    await registry.barrier();
+    const records = [...registry.acl.tenants.values()].filter(
+      ({ name }) => only === undefined || name === only,
+    );
+    return overviewOf(
+      this.#sources,
+      records.toSorted((a, b) => (a.name < b.name ? -1 : 1)),
+    );
+  }
+
+  /** @throws TENANT_NOT_FOUND */
+  async show(name: string): Promise<Tenant> {
+    const [tenant] = await overviewOf(this.#sources, [await this.#known("show", name)]);
+    return tenant as Tenant;
+  }
+
+  /** Creates the tenant with a network and a token, or nothing. @throws as `create`, and the errors of a network */
+  async add(spec: TenantSpec, network: Omit<NetworkSpec, "name">): Promise<NewTenant> {
+    const { fabric, httpsPort } = this.#sources;
+    const { name } = spec;
+    const acl = await this.create(spec);
+    const labels = { ...network.labels, [tenantLabel]: name };
+    try {
+      // After the loss of a store, the nodes have brought the network back without its tenant.
+      const exists = (await fabric.networks()).some(
+        (each) => each.name === name && tenantOfNetwork(each) === name,
+      );
+      if (!exists) await fabric.createNetwork({ ...network, name, labels });
+    } catch (error) {
+      await this.#forget(name);
+      throw error;
+    }
+    const { id, secret } = await acl.writer.createToken({
+      ...noGrants,
+      templates: [{ template: tenantTemplate, name, datacenters: [] }],
+      roles: [],
+      local: false,
+      description: `Token of tenant ${name}`,
+    });
+    return { ...(await this.show(name)), token: { accessor: id, secret }, ...(httpsPort && { httpsPort }) };
+  }
+
+  /** Writes only the record. @throws as `check` */
+  async create(spec: TenantSpec) {
+    const { store, registry, clock } = this.#sources;
+    const { name, quotas = {} } = spec;
+    const acl = await this.check(spec);
+    const key = tenantsPrefix + name;
+    const record: TenantRecord = { name, createdAtMs: clock.wallMs(), quotas };
+    const { succeeded, revision } = await store.txn({
+      compare: [{ key, exists: false }],
+      success: [putRecord(key, record)],
+    });
+    if (!succeeded) throw exists(name);
+    await registry.applied(revision);
+    return acl;
+  }
+
+  /** Returns the fabric's ACLs if the tenant can be added. @throws TENANT_INVALID, TENANT_EXISTS, TENANT_NAMES_TAKEN, CONTROL_CAPABILITY_MISSING */
+  async check({ name, adopt }: TenantSpec) {
+    const { registry, acl } = this.#sources;
+    const action = `add tenant ${JSON.stringify(name.slice(0, 64))}`;
+    const invalid = (why: string) => new FabricError("TENANT_INVALID", `${action}: ${why}`);
+    if (!tenantNameGrammar.test(name))
+      throw invalid(
+        "use up to 31 lower-case letters and digits, beginning with a letter; a hyphen would end its prefix",
+      );
+    if (reservedNames.includes(name)) throw invalid("the name is reserved; choose another");
+    if (acl?.defaultPolicy !== "deny")
+      throw invalid(
+        "clients without a token may change everything; set `acl: deny` on the servers, as `heddle init` does",
+      );
+    await registry.barrier();
+    if (registry.acl.tenants.has(name)) throw exists(name);
+    assertFabricOffers(registry, action, { hasTenants: true });
+    const taken = adopt ? [] : await this.#holdings(name);
+    if (taken.length === 0) return acl;
+    const listed = taken
+      .map(({ kind, count: n, names }) => `${count(n, kind)} (${someOf(names, 2, n)})`)
+      .join(", ");
+    throw new FabricError(
+      "TENANT_NAMES_TAKEN",
+      `${action}: it would own what exists already: ${listed}; choose another name, or confirm with --adopt`,
+      { details: { taken } },
+    );
+  }
+
+  /** `null` returns a quota to its default. A quota below the use removes nothing. @throws TENANT_NOT_FOUND, REGISTRY_CONTENDED */
+  async update(name: string, changes: QuotaChanges): Promise<Tenant> {
+    const { store, registry } = this.#sources;
+    await this.#known("update", name);
+    const key = tenantsPrefix + name;
+    const record = knownTenant("update tenant", name, registry.acl.tenants);
+    const quotas = Object.entries({ ...record.quotas, ...changes }).filter(([, max]) => max !== null);
+    const { succeeded, revision } = await store.txn({
+      compare: [{ key, modRevision: registry.acl.revisionOf(key) }],
+      success: [putRecord(key, { ...record, quotas: Object.fromEntries(quotas) })],
+    });
+    if (!succeeded)
+      throw new FabricError(
+        "REGISTRY_CONTENDED",
+        `update tenant ${name}: it was changed concurrently; repeat the command`,
+      );
+    await registry.applied(revision);
+    return this.show(name);
+  }
+
+  /** Returns what `remove` would remove. @throws TENANT_NOT_FOUND, TENANT_IN_USE */
+  async planRemoval(name: string): Promise<Holdings> {
+    await this.#known("remove", name);
+    const networks = (await this.#sources.fabric.networks()).filter(
+      (network) => tenantOfNetwork(network) === name,
+    );
+    for (const network of networks) await this.#assertIdle(name, network.name);
+    return this.#holdings(name);
+  }
+
+  /** Can be repeated after a failure. @throws as planRemoval; IPAM_NETWORK_IN_USE while addresses are in quarantine */
+  async remove(name: string): Promise<Holdings> {
+    const removed = await this.planRemoval(name);
+    const removeAll = async (kinds: readonly HoldingKind[]) => {
+      for (const { holdings } of kinds) for (const holding of holdings) await holding.remove();
+    };
+    // The second pass finds what requests have added while the first one deleted their tokens.
+    for (let pass = 0; pass < 2; pass++) await removeAll(await readHoldings(this.#sources, new Set([name])));
+    await removeKeys(this.#sources, name);
+    await this.#forget(name);
+    return removed;
+  }
+
+  async #assertIdle(tenant: string, network: string): Promise<void> {
+    const refuse = (why: string) => new FabricError("TENANT_IN_USE", `remove tenant ${tenant}: ${why}`);
+    const { containers, unobserved } = await this.#sources.addresses.containers({ network });
+    const running = containers
+      .filter(({ container }) => container?.runtime !== "peer")
+      .map(({ container, addresses, node }) => `${container?.name ?? addresses[0]} on ${node}`);
+    if (running.length > 0)
+      throw refuse(
+        `network ${network} has ${count(running.length, "container")}: ${someOf(running)}; remove the containers first`,
+      );
+    const [silent] = unobserved;
+    if (silent)
+      throw refuse(`node ${silent.node} holds addresses of network ${network}, and ${silent.reason}`);
+  }
+
+  async #holdings(name: string): Promise<Holdings> {
+    const kinds = await readHoldings(this.#sources, new Set([name]));
+    return [
+      ...kinds.map(({ title, holdings }) => ({
+        kind: title,
+        names: holdings.map((holding) => holding.name),
+      })),
+      { kind: "key", names: this.#sources.registry.kvKeys(`${name}/`) },
+    ]
+      .filter(({ names }) => names.length > 0)
+      .map(({ kind, names }) => ({ kind, count: names.length, names: names.slice(0, namesShownMax) }));
+  }
+
+  async #known(verb: string, name: string): Promise<TenantRecord> {
+    const { registry } = this.#sources;
+    await registry.barrier();
+    return knownTenant(`${verb} tenant`, name, registry.acl.tenants);
+  }
+
+  async #forget(name: string): Promise<void> {
+    const { store, registry } = this.#sources;
+    const { revision } = await store.txn({ success: [{ op: "delete", key: tenantsPrefix + name }] });
+    await registry.applied(revision);
+  }
+}
+
+function exists(name: string): FabricError {
+  return new FabricError(
+    "TENANT_EXISTS",
+    `add tenant ${name}: it exists already; see \`heddle tenant show ${name}\``,
+  );
+}

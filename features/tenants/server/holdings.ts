@@ -1,0 +1,156 @@
+/**
+ * Everything that a tenant can own, as one table. `tenant add` looks there for names that are taken, `tenant rm` lists and
+ * removes them, and `tenant show` counts them. Keys are left out of the count, because the registry knows their size.
+ *
+ * The order is that of a removal. Tokens go first, so that the tenant adds nothing meanwhile. Sets follow, so that they
+ * restore nothing. Networks precede all data, so that a container that has just started stops the removal before data is lost.
+ */
+import { type TenantNames, tenantOfKey, tenantOfName, tenantOfNetwork } from "../../../policy/index.ts";
+import {
+  anonymousTokenId,
+  eventKey,
+  type Grants,
+  historyPrefix,
+  type QuotaName,
+  tenantTemplate,
+  tenantUses,
+} from "../../../registry/index.ts";
+import type { TenantSources } from "./sources.ts";
+
+export interface Holding {
+  readonly tenant: string;
+  readonly name: string;
+  remove(): Promise<unknown>;
+}
+
+export interface HoldingKind {
+  /** A noun in the singular. */
+  readonly title: string;
+  readonly quota?: QuotaName;
+  readonly holdings: readonly Holding[];
+}
+
+/** Reads the holdings of these tenants, which need not exist yet. Cost: one pass over each table. */
+export async function readHoldings(
+  sources: TenantSources,
+  tenants: TenantNames,
+): Promise<readonly HoldingKind[]> {
+  const { registry, writer, fabric, links, store, acl } = sources;
+  const [networks, peers, sets] = await Promise.all([
+    fabric.networks(),
+    sources.peers().then((directory) => directory.specs()),
+    sources.sets()?.list() ?? [],
+  ]);
+  const owners = new Map(networks.map((network) => [network.name, tenantOfNetwork(network)]));
+  const byPrefix = (name: string) => tenantOfName(name, tenants);
+  const ofGrants = ({ templates }: Grants) =>
+    templates.find(({ template }) => template === tenantTemplate)?.name;
+  const kind = <Entry>(
+    title: string,
+    entries: readonly Entry[],
+    describe: (entry: Entry) => readonly [tenant: string | undefined, name: string],
+    remove: (entry: Entry) => Promise<unknown> | undefined,
+    quota?: QuotaName,
+  ): HoldingKind => ({
+    title,
+    ...(quota && { quota }),
+    holdings: entries.flatMap((entry) => {
+      const [tenant, name] = describe(entry);
+      return tenant !== undefined && tenants.has(tenant)
+        ? { tenant, name, remove: async () => remove(entry) }
+        : [];
+    }),
+  });
+  return [
+    kind(
+      "binding rule",
+      registry.acl.bindingRules.list().filter(({ bindName }) => bindName === tenantTemplate),
+      ({ bindVariable, id }) => [bindVariable, id],
+      (rule) => acl?.writer.bindingRules.delete(rule),
+    ),
+    kind(
+      "token",
+      registry.acl.tokens.list().filter(({ id }) => id !== anonymousTokenId),
+      (token) => [tenantUses(token, registry.acl)[0]?.name, token.id],
+      (token) => acl?.writer.deleteToken(token),
+    ),
+    kind(
+      "role",
+      registry.acl.roles.list(),
+      (role) => [ofGrants(role), role.name],
+      (role) => acl?.writer.roles.delete(role),
+    ),
+    kind(
+      "set",
+      sets,
+      ({ name }) => [byPrefix(name), name],
+      ({ name }) => sources.sets()?.release(name),
+      "sets",
+    ),
+    kind(
+      "peer",
+      peers,
+      ({ network, name }) => [owners.get(network) ?? byPrefix(name), name],
+      async ({ name }) => (await sources.peers()).undeclare(name),
+      "peers",
+    ),
+    kind(
+      "policy",
+      registry.networkPolicies().map(({ metadata: { namespace = "", name } }) => ({ namespace, name })),
+      ({ namespace, name }) => [owners.get(namespace), `${namespace}/${name}`],
+      async ({ namespace, name }) => (await sources.policies()).removePolicy(namespace, name),
+      "policies",
+    ),
+    kind(
+      "network",
+      networks,
+      ({ name }) => [owners.get(name), name],
+      ({ name }) => fabric.deleteNetwork(name, { force: false }),
+    ),
+    kind(
+      "export",
+      links.exports(),
+      ({ service }) => [byPrefix(service), service],
+      ({ service }) => links.removeExports([service]),
+    ),
+    kind(
+      "session",
+      registry.sessions(),
+      ({ tenant, id }) => [tenant, id],
+      ({ id }) => writer.endSession(id),
+      "sessions",
+    ),
+    kind(
+      "query",
+      registry.queries(),
+      ({ name }) => [byPrefix(name), name],
+      ({ id }) => writer.deleteQuery(id),
+      "queries",
+    ),
+    kind(
+      "service instance",
+      [...registry.serviceNames().keys()].filter(byPrefix).flatMap((name) => registry.service(name)),
+      ({ service: { name, node } }) => [byPrefix(name), `${name} on ${node}`],
+      ({ service: { node, id } }) => writer.deregisterService(node, id),
+      "services",
+    ),
+    kind(
+      "event",
+      registry.events(),
+      ({ name }) => [byPrefix(name), name],
+      ({ id }) => store.txn({ success: [{ op: "delete", key: eventKey(id) }] }),
+    ),
+    kind(
+      "history rule",
+      registry.history.rules(),
+      ({ prefix }) => [tenantOfKey(prefix, tenants), prefix],
+      ({ prefix }) => writer.deleteHistoryRule(prefix),
+    ),
+  ];
+}
+
+/** Also deletes their history, which a later tenant of the same name could read. */
+export async function removeKeys({ writer, store }: TenantSources, tenant: string): Promise<void> {
+  await writer.kvDeleteTree(`${tenant}/`);
+  await store.txn({ success: [{ op: "deletePrefix", prefix: `${historyPrefix}${tenant}/` }] });
+}

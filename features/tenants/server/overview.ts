@@ -1,0 +1,155 @@
+/**
+ * The use, the limits and the problems of tenants. A tenant reads this in place of the status of the fabric, so every
+ * sentence is built from the tenant's own records, and names nothing of the others.
+ */
+import type { CountedPool } from "../../../api/index.ts";
+import type { Advice } from "../../../base/problems/index.ts";
+import { formatNumber, someOf } from "../../../base/text/index.ts";
+import { type TenantNames, tenantOfName } from "../../../policy/index.ts";
+import {
+  isValidToken,
+  type QuotaName,
+  quotaNames,
+  quotaOf,
+  serviceOfOwner,
+  type TenantRecord,
+  tenantQuotas,
+  tenantTemplate,
+} from "../../../registry/index.ts";
+import { portsShare, problemsShare, type Tenant } from "../shapes.ts";
+import { readHoldings } from "./holdings.ts";
+import type { TenantSources } from "./sources.ts";
+
+/** The share of a quota or a pool from which on a tenant is warned. */
+const warningShare = 0.8;
+/** Problems from the reports of nodes, per tenant. */
+const nodeProblemsMax = 20;
+
+/** Returns the tenants in the given order. @throws STORE_UNAVAILABLE */
+export async function overviewOf(
+  sources: TenantSources,
+  records: readonly TenantRecord[],
+): Promise<Tenant[]> {
+  const { registry, clock } = sources;
+  const names = new Set(records.map(({ name }) => name));
+  const kinds = (await readHoldings(sources, names)).map(({ holdings, ...kind }) => ({
+    ...kind,
+    byTenant: Map.groupBy(holdings, ({ tenant }) => tenant),
+  }));
+  const ofNodes = nodeReports(sources);
+  const publicServices = servicesWithPublicAddress(sources, names);
+  const failing = Map.groupBy(registry.checksInState("critical"), (check) =>
+    tenantOfName(check.serviceName, names),
+  );
+  const overview: Tenant[] = [];
+  for (const record of records) {
+    const { name, createdAtMs } = record;
+    const held = (matches: (kind: (typeof kinds)[number]) => boolean) =>
+      kinds.find(matches)?.byTenant.get(name) ?? [];
+    const counted: Partial<Record<QuotaName, number>> = {
+      keyBytes: registry.kvUse.bytesIn(name),
+      publishedPorts: Math.max(0, ...ofNodes.map(({ ports }) => ports[name] ?? 0)),
+      publicAddresses: publicServices.get(name)?.length ?? 0,
+    };
+    const quotas = Object.fromEntries(
+      quotaNames.map((quota) => [
+        quota,
+        { used: counted[quota] ?? held((kind) => kind.quota === quota).length, max: quotaOf(record, quota) },
+      ]),
+    ) as Tenant["quotas"];
+    const tokens = held(({ title }) => title === "token")
+      .flatMap((holding) => registry.acl.tokens.get(holding.name) ?? [])
+      .filter((token) => isValidToken(token, registry.acl, clock)).length;
+    const networks = await Promise.all(
+      held(({ title }) => title === "network").map(async (network) => ({
+        name: network.name,
+        pools: await sources.fabric.poolUse(network.name),
+      })),
+    );
+    const failed = [...new Set(failing.get(name)?.map(({ serviceName }) => serviceName))].toSorted();
+    const problems = [
+      ...missingParts(name, networks.length, tokens),
+      ...quotaNames.flatMap((quota) => nearQuota(name, quota, quotas[quota])),
+      ...networks.flatMap((network) => nearlyFull(network.name, network.pools)),
+      ...(failed.length > 0
+        ? [{ summary: `checks of ${someOf(failed)} fail`, fix: "`heddle check ls` shows why" }]
+        : []),
+      ...ofNodes.flatMap((node) => node.problemsOf(name)).slice(0, nodeProblemsMax),
+    ];
+    overview.push({ name, createdAtMs, networks: networks.map(shownNetwork), tokens, quotas, problems });
+  }
+  return overview;
+}
+
+function nodeReports({ registry, reports }: TenantSources) {
+  return registry.nodes().map(({ name: node }) => {
+    const problems = new Map(
+      Object.entries(reports.share(node, "tenant-problems", problemsShare)?.value ?? {}),
+    );
+    return {
+      // Without a prototype, because a tenant may be called `constructor`.
+      ports: Object.assign(
+        Object.create(null),
+        reports.share(node, "tenant-ports", portsShare)?.value,
+      ) as Partial<Record<string, number>>,
+      problemsOf: (tenant: string) =>
+        (problems.get(tenant) ?? []).map(({ summary, fix }) => ({
+          summary: `node ${node}: ${summary}`,
+          fix,
+        })),
+    };
+  });
+}
+
+function servicesWithPublicAddress({ registry }: TenantSources, tenants: TenantNames) {
+  const held = [...registry.publicAddresses.records.values()].filter(
+    (record) => record.releasedAtMs === undefined,
+  );
+  const services = new Set(held.flatMap(({ owner }) => serviceOfOwner(owner) ?? []));
+  return Map.groupBy(services, (service) => tenantOfName(service, tenants));
+}
+
+function missingParts(tenant: string, networks: number, tokens: number): Advice[] {
+  const network = `the operator creates one with \`heddle network create ${tenant} --tenant ${tenant}\``;
+  const token = `the operator creates one with \`heddle acl token create --templated-policy ${tenantTemplate}:${tenant}\``;
+  return [
+    ...(networks === 0 ? [{ summary: "the tenant has no network", fix: network }] : []),
+    ...(tokens === 0 ? [{ summary: "the tenant has no valid token", fix: token }] : []),
+  ];
+}
+
+function nearQuota(tenant: string, quota: QuotaName, { used, max }: Tenant["quotas"][QuotaName]): Advice[] {
+  if (used === 0 || used < max * warningShare) return [];
+  const { title, flag } = tenantQuotas[quota];
+  return [
+    {
+      summary: `the tenant uses ${formatNumber(used)} of ${formatNumber(max)} ${title}`,
+      fix: `remove some, or ask the operator for \`heddle tenant update ${tenant} --quota ${flag}=N\``,
+    },
+  ];
+}
+
+function nearlyFull(network: string, pools: readonly CountedPool[]): Advice[] {
+  return byFamily(pools).flatMap(({ used, size }) =>
+    used < size * warningShare
+      ? []
+      : {
+          summary: `network ${network} uses ${formatNumber(used)} of ${formatNumber(size)} addresses`,
+          fix: `ask the operator for \`heddle network update ${network} --pool CIDR\``,
+        },
+  );
+}
+
+function shownNetwork({ name, pools }: { readonly name: string; readonly pools: readonly CountedPool[] }) {
+  const containers = Math.max(0, ...byFamily(pools).map(({ used }) => used));
+  return { name, pools: pools.map(({ pool }) => pool), containers };
+}
+
+function byFamily(pools: readonly CountedPool[]) {
+  const sum = (some: readonly CountedPool[], field: "used" | "size") =>
+    some.reduce((total, pool) => total + Number(pool[field]), 0);
+  return [...Map.groupBy(pools, ({ pool }) => pool.includes(":")).values()].map((some) => ({
+    used: sum(some, "used"),
+    size: sum(some, "size"),
+  }));
+}

@@ -1,0 +1,85 @@
+/** The server's part behind `heddle tenant`. While the fabric has no tenant, it loads nothing but its routes. */
+import { gauge, statusRow } from "../../../api/index.ts";
+import type { Problem } from "../../../base/problems/index.ts";
+import { count } from "../../../base/text/index.ts";
+import { backendsPart, nodeReportsPart, serverPart, storePart } from "../../../daemon/server/index.ts";
+import { quotaNames, tenantQuotas } from "../../../registry/index.ts";
+import { peersPart } from "../../peers/server/part.ts";
+import { policyPart } from "../../policy/server/part.ts";
+import type { Tenant } from "../shapes.ts";
+import type { TenantDirectory } from "./directory.ts";
+import type { DeclaredSets } from "./sources.ts";
+
+declare module "../../../daemon/server/index.ts" {
+  interface ServerHooks {
+    /** The sets, which tenants own and which can declare tenants. One part has this hook. */
+    readonly declaredSets?: DeclaredSets;
+  }
+}
+
+const withoutAcls: Problem = {
+  code: "tenants-unprotected",
+  summary: "the fabric has tenants, but clients without a token may change everything",
+  fix: "set `acl: deny` on all servers, and restart them",
+};
+
+export const tenantsPart = serverPart({
+  name: "tenants",
+  needs: {
+    storage: storePart,
+    api: backendsPart,
+    reports: nodeReportsPart,
+    policies: policyPart,
+    peers: peersPart,
+  },
+  open({ options, clock, parts }, { storage: { store }, api, ...others }) {
+    const { registry, acl } = api;
+    const httpsPort = options.https?.listen.port;
+    const sets = () => parts.hooks.find((hooks) => hooks.declaredSets)?.declaredSets;
+    let opened: Promise<TenantDirectory> | undefined;
+    const directory = () =>
+      (opened ??= import("./directory.ts").then(
+        (loaded) => new loaded.TenantDirectory({ ...api, ...others, sets, store, clock, httpsPort }),
+      ));
+    return {
+      value: directory,
+      operations: async () => (await import("./routes.ts")).tenantOperations(directory),
+      status() {
+        const { size } = registry.acl.tenants;
+        const problems = acl?.defaultPolicy === "deny" ? [] : [withoutAcls];
+        return size === 0 ? [] : [statusRow("tenants", problems, { ok: count(size, "tenant") })];
+      },
+      async metrics() {
+        // Without its store, a server must still deliver the metrics that say so.
+        if (registry.acl.tenants.size === 0 || !registry.contact().following) return [];
+        return tenantMetrics(await (await directory()).list().catch(() => []));
+      },
+    };
+  },
+});
+
+function tenantMetrics(tenants: readonly Tenant[]) {
+  const perQuota = (field: "used" | "max") =>
+    tenants.flatMap(({ name: tenant, quotas }) =>
+      quotaNames.map((quota) => ({
+        value: quotas[quota][field],
+        labels: { tenant, quota: tenantQuotas[quota].flag },
+      })),
+    );
+  const perTenant = (read: (tenant: Tenant) => number) =>
+    tenants.map((tenant) => ({ value: read(tenant), labels: { tenant: tenant.name } }));
+  return [
+    gauge("heddle.tenant.quota.used", "Use of each quota of a tenant", perQuota("used")),
+    gauge("heddle.tenant.quota.max", "Each quota of a tenant", perQuota("max")),
+    gauge(
+      "heddle.tenant.containers",
+      "Containers in the networks of a tenant",
+      perTenant(({ networks }) => networks.reduce((sum, { containers }) => sum + containers, 0)),
+    ),
+    gauge(
+      "heddle.tenant.problems",
+      "Problems and warnings that `heddle tenant show` lists",
+      perTenant(({ problems }) => problems.length),
+    ),
+  ];
+}

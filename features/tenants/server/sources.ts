@@ -1,0 +1,25 @@
+/** The parts of a server that hold what tenants own. */
+import type { ServerBackends } from "../../../api/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
+import type { NodeReports } from "../../../daemon/server/index.ts";
+import type { Store } from "../../../store/index.ts";
+import type { PeerDirectory } from "../../peers/server/directory.ts";
+import type { StoredPolicies } from "../../policy/server/stored-policies.ts";
+
+export interface DeclaredSets {
+  list(): Promise<readonly { readonly name: string }[]>;
+  /** Deletes the set, and leaves its members. */
+  release(name: string): Promise<void>;
+}
+
+export interface TenantSources
+  extends Required<Pick<ServerBackends, "registry" | "writer" | "fabric" | "addresses" | "links">>,
+    Pick<ServerBackends, "acl"> {
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly reports: Pick<NodeReports, "share">;
+  readonly policies: () => Promise<StoredPolicies>;
+  readonly peers: () => Promise<PeerDirectory>;
+  readonly sets: () => DeclaredSets | undefined;
+  readonly httpsPort: number | undefined;
+}

@@ -1,0 +1,59 @@
+/** What the API takes and returns about tenants, and what nodes report about them. Released fields stay. */
+import * as z from "zod";
+import { models } from "../../api/index.ts";
+import { type QuotaName, quotaNames } from "../../registry/index.ts";
+
+function byQuota<Value extends z.ZodType>(value: Value) {
+  return z.strictObject(
+    Object.fromEntries(quotaNames.map((name) => [name, value])) as Record<QuotaName, Value>,
+  );
+}
+
+const amount = z.int().min(0);
+const advice = { summary: z.string(), fix: z.string() };
+
+export const quotasShape = byQuota(amount.exactOptional());
+export const quotaChangesShape = byQuota(amount.nullable().exactOptional());
+export type QuotaChanges = z.infer<typeof quotaChangesShape>;
+
+export const tenantShape = z
+  .strictObject({
+    name: z.string(),
+    createdAtMs: z.number(),
+    networks: z.array(
+      z.strictObject({
+        name: z.string(),
+        pools: z.array(z.string()),
+        containers: z.int().describe("Addresses in use of one family, according to the nodes' reports."),
+      }),
+    ),
+    tokens: z.int().describe("Number of its valid ACL tokens."),
+    quotas: byQuota(z.strictObject({ used: z.int(), max: z.int() })),
+    problems: z.array(z.strictObject(advice)).describe("Includes quotas and pools that are nearly used up."),
+  })
+  .register(models, { id: "Tenant" });
+export type Tenant = z.infer<typeof tenantShape>;
+
+export const newTenantShape = z.strictObject({
+  ...tenantShape.shape,
+  token: z.strictObject({ accessor: z.string(), secret: z.string() }),
+  httpsPort: z
+    .int()
+    .exactOptional()
+    .describe("Port of the HTTPS API on the answering server, if it has one."),
+});
+export type NewTenant = z.infer<typeof newTenantShape>;
+
+export const holdingsShape = z.array(
+  z.strictObject({
+    kind: z.string().describe("A noun in the singular, such as `key`."),
+    count: z.int(),
+    names: z.array(z.string()).describe("The first 100."),
+  }),
+);
+export type Holdings = z.infer<typeof holdingsShape>;
+
+/** A node's share `tenant-ports` of its report: the number of published ports, by tenant. */
+export const portsShare = z.record(z.string(), z.int());
+/** A node's share `tenant-problems`: by tenant, in words that name nothing of the others. */
+export const problemsShare = z.record(z.string(), z.array(z.object(advice)));

@@ -1,0 +1,35 @@
+/**
+ * Tells to which tenant something belongs. A tenant `T` owns the networks with its label, the keys below `T/`, and the
+ * services, queries, events, sets and peers whose names begin with `T-`. Its name has no hyphen, so no name has two owners.
+ */
+import type { Labels } from "./label-selector.ts";
+
+/** The label of a tenant's networks. Policies select a tenant by it. */
+export const tenantLabel = "heddle.io/tenant";
+
+export const tenantNameGrammar = /^[a-z][a-z0-9]{0,30}$/;
+
+/** The tenants of a fabric, by name. */
+export type TenantNames = Pick<ReadonlySet<string>, "has" | "size" | "keys">;
+
+export function tenantOfNetwork(network: { readonly labels?: Labels } | undefined): string | undefined {
+  return network?.labels?.[tenantLabel];
+}
+
+/** Returns the owner of a service, query, event, set or peer. Like DNS, it ignores case. */
+export function tenantOfName(name: string, tenants: TenantNames): string | undefined {
+  return among(tenants, name.slice(0, Math.max(0, name.indexOf("-"))).toLowerCase());
+}
+
+export function tenantOfKey(key: string, tenants: TenantNames): string | undefined {
+  return among(tenants, key.slice(0, Math.max(0, key.indexOf("/"))));
+}
+
+/** Returns the name with the tenant's prefix, unless it has that prefix. */
+export function nameInTenant(tenant: string, name: string): string {
+  return name.toLowerCase().startsWith(`${tenant}-`) ? name : `${tenant}-${name}`;
+}
+
+function among(tenants: TenantNames, name: string): string | undefined {
+  return tenants.has(name) ? name : undefined;
+}

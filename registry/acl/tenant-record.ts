@@ -1,0 +1,71 @@
+/**
+ * The record of a tenant, and its quotas. It stands among the ACL records, because it decides about rights and belongs to
+ * complete backups only. Earlier releases ignore it, and keep it in their backups.
+ */
+import { FabricError } from "../../base/errors/index.ts";
+import { parseJson } from "../../base/text/index.ts";
+import { tenantNameGrammar } from "../../policy/index.ts";
+
+export const tenantsPrefix = "acl/tenants/";
+
+/** What each quota counts, and its default. The names are released as fields, flags and labels of metrics. */
+export const tenantQuotas = {
+  keyBytes: { title: "bytes of keys", flag: "key-bytes", max: 32 * 1024 * 1024 },
+  services: { title: "instances of services", flag: "services", max: 2000 },
+  policies: { title: "network policies", flag: "policies", max: 100 },
+  publishedPorts: { title: "published ports per node", flag: "published-ports", max: 200 },
+  publicAddresses: { title: "services with a public address", flag: "public-addresses", max: 4 },
+  sessions: { title: "sessions", flag: "sessions", max: 1000 },
+  queries: { title: "prepared queries", flag: "queries", max: 100 },
+  peers: { title: "peers", flag: "peers", max: 100 },
+  sets: { title: "sets", flag: "sets", max: 16 },
+} as const;
+
+export type QuotaName = keyof typeof tenantQuotas;
+export const quotaNames = Object.keys(tenantQuotas) as readonly QuotaName[];
+
+export interface TenantRecord {
+  readonly name: string;
+  readonly createdAtMs: number;
+  /** The quotas that the operator has set. */
+  readonly quotas: Readonly<Partial<Record<QuotaName, number>>>;
+}
+
+export type Tenants = ReadonlyMap<string, TenantRecord>;
+
+/** A damaged record still names a tenant, because forgetting one would show its names to everybody. */
+export function readTenant(key: string, stored: unknown): TenantRecord | undefined {
+  const name = key.slice(tenantsPrefix.length);
+  if (!tenantNameGrammar.test(name)) return undefined;
+  const { createdAtMs, quotas }: Partial<TenantRecord> = Object(
+    stored instanceof Uint8Array ? parseJson(stored) : stored,
+  );
+  const valid = Object.entries(Object(quotas)).filter(([, max]) => Number.isSafeInteger(max));
+  return { name, createdAtMs: Number(createdAtMs) || 0, quotas: Object.fromEntries(valid) };
+}
+
+export function quotaOf({ quotas }: TenantRecord, quota: QuotaName): number {
+  return quotas[quota] ?? tenantQuotas[quota].max;
+}
+
+/** Call it only for a request that increases the use. `needed` is the use after that request. @throws TENANT_QUOTA */
+export function assertQuota(action: string, tenant: TenantRecord, quota: QuotaName, needed: number): void {
+  const max = quotaOf(tenant, quota);
+  if (needed <= max) return;
+  const { title, flag } = tenantQuotas[quota];
+  throw new FabricError(
+    "TENANT_QUOTA",
+    `${action}: tenant ${tenant.name} would exceed its quota of ${max} ${title}; remove some, or ask the operator for \`heddle tenant update ${tenant.name} --quota ${flag}=N\``,
+    { details: { tenant: tenant.name, quota, max } },
+  );
+}
+
+/** @throws TENANT_NOT_FOUND */
+export function knownTenant(action: string, name: string, tenants: Tenants): TenantRecord {
+  const tenant = tenants.get(name);
+  if (tenant) return tenant;
+  throw new FabricError(
+    "TENANT_NOT_FOUND",
+    `${action}: there is no tenant ${JSON.stringify(name.slice(0, 64))}; see \`heddle tenant ls\``,
+  );
+}

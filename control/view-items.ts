@@ -21,11 +21,13 @@
  */
 import type { Ip } from "../base/addr/index.ts";
 import {
+  type AskedAt,
   type CheckStatus,
   type Coordinate,
   containerNameKind,
   hostAddresses,
   type NodeRecord,
+  type PublicAt,
   primaryNameTag,
   type ServiceRecord,
 } from "../registry/index.ts";
@@ -116,11 +118,16 @@ export interface BalancedServiceItem {
   readonly isSticky: boolean;
   /** Releases before 0.8.0 neither send nor read it. */
   readonly prefersZone?: true;
+  /** Releases before 0.9.0 neither send nor read this and `publicAt`. */
+  readonly askedAt?: AskedAt;
+  readonly publicAt?: PublicAt;
 }
 
 /** An instance to which the address leads: see registry/service-addresses. */
 export interface BalancedInstanceItem {
   readonly addresses: readonly Ip[];
+  /** Its addresses in other networks. */
+  readonly further?: readonly Ip[];
   readonly ports: readonly (readonly [port: number, reached: number])[];
   readonly weight: number;
   /** The zone of its node, if the service prefers the client's zone. */

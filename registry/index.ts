@@ -45,10 +45,17 @@ export {
 } from "./agent/definition.ts";
 export { withoutChangeTime } from "./catalog/change-time.ts";
 export { Displacement, underlayOf } from "./catalog/displacement.ts";
+export {
+  furtherAddresses,
+  furtherAddressTag,
+  type InstanceNetworks,
+  NetworkReach,
+} from "./catalog/network-reach.ts";
 export { derivedNodeId, planNode } from "./catalog/plan-node.ts";
 export type { RegisteredCheck } from "./catalog/plan-registration.ts";
 export { assertMeta, planCheck, planService } from "./catalog/plan-registration.ts";
 export { type RouterConflict, routerConflicts } from "./catalog/router-conflicts.ts";
+export { type SplitService, spansNetworksKey, splitServices } from "./catalog/split-services.ts";
 export { syncCheckId } from "./catalog/sync-check.ts";
 export { cleanAddress, cleanName, dnsNameWarning } from "./catalog/typed-names.ts";
 export { type Change, type ChangeBatch, type ChangeSubject, changePath } from "./change/change.ts";
@@ -164,7 +171,15 @@ export { ServerPulse } from "./servers/server-pulse.ts";
 export { consulServerPort, type ServerRecord, serverService } from "./servers/server-record.ts";
 export { AddressAssigner, lacksAddress, serviceRangesWrite } from "./service-addresses/address-assigner.ts";
 export { drawServiceRanges } from "./service-addresses/address-plan.ts";
-export { balancedService, healthyInstance } from "./service-addresses/balanced-service.ts";
+export {
+  type AskedAt,
+  asksForPublicAddress,
+  balancedService,
+  healthyInstance,
+  isPublished,
+  mainAddressOf,
+  type PublicAt,
+} from "./service-addresses/balanced-service.ts";
 export { withVirtualTag } from "./service-addresses/virtual-tag.ts";
 export { expireSessions } from "./session/expire-sessions.ts";
 export type { SessionSpec } from "./session/plan-session.ts";

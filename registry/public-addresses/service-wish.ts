@@ -12,10 +12,12 @@ import type { PublicWish } from "./plan-claim.ts";
 
 /** Returns undefined for a service that asks for none, and `<cause>; <what to do>` for invalid metadata. */
 export function wishOf(
-  instances: readonly ServiceInstance[],
+  all: readonly ServiceInstance[],
   ranges: readonly IpRange[],
 ): PublicWish | Fault | undefined {
-  if (!instances.some(({ service }) => asksForPublicAddress(service))) return undefined;
+  // The others may belong to another network.
+  const instances = all.filter(({ service }) => asksForPublicAddress(service));
+  if (instances.length === 0) return undefined;
   const texts = instances.flatMap(({ service }) => service.meta[metaKeys.wished]?.split(/[\s,]+/) ?? []);
   const invalid = texts.find((text) => text !== "" && !isIp(text));
   if (invalid !== undefined)

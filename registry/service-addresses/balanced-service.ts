@@ -7,16 +7,19 @@
  *
  * A service with a public address (../public-addresses/service-wish.ts) has an address of its own too.
  *
- * During a rollout, one instance with the metadata is enough. The address leads to every instance that is not critical
- * and has an IP address, as DNS answers them.
+ * During a rollout, one instance with the metadata is enough for its network. The address leads to every instance that is
+ * not critical and has an IP address, as DNS answers them. The catalog knows no networks, so where instances disagree, it
+ * lists the addresses of those that have the metadata, and the nodes decide.
  */
 import { type Family, familyOf, type Ip, isIp, isLoopback, parseIp } from "../../base/addr/index.ts";
+import { furtherAddresses, type NetworkReach } from "../catalog/network-reach.ts";
 import { prefersZone } from "../catalog/preference.ts";
 import {
   addressOfNode,
   type CheckStatus,
   type NodeRecord,
   type ServiceRecord,
+  unknownAddress,
   worstStatus,
 } from "../model.ts";
 import { portMap } from "./port-map.ts";
@@ -26,6 +29,8 @@ export interface BalancedInstance {
   readonly id: string;
   /** At most one per family. */
   readonly addresses: readonly Ip[];
+  /** Its addresses in other networks. */
+  readonly further?: readonly Ip[];
   /** Port of the service address, and port of the instance. */
   readonly ports: readonly (readonly [number, number])[];
   /** At least 1. */
@@ -43,7 +48,15 @@ interface InstanceFacts {
   readonly checks: readonly { readonly status: CheckStatus }[];
 }
 
+/** Per setting that only some instances have, the addresses of those instances. */
+export type AskedAt = Readonly<Partial<Record<"address" | "sticky" | "zone", readonly Ip[]>>>;
+
+/** The main addresses of the instances that ask for a public address, unless all do. */
+export type PublicAt = "all" | readonly Ip[];
+
 export interface BalancedService {
+  readonly askedAt?: AskedAt;
+  readonly publicAt: PublicAt;
   readonly isSticky: boolean;
   readonly prefersZone: boolean;
   /** Families in which any instance has an address, healthy or not: the address of the service keeps them. */
@@ -61,9 +74,19 @@ export function balancedService(all: readonly InstanceFacts[]): BalancedService 
     const zone = isZoned ? instance.node.fabric?.zone : undefined;
     return healthy ? { ...healthy, ...(zone !== undefined && { zone }) } : [];
   });
+  const settings = { address: asksForAddress, sticky: isSticky, zone: prefersZone };
+  const disputed = Object.entries(settings).flatMap(([setting, asks]) => {
+    const asking = all.filter(({ service }) => asks(service));
+    if (asking.length === 0 || asking.length === all.length) return [];
+    const addresses = asking.flatMap((each) => [mainAddressOf(each), ...furtherAddresses(each.service)]);
+    return [[setting, [...new Set(addresses)]] as const];
+  });
+  const advertising = all.filter(({ service }) => asksForPublicAddress(service));
   return {
+    ...(disputed.length > 0 && { askedAt: Object.fromEntries(disputed) }),
+    publicAt: advertising.length === all.length ? "all" : [...new Set(advertising.map(mainAddressOf))],
     prefersZone: isZoned,
-    isSticky: all.some(({ service }) => has(service, metaKeys.sticky)),
+    isSticky: all.some(({ service }) => isSticky(service)),
     families: [...families].toSorted(),
     instances,
   };
@@ -77,7 +100,31 @@ export function healthyInstance(instance: InstanceFacts): BalancedInstance | und
   const ports = [...portMap(service.meta[metaKeys.ports], service)];
   if (status === "critical" || addresses.length === 0 || ports.length === 0) return undefined;
   const weight = Math.max(1, status === "warning" ? service.weights.warning : service.weights.passing);
-  return { node: service.node, id: service.id, addresses, ports, weight };
+  const further = furtherAddresses(service);
+  return {
+    node: service.node,
+    id: service.id,
+    addresses,
+    ...(further.length > 0 && { further }),
+    ports,
+    weight,
+  };
+}
+
+/** Returns the test whether a public address leads to the instance with this main address. */
+export function isPublished(at: PublicAt, reach: NetworkReach): (address: Ip | undefined) => boolean {
+  if (at === "all") return () => true;
+  const networks = new Set(at.map((ip) => reach.networkOf(ip)));
+  return (address) => networks.has(reach.networkOf(address));
+}
+
+/** An instance without an IP address, such as one with a host name, counts as being outside of the networks. */
+export function mainAddressOf(instance: InstanceFacts): Ip {
+  return addressesOf(instance)[0] ?? parseIp(unknownAddress);
+}
+
+function isSticky(service: ServiceRecord): boolean {
+  return has(service, metaKeys.sticky);
 }
 
 export function asksForAddress(service: ServiceRecord): boolean {

@@ -124,11 +124,14 @@ class AllServices implements OpenView {
       addresses: own,
       isSticky: service.isSticky,
       ...(service.prefersZone && { prefersZone: true }),
+      ...(service.askedAt && { askedAt: service.askedAt }),
+      publicAt: service.publicAt,
     };
     const items = new Map([[`service/${key}`, JSON.stringify(item)]]);
-    for (const { node, id, addresses, ports, weight, zone } of service.instances) {
+    for (const { node, id, addresses, further, ports, weight, zone } of service.instances) {
       const instance: BalancedInstanceItem = {
         addresses,
+        ...(further && { further }),
         ports,
         weight,
         ...(zone !== undefined && { zone }),

@@ -1,0 +1,129 @@
+/**
+ * Which instances of a service a network reaches, and whose metadata applies to which. Pure.
+ *
+ * The name of a service is global, but each of its addresses belongs to a network, because pools never overlap. An
+ * undefined network stands for the addresses outside of all pools, such as those of nodes. The rules are those of the packet
+ * filter (overlay/nft/isolation.ts); network policies are not considered.
+ *
+ * Cost: one binary search per address, whose result is cached.
+ */
+import {
+  type Cidr,
+  cidrFamily,
+  cidrFirst,
+  cidrLast,
+  familyOf,
+  type Ip,
+  ipToBigInt,
+  isIp,
+  parseIp,
+} from "../../base/addr/index.ts";
+import { partitionPoint } from "../../base/search/index.ts";
+import type { ServiceRecord } from "../model.ts";
+
+export interface ReachedNetwork {
+  readonly name: string;
+  readonly policy: "open" | "isolated" | "internal";
+  readonly pools: readonly (Cidr | { readonly cidr: Cidr })[];
+}
+
+/** The network of an instance's main address, and then those of its further addresses. */
+export type InstanceNetworks = readonly (string | undefined)[];
+
+interface PoolRange {
+  readonly first: bigint;
+  readonly last: bigint;
+  readonly network: string;
+}
+
+/** Above this number of cached addresses, the cache starts again. */
+const cachedAddressesMax = 16_384;
+
+export class NetworkReach {
+  /** The same text for the same networks, pools and isolation. */
+  readonly digest: string;
+  /** False if every container reaches every address. */
+  readonly hasBorders: boolean;
+  readonly #policies = new Map<string, ReachedNetwork["policy"]>();
+  readonly #ranges: Record<4 | 6, PoolRange[]> = { 4: [], 6: [] };
+  readonly #cached = new Map<string, string | undefined>();
+
+  constructor(networks: Iterable<ReachedNetwork> = []) {
+    const parts: string[] = [];
+    for (const { name, policy, pools } of networks) {
+      this.#policies.set(name, policy);
+      for (const cidr of pools.map((pool) => (typeof pool === "string" ? pool : pool.cidr))) {
+        const range = { first: ipToBigInt(cidrFirst(cidr)), last: ipToBigInt(cidrLast(cidr)), network: name };
+        this.#ranges[cidrFamily(cidr)].push(range);
+        parts.push(`${name} ${policy} ${cidr}`);
+      }
+    }
+    for (const ranges of Object.values(this.#ranges)) ranges.sort((a, b) => (a.first < b.first ? -1 : 1));
+    this.digest = parts.toSorted().join();
+    const policies = [...this.#policies.values()];
+    this.hasBorders = policies.some(
+      (policy) => policy === "internal" || (policy !== "open" && policies.length > 1),
+    );
+  }
+
+  get names(): readonly string[] {
+    return [...this.#policies.keys()];
+  }
+
+  /** Returns undefined for an address outside of the pools, and for a host name. */
+  networkOf(address: string | undefined): string | undefined {
+    if (!address) return undefined;
+    if (this.#cached.has(address)) return this.#cached.get(address);
+    if (this.#cached.size >= cachedAddressesMax) this.#cached.clear();
+    const network = isIp(address) ? this.#search(parseIp(address)) : undefined;
+    this.#cached.set(address, network);
+    return network;
+  }
+
+  /** Returns true if the containers of `from` may connect to the addresses of `to`. */
+  reaches(from: string, to: string | undefined): boolean {
+    if (from === to) return true;
+    const policy = this.#policies.get(from);
+    if (to === undefined) return policy !== "internal";
+    return policy === "open" && this.#policies.get(to) === "open";
+  }
+
+  /** Returns true if no container of one network reaches the other. Metadata does not cross such a border. */
+  areApart(a: string | undefined, b: string | undefined): boolean {
+    return (a !== undefined && !this.reaches(a, b)) || (b !== undefined && !this.reaches(b, a));
+  }
+
+  /** Returns true if some network reaches a part of these, but not all. Clients must then get different instances. */
+  divides(networks: Iterable<string | undefined>): boolean {
+    const distinct = [...new Set(networks)];
+    if (distinct.length < 2) return false;
+    return this.#policies
+      .keys()
+      .some((from) => new Set(distinct.map((to) => this.reaches(from, to))).size > 1);
+  }
+
+  /** Returns those further addresses of an instance that lie in the first network which a client in `from` reaches. */
+  furtherFor(from: readonly string[], further: readonly Ip[] = []): readonly Ip[] {
+    const first = further.find((ip) => from.some((network) => this.reaches(network, this.networkOf(ip))));
+    return first ? further.filter((ip) => this.networkOf(ip) === this.networkOf(first)) : [];
+  }
+
+  #search(ip: Ip): string | undefined {
+    const ranges = this.#ranges[familyOf(ip)];
+    const value = ipToBigInt(ip);
+    const range = ranges[partitionPoint(ranges, ({ first }) => first <= value) - 1];
+    return range && value <= range.last ? range.network : undefined;
+  }
+}
+
+/** Returns the name of the tagged address of an instance in a further network. Releases before 0.9.0 only store it. */
+export function furtherAddressTag(network: string, ip: Ip): string {
+  return `heddle-ipv${familyOf(ip)}-${network}`;
+}
+
+/** Returns the addresses of an instance in other networks than that of its main address. */
+export function furtherAddresses({ taggedAddresses }: Pick<ServiceRecord, "taggedAddresses">): readonly Ip[] {
+  return Object.entries(taggedAddresses).flatMap(([tag, { address }]) =>
+    /^heddle-ipv[46]-/.test(tag) && isIp(address) ? [parseIp(address)] : [],
+  );
+}

@@ -5,6 +5,7 @@ import { type Clock, systemClock } from "../base/clock/index.ts";
 import { FabricError } from "../base/errors/index.ts";
 import type { CatalogReader } from "./catalog/catalog-reader.ts";
 import type { HealthPolicy, SubsetPolicy } from "./catalog/choose-instances.ts";
+import type { FabricNetworks } from "./catalog/client-instances.ts";
 import type { ClientLocation } from "./catalog/proximity.ts";
 import type { NameServer } from "./client/exchange.ts";
 import { LoopWatch } from "./forward/loop-check.ts";
@@ -82,6 +83,8 @@ export interface DnsServerOptions {
   readonly reversePools?: () => readonly Cidr[];
   /** The containers that a client can name without a domain. Default: none. */
   readonly neighbours?: Neighbours;
+  /** Limits a container to the instances that its networks reach. Default: every client gets all. */
+  readonly networks?: FabricNetworks;
   readonly ttl?: Partial<TtlPolicy>;
   readonly health?: Partial<HealthPolicy>;
   /** Naming schemes in addition to Consul's. Default: none. */
@@ -130,6 +133,7 @@ export interface SettledOptions {
     | undefined;
   readonly reversePools: () => readonly Cidr[];
   readonly neighbours: Neighbours;
+  readonly networks: FabricNetworks | undefined;
   readonly ttl: TtlPolicy;
   readonly health: HealthPolicy;
   readonly namingSchemes: readonly NamingScheme[];
@@ -197,6 +201,7 @@ export function settleOptions(options: DnsServerOptions): SettledOptions {
     },
     reversePools: options.reversePools ?? (() => []),
     neighbours: options.neighbours ?? { networksOf: () => [] },
+    networks: options.networks,
     ttl,
     health,
     namingSchemes: schemes,

@@ -6,8 +6,11 @@ import { connect, type Socket } from "node:net";
 import { promisify } from "node:util";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { parseCidr, parseIp } from "../base/addr/index.ts";
+import { Listeners } from "../base/listeners/index.ts";
+import { NetworkReach } from "../registry/index.ts";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../test/fakes/memory-catalog.ts";
+import { dividedNetworks } from "../test/fixtures/divided-networks.ts";
 import {
   type CatalogReader,
   type DnsServerOptions,
@@ -77,6 +80,20 @@ const dig = async (port: number, ...args: string[]) =>
   (await run("dig", ["@127.0.0.1", "-p", String(port), "+tries=1", "+time=4", ...args])).stdout;
 const kdig = async (port: number, ...args: string[]) =>
   (await run("kdig", ["@127.0.0.1", "-p", String(port), "+retry=0", "+time=4", ...args])).stdout;
+
+test("a cached response ends when a new network divides its service", async () => {
+  const changes = new Listeners();
+  let reach = new NetworkReach();
+  const { catalog, ask } = await start({
+    networks: { reach: () => reach, onChange: (listener) => changes.add(listener) },
+    neighbours: { networksOf: () => ["physics"] },
+  });
+  catalog.setService("db", [instance(1, { address: "10.1.0.9" }), instance(2, { address: "10.2.0.9" })]);
+  expect((await ask("db.service.consul", "A")).answers).toHaveLength(2);
+  reach = dividedNetworks;
+  changes.notify();
+  expect((await ask("db.service.consul", "A")).answers).toHaveLength(1);
+});
 
 describe.each(udpModes)("client subnet (%s)", (udpMode) => {
   test("orders answers by proximity to the subnet and returns a scope, even when a cached response exists", async () => {

@@ -124,11 +124,16 @@ class Server implements DnsServer {
   }
 
   async start(): Promise<readonly Endpoint[]> {
-    this.#unsubscribe = this.#options.catalog.onChange((change) => {
+    const stopCatalog = this.#options.catalog.onChange((change) => {
       this.#resolver.noteChange();
       this.#cache.change(change);
       this.#noteAge();
     });
+    const stopNetworks = this.#options.networks?.onChange(() => this.#cache.change({ kind: "all" }));
+    this.#unsubscribe = () => {
+      stopCatalog();
+      stopNetworks?.();
+    };
     this.#noteAge();
     this.#stubs?.start();
     try {

@@ -58,6 +58,7 @@ const instance = z.strictObject({
       "other-tag",
       "other-port",
       "other-zone",
+      "other-network",
       "maintenance",
       "node-down",
       "critical",

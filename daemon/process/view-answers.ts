@@ -3,6 +3,7 @@ import { type Ip, isIp, parseIp } from "../../base/addr/index.ts";
 import type { NodeViewItem, ServiceViewItem } from "../../control/index.ts";
 import { placeOf as instancePlace, type NodeAnswer, type ServiceInstance } from "../../dns/index.ts";
 import {
+  furtherAddresses,
   isMaintenanceCheck,
   livenessCheckId,
   syncCheckId,
@@ -38,6 +39,7 @@ export function instanceOf({ node, service, checks, coordinate }: ServiceViewIte
   const failing = checks.flatMap(({ id, name, status }) =>
     status === "passing" ? [] : [{ id, name, status }],
   );
+  const further = furtherAddresses(service);
   return {
     node: node.name,
     id: service.id,
@@ -45,6 +47,7 @@ export function instanceOf({ node, service, checks, coordinate }: ServiceViewIte
     nodeAddresses: addressesOf(node),
     ...(service.address !== "" && { address: service.address }),
     lanAddresses: lanAddressesOf(service),
+    ...(further.length > 0 && { furtherAddresses: further }),
     port: service.port,
     ...(service.ports && { ports: service.ports }),
     tags: service.tags,

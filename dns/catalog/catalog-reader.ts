@@ -26,6 +26,13 @@ export interface FailingCheck {
   readonly status: Exclude<InstanceStatus, "passing">;
 }
 
+/** The metadata that shapes an answer (service-settings.ts). */
+export interface AnswerSettings {
+  readonly subset: number | undefined;
+  readonly panicThreshold: number | undefined;
+  readonly prefersZone: boolean;
+}
+
 export interface ServiceInstance {
   readonly node: string;
   /** Id of the instance on its node; absent where the node has only one instance of the service. */
@@ -38,6 +45,8 @@ export interface ServiceInstance {
   readonly address?: string;
   /** Addresses by family that replace `address` or the node's: Consul's tagged addresses `lan_ipv4` and `lan_ipv6`. */
   readonly lanAddresses?: readonly Ip[];
+  /** Its addresses in other networks than that of its main address. */
+  readonly furtherAddresses?: readonly Ip[];
   /** 0 if there is none; the default port of an instance with several. */
   readonly port: number;
   /** Several ports with names. */
@@ -54,6 +63,10 @@ export interface ServiceInstance {
   readonly damped?: boolean;
   /** Its address is private to another network: no answer names it, even below the panic threshold. */
   readonly unreachable?: boolean;
+  /** No network of the client reaches it (client-instances.ts). */
+  readonly isInOtherNetwork?: boolean;
+  /** The settings of its network, if networks divide the service. Otherwise those of all instances apply. */
+  readonly settings?: AnswerSettings | undefined;
   /** The checks that explain why `status` is not passing. */
   readonly failing?: readonly FailingCheck[];
   /** Zone of its node. */

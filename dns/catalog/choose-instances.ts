@@ -1,6 +1,6 @@
 /**
  * Selects the instances that an answer may name. Never named: instances with a critical check, on a node that is down,
- * in maintenance, unreachable from here, or suppressed for flapping. Instances with warnings are named unless `onlyPassing`.
+ * in maintenance, unreachable from here or from the client's networks, or suppressed for flapping. Instances with warnings are named unless `onlyPassing`.
  *
  * A service with `heddle-prefer: zone` names instances of other zones only while the client's zone has none to name.
  *
@@ -9,9 +9,8 @@
  * them share the load instead of the few that seem healthy. Disabled by default, as in Consul.
  */
 import { type Ip, isLoopback } from "../../base/addr/index.ts";
-import { prefersZone } from "../../registry/index.ts";
-import { instanceKey, type ServiceInstance } from "./catalog-reader.ts";
-import { serviceSetting } from "./service-settings.ts";
+import { type AnswerSettings, instanceKey, type ServiceInstance } from "./catalog-reader.ts";
+import { answerSettings } from "./service-settings.ts";
 import { stableSubset } from "./stable-subset.ts";
 
 export interface HealthPolicy {
@@ -57,6 +56,7 @@ export type Verdict =
   | "other-tag"
   | "other-port"
   | "other-zone"
+  | "other-network"
   | "unreachable"
   | "maintenance"
   | "node-down"
@@ -90,7 +90,7 @@ export interface ChosenInstances {
   readonly isPart: boolean;
 }
 
-/** Returns the instances for one client, with the requested port. */
+/** Returns the instances for one client, with the requested port. Instances with different settings are chosen apart. */
 export function chooseInstances(
   { health, subset, onChoice }: ChoicePolicy,
   all: readonly ServiceInstance[],
@@ -98,19 +98,34 @@ export function chooseInstances(
   client: Ip | undefined,
 ): ChosenInstances {
   const atPorts = all.map((instance) => atPort(instance, selector));
-  const judgement = judgeInstances(atPorts, selector, health, subset.zone);
-  const usable = atPorts.filter((instance) => isNamed(judgement.verdicts.get(instance)));
-  const count = serviceSetting(atPorts, "subset") ?? subset.instancesMax;
   const who = client === undefined || isLoopback(client) ? subset.node : client;
-  const instances = stableSubset(usable, Math.floor(count), who, instanceKey);
-  onChoice?.({ judgement, named: instances });
-  return { instances, isPart: instances.length < usable.length };
+  const groups = atPorts[0]?.settings
+    ? [...Map.groupBy(atPorts, ({ settings }) => settings).values()]
+    : [atPorts];
+  const chosen = groups.map((group) => {
+    const settings = group[0]?.settings ?? answerSettings(group);
+    const judgement = judgeInstances(group, selector, health, settings, subset.zone);
+    const usable = group.filter((instance) => isNamed(judgement.verdicts.get(instance)));
+    const instances = stableSubset(
+      usable,
+      Math.floor(settings.subset ?? subset.instancesMax),
+      who,
+      instanceKey,
+    );
+    onChoice?.({ judgement, named: instances });
+    return { instances, isPart: instances.length < usable.length };
+  });
+  return {
+    instances: chosen.flatMap(({ instances }) => instances),
+    isPart: chosen.some(({ isPart }) => isPart),
+  };
 }
 
 function judgeInstances(
   instances: readonly ServiceInstance[],
   selector: InstanceSelector,
   policy: HealthPolicy,
+  settings: AnswerSettings,
   zone?: string,
 ): Judgement {
   const verdicts = new Map<ServiceInstance, Verdict>();
@@ -122,13 +137,13 @@ function judgeInstances(
     if (isCandidate(verdict)) candidates++;
     if (verdict === "named") healthy++;
   }
-  const panicThreshold = serviceSetting(instances, "panicThreshold") ?? policy.panicThreshold;
+  const panicThreshold = settings.panicThreshold ?? policy.panicThreshold;
   const panic = healthy < panicThreshold * candidates;
   if (panic) {
     for (const [instance, verdict] of verdicts)
       if (isCandidate(verdict) && verdict !== "maintenance" && verdict !== "named")
         verdicts.set(instance, "panic");
-  } else if (zone !== undefined && instances.some(prefersZone)) {
+  } else if (zone !== undefined && settings.prefersZone) {
     const named = instances.filter((instance) => verdicts.get(instance) === "named");
     const far = named.filter((instance) => instance.zone !== zone);
     if (far.length < named.length) for (const instance of far) verdicts.set(instance, "other-zone");
@@ -140,7 +155,7 @@ export function usableInstances(
   instances: readonly ServiceInstance[],
   policy: HealthPolicy,
 ): readonly ServiceInstance[] {
-  const { verdicts } = judgeInstances(instances, anyInstance, policy);
+  const { verdicts } = judgeInstances(instances, anyInstance, policy, answerSettings(instances));
   return instances.filter((instance) => isNamed(verdicts.get(instance)));
 }
 
@@ -154,6 +169,7 @@ export function isHealthy({ nodeUp, status, maintenance }: ServiceInstance): boo
 }
 
 function healthOf(instance: ServiceInstance, policy: HealthPolicy): Verdict {
+  if (instance.isInOtherNetwork) return "other-network";
   if (instance.unreachable) return "unreachable";
   if (instance.maintenance) return "maintenance";
   if (!instance.nodeUp) return "node-down";
@@ -164,7 +180,12 @@ function healthOf(instance: ServiceInstance, policy: HealthPolicy): Verdict {
 
 /** An unreachable instance does not exist for clients here, so it does not count for the panic threshold. */
 function isCandidate(verdict: Verdict): boolean {
-  return verdict !== "other-tag" && verdict !== "other-port" && verdict !== "unreachable";
+  return (
+    verdict !== "other-tag" &&
+    verdict !== "other-port" &&
+    verdict !== "other-network" &&
+    verdict !== "unreachable"
+  );
 }
 
 /** Returns why the instance does not match; undefined if it does. */

@@ -10,6 +10,7 @@
 import type { Ip } from "../../base/addr/index.ts";
 import type { Clock, Timer } from "../../base/clock/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
+import { NetworkReach } from "../../registry/index.ts";
 import {
   type CatalogChange,
   type CatalogReader,
@@ -22,6 +23,7 @@ import {
   type ServiceInstance,
 } from "./catalog-reader.ts";
 import { isHealthy } from "./choose-instances.ts";
+import { decidersOf, networksOf } from "./client-instances.ts";
 import {
   type DampingPolicy,
   type FlapRecord,
@@ -43,12 +45,20 @@ export class DampedCatalog implements CatalogReader {
   readonly #clock: Clock;
   readonly #policy: DampingPolicy;
   readonly #servicesMax: number;
+  readonly #reach: () => NetworkReach;
   /** By name in lower case, the service unchanged for longest first. */
   readonly #services = new Map<string, Watched>();
   readonly #listeners = new Listeners<[CatalogChange]>();
   readonly #unsubscribe: () => void;
 
-  constructor(inner: CatalogReader, clock: Clock, policy: DampingPolicy, servicesMax: number) {
+  constructor(
+    inner: CatalogReader,
+    clock: Clock,
+    policy: DampingPolicy,
+    servicesMax: number,
+    reach = () => new NetworkReach(),
+  ) {
+    this.#reach = reach;
     this.#inner = inner;
     this.#clock = clock;
     this.#policy = policy;
@@ -140,7 +150,7 @@ export class DampedCatalog implements CatalogReader {
     return instances.map((instance) => {
       const record = watched.records.get(instanceKey(instance));
       const isSuppressed = record !== undefined && suppressedForMs(record, nowMs, this.#policy) > 0;
-      return isSuppressed ? { ...instance, damped: true } : instance;
+      return isSuppressed && this.#damps(instances, instance) ? { ...instance, damped: true } : instance;
     });
   }
 
@@ -167,9 +177,18 @@ export class DampedCatalog implements CatalogReader {
 
   /** A service without a setting keeps its previous one, for example while it is temporarily missing. */
   #isEnabled(instances: readonly ServiceInstance[], wasEnabled: boolean): boolean {
+    if (instances.length === 0) return this.#policy.enabled || wasEnabled;
     const setting = serviceSetting(instances, "flapDamping");
-    if (setting !== undefined) return setting > 0;
-    return this.#policy.enabled || (wasEnabled && instances.length === 0);
+    if (setting !== 0) return setting !== undefined || this.#policy.enabled;
+    const reach = this.#reach();
+    const onePerNetwork = new Map(instances.map((instance) => [networksOf(reach, instance)[0], instance]));
+    return onePerNetwork.values().some((instance) => this.#damps(instances, instance));
+  }
+
+  /** The metadata of other networks neither turns damping on nor off for an instance. */
+  #damps(all: readonly ServiceInstance[], instance: ServiceInstance): boolean {
+    const setting = serviceSetting(decidersOf(this.#reach(), all, instance), "flapDamping");
+    return setting === undefined ? this.#policy.enabled : setting > 0;
   }
 
   /** @param isComplete true when the instances are complete; otherwise nothing is known about missing ones */

@@ -8,13 +8,22 @@
  * During a rollout, the instances of one service may have different values: the largest one applies. Invalid values are
  * ignored.
  */
-import type { ServiceInstance } from "./catalog-reader.ts";
+import { prefersZone } from "../../registry/index.ts";
+import type { AnswerSettings, ServiceInstance } from "./catalog-reader.ts";
 
 const settings = {
   panicThreshold: { key: "heddle-panic-threshold", max: 1 },
   subset: { key: "heddle-subset", max: 65_535 },
   flapDamping: { key: "heddle-flap-damping", max: 1 },
 } as const;
+
+export function answerSettings(instances: readonly Pick<ServiceInstance, "meta">[]): AnswerSettings {
+  return {
+    subset: serviceSetting(instances, "subset"),
+    panicThreshold: serviceSetting(instances, "panicThreshold"),
+    prefersZone: instances.some(prefersZone),
+  };
+}
 
 /** Returns undefined when no instance has a value. */
 export function serviceSetting(

@@ -55,13 +55,16 @@ export async function queryAnswers(
 ): Promise<Resolution> {
   const dependsOn = [changeKey({ kind: "query", name })];
   const query = await options.catalog.query(name, datacenter);
-  if (!query || query.instances.length === 0) return negative(rcodes.NXDOMAIN, request.soa, dependsOn);
+  // The addresses of another datacenter belong to none of our networks.
+  const all = query?.datacenter ? query.instances : request.forClient(query?.instances ?? []).instances;
+  const instances = all.filter(({ isInOtherNetwork }) => !isInOtherNetwork);
+  if (!query || instances.length === 0) return negative(rcodes.NXDOMAIN, request.soa, dependsOn);
   const of = {
     datacenter: query.datacenter ?? datacenter,
     ttlSeconds: query.ttlSeconds || serviceTtl(request.ttl, query.service),
   };
   const from = query.datacenter ? undefined : await locationFor(query, request, datacenter, options);
-  return aged(await instanceAnswers(request, query.instances, from, dependsOn, of), query.staleSinceMs);
+  return aged(await instanceAnswers(request, instances, from, dependsOn, of), query.staleSinceMs);
 }
 
 /** Returns the location by which the query sorts; undefined if it does not. */

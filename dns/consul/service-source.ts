@@ -30,12 +30,16 @@ export async function serviceSource(
 ): Promise<ServiceSource> {
   const { federation } = catalog;
   if (datacenter !== request.datacenter) return readTarget(request, name, { datacenter }, catalog);
-  const all = (await catalog.service(name.name, datacenter)) ?? [];
+  const { instances: all, networks } = request.forClient(
+    (await catalog.service(name.name, datacenter)) ?? [],
+  );
   const here = localSource(request, name, datacenter, all);
   if (!federation || name.datacenter !== undefined) return here;
-  const policy = all.length > 0 ? failoverPolicyOf(all) : federation.lastPolicy(name.name);
+  const reached = all.filter(({ isInOtherNetwork }) => !isInOtherNetwork);
+  const policy = all.length > 0 ? failoverPolicyOf(reached) : federation.lastPolicy(name.name);
   if (policy === undefined) return here;
-  const key = JSON.stringify(name);
+  // One network may fail over while another does not.
+  const key = JSON.stringify({ ...name, networks });
   if (here.instances.length > 0 && !federation.failback.isFailedOver(key)) return here;
   const others = await Promise.all(
     failoverTargets(policy, datacenter, federation.names()).targets.map(async (target) => {
@@ -58,8 +62,10 @@ async function readTarget(
   catalog: CatalogReader,
 ): Promise<ServiceSource> {
   const name = { ...requested, name: service, ...(tag !== undefined && { tag }) };
-  if (!catalog.federation?.names().includes(datacenter))
-    return localSource(request, name, datacenter, (await catalog.service(service, datacenter)) ?? []);
+  if (!catalog.federation?.names().includes(datacenter)) {
+    const all = (await catalog.service(service, datacenter)) ?? [];
+    return localSource(request, name, datacenter, request.forClient(all).instances);
+  }
   const { found, staleSinceMs } = await catalog.federation.service(service, datacenter);
   const dependsOn = [changeKey(remoteChange(datacenter, "service", service))];
   return { ...request.choose(found, name), datacenter, dependsOn, staleSinceMs };

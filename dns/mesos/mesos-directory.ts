@@ -150,6 +150,7 @@ export class MesosDirectory {
       catalog,
       datacenter,
       ttl: { nodeSeconds: 0, serviceSeconds: {}, negativeSeconds: 0 },
+      forClient: (instances) => ({ instances }),
       choose: (instances) => ({ instances: usableInstances(instances, health), isPart: false }),
       nameservers: [],
       random: () => 0,

@@ -192,11 +192,11 @@ export class MesosNaming implements NamingScheme {
 
 /** Returns the matching instances that answers may name. */
 async function readTasks(
-  { catalog, datacenter, choose }: NamingQuestion,
+  { catalog, datacenter, forClient, choose }: NamingQuestion,
   service: string,
   matches: (instance: ServiceInstance) => boolean,
 ): Promise<Tasks> {
-  const all = (await catalog.service(service, datacenter)) ?? [];
+  const all = forClient((await catalog.service(service, datacenter)) ?? []).instances;
   const { instances, isPart } = choose(all.filter(matches));
   return { instances, dependsOn: isPart ? [] : [changeKey({ kind: "service", name: service })] };
 }

@@ -25,6 +25,14 @@ export interface NamingQuestion {
   readonly catalog: NamingCatalog;
   readonly datacenter: string;
   readonly ttl: TtlPolicy;
+  /**
+   * Returns the instances of a service of this datacenter as the client sees them (client-instances.ts), and the client's
+   * networks if they matter. The resolver then keeps the answer out of the cache.
+   */
+  readonly forClient: (instances: readonly ServiceInstance[]) => {
+    readonly instances: readonly ServiceInstance[];
+    readonly networks?: readonly string[];
+  };
   /** Chooses the instances to return to this client; a subset depends on the client. Default: of any tag and port. */
   readonly choose: (instances: readonly ServiceInstance[], selector?: InstanceSelector) => ChosenInstances;
   /** Addresses on which this server listens. */

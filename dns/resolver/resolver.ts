@@ -5,7 +5,9 @@
  */
 import type { Cidr, Ip } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
+import type { ServiceInstance } from "../catalog/catalog-reader.ts";
 import { anyInstance, type ChoicePolicy, chooseInstances } from "../catalog/choose-instances.ts";
+import { clientInstances, type FabricNetworks } from "../catalog/client-instances.ts";
 import { ConsulNaming } from "../consul/consul-naming.ts";
 import type { ConsulOptions } from "../consul/instance-answers.ts";
 import { domainOf, type NamingScheme } from "../naming/naming-scheme.ts";
@@ -32,6 +34,8 @@ export interface ResolverOptions extends ConsulOptions, ChoicePolicy {
   /** Address pools of the fabric; this server is authoritative for their reverse names. */
   readonly reversePools: () => readonly Cidr[];
   readonly neighbours: Neighbours;
+  /** Absent: every client reaches every instance. */
+  readonly networks?: Pick<FabricNetworks, "reach"> | undefined;
   readonly ttl: TtlPolicy;
   readonly clock: Clock;
   readonly random: () => number;
@@ -43,6 +47,8 @@ interface Origin {
   readonly client: Ip | undefined;
   /** Subnet of the client on whose behalf a resolver asks (RFC 7871). */
   readonly subnet: Cidr | undefined;
+  /** Called when clients of other networks would get another answer. */
+  readonly onDivided: () => void;
   /** Number of CNAMEs followed. */
   readonly depth: number;
   /** Owners of these CNAMEs, in lower case. */
@@ -74,8 +80,14 @@ export class Resolver {
   }
 
   /** Returns undefined for names outside our domains. The caller checks class and opcode. */
-  resolve(question: Question, client?: Ip, subnet?: Cidr): Promise<Resolution | undefined> {
-    return this.#resolveAt(question, { client, subnet, depth: 0 });
+  async resolve(question: Question, client?: Ip, subnet?: Cidr): Promise<Resolution | undefined> {
+    let isDivided = false;
+    const onDivided = () => {
+      isDivided = true;
+    };
+    const resolution = await this.#resolveAt(question, { client, subnet, onDivided, depth: 0 });
+    // The cache is keyed by the question alone, and takes no answer without dependencies.
+    return resolution && isDivided ? { ...resolution, dependsOn: [] } : resolution;
   }
 
   /** Returns the naming scheme of a name; undefined for names outside our domains. */
@@ -148,6 +160,7 @@ export class Resolver {
       catalog,
       datacenter,
       ttl,
+      forClient: (all) => this.#forClient(all, origin),
       choose: (all, selector = anyInstance) => chooseInstances(this.#options, all, selector, origin.client),
       random,
       nameservers: nameserverAddresses(),
@@ -158,6 +171,15 @@ export class Resolver {
         return this.#resolveAt({ ...question, name, type }, { ...origin, depth: origin.depth + 1 });
       },
     });
+  }
+
+  #forClient(all: readonly ServiceInstance[], { client, onDivided }: Origin) {
+    const reach = this.#options.networks?.reach();
+    const from = () => (client ? this.#options.neighbours.networksOf(client) : []);
+    const instances = reach && clientInstances(reach, all, from);
+    if (!instances) return { instances: all };
+    onDivided();
+    return { instances, networks: from() };
   }
 
   /** The answer depends on the client, so it is never cached. */

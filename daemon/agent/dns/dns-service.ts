@@ -18,6 +18,7 @@ import {
   dnsServer,
   type ExplainQuestion,
   type Explanation,
+  type FabricNetworks,
   type FabricServer,
   type ForwardOptions,
   type LookupGuard,
@@ -63,6 +64,7 @@ export interface DnsServiceOptions {
   /** Applies network policies to the lookups of those clients, on both listeners. */
   readonly guard: LookupGuard | undefined;
   readonly neighbours: Neighbours;
+  readonly networks: FabricNetworks;
   /** Returns true for a container that has only internal networks, and therefore gets no outside names. */
   readonly isConfined: (client: Ip) => boolean;
   /** Containers outside of the fabric, which may resolve other names on the containers' listener. */
@@ -176,6 +178,7 @@ export class DnsService {
       clock,
       reversePools: pools,
       neighbours,
+      networks: this.#options.networks,
       whereIs,
       health: { panicThreshold: answers.panicThreshold },
       namingSchemes: answers.namingSchemes,

@@ -18,6 +18,7 @@ import { ownRecordsPart } from "../own-records/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
 import { ClientLocations } from "./client-locations.ts";
 import { DnsService } from "./dns-service.ts";
+import { followNetworks } from "./fabric-networks.ts";
 import { GuardedCatalog, whyAllHidden } from "./guarded-catalog.ts";
 import { LostNames } from "./lost-names.ts";
 import { ViewCatalog } from "./view-catalog.ts";
@@ -90,7 +91,15 @@ export const dnsPart = agentPart({
     const { dns: listen, upstream, forwardZones, dnsTls, answers, datacenter } = options;
     const damping = { ...dampingDefaults, enabled: answers.flapDamping };
     const guarded = new GuardedCatalog(views, rights.own);
-    const catalog = new DampedCatalog(guarded, clock, damping, dnsLimitDefaults.dampedServicesMax);
+    const networks = followNetworks(connection.fabric, () => dataplane.view);
+    teardown.add("networks for DNS", networks.close);
+    const catalog = new DampedCatalog(
+      guarded,
+      clock,
+      damping,
+      dnsLimitDefaults.dampedServicesMax,
+      networks.reach,
+    );
     teardown.add("flap damping", () => catalog.close());
     const locations = new ClientLocations(() => dataplane.view);
     const dns = await DnsService.start(
@@ -110,6 +119,7 @@ export const dnsPart = agentPart({
         pools: () => dataplane.view.pools,
         guard,
         guests,
+        networks,
         neighbours: {
           networksOf,
           dockerClientAt: (ip) => containers.whenInspected(ip),
@@ -117,9 +127,9 @@ export const dnsPart = agentPart({
             Boolean(own.instances(containerServiceName(name, network))?.length) || dotted.has(network, name),
         },
         isConfined: (ip) => {
-          const networks = networksOf(ip);
+          const joined = networksOf(ip);
           const isInternal = (network: string) => dataplane.view.networks.get(network)?.policy === "internal";
-          return networks.length > 0 && networks.every(isInternal) && !containers.inspectedAt(ip)?.hasGateway;
+          return joined.length > 0 && joined.every(isInternal) && !containers.inspectedAt(ip)?.hasGateway;
         },
         whereIs: (subnet) => locations.whereIs(subnet),
         log,

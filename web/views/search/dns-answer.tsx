@@ -15,6 +15,7 @@ const verdicts: Readonly<Record<ExplainedInstance["verdict"], readonly [Tone, st
   subset: ["idle", "in the answers to other clients"],
   "other-tag": ["idle", "left out: it lacks the tag"],
   "other-zone": ["idle", "left out: this zone has a healthy instance"],
+  "other-network": ["idle", "left out: it is in a network that is closed to the client"],
   "other-port": ["idle", "left out: it lacks the port"],
   unreachable: ["idle", "left out: the client cannot reach its network"],
   maintenance: ["idle", "left out: in maintenance"],

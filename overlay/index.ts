@@ -118,7 +118,7 @@ export { type RollbackTarget, rollBackKernel } from "./reconcile/rollback.ts";
 export { type BalancerChange, type BalancerDesired, ServiceBalancer } from "./service-addresses/balancer.ts";
 export { readServiceTargets } from "./service-addresses/read-targets.ts";
 export { servicesTableName } from "./service-addresses/script.ts";
-export type { ServiceAddress, ServiceTarget } from "./service-addresses/service-address.ts";
+export type { NetworkTargets, ServiceAddress, ServiceTarget } from "./service-addresses/service-address.ts";
 export { readServiceRanges } from "./service-addresses/service-routes.ts";
 export { fabricMtu, underlayMtu, vxlanOverheadBytes } from "./underlay.ts";
 export { UnderlayMtu } from "./underlay-mtu.ts";

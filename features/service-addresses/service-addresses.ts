@@ -23,18 +23,18 @@ import {
 import type { OwnRecords, RangeWatch } from "../../daemon/agent/index.ts";
 import { isInside, type SharedRange, serviceRangesName } from "../../host/index.ts";
 import type { NodeDesired, ServiceAddress, ServiceBalancer, ServiceTarget } from "../../overlay/index.ts";
-import { healthyInstance } from "../../registry/index.ts";
+import { healthyInstance, NetworkReach } from "../../registry/index.ts";
 import type { NodePolicies } from "../policy/agent/node-policies.ts";
 import type { PublicAddresses } from "../public-addresses/agent/public-addresses.ts";
 import { GuardedNetworks } from "./guarded-networks.ts";
-import { ownZoneFirst, type ZonedTarget } from "./own-zone.ts";
+import { type PlacedTarget, type PlannedService, planService } from "./plan-service.ts";
 import { PublicServices } from "./public-services.ts";
 import type { UnreachableNodes } from "./unreachable-nodes.ts";
 
 interface KnownService {
   item: BalancedServiceItem | undefined;
   /** By `instance/<name>/<node>/<id>`. */
-  readonly targets: Map<string, ZonedTarget>;
+  readonly targets: Map<string, PlacedTarget>;
 }
 
 export interface ServiceAddressesOptions {
@@ -56,6 +56,8 @@ export class ServiceAddresses {
   /** By the service's part of the items' keys. */
   readonly #known = new Map<string, KnownService>();
   readonly #services = new Map<string, ServiceAddress>();
+  readonly #published = new Map<string, PlannedService["published"]>();
+  #reach = new NetworkReach();
   /** Service → the nodes of its instances that are left out. */
   readonly #leftOut = new Map<string, readonly string[]>();
   readonly #public = new PublicServices();
@@ -78,7 +80,7 @@ export class ServiceAddresses {
       this.#balance();
     });
     const updateAll = () => {
-      for (const service of this.#known.keys()) this.#update(service);
+      this.#updateAll();
       this.#balance();
     };
     unreachable.onChange(updateAll);
@@ -106,6 +108,11 @@ export class ServiceAddresses {
   /** Sets the networks and addresses by which this node reaches instances. */
   placeAt(place: Pick<NodeDesired, "networks" | "self" | "remotes">): void {
     this.#place = place;
+    const reach = new NetworkReach(place.networks);
+    if (reach.digest !== this.#reach.digest) {
+      this.#reach = reach;
+      this.#updateAll();
+    }
     this.#options.unreachable.follow(place.remotes);
     this.#balance();
   }
@@ -166,15 +173,19 @@ export class ServiceAddresses {
     this.#balance();
   }
 
+  #updateAll(): void {
+    for (const service of this.#known.keys()) this.#update(service);
+  }
+
   #update(service: string): void {
     const { item, targets } = this.#known.get(service) ?? {};
     this.#leftOut.delete(service);
     if (!item || !targets) {
       this.#services.delete(service);
+      this.#published.delete(service);
       if (targets?.size === 0) this.#known.delete(service);
       return;
     }
-    const { addresses, isSticky } = item;
     // Every node must assign the slots in the same order.
     const sorted = this.#withOwn(item, targets).toSorted((a, b) => (a.key < b.key ? -1 : 1));
     const reached = sorted.map((target) => {
@@ -183,22 +194,22 @@ export class ServiceAddresses {
     });
     const leftOut = new Set(reached.filter((target) => target.addresses.length === 0).map(nodeOf));
     if (leftOut.size > 0) this.#leftOut.set(service, [...leftOut]);
-    const chosen = item.prefersZone ? ownZoneFirst(reached, this.#options.node.zone) : reached;
-    const next = { addresses, isSticky, targets: chosen };
+    const { own, published } = planService(item, reached, this.#reach, this.#options.node.zone);
     // The balancer recognises an unchanged service by its object.
-    if (!isDeepStrictEqual(next, this.#services.get(service))) this.#services.set(service, next);
+    if (!isDeepStrictEqual(own, this.#services.get(service))) this.#services.set(service, own);
+    if (!isDeepStrictEqual(published, this.#published.get(service))) this.#published.set(service, published);
   }
 
   /** Without a server, the view no longer follows this node's instances. */
-  #withOwn({ name, prefersZone }: BalancedServiceItem, targets: KnownService["targets"]): ZonedTarget[] {
+  #withOwn({ name, prefersZone }: BalancedServiceItem, targets: KnownService["targets"]): PlacedTarget[] {
     const { own, node } = this.#options;
     const instances = own.instances(name.toLowerCase());
     if (!instances) return [...targets.values()];
     const local = instances
       .flatMap((instance) => healthyInstance(instance) ?? [])
-      .map(({ id, addresses, ports, weight }) => {
+      .map(({ id, node: _node, ...target }) => {
         const key = ["instance", name, node.name, id].map(encodeURIComponent).join("/");
-        return { key, addresses, ports, weight, ...(prefersZone && { zone: node.zone }) };
+        return { key, ...target, ...(prefersZone && { zone: node.zone }) };
       });
     return [...targets.values().filter((target) => nodeOf(target) !== node.name), ...local];
   }
@@ -215,13 +226,15 @@ export class ServiceAddresses {
     const guarded = this.#guarded.of(self);
     const entries = this.#options.publicAddresses?.entries ?? new Map();
     const isRemote = (target: ServiceTarget) => nodeOf(target).toLowerCase() !== self.name.toLowerCase();
+    const isDivided = this.#reach.hasBorders && this.#services.values().some(({ byNetwork }) => byNetwork);
     balancer.set({
       ranges: this.#ranges,
       pools: networks.flatMap(({ pools }) => pools),
       fabric: self.fabric ?? [],
       guarded: networks.flatMap(({ name, pools }) => (guarded.has(name) ? pools : [])),
       ...(entries.size > 0 && { hasPublic: true }),
-      services: this.#public.add(this.#services, entries, isRemote),
+      ...(isDivided && { clients: networks.map(({ name, pools }) => ({ name, pools })) }),
+      services: this.#public.add(this.#services, this.#published, entries, isRemote),
     });
   }
 }

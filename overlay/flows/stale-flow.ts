@@ -125,7 +125,8 @@ function offers(service: ServiceAddress | undefined, { original }: Flow): boolea
 }
 
 function leadsToInstance(service: ServiceAddress | undefined, { original, reply }: Flow): boolean {
-  return (service?.targets ?? []).some(
+  const ofNetworks = service?.byNetwork?.flatMap(({ targets }) => targets) ?? [];
+  return [...(service?.targets ?? []), ...ofNetworks].some(
     ({ addresses, ports }) =>
       addresses.includes(reply.source) &&
       ports.some(([port, reached]) => port === original.destinationPort && reached === reply.sourcePort),

@@ -161,7 +161,7 @@ export class ServiceBalancer {
   async #apply({ services, ...place }: BalancerDesired): Promise<void> {
     const text = JSON.stringify(place);
     if (this.#loaded?.place !== text) await this.#replace(place, text, services);
-    else await this.#change(this.#loaded, place.ranges, services);
+    else await this.#change(this.#loaded, place, services);
   }
 
   /** Without ranges and public addresses there is no table. */
@@ -169,7 +169,7 @@ export class ServiceBalancer {
     this.#loaded = undefined;
     const loaded = new Map(
       [...services].map(
-        ([name, service]) => [name, { service, elements: serviceElements(service) }] as const,
+        ([name, service]) => [name, { service, elements: serviceElements(service, place.clients) }] as const,
       ),
     );
     const after = [...loaded.values()].map(({ elements }) => elements);
@@ -199,7 +199,7 @@ export class ServiceBalancer {
 
   async #change(
     loaded: Loaded,
-    ranges: readonly Cidr[],
+    { ranges, clients }: BalancingPlace,
     services: BalancerDesired["services"],
   ): Promise<void> {
     const changes: ElementChange[] = [];
@@ -208,7 +208,7 @@ export class ServiceBalancer {
     const made = [...services].flatMap(([name, service]) => {
       const known = loaded.services.get(name);
       if (known?.service === service) return [];
-      const elements = serviceElements(service);
+      const elements = serviceElements(service, clients);
       changes.push({ before: known?.elements ?? noElements, after: elements });
       return [[name, { service, elements }] as const];
     });

@@ -9,6 +9,8 @@ import { hashedSlots, weightedSlots } from "./slots.ts";
 
 /** They exist only while the node has a public address. */
 export const publicMapNames = ["public4", "public6", "outside4", "outside6"] as const;
+/** They exist only while networks divide a service. */
+export const networkMapNames = ["networks4", "networks6"] as const;
 export const mapNames = [
   "services4",
   "services6",
@@ -17,6 +19,7 @@ export const mapNames = [
   "own4",
   "own6",
   ...publicMapNames,
+  ...networkMapNames,
 ] as const;
 export type MapName = (typeof mapNames)[number];
 
@@ -31,20 +34,33 @@ export const stickyChain = "sticky";
 /** The slots for outside clients follow all others, and their chains have this prefix. */
 export const localSlots = { first: 0x8000, prefix: "local_" } as const;
 
-export function serviceElements({ addresses, isSticky, targets, outside }: ServiceAddress): ServiceElements {
+/** A service has one group of slots per distinct choice of its networks; group N starts at N times this number. */
+export const groupSlots = 0x1_0000;
+
+/** @param clients the networks that the rules tell apart, numbered from 1 in this order */
+export function serviceElements(
+  service: ServiceAddress,
+  clients: readonly { readonly name: string }[] = [],
+): ServiceElements {
+  const { addresses, byNetwork = [], outside } = service;
   const maps: Partial<Record<MapName, Map<string, string>>> = {};
   const chains = new Set<string>();
   const put = (name: MapName, key: string, value = "") => {
     maps[name] = (maps[name] ?? new Map()).set(key, value);
   };
-  const balance = (to: Ip, among: readonly ServiceTarget[], isLocal: boolean) => {
+  const balance = (
+    to: Ip,
+    { targets, isSticky }: Pick<ServiceAddress, "targets" | "isSticky">,
+    { first, prefix }: { readonly first: number; readonly prefix: string },
+    map: "services" | "outside" | "networks",
+    keyEnd = "",
+  ) => {
     const family = familyOf(to);
-    const { first, prefix } = isLocal ? localSlots : { first: 0, prefix: "" };
-    for (const [port, reached] of reachedByPort(among, family)) {
+    for (const [port, reached] of reachedByPort(targets, family)) {
       const slots = isSticky ? hashedSlots(reached) : weightedSlots(reached);
       const chain = prefix + (isSticky ? stickyChain : `random_${slots.length}`);
       if (chain !== stickyChain) chains.add(chain);
-      put(`${isLocal ? "outside" : "services"}${family}`, `${to} . ${port}`, `goto ${chain}`);
+      put(`${map}${family}`, `${to} . ${port}${keyEnd}`, `goto ${chain}`);
       for (const [slot, target] of slots.entries())
         put(
           `instances${family}`,
@@ -54,10 +70,20 @@ export function serviceElements({ addresses, isSticky, targets, outside }: Servi
       for (const { ip } of reached) put(`own${family}`, `${to} . ${ip} . ${ip}`);
     }
   };
+  const groups = [
+    ...Map.groupBy(byNetwork, ({ isSticky, targets }) => JSON.stringify([isSticky, targets])).values(),
+  ];
   for (const to of addresses) {
-    balance(to, targets, false);
+    balance(to, service, { first: 0, prefix: "" }, "services");
+    for (const [i, group] of groups.entries())
+      for (const choice of group) {
+        const client = clients.findIndex(({ name }) => name === choice.network) + 1;
+        const slots = { first: (i + 1) * groupSlots, prefix: `group${i + 1}_` };
+        if (client > 0) balance(to, choice, slots, "networks", ` . ${slotText(client)}`);
+      }
     if (outside) put(`public${familyOf(to)}`, to);
-    if (outside?.kind === "local") balance(to, outside.targets, true);
+    if (outside?.kind === "local")
+      balance(to, { ...service, targets: outside.targets }, localSlots, "outside");
     else for (const port of outside?.ports ?? []) put(`services${familyOf(to)}`, `${to} . ${port}`, "accept");
   }
   return { maps, chains };
@@ -89,5 +115,5 @@ function reachedByPort(targets: readonly ServiceTarget[], family: Family): Reado
 
 /** The packet's priority in the syntax of a traffic class, which is how nft writes that type. */
 export function slotText(slot: number): string {
-  return slot === 0 ? "none" : `0:${slot.toString(16)}`;
+  return slot === 0 ? "none" : `${(slot >>> 16).toString(16)}:${(slot & 0xffff).toString(16)}`;
 }

@@ -13,6 +13,8 @@
  *   A host that uses the node as its gateway would get the replies of other nodes directly.
  * - Public addresses have the same rules, by the sets `public…` instead of a range. A client that is no container of this
  *   node is looked up in `outside…` first, whose `local_…` chains draw among this node's instances.
+ * - While networks divide a service, a container is looked up in `networks…` first, by the number of its network. The
+ *   `group…` chains draw among the instances that this network reaches.
  *
  * A packet that is inside a chain during a commit continues with the previous rules, but finds the new elements. A chain
  * of the same transaction is empty for it, and a deleted map has no elements; it would be refused. So new chains get a
@@ -22,9 +24,11 @@ import { type Cidr, cidrFamily, type Family, familyOf, type Ip } from "../../bas
 import { segmentLinks } from "../backends/index.ts";
 import { hostPrefix } from "../entry/ownership.ts";
 import {
+  groupSlots,
   localSlots,
   type MapName,
   mapNames,
+  networkMapNames,
   publicMapNames,
   type ServiceElements,
   slotText,
@@ -41,7 +45,7 @@ const sourcePriority = 99;
 const seed = "0x7272";
 const transport = "meta l4proto { tcp, udp }";
 const fixedNames = new Set([...mapNames, stickyChain, "prerouting", "output", "refuse", "source"]);
-const drawingName = /^(local_)?(?:sticky|random_(\d+))$/;
+const drawingName = /^(?:(local)_|group(\d+)_)?(?:sticky|random_(\d+))$/;
 const protocols = { 4: "ip", 6: "ip6" } as const;
 
 /** The inputs of the rules; a change replaces the whole table. */
@@ -56,6 +60,8 @@ export interface BalancingPlace {
   readonly guarded?: readonly Cidr[];
   /** Some service has `outside`. */
   readonly hasPublic?: true;
+  /** All networks, if some service has `byNetwork`. */
+  readonly clients?: readonly { readonly name: string; readonly pools: readonly Cidr[] }[];
 }
 
 /** Succeeds also when there is no such table. */
@@ -91,7 +97,11 @@ export function refillScripts(
 }
 
 function contents(place: BalancingPlace, all: readonly ServiceElements[]): string {
-  const needed = mapNames.filter((name) => place.hasPublic || !publicMapNames.some((each) => each === name));
+  const unused: readonly MapName[] = [
+    ...(place.hasPublic ? [] : publicMapNames),
+    ...(place.clients ? [] : networkMapNames),
+  ];
+  const needed = mapNames.filter((name) => !unused.includes(name));
   return [
     `add table ${table}`,
     ...needed.map((name) => `add ${isSet(name) ? "set" : "map"} ${table} ${name} { ${types[name]} }`),
@@ -155,6 +165,8 @@ const types: Readonly<Record<MapName, string>> = {
   public6: "type ipv6_addr;",
   outside4: "type ipv4_addr . inet_service : verdict;",
   outside6: "type ipv6_addr . inet_service : verdict;",
+  networks4: "type ipv4_addr . inet_service . classid : verdict;",
+  networks6: "type ipv6_addr . inet_service . classid : verdict;",
 };
 
 function isSet(name: MapName): boolean {
@@ -181,6 +193,7 @@ function hooks(place: BalancingPlace): readonly string[] {
       ...(hook === "prerouting" ? publicFamilies : []).map(
         (family) => `iifname != "${hostPrefix}*" ${lookup("outside", family)}`,
       ),
+      ...(hook === "prerouting" ? networkRules(place) : []),
       ...[...new Set(destinations.map(({ family }) => family))].map((family) => lookup("services", family)),
       ...destinations.map(({ range, ip }) => `${ip} daddr ${range} dnat ${ip} to ${ip} daddr`),
     ].map((rule) => `add rule ${table} ${hook} ${rule}`),
@@ -198,6 +211,19 @@ function hooks(place: BalancingPlace): readonly string[] {
       .flatMap((destination) => sourceRules(destination, place))
       .map((rule) => `add rule ${table} source ${rule}`),
   ];
+}
+
+function networkRules({ ranges, clients = [] }: BalancingPlace): readonly string[] {
+  return ranges.flatMap((range) => {
+    const family = cidrFamily(range);
+    const ip = protocols[family];
+    const numbers = clients.flatMap(({ pools }, i) =>
+      pools.filter((pool) => cidrFamily(pool) === family).map((pool) => `${pool} : ${slotText(i + 1)}`),
+    );
+    const number = `meta priority set ${ip} saddr map { ${numbers.join(", ")} }`;
+    const lookup = `${ip} daddr . th dport . meta priority vmap @networks${family}`;
+    return numbers.length === 0 ? [] : [`${ip} daddr ${range} ${transport} ${number} ${lookup}`];
+  });
 }
 
 function sourceRules(
@@ -236,14 +262,14 @@ function drawingChains(names: readonly string[]): readonly string[] {
     return `${transport} dnat ${ip} to ${key} map @instances${family}`;
   });
   return names.flatMap((chain) => {
-    const [, local, size] = drawingName.exec(chain) ?? [];
-    const first = local ? localSlots.first : 0;
+    const [, local, group = 0, size] = drawingName.exec(chain) ?? [];
+    const first = local ? localSlots.first : Number(group) * groupSlots;
     const numbers = size
       ? [`numgen random mod ${size}`]
       : Object.values(protocols).map(
           (ip) => `jhash ${ip} saddr mod ${serviceSlots.stickySlots} seed ${seed}`,
         );
-    const draw = numbers.map((number) => `meta priority set ${number}${local ? ` offset ${first}` : ""}`);
+    const draw = numbers.map((number) => `meta priority set ${number}${first > 0 ? ` offset ${first}` : ""}`);
     const rules = [...draw, ...lookups, `meta priority set ${slotText(first)}`, ...lookups];
     return [`add chain ${table} ${chain}`, ...rules.map((rule) => `add rule ${table} ${chain} ${rule}`)];
   });

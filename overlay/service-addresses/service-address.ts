@@ -19,8 +19,14 @@ export interface ServiceAddress {
   readonly isSticky: boolean;
   /** Healthy instances only. */
   readonly targets: readonly ServiceTarget[];
+  /** Replaces `targets` and `isSticky` for the containers of these networks. */
+  readonly byNetwork?: readonly NetworkTargets[];
   /** Present for public addresses, which are outside of the ranges. */
   readonly outside?: OutsideClients;
+}
+
+export interface NetworkTargets extends Pick<ServiceAddress, "isSticky" | "targets"> {
+  readonly network: string;
 }
 
 export type OutsideClients =

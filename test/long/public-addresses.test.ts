@@ -2,10 +2,11 @@
 import { afterAll, beforeAll, beforeEach, expect, onTestFailed, test } from "vitest";
 import type { FabricStatus, ProcessStatus } from "../../api/index.ts";
 import type { PublicAddressShape } from "../../features/index.ts";
+import { allApplied } from "../lab/barrier.ts";
 import { ready, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { askApi } from "../lab/local-api.ts";
-import { addressOf, onLan, PublicLab, routed, who } from "../lab/public-lab.ts";
+import { addressOf, onLan, PublicLab, publicPort, routed, who } from "../lab/public-lab.ts";
 import { difference, type TestCluster } from "../lab/test-cluster.ts";
 
 let lab: PublicLab;
@@ -121,6 +122,22 @@ test("a public address opens no port of the node", async () => {
     expect(await lab.ask(lab.neighbour, h1.address, 2222)).toContain("host"),
   );
   for (const ip of [...onLan, ...routed]) expect(await lab.ask(lab.neighbour, ip, 2222)).toBe("");
+});
+
+test("a public address does not lead to an instance of the same name outside of the network that asks", async () => {
+  const meta = { "heddle-virtual-ports": `${publicPort}` };
+  await cluster.registered(h1, {
+    Name: "web",
+    ID: "other",
+    Address: h1.address,
+    Port: 2222,
+    Weights: { Passing: 60, Warning: 1 },
+    Meta: meta,
+  });
+  await allApplied(h1);
+  for (const client of [lab.neighbour, lab.member("h3").container])
+    for (const _ of [1, 2, 3]) expect(await lab.ask(client, onLan[0])).toMatch(/^h\d /);
+  await cluster.http(h1, "PUT", "/v1/agent/service/deregister/other");
 });
 
 test("a policy sees the outside client", async () => {

@@ -1,6 +1,7 @@
 /** The part that announces public addresses. The part `service addresses` balances them. */
 import { gauge } from "../../../api/index.ts";
 import { cidrContains, familyOf, type Ip } from "../../../base/addr/index.ts";
+import { serviceAddressesView } from "../../../control/index.ts";
 import {
   agentPart,
   connectionPart,
@@ -51,6 +52,7 @@ export const publicAddressesPart = agentPart({
       log,
       bgp,
       fabric: connection.fabric,
+      services: connection.client.subscribe(serviceAddressesView),
       registrations: registrations.state,
       offersFile: offersFile(options.runDir),
       offers: () => parts.hooks.find((hooks) => hooks.offers)?.offers?.() ?? new Map(),

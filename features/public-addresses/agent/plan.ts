@@ -3,8 +3,18 @@
  * failover needs no server.
  */
 import { familyOf, type Ip } from "../../../base/addr/index.ts";
+import type { BalancedServiceItem } from "../../../control/index.ts";
 import type { ServiceTarget } from "../../../overlay/index.ts";
-import { type AgentState, healthyInstance, serviceOfOwner } from "../../../registry/index.ts";
+import {
+  type AgentState,
+  asksForPublicAddress,
+  healthyInstance,
+  isPublished,
+  mainAddressOf,
+  type NetworkReach,
+  type PublicAt,
+  serviceOfOwner,
+} from "../../../registry/index.ts";
 import type { Offer, Offers } from "./offers.ts";
 
 /** The public addresses of one owner. */
@@ -18,6 +28,9 @@ export interface PlanFacts {
   readonly registrations: Pick<AgentState, "services" | "checks">;
   readonly offers: Offers;
   readonly underlay: readonly Ip[];
+  readonly reach: NetworkReach;
+  /** Returns the last known item of a service in the view `service-addresses`. */
+  readonly itemOf: (service: string) => BalancedServiceItem | undefined;
 }
 
 /** Returns the entries by owner. Every node has one per service of the catalog, because its containers are clients. */
@@ -46,7 +59,7 @@ export function servedAddresses(entry: PublicEntry): readonly Ip[] {
   return entry.addresses.filter((ip) => families.includes(familyOf(ip)));
 }
 
-function localTargets(names: ReadonlySet<string>, { registrations, underlay }: PlanFacts) {
+function localTargets(names: ReadonlySet<string>, { registrations, underlay, reach, itemOf }: PlanFacts) {
   const targets = new Map([...names].map((name) => [name, [] as ServiceTarget[]]));
   const [address] = underlay;
   if (names.size === 0 || address === undefined) return targets;
@@ -54,17 +67,29 @@ function localTargets(names: ReadonlySet<string>, { registrations, underlay }: P
     registrations.checks().map(({ record }) => record),
     ({ serviceId }) => serviceId,
   );
-  for (const service of registrations.services()) {
-    const name = service.name.toLowerCase();
-    if (!names.has(name)) continue;
-    const own = [...(checks.get("") ?? []), ...(checks.get(service.id) ?? [])];
-    const instance = healthyInstance({ node: { address, fabric: { underlay } }, service, checks: own });
-    if (!instance) continue;
-    const { node, id, ...target } = instance;
-    // The key of the view `service-addresses`, so that a sticky service chooses alike on all nodes.
-    targets
-      .get(name)
-      ?.push({ key: ["instance", name, node, id].map(encodeURIComponent).join("/"), ...target });
+  const byName = Map.groupBy(registrations.services(), ({ name }) => name.toLowerCase());
+  for (const [name, list] of targets) {
+    const instances = (byName.get(name) ?? []).map((service) => ({
+      node: { address, fabric: { underlay } },
+      service,
+      checks: [...(checks.get("") ?? []), ...(checks.get(service.id) ?? [])],
+    }));
+    const asking = instances.filter(({ service }) => asksForPublicAddress(service)).map(mainAddressOf);
+    const isPublic = isPublished(askersOf(itemOf(name), asking), reach);
+    for (const instance of instances.flatMap((each) => healthyInstance(each) ?? [])) {
+      const { node, id, ...target } = instance;
+      // The key of the view `service-addresses`, so that a sticky service chooses alike on all nodes.
+      const key = ["instance", name, node, id].map(encodeURIComponent).join("/");
+      if (isPublic(target.addresses[0])) list.push({ key, ...target });
+    }
   }
   return targets;
+}
+
+/** The servers' "all" speaks only of the instances that they know, so it does not cover one that has just started here. */
+function askersOf(item: BalancedServiceItem | undefined, local: readonly Ip[]): PublicAt {
+  if (!item || item.publicAt === "all") return local;
+  // A server before 0.9.0 does not say which instances ask.
+  if (!item.publicAt) return local.length > 0 ? local : "all";
+  return [...item.publicAt, ...local];
 }

@@ -21,7 +21,7 @@ import { type Clock, every, type Timer } from "../../../base/clock/index.ts";
 import { describeFault, type Fault, faultOfMessage, prefixed } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import { servedMetric } from "../../../bgp/index.ts";
-import type { ViewHandle } from "../../../control/index.ts";
+import type { BalancedServiceItem, ViewHandle } from "../../../control/index.ts";
 import type { NodeFacts } from "../../../daemon/agent/index.ts";
 import { type Announced, type Log, reportLimits } from "../../../daemon/process/index.ts";
 import type { Address, Kernel } from "../../../kernel/index.ts";
@@ -35,7 +35,7 @@ import {
   type NodeDesired,
   readLans,
 } from "../../../overlay/index.ts";
-import { type AgentState, readPublicRecords } from "../../../registry/index.ts";
+import { type AgentState, NetworkReach, readPublicRecords } from "../../../registry/index.ts";
 import type { NodeBgp } from "../../bgp/agent/node-bgp.ts";
 import { type Offers, readOffers, writeOffers } from "./offers.ts";
 import { type PublicEntry, planEntries, servedAddresses } from "./plan.ts";
@@ -45,6 +45,8 @@ export interface PublicAddressesOptions {
   readonly clock: Clock;
   readonly log: Pick<Log, "info" | "warn">;
   readonly fabric: Pick<ViewHandle, "items">;
+  /** The view `service-addresses`. */
+  readonly services: Pick<ViewHandle, "items" | "onChange">;
   readonly registrations: Pick<AgentState, "services" | "checks" | "onChange">;
   readonly bgp: Pick<NodeBgp, "hasRouter" | "reachesRouter">;
   readonly offersFile: string;
@@ -64,6 +66,7 @@ export class PublicAddresses {
   #node: (NodeFacts & { readonly underlay: readonly Ip[] }) | undefined;
   #ranges: readonly Cidr[] = [];
   #owners: ReadonlyMap<Ip, string> = new Map();
+  #reach = new NetworkReach();
   #offers: Offers;
   #entries: ReadonlyMap<string, PublicEntry> = new Map();
   #served: readonly Ip[] = [];
@@ -86,6 +89,11 @@ export class PublicAddresses {
     this.#options = options;
     this.#offers = readOffers(options.offersFile);
     options.registrations.onChange(() => this.#owners.size > 0 && this.#update());
+    options.services.onChange(({ puts, deletes }) => {
+      const isOfService = (key: string) => key.startsWith("service/");
+      if (this.#owners.size > 0 && (puts.keys().some(isOfService) || deletes.some(isOfService)))
+        this.#update();
+    });
   }
 
   /** By owner. An entry is the same object until it changes. */
@@ -232,6 +240,7 @@ export class PublicAddresses {
     const ofNodes = new Set(
       owners.size === 0 ? [] : [...view.nodes.values()].flatMap(({ fabric }) => fabric?.underlay ?? []),
     );
+    if (owners.size > 0) this.#reach = new NetworkReach(view.networks.values());
     const cidrs = ranges.flatMap(rangeCidrs);
     if (cidrs.join() !== this.#ranges.join()) this.#ranges = cidrs;
     this.#owners = new Map(
@@ -280,9 +289,12 @@ export class PublicAddresses {
   /** Returns true if the share of the desired state has changed. */
   #plan(): boolean {
     if (!this.#node) return false;
-    const { registrations, bgp, onAnnounced } = this.#options;
+    const { registrations, services, bgp, onAnnounced } = this.#options;
     const { underlay, isMember, isDraining } = this.#node;
-    this.#setEntries(planEntries({ owners: this.#owners, registrations, offers: this.#offers, underlay }));
+    const itemOf = (service: string) =>
+      services.items.get(`service/${encodeURIComponent(service)}`) as BalancedServiceItem | undefined;
+    const facts = { owners: this.#owners, offers: this.#offers, reach: this.#reach };
+    this.#setEntries(planEntries({ ...facts, registrations, underlay, itemOf }));
     const entries = [...this.#entries.values()];
     this.#served = isMember && !isDraining ? entries.flatMap(servedAddresses) : [];
     const ready = this.#served.filter((ip) => this.#balanced.has(ip));

@@ -25,6 +25,7 @@ import {
 } from "../../../daemon/server/index.ts";
 import { addressesInUse } from "../../../host/index.ts";
 import {
+  asksForPublicAddress,
   balancedService,
   PublicAddressBook,
   type RegistryReads,
@@ -183,7 +184,9 @@ function announcementsOf(registry: RegistryReads, reports: NodeReports) {
   });
   const healthyNodes = (owner: string, address: Ip) => {
     const name = serviceOfOwner(owner);
-    const instances = name === undefined ? [] : (balancedService(registry.service(name))?.instances ?? []);
+    const all = name === undefined ? [] : registry.service(name);
+    const instances =
+      balancedService(all.filter(({ service }) => asksForPublicAddress(service)))?.instances ?? [];
     const fits = (ip: Ip) => familyOf(ip) === familyOf(address);
     return instances.flatMap(({ node, addresses }) => (addresses.some(fits) ? [node] : []));
   };

@@ -15,16 +15,29 @@ export interface Place {
   readonly address: string;
   readonly port: number;
   readonly attachment?: Attachment;
+  /** The other networks of the container, whose clients reach it at its addresses there. */
+  readonly further?: readonly Attachment[];
 }
 
-/** @throws REGISTRAR_LABEL_INVALID */
-export function placeOf(facts: ContainerFacts, fields: Fields, port: Port | undefined): Place {
+/**
+ * @param isConfined the service is offered in one network only
+ * @throws REGISTRAR_LABEL_INVALID
+ */
+export function placeOf(
+  facts: ContainerFacts,
+  fields: Fields,
+  port: Port | undefined,
+  isConfined: boolean,
+): Place {
   const requested = fields.get("network");
   const attachment = facts.attachments.find(
     ({ network }) => requested === undefined || network === requested,
   );
   const [address] = attachment?.addresses ?? [];
-  if (attachment && address) return { address, port: port?.number ?? 0, attachment };
+  const further = isConfined
+    ? []
+    : facts.attachments.filter(({ network }) => network !== attachment?.network);
+  if (attachment && address) return { address, port: port?.number ?? 0, attachment, further };
   if (requested !== undefined)
     throw invalid("network", requested, "the container has no address in this network of the fabric");
   if (port && facts.onHostNetwork) return { address: "", port: port.number };

@@ -103,6 +103,15 @@ describe("the address of a service", () => {
     });
     expect(places).toEqual(["web 10.2.0.5:80"]);
   });
+
+  test("is followed by those in the container's other networks, unless a label names one", () => {
+    const attachments = [shop, { network: "back", addresses: [parseIp("10.2.0.5")], names: ["web"] }];
+    const tagged = (labels: object) =>
+      services({ labels: { "heddle.service": "web", ...labels }, exposed: [tcp(80)], attachments }).shown[0]
+        ?.taggedAddresses;
+    expect(tagged({})?.["heddle-ipv4-back"]).toEqual({ address: "10.2.0.5", port: 80 });
+    expect(Object.keys(tagged({ "heddle.network": "shop" }) ?? {})).toEqual(["lan_ipv4", "lan_ipv6"]);
+  });
 });
 
 describe("the services of a container", () => {

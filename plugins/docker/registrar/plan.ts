@@ -10,6 +10,7 @@ import {
   composeLabels,
   containerNameKind,
   containerServiceName,
+  furtherAddressTag,
   preferKey,
   prefersZone,
   primaryNameTag,
@@ -111,11 +112,14 @@ export function planContainer(container: ContainerFacts, options: PlanOptions): 
             `register the services of ${facts.name}: the maximum is ${options.servicesMax}`,
             { fix: "split the container" },
           );
+        // Traefik's default network only chooses the main address.
+        const isConfined = given.common.has("network") || own.has("network");
+        const locate = () => placeOf(facts, merged, port, isConfined);
         const planned =
           isForTraefik && services.length === 0
-            ? planRouted(facts, options, merged, port, given)
+            ? planRouted(facts, options, merged, port, given, locate)
             : {
-                registrations: [planService(facts, options, merged, port, placeOf(facts, merged, port))],
+                registrations: [planService(facts, options, merged, port, locate())],
                 problems: [],
               };
         for (const { serviceId } of planned.registrations)
@@ -188,14 +192,13 @@ function planRouted(
   fields: Fields,
   port: Port | undefined,
   given: ServiceFields,
+  locate: () => Place,
 ): Plan {
   const needsPlace = !allServicesHave(facts, urlSetting);
   const network = fields.get("network") ?? facts.attachments[0]?.network ?? "";
   if (needsPlace) assertRoutable(facts, port !== undefined, options.isInternal?.(network) ?? false);
   const place =
-    needsPlace || given.isNamed || facts.attachments.length > 0
-      ? placeOf(facts, fields, port)
-      : { address: "", port: 0 };
+    needsPlace || given.isNamed || facts.attachments.length > 0 ? locate() : { address: "", port: 0 };
   const { tags, twin, problems } = planRoute(facts, {
     name: fields.get("name") ?? "",
     attachment: place.attachment,
@@ -218,7 +221,7 @@ function planService(
   options: PlanOptions,
   fields: Fields,
   port: Port | undefined,
-  { address, port: number, attachment }: Place,
+  { address, port: number, attachment, further = [] }: Place,
   traefikTags?: readonly string[],
 ): Registration {
   const { node, nodeAddress } = options;
@@ -251,7 +254,7 @@ function planService(
     address,
     port: number,
     meta: Object.fromEntries(meta),
-    ...(attachment && { taggedAddresses: taggedAddresses(attachment, number) }),
+    ...(attachment && { taggedAddresses: taggedAddresses(attachment, further, number) }),
     checks,
     ...(checks.some(({ id }) => id === healthCheck) && { healthCheck }),
   });
@@ -297,11 +300,17 @@ function seal(
   };
 }
 
-/** Returns the addresses of a service by family, with Consul's keys. */
-function taggedAddresses({ addresses }: Attachment, port: number) {
-  return Object.fromEntries(
-    addresses.map((address) => [familyOf(address) === 4 ? "lan_ipv4" : "lan_ipv6", { address, port }]),
-  );
+/** Returns the addresses of a service by family, with Consul's keys, and those in its further networks. */
+function taggedAddresses(main: Attachment, further: readonly Attachment[], port: number) {
+  return Object.fromEntries([
+    ...main.addresses.map((address) => [
+      familyOf(address) === 4 ? "lan_ipv4" : "lan_ipv6",
+      { address, port },
+    ]),
+    ...further.flatMap(({ network, addresses }) =>
+      addresses.map((address) => [furtherAddressTag(network, address), { address, port }]),
+    ),
+  ]);
 }
 
 /** Splits at commas; `\,` is a literal comma. */

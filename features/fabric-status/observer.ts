@@ -3,7 +3,7 @@
  *
  * Always holds: it answers without the store, from memory and from the last successful reads.
  *
- * Cost: one pass over the nodes and one read of the address plan per `statusCacheMs`, and none while nobody asks. Only the
+ * Cost: one pass over the nodes and the services, and one read of the address plan per `statusCacheMs`, and none while nobody asks. Only the
  * checks and the lost names are examined per request, because they depend on its rights.
  */
 import { X509Certificate } from "node:crypto";
@@ -42,11 +42,14 @@ import {
   type ServerWatch,
 } from "../../daemon/server/index.ts";
 import {
+  NetworkReach,
   nodeMaintenanceCheck,
   type RegistryReads,
   type Rights,
   type RouterConflict,
   routerConflicts,
+  type SplitService,
+  splitServices,
   underlayOf,
 } from "../../registry/index.ts";
 import { Causes } from "./causes.ts";
@@ -60,13 +63,14 @@ import { examineBgp, examinePaths, withoutConsequences, withResumedPaths } from 
 import { examinePools, type PoolFacts } from "./pools.ts";
 import { routerProblems } from "./routers.ts";
 import { examineServers } from "./servers.ts";
+import { splitServiceProblems } from "./split-services.ts";
 import { examineStandby } from "./standby.ts";
 
 export interface FabricObserverOptions {
   readonly registry: RegistryReads;
   readonly watch: ServerWatch;
   readonly reports: Pick<NodeReports, "share">;
-  readonly fabric: Pick<FabricBackend, "poolUse">;
+  readonly fabric: Pick<FabricBackend, "poolUse" | "networks">;
   readonly authorities: Pick<AuthorityBackend, "authorities">;
   readonly federation: Pick<Federation, "linked">;
   readonly backups: { read(): Promise<readonly BackupRecord[]> };
@@ -80,6 +84,7 @@ export interface FabricObserverOptions {
 interface StoredFacts {
   readonly isRecovering: boolean;
   readonly pools: readonly PoolFacts[];
+  readonly reach: NetworkReach;
   readonly authorities: readonly CertificateFacts[];
   readonly releases: readonly ComponentStatus[];
   readonly backups: readonly BackupRecord[];
@@ -90,6 +95,7 @@ interface Observation {
   readonly checks: CheckFacts;
   readonly lostNames: readonly LostNameFacts[];
   readonly routers: readonly RouterConflict[];
+  readonly split: readonly SplitService[];
 }
 
 export class FabricObserver {
@@ -97,7 +103,14 @@ export class FabricObserver {
   #cached:
     | { readonly observation: Promise<Observation>; readonly following: boolean; untilMs: number }
     | undefined;
-  #stored: StoredFacts = { isRecovering: false, pools: [], authorities: [], releases: [], backups: [] };
+  #stored: StoredFacts = {
+    isRecovering: false,
+    pools: [],
+    reach: new NetworkReach(),
+    authorities: [],
+    releases: [],
+    backups: [],
+  };
   #reading: Promise<boolean> | undefined;
 
   constructor(options: FabricObserverOptions) {
@@ -105,11 +118,12 @@ export class FabricObserver {
   }
 
   async read(rights: Rights): Promise<FabricStatus> {
-    const { status, checks, lostNames, routers } = await this.#observed();
+    const { status, checks, lostNames, routers, split } = await this.#observed();
     const { problems, unobserved = [], ...fields } = examineChecks(checks, rights);
     return withProblems({ ...status, ...fields, unobserved: [...status.unobserved, ...unobserved] }, [
       ...lostNameProblems(lostNames, rights),
       ...routerProblems(routers, rights),
+      ...splitServiceProblems(split, rights),
       ...problems,
     ]);
   }
@@ -229,7 +243,8 @@ export class FabricObserver {
       value.map((lost) => ({ ...lost, node })),
     );
     const routers = routerConflicts(registry);
-    return { status: withProblems(status, problems), checks: this.#checks(nodes), lostNames, routers };
+    const split = splitServices(registry, this.#stored.reach);
+    return { status: withProblems(status, problems), checks: this.#checks(nodes), lostNames, routers, split };
   }
 
   #nodes(): NodeFacts[] {
@@ -307,6 +322,10 @@ export class FabricObserver {
     const results = await Promise.allSettled([
       keep("isRecovering", isRecovering()),
       keep("pools", fabric.poolUse(undefined)),
+      keep(
+        "reach",
+        fabric.networks().then((networks) => new NetworkReach(networks)),
+      ),
       keep("releases", releases()),
       keep("backups", backups.read()),
       keep(

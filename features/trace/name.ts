@@ -39,7 +39,8 @@ export interface NameTarget {
  * instance, so that the trace can go on behind a failed check.
  */
 export function targetsOf({ addresses, instances }: NameFacts): readonly NameTarget[] {
-  const placed = instances
+  const reached = instances.filter(({ verdict }) => verdict !== "other-network");
+  const placed = (reached.length > 0 ? reached : instances)
     .filter(({ address }) => isIp(address))
     .map(({ address, port, verdict }) => ({
       target: { ip: parseIp(address), ...(port > 0 && { port }) },

@@ -31,3 +31,12 @@ test.each<[string, PolicyParty, PolicyParty, boolean, string]>([
   expect(decision?.fix === undefined).toBe(isAllowed);
   expect(byNetworks({ side: "receiver", from, to })).toBeUndefined();
 });
+
+test.each(["isolated", "internal"] as const)(
+  "the fix for a service beyond an %s network does not open networks",
+  (policy) => {
+    const question = { side: "sender", from: inside("a", policy), to: inside("b", "isolated") } as const;
+    expect(byNetworks(question)?.fix).toContain("--policy open");
+    expect(byNetworks({ ...question, isService: true })?.fix).toMatch(/^start an instance(?!.*open)/);
+  },
+);

@@ -24,6 +24,8 @@ export interface PolicyQuestion {
   readonly port?: number;
   /** The DNS name that led to `to`. */
   readonly name?: string;
+  /** The name or the address of a service led to `to`. */
+  readonly isService?: true;
 }
 
 /** The rule that decides, as a sentence. */
@@ -42,11 +44,16 @@ export type PolicyJudge = (question: PolicyQuestion) => PolicyDecision | undefin
 /** A judge that reads the host. */
 export type AsyncPolicyJudge = (question: PolicyQuestion) => Promise<PolicyDecision | undefined>;
 
-const fix = "attach both containers to one network, or use networks with `--policy open`";
+const containerFix = "attach both containers to one network, or use networks with `--policy open`";
+
+/** The instance may belong to another application with the same service name. Open networks would merge the two. */
+export const serviceFix =
+  "start an instance in the client's network; if this instance is the right one, attach both containers to one network";
 
 /** The policies of networks. The sending node decides, as the packet filter of overlay/nft/isolation.ts does. Pure. */
-export const byNetworks: PolicyJudge = ({ side, from, to }) => {
+export const byNetworks: PolicyJudge = ({ side, from, to, isService }) => {
   if (side === "receiver") return undefined;
+  const fix = isService ? serviceFix : containerFix;
   if (from.kind === "node") return to.network && { rule: "nodes reach every container" };
   const own = from.network;
   const other = to.network;

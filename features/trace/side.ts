@@ -27,7 +27,7 @@ import {
   sendBurst,
   traceProbeMs,
 } from "./live.ts";
-import type { AsyncPolicyJudge, PolicyJudge, PolicyParty } from "./policy.ts";
+import type { AsyncPolicyJudge, PolicyJudge, PolicyParty, PolicyQuestion } from "./policy.ts";
 import { findTarget, type TargetSources } from "./target.ts";
 
 export interface SideSources extends TargetSources, BackendSources, Pick<InterfaceSources, "peers"> {
@@ -63,7 +63,8 @@ export async function readSender(
   const outdated = sources.whyOutdated();
   if (!container && !(await isOwnAddress(kernel, address)))
     return { side: "sender", own: endAt(address, view()), outdated, policies: [], firewalls: [] };
-  const { places, name, service } = await findTarget(sources, address, to, requestedPort);
+  const network = container && endAt(address, view()).network;
+  const { places, name, service } = await findTarget(sources, address, to, requestedPort, network);
   const found = container && facing(container, places[0]?.end ?? { address });
   const ownEnd = async (other: TraceEnd | undefined): Promise<TraceEnd> =>
     found
@@ -109,7 +110,10 @@ export async function readSender(
     other,
     ...(port !== undefined && { port }),
     instances,
-    policies: await decide(sources, "sender", own, other, port, name?.name),
+    policies: await decide(sources, "sender", own, other, port, {
+      ...(name && { name: name.name }),
+      ...((service || name?.instances.length) && { isService: true }),
+    }),
     path,
     ...(isMasqueraded && { masqueradedAs: path.source }),
     ...(isSilent
@@ -238,7 +242,7 @@ async function decide(
   from: TraceEnd,
   to: TraceEnd,
   port: number | undefined,
-  name?: string,
+  target: Pick<PolicyQuestion, "name" | "isService"> = {},
 ): Promise<SideFacts["policies"]> {
   const party = ({ kind, address: ip, node, network = "" }: TraceEnd): PolicyParty => {
     const known = view().networks.get(network);
@@ -249,7 +253,7 @@ async function decide(
     from: party(from),
     to: party(to),
     ...(port !== undefined && { port }),
-    ...(name !== undefined && { name }),
+    ...target,
   };
   const decisions = await Promise.all(judges.map(async (judge) => judge(question)));
   return decisions.filter((decision) => decision !== undefined);

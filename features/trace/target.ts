@@ -33,16 +33,21 @@ export interface Target extends Pick<SideFacts, "name" | "service"> {
   readonly places: readonly Pick<InstanceFacts, "end" | "port">[];
 }
 
-/** Replaces a service address with its instances, and chooses the ports. @throws DNS_INVALID_NAME */
+/**
+ * Replaces a service address with its instances, and chooses the ports.
+ * @param network that of the client, if it is a container
+ * @throws DNS_INVALID_NAME
+ */
 export async function findTarget(
   sources: TargetSources,
   client: Ip,
   to: string,
   requestedPort: number | undefined,
+  network?: string,
 ): Promise<Target> {
   const target = await resolve(sources, client, to);
   const [first] = target.places;
-  const own = first && (await readService(sources, first.end.address, requestedPort));
+  const own = first && (await readService(sources, first.end.address, requestedPort, network));
   const service =
     own ??
     (first?.end.kind === "outside"
@@ -85,22 +90,30 @@ async function readService(
   { kernel, services }: ServiceSources,
   address: Ip,
   requestedPort: number | undefined,
+  network: string | undefined,
 ): Promise<ServiceFacts | undefined> {
   if (!services.ranges.some((range) => cidrContains(range, address))) return undefined;
   const [name, service] =
     services.byName.entries().find(([, { addresses }]) => addresses.includes(address)) ?? [];
-  const offers = (service?.targets ?? []).flatMap((target) => {
+  const choices = service ? [service, ...(service.byNetwork ?? [])] : [];
+  const { targets = [] } = service?.byNetwork?.find((each) => each.network === network) ?? service ?? {};
+  const ipsOf = (all: typeof targets): readonly string[] => all.flatMap(({ addresses }) => addresses);
+  // The kernel's table also has the instances for the other networks.
+  const ofOthers = new Set(ipsOf(choices.flatMap((each) => each.targets)));
+  for (const ip of ipsOf(targets)) ofOthers.delete(ip);
+  const offers = targets.flatMap((target) => {
     const ip = target.addresses.find((each) => familyOf(each) === familyOf(address));
     return ip === undefined ? [] : target.ports.map(([front, port]) => ({ front, ip, port }));
   });
   const ports = [...new Set(offers.map(({ front }) => front))].toSorted((a, b) => a - b);
   const port = requestedPort ?? ports[0];
+  const balanced = port === undefined ? [] : await readServiceTargets(kernel, address, port);
   return {
     address,
     name: name && decodeURIComponent(name),
     port,
     ports,
     instances: offers.filter(({ front }) => front === port),
-    balanced: port === undefined ? [] : await readServiceTargets(kernel, address, port),
+    balanced: balanced.filter((ip) => !ofOthers.has(ip)),
   };
 }

@@ -1,8 +1,9 @@
 /** One address for all instances of a service, by packets: from containers and nodes, directly and through the tunnel. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { allApplied } from "../lab/barrier.ts";
 import { type Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
-import { difference, type Member, TestCluster } from "../lab/test-cluster.ts";
+import { difference, ipv4Of, type Member, TestCluster } from "../lab/test-cluster.ts";
 
 const who = new URL("../lab/who.ts", import.meta.url).pathname;
 const program = [process.execPath, who];
@@ -196,6 +197,80 @@ describe("a sticky service", () => {
       return all.some((names) => names.includes(lost)) ? undefined : all;
     });
     for (const [i, names] of before.entries()) if (names[0] !== lost) expect(after[i]).toEqual(names);
+  });
+});
+
+describe("a service name that two isolated networks use", () => {
+  let rival: Member;
+  let client: Member;
+  const reached = async (from: Member | Host, to: string) => [...new Set(await answers(from, to))].toSorted();
+  const named = ({ container }: Member) =>
+    container.run(["dig", "+short", "@169.254.1.1", "db.service.consul"]).trim().split("\n").toSorted();
+  const status = () => h1.tryRun(h1.heddle("status", "--fabric")).stdout;
+
+  beforeAll(async () => {
+    cluster.fabric.ask(h1, "network", "create", "other", "--pool", "10.91.0.0/16", "fd91::/64");
+    await allApplied(h1);
+    const attach = async (host: Host): Promise<Member> => {
+      const container = cluster.container(host);
+      const plugin = { ...cluster.cni(host).list.plugins[0], type: "heddle", network: "other" };
+      const result = await cluster.cniWith(host, plugin).add(container.attachment);
+      return { host, container, ipv4: ipv4Of(result), result };
+    };
+    rival = await attach(h2);
+    client = await attach(h1);
+    const server = rival.container.start([...program, "serve", "rival", `${instancePort}`]);
+    await waitFor("the rival to serve", () => server.stdout.includes("ready") || undefined);
+    await register("db", "one", one);
+    await register("db", "rival", rival, { "heddle-virtual-sticky": "true" });
+  });
+
+  test("leads each container to its own network, and a node to both", async () => {
+    const db = await cluster.serviceAddress(h1, "db");
+    const [db6 = ""] = cluster.dig(h1, "db.virtual.consul", "AAAA");
+    expect([near, client, near].map(named)).toEqual([[one.ipv4], [rival.ipv4], [one.ipv4]]);
+    expect(cluster.dig(h1, "db.service.consul")).toEqual([one.ipv4, rival.ipv4]);
+    for (const to of [db, db6])
+      expect(await Promise.all([reached(near, to), reached(client, to)])).toEqual([["one"], ["rival"]]);
+    for (const to of ["db.service.consul", "db.virtual.consul"])
+      expect(h1.run(h1.heddle("trace", client.ipv4, to))).not.toContain(one.ipv4);
+    expect(h1.tryRun(h1.heddle("trace", client.ipv4, "cart.virtual.consul")).stdout).toMatch(
+      /start an instance in/,
+    );
+  });
+
+  test("is a problem until both networks accept it, or one renames its service", async () => {
+    const isReported = (expected: boolean) =>
+      waitFor(
+        `the status to change`,
+        () => status().includes("service db has instances") === expected || undefined,
+      );
+    await isReported(true);
+    await register("db", "one", one, { "heddle-spans-networks": "true" });
+    await register("db", "rival", rival, { "heddle-spans-networks": "true" });
+    await isReported(false);
+    await register("db", "rival", rival);
+    await isReported(true);
+    await cluster.registered(h2, { Name: "archive", ID: "db-rival", Address: rival.ipv4 });
+    await isReported(false);
+  });
+
+  test("leads to an instance with an address in both from both", async () => {
+    await cluster.registered(h1, {
+      Name: "db",
+      ID: "db-one",
+      Address: one.ipv4,
+      Port: instancePort,
+      TaggedAddresses: { "heddle-ipv4-other": { Address: rival.ipv4, Port: instancePort } },
+      Meta: { "heddle-virtual": "true", "heddle-virtual-ports": "80" },
+    });
+    const db = await cluster.serviceAddress(h1, "db");
+    expect([near, client].map(named)).toEqual([[one.ipv4], [rival.ipv4]]);
+    expect(await Promise.all([near, client, h1].map((from) => reached(from, db)))).toEqual([
+      ["one"],
+      ["rival"],
+      ["one"],
+    ]);
   });
 });
 

@@ -122,6 +122,8 @@ export const serverProblems = {
   "name-lost": {},
   /** Instances define a router, a service or a middleware of Traefik differently. */
   "router-conflict": {},
+  /** A service has instances in networks that cannot reach each other. */
+  "service-split": {},
   /** The token may not read the services or nodes that have a problem. */
   hidden: {},
 } as const;

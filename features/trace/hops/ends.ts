@@ -6,6 +6,7 @@ import { faultOfHidden } from "../../../daemon/agent/index.ts";
 import type { ExplainedInstance } from "../../../dns/index.ts";
 import type { NameFacts, TraceEnd } from "../facts.ts";
 import { failed, type HopKind, passed, unchecked, warning } from "../hop.ts";
+import { serviceFix } from "../policy.ts";
 
 export const server: HopKind = {
   hop: "server",
@@ -97,6 +98,7 @@ const fixes: Readonly<Partial<Record<ExplainedInstance["verdict"], string>>> = {
   maintenance: "end the maintenance of the instance",
   damped: "wait until the instance has been stable for some minutes",
   unreachable: "register the instance with an address of the fabric, or with a public one",
+  "other-network": serviceFix,
   "other-tag": "register the instance with the tag",
   "other-port": "register the instance with the named port",
 };
@@ -106,7 +108,8 @@ export const health: HopKind = {
   judge: ({ name: facts }) => {
     if (!facts || facts.instances.length === 0) return undefined;
     const { name: dnsName, addresses, instances } = facts;
-    const [worst] = instances.filter(({ verdict }) => verdict in fixes);
+    const missing = instances.filter(({ verdict }) => verdict in fixes);
+    const worst = missing.find(({ verdict }) => verdict !== "other-network") ?? missing[0];
     if (addresses.length === 0 && !worst)
       return failed(`no instance of ${dnsName} has an IP address`, seeExplain(facts));
     if (addresses.length > 0 || !worst) {

@@ -20,6 +20,15 @@ const translations = {
         addresses: [service],
         isSticky: false,
         targets: [{ key: "a", addresses: [parseIp("10.1.9.2")], ports: [[53, 5353] as const], weight: 1 }],
+        byNetwork: [
+          {
+            network: "back",
+            isSticky: false,
+            targets: [
+              { key: "a", addresses: [parseIp("10.1.8.2")], ports: [[53, 5353] as const], weight: 1 },
+            ],
+          },
+        ],
       },
     ],
   ]),
@@ -73,6 +82,7 @@ describe("isStale()", () => {
     ["kept", "the same port in another protocol", "sctp 192.0.2.9:7 192.0.2.1:514 unreplied"],
     ["kept", "a port of Docker's own network", "udp 192.0.2.9:7 192.0.2.1:514 to 172.17.0.2:514"],
     ["kept", "another program's port to a container", "udp 192.0.2.9:7 192.0.2.1:99 to 10.1.0.3:99"],
+    ["kept", "a client of an instance's further address", "udp 10.1.0.2:7 240.72.0.1:53 to 10.1.8.2:5353"],
     ["stale", "a client of a removed instance", "udp 10.1.0.2:7 240.72.0.1:53 to 10.1.9.3:5353"],
     ["stale", "a client of an instance's previous port", "udp 10.1.0.2:7 240.72.0.1:53 to 10.1.9.2:53"],
     ["stale", "a client from before the first instance", "udp 192.0.2.1:7 240.72.0.1:53 unreplied"],

@@ -113,6 +113,7 @@ export interface AgentFlags extends ListeningFlags, KubernetesFlags, NamingFlags
   readonly vxlanPort: string;
   readonly fastPath?: boolean;
   readonly enableScripts?: boolean;
+  readonly containerChecks?: "own" | "any";
   readonly servicesDir: string;
   /** False: no Docker Engine. */
   readonly docker: string | false;

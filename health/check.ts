@@ -5,6 +5,7 @@
  * Defaults follow Consul: a check starts as critical, one result is enough to change it, a network probe may take 10 s
  * and a program 30 s.
  */
+import type { AllowedTargets } from "./probes/allowed-targets.ts";
 import type { CheckStatus } from "./probes/probe.ts";
 import type { TimedProbe } from "./probes/probe-types.ts";
 
@@ -39,6 +40,8 @@ export interface CheckDefinition {
   readonly status?: CheckStatus;
   readonly output?: string;
   readonly probe: CheckProbe;
+  /** Absent: the probe may connect to any address. No field of the API sets it. */
+  readonly allowed?: AllowedTargets;
   /** Consecutive successes until the check passes. 0 and 1 mean immediately. */
   readonly successBeforePassing?: number;
   /** Consecutive failures until the check warns. Default: `failuresBeforeCritical`, so it never warns. */

@@ -144,7 +144,8 @@ export class RunningCheck {
     this.#running = running;
     const timer = clock.setTimer(Math.min(timeoutMs, timerMaxMs), () => running.abort());
     const { signal } = running;
-    const result = await runProbe(probe, { clock, limits, signal, timeoutMs, exec });
+    const { allowed } = this.check;
+    const result = await runProbe(probe, { clock, limits, signal, timeoutMs, exec, allowed });
     timer.cancel();
     this.#running = undefined;
     if (this.#isStopped) return;

@@ -31,6 +31,7 @@ export {
 } from "./docker/engine-dns/engine-process.ts";
 export { type DnsChange, installEngineDns, uninstallEngineDns } from "./docker/engine-dns/install.ts";
 export { cutOffFromDns, hasOwnDns, lanFix, otherResolvers } from "./docker/engine-dns/other-resolvers.ts";
+export type { CheckAccess } from "./docker/registrar/check-scope.ts";
 export { DockerLabels } from "./docker/registrar/docker-labels.ts";
 export { type Attachment, type ContainerFacts, isIpv6Only, ownServersIn } from "./docker/registrar/facts.ts";
 export { isOfPodman, podmanEngineId, seenBy } from "./docker/registrar/owned.ts";

@@ -308,6 +308,7 @@ function agentOptions(flags: AgentFlags, log: ProcessLog): AgentSettings {
     datacenter,
     zone,
     enableScripts,
+    ...(flags.containerChecks && { containerChecks: flags.containerChecks }),
     fastPath: flags.fastPath ?? false,
     servicesDir: flags.servicesDir,
     insecure,

@@ -196,6 +196,14 @@ export function agentOptions(command: Command): Command {
       "file with the agent's ACL token, used for DNS and for requests without a token",
     )
     .option("--enable-scripts", "allow health checks that run a command, on this host or in a container")
+    .addOption(
+      new Option(
+        "--container-checks <targets>",
+        "what the checks in a container's labels may connect to: its own addresses and published ports, or anything that this host reaches",
+      )
+        .choices(["own", "any"])
+        .default("own"),
+    )
     .option(
       "--services-dir <dir>",
       "directory with definition files of services and checks (*.json, *.hcl)",

@@ -147,6 +147,8 @@ export interface AgentOptions extends ProcessOptions {
   readonly fastPath?: boolean;
   readonly wireguard: WireguardOptions;
   readonly enableScripts: boolean;
+  /** The targets that checks from the labels of containers may have. Default: `own`. */
+  readonly containerChecks?: "own" | "any";
   /** Folder with definition files of services and checks, which need not exist. */
   readonly servicesDir: string;
   /** Socket of the Docker Engine whose containers are followed, if any. */

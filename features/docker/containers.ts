@@ -17,6 +17,7 @@ import type { Log, Teardown } from "../../daemon/process/index.ts";
 import type { NodeIpam } from "../../ipam/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
 import {
+  type CheckAccess,
   type ContainerFacts,
   type DockerLabels,
   type EndpointService,
@@ -55,6 +56,7 @@ export interface ContainersOptions {
   readonly elsewhere: Surroundings["elsewhere"];
   readonly isInternal: (network: string) => boolean;
   readonly copiesTraefikLabels: boolean;
+  readonly checkScopeOf: CheckAccess["scopeOf"];
   readonly log: Log;
 }
 
@@ -94,6 +96,12 @@ export async function followContainers(
     clock,
     copiesTraefikLabels: options.copiesTraefikLabels,
     isInternal: options.isInternal,
+    checkAccess: {
+      scopeOf: options.checkScopeOf,
+      // Docker accepts any address in `--publish`, also that of another container.
+      publishedAt: (ip) =>
+        options.published().filter((each) => each.ip === ip && (!each.hostIp || isOfHost(each.hostIp))),
+    },
     onNetwork: dns.noteNetwork,
     onNames: options.onNames,
     async onSeveralNetworks({ name, pid, attachments }) {
@@ -157,6 +165,12 @@ function interfacesOf({ pid, id }: ContainerFacts): readonly string[] | undefine
     // The container has just ended.
     return undefined;
   }
+}
+
+function isOfHost(ip: Ip): boolean {
+  return Object.values(networkInterfaces()).some((addresses) =>
+    addresses?.some(({ address }) => address === ip),
+  );
 }
 
 /** Global unicast is 2000::/3 (RFC 4291). */

@@ -137,6 +137,7 @@ export const registrarPart = agentPart({
         },
         isInternal: (network) => dataplane.view.networks.get(network)?.policy === "internal",
         copiesTraefikLabels: options.dockerTags === "traefik",
+        checkScopeOf: () => options.containerChecks ?? "own",
         log,
       },
       teardown,

@@ -65,6 +65,7 @@ export class NodePodman {
       },
       clock,
       copiesTraefikLabels: options.dockerTags === "traefik",
+      checkAccess: { scopeOf: () => options.containerChecks ?? "own" },
       isInternal: (network) => dataplane.view.networks.get(network)?.policy === "internal",
       log: (level, message, details) => log[level](details, `podman: ${message}`),
     });

@@ -18,6 +18,7 @@ import { connect as connectTls } from "node:tls";
 import type { Timer } from "../../base/clock/index.ts";
 import { messageOf } from "../../base/errors/index.ts";
 import { tlsTrust } from "../../base/files/index.ts";
+import { allowsTarget, targetRefused } from "./allowed-targets.ts";
 import type { ProbeContext } from "./probe.ts";
 import type { ProbeTarget, ProbeTls } from "./target.ts";
 
@@ -27,19 +28,32 @@ const nextAddressMs = 250;
 /** The caller must destroy the connection. @throws the signal's reason, or why no address could be reached */
 export async function openConnection(
   target: ProbeTarget & ProbeTls,
-  context: Pick<ProbeContext, "clock" | "signal">,
+  context: Pick<ProbeContext, "clock" | "signal" | "allowed">,
   protocols?: readonly string[],
 ): Promise<Socket> {
-  const addresses = await addressesOf(target.host, context.signal);
+  const addresses = await addressesOf(target, context);
   const socket = await connectAny(addresses, target.port, context);
   return target.tls ? secure(socket, target, context.signal, protocols) : socket;
+}
+
+/** Returns the addresses to which the check may connect. @throws the signal's reason, or why there is none */
+export async function addressesOf(
+  target: ProbeTarget,
+  { signal, allowed }: Pick<ProbeContext, "signal" | "allowed">,
+): Promise<readonly LookupAddress[]> {
+  if (!allowed) return resolveHost(target.host, signal);
+  const found = await resolveHost(target.host, signal).catch(() => []);
+  signal.throwIfAborted();
+  const kept = found.filter(({ address }) => allowsTarget(allowed, address, target.port));
+  if (kept.length === 0) throw targetRefused(allowed, target);
+  return kept;
 }
 
 /**
  * Alternates between IPv6 and IPv4, starting with the family that the system prefers. A lookup by the system cannot be
  * cancelled.
  */
-export async function addressesOf(host: string, signal: AbortSignal): Promise<readonly LookupAddress[]> {
+async function resolveHost(host: string, signal: AbortSignal): Promise<readonly LookupAddress[]> {
   signal.throwIfAborted();
   const family = isIP(host);
   if (family !== 0) return [{ address: host, family }];

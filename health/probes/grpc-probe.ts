@@ -3,6 +3,7 @@
 import { joinHostPort } from "../../base/addr/index.ts";
 import { messageOf } from "../../base/errors/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
+import { allowsTarget, targetRefused } from "./allowed-targets.ts";
 import type { CheckFields, ProbeContext, ProbeResult, ProbeType, Timing } from "./probe.ts";
 import {
   type ProbeTarget,
@@ -37,9 +38,12 @@ function readServiceTarget(fields: CheckFields): ProbeTarget & Pick<GrpcProbe, "
   return { ...parseTarget("GRPC", address), service: slash < 0 ? "" : text.slice(slash + 1) };
 }
 
-async function checkHealth(probe: GrpcProbe, { signal, timeoutMs }: ProbeContext): Promise<ProbeResult> {
+async function checkHealth(probe: GrpcProbe, context: ProbeContext): Promise<ProbeResult> {
+  const { signal, timeoutMs, allowed } = context;
   const name = `gRPC check ${joinHostPort(probe.host, probe.port)}${probe.service && `/${probe.service}`}`;
   try {
+    // grpc-js resolves names itself, so a limited check must name an allowed address.
+    if (allowed && !allowsTarget(allowed, probe.host, probe.port)) throw targetRefused(allowed, probe);
     const { callHealth } = await import("./grpc-call.ts");
     const status = await callHealth(probe, probe.service, signal, timeoutMs);
     return status === "SERVING"

@@ -5,6 +5,7 @@
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { HealthLimits } from "../limits.ts";
+import type { AllowedTargets } from "./allowed-targets.ts";
 
 export type CheckStatus = "passing" | "warning" | "critical";
 
@@ -43,6 +44,8 @@ export interface ProbeContext {
   /** Aborts at the timeout of the probe. */
   readonly signal: AbortSignal;
   readonly timeoutMs: number;
+  /** Absent: any address. A probe that connects must apply it, as `addressesOf` does. */
+  readonly allowed?: AllowedTargets | undefined;
   /** Absent on a node without a container engine. */
   readonly exec?: ContainerExec | undefined;
 }

@@ -24,10 +24,11 @@ export const udpProbe: ProbeType<UdpProbe> = {
   run: sendDatagram,
 };
 
-async function sendDatagram(probe: UdpProbe, { signal, timeoutMs }: ProbeContext): Promise<ProbeResult> {
+async function sendDatagram(probe: UdpProbe, context: ProbeContext): Promise<ProbeResult> {
+  const { signal, timeoutMs } = context;
   const target = `UDP connect ${joinHostPort(probe.host, probe.port)}`;
   try {
-    await answerOf(await addressesOf(probe.host, signal), probe.port, signal);
+    await answerOf(await addressesOf(probe, context), probe.port, signal);
     return { status: "passing", output: `${target}: Success` };
   } catch (error) {
     const text = signal.aborted ? `no answer within ${formatDuration(timeoutMs)}` : errorText(error as Error);

@@ -248,6 +248,53 @@ describe("a container", () => {
     await until("shop", [":8083"]);
   });
 
+  test("gets no check of another container, by address, name or redirect, unless the agent allows it", async () => {
+    const serve = (name: string, setup: string, ...options: readonly string[]) => {
+      const script = `mkdir -p /www; ${setup}; exec httpd -f -p 80 -h /www -c /conf`;
+      engine.docker("run", "-d", "--name", name, ...options, image, "/bin/sh", "-c", script);
+    };
+    const checked = (name: string, url: string) =>
+      [`service=${name}`, "port=80", "check.interval=1s", `check.http=${url}`].flatMap((each) => [
+        "-l",
+        `heddle.${each}`,
+      ]);
+    const page = (text: string) => `echo ${text} >/www/index.html; touch /conf`;
+    const outputs = () => JSON.stringify(get("/v1/agent/checks"));
+    const other = `http://${host.address}:8081/`;
+    serve("other", page("private-page"), "-p", "8081:80");
+    serve(
+      "own",
+      page("own"),
+      "--network",
+      "shop",
+      "-p",
+      "8082:80",
+      ...checked("own", "http://localhost:8082/"),
+    );
+    container("direct", "-p", "8083:80", ...checked("direct", other));
+    container("named", "-p", "8084:80", ...checked("named", "http://localhost:8081/"));
+    const redirect = `printf "HTTP/1.0 302 Found\\r\\nLocation: ${other}\\r\\n\\r\\n" >/reply`;
+    serve(
+      "moved",
+      `${redirect}; exec busybox nc -ll -p 80 -e /bin/sh -c "busybox head -1 >/dev/null; cat /reply"`,
+      "-p",
+      "8085:80",
+      ...checked("moved", "/"),
+    );
+    await expect.poll(() => passing("own")).toHaveLength(1);
+    await expect.poll(outputs).toContain("refused to connect to localhost:8081");
+    await expect.poll(outputs).toContain(`refused to connect to ${host.address}:8081`);
+    expect(status().summary).toContain(`direct: check ${host.address}:8081: it is no address`);
+    expect(outputs()).not.toContain("private-page");
+
+    await fabric.agent(host).stop();
+    await fabric.startAgent(host, ...agentOptions, "--container-checks", "any");
+    await expect.poll(() => outputs().match(/private-page/g)).toHaveLength(3);
+    await fabric.agent(host).stop();
+    await fabric.startAgent(host, ...agentOptions);
+    await expect.poll(outputs).not.toContain("private-page");
+  });
+
   test("with a HEALTHCHECK is as healthy as Docker says", async () => {
     const health = [
       "--health-cmd",

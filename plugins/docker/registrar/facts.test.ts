@@ -59,6 +59,7 @@ describe("an inspection", () => {
     expect(readFacts(inspection, inShop, limits)).toEqual({
       id: inspection.Id,
       name: "Web-1",
+      otherAddresses: ["172.17.0.2"],
       endpointIds: [],
       image: "nginx:1",
       paused: false,

@@ -77,6 +77,8 @@ export interface ContainerFacts {
   /** Its own name servers; absent if it has those of the engine. */
   readonly dns?: readonly string[];
   readonly attachments: readonly Attachment[];
+  /** Its addresses in networks of other drivers, such as Docker's bridges. */
+  readonly otherAddresses?: readonly Ip[];
   /** The endpoint ids in all its networks, including networks in which this node leases no address to it. */
   readonly endpointIds?: readonly string[];
   /** The engine's ids of all its networks. */
@@ -205,6 +207,11 @@ export function readFacts(
           ];
     },
   );
+  const otherAddresses = Object.entries(NetworkSettings.Networks ?? {})
+    .filter(([key]) => !attachments.some(({ dockerNetwork }) => dockerNetwork === key))
+    .flatMap(([, { IPAddress, GlobalIPv6Address }]) =>
+      [IPAddress, GlobalIPv6Address].filter(isIp).map(parseIp),
+    );
   return {
     id,
     name,
@@ -226,6 +233,7 @@ export function readFacts(
     ...(sharesNetworkOf && { sharesNetworkOf }),
     ...(HostConfig.Dns?.length && { dns: HostConfig.Dns }),
     attachments,
+    ...(otherAddresses.length > 0 && { otherAddresses }),
     ...(networkIds.length > 0 && { networkIds }),
     ...(Object.values(NetworkSettings.Networks ?? {}).some(({ Gateway }) => Gateway !== "") && {
       hasGateway: true,

@@ -19,6 +19,7 @@ import {
   type ServiceDefinition,
 } from "../../../registry/index.ts";
 import { containerNameCharsMax } from "../../endpoint/container-name.ts";
+import { type CheckAccess, withinScope } from "./check-scope.ts";
 import { checksOf, dockerCheckId, invalid, truth } from "./checks.ts";
 import type { Attachment, ContainerFacts, Port } from "./facts.ts";
 import { portOf } from "./facts.ts";
@@ -39,6 +40,7 @@ export interface PlanOptions {
   readonly copiesTraefikLabels?: boolean | undefined;
   /** Returns true for a network with the isolation `internal`. */
   readonly isInternal?: ((network: string) => boolean) | undefined;
+  readonly checkAccess?: CheckAccess | undefined;
 }
 
 export interface Registration {
@@ -252,7 +254,7 @@ function planService(
     port: number,
     meta: Object.fromEntries(meta),
     ...(attachment && { taggedAddresses: taggedAddresses(attachment, number) }),
-    checks,
+    checks: withinScope(checks, facts, options),
     ...(checks.some(({ id }) => id === healthCheck) && { healthCheck }),
   });
 }

@@ -16,6 +16,7 @@ import { describeFault, FabricError, messageOf } from "../../../base/errors/inde
 import type { Advice } from "../../../base/problems/index.ts";
 import type { EngineClient } from "../engine/engine-client.ts";
 import { unroutedContainers } from "./docker-provider.ts";
+import type { CheckAccess } from "./check-scope.ts";
 import { EffectQueue } from "./effect-queue.ts";
 import { type ContainerFacts, markHostOnly, readFacts } from "./facts.ts";
 import { publishesVariables } from "./fields.ts";
@@ -52,6 +53,7 @@ export interface RegistrarOptions {
   readonly copiesTraefikLabels?: boolean;
   /** Returns true for a network with the isolation `internal`. */
   readonly isInternal?: (network: string) => boolean;
+  readonly checkAccess?: CheckAccess;
   readonly limits?: Partial<RegistrarLimits>;
 }
 
@@ -267,7 +269,7 @@ export class Registrar {
   }
 
   #dispatch(event: RegistrarEvent): void {
-    const { node, nodeAddress, copiesTraefikLabels, isInternal } = this.#options;
+    const { node, nodeAddress, copiesTraefikLabels, isInternal, checkAccess } = this.#options;
     const { containersMax, servicesMax } = this.#limits;
     const { state, effects } = step(this.#state, event, {
       node,
@@ -277,6 +279,7 @@ export class Registrar {
       servicesMax,
       copiesTraefikLabels,
       isInternal,
+      checkAccess,
     });
     this.#state = state;
     for (const effect of effects) {

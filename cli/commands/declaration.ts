@@ -29,6 +29,7 @@ const applyTimeoutMs = 600_000;
 
 interface ApplyOptions extends RemoteOptions {
   readonly adopt?: boolean;
+  readonly replace?: boolean;
   readonly plan?: string;
 }
 
@@ -53,7 +54,8 @@ export async function plan(path: string | undefined, options: PlanOptions): Prom
     throw new FabricError("CLI_USAGE", "plan: --set and --prefix need --import; a file names its own set");
   if (path === undefined) throw new FabricError("CLI_USAGE", "plan: give a file, or --import");
   const { found, locate } = await submit("plan", path, options);
-  const command = `${invocation()} apply ${path}${options.adopt ? " --adopt" : ""} --plan ${found.id}`;
+  const flags = `${options.adopt ? " --adopt" : ""}${options.replace ? " --replace" : ""}`;
+  const command = `${invocation()} apply ${path}${flags} --plan ${found.id}`;
   showPlan(found, options, `\n\nTo apply exactly this plan: ${command}`, locate);
 }
 
@@ -117,8 +119,14 @@ function failUnconfirmed({ unconfirmed = [] }: SetPlan): void {
 
 async function submit(route: "plan" | "apply", path: string, options: ApplyOptions) {
   const { declaration, files, locate } = await readDeclaration(path);
-  const { adopt = false, plan: id } = options;
-  const request = { declaration, files, adopt, ...(id !== undefined && { plan: id }) };
+  const { adopt = false, replace, plan: id } = options;
+  const request = {
+    declaration,
+    files,
+    adopt,
+    ...(replace && { replace }),
+    ...(id !== undefined && { plan: id }),
+  };
   const client = connect(options);
   const existing = await client.networks();
   const listed = declaration.policies ? await client.json<readonly ListedPolicy[]>("GET", policiesPath) : [];

@@ -6,6 +6,7 @@ import { thenWait, waitOptions } from "./wait.ts";
 const commands = () => import("../commands/declaration.ts");
 const file = "file that declares the desired state: YAML, JSON, a .ts module, or - for standard input";
 const adopt = "take over declared objects that already exist outside this file's set, instead of refusing";
+const replace = "remove the members of a set of the same name, even if it seems to come from another file";
 
 export function defineDeclaration(program: Command): void {
   remote(
@@ -20,11 +21,12 @@ export function defineDeclaration(program: Command): void {
   )
     .argument("[file]", file)
     .option("--adopt", adopt)
+    .option("--replace", replace)
     .addOption(
       new Option(
         "--import",
         "write the fabric's current state as a declaration to the new [file], or print it",
-      ).conflicts(["adopt", "schema", "types"]),
+      ).conflicts(["adopt", "replace", "schema", "types"]),
     )
     .option("--set <name>", "with --import: name of the set that the declaration creates (default: fabric)")
     .option(
@@ -50,6 +52,7 @@ export function defineDeclaration(program: Command): void {
   )
     .argument("<file>", file)
     .option("--adopt", adopt)
+    .option("--replace", replace)
     .option("--plan <id>", "ID that `heddle plan` printed; stop if anything has changed since")
     .action((path, options) => thenWait(options, async () => (await commands()).apply(path, options)));
   const set = define(

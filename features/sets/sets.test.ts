@@ -102,6 +102,75 @@ describe("apply()", () => {
     }
   });
 
+  test("removes nothing for another file with the same name, unless it replaces the set", async () => {
+    const fabric = await declaredFabric();
+    await fabric.apply(shop);
+    const other = { set: "shop", networks: [{ name: "lab", pools: ["10.77.0.0/16"] }], exports: ["db"] };
+    expect((await fabric.plan(other)).steps.at(-1)?.refusal?.code).toBe("SET_FOREIGN");
+    await expect(fabric.apply(other, { adopt: true })).rejects.toThrow(/none of its networks.*--replace/);
+    expect((await fabric.plan(shop)).steps).toEqual([]);
+    expect(stepsOf(await fabric.apply(other, { replace: true }))).toContain("remove policy shop/db");
+  });
+
+  const closing = (namespace: string, name: string, app = "db") =>
+    policy(name, { podSelector: { matchLabels: { app } } }, { namespace });
+  test.each([
+    [
+      "a policy of another network",
+      { policies: [closing("a", "p")] },
+      { policies: [closing("b", "p")] },
+      false,
+    ],
+    ["a rewritten policy", { policies: [closing("a", "p")] }, { policies: [closing("a", "q", "web")] }, true],
+    [
+      "one network less",
+      { policies: [closing("a", "p"), closing("b", "p")] },
+      { policies: [closing("b", "p")] },
+      true,
+    ],
+    [
+      "a renamed default policy",
+      { policies: [closing("default", "p")] },
+      { policies: [closing("default", "q")] },
+      true,
+    ],
+    [
+      "another default policy",
+      { policies: [closing("default", "p")] },
+      { policies: [closing("default", "q", "web")] },
+      false,
+    ],
+    [
+      "keys instead of a policy",
+      { policies: [closing("a", "p")], keys: { x: 1 } },
+      { keys: { y: 1 } },
+      false,
+    ],
+    ["keys without the policy", { policies: [closing("a", "p")], keys: { x: 1 } }, { keys: { x: 1 } }, true],
+    ["renamed keys", { keys: { "app/v1/x": 1 } }, { keys: { "app/v2/x": 2 } }, true],
+    ["keys of another folder", { keys: { "a/x": 1 } }, { keys: { "b/x": 1 } }, false],
+    [
+      "a renamed service",
+      { services: [{ name: "a", address: "db.test" }] },
+      { services: [{ name: "b", address: "db.test" }] },
+      true,
+    ],
+    [
+      "another service",
+      { services: [{ name: "a", address: "a.test" }] },
+      { services: [{ name: "b", address: "b.test" }] },
+      false,
+    ],
+  ])("tells an edit from another file: %s", async (_, first, second, isEdit) => {
+    const fabric = await declaredFabric();
+    const networks = ["a", "b"].map((name, n) => ({ name, pools: [`10.7${n}.0.0/16`] }));
+    await fabric.apply({ set: "networks", networks });
+    await fabric.apply({ set: "app", ...first });
+    expect((await fabric.plan({ set: "app", ...second })).steps.every(({ refusal }) => !refusal)).toBe(
+      isEdit,
+    );
+  });
+
   test("takes what belongs to a person or another set only with adopt", async () => {
     const fabric = await declaredFabric();
     await fabric.writer.kvPut("a", bytes("1"), { flags: 7n });

@@ -16,6 +16,7 @@ import type { Log } from "../../daemon/process/index.ts";
 import { allRights, type RegistryReads, type Rights } from "../../registry/index.ts";
 import type { Store } from "../../store/index.ts";
 import type { StoredPolicies } from "../policy/server/stored-policies.ts";
+import { whyOtherFile } from "./declaration/other-file.ts";
 import type { Planner, SetChange, SetMember } from "./declaration/planner.ts";
 import { setLimits } from "./limits.ts";
 import type { SetLock } from "./lock.ts";
@@ -147,7 +148,15 @@ export class Sets {
     if (!sets.has(set) && sets.size >= setsMax) throw limit(`the fabric has ${setsMax} sets; combine some`);
     // Only the names of former members are kept, so that the record stays within the store's limit.
     const leaving = without(ownedBy(sets.get(set)), members).map((member) => ({ ...member, spec: {} }));
-    const context = { leaving, ownerOf: ownersIn(sets), adopts: request.adopt ?? false, rights, access };
+    const otherFile = request.replace ? undefined : whyOtherFile(sets.get(set)?.members ?? [], members);
+    const context = {
+      leaving,
+      otherFile,
+      ownerOf: ownersIn(sets),
+      adopts: request.adopt ?? false,
+      rights,
+      access,
+    };
     return { ...(await planner.plan(declared, context)), sets, members, leaving };
   }
 

@@ -7,6 +7,10 @@ export const setRequestShape = z.strictObject({
   declaration: content.describe("As docs/reference/declaration.schema.json describes it."),
   files: z.record(z.string(), z.base64()).exactOptional().describe("The files that it names, by path."),
   adopt: z.boolean().exactOptional().describe("Takes over what belongs to another set, or to none."),
+  replace: z
+    .boolean()
+    .exactOptional()
+    .describe("Replaces a set of this name that seems to come from another file."),
   plan: z.string().exactOptional().describe("ID of a plan. The apply is refused if its plan is another one."),
 });
 

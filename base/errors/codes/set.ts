@@ -6,8 +6,10 @@ export const setCodes = [
    */
   "SET_BUSY",
   /**
-   * The file declares something that exists and belongs to another set, or to none. Nothing was changed.
-   * Fix: Remove it from the file, or take it over with `--adopt`.
+   * The file declares something that exists and belongs to another set, or to none. Or the file has the name of a set
+   * with which it has too little in common. Nothing was changed.
+   * Fix: Remove the entry from the file, or take it over with `--adopt`. If the name is taken, choose another one; pass
+   * `--replace` only if that set is yours.
    */
   "SET_FOREIGN",
   /**

@@ -169,17 +169,20 @@ export class Planner {
     { set, members, places }: Declared,
     context: {
       leaving: readonly SetMember[];
+      /** Why the stored set seems to come from another file. No member is removed then. */
+      otherFile: string | undefined;
       ownerOf: OwnerOf;
       adopts: boolean;
       rights: Rights;
       access: "read" | "write";
     },
   ): Promise<{ readonly plan: SetPlan; readonly changes: readonly SetChange[] }> {
-    const { leaving, ownerOf, adopts, rights, access } = context;
+    const { leaving, otherFile, ownerOf, adopts, rights, access } = context;
     const changes = await this.compare(members, leaving);
     const taken = new Map<SetChange, string>();
     for (const change of changes) {
       this.authorize(change, rights, access);
+      if (otherFile && change.action === "remove") change.refusal = nameTaken(set, otherFile);
       const owner = ownerOf(change.member)?.set ?? (change.before && "");
       if (owner === undefined || owner === set) continue;
       taken.set(change, owner);
@@ -318,6 +321,13 @@ function foreign({ kind, member }: SetChange, owner: string): FabricError {
   return new FabricError(
     "SET_FOREIGN",
     `declare ${kind.title} ${member.name}: ${why}; take it over with --adopt`,
+  );
+}
+
+function nameTaken(set: string, why: string): FabricError {
+  return new FabricError(
+    "SET_FOREIGN",
+    `declare set "${set}": a set of this name exists, and ${why}; choose another name, or remove its members with --replace`,
   );
 }
 

@@ -32,6 +32,8 @@ export interface ApiOptions {
   readonly self: SelfInfo;
   readonly clock: Clock;
   readonly random?: () => number;
+  /** The namespace of Consul that counts as `default`. */
+  readonly consulNamespace?: string | undefined;
   /** Set on servers. */
   readonly server?: ServerBackends;
   /** The operations that features add to those of `server`. */

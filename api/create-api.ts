@@ -28,6 +28,7 @@ import { LongPolls } from "./blocking/long-polls.ts";
 import { SharedAnswers } from "./blocking/shared-answers.ts";
 import { acrossDatacenters } from "./consul/across-datacenters.ts";
 import { withCacheHeaders } from "./consul/cache-headers.ts";
+import { inDefaultNamespace } from "./consul/namespaces.ts";
 import { AgentStreams } from "./consul/operator/agent-streams.ts";
 import { agentTokenRoute } from "./consul/routes/acl/agent-token.ts";
 import { selfRoutes } from "./consul/routes/agent-self.ts";
@@ -105,7 +106,7 @@ export function createApi(options: ApiOptions): ApiHandler {
     const request = withSecretInHeader(received);
     const refused = (error: unknown) => refuse(error, request);
     try {
-      return Promise.resolve(answer(request)).catch(refused);
+      return Promise.resolve(answer(inDefaultNamespace(request, options.consulNamespace))).catch(refused);
     } catch (error) {
       return Promise.resolve(error).then(refused);
     }

@@ -54,9 +54,19 @@ function client(
       ),
     ...(options.timeoutMs !== undefined && { timeoutMs: options.timeoutMs }),
     stale: options.stale ?? false,
+    scope: scopeQuery(process.env["CONSUL_NAMESPACE"], process.env["CONSUL_PARTITION"]),
     ...token(),
     ...(address.kind === "tls" && { tls: tls(options) }),
   });
+}
+
+/** Returns parameters instead of headers, because releases up to 0.8.0 refuse only those. */
+export function scopeQuery(ns: unknown, partition: unknown): string {
+  return Object.entries({ ns, partition })
+    .flatMap(([name, value]) =>
+      value && value !== "default" ? `${name}=${encodeURIComponent(String(value))}` : [],
+    )
+    .join("&");
 }
 
 /** A command may open several clients. */

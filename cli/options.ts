@@ -37,6 +37,7 @@ export interface ProcessFlags {
 export interface ListeningFlags extends ProcessFlags {
   readonly logFormat?: LogFormat;
   readonly http: string;
+  readonly consulNamespace?: string;
   readonly httpHost?: readonly string[];
   readonly https?: string;
   readonly httpsCert?: string;

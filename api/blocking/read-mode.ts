@@ -15,8 +15,6 @@ const unsupported = Object.entries({
   filter: "filter expressions on this route; filter the response in the client",
   hash: "hash-based blocking queries on this route; use index and wait",
   peer: "cluster peering",
-  ns: "namespaces",
-  partition: "admin partitions",
   sg: "sameness groups",
 });
 
@@ -61,7 +59,6 @@ export function waitSignal(registry: RegistryProgress, { request, query }: Call)
 /** `taken`: names that this route does support. @throws API_UNSUPPORTED */
 export function refuseUnsupported(query: Query, taken: readonly string[] = []): void {
   for (const [name, what] of unsupported) {
-    // Many clients always send the default namespace and partition.
     if (taken.includes(name) || !query.has(name) || query.get(name) === "" || query.get(name) === "default")
       continue;
     throw new FabricError("API_UNSUPPORTED", `Invalid query parameter: "${name}" - Heddle has no ${what}`);

@@ -31,6 +31,10 @@ import { type ClientTls, isTlsFailure, tlsConnector } from "./client-tls.ts";
 /** Time that commands wait for a response. */
 export const clientTimeoutMs = 30_000;
 
+/** Consul's routes, and those of Heddle that have the same data. Networks, nodes and the status have no namespace in Consul. */
+const scopedPaths =
+  /^\/v1\/(?!heddle\/)|^\/v1\/heddle\/(?:kv|history|watch|discover|checks|explain|plan|apply|sets|declaration)\b/;
+
 export interface ClientResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
@@ -46,6 +50,8 @@ export interface ApiClientOptions {
   readonly tls?: ClientTls;
   /** Adds `?stale` to every GET. */
   readonly stale?: boolean;
+  /** Consul's `ns` and `partition`, as the text of a query. It is added to the requests about keys, services and tokens. */
+  readonly scope?: string;
   /** Called for each response that lacks entries because of the token's rights. */
   readonly onFiltered?: () => void;
   /** Called for each response of a socket that granted more rights than the token has. */
@@ -58,6 +64,7 @@ export class ApiClient {
   readonly #token: string | undefined;
   readonly #tls: ClientTls;
   readonly #isStale: boolean;
+  readonly #scope: string;
   readonly #onFiltered: (() => void) | undefined;
   readonly #onTokenIgnored: (() => void) | undefined;
 
@@ -67,6 +74,7 @@ export class ApiClient {
     this.#timeoutMs = options.timeoutMs ?? clientTimeoutMs;
     this.#tls = options.tls ?? {};
     this.#isStale = options.stale ?? false;
+    this.#scope = options.scope ?? "";
     this.#onFiltered = options.onFiltered;
     this.#onTokenIgnored = options.onTokenIgnored;
   }
@@ -236,8 +244,12 @@ export class ApiClient {
   async #request(method: string, path: string): Promise<RequestOptions> {
     const address = this.#address;
     const headers = this.#token ? { "X-Consul-Token": this.#token } : {};
-    const stale = this.#isStale && method === "GET" ? `${path.includes("?") ? "&" : "?"}stale` : "";
-    const request = { method, path: path + stale, headers };
+    const added = [
+      this.#isStale && method === "GET" && "stale",
+      scopedPaths.test(path) && this.#scope,
+    ].filter(Boolean);
+    const query = added.length > 0 ? `${path.includes("?") ? "&" : "?"}${added.join("&")}` : "";
+    const request = { method, path: path + query, headers };
     // Without a `servername`, Node compiles its pattern for IPv6 addresses, which takes a tenth of a command's time.
     const plain = { ...request, agent: false, servername: "" };
     if (address.kind === "unix") return { ...plain, socketPath: address.path };

@@ -8,7 +8,7 @@ import { type ApiClient, assertDone } from "../../api/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../base/errors/index.ts";
 import { importBytesMax, printable, printableJson, withoutMark } from "../../base/files/index.ts";
 import { count } from "../../base/text/index.ts";
-import { connect } from "../connection.ts";
+import { connect, scopeQuery } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 import { textFrom } from "../standard-input.ts";
@@ -18,6 +18,8 @@ interface ExportedKey {
   readonly flags: bigint;
   /** Base64. */
   readonly value: string;
+  /** The namespace and partition in an export of Consul Enterprise, as a query. */
+  readonly scope?: string;
 }
 
 const writesAtOnce = 8;
@@ -52,8 +54,8 @@ export async function importKeys(
   const waiting = keys.values();
   let written = 0;
   const work = async () => {
-    for (const { key, flags, value } of waiting) {
-      const path = `/v1/kv/${encodeURIComponent(prefix + key)}?flags=${flags}`;
+    for (const { key, flags, value, scope } of waiting) {
+      const path = `/v1/kv/${encodeURIComponent(prefix + key)}?flags=${flags}${scope ? `&${scope}` : ""}`;
       await client.send("PUT", path, Buffer.from(value, "base64"));
       written++;
     }
@@ -86,7 +88,8 @@ export function parseKeys(what: string, text: string): readonly ExportedKey[] {
       throw unusable(what, `the value of ${printable(key)} is not base64`);
     if (typeof flags !== "bigint")
       throw unusable(what, `the flags of ${printable(key)} are not a whole number`);
-    return { key, value, flags };
+    const scope = scopeQuery(fields.get("namespace"), fields.get("partition"));
+    return { key, value, flags, ...(scope && { scope }) };
   });
 }
 

@@ -174,6 +174,7 @@ export async function server(
       http: parseHostPort("--http", now.http),
       ...httpsOption(now),
       ...(now.httpHost && { httpHosts: now.httpHost }),
+      ...(now.consulNamespace && { consulNamespace: now.consulNamespace }),
       ...grpcOptions(now),
       log,
     }),
@@ -330,6 +331,7 @@ function agentOptions(flags: AgentFlags, log: ProcessLog): AgentSettings {
     http: parseHostPort("--http", flags.http),
     ...httpsOption(flags),
     ...(flags.httpHost && { httpHosts: flags.httpHost }),
+    ...(flags.consulNamespace && { consulNamespace: flags.consulNamespace }),
     dns: parseHostPort("--dns", flags.dns),
     answers: {
       panicThreshold: share("--panic-threshold", flags.panicThreshold),

@@ -97,6 +97,10 @@ export function listening(command: Command): Command {
       "--http-host <name...>",
       "names to accept in the Host header, besides IP addresses, localhost and the node's name; any accepts all (default: no further names on loopback, any elsewhere)",
     )
+    .option(
+      "--consul-namespace <name>",
+      "namespace of Consul Enterprise that counts as default, for clients that always send it; every other one is refused",
+    )
     .option("--https <host:port>", "also serve HTTPS on this address, for example 0.0.0.0:8501")
     .option(
       "--https-cert <file>",

@@ -84,6 +84,7 @@ export function startServer(
     const api: ApiOptions = {
       self,
       clock: systemClock,
+      consulNamespace: options.consulNamespace,
       server: server.api,
       followLog: options.log.follow,
       meters: [server.metrics],

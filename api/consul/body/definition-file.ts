@@ -14,6 +14,7 @@ import {
   type ServiceDefinition,
 } from "../../../registry/index.ts";
 import { BodyFields } from "../../http/body-fields.ts";
+import { resetNamespaces } from "../namespaces.ts";
 import { definitionError, locatedError } from "./definition-error.ts";
 import { isAgentSetting } from "./definition-file-settings.ts";
 import { readCheck, readService, serviceWarnings } from "./service-body.ts";
@@ -50,6 +51,10 @@ export interface DefinitionFile {
   readonly room: DefinitionRoom;
 }
 
+interface ReadingAgent {
+  readonly consulNamespace: string | undefined;
+}
+
 /** Nesting in a definition file. */
 export const definitionDepthMax = 32;
 
@@ -70,11 +75,13 @@ const blocks = new Set([
 /**
  * Returns FILES_READ_FAILED for each definition that cannot be used. A file with more services or checks than `room` yields
  * only that error, and is not read further.
+ * @param agent absent in a command, which leaves namespaces to the agent that receives the bodies
  */
 export function readDefinitions(
   path: string,
   text: string,
   room: DefinitionRoom = defaultAgentLimits,
+  agent?: ReadingAgent,
 ): DefinitionFile {
   const definitions: FileDefinition[] = [];
   const errors: FabricError[] = [];
@@ -103,7 +110,7 @@ export function readDefinitions(
         count(`${kind}sMax`, 1, at);
         const read = attempt(() => {
           if (!isHclBody(item)) throw fail(line, `${name} must be { … }`);
-          return readDefinition(path, kind, item, fail);
+          return readDefinition(path, kind, item, fail, agent);
         });
         if (read instanceof FabricError) errors.push(read);
         else definitions.push(read);
@@ -146,11 +153,13 @@ function readDefinition(
   kind: FileDefinition["kind"],
   content: HclBody,
   fail: Fail,
+  agent: ReadingAgent | undefined,
 ): FileDefinition {
   const body = apiBodyOf(objectOf(content, fail));
   const place = { path, line: content.line, body };
   const fields = BodyFields.of(body, "");
   try {
+    if (agent) resetNamespaces(body, agent.consulNamespace);
     if (kind === "service")
       return { ...place, kind, service: readService(fields), warnings: serviceWarnings(fields) };
     const serviceId = fields.text("serviceid") ?? "";

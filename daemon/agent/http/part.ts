@@ -62,6 +62,7 @@ export const httpPart = agentPart({
         dns: options.dns,
       },
       clock,
+      consulNamespace: options.consulNamespace,
       agent: seenByServer(registrations.backend, client, clock),
       agentTokens: rights.tokens.backend(rights.own),
       rightsOf: rights.ofRequest,

@@ -34,6 +34,7 @@ const originsKey = "definition-files";
 export interface DefinitionFolderOptions {
   readonly limits?: ProcessLimits["registrations"];
   readonly folder: string;
+  readonly consulNamespace?: string | undefined;
   readonly registrations: AgentBackend;
   /** The agent's journal. */
   readonly store: Store;
@@ -146,7 +147,7 @@ export class DefinitionFolder {
       try {
         // Taken before the files are read, so that a later change is seen.
         this.#read = await signatureOf(folder).catch(String);
-        const files = await readFolder(folder, this.#options.limits);
+        const files = await readFolder(folder, this.#options.limits, this.#options.consulNamespace);
         this.#reportSettings(files);
         this.#reportWarnings(files);
         this.#files = files;

@@ -34,22 +34,27 @@ export async function signatureOf(folder: string): Promise<string> {
 export async function readFolder(
   folder: string,
   limits: Partial<DefinitionFile["room"]> = {},
+  consulNamespace?: string,
 ): Promise<readonly ReadFile[]> {
   const files: ReadFile[] = [];
   for (const path of await pathsIn(folder))
     files.push({
       path,
-      ...(await readFile(path, files.at(-1)?.room ?? { ...defaultAgentLimits, ...limits })),
+      ...(await readFile(path, files.at(-1)?.room ?? { ...defaultAgentLimits, ...limits }, consulNamespace)),
     });
   return files;
 }
 
-async function readFile(path: string, room: DefinitionFile["room"]): Promise<DefinitionFile> {
+async function readFile(
+  path: string,
+  room: DefinitionFile["room"],
+  consulNamespace: string | undefined,
+): Promise<DefinitionFile> {
   try {
     // Opening a pipe would wait for its writer.
     if (!(await stat(path)).isFile()) throw unreadable(path, "it is not a file", "remove it from the folder");
     const { readDefinitions } = await loadDefinitionReader();
-    return readDefinitions(path, readText("", path), room);
+    return readDefinitions(path, readText("", path), room, { consulNamespace });
   } catch (cause) {
     const error = isFabricError(cause) ? cause : unreadable(path, `${systemReason(cause)}`, undefined, cause);
     return { definitions: [], errors: [error], settings: [], room };

@@ -36,6 +36,8 @@ export interface RegistrationsOptions {
   readonly enableScripts: boolean;
   /** Folder with definition files. */
   readonly servicesDir?: string;
+  /** The namespace that counts as `default` in those files. */
+  readonly consulNamespace?: string | undefined;
   /** The API, from which alias checks get the status of other nodes. */
   readonly ask: ApiHandler;
   /** The container engine of this node. */
@@ -54,7 +56,7 @@ export interface Registrations {
 
 export async function openRegistrations(options: RegistrationsOptions): Promise<Registrations> {
   const { node, store, clock, random = Math.random, enableScripts, servicesDir, ask, exec, log } = options;
-  const { limits = {} } = options;
+  const { limits = {}, consulNamespace } = options;
   const state = await AgentState.open({
     limits,
     store,
@@ -109,7 +111,15 @@ export async function openRegistrations(options: RegistrationsOptions): Promise<
   const files =
     servicesDir === undefined
       ? undefined
-      : await DefinitionFolder.open({ folder: servicesDir, registrations: own, store, clock, limits, log });
+      : await DefinitionFolder.open({
+          folder: servicesDir,
+          consulNamespace,
+          registrations: own,
+          store,
+          clock,
+          limits,
+          log,
+        });
   let syncFailure: FabricError | undefined;
   return {
     state,

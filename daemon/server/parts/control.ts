@@ -46,7 +46,13 @@ export const controlPart = serverPart({
     const { registry, writer } = api;
     const self = selfOf(options, serverIdentity(options, address.ip));
     const onError = requestFailureLog(log, clock, "forwarded request failed");
-    const forwarded = lazyApi({ self, clock, server: api, onError });
+    const forwarded = lazyApi({
+      self,
+      clock,
+      server: api,
+      onError,
+      consulNamespace: options.consulNamespace,
+    });
     const foreign = new ForeignNodes(clock, store.id);
     const [clusters] = parts.earlier("clusters");
     const pulse = new ServerPulse({

@@ -4,7 +4,6 @@
  */
 import { isIp, joinHostPort, parseIp } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import type { ProbeTarget } from "./target.ts";
 
 export interface AllowedTargets {
   /** Addresses in canonical form. Without `port`, every port is allowed. */
@@ -19,7 +18,7 @@ export function allowsTarget({ targets }: AllowedTargets, address: string, port:
 }
 
 /** The error omits the addresses of a name, and whether it has any, because they may be those of another network. */
-export function targetRefused({ fix }: AllowedTargets, { host, port }: ProbeTarget): FabricError {
+export function targetRefused({ fix }: AllowedTargets, host: string, port: number): FabricError {
   return new FabricError(
     "HEALTH_PROBE_FAILED",
     `refused to connect to ${joinHostPort(host, port)}: it is no address or published port of the container; ${fix}`,

@@ -45,7 +45,7 @@ export async function addressesOf(
   const found = await resolveHost(target.host, signal).catch(() => []);
   signal.throwIfAborted();
   const kept = found.filter(({ address }) => allowsTarget(allowed, address, target.port));
-  if (kept.length === 0) throw targetRefused(allowed, target);
+  if (kept.length === 0) throw targetRefused(allowed, target.host, target.port);
   return kept;
 }
 

@@ -43,7 +43,8 @@ async function checkHealth(probe: GrpcProbe, context: ProbeContext): Promise<Pro
   const name = `gRPC check ${joinHostPort(probe.host, probe.port)}${probe.service && `/${probe.service}`}`;
   try {
     // grpc-js resolves names itself, so a limited check must name an allowed address.
-    if (allowed && !allowsTarget(allowed, probe.host, probe.port)) throw targetRefused(allowed, probe);
+    if (allowed && !allowsTarget(allowed, probe.host, probe.port))
+      throw targetRefused(allowed, probe.host, probe.port);
     const { callHealth } = await import("./grpc-call.ts");
     const status = await callHealth(probe, probe.service, signal, timeoutMs);
     return status === "SERVING"

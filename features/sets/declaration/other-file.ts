@@ -23,7 +23,8 @@ export function whyOtherFile(
   declared: readonly SetMember[],
 ): string | undefined {
   if (declared.length === 0) return undefined;
-  const [before, after] = [networksOf(stored), networksOf(declared)];
+  const before = networksOf(stored);
+  const after = networksOf(declared);
   if (before.size > 0 && after.size > 0)
     return before.isDisjointFrom(after) ? "this file has none of its networks" : undefined;
   const idOf = ({ section, name }: SetMember) => `${section}/${name}`;

@@ -38,7 +38,10 @@ let h2: Host;
 let before: string;
 
 beforeAll(async () => {
-  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 1, h3: 2 }, agent: () => ["--no-docker"] });
+  cluster = await TestCluster.open({
+    hosts: { h1: 1, h2: 1, h3: 2 },
+    agent: () => ["--no-docker", "--consul-namespace", "ours"],
+  });
   h1 = cluster.host("h1");
   h2 = cluster.host("h2");
   save("password.txt", "hunter2\n");
@@ -97,6 +100,27 @@ export default {
   ],
 } satisfies Declaration;
 `;
+
+test("another file with the set's name, and a namespace in the environment, change nothing", async () => {
+  const other = save("other.yaml", "set: shop\nnetworks: [{ name: lab, pools: [10.43.0.0/16] }]\n");
+  expect(heddle("apply", other)).toMatchObject({ status: 1, stderr: expect.stringContaining("SET_FOREIGN") });
+  expect(heddle("plan", other, "--replace").stdout).toContain("--replace --plan");
+
+  const inNamespace = (...args: readonly string[]) =>
+    h2.tryRun(["env", "CONSUL_NAMESPACE=lab", ...h2.heddle(...args)]);
+  const exported = JSON.stringify([{ key: "shop/k3", value: "", namespace: "lab" }]);
+  for (const { stderr } of [
+    inNamespace("kv", "put", "shop/k3", "theirs"),
+    inNamespace("apply", other, "--replace"),
+    heddle("kv", "import", exported),
+  ])
+    expect(stderr).toContain("Heddle has no namespaces");
+  expect(inNamespace("network", "ls").status).toBe(0);
+  expect(await value("shop/k3")).toBe("v3");
+
+  const ours = h1.tryRun(["env", "CONSUL_NAMESPACE=ours", ...h1.heddle("kv", "get", "shop/k3")]);
+  expect(ours.stdout.trim()).toBe("v3");
+});
 
 test("a module is planned like a file, and its mistakes have lines", () => {
   const utf16 = Buffer.from(`\uFEFF${module}`, "utf16le");

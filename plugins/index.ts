@@ -16,6 +16,8 @@ export type { FabricPlan } from "./docker/driver/fabric-plan.ts";
 export { installDocker, installedDockerSocket, specPath, uninstallDocker } from "./docker/driver/install.ts";
 export { DockerJournal } from "./docker/driver/journal.ts";
 export { endpointRef } from "./docker/driver/network-driver.ts";
+export { isMadeName } from "./docker/driver/network-make.ts";
+export { networkOption } from "./docker/driver/network-options.ts";
 export { isDockerOwner } from "./docker/driver/owners.ts";
 export type { DockerEndpoint, DockerNetwork } from "./docker/driver/records.ts";
 export { EngineClient } from "./docker/engine/engine-client.ts";

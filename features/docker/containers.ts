@@ -143,6 +143,7 @@ export async function followContainers(
     isDiverted: ownDns.serves,
     hasPublicIpv6,
     isEngineDns: dns.isServing,
+    isUnnamed: dns.isUnnamed,
     interfacesOf,
   };
   return {

@@ -16,6 +16,7 @@ const surroundings: Surroundings = {
   isDiverted: () => true,
   hasPublicIpv6: () => false,
   isEngineDns: () => false,
+  isUnnamed: () => false,
   interfacesOf: () => undefined,
 };
 
@@ -91,3 +92,19 @@ test.each([
   const web = containers.slice(0, 1).map((each) => ({ ...each, attachments }));
   expect(differenceRows(web, { ...surroundings, interfacesOf: () => interfaces })).toHaveLength(count);
 });
+
+test.each([
+  ["physics_default", "genomics", "degraded"],
+  ["physics_default", "default", "degraded"],
+  ["shop_default", "shop", "ok"],
+  ["my_shop_back", "shop-back", "ok"],
+  ["shop_default", "docker-0123456789ab", "ok"],
+])(
+  "differenceRows() reports %s, which is in %s by its subnet alone, as %s",
+  (dockerNetwork, network, state) => {
+    const web = { ...containers[0], attachments: [{ network, dockerNetwork, addresses: [], names: [] }] };
+    expect(differenceRows([web as ContainerFacts], { ...surroundings, isUnnamed: () => true })).toMatchObject(
+      [{ state, summary: expect.stringContaining(`web in ${network}`) }],
+    );
+  },
+);

@@ -7,7 +7,13 @@ import { type ComponentStatus, statusRow } from "../../api/index.ts";
 import { familyOf, type Ip } from "../../base/addr/index.ts";
 import { someOf } from "../../base/text/index.ts";
 import type { PublishedPort } from "../../overlay/index.ts";
-import { type ContainerFacts, hasOwnDns, isIpv6Only } from "../../plugins/index.ts";
+import {
+  type Attachment,
+  type ContainerFacts,
+  hasOwnDns,
+  isIpv6Only,
+  isMadeName,
+} from "../../plugins/index.ts";
 import { composeLabels } from "../../registry/index.ts";
 
 /** These versions omit the conversion of an address from an IPAM plugin (moby, libnetwork/endpoint.go, getEtcHostsAddrs). */
@@ -24,6 +30,8 @@ export interface Surroundings {
   readonly hasPublicIpv6: () => boolean;
   /** Returns true if Heddle is the name server of the whole engine. */
   readonly isEngineDns: () => boolean;
+  /** Returns true for a Docker network of Compose that names no network of the fabric. */
+  readonly isUnnamed: (dockerNetwork: string) => boolean;
   /** Returns the names of a container's interfaces, if the agent can see them. */
   readonly interfacesOf: (container: ContainerFacts) => readonly string[] | undefined;
 }
@@ -69,6 +77,12 @@ export function differenceRows(
   return [{ ...row, summary: [row.summary, ...remarks].filter(Boolean).join(". Also, ") }];
 }
 
+/** Compose calls a network `PROJECT_KEY`. The name that the file meant is lost, so only a resemblance shows a right choice. */
+function seemsForeign({ network, dockerNetwork = "" }: Attachment): boolean {
+  const words = (name: string) => `-${name.toLowerCase().replaceAll(/[_.]/g, "-")}-`;
+  return !isMadeName(network) && !words(dockerNetwork.replace(/_default$/, "")).includes(words(network));
+}
+
 function accepts({ labels }: ContainerFacts, id: string): boolean {
   return labels[acceptLabel]?.split(",").some((each) => each.trim() === id) ?? false;
 }
@@ -83,6 +97,7 @@ function differencesOf(
     isDiverted,
     hasPublicIpv6,
     isEngineDns,
+    isUnnamed,
     interfacesOf,
   }: Surroundings,
 ): readonly Difference[] {
@@ -109,7 +124,24 @@ function differencesOf(
   };
   const asksHeddle = (container: ContainerFacts) => (container.dns ? !hasOwnDns(container) : isEngineDns());
   const withoutIpv6 = containers.filter(missesIpv6);
+  const bySubnet = (isProblem: boolean, what: string): Difference => {
+    const joined = ({ attachments }: ContainerFacts) =>
+      attachments.filter((each) => isUnnamed(each.dockerNetwork ?? "") && seemsForeign(each) === isProblem);
+    return {
+      id: "unnamed-network",
+      what,
+      containers: containers.filter((each) => joined(each).length > 0),
+      show: (each) =>
+        `${each.name} in ${joined(each)
+          .map(({ network }) => network)
+          .join(" and ")}`,
+      cure: "add `driver_opts: { heddle.network: NAME }` to the file's network, use that network's subnet, and run `docker compose down` and `up`",
+      isProblem,
+    };
+  };
   return [
+    bySubnet(true, "containers may be in another project's network, which Compose chose by the subnet alone"),
+    bySubnet(false, "Compose chose the network of containers by the subnet alone"),
     {
       id: "mapped-hostname",
       what: `Docker ${engine.dockerVersion} gives a container's own host name an address that begins with ::ffff:`,

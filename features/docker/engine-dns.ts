@@ -12,6 +12,7 @@ import {
   EngineBridges,
   type EngineClient,
   isIpv6Only,
+  networkOption,
   otherResolvers,
   watchResolver,
 } from "../../plugins/index.ts";
@@ -27,6 +28,7 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
   bridges.chosenNames = (await readJson<readonly string[]>(journal, bridgesKey)) ?? [];
   let known = new Set<string>();
   let lans = new Map<string, string>();
+  let unnamed = new Set<string | undefined>();
   let defaultBridgeId: string | undefined;
   const ending = new AbortController();
   const learner = new Runner({
@@ -43,6 +45,11 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
       }
       lans = new Map(networks.flatMap(({ id, lanName }) => (lanName ? [[id, lanName] as const] : [])));
       defaultBridgeId = networks.find(({ isDefaultBridge }) => isDefaultBridge)?.id;
+      unnamed = new Set(
+        networks
+          .filter(({ composeOptions }) => composeOptions && !composeOptions[networkOption])
+          .map(({ name }) => name),
+      );
       known = new Set(networks.map(({ id }) => id));
     },
   });
@@ -56,6 +63,8 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
   return {
     bridges,
     isServing,
+    /** Returns true for a Docker network of Compose that names no network of the fabric. */
+    isUnnamed: (dockerNetwork: string) => unnamed.has(dockerNetwork),
     /** Call it without an ID after each new connection to the engine. */
     noteNetwork(id?: string): void {
       bridges.noteJoin();

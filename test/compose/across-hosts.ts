@@ -45,7 +45,12 @@ export function acrossHosts(project: Project, inFabric: Readonly<Record<string, 
       ({ cidr }) => network.ipam?.config?.find(({ subnet }) => subnet === cidr) ?? { subnet: cidr },
     );
     const ipam = { ...network.ipam, driver: "heddle", config, options: { "heddle.network": name } };
-    return { ...network, driver: "heddle", ipam };
+    return {
+      ...network,
+      driver: "heddle",
+      driver_opts: { ...network.driver_opts, "heddle.network": name },
+      ipam,
+    };
   };
   return {
     ...project,

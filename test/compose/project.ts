@@ -32,6 +32,7 @@ export interface Network {
   readonly [attribute: string]: unknown;
   readonly name: string;
   readonly driver?: string;
+  readonly driver_opts?: Readonly<Record<string, unknown>>;
   readonly external?: boolean;
   readonly internal?: boolean;
   readonly enable_ipv6?: boolean;

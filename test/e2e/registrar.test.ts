@@ -166,6 +166,24 @@ test("Traefik's labels in a network of Heddle are a problem until a provider can
   expect(codes()).toEqual([]);
 });
 
+test("a network of Compose that joins another by its subnet is a problem, until it has its own name and subnet", async () => {
+  const differences = () => fabric.component(host, "docker differences")?.problems ?? [];
+  const create = [...createNetwork, "--label", "com.docker.compose.network=default", "physics_default"];
+  const named = [...create, "-o", "heddle.network=physics"];
+  engine.docker(...createNetwork, "--subnet", "10.7.0.0/16", "-o", "heddle.network=genomics", "genomics");
+  engine.docker(...create, "--subnet", "10.7.0.0/16");
+  container("job", "--network", "physics_default");
+  await expect.poll(differences).toMatchObject([{ summary: expect.stringMatching(/: job in genomics$/) }]);
+
+  engine.docker("rm", "-f", "job");
+  engine.docker("network", "rm", "physics_default");
+  expect(() => engine.docker(...named, "--subnet", "10.7.0.0/16")).toThrow("two networks");
+  engine.docker(...named, "--subnet", "10.6.0.0/16");
+  container("job", "--network", "physics_default", "-l", "heddle.service=job");
+  await expect.poll(() => passing("job")).toHaveLength(1);
+  await expect.poll(differences).toEqual([]);
+});
+
 describe("a container", () => {
   test("on loopback or on the address of a bridge is reported, until its port is on the node's address", async () => {
     engine.docker("network", "create", "--subnet", "172.30.0.0/24", "empty");

@@ -14,6 +14,8 @@ export interface EngineNetwork {
   readonly isDefaultBridge?: true;
   /** The values of `-o`. */
   readonly options?: Readonly<Record<string, string>>;
+  /** Set for a network that Compose has created: its `-o` and `--ipam-opt` together. */
+  readonly composeOptions?: Readonly<Record<string, string>>;
   readonly endpoints: readonly string[];
   /** The id of each endpoint's container. */
   readonly containers?: Readonly<Record<string, string>>;
@@ -27,12 +29,15 @@ const text = z
   .string()
   .nullish()
   .transform((value) => value ?? "");
+const texts = z.record(z.string(), z.string()).nullish().catch(null);
 const networkSchema = z.object({
   Id: z.string().min(1),
   Name: text,
   Driver: z.string(),
-  Options: z.record(z.string(), z.string()).nullish().catch(null),
+  Options: texts,
+  Labels: texts,
   IPAM: z.object({
+    Options: texts,
     Driver: z.string(),
     Config: z
       .array(z.object({ Gateway: text, AuxiliaryAddresses: z.record(z.string(), z.string()).nullish() }))
@@ -50,7 +55,7 @@ const networkSchema = z.object({
 export function parseNetwork(inspection: unknown): EngineNetwork | undefined {
   const parsed = networkSchema.safeParse(inspection);
   if (!parsed.success) return undefined;
-  const { Id: id, Driver: driver, IPAM, Options, Containers } = parsed.data;
+  const { Id: id, Driver: driver, IPAM, Options, Labels, Containers } = parsed.data;
   const members = Object.values(Containers ?? {});
   const aside = (IPAM.Config ?? []).flatMap(({ Gateway, AuxiliaryAddresses }) => [
     Gateway,
@@ -70,6 +75,7 @@ export function parseNetwork(inspection: unknown): EngineNetwork | undefined {
     ...(Options?.["com.docker.network.bridge.default_bridge"] === "true" && { isDefaultBridge: true }),
     ...(["macvlan", "ipvlan"].includes(driver) && { lanName: parsed.data.Name }),
     ...(Options && { options: Options }),
+    ...(Labels?.["com.docker.compose.network"] && { composeOptions: { ...IPAM.Options, ...Options } }),
     ...(Containers && {
       containers: Object.fromEntries(
         Object.entries(Containers).map(([key, { EndpointID }]) => [EndpointID, key]),

@@ -16,6 +16,8 @@ export type { FabricPlan } from "./docker/driver/fabric-plan.ts";
 export { installDocker, installedDockerSocket, specPath, uninstallDocker } from "./docker/driver/install.ts";
 export { DockerJournal } from "./docker/driver/journal.ts";
 export { endpointRef } from "./docker/driver/network-driver.ts";
+export { isMadeName } from "./docker/driver/network-make.ts";
+export { networkOption } from "./docker/driver/network-options.ts";
 export { isDockerOwner } from "./docker/driver/owners.ts";
 export type { DockerEndpoint, DockerNetwork } from "./docker/driver/records.ts";
 export { EngineClient } from "./docker/engine/engine-client.ts";
@@ -31,6 +33,7 @@ export {
 } from "./docker/engine-dns/engine-process.ts";
 export { type DnsChange, installEngineDns, uninstallEngineDns } from "./docker/engine-dns/install.ts";
 export { cutOffFromDns, hasOwnDns, lanFix, otherResolvers } from "./docker/engine-dns/other-resolvers.ts";
+export type { CheckAccess } from "./docker/registrar/check-scope.ts";
 export { DockerLabels } from "./docker/registrar/docker-labels.ts";
 export { type Attachment, type ContainerFacts, isIpv6Only, ownServersIn } from "./docker/registrar/facts.ts";
 export { isOfPodman, podmanEngineId, seenBy } from "./docker/registrar/owned.ts";

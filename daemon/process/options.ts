@@ -50,6 +50,8 @@ export interface ProcessOptions {
   readonly https?: HttpsOptions;
   /** Host names accepted by HTTP, in addition to addresses, localhost, the host's and the node's name; `any` accepts all. */
   readonly httpHosts?: readonly string[];
+  /** The namespace of Consul that counts as `default`. */
+  readonly consulNamespace?: string;
   /** Allows HTTP and gRPC in plain text beyond loopback; gRPC then uses plain text on every TCP address. */
   readonly insecure: boolean;
   readonly limits?: ProcessLimits;
@@ -147,6 +149,8 @@ export interface AgentOptions extends ProcessOptions {
   readonly fastPath?: boolean;
   readonly wireguard: WireguardOptions;
   readonly enableScripts: boolean;
+  /** The targets that checks from the labels of containers may have. Default: `own`. */
+  readonly containerChecks?: "own" | "any";
   /** Folder with definition files of services and checks, which need not exist. */
   readonly servicesDir: string;
   /** Socket of the Docker Engine whose containers are followed, if any. */

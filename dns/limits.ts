@@ -8,8 +8,6 @@ export const dnsLimitDefaults = {
   udpReceiveBufferBytes: 1 << 20,
   /** TCP connections per address. */
   tcpConnectionsMax: 256,
-  /** TCP connections per address and client. */
-  tcpConnectionsPerClientMax: 32,
   /** Concurrent queries per connection. */
   tcpInflightPerConnectionMax: 64,
   /** Idle time after which a connection closes. */

@@ -321,7 +321,7 @@ describe("hostile clients", () => {
     clearInterval(drip);
   });
 
-  test.each([{ tcpConnectionsMax: 2 }, { tcpConnectionsPerClientMax: 2 }])(
+  test.each([{ tcpConnectionsMax: 2 }])(
     "an oversized TCP query and connections beyond %j are dropped",
     async (limits) => {
       const { port, server } = await start({ limits });
@@ -336,6 +336,21 @@ describe("hostile clients", () => {
       for (const socket of kept) socket.destroy();
     },
   );
+
+  test("a TCP connection of another client closes the oldest one of the client that has all", async () => {
+    const { port } = await start({ limits: { tcpConnectionsMax: 2 } });
+    const open = async (localAddress: string) => {
+      const socket = connect({ port, host: "127.0.0.1", localAddress });
+      onTestFinished(() => void socket.destroy());
+      await once(socket, "connect");
+      return socket;
+    };
+    const ended = closed(await open("127.0.0.1"));
+    await open("127.0.0.1");
+    const other = await open("127.0.0.2");
+    other.write(frame(encodeMessage(emptyMessage)));
+    await Promise.all([ended, once(other, "data")]);
+  });
 
   test("many queries on one TCP connection are all answered, a few at a time", async () => {
     const { port } = await start({ limits: { tcpInflightPerConnectionMax: 4 } });

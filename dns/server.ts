@@ -2,10 +2,12 @@
  * The DNS server, which combines resolver, forwarder and listeners. Startup is all or nothing: if one address is
  * unavailable, the others are released. Shutdown is graceful for TCP.
  */
+
 import { randomInt } from "node:crypto";
 import type { Ip } from "../base/addr/index.ts";
 import { type Durations, waitAtMost } from "../base/clock/index.ts";
 import { drainMs, socketKeeper } from "../base/files/index.ts";
+import { noteLimited } from "../base/queue/index.ts";
 import { Counters, type DnsStats } from "./counters.ts";
 import type { ExplainParts } from "./explain/explain.ts";
 import type { ExplainQuestion, Explanation } from "./explain/explanation.ts";
@@ -262,6 +264,7 @@ class Server implements DnsServer {
         return this.#timed(query, { ip, transport: "udp" });
       },
       onDropped: () => void counters.dropped++,
+      onLimited: noteLimited(clock, "DNS queries in progress"),
     };
     const udpLimits = {
       inflightMax: limits.udpInflightMax,
@@ -297,10 +300,10 @@ class Server implements DnsServer {
           return this.#timed(query, { ip, transport: certificate ? "tls" : "tcp" });
         },
         onDropped: () => void counters.dropped++,
+        onLimited: noteLimited(clock, "DNS connections"),
       },
       {
         connectionsMax: limits.tcpConnectionsMax,
-        connectionsPerClientMax: limits.tcpConnectionsPerClientMax,
         inflightPerConnectionMax: limits.tcpInflightPerConnectionMax,
         idleTimeoutMs: limits.tcpIdleTimeoutMs,
         queryBytesMax: limits.tcpQueryBytesMax,

@@ -154,7 +154,7 @@ test("replies on one connection are sent when they are ready, not in the order o
 
 test("a client that never completes its handshake is disconnected and does not delay shutdown", async () => {
   const files = makePair(testDirectory(), "dns.example");
-  const limits = { tcpIdleTimeoutMs: 100, tcpConnectionsPerClientMax: 1 };
+  const limits = { tcpIdleTimeoutMs: 100, tcpConnectionsMax: 1 };
   const { server, tlsPort } = await start({ tls: { ...files, port: 0 }, limits });
   const mute = connect(tlsPort, "127.0.0.1");
   mute.on("error", () => {});

@@ -6,6 +6,7 @@
  * A thread costs 12 MB and 60 ms of CPU, and most listeners get few queries. It can therefore start when there is demand,
  * and this side answers until it runs.
  */
+
 import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { extname } from "node:path";
@@ -15,6 +16,7 @@ import type { Clock, Timer } from "../../base/clock/index.ts";
 import { drainMs, socketKeeper } from "../../base/files/index.ts";
 import { type Endpoint, listenFailed } from "../listen/endpoint.ts";
 import type { UdpHandlers, UdpLimits } from "../listen/udp.ts";
+import { UdpQueries } from "../listen/udp-queries.ts";
 import type { CookiePolicy } from "../serve/cookie.ts";
 import type { ExemptRange } from "../serve/rate-admission.ts";
 import type { RateLimitOptions } from "../serve/rate-limit.ts";
@@ -35,6 +37,7 @@ import {
   sharedBytes,
   sharedCounters,
   sharedWords,
+  type WorkerMessage,
   type WorkerOptions,
   type WorkerStep,
   word,
@@ -68,7 +71,7 @@ export class WorkerUdpListener {
   readonly #words = sharedWords(this.#shared);
   #fd = -1;
   #clientAddressBytes = 0;
-  #inflight = 0;
+  readonly #inflight: UdpQueries;
   #window = { fromMs: Number.NEGATIVE_INFINITY, queries: 0 };
   #worker: Worker | undefined;
   #unfollow: () => void = () => {};
@@ -80,6 +83,7 @@ export class WorkerUdpListener {
     this.#handlers = handlers;
     this.#cache = cache;
     this.#facts = facts;
+    this.#inflight = new UdpQueries(handlers, facts.limits.inflightMax);
   }
 
   /** Returns the endpoint it listens on. @throws DNS_LISTEN_FAILED */
@@ -128,7 +132,7 @@ export class WorkerUdpListener {
 
   /** Answers the queries that were taken from the socket. The next process gets all others. */
   async #drain(): Promise<void> {
-    for (let ms = 0; this.#inflight > 0 && ms < drainMs; ms += drainPollMs)
+    for (let ms = 0; this.#inflight.size > 0 && ms < drainMs; ms += drainPollMs)
       await this.#facts.clock.sleep(drainPollMs);
   }
 
@@ -159,7 +163,9 @@ export class WorkerUdpListener {
     this.#exempt = [];
     this.#postExempt(worker);
     this.#unfollow = this.#cache.follow((step) => this.#post(worker, step));
-    worker.on("message", (queries: PassedQueries) => this.#take(queries));
+    worker.on("message", (message: WorkerMessage) =>
+      "limited" in message ? this.#handlers.onLimited(message.limited) : this.#take(message),
+    );
     // The event `online` is too early: the thread has yet to load its modules.
     worker.once("message", () => this.#leaveSocket());
     worker.on("error", onEnded);
@@ -198,18 +204,13 @@ export class WorkerUdpListener {
   #answer(query: Uint8Array, client: Uint8Array): void {
     const ip = readSocketAddress(client);
     const cache = this.#handlers.cached(query, ip);
-    if (cache === undefined) void this.#general(query, client, ip);
+    if (cache === undefined) this.#general(query, client, ip);
     else if (cache !== "none") sendDatagram(this.#fd, cache, client);
   }
 
-  async #general(query: Uint8Array, client: Uint8Array, ip: Ip): Promise<void> {
-    if (this.#inflight >= this.#facts.limits.inflightMax) {
-      this.#handlers.onDropped();
-      return;
-    }
-    this.#inflight++;
-    const reply = await this.#handlers.handle(query, ip);
-    this.#inflight--;
-    if (reply && this.#fd >= 0) sendDatagram(this.#fd, reply, client);
+  #general(query: Uint8Array, client: Uint8Array, ip: Ip): void {
+    this.#inflight.answer(query, ip, (reply) => {
+      if (this.#fd >= 0) sendDatagram(this.#fd, reply, client);
+    });
   }
 }

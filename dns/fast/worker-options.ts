@@ -11,7 +11,7 @@ export interface WorkerOptions {
   readonly bounds: TableBounds;
   /** Shared array in which the thread marks requested responses (answer-ring.ts). */
   readonly uses: SharedArrayBuffer;
-  /** Maximum number of queries waiting in the main thread; above it, the fast thread drops queries. */
+  /** Maximum number of queries waiting in the main thread, which clients share; the fast thread drops further ones. */
   readonly passedMax: number;
   readonly shared: SharedArrayBuffer;
   readonly seed: number;
@@ -24,6 +24,9 @@ export type WorkerStep = TableStep | { readonly kind: "exempt"; readonly ranges:
 
 /** Queries for the general path, with the addresses of their clients. */
 export type PassedQueries = readonly (readonly [query: Uint8Array, client: Uint8Array])[];
+
+/** Messages from the fast thread: queries, or a client whose queries it drops. */
+export type WorkerMessage = PassedQueries | { readonly limited: string };
 
 /** Indexes of the shared 32-bit words. */
 export const word = {

@@ -15,6 +15,7 @@ import { type ExemptRange, RateAdmission } from "../serve/rate-admission.ts";
 import { AnswerTable } from "./answer-table.ts";
 import { Batch, batchMax } from "./batch.ts";
 import { CachedReplies } from "./cached-replies.ts";
+import { PassedQueue } from "./passed-queue.ts";
 import { applyStep } from "./table-step.ts";
 import { clientAddressAt } from "./udp-socket.ts";
 import {
@@ -51,6 +52,7 @@ function run(options: WorkerOptions, port: MessagePort): void {
   client.length = address.length;
   let exempt: readonly ExemptRange[] = [];
   const admission = new RateAdmission(options.rate, options.seed, systemClock, () => exempt);
+  const queue = new PassedQueue(passedMax, systemClock, (limited) => port.postMessage({ limited }));
   let generation = 0;
   let random = options.seed | 1;
   let singles = 0;
@@ -118,8 +120,7 @@ function run(options: WorkerOptions, port: MessagePort): void {
   };
 
   const pass = (queries: readonly [Uint8Array, Uint8Array][]) => {
-    const room = Math.max(0, passedMax - Atomics.load(words, word.passed));
-    const taken = queries.slice(0, room);
+    const taken = queue.admit(queries, Atomics.load(words, word.passed));
     Atomics.add(counters, counter.dropped, BigInt(queries.length - taken.length));
     Atomics.add(counters, counter.passed, BigInt(taken.length));
     Atomics.add(words, word.passed, taken.length);

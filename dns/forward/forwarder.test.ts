@@ -125,6 +125,28 @@ describe("the forwarder", () => {
     expect(forward.stats().cached).toBe(0);
   });
 
+  test("forwards the question of a second client while the first has filled the limit", async () => {
+    const silent = await upstream(() => undefined);
+    const forward = forwarder(() => [silent], { inflightMax: 2, triesMax: 1 });
+    const asked = [1, 1, 1, 2].map((host, n) =>
+      forward.forward(question(`${n}.example`), bits, parseIp(`10.0.0.${host}`)).catch(({ code }) => code),
+    );
+    const sent = "DNS_QUERY_FAILED";
+    expect(await Promise.all(asked)).toEqual([sent, sent, "DNS_FORWARD_OVERLOADED", sent]);
+  });
+
+  test("does not suspend a server for one silent name if it has answered a later question", async () => {
+    const server = await upstream((query) =>
+      query.questions[0]?.name === "slow.example" ? undefined : { ...query, response: true },
+    );
+    const forward = forwarder(() => [server], { triesMax: 1, timeoutMs: 300 });
+    const slow = forward.forward(question("slow.example"), bits).catch(() => "failed");
+    await pauselessClock.sleep(20);
+    await forward.forward(question("a.example"), bits);
+    expect(await slow).toBe("failed");
+    expect(forward.hasServerFor("a.example")).toBe(true);
+  });
+
   test("refuses questions above its limit, and fails when there is no server to ask", async () => {
     const silent = await upstream(() => undefined);
     const forward = forwarder(() => [silent], { inflightMax: 1, triesMax: 1 });

@@ -21,6 +21,7 @@ import { LRUCache } from "lru-cache";
 import { type Ip, isLoopback } from "../../base/addr/index.ts";
 import { waitAtMost } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { noteLimited, Shares } from "../../base/queue/index.ts";
 import type { Forwarded, Forwarder } from "../serve/exchange.ts";
 import type { ExtendedError } from "../serve/reply.ts";
 import type { Message, Question } from "../wire/message.ts";
@@ -44,7 +45,7 @@ export interface ForwarderOptions extends UpstreamOptions {
   /** Returns true for names in our own domains. */
   readonly isOurs: (name: string) => boolean;
   readonly triesMax: number;
-  /** Maximum number of different questions in progress; each uses at most one socket per server. */
+  /** Maximum number of different questions in progress, which clients share; each uses at most one socket per server. */
   readonly inflightMax: number;
   /** Maximum number of questions that are sent to a second server before the first has failed. */
   readonly hedgesMax: number;
@@ -81,6 +82,8 @@ export interface ForwarderStats {
 interface ForwardRequest {
   readonly question: Question;
   readonly bits: QueryBits;
+  /** The client to whose share the question counts. */
+  readonly asker: string;
   /** True when one of our upstream resolvers may have sent the question. */
   readonly mayBeReturned: boolean;
 }
@@ -104,6 +107,7 @@ export class UpstreamForwarder implements Forwarder {
   readonly #cache: AnswerCache;
   readonly #failures: LRUCache<string, Failure>;
   readonly #pending = new Map<string, PendingRequest>();
+  readonly #shares: Shares;
   #requests = 0;
   #cacheHits = 0;
   #stale = 0;
@@ -113,17 +117,19 @@ export class UpstreamForwarder implements Forwarder {
   constructor(options: ForwarderOptions) {
     this.#options = options;
     this.#upstreams = new UpstreamSet(options.zones, options.stubs, options);
+    const onLimited = noteLimited(options.clock, "forwarded DNS queries");
+    this.#shares = new Shares({ max: options.inflightMax, onLimited });
     this.#cache = new AnswerCache(options.cache, options.clock);
     // Unlike `max`, this allocates nothing in advance.
     this.#failures = new LRUCache({ maxSize: options.cache.entriesMax, sizeCalculation: () => 1 });
   }
 
   /** @throws DNS_QUERY_FAILED, DNS_FORWARD_LOOP, DNS_FORWARD_OVERLOADED */
-  async forward(question: Question, bits: QueryBits, client?: Ip): Promise<Forwarded> {
+  async forward(question: Question, bits: QueryBits, client?: Ip, asker = client): Promise<Forwarded> {
     this.#noteServers();
     const key = cacheKey(question, bits);
     const mayBeReturned = client !== undefined && this.#isResolver(client);
-    const request = { question, bits, mayBeReturned };
+    const request = { question, bits, mayBeReturned, asker: asker ?? "this agent" };
     const cached = this.#cache.get(key);
     if (cached && cached.staleSeconds < 0) {
       this.#cacheHits++;
@@ -219,7 +225,7 @@ export class UpstreamForwarder implements Forwarder {
     const pending = this.#pending.get(key);
     if (pending) return pending.work;
     const { inflightMax } = this.#options;
-    if (this.#pending.size >= inflightMax) {
+    if (!this.#shares.enter(request.asker)) {
       throw new FabricError(
         "DNS_FORWARD_OVERLOADED",
         `forward ${request.question.name}: ${inflightMax} queries are in progress; check why the upstream servers are slow`,
@@ -237,7 +243,10 @@ export class UpstreamForwarder implements Forwarder {
           throw error;
         },
       )
-      .finally(() => this.#pending.delete(key));
+      .finally(() => {
+        this.#pending.delete(key);
+        this.#shares.leave(request.asker);
+      });
     this.#pending.set(key, { work, returns: returns.signal });
     return work;
   }

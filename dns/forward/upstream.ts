@@ -8,7 +8,8 @@
  *   since that connection cannot be forged. This distinguishes a forged reply from a server that changes the case,
  *   which then gets questions without mixed case.
  * - A server that does not reply is suspended, twice as long each time. Then a probe checks whether it is back, so that
- *   no client has to wait for it. A server that forwards questions back to us is not suspended: it waits for us.
+ *   no client has to wait for it. A server that forwards questions back to us is not suspended: it waits for us. Nor is
+ *   one that has answered a later question, because one client's broken domain would suspend it for all clients.
  */
 
 import type { Timer } from "../../base/clock/index.ts";
@@ -65,6 +66,8 @@ export class Upstream {
   #isPaused = false;
   #probing: Timer | undefined;
   #usedAtMs: number;
+  /** When the latest question that got an answer was sent. */
+  #answeredFromMs = Number.NEGATIVE_INFINITY;
 
   /** @param marks options that each question contains */
   constructor(server: NameServer, marks: readonly EdnsOption[], options: UpstreamOptions) {
@@ -119,6 +122,7 @@ export class Upstream {
    */
   async ask(question: Question, bits: QueryBits, evenIfItLoops: boolean): Promise<Message> {
     const { clock, hedgeMinMs } = this.#options;
+    const startMs = clock.monotonicMs();
     this.#loop.begin();
     const doubt = clock.setTimer(hedgeMinMs, () => this.#loop.check());
     try {
@@ -131,7 +135,7 @@ export class Upstream {
     } catch (error) {
       this.#note(question, undefined);
       this.#loop.check(true);
-      if (!this.loops) this.#pause(this.#failures + 1);
+      if (!this.loops && this.#answeredFromMs <= startMs) this.#pause(this.#failures + 1);
       throw error;
     } finally {
       doubt.cancel();
@@ -158,6 +162,7 @@ export class Upstream {
       ? this.#askUdp(question, bits, timeoutMs)
       : this.#stream.ask(this.#query(question, bits, [])));
     this.#measured(clock.monotonicMs() - startMs);
+    if (isAnswer(reply)) this.#answeredFromMs = Math.max(this.#answeredFromMs, startMs);
     return reply;
   }
 

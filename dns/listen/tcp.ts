@@ -4,12 +4,14 @@
  * connection (reading stops at the limit), unread replies, the size of a query, and the time for a complete message, so
  * that single bytes do not keep a connection open.
  */
+
 import { once } from "node:events";
 import { createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
 import { familyOf, type Ip, parseZonedIp } from "../../base/addr/index.ts";
 import type { Clock, Timer } from "../../base/clock/index.ts";
 import { socketKeeper } from "../../base/files/index.ts";
+import { Shares } from "../../base/queue/index.ts";
 import type { Certificate } from "./certificate.ts";
 import { type Endpoint, listenFailed } from "./endpoint.ts";
 import { FrameReader, frame } from "./frames.ts";
@@ -17,12 +19,13 @@ import { FrameReader, frame } from "./frames.ts";
 export interface TcpHandlers {
   readonly handle: (query: Uint8Array, client: Ip) => Promise<Uint8Array | undefined>;
   readonly onDropped: () => void;
+  /** Called for a client that is refused a connection, or loses one, because it has its share. */
+  readonly onLimited: (client: string) => void;
 }
 
 export interface TcpLimits {
+  /** Clients share them. */
   readonly connectionsMax: number;
-  /** Prevents one client from using all connections. */
-  readonly connectionsPerClientMax: number;
   readonly inflightPerConnectionMax: number;
   /** Time between the end of one message and the end of the next. */
   readonly idleTimeoutMs: number;
@@ -38,7 +41,7 @@ export class TcpListener {
   readonly #limits: TcpLimits;
   readonly #clock: Clock;
   readonly #connections = new Set<Connection>();
-  readonly #connectionsOf = new Map<Ip, number>();
+  readonly #shares: Shares<Socket>;
   readonly #certificate: Certificate | undefined;
   /** Connections in the TLS handshake. */
   readonly #negotiating = new Map<string, Socket>();
@@ -49,6 +52,12 @@ export class TcpListener {
     this.#handlers = handlers;
     this.#limits = limits;
     this.#clock = clock;
+    const { onLimited } = handlers;
+    this.#shares = new Shares({
+      max: limits.connectionsMax,
+      onLimited,
+      displace: (socket) => this.#drop(socket),
+    });
   }
 
   get connections(): number {
@@ -58,8 +67,6 @@ export class TcpListener {
   /** Returns the endpoint it listens on. @throws DNS_LISTEN_FAILED, DNS_TLS_FAILED */
   async start(endpoint: Endpoint): Promise<Endpoint> {
     const server = this.#certificate ? this.#tlsServer(this.#certificate) : this.#tcpServer();
-    server.maxConnections = this.#limits.connectionsMax;
-    server.on("drop", () => this.#handlers.onDropped());
     try {
       const listening = once(server, "listening");
       const ipv6Only = familyOf(endpoint.address) === 6;
@@ -132,19 +139,17 @@ export class TcpListener {
       return undefined;
     }
     const client = parseZonedIp(socket.remoteAddress).ip;
-    const open = this.#connectionsOf.get(client) ?? 0;
-    if (open >= this.#limits.connectionsPerClientMax) {
-      this.#handlers.onDropped();
-      socket.destroy();
+    if (!this.#shares.enter(client, socket)) {
+      this.#drop(socket);
       return undefined;
     }
-    this.#connectionsOf.set(client, open + 1);
-    socket.once("close", () => {
-      const left = (this.#connectionsOf.get(client) ?? 1) - 1;
-      if (left > 0) this.#connectionsOf.set(client, left);
-      else this.#connectionsOf.delete(client);
-    });
+    socket.once("close", () => this.#shares.leave(client, socket));
     return client;
+  }
+
+  #drop(socket: Socket): void {
+    this.#handlers.onDropped();
+    socket.destroy();
   }
 
   #serve(socket: Socket, client: Ip): void {

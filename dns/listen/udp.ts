@@ -2,22 +2,22 @@
  * UDP listener on Node's own sockets, with one socket per address, so that a reply comes from the queried address.
  * Costs about 10 µs of CPU per query; the fast path (../fast) takes half of that.
  */
+
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { once } from "node:events";
 import { familyOf, type Ip, parseZonedIp } from "../../base/addr/index.ts";
 import { type Endpoint, listenFailed } from "./endpoint.ts";
+import { type QueryHandlers, UdpQueries } from "./udp-queries.ts";
 
-export interface UdpHandlers {
+export interface UdpHandlers extends QueryHandlers {
   /**
    * Returns a cached reply, valid until the next call; "none" if no reply may be sent; undefined for the general path.
    */
   readonly cached: (query: Uint8Array, client: Ip) => Uint8Array | "none" | undefined;
-  readonly handle: (query: Uint8Array, client: Ip) => Promise<Uint8Array | undefined>;
-  readonly onDropped: () => void;
 }
 
 export interface UdpLimits {
-  /** Concurrent queries on the general path. More are dropped, and their clients retry. */
+  /** Concurrent queries on the general path, which clients share. More are dropped, and their clients retry. */
   readonly inflightMax: number;
   /** Size of the socket's receive buffer in the kernel. */
   readonly receiveBufferBytes: number;
@@ -27,11 +27,12 @@ export class UdpListener {
   readonly #handlers: UdpHandlers;
   readonly #limits: UdpLimits;
   #socket: Socket | undefined;
-  #inflight = 0;
+  readonly #inflight: UdpQueries;
 
   constructor(handlers: UdpHandlers, limits: UdpLimits) {
     this.#handlers = handlers;
     this.#limits = limits;
+    this.#inflight = new UdpQueries(handlers, limits.inflightMax);
   }
 
   /** Returns the endpoint it listens on. @throws DNS_LISTEN_FAILED */
@@ -52,21 +53,16 @@ export class UdpListener {
     socket.on("message", (query, from) => {
       const client = parseZonedIp(from.address).ip;
       const cached = this.#handlers.cached(query, client);
-      if (cached === undefined) void this.#general(socket, query, client, from);
+      if (cached === undefined) this.#general(socket, query, client, from);
       else if (cached !== "none") socket.send(Buffer.from(cached), from.port, from.address);
     });
     return { address: endpoint.address, port: socket.address().port };
   }
 
-  async #general(socket: Socket, query: Uint8Array, client: Ip, from: RemoteInfo): Promise<void> {
-    if (this.#inflight >= this.#limits.inflightMax) {
-      this.#handlers.onDropped();
-      return;
-    }
-    this.#inflight++;
-    const reply = await this.#handlers.handle(query, client);
-    this.#inflight--;
-    if (reply && this.#socket === socket) socket.send(reply, from.port, from.address);
+  #general(socket: Socket, query: Uint8Array, client: Ip, from: RemoteInfo): void {
+    this.#inflight.answer(query, client, (reply) => {
+      if (this.#socket === socket) socket.send(reply, from.port, from.address);
+    });
   }
 
   async stop(): Promise<void> {

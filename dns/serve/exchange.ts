@@ -55,11 +55,12 @@ export interface Forwarded {
 
 /** Forwards questions to other name servers. */
 export interface Forwarder {
-  /** Rejects when no server gives an answer. */
+  /** Rejects when no server gives an answer. @param asker the client for which this server asks a question of its own */
   forward(
     question: Question,
     bits: Pick<Message, "checkingDisabled"> & { readonly dnssecOk: boolean },
     client?: Ip,
+    asker?: Ip,
   ): Promise<Forwarded>;
   /** Recognises a question that this server forwarded and that came back, or one that it sent to detect such a loop. */
   returned(query: Message): "question" | "check" | undefined;
@@ -228,7 +229,9 @@ export class Exchange {
     if (!forwarder || !query.recursionDesired || !mayForward(client.ip)) return { message };
     const onAnswer = await this.#beginLookup(client, name);
     if (!onAnswer) return { message };
-    const foreign = await forwarder.forward({ ...question, name }, bitsOf(query)).catch(() => undefined);
+    const foreign = await forwarder
+      .forward({ ...question, name }, bitsOf(query), undefined, client.ip)
+      .catch(() => undefined);
     if (!foreign) return { message };
     await onAnswer(readAnswer(foreign.message, name));
     const answers = [...message.answers, ...foreign.message.answers];
@@ -272,6 +275,8 @@ export class Exchange {
       const denial = isFailure(forwarded.message) && (await this.#denySearched(request, question, onAnswer));
       return denial || this.#passOn(request, forwarded);
     } catch (error) {
+      // The search opens a view per name. A client that is refused for its load must not cause more of it.
+      if (isFabricError(error, "DNS_FORWARD_OVERLOADED")) throw error;
       const denial = await this.#denySearched(request, question, onAnswer);
       if (denial) return denial;
       throw error;

@@ -1,0 +1,63 @@
+/**
+ * The queries of one UDP socket on the general path. Clients share their number, and also the time of the main thread:
+ * only a few queries start per turn of the event loop, and the clients of the others take turns. On a busy host, one
+ * client's backlog would otherwise delay all queries by seconds.
+ */
+import type { Ip } from "../../base/addr/index.ts";
+import { Shares } from "../../base/queue/index.ts";
+
+export interface QueryHandlers {
+  /** Never rejects. */
+  readonly handle: (query: Uint8Array, client: Ip) => Promise<Uint8Array | undefined>;
+  readonly onDropped: () => void;
+  /** Called for a client whose query was dropped because it has its share. */
+  readonly onLimited: (client: string) => void;
+}
+
+/** As many as libuv reads from a socket per turn. */
+const startsPerTurn = 32;
+
+export class UdpQueries {
+  readonly #handlers: QueryHandlers;
+  readonly #shares: Shares;
+  /** Queries that have not started, by client, in the order of the clients' turns. */
+  readonly #waiting = new Map<Ip, (() => void)[]>();
+  #started = 0;
+
+  constructor(handlers: QueryHandlers, max: number) {
+    this.#handlers = handlers;
+    this.#shares = new Shares({ max, onLimited: handlers.onLimited });
+  }
+
+  /** Number of queries that wait or are in progress. */
+  get size(): number {
+    return this.#shares.size;
+  }
+
+  /** The query may be read later, so its bytes must not change. */
+  answer(query: Uint8Array, client: Ip, send: (reply: Uint8Array) => void): void {
+    if (!this.#shares.enter(client)) {
+      this.#handlers.onDropped();
+      return;
+    }
+    const start = async () => {
+      if (this.#started++ === 0) setImmediate(this.#nextTurn);
+      const reply = await this.#handlers.handle(query, client);
+      this.#shares.leave(client);
+      if (reply) send(reply);
+    };
+    if (this.#started < startsPerTurn) void start();
+    else if (!this.#waiting.get(client)?.push(start)) this.#waiting.set(client, [start]);
+  }
+
+  readonly #nextTurn = (): void => {
+    this.#started = 0;
+    // A client that is set again comes last in this same loop.
+    for (const [client, starts] of this.#waiting) {
+      if (this.#started >= startsPerTurn) return;
+      this.#waiting.delete(client);
+      starts.shift()?.();
+      if (starts.length > 0) this.#waiting.set(client, starts);
+    }
+  };
+}

@@ -30,6 +30,13 @@ test("one session holds the lock, the next one gets it when it is released", asy
   expect(await client.kvKeys()).toEqual([]);
 });
 
+test("a waiter whose read is refused with 429 keeps waiting", async () => {
+  const { client, open } = await api();
+  const lock = await open("a");
+  vi.spyOn(client, "exchange").mockResolvedValueOnce({ status: 429, headers: {}, body: Buffer.from("full") });
+  expect(await lock.acquire(never)).toBe(true);
+});
+
 test("a lock carries the flags of Consul's locks, also between its release and its deletion", async () => {
   const { client, open } = await api();
   const text = async () => (await client.send("GET", `/v1/kv/${key}`)).body.toString();

@@ -101,7 +101,15 @@ export class KeyLock {
   async #contend(stopReading: AbortSignal, stopWaiting: AbortSignal): Promise<boolean> {
     const read = new BlockingRead(this.#client, this.#protocol.watched);
     for (let signal = stopReading; ; signal = stopWaiting) {
-      const outcome = await this.#protocol.attempt(parseEntries(await read.next(signal)));
+      let entries: string | undefined;
+      try {
+        entries = await read.next(signal);
+      } catch (error) {
+        // With too many watchers, the waiter polls.
+        if (isFabricError(error) && error.details["status"] === 429) return false;
+        throw error;
+      }
+      const outcome = await this.#protocol.attempt(parseEntries(entries));
       if (outcome !== "busy") return outcome === "held";
     }
   }

@@ -26,6 +26,7 @@ import type { Operation } from "./heddle/operation.ts";
 import type { ClusterBackend } from "./heddle/servers.ts";
 import type { BarrierBackend } from "./heddle/wait.ts";
 import type { ApiHandler, ApiRequest, ApiResponse } from "./http/request.ts";
+import type { RequestShares } from "./http/request-shares.ts";
 import type { Meter } from "./metrics/metric.ts";
 
 export interface ApiOptions {
@@ -83,6 +84,8 @@ export interface ServerBackends {
   readonly loadOperations?: () => Promise<readonly Operation[]>;
   /** Only for the socket of the server's own host. */
   readonly trust?: TrustBackend;
+  /** Counts the writes in progress on all listeners of the server. */
+  readonly writes?: RequestShares;
   /** Maximum number of open event streams. */
   readonly streamsMax?: number;
   /** Maximum size of a value, and of the body of a transaction. */

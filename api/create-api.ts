@@ -100,12 +100,14 @@ export function createApi(options: ApiOptions): ApiHandler {
     return errorResponse(error, request.target.startsWith("/v1/heddle/"));
   };
 
+  const write = options.server?.writes?.around(async (request) => answer(request)) ?? answer;
+
   // Adds a single promise, because each waiting request keeps it.
   return (received) => {
     const request = withSecretInHeader(received);
     const refused = (error: unknown) => refuse(error, request);
     try {
-      return Promise.resolve(answer(request)).catch(refused);
+      return Promise.resolve((request.method === "GET" ? answer : write)(request)).catch(refused);
     } catch (error) {
       return Promise.resolve(error).then(refused);
     }
@@ -124,7 +126,7 @@ export function routesOf(options: ApiOptions): readonly Route[] {
   const { self, clock, random = Math.random, server, agent, forward, meters = [] } = options;
   const ofAgent = agent ? [() => agentMetrics(agent)] : [];
   const renewRights = ({ request, query }: Call) => rightsSourceOf(options)(secretOf(request, query));
-  const streams = new AgentStreams(renewRights);
+  const streams = new AgentStreams(renewRights, clock);
   const routes = [
     ...selfRoutes(options),
     ...metricsRoutes(clock, [...ofAgent, ...meters], streams),

@@ -112,6 +112,8 @@ export {
   isStreamed,
   pathOf,
 } from "./http/request.ts";
+export { secretOfClient } from "./http/request-client.ts";
+export { RequestShares } from "./http/request-shares.ts";
 export { json } from "./http/route.ts";
 export { lazyApi } from "./lazy-api.ts";
 export {

@@ -43,8 +43,10 @@ export const controlServerLimits = {
   catchUpMs: 5000,
   /** Maximum number of concurrent calls per agent, which is the sum of the agent's two limits. */
   callsPerAgentMax: 1152,
-  /** Concurrent calls of all agents. */
+  /** Concurrent requests that all agents forward. */
   callsMax: 20_000,
+  /** Further calls, for requests that do not wait and for the agents themselves. */
+  callsReserved: 2000,
   /** Maximum number of registration messages per agent that wait for the store. */
   registrationsPendingMax: 4,
   /** Timeout for a new connection to open a stream, and for a new stream to send its hello. */
@@ -94,9 +96,9 @@ export const controlClientLimits = {
   viewStampMs: 30_000,
   /** Delay before subscribing again to a view that the server could not read from its store. */
   viewRetryMs: 1000,
-  /** Number of concurrent calls from which the agent refuses blocking queries and event streams. */
+  /** Concurrent requests that the agent forwards. */
   callsMax: 1024,
-  /** Further calls, which only other requests may use. */
+  /** Further calls, for requests that do not wait and for the agent itself. */
   callsReserved: 128,
   /** First timeout for a TCP connection to a server; doubled after each expiry, up to 4 s. */
   connectTimeoutMs: 1000,

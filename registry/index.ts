@@ -203,6 +203,7 @@ export { refusedWireguardKey } from "./wireguard/key-claims.ts";
 export { wireguardPeerKeys } from "./wireguard/peer-keys.ts";
 export { type RelayList, readRelayList, relayListKey } from "./wireguard/relay-list.ts";
 export { hasPublicAddress, isPublic, isWireguardKey, type WireguardIdentity } from "./wireguard-identity.ts";
+export { writesQueuedMax } from "./write-queue.ts";
 export type { KvPutOptions, NodeSync, RegistryWrites } from "./writes.ts";
 
 export const loadClusterPolicyWriter = async () =>

@@ -188,6 +188,17 @@ describe("waiting", () => {
     expect(registry.status().waiters).toBe(0);
   });
 
+  test("a reader of another client displaces the oldest reader of the client that has all", async () => {
+    const store = new MemoryStore();
+    const registry = await Registry.open({ store, clock: systemClock, datacenter: "dc1", waitersMax: 2 });
+    onTestFinished(() => registry.close());
+    const ended: number[] = [];
+    for (const [n, client] of ["a", "a", "b"].entries())
+      registry.park({ topic: web, index: registry.index, client, changed() {}, ended: () => ended.push(n) });
+    expect(ended).toEqual([0]);
+    expect(registry.status().waiters).toBe(2);
+  });
+
   test("close() rejects all waiting readers", async () => {
     const { registry } = await setup();
     const topic = moved(registry, web, registry.index);

@@ -5,10 +5,12 @@
  * Always holds: `index` and the index of each topic never decrease and are at least 1. The index of a topic is at
  * least the revision of the last change to any answer built from it.
  */
+
 import type { Cidr, Ip } from "../base/addr/index.ts";
 import type { Clock } from "../base/clock/index.ts";
 import { FabricError } from "../base/errors/index.ts";
 import { Listeners } from "../base/listeners/index.ts";
+import { noteLimited } from "../base/queue/index.ts";
 import type { ListedPolicy } from "../policy/index.ts";
 import type { Store, StoreItem, WatchBatch } from "../store/index.ts";
 import type { AclReads } from "./acl/acl-state.ts";
@@ -97,7 +99,11 @@ export class Registry implements RegistryReads {
       onLost: (error) => this.#waiters.endAll(error, ({ needsStore }) => needsStore),
     });
     this.#lockDelays = new LockDelays(options.clock);
-    this.#waiters = new Waiters(options.waitersMax ?? waitersMax, (key) => this.#state.kv.scopeOf(key));
+    this.#waiters = new Waiters(
+      options.waitersMax ?? waitersMax,
+      (key) => this.#state.kv.scopeOf(key),
+      noteLimited(options.clock, "blocking queries"),
+    );
     this.#changes = new ChangeLog(options);
   }
 

@@ -81,9 +81,7 @@ export function blockingRead(
   // The new store would take long to reach such an index, and the client would miss the restore and all changes until then.
   const mayBeForeign = index > registry.indexOf(topic) && context.isRestoredLately?.();
   const boundMs = mayBeForeign ? Math.min(boundedWaitMs(waitMs), fanoutLimits.foreignIndexWaitMs) : waitMs;
-  return context.longPolls
-    .wait(topic, index, boundMs, request.signal, read.mode)
-    .then(() => answerAfterWait(read));
+  return context.longPolls.wait(topic, index, boundMs, request, read.mode).then(() => answerAfterWait(read));
 }
 
 /** The data may have aged beyond `max_stale` during the wait. */

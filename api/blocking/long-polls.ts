@@ -5,6 +5,8 @@
 import { type Clock, type Deadline, Deadlines, type Due } from "../../base/clock/index.ts";
 import type { Topic, Waiter } from "../../registry/index.ts";
 import type { RegistryProgress } from "../access/guarded-reads.ts";
+import type { ApiRequest } from "../http/request.ts";
+import { clientOf } from "../http/request-client.ts";
 import type { ReadMode } from "./read-mode.ts";
 
 /** Duration of a blocking query without `wait`. */
@@ -33,19 +35,15 @@ export class LongPolls {
 
   /**
    * Resolves when the topic's index exceeds `index` or the time is over; 0 ms means the default time. Rejects when
-   * the signal aborts, with REGISTRY_LIMIT and REGISTRY_CLOSED, and unless the read is stale with STORE_UNAVAILABLE.
+   * the request's signal aborts, with REGISTRY_LIMIT and REGISTRY_CLOSED, and unless the read is stale with STORE_UNAVAILABLE.
    */
-  wait(
-    topic: Topic,
-    index: number,
-    waitMs: number,
-    signal: AbortSignal | undefined,
-    mode: ReadMode,
-  ): Promise<void> {
+  wait(topic: Topic, index: number, waitMs: number, request: ApiRequest, mode: ReadMode): Promise<void> {
+    const { signal } = request;
+    const client = clientOf(request);
     const stretchedMs = boundedWaitMs(waitMs) * (1 + this.#random() * jitterShare);
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted();
-      const read = new WaitingRead(this, topic, index, mode !== "stale", resolve, reject);
+      const read = new WaitingRead(this, topic, index, client, mode !== "stale", resolve, reject);
       signal?.addEventListener("abort", () => read.cancel(signal.reason), { once: true });
       read.begin(stretchedMs);
     });
@@ -55,6 +53,7 @@ export class LongPolls {
 class WaitingRead implements Waiter, Due {
   readonly topic: Topic;
   readonly index: number;
+  readonly client: string;
   readonly needsStore: boolean;
   readonly #owner: LongPolls;
   readonly #resolve: () => void;
@@ -65,6 +64,7 @@ class WaitingRead implements Waiter, Due {
     owner: LongPolls,
     topic: Topic,
     index: number,
+    client: string,
     needsStore: boolean,
     resolve: () => void,
     reject: (reason: unknown) => void,
@@ -72,6 +72,7 @@ class WaitingRead implements Waiter, Due {
     this.#owner = owner;
     this.topic = topic;
     this.index = index;
+    this.client = client;
     this.needsStore = needsStore;
     this.#resolve = resolve;
     this.#reject = reject;

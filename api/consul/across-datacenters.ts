@@ -131,7 +131,7 @@ async function readUnknownPeer(context: ReadContext, call: Call): Promise<ApiRes
   const mode = readMode(query, context.registry.datacenter, ["peer", "filter"]);
   const waitMs = query.duration("wait", "Invalid wait time") ?? 0;
   if (query.uint("index", "Invalid index") === 1n)
-    await context.longPolls.wait(unchanging, Number.POSITIVE_INFINITY, waitMs, request.signal, "stale");
+    await context.longPolls.wait(unchanging, Number.POSITIVE_INFINITY, waitMs, request, "stale");
   const warning = { "X-Heddle-Warning": "this peer has no link; see `heddle link ls`" };
   return json(call, [], { ...readHeaders(context, 1, mode), ...warning });
 }

@@ -11,8 +11,10 @@
  * behind the log receives the event `compacted`, and the stream ends. A stream without `?stale` also ends when the server
  * loses its store, because its heartbeats would say that nothing has changed.
  */
+
 import type { Clock, Timer } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { noteLimited, Shares } from "../../base/queue/index.ts";
 import type { Change, ChangeCursor, ChangePosition } from "../../registry/index.ts";
 import { type ContentReads, type RegistryProgress, seesChange } from "../access/guarded-reads.ts";
 import { listBody } from "../blocking/list-body.ts";
@@ -20,6 +22,7 @@ import { waitSignal } from "../blocking/read-mode.ts";
 import type { Answer, SharedAnswers } from "../blocking/shared-answers.ts";
 import { turn } from "../blocking/turns.ts";
 import { type ByteStream, isByteStream, pathOf } from "../http/request.ts";
+import { clientOf } from "../http/request-client.ts";
 import type { Call } from "../http/route.ts";
 
 /** Event streams per server; further ones return 429. */
@@ -28,29 +31,29 @@ export const streamsMax = 4096;
 export const heartbeatMs = 15_000;
 const reconnectMs = 1000;
 
-/** Number of open streams in this process. */
+/** The open streams of this process, with a share per client. */
 export class StreamCount {
-  #open = 0;
   readonly #max: number;
+  readonly #shares: Shares<() => void>;
 
-  constructor(max = streamsMax) {
+  constructor(clock: Clock, max = streamsMax) {
     this.#max = max;
+    this.#shares = new Shares({
+      max,
+      displace: (end) => end(),
+      onLimited: noteLimited(clock, "event streams"),
+    });
   }
 
-  /** @throws API_LIMIT */
-  enter(): void {
-    if (this.#open >= this.#max) {
-      throw new FabricError(
-        "API_LIMIT",
-        `open event stream: the maximum of ${this.#max} streams is reached; use another server, or raise limits.event-streams`,
-        { details: { limit: "streamsMax", max: this.#max } },
-      );
-    }
-    this.#open++;
-  }
-
-  leave(): void {
-    this.#open--;
+  /** Returns a function that frees the place. @param end is called if another client takes it @throws API_LIMIT */
+  enter({ request }: Call, end: () => void): () => void {
+    const client = clientOf(request);
+    if (this.#shares.enter(client, end)) return () => this.#shares.leave(client, end);
+    throw new FabricError(
+      "API_LIMIT",
+      `open event stream: the maximum of ${this.#max} streams is reached; use another server, or raise limits.event-streams`,
+      { details: { limit: "streamsMax", max: this.#max } },
+    );
   }
 }
 
@@ -121,7 +124,11 @@ async function* generate(
       heartbeat = undefined;
       interrupt();
     });
-  streams.enter();
+  let isDisplaced = false;
+  const leave = streams.enter(call, () => {
+    isDisplaced = true;
+    interrupt();
+  });
   try {
     signal.addEventListener("abort", interrupt);
     await turn(followed.prefix);
@@ -137,7 +144,7 @@ async function* generate(
     yield Buffer.from(`retry: ${reconnectMs}\n\n`);
     // Taken out of the list, so that the stream does not hold the state after sending it.
     yield* partsOf(state.pop());
-    for (heartbeat = startTimer(); !signal.aborted; batch = cursor.take()) {
+    for (heartbeat = startTimer(); !signal.aborted && !isDisplaced; batch = cursor.take()) {
       if (batch) {
         const body = eventsOf(source, followed, batch, call);
         if (isByteStream(body)) yield* body;
@@ -159,7 +166,7 @@ async function* generate(
     signal.removeEventListener("abort", interrupt);
     heartbeat?.cancel();
     cursor?.close();
-    streams.leave();
+    leave();
   }
 }
 

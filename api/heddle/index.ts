@@ -53,7 +53,7 @@ export const onServer: readonly ((parts: OperationParts) => readonly Operation[]
       clock,
       heartbeatMs,
       events: new SharedAnswers(clock),
-      streams: new StreamCount(streamsMax),
+      streams: new StreamCount(clock, streamsMax),
     }),
   ({ context }) => kvOperations(context),
   ({ context }) => [discoverOperation(context), checksOperation(context)],

@@ -15,6 +15,7 @@ import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { keepSocket, socketKeeper } from "../../base/files/index.ts";
 import { Slots } from "../../base/queue/index.ts";
 import { mayWait, type ResponseTimes, withoutWait } from "../metrics/response-times.ts";
+import { ConnectionShares } from "./connection-shares.ts";
 import { type Departures, gatherBody, IncomingRequest, noBody, uploadOf } from "./incoming-request.ts";
 import { defaultHttpLimits, type HttpLimits } from "./limits.ts";
 import {
@@ -46,6 +47,8 @@ export interface HttpServerOptions {
   readonly tls?: Omit<TlsFrontOptions, "handshakeMs">;
   readonly limits?: Partial<HttpLimits>;
   readonly times?: ResponseTimes;
+  /** Called for a client that is refused a connection, or loses one, because it has its share. */
+  readonly onLimited?: (client: string) => void;
 }
 
 /** Longest time between two checks of the time limits for requests. */
@@ -65,6 +68,7 @@ export class HttpServer implements Departures {
   readonly #times: ResponseTimes | undefined;
   readonly #server: Server;
   readonly #front: TlsFront | undefined;
+  readonly #connections: ConnectionShares;
   readonly #batch = new WriteBatch();
   /** Connections that have not sent a request yet. */
   readonly #silent = new Set<Socket>();
@@ -111,7 +115,7 @@ export class HttpServer implements Departures {
     return http;
   }
 
-  private constructor({ handle, limits, tls, times }: HttpServerOptions) {
+  private constructor({ handle, limits, tls, times, onLimited }: HttpServerOptions) {
     this.#handle = handle;
     this.#times = times;
     this.#limits = { ...defaultHttpLimits, ...limits };
@@ -126,7 +130,8 @@ export class HttpServer implements Departures {
     };
     this.#front = tls && createTlsFront({ ...tls, handshakeMs }, options);
     this.#server = this.#front?.server ?? createServer(options);
-    this.#server.maxConnections = this.#limits.connectionsMax;
+    this.#connections = new ConnectionShares(this.#limits.connectionsMax, onLimited);
+    this.#server.on("connection", (socket: Socket) => this.#connections.admit(socket));
     const stored = [this.#silent, this.#busy, this.#pipelined];
     const forget = function (this: Socket) {
       for (const each of stored) each.delete(this);
@@ -166,7 +171,7 @@ export class HttpServer implements Departures {
   /** Node.js has parsed a request, maybe before the previous one of its connection is answered. */
   #accept(message: IncomingMessage, response: ServerResponse): void {
     const { socket } = message;
-    if (this.#silent.size > 0) this.#silent.delete(socket);
+    if (this.#silent.size > 0 && this.#silent.delete(socket)) this.#connections.noteFirstRequest(message);
     if (!this.#busy.has(socket)) {
       this.#busy.add(socket);
       this.#read(message, response);

@@ -8,9 +8,11 @@
  *
  * Always holds: a source reads on only when the client has taken its previous event.
  */
+
 import { once, setMaxListeners } from "node:events";
 import { PassThrough } from "node:stream";
 import type { Clock } from "../../base/clock/index.ts";
+import { noteLimited, Shares } from "../../base/queue/index.ts";
 import { Query } from "../http/query.ts";
 import {
   type ApiHandler,
@@ -20,6 +22,7 @@ import {
   pathOf,
   plainText,
 } from "../http/request.ts";
+import { clientOf } from "../http/request-client.ts";
 import { pageLimits } from "./limits.ts";
 import { followSource } from "./page-sources.ts";
 
@@ -36,7 +39,8 @@ const readable = /^\/v1\/(heddle|kv)\/[!-~]*$/;
 
 export function pageStreams(api: ApiHandler, clock: Clock): (request: ApiRequest) => ApiResponse {
   const { pagesMax, sourcesMax } = pageLimits;
-  let open = 0;
+  const onLimited = noteLimited(clock, "web pages");
+  const pages = new Shares({ max: pagesMax, onLimited });
   return (request) => {
     const targets = new Query(request.target.slice(pathOf(request.target).length + 1)).all("source");
     if (targets.length > sourcesMax || !targets.every((target) => readable.test(target)))
@@ -44,11 +48,15 @@ export function pageStreams(api: ApiHandler, clock: Clock): (request: ApiRequest
         400,
         `open event stream: expected at most ${sourcesMax} sources below /v1/heddle/ or /v1/kv/`,
       );
-    if (open >= pagesMax)
+    const client = clientOf(request);
+    if (!pages.enter(client))
       return plainText(429, `open event stream: ${pagesMax} pages are open; close one, or use another node`);
-    if (request.method === "HEAD") return empty(200, streamHeaders);
-    open++;
-    const body = openStream(api, clock, request, targets).once("close", () => open--);
+    const leave = () => pages.leave(client);
+    if (request.method === "HEAD") {
+      leave();
+      return empty(200, streamHeaders);
+    }
+    const body = openStream(api, clock, request, targets).once("close", leave);
     return { status: 200, headers: streamHeaders, body };
   };
 }

@@ -95,7 +95,7 @@ export class ControlClient {
       calls: this.#calls,
       timeoutMs: limits.httpTimeoutMs,
       welcome: () => this.#welcome,
-      connectionFor: (action, request) => this.#connectionFor(action, request),
+      connectionFor: (action) => this.#connectionFor(action),
     });
     const onFailure = (action: string, error: unknown) => this.#log({ kind: "failed", action, error });
     this.#views = new ViewTable({ clock, limits, cache, onFailure });
@@ -207,7 +207,7 @@ export class ControlClient {
     },
   ): Promise<UnaryOutput<Name>> {
     const { action, timeoutMs = this.#limits.callTimeoutMs, signal } = options;
-    const connection = (options.isPartOfJoin && this.#connection) || this.#connectionFor(action, request);
+    const connection = (options.isPartOfJoin && this.#connection) || this.#connectionFor(action);
     return this.#calls.during(request, () => connection.call(name, request, { action, timeoutMs, signal }));
   }
 
@@ -223,9 +223,9 @@ export class ControlClient {
     await this.#views.close();
   }
 
-  #connectionFor(action: string, request: object): Connection {
+  #connectionFor(action: string): Connection {
     if (!this.#connected || !this.#connection) throw unavailable(action, this.#error);
-    this.#calls.assertRoom(action, request);
+    this.#calls.assertRoom(action);
     return this.#connection;
   }
 

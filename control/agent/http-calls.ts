@@ -21,7 +21,7 @@ export interface HttpCallsOptions {
   readonly timeoutMs: number;
   welcome(): ServerWelcome | undefined;
   /** @throws CONTROL_UNAVAILABLE, CONTROL_LIMIT */
-  connectionFor(action: string, request: object): Connection;
+  connectionFor(action: string): Connection;
 }
 
 /** Every method may fail with CONTROL_UNAVAILABLE, CONTROL_LIMIT and the signal's reason. */
@@ -37,7 +37,7 @@ export class HttpCalls {
     const { client, calls, welcome, connectionFor } = this.#options;
     const server = welcome();
     if (!server || !offers(server, "http-batches")) return undefined;
-    const batches = connectionFor(actionOf(request), request).batches(client.node.name);
+    const batches = connectionFor(actionOf(request)).batches(client.node.name);
     return batches?.hasRoomFor(request) ? calls.during(request, () => batches.send(request)) : undefined;
   }
 
@@ -57,6 +57,6 @@ export class HttpCalls {
   /** Has no timeout. The body throws CONTROL_UNAVAILABLE when the connection is lost. */
   async streamed(request: Omit<StreamedRequest, "node">, signal?: AbortSignal): Promise<StreamedResponse> {
     const { client, connectionFor } = this.#options;
-    return connectionFor(actionOf(request), request).stream({ ...request, node: client.node.name }, signal);
+    return connectionFor(actionOf(request)).stream({ ...request, node: client.node.name }, signal);
   }
 }

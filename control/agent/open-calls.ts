@@ -4,9 +4,6 @@ import type { ControlClientLimits } from "../limits.ts";
 
 type CallLimits = Pick<ControlClientLimits, "callsMax" | "callsReserved">;
 
-/** The targets of blocking queries and event streams. */
-const waitingTarget = /[?&]index=|^\/v1\/heddle\/watch\//;
-
 export class OpenCalls {
   readonly #limits: CallLimits;
   readonly #streams: () => number;
@@ -33,14 +30,10 @@ export class OpenCalls {
     return this.#reads + this.#writes + this.#streams();
   }
 
-  /** Watchers leave a reserve, so that sessions are renewed and containers get addresses. @throws CONTROL_LIMIT */
-  assertRoom(action: string, request: object): void {
-    const { callsMax, callsReserved } = this.#limits;
-    const open = this.#open;
-    if (open < callsMax) return;
-    const waits = "target" in request && waitingTarget.test(String(request.target));
-    const max = waits ? callsMax : callsMax + callsReserved;
-    if (open < max) return;
+  /** The clients of the API get less than this, in shares, so that containers still get addresses. @throws CONTROL_LIMIT */
+  assertRoom(action: string): void {
+    const max = this.#limits.callsMax + this.#limits.callsReserved;
+    if (this.#open < max) return;
     throw new FabricError(
       "CONTROL_LIMIT",
       `${action}: ${max} calls are in progress; send fewer calls at a time`,

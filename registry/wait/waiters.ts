@@ -1,8 +1,10 @@
 /**
- * Readers that wait for a topic to change. Their number is limited. A waiter is an object that its owner needs
- * anyway, so each of ten thousand long polls costs one entry of a set, without a promise or signal.
+ * Readers that wait for a topic to change. Their number is limited, with a share per client. A waiter is an object that its
+ * owner needs anyway, so each of ten thousand long polls costs two entries of sets, without a promise or signal.
  */
+
 import { FabricError } from "../../base/errors/index.ts";
+import { Shares } from "../../base/queue/index.ts";
 import { PrefixTable } from "./prefix-table.ts";
 import { type Topic, topicKey } from "./topic.ts";
 import { UnusedPrefixes } from "./unused-prefixes.ts";
@@ -13,6 +15,8 @@ export const waitersMax = 100_000;
 export interface Waiter {
   readonly topic: Topic;
   readonly index: number;
+  /** The client to whose share the wait counts. */
+  readonly client?: string;
   /** Ends the wait when the store is lost, because silence would mean that nothing has changed. */
   readonly needsStore?: boolean;
   /** The topic's index is above `index`. The waiter is no longer registered. */
@@ -27,33 +31,31 @@ export class Waiters {
   readonly #byPrefix = new PrefixTable<Set<Waiter>>();
   readonly #unused = new UnusedPrefixes();
   readonly #scopeOf: (prefix: string) => string;
-  #size = 0;
+  readonly #shares: Shares<Waiter>;
 
   /** @param scopeOf returns the prefix whose changes wake the readers of a prefix */
-  constructor(max: number, scopeOf: (prefix: string) => string) {
+  constructor(max: number, scopeOf: (prefix: string) => string, onLimited?: (client: string) => void) {
+    const displace = (waiter: Waiter) => {
+      this.leave(waiter);
+      waiter.ended(this.#refusal(waiter));
+    };
+    this.#shares = new Shares({ max, displace, onLimited });
     this.#scopeOf = scopeOf;
     this.#max = max;
   }
 
   get size(): number {
-    return this.#size;
+    return this.#shares.size;
   }
 
   /** @throws REGISTRY_LIMIT */
   park(waiter: Waiter): void {
-    if (this.#size >= this.#max) {
-      throw new FabricError(
-        "REGISTRY_LIMIT",
-        `wait for a change of ${topicKey(waiter.topic)}: the maximum of ${this.#max} waiting readers is reached; retry later, or raise limits.blocking-queries`,
-        { details: { limit: "waitersMax", max: this.#max } },
-      );
-    }
+    if (!this.#shares.enter(waiter.client ?? "", waiter)) throw this.#refusal(waiter);
     const [table, key] = this.#slot(waiter.topic);
     const waiters = table.get(key);
     if (waiters) waiters.add(waiter);
     else table.set(key, new Set([waiter]));
     if (waiter.topic.kind === "kvPrefix") this.#unused.set(key, this.#scopeOf(key));
-    this.#size++;
   }
 
   /** Does nothing if the waiter is no longer registered. */
@@ -61,7 +63,7 @@ export class Waiters {
     const [table, key] = this.#slot(waiter.topic);
     const waiters = table.get(key);
     if (!waiters?.delete(waiter)) return;
-    this.#size--;
+    this.#shares.leave(waiter.client ?? "", waiter);
     if (waiters.size > 0) return;
     table.delete(key);
     if (waiter.topic.kind === "kvPrefix") this.#unused.delete(key);
@@ -87,6 +89,14 @@ export class Waiters {
     if (this.#byPrefix.size === 0) return;
     for (const prefix of this.#byPrefix.prefixesOf(key)) this.#wakeAll(this.#byPrefix.get(prefix), revision);
     for (const prefix of this.#unused.beside(key)) this.#wakeAll(this.#byPrefix.get(prefix), revision);
+  }
+
+  #refusal({ topic }: Waiter): FabricError {
+    return new FabricError(
+      "REGISTRY_LIMIT",
+      `wait for a change of ${topicKey(topic)}: the maximum of ${this.#max} waiting readers is reached; retry later, or raise limits.blocking-queries`,
+      { details: { limit: "waitersMax", max: this.#max } },
+    );
   }
 
   #wakeAll(waiters: Set<Waiter> | undefined, revision: number): void {

@@ -116,3 +116,20 @@ test("lower limits need a restart, and keep what is stored", async () => {
   expect(register("a")).toBe("");
   expect(register("c")).toContain("raise limits.");
 });
+
+test("the blocking queries of one token leave another token its watches, and the status names it", async () => {
+  const index = /x-consul-index: (\d+)/i.exec(curl("-i", `${url}/kv/x`))?.[1];
+  const script = `for (let n = 0; n < 1100; n++)
+    require("node:http").get("${url}/kv/job/" + n + "?index=${index}&token=job", (r) => console.log(r.statusCode));`;
+  const job = host.start([process.execPath, "-e", script]);
+  const refused = () => job.stdout.match(/429/g)?.length ?? 0;
+  await waitFor("the refusals", () => refused() >= 1100 - 1024 || undefined);
+  const watch = host.start(["curl", "-s", `${url}/kv/other?raw&index=${index}&token=other`]);
+  await waitFor("a displaced query", () => refused() > 1100 - 1024 || undefined);
+  expect(put("kv/other?token=job", "changed").trim()).toBe("true");
+  expect(await waitFor("the watch", () => watch.stdout || undefined)).toBe("changed");
+  expect(host.tryRun(host.heddle("status")).stdout).toMatch(
+    /clients +degraded +the token with SHA-256 \w{8}… exceeds its share of forwarded requests/,
+  );
+  await job.stop();
+});

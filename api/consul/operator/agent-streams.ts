@@ -2,9 +2,13 @@
  * Endless responses about this process, such as its log. The right `agent:read` is checked again before each part, so
  * that a revoked token ends its streams.
  */
+
+import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
+import { noteLimited, Shares } from "../../../base/queue/index.ts";
 import type { Rights } from "../../../registry/index.ts";
 import type { ApiResponse, ByteStream } from "../../http/request.ts";
+import { clientOf } from "../../http/request-client.ts";
 import type { Call } from "../../http/route.ts";
 
 /**
@@ -19,16 +23,19 @@ type Source = (signal: AbortSignal) => AsyncIterable<string>;
 
 export class AgentStreams {
   readonly #renewRights: (call: Call) => Rights | Promise<Rights>;
-  #open = 0;
+  readonly #shares: Shares;
 
-  constructor(renewRights: (call: Call) => Rights | Promise<Rights>) {
+  constructor(renewRights: (call: Call) => Rights | Promise<Rights>, clock: Clock) {
+    const onLimited = noteLimited(clock, "streams of the log and the metrics");
+    this.#shares = new Shares({ max: agentStreamsMax, onLimited });
     this.#renewRights = renewRights;
   }
 
   /** @throws REGISTRY_PERMISSION_DENIED, API_LIMIT, and errors of starting the source */
   open(call: Call, contentType: string, source: Source): ApiResponse {
     call.rights().assert("agent", call.node, "read");
-    if (this.#open >= agentStreamsMax) {
+    const client = clientOf(call.request);
+    if (!this.#shares.enter(client)) {
       throw new FabricError(
         "API_LIMIT",
         `open stream: ${agentStreamsMax} streams of the log and the metrics are open; close one`,
@@ -37,9 +44,18 @@ export class AgentStreams {
     }
     const ending = new AbortController();
     const { signal = ending.signal } = call.request;
-    const texts = source(AbortSignal.any([signal, ending.signal]));
-    this.#open++;
-    return { status: 200, headers: { "Content-Type": contentType }, body: this.#parts(call, texts, ending) };
+    ending.signal.addEventListener("abort", () => this.#shares.leave(client));
+    try {
+      const texts = source(AbortSignal.any([signal, ending.signal]));
+      return {
+        status: 200,
+        headers: { "Content-Type": contentType },
+        body: this.#parts(call, texts, ending),
+      };
+    } catch (error) {
+      ending.abort();
+      throw error;
+    }
   }
 
   async *#parts(call: Call, texts: AsyncIterable<string>, ending: AbortController): ByteStream {
@@ -51,7 +67,6 @@ export class AgentStreams {
         yield Buffer.from(text);
       }
     } finally {
-      this.#open--;
       ending.abort();
     }
   }

@@ -50,7 +50,7 @@ export function eventRoutes(context: ReadContext, clock: Clock): readonly Route[
     while (index === indexOf(listed(context.reads(call)))) {
       const leftMs = untilMs - clock.monotonicMs();
       if (leftMs <= 0) break;
-      await context.longPolls.wait(topic, registry.indexOf(topic), leftMs, request.signal, mode);
+      await context.longPolls.wait(topic, registry.indexOf(topic), leftMs, request, mode);
     }
 
     const immediate = new URLSearchParams(query.text);

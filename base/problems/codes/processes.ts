@@ -6,8 +6,10 @@ export const processProblems = {
   "release-lacks-feature": {},
   /** The process recently ran out of file descriptors. */
   "descriptors-exhausted": {},
-  /** An agent or a server has its maximum of watchers, and refuses further blocking queries. */
-  "watchers-refused": {},
+  /** An agent or a server has its maximum of watchers, and refuses further blocking queries of the clients that have most. */
+  "watchers-refused": { explainedBy: ["client-limited"] },
+  /** A client has reached its share of a limit within the last 30 s, so some of its requests were refused. */
+  "client-limited": {},
   /** A certificate of the process is not valid now, and its replacement has not succeeded yet. */
   "certificate-invalid": {},
   /** The certificate of `--https-cert` ends soon. */

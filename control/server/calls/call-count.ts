@@ -16,10 +16,11 @@ export class CallCount {
 
   /** @throws CONTROL_LIMIT */
   enter(node: string): void {
-    const { callsMax, callsPerAgentMax } = this.#limits;
+    const { callsMax, callsReserved, callsPerAgentMax } = this.#limits;
     const ofNode = this.#byNode.get(node) ?? 0;
-    if (this.#all >= callsMax || ofNode >= callsPerAgentMax) {
-      const limit = this.#all >= callsMax ? "callsMax" : "callsPerAgentMax";
+    const isFull = this.#all >= callsMax + callsReserved;
+    if (isFull || ofNode >= callsPerAgentMax) {
+      const limit = isFull ? "callsMax" : "callsPerAgentMax";
       throw new FabricError(
         "CONTROL_LIMIT",
         `serve a call of node "${node.slice(0, 80)}": the limit ${limit} is reached; send fewer calls at a time`,

@@ -110,7 +110,7 @@ export function serverComponent({ state }: ControlClient, refusal?: Fault): Comp
 /** Not part of the row `server`, which the status of the fabric leaves out. */
 export function watchersRows({ state: { reachedCallsMax } }: ControlClient): ComponentStatus[] {
   if (reachedCallsMax === undefined) return [];
-  const summary = `the agent forwards its maximum of ${formatNumber(reachedCallsMax)} requests, and refuses further blocking queries and event streams`;
+  const summary = `the agent forwards its maximum of ${formatNumber(reachedCallsMax)} requests, and refuses further watchers of the clients that have most`;
   const fix = "stop some watchers on this node, or let them watch one prefix instead of many keys";
   return problemRows("watchers", [{ code: "watchers-refused", summary, fix }]);
 }

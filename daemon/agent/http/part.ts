@@ -1,12 +1,13 @@
 /** The part that serves the HTTP API, with the status and the metrics of all parts. `heddle up` adds its server's. */
 import { join } from "node:path";
 import type { ApiOptions, LocalBackend } from "../../../api/index.ts";
-import { joinNames, namesOfNode } from "../../../control/index.ts";
+import { controlClientLimits, joinNames, namesOfNode } from "../../../control/index.ts";
 import { serverIssuer, serverNames } from "../../process/http/fabric-issuer.ts";
-import { forwardTo } from "../../process/http/forwarding.ts";
+import { forwardTo, sharingCalls } from "../../process/http/forwarding.ts";
 import { apiHandlers, listenHttp } from "../../process/http/listen-http.ts";
 import { apiSockets, controlSocket } from "../../process/options.ts";
 import { requestFailureLog } from "../../process/request-failure-log.ts";
+import { limitedClientsRows } from "../../process/status/limited-clients.ts";
 import { inStatusOrder } from "../../process/status-order.ts";
 import { version } from "../../process/version.ts";
 import { agentPart } from "../agent-part.ts";
@@ -69,7 +70,11 @@ export const httpPart = agentPart({
       ...(server
         ? { server: server.api }
         : {
-            forward: connection.failover.around(forwardTo(client, ownToken)),
+            forward: sharingCalls(
+              connection.failover.around(forwardTo(client, ownToken)),
+              controlClientLimits,
+              clock,
+            ),
             indexFloor: () => Number(client.state.welcome?.revision ?? 0),
             ownToken,
             fabricStatus: status.fabricStatus,
@@ -107,7 +112,7 @@ export const httpPart = agentPart({
     const fabric = issuer && followingAddress(issuer, underlay, client);
     const sockets = server ? Object.values(apiSockets) : [apiSockets.agent];
     await listenHttp(handlers, options, { names: names().names, sockets, fabric }, teardown);
-    return { api: handlers.tcp };
+    return { api: handlers.tcp, status: () => limitedClientsRows(clock, rights.ofRequest) };
   },
   // With the sockets of a server on this host, which has no purge of its own.
   purge: ({ runDir }) => ({

@@ -2,6 +2,7 @@
  * Forwards HTTP API requests from an agent to its server, and converts between the types of the API and the control
  * protocol.
  */
+
 import { buffer } from "node:stream/consumers";
 import {
   type ApiHandler,
@@ -10,8 +11,10 @@ import {
   clientAddressHeader,
   isByteStream,
   isStreamed,
+  RequestShares,
   secretOfRequest,
 } from "../../../api/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import {
   type AgentTrust,
@@ -39,6 +42,17 @@ export function forwardTo(client: ControlClient, ownToken = () => ""): ApiHandle
       return client.http.streamed({ method, target, headers, body: upload ?? inParts(body) }, signal);
     return client.http.whole({ method, target, headers, body }, { signal });
   };
+}
+
+/** Gives each client a share of the forwarded requests. A quarter of the reserve is left for the calls of agents themselves. */
+export function sharingCalls(
+  handle: ApiHandler,
+  { callsMax: max, callsReserved }: { readonly callsMax: number; readonly callsReserved: number },
+  clock: Clock,
+): ApiHandler {
+  const spare = Math.floor(callsReserved * 0.75);
+  const limit = { what: "forwarded requests", limit: "callsMax", code: "CONTROL_LIMIT", max, spare } as const;
+  return new RequestShares(limit, clock).around(handle);
 }
 
 /** On an agent: forwards short requests to a server that admits no node because it recovers the address plan. */

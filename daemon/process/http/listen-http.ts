@@ -1,4 +1,5 @@
 /** The listeners of a process's API: a Unix socket for local commands, plain TCP on loopback, and TLS for other hosts. */
+
 import { hostname } from "node:os";
 import { join } from "node:path";
 import {
@@ -19,6 +20,7 @@ import {
 import { isLoopback } from "../../../base/addr/index.ts";
 import { systemClock } from "../../../base/clock/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
+import { noteLimited } from "../../../base/queue/index.ts";
 import { type HostPort, requireLoopback } from "../host-port.ts";
 import { apiSockets, type ServerOptions } from "../options.ts";
 import type { Teardown } from "../teardown.ts";
@@ -35,6 +37,7 @@ export interface ApiHandlers {
   readonly socket: ApiHandler;
   /** Request durations of all listeners. */
   readonly times: ResponseTimes;
+  readonly onLimited: (client: string) => void;
 }
 
 /**
@@ -52,6 +55,7 @@ export function apiHandlers(
   const owned = { ...measured, rightsOf: everybody, ...(local && leave && { local: { ...local, leave } }) };
   return {
     times,
+    onLimited: noteLimited(options.clock, "HTTP connections"),
     tcp: withPage(lazyApi(measured), options.clock),
     socket: notingIgnoredToken(
       lazyApi(server && trust ? { ...owned, server: { ...server, trust } } : owned),
@@ -78,7 +82,7 @@ export interface ListenAs {
  * cannot be known here, and its clients are trusted anyway.
  */
 export async function listenHttp(
-  { tcp: handle, socket: own, times }: ApiHandlers,
+  { tcp: handle, socket: own, times, onLimited }: ApiHandlers,
   options: ListenOptions,
   { names, sockets, fabric }: ListenAs,
   teardown: Teardown,
@@ -94,6 +98,7 @@ export async function listenHttp(
     const local = await HttpServer.listen({
       handle: own,
       times,
+      onLimited,
       limits,
       listen: { kind: "unix", path: join(runDir, socket) },
     });
@@ -113,6 +118,7 @@ export async function listenHttp(
     HttpServer.listen({
       handle: handlerAt(http),
       times,
+      onLimited,
       limits,
       listen: { kind: "tcp", host: http.ip, port: http.port },
       mayBeKept: hasAgent,
@@ -123,6 +129,7 @@ export async function listenHttp(
     HttpServer.listen({
       handle: handlerAt(https.listen),
       times,
+      onLimited,
       limits,
       listen: { kind: "tcp", host: https.listen.ip, port: https.listen.port },
       tls: {

@@ -1,12 +1,24 @@
 /** The parts behind the server's API: the certificate authority, the federation, and the backends of all routes. */
-import type { AddressBackend, MesosBackend, ServerBackends } from "../../../api/index.ts";
+import {
+  type AddressBackend,
+  everybody,
+  type MesosBackend,
+  RequestShares,
+  type ServerBackends,
+} from "../../../api/index.ts";
 import { parseFqdn } from "../../../base/addr/index.ts";
 import { CertificateIssuer, Federation } from "../../../control/index.ts";
 import { hostNetworks } from "../../../host/index.ts";
 import { isGathering, loadRecovery } from "../../../ipam/index.ts";
-import { AutopilotSettings, declaredSetsPrefix, type Registry } from "../../../registry/index.ts";
+import {
+  AutopilotSettings,
+  declaredSetsPrefix,
+  type Registry,
+  writesQueuedMax,
+} from "../../../registry/index.ts";
 import { linksComponents } from "../../process/federation-component.ts";
 import type { ServerOptions } from "../../process/options.ts";
+import { limitedClientsRows } from "../../process/status/limited-clients.ts";
 import { createInitialToken, serverAcl } from "../acl.ts";
 import { logControl } from "../control-log.ts";
 import { evictionFrom } from "../ephemeral-sweep.ts";
@@ -58,6 +70,15 @@ export const federationPart = serverPart({
   },
 });
 
+/** A tenth of the write queues is left for the server's own writes, and for those of agents. */
+const writesLimit = {
+  what: "writes",
+  limit: "writesQueuedMax",
+  code: "REGISTRY_LIMIT",
+  max: writesQueuedMax * 0.8,
+  spare: writesQueuedMax * 0.1,
+} as const;
+
 export const backendsPart = serverPart({
   name: "API backends",
   needs: {
@@ -97,6 +118,7 @@ export const backendsPart = serverPart({
       value: {
         registry,
         writer,
+        writes: new RequestShares(writesLimit, clock),
         addresses,
         fabric,
         setRecords: async () => (await store.range(declaredSetsPrefix)).items,
@@ -110,6 +132,7 @@ export const backendsPart = serverPart({
         ...(mesos && { mesos }),
         ...(acl && { acl }),
       },
+      status: () => limitedClientsRows(clock, acl ? (secret) => acl.rights.of(secret) : everybody),
     };
   },
 });

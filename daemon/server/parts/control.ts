@@ -3,10 +3,15 @@
 import { join } from "node:path";
 import { lazyApi } from "../../../api/index.ts";
 import { count } from "../../../base/text/index.ts";
-import { ControlServer, loadOtherServers, type OtherServers } from "../../../control/index.ts";
+import {
+  ControlServer,
+  controlServerLimits,
+  loadOtherServers,
+  type OtherServers,
+} from "../../../control/index.ts";
 import { ServerPulse } from "../../../registry/index.ts";
 import { printHostPort } from "../../process/host-port.ts";
-import { serveForwarded } from "../../process/http/forwarding.ts";
+import { serveForwarded, sharingCalls } from "../../process/http/forwarding.ts";
 import { controlSocket } from "../../process/options.ts";
 import { requestFailureLog } from "../../process/request-failure-log.ts";
 import { version } from "../../process/version.ts";
@@ -78,7 +83,7 @@ export const controlPart = serverPart({
       store,
       pulse,
       askElsewhere,
-      http: serveForwarded(forwarded),
+      http: serveForwarded(sharingCalls(forwarded, controlServerLimits, clock)),
       clock,
       federation,
       ...(clusters && { clusters }),

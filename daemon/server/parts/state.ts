@@ -38,7 +38,7 @@ const unreadable = (records: number): Problem => ({
 
 const full = (limit: number): Problem => ({
   code: "watchers-refused",
-  summary: `the server holds its maximum of ${formatNumber(limit)} blocking queries, and refuses further ones`,
+  summary: `the server holds its maximum of ${formatNumber(limit)} blocking queries, and refuses further ones of the clients that have most`,
   fix: "raise limits.blocking-queries in the configuration file, and restart the server",
 });
 

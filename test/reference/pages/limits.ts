@@ -4,6 +4,7 @@ import { printQuantity } from "../../../cli/config/quantity.ts";
 import { settableLimits } from "../../../cli/config/settable-limits.ts";
 import { listFiles, productFiles } from "../../rules/source-files.ts";
 import { limitsOf } from "../limit-comments.ts";
+import { sharesOfClients } from "../limit-shares.ts";
 import { code, document, prose, table } from "../markdown.ts";
 
 interface Section {
@@ -194,6 +195,7 @@ export async function page(): Promise<string> {
       "A request for one more network, session, query, token, policy, peer or registration than its limit allows returns 429. " +
       "Counts are exact under concurrent requests to one server. Several servers together can exceed a count by the " +
       "requests that they handle at the same moment; `networks` is always exact.",
+    ...sharesOfClients,
     "## Settable limits",
     "These keys stand under `limits:` in the [configuration file](../guides/configuration.md#limits). A change needs a " +
       "restart. The last column has the name in the `details` of an error.",

@@ -3,38 +3,42 @@
  *
  * Always holds: nothing is written unless the bearer token is valid and a binding rule applies to it.
  */
+
 import { FabricError } from "../../../../base/errors/index.ts";
+import { noteLimited, Shares } from "../../../../base/queue/index.ts";
 import type { AuthMethodEntry } from "../../../../registry/index.ts";
 import { secretOf } from "../../../access/access.ts";
 import { boundGrants } from "../../../access/login/bindings.ts";
 import { loginDenied, loginLimits } from "../../../access/login/verifier.ts";
 import { verifierOf } from "../../../access/login/verifiers.ts";
+import { sourceOf } from "../../../http/request-client.ts";
 import type { Route } from "../../../http/route.ts";
 import { tokenJson } from "../../json/acl-json.ts";
 import { type AclContext, withoutRights } from "./handlers.ts";
 
 /** Counted per method, so that a provider that hangs does not block logins with the others. */
-const inFlight = new WeakMap<AuthMethodEntry, { count: number }>();
+const inFlight = new WeakMap<AuthMethodEntry, Shares>();
 
 export function loginRoutes(context: AclContext): Route[] {
   const { reads: acl, writer, rights } = context.acl;
 
-  const identify = async (method: AuthMethodEntry, bearerToken: string) => {
+  const identify = async (method: AuthMethodEntry, bearerToken: string, client: string) => {
     if (bearerToken === "" || Buffer.byteLength(bearerToken) > loginLimits.bearerBytesMax)
       throw loginDenied("the BearerToken is missing or too long");
-    const logins = inFlight.get(method) ?? { count: 0 };
+    const logins =
+      inFlight.get(method) ??
+      new Shares({ max: loginLimits.loginsInFlightMax, onLimited: noteLimited(context.clock, "logins") });
     inFlight.set(method, logins);
-    if (logins.count >= loginLimits.loginsInFlightMax)
+    if (!logins.enter(client))
       throw new FabricError("REGISTRY_LIMIT", "log in: too many logins are in progress; try again");
-    logins.count++;
     try {
       return await (await verifierOf(method)).verify(bearerToken, context.clock.wallMs());
     } finally {
-      logins.count--;
+      logins.leave(client);
     }
   };
 
-  const login = withoutRights(context, async (_call, body) => {
+  const login = withoutRights(context, async ({ request }, body) => {
     const name = body.text("authmethod") ?? "";
     const meta = JSON.stringify(body.textMap("meta") ?? {});
     const method = acl.authMethods.find(name);
@@ -43,7 +47,9 @@ export function loginRoutes(context: AclContext): Route[] {
         "REGISTRY_PERMISSION_DENIED",
         `ACL not found: auth method ${JSON.stringify(name.slice(0, 128))} not found`,
       );
-    const identity = await identify(method, body.text("bearertoken")?.trim() ?? "");
+    // This route verifies no token, so only the address tells clients apart.
+    const client = sourceOf(request);
+    const identity = await identify(method, body.text("bearertoken")?.trim() ?? "", client);
     if (acl.authMethods.get(method.id) !== method)
       throw new FabricError("REGISTRY_CONTENDED", "log in: the auth method has just changed; try again");
     const token = await writer.createToken({

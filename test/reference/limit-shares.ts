@@ -1,0 +1,67 @@
+/** The section of docs/reference/limits.md about the limits that clients share. */
+import { table } from "./markdown.ts";
+
+const withShare = [
+  ["`forwardInflightMax`", "DNS queries at upstream servers", "gets one of 256 spare places"],
+  [
+    "`udpInflightMax`",
+    "UDP queries, also those that wait for a name's first content; as many in the fast thread's queue",
+    "gets one of 512 spare places; waiting clients take turns",
+  ],
+  ["`dns-tcp-connections`", "connections of DNS", "closes the oldest connection"],
+  ["`http-connections`", "connections of HTTP", "closes the oldest connection"],
+  [
+    "`callsMax`",
+    "requests that an agent forwards, and those of all agents at a server",
+    "ends the oldest blocking query or stream, or uses three quarters of `callsReserved`",
+  ],
+  ["`blocking-queries`", "blocking queries at a server", "ends the oldest query with 429"],
+  ["`event-streams`", "event streams at a server", "ends the oldest stream"],
+  ["`writesQueuedMax`", "writes of the API at a server, up to 16,000", "gets one of 2,000 spare places"],
+  [
+    "`pagesMax`, `agentStreamsMax`, `loginsInFlightMax`",
+    "web pages, streams of the log and the metrics, logins",
+    "gets a spare place, of half as many again",
+  ],
+];
+
+const withoutShare = [
+  [
+    "`sessions`, `services`, `checks`, `kvTotalBytesMax` and other limits of stored records",
+    "A record has no owner, and cannot be taken back without breaking a lock or losing data. [ACLs](../guides/acl.md) decide who may create one.",
+  ],
+  ["`probesInFlightMax`, `scriptsInFlightMax`", "Nothing is refused: each check waits for its turn."],
+  [
+    "bodies in flight, `pipelinedMax`, `tcpInflightPerConnectionMax`, blocking queries with `?hash`",
+    "They are limited per connection, and connections have shares.",
+  ],
+  [
+    "`pendingTxnsMax`, and the bytes that wait for the disk",
+    "The store knows no clients. The share of writes limits their number, but not their size.",
+  ],
+  [
+    "`viewsMax` of DNS, `forwardCacheEntriesMax`, `readyEntriesMax` and other caches",
+    "An entry serves all clients, and a dropped one is fetched again.",
+  ],
+  ["`forwardHedgesMax`", "A query without a hedge still goes to the next server when the first has failed."],
+  [
+    "`barriersMax`, `lookupsMax`, `flowRequestsMax`, `followersMax`",
+    "With ACLs, their routes need `operator:read`.",
+  ],
+  ["the receive buffer of a UDP socket", "The kernel fills it before Heddle sees a source address."],
+];
+
+export const sharesOfClients: readonly string[] = [
+  "## Shares of clients",
+  "A lone client may use all of a limit. When the limit is reached, the client that holds most is refused, and clients that hold " +
+    "less are still served. `heddle status` names a client in the row `clients` for 30 s after its last refusal: an address " +
+    "(see `heddle ipam who`), or the accessor ID of a token.",
+  "For DNS, a client is a source address. For HTTP, it is a token, or else a source address. A login counts for its address. " +
+    "So does a connection, except that one without TLS on loopback counts for the token of its first request. Programs of one " +
+    "host therefore need tokens of their own to get separate shares; without ACLs, any text serves as a token. Shares protect " +
+    "from a client that is too busy, not from one that invents addresses or tokens.",
+  table(["limit", "counts", "at the limit, a smaller client"], withShare),
+  "A client takes at most half of the spare places that are free. A connection, query or stream that ends for a smaller " +
+    "client always belongs to the largest one. These limits have no shares:",
+  table(["limit", "reason"], withoutShare),
+];

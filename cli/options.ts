@@ -37,6 +37,7 @@ export interface ProcessFlags {
 export interface ListeningFlags extends ProcessFlags {
   readonly logFormat?: LogFormat;
   readonly http: string;
+  readonly consulNamespace?: string;
   readonly httpHost?: readonly string[];
   readonly https?: string;
   readonly httpsCert?: string;
@@ -113,6 +114,7 @@ export interface AgentFlags extends ListeningFlags, KubernetesFlags, NamingFlags
   readonly vxlanPort: string;
   readonly fastPath?: boolean;
   readonly enableScripts?: boolean;
+  readonly containerChecks?: "own" | "any";
   readonly servicesDir: string;
   /** False: no Docker Engine. */
   readonly docker: string | false;

@@ -6,8 +6,11 @@ import { connect, type Socket } from "node:net";
 import { promisify } from "node:util";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { parseCidr, parseIp } from "../base/addr/index.ts";
+import { Listeners } from "../base/listeners/index.ts";
+import { NetworkReach } from "../registry/index.ts";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../test/fakes/memory-catalog.ts";
+import { dividedNetworks } from "../test/fixtures/divided-networks.ts";
 import {
   type CatalogReader,
   type DnsServerOptions,
@@ -77,6 +80,20 @@ const dig = async (port: number, ...args: string[]) =>
   (await run("dig", ["@127.0.0.1", "-p", String(port), "+tries=1", "+time=4", ...args])).stdout;
 const kdig = async (port: number, ...args: string[]) =>
   (await run("kdig", ["@127.0.0.1", "-p", String(port), "+retry=0", "+time=4", ...args])).stdout;
+
+test("a cached response ends when a new network divides its service", async () => {
+  const changes = new Listeners();
+  let reach = new NetworkReach();
+  const { catalog, ask } = await start({
+    networks: { reach: () => reach, onChange: (listener) => changes.add(listener) },
+    neighbours: { networksOf: () => ["physics"] },
+  });
+  catalog.setService("db", [instance(1, { address: "10.1.0.9" }), instance(2, { address: "10.2.0.9" })]);
+  expect((await ask("db.service.consul", "A")).answers).toHaveLength(2);
+  reach = dividedNetworks;
+  changes.notify();
+  expect((await ask("db.service.consul", "A")).answers).toHaveLength(1);
+});
 
 describe.each(udpModes)("client subnet (%s)", (udpMode) => {
   test("orders answers by proximity to the subnet and returns a scope, even when a cached response exists", async () => {
@@ -321,7 +338,7 @@ describe("hostile clients", () => {
     clearInterval(drip);
   });
 
-  test.each([{ tcpConnectionsMax: 2 }, { tcpConnectionsPerClientMax: 2 }])(
+  test.each([{ tcpConnectionsMax: 2 }])(
     "an oversized TCP query and connections beyond %j are dropped",
     async (limits) => {
       const { port, server } = await start({ limits });
@@ -336,6 +353,21 @@ describe("hostile clients", () => {
       for (const socket of kept) socket.destroy();
     },
   );
+
+  test("a TCP connection of another client closes the oldest one of the client that has all", async () => {
+    const { port } = await start({ limits: { tcpConnectionsMax: 2 } });
+    const open = async (localAddress: string) => {
+      const socket = connect({ port, host: "127.0.0.1", localAddress });
+      onTestFinished(() => void socket.destroy());
+      await once(socket, "connect");
+      return socket;
+    };
+    const ended = closed(await open("127.0.0.1"));
+    await open("127.0.0.1");
+    const other = await open("127.0.0.2");
+    other.write(frame(encodeMessage(emptyMessage)));
+    await Promise.all([ended, once(other, "data")]);
+  });
 
   test("many queries on one TCP connection are all answered, a few at a time", async () => {
     const { port } = await start({ limits: { tcpInflightPerConnectionMax: 4 } });

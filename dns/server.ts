@@ -2,10 +2,12 @@
  * The DNS server, which combines resolver, forwarder and listeners. Startup is all or nothing: if one address is
  * unavailable, the others are released. Shutdown is graceful for TCP.
  */
+
 import { randomInt } from "node:crypto";
 import type { Ip } from "../base/addr/index.ts";
 import { type Durations, waitAtMost } from "../base/clock/index.ts";
 import { drainMs, socketKeeper } from "../base/files/index.ts";
+import { noteLimited } from "../base/queue/index.ts";
 import { Counters, type DnsStats } from "./counters.ts";
 import type { ExplainParts } from "./explain/explain.ts";
 import type { ExplainQuestion, Explanation } from "./explain/explanation.ts";
@@ -124,11 +126,16 @@ class Server implements DnsServer {
   }
 
   async start(): Promise<readonly Endpoint[]> {
-    this.#unsubscribe = this.#options.catalog.onChange((change) => {
+    const stopCatalog = this.#options.catalog.onChange((change) => {
       this.#resolver.noteChange();
       this.#cache.change(change);
       this.#noteAge();
     });
+    const stopNetworks = this.#options.networks?.onChange(() => this.#cache.change({ kind: "all" }));
+    this.#unsubscribe = () => {
+      stopCatalog();
+      stopNetworks?.();
+    };
     this.#noteAge();
     this.#stubs?.start();
     try {
@@ -262,6 +269,7 @@ class Server implements DnsServer {
         return this.#timed(query, { ip, transport: "udp" });
       },
       onDropped: () => void counters.dropped++,
+      onLimited: noteLimited(clock, "DNS queries in progress"),
     };
     const udpLimits = {
       inflightMax: limits.udpInflightMax,
@@ -297,10 +305,10 @@ class Server implements DnsServer {
           return this.#timed(query, { ip, transport: certificate ? "tls" : "tcp" });
         },
         onDropped: () => void counters.dropped++,
+        onLimited: noteLimited(clock, "DNS connections"),
       },
       {
         connectionsMax: limits.tcpConnectionsMax,
-        connectionsPerClientMax: limits.tcpConnectionsPerClientMax,
         inflightPerConnectionMax: limits.tcpInflightPerConnectionMax,
         idleTimeoutMs: limits.tcpIdleTimeoutMs,
         queryBytesMax: limits.tcpQueryBytesMax,

@@ -97,6 +97,10 @@ export function listening(command: Command): Command {
       "--http-host <name...>",
       "names to accept in the Host header, besides IP addresses, localhost and the node's name; any accepts all (default: no further names on loopback, any elsewhere)",
     )
+    .option(
+      "--consul-namespace <name>",
+      "namespace of Consul Enterprise that counts as default, for clients that always send it; every other one is refused",
+    )
     .option("--https <host:port>", "also serve HTTPS on this address, for example 0.0.0.0:8501")
     .option(
       "--https-cert <file>",
@@ -196,6 +200,14 @@ export function agentOptions(command: Command): Command {
       "file with the agent's ACL token, used for DNS and for requests without a token",
     )
     .option("--enable-scripts", "allow health checks that run a command, on this host or in a container")
+    .addOption(
+      new Option(
+        "--container-checks <targets>",
+        "what the checks in a container's labels may connect to: its own addresses and published ports, or anything that this host reaches",
+      )
+        .choices(["own", "any"])
+        .default("own"),
+    )
     .option(
       "--services-dir <dir>",
       "directory with definition files of services and checks (*.json, *.hcl)",

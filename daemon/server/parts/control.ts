@@ -3,10 +3,15 @@
 import { join } from "node:path";
 import { lazyApi } from "../../../api/index.ts";
 import { count } from "../../../base/text/index.ts";
-import { ControlServer, loadOtherServers, type OtherServers } from "../../../control/index.ts";
+import {
+  ControlServer,
+  controlServerLimits,
+  loadOtherServers,
+  type OtherServers,
+} from "../../../control/index.ts";
 import { ServerPulse } from "../../../registry/index.ts";
 import { printHostPort } from "../../process/host-port.ts";
-import { serveForwarded } from "../../process/http/forwarding.ts";
+import { serveForwarded, sharingCalls } from "../../process/http/forwarding.ts";
 import { controlSocket } from "../../process/options.ts";
 import { requestFailureLog } from "../../process/request-failure-log.ts";
 import { version } from "../../process/version.ts";
@@ -46,7 +51,13 @@ export const controlPart = serverPart({
     const { registry, writer } = api;
     const self = selfOf(options, serverIdentity(options, address.ip));
     const onError = requestFailureLog(log, clock, "forwarded request failed");
-    const forwarded = lazyApi({ self, clock, server: api, onError });
+    const forwarded = lazyApi({
+      self,
+      clock,
+      server: api,
+      onError,
+      consulNamespace: options.consulNamespace,
+    });
     const foreign = new ForeignNodes(clock, store.id);
     const [clusters] = parts.earlier("clusters");
     const pulse = new ServerPulse({
@@ -78,7 +89,7 @@ export const controlPart = serverPart({
       store,
       pulse,
       askElsewhere,
-      http: serveForwarded(forwarded),
+      http: serveForwarded(sharingCalls(forwarded, controlServerLimits, clock)),
       clock,
       federation,
       ...(clusters && { clusters }),

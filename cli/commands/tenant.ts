@@ -69,6 +69,7 @@ Add this to each Compose file. Begin each project's name with ${name}-, so that 
       driver_opts: { heddle.network: ${name} }${subnet ? "" : "\n      enable_ipv6: true"}
       ipam:
         driver: heddle
+        options: { heddle.network: ${name} }
         config: [subnet: "${subnet ?? pools[0]}"]`;
 }
 

@@ -95,6 +95,39 @@ test("a cached response ends when a new network divides its service", async () =
   expect((await ask("db.service.consul", "A")).answers).toHaveLength(1);
 });
 
+test.each(udpModes)("a cached response never crosses tenants (%s)", async (udp) => {
+  const networks = ["physics", "genomics"].map((name, at) => ({
+    name,
+    tenant: name,
+    policy: "isolated" as const,
+    pools: [parseCidr(`127.${at + 1}.0.0/16`)],
+  }));
+  const [reach, tenancy] = [
+    new NetworkReach(networks),
+    { networks, tenants: new Set(["physics", "genomics"]) },
+  ];
+  const { catalog, port, server } = await start({
+    udp,
+    networks: { reach: () => reach, tenancy: () => tenancy, onChange: () => () => undefined },
+  });
+  catalog.setService("db", [instance(1)]);
+  catalog.setService("physics-db", [instance(2)]);
+  const clients = ["127.0.0.1", "127.1.0.9", "127.2.0.9"];
+  const answers = (name: string, ...more: string[]) =>
+    Promise.all(
+      clients.map(async (client) => (await dig(port, "-b", client, "+short", ...more, name)).trim()),
+    );
+  for (let turn = 0; turn < 2; turn++) {
+    expect(await answers("db.service.consul")).toEqual(["10.1.0.1", "10.1.0.2", "10.1.0.1"]);
+    expect(await answers("physics-db.service.consul")).toEqual(["10.1.0.2", "10.1.0.2", ""]);
+  }
+  await expect.poll(() => server.stats().ready).toBe(5);
+  // The class of this query equals the scope in the keys of physics.
+  expect(await answers("db.service.consul", "-c", "CLASS32897", "-t", "A", "-q")).toEqual(["", "", ""]);
+  catalog.setService("genomics-db", [instance(3)]);
+  expect(await answers("db.service.consul")).toEqual(["10.1.0.1", "10.1.0.2", "10.1.0.3"]);
+});
+
 describe.each(udpModes)("client subnet (%s)", (udpMode) => {
   test("orders answers by proximity to the subnet and returns a scope, even when a cached response exists", async () => {
     const { port, catalog } = await start({

@@ -131,7 +131,8 @@ class Server implements DnsServer {
       this.#cache.change(change);
       this.#noteAge();
     });
-    const stopNetworks = this.#options.networks?.onChange(() => this.#cache.change({ kind: "all" }));
+    const stopNetworks = this.#options.networks?.onChange(() => this.#noteNetworks());
+    this.#noteNetworks();
     this.#unsubscribe = () => {
       stopCatalog();
       stopNetworks?.();
@@ -164,6 +165,11 @@ class Server implements DnsServer {
     await stopped;
   }
 
+  #noteNetworks(): void {
+    const byTenant = Map.groupBy(this.#options.networks?.tenancy?.().networks ?? [], ({ tenant }) => tenant);
+    this.#cache.setScopes([...byTenant.values()].map((networks) => networks.flatMap(({ pools }) => pools)));
+  }
+
   /** Cached responses must also report that names of our own domains may be out of date. */
   #noteAge(): void {
     const since = this.#options.catalog.staleSinceMs?.();
@@ -175,7 +181,7 @@ class Server implements DnsServer {
     return explain(question, {
       resolver: this.#resolverOptions,
       exchange: this.#exchangeOptions,
-      isCached: (query) => this.#cache.has(query),
+      isCached: (query, client) => this.#cache.has(query, client),
       clock: this.#options.clock,
     });
   }

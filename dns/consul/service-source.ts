@@ -38,8 +38,8 @@ export async function serviceSource(
   const reached = all.filter(({ isInOtherNetwork }) => !isInOtherNetwork);
   const policy = all.length > 0 ? failoverPolicyOf(reached) : federation.lastPolicy(name.name);
   if (policy === undefined) return here;
-  // One network may fail over while another does not.
-  const key = JSON.stringify({ ...name, networks });
+  // One network or tenant may fail over while another does not.
+  const key = JSON.stringify({ ...name, networks, tenant: request.tenant });
   if (here.instances.length > 0 && !federation.failback.isFailedOver(key)) return here;
   const others = await Promise.all(
     failoverTargets(policy, datacenter, federation.names()).targets.map(async (target) => {

@@ -5,6 +5,7 @@
  * queries and are left out.
  */
 
+import type { Ip } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import { messageOf } from "../../base/errors/index.ts";
 import { type CatalogReader, placeOf, type ServiceInstance } from "../catalog/catalog-reader.ts";
@@ -25,7 +26,7 @@ import { type Lookup, observedCatalog } from "./observed-catalog.ts";
 export interface ExplainParts {
   readonly resolver: ResolverOptions;
   readonly exchange: Omit<ExchangeOptions, "resolver" | "cache" | "onReply" | "onFailure">;
-  readonly isCached: (query: Message) => boolean;
+  readonly isCached: (query: Message, client: Ip) => boolean;
   readonly clock: Clock;
 }
 
@@ -97,7 +98,7 @@ export async function explain(request: ExplainQuestion, parts: ExplainParts): Pr
     path: {
       kind: isBlocked && !fullReply.authoritative ? "refused" : pathOf(fullReply, isForwarded),
       forwards,
-      ready: parts.isCached(query),
+      ready: parts.isCached(query, request.client),
     },
     ttl: {
       seconds: ttlSeconds(fullReply),

@@ -11,8 +11,9 @@ import { plainUdpBytesMax } from "../serve/reply.ts";
 import { headerBytes } from "../wire/message.ts";
 import { cookieOption, typeNumbers } from "../wire/numbers.ts";
 import type { AnswerTable } from "./answer-table.ts";
+import { type ScopeRange, scopeOf, writeScope } from "./cache-scopes.ts";
 import { bodyHeaderBytes, optBytes, truncatedBit } from "./cached-response.ts";
-import { QueryView, viewQuery } from "./query-view.ts";
+import { hashQuestion, QueryView, viewQuery } from "./query-view.ts";
 import { copy, writeRotated } from "./rotation.ts";
 import { Truncation } from "./truncation.ts";
 
@@ -26,6 +27,7 @@ export class CachedReplies {
   #cookieValid = false;
   /** An option at the end of every OPT record. */
   #notice: Uint8Array = new Uint8Array(0);
+  scopes: readonly ScopeRange[] = [];
 
   /** @param cookies absent: cookies are ignored */
   constructor(table: AnswerTable, cookies?: CookieJar) {
@@ -48,7 +50,10 @@ export class CachedReplies {
     if (!viewQuery(message, start, length, view)) return false;
     const { questionEnd } = view;
     const table = this.#table;
-    const slot = table.slotOf(message, start + headerBytes, questionEnd - headerBytes, view.hash);
+    const slot =
+      this.scopes.length === 0
+        ? table.slotOf(message, start + headerBytes, questionEnd - headerBytes, view.hash)
+        : this.#scopedSlot(message, start + headerBytes, start + questionEnd, scopeOf(client, this.scopes));
     if (slot < 0) return false;
     const { udpBytesMax } = table.bounds;
     const limit = view.edns
@@ -122,6 +127,15 @@ export class CachedReplies {
     message[start + 2] = (message[start + 2] as number) | truncatedBit;
     for (let i = 6; i < headerBytes; i++) message[start + i] = 0;
     return questionEnd + this.#writeOpt(message, start, start + questionEnd, client);
+  }
+
+  #scopedSlot(message: Uint8Array, from: number, end: number, scope: number): number {
+    if (message[end - 2] !== 0 || message[end - 1] !== 1) return -1;
+    if (scope === 0) return this.#table.slotOf(message, from, end - from, this.#view.hash);
+    writeScope(message, end, scope);
+    const slot = this.#table.slotOf(message, from, end - from, hashQuestion(message, from, end));
+    writeScope(message, end, 0);
+    return slot;
   }
 
   /** Keeps RD and CD from the query. */

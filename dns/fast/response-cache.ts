@@ -10,17 +10,20 @@
  * Caching an answer costs more than a lookup, and if more names are requested than fit, most would be evicted before
  * their next use. A frequently requested name is soon among those cached.
  */
+import type { Cidr, Ip } from "../../base/addr/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
 import { type CatalogChange, changeKey } from "../catalog/catalog-reader.ts";
 import type { Resolution } from "../naming/resolution.ts";
 import type { ClientView, CookieJar } from "../serve/cookie.ts";
+import { clientView } from "../serve/edns-options.ts";
 import type { RateAdmission } from "../serve/rate-admission.ts";
 import { type ExtendedError, extendedError, plainUdpBytesMax } from "../serve/reply.ts";
 import { shuffled } from "../shuffled.ts";
 import type { EdnsOption, Message } from "../wire/message.ts";
-import { rcodes, typeNumbers } from "../wire/numbers.ts";
+import { classIn, rcodes, typeNumbers } from "../wire/numbers.ts";
 import { AnswerRing, usesBuffer } from "./answer-ring.ts";
 import { AnswerTable, type TableBounds } from "./answer-table.ts";
+import { scopeOf, scopeRanges, writeScope } from "./cache-scopes.ts";
 import { CachedReplies } from "./cached-replies.ts";
 import { cachedResponse, questionKey } from "./cached-response.ts";
 import { Dependents } from "./dependents.ts";
@@ -87,8 +90,8 @@ export class ResponseCache {
   }
 
   /** Returns true when the query's question has a cached response. */
-  has(query: Message): boolean {
-    return this.#table.has(questionKey(query));
+  has(query: Message, client?: Ip): boolean {
+    return this.#table.has(this.#keyOf(query, client));
   }
 
   /** Returns a mark that must be taken before a lookup and passed to `offer` after it. */
@@ -96,12 +99,12 @@ export class ResponseCache {
     return this.#changes;
   }
 
-  offer(reply: Message, resolution: Resolution, mark: number): void {
+  offer(reply: Message, resolution: Resolution, mark: number, client?: Ip): void {
     const [question] = reply.questions;
     if (mark !== this.#changes || resolution.rcode !== rcodes.NOERROR || resolution.dependsOn.length === 0)
       return;
-    if (!question || !cachedTypes.has(question.type)) return;
-    const key = questionKey(reply);
+    if (question?.class !== classIn || !cachedTypes.has(question.type)) return;
+    const key = this.#keyOf(reply, client);
     if (this.#table.has(key)) return;
     if (this.#ring.isFull && this.#random() >= admittedPart) return;
     const answers = shuffled(reply.answers, this.#random);
@@ -132,6 +135,13 @@ export class ResponseCache {
     this.#followers.notify({ kind: "forget", keys });
   }
 
+  /** Empties the cache, and from now on keeps apart the responses for the clients of each list of pools. */
+  setScopes(poolsByScope: readonly (readonly Cidr[])[]): void {
+    this.change({ kind: "all" });
+    this.#replies.scopes = scopeRanges(poolsByScope);
+    this.#followers.notify({ kind: "scopes", ranges: this.#replies.scopes });
+  }
+
   /** Adds this extended error to every reply to a client with EDNS; undefined removes it. */
   setNotice(error: ExtendedError | undefined): void {
     const option = error ? optionBytes(extendedError(error)) : new Uint8Array(0);
@@ -144,8 +154,17 @@ export class ResponseCache {
   /** Calls the follower with the current contents, then with each step. Returns a function that unsubscribes. */
   follow(follower: (step: TableStep) => void): () => void {
     follower({ kind: "notice", option: this.#notice });
+    if (this.#replies.scopes.length > 0) follower({ kind: "scopes", ranges: this.#replies.scopes });
     for (const entry of this.#table.entries()) follower({ kind: "learn", ...entry });
     return this.#followers.add(follower);
+  }
+
+  #keyOf(message: Message, client: Ip | undefined): Uint8Array {
+    const key = questionKey(message);
+    const { scopes } = this.#replies;
+    const scope = client && scopes.length > 0 ? scopeOf(clientView({ ip: client }, 0), scopes) : 0;
+    if (scope !== 0) writeScope(key, key.length, scope);
+    return key;
   }
 
   /** Removes the response at that position and returns its key. */

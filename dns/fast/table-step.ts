@@ -1,5 +1,6 @@
 /** Steps that keep a copy of the table of cached responses up to date. */
 import type { AnswerTable } from "./answer-table.ts";
+import type { ScopeRange } from "./cache-scopes.ts";
 import type { CachedReplies } from "./cached-replies.ts";
 import type { CachedResponse } from "./cached-response.ts";
 
@@ -15,6 +16,8 @@ export type TableStep =
     }
   | { readonly kind: "forget"; readonly keys: readonly Uint8Array[] }
   | { readonly kind: "clear" }
+  /** Empties the table, because its keys have the previous scopes. */
+  | { readonly kind: "scopes"; readonly ranges: readonly ScopeRange[] }
   /** The option at the end of every OPT record from now on. */
   | { readonly kind: "notice"; readonly option: Uint8Array };
 
@@ -30,6 +33,10 @@ export function applyStep(table: AnswerTable, replies: CachedReplies, step: Tabl
       break;
     case "clear":
       table.clear();
+      break;
+    case "scopes":
+      table.clear();
+      replies.scopes = step.ranges;
       break;
     case "notice":
       replies.setNotice(step.option);

@@ -22,6 +22,8 @@ export interface NamingQuestion {
   readonly client: Ip | undefined;
   /** Subnet of the client on whose behalf a resolver asks (RFC 7871). */
   readonly subnet: Cidr | undefined;
+  /** The tenant of the client. `catalog` then has only what that tenant sees. */
+  readonly tenant?: string | undefined;
   readonly catalog: NamingCatalog;
   readonly datacenter: string;
   readonly ttl: TtlPolicy;

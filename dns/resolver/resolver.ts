@@ -7,7 +7,7 @@ import type { Cidr, Ip } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import type { ServiceInstance } from "../catalog/catalog-reader.ts";
 import { anyInstance, type ChoicePolicy, chooseInstances } from "../catalog/choose-instances.ts";
-import { clientInstances, type FabricNetworks } from "../catalog/client-instances.ts";
+import { clientInstances, type FabricNetworks, type Tenancy } from "../catalog/client-instances.ts";
 import { ConsulNaming } from "../consul/consul-naming.ts";
 import type { ConsulOptions } from "../consul/instance-answers.ts";
 import { domainOf, type NamingScheme } from "../naming/naming-scheme.ts";
@@ -35,7 +35,7 @@ export interface ResolverOptions extends ConsulOptions, ChoicePolicy {
   readonly reversePools: () => readonly Cidr[];
   readonly neighbours: Neighbours;
   /** Absent: every client reaches every instance. */
-  readonly networks?: Pick<FabricNetworks, "reach"> | undefined;
+  readonly networks?: Pick<FabricNetworks, "reach" | "tenancy"> | undefined;
   readonly ttl: TtlPolicy;
   readonly clock: Clock;
   readonly random: () => number;
@@ -55,6 +55,11 @@ interface Origin {
   readonly visited?: readonly string[];
 }
 
+interface TenantScope {
+  readonly name: string;
+  sourcesOf(sources: readonly string[]): readonly string[];
+}
+
 /** Maximum number of CNAMEs in our own domains that are followed for one answer. */
 const chaseDepthMax = 10;
 
@@ -63,9 +68,14 @@ export class Resolver {
   readonly #schemes: readonly NamingScheme[];
   readonly #domains: readonly string[];
   #serial: number;
+  /** Set in the resolver of one tenant. */
+  readonly #tenant: TenantScope | undefined;
+  /** The resolvers of tenants by the names of their networks, each created at its first question. */
+  #ofTenants: { readonly tenancy: Tenancy; readonly byNetwork: Map<string, Resolver> } | undefined;
 
-  constructor(options: ResolverOptions) {
+  constructor(options: ResolverOptions, tenant?: TenantScope) {
     this.#options = options;
+    this.#tenant = tenant;
     this.#schemes = [
       ...options.domains.map((domain) => new ConsulNaming(domain, options)),
       ...options.namingSchemes,
@@ -81,13 +91,18 @@ export class Resolver {
 
   /** Returns undefined for names outside our domains. The caller checks class and opcode. */
   async resolve(question: Question, client?: Ip, subnet?: Cidr): Promise<Resolution | undefined> {
+    const ofTenant = this.#ofTenant(client);
+    if (ofTenant) return (await ofTenant).resolve(question, client, subnet);
     let isDivided = false;
     const onDivided = () => {
       isDivided = true;
     };
     const resolution = await this.#resolveAt(question, { client, subnet, onDivided, depth: 0 });
-    // The cache is keyed by the question alone, and takes no answer without dependencies.
-    return resolution && isDivided ? { ...resolution, dependsOn: [] } : resolution;
+    // The cache does not tell networks apart, and takes no answer without dependencies.
+    if (resolution && isDivided) return { ...resolution, dependsOn: [] };
+    return resolution && this.#tenant
+      ? { ...resolution, dependsOn: this.#tenant.sourcesOf(resolution.dependsOn) }
+      : resolution;
   }
 
   /** Returns the naming scheme of a name; undefined for names outside our domains. */
@@ -98,6 +113,8 @@ export class Resolver {
 
   /** Returns true if Docker itself would answer the question, were all containers on the client's host. */
   async namesContainer(question: Question, client: Ip): Promise<boolean> {
+    const ofTenant = this.#ofTenant(client);
+    if (ofTenant) return (await ofTenant).namesContainer(question, client);
     const reverse = await this.#resolveReverse(question, nameLabels(lowerName(question.name)), client);
     if (reverse?.rcode !== rcodes.NOERROR)
       return (await this.#resolveNeighbour(question, client)) !== undefined;
@@ -126,6 +143,34 @@ export class Resolver {
       if (plain?.rcode === rcodes.NOERROR) return true;
     }
     return false;
+  }
+
+  /** Returns undefined if this resolver answers the client itself. */
+  #ofTenant(client: Ip | undefined): Resolver | Promise<Resolver> | undefined {
+    const { networks, catalog } = this.#options;
+    const tenancy = this.#tenant ? undefined : networks?.tenancy?.();
+    if (!networks || !tenancy?.networks.length) return undefined;
+    const reach = networks.reach();
+    const network = reach.networkOf(client) ?? "";
+    if (this.#ofTenants?.tenancy !== tenancy) this.#ofTenants = { tenancy, byNetwork: new Map() };
+    const { byNetwork } = this.#ofTenants;
+    const known = byNetwork.get(network);
+    if (known) {
+      known.#serial = this.#serial;
+      return known;
+    }
+    const name = tenancy.networks.find((each) => each.name === network)?.tenant;
+    if (name === undefined) return undefined;
+    return import("../catalog/tenant-catalog.ts").then(({ tenantCatalog, sourcesOfTenant }) => {
+      const options = { ...this.#options, catalog: tenantCatalog(catalog, name, tenancy, reach) };
+      const resolver = new Resolver(options, {
+        name,
+        sourcesOf: (sources) => sourcesOfTenant(sources, name),
+      });
+      resolver.#serial = this.#serial;
+      byNetwork.set(network, resolver);
+      return resolver;
+    });
   }
 
   async #resolveAt(question: Question, origin: Origin): Promise<Resolution | undefined> {
@@ -157,6 +202,7 @@ export class Resolver {
       soa: this.#soa(zone, zone),
       client: origin.client,
       subnet: origin.subnet,
+      tenant: this.#tenant?.name,
       catalog,
       datacenter,
       ttl,

@@ -77,7 +77,7 @@ export interface AnswerStore {
   /** Marks the moment before a lookup. */
   mark(): number;
   /** Caches a reply for a name in our domains, before it is truncated and shuffled. */
-  offer(reply: Message, resolution: Resolution, mark: number): void;
+  offer(reply: Message, resolution: Resolution, mark: number, client: Ip): void;
 }
 
 export interface ExchangeOptions {
@@ -205,7 +205,7 @@ export class Exchange {
     );
     if (resolution.chase !== undefined) return this.#chase(request, question, message, resolution.chase);
     if (!resolution.anyOrder) return { message };
-    if (!subnet && staleSinceMs === undefined) cache.offer(message, resolution, mark);
+    if (!subnet && staleSinceMs === undefined) cache.offer(message, resolution, mark, client.ip);
     return { message, anyOrder: true };
   }
 

@@ -1,0 +1,94 @@
+/** Every kind of name, asked by the containers of two tenants. */
+import { describe, expect, test } from "vitest";
+import { type Ip, parseCidr, parseIp, reverseName } from "../../base/addr/index.ts";
+import { NetworkReach } from "../../registry/index.ts";
+import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
+import { instance, resolved, said, testResolver } from "../../test/fixtures/resolver.ts";
+import { MesosNaming } from "../mesos/mesos-naming.ts";
+import { SkyDnsNaming } from "../skydns/skydns-naming.ts";
+
+const physics = parseIp("10.1.9.9");
+const genomics = parseIp("10.2.9.9");
+const node = parseIp("127.0.0.1");
+const networks = ["physics", "genomics", "office"].map((name, at) => ({
+  name,
+  tenant: name,
+  policy: "isolated" as const,
+  pools: [parseCidr(`10.${at + 1}.0.0/16`)],
+}));
+
+function fabric(services: Record<string, string>) {
+  const catalog = new MemoryCatalog();
+  for (const [service, address] of Object.entries(services)) {
+    const instances = [instance(1, { address })];
+    catalog.setService(service, instances);
+    catalog.setServiceAddresses(service, [parseIp(address)]);
+    catalog.setQuery(service, { service, instances, ttlSeconds: 0, near: "" });
+  }
+  catalog.setKey("skydns/local/skydns/db", JSON.stringify({ host: "db.service.consul", port: 80 }));
+  const reach = new NetworkReach(networks);
+  const tenancy = { networks: networks.slice(0, 2), tenants: new Set(["physics", "genomics"]) };
+  const resolver = testResolver(catalog, {
+    networks: { reach: () => reach, tenancy: () => tenancy },
+    reversePools: () => networks.flatMap(({ pools }) => pools),
+    namingSchemes: [new MesosNaming("mesos", () => []), new SkyDnsNaming("skydns.local")],
+  });
+  const ask = async (client: Ip, name: string, type = "A") => {
+    const { answers, additionals } = await resolved(resolver, name, type, client);
+    return said([...answers, ...additionals].filter(({ data }) => data.kind === "A" || data.kind === "PTR"));
+  };
+  return { catalog, ask };
+}
+
+describe.each([
+  ["db.service.consul", "A"],
+  ["DB.service.dc1.consul", "A"],
+  ["_db._tcp.service.consul", "SRV"],
+  ["db.virtual.consul", "A"],
+  ["db.query.consul", "A"],
+  ["db.marathon.mesos", "A"],
+  ["db.skydns.local", "A"],
+])("%s %s", (name, type) => {
+  test("gives each tenant its own service, and otherwise the operator's", async () => {
+    const { ask } = fabric({ "physics-db": "10.1.0.1", db: "192.0.2.1" });
+    expect(await ask(physics, name, type)).toEqual(["10.1.0.1"]);
+    for (const client of [genomics, node]) expect(await ask(client, name, type)).toEqual(["192.0.2.1"]);
+  });
+});
+
+test.each(["service.consul", "virtual.consul", "query.consul", "marathon.mesos"])(
+  "a full name below %s exists only for its tenant and for the operator",
+  async (domain) => {
+    const { ask } = fabric({ "physics-db": "10.1.0.1" });
+    for (const client of [physics, node])
+      expect(await ask(client, `physics-db.${domain}`)).toEqual(["10.1.0.1"]);
+    expect(await ask(genomics, `Physics-db.${domain}`)).toEqual([]);
+  },
+);
+
+test("a query of the operator does not lead to another tenant's service", async () => {
+  const { catalog, ask } = fabric({});
+  catalog.setQuery("all", { service: "physics-db", instances: [instance(1)], ttlSeconds: 0, near: "" });
+  expect(await ask(genomics, "all.query.consul")).toEqual([]);
+});
+
+test("a tenant's service without a service address does not lead to the operator's", async () => {
+  const { catalog, ask } = fabric({ db: "192.0.2.1" });
+  catalog.setService("physics-db", [instance(1)]);
+  expect(await ask(physics, "db.virtual.consul")).toEqual([]);
+});
+
+test("containers and their reverse names exist only in the tenant's own networks", async () => {
+  const { catalog, ask } = fabric({});
+  for (const [at, { name }] of networks.entries()) {
+    const ip = parseIp(`10.${at + 1}.0.1`);
+    catalog.setContainer("web", name, [ip]);
+    catalog.setReverse(ip, [{ kind: "container", name: `web.${name}`, datacenter: "dc1" }]);
+    const found = async (client: Ip) => [
+      ...(await ask(client, `web.${name}.docker.consul`)),
+      ...(await ask(client, reverseName(ip), "PTR")),
+    ];
+    expect(await found(node)).toHaveLength(2);
+    expect(await found(physics)).toHaveLength(name === "physics" ? 2 : 0);
+  }
+});

@@ -1,0 +1,99 @@
+/**
+ * The catalog as the containers of one tenant see it. The name `db` means the tenant's `physics-db`, and the operator's `db`
+ * only while that has no instance. The services, queries, keys, containers and addresses of other tenants do not exist.
+ * Containers exist only in the tenant's networks, and in those that it reaches.
+ */
+import { nameInTenant, tenantOfKey, tenantOfName } from "../../policy/index.ts";
+import type { NetworkReach } from "../../registry/index.ts";
+import type { CatalogReader, FederatedCatalog } from "./catalog-reader.ts";
+import type { Tenancy } from "./client-instances.ts";
+
+export function tenantCatalog(
+  all: CatalogReader,
+  tenant: string,
+  { tenants, networks }: Tenancy,
+  reach: NetworkReach,
+): CatalogReader {
+  const own = networks.filter((network) => network.tenant === tenant).map(({ name }) => name);
+  const visible = new Set(
+    reach.names
+      .filter((network) => own.some((from) => own.includes(network) || reach.reaches(from, network)))
+      .map((network) => network.toLowerCase()),
+  );
+  const isVisible = (owner: string | undefined) => owner === undefined || owner === tenant;
+  /** Returns the tenant's entry if `exists` accepts it, and otherwise the operator's. */
+  const ownFirst = async <T>(
+    name: string,
+    read: (name: string) => T,
+    exists: (found: Awaited<T>) => unknown,
+  ) => {
+    const found = await read(nameInTenant(tenant, name));
+    return tenantOfName(name, tenants) !== undefined || (await exists(found)) ? found : await read(name);
+  };
+  const linked = (federation: FederatedCatalog): FederatedCatalog => ({
+    ...federation,
+    service: (name, datacenter) =>
+      ownFirst(
+        name,
+        (each) => federation.service(each, datacenter),
+        ({ found }) => found.length,
+      ),
+    lastPolicy: (name) =>
+      federation.lastPolicy(nameInTenant(tenant, name)) ??
+      (tenantOfName(name, tenants) === undefined ? federation.lastPolicy(name) : undefined),
+  });
+  return {
+    federation: all.federation && linked(all.federation),
+    service: (name, datacenter) =>
+      ownFirst(
+        name,
+        (each) => all.service(each, datacenter),
+        (found) => found?.length,
+      ),
+    serviceAddresses: (name, datacenter) =>
+      ownFirst(
+        name,
+        (each) => all.serviceAddresses(each, datacenter),
+        async (found) => found.length || (await all.service(nameInTenant(tenant, name), datacenter))?.length,
+      ),
+    async query(name, datacenter) {
+      const found = await ownFirst(
+        name,
+        (each) => all.query(each, datacenter),
+        (query) => query?.instances.length,
+      );
+      return found && isVisible(tenantOfName(found.service, tenants)) ? found : undefined;
+    },
+    container: (name, network, ...rest) =>
+      visible.has(network.toLowerCase()) ? all.container(name, network, ...rest) : [],
+    async reverse(ip) {
+      const network = reach.networkOf(ip);
+      if (network !== undefined && !visible.has(network.toLowerCase())) return [];
+      const owners = await all.reverse(ip);
+      return owners.filter(({ kind, name }) => kind !== "service" || isVisible(tenantOfName(name, tenants)));
+    },
+    async keys(path) {
+      const { values, complete } = await all.keys(path);
+      return {
+        values: new Map([...values].filter(([key]) => isVisible(tenantOfKey(key, tenants)))),
+        complete,
+      };
+    },
+    node: (name, datacenter) => all.node(name, datacenter),
+    nodes: (datacenter) => all.nodes(datacenter),
+    datacenters: () => all.datacenters(),
+    onChange: (listener) => all.onChange(listener),
+  };
+}
+
+/** Adds the tenant's own entries to the sources of an answer, because one that appears hides the operator's. */
+export function sourcesOfTenant(sources: readonly string[], tenant: string): readonly string[] {
+  const own = sources.flatMap((source) => {
+    const [, kind, name] =
+      /^(service|service-address|query|remote\/[^/]+\/service)\/(.*)$/s.exec(source) ?? [];
+    if (name === undefined) return [];
+    const inTenant = nameInTenant(tenant, name);
+    return [`${kind}/${inTenant}`, ...(kind === "service-address" ? [`service/${inTenant}`] : [])];
+  });
+  return [...new Set([...sources, ...own])];
+}

@@ -42,6 +42,7 @@ export {
   quotaNames,
   quotaOf,
   readTenant,
+  type TenantOverview,
   type TenantRecord,
   type Tenants,
   tenantQuotas,

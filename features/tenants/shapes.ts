@@ -1,7 +1,7 @@
 /** What the API takes and returns about tenants, and what nodes report about them. Released fields stay. */
 import * as z from "zod";
 import { models } from "../../api/index.ts";
-import { type QuotaName, quotaNames } from "../../registry/index.ts";
+import { type QuotaName, quotaNames, type TenantOverview } from "../../registry/index.ts";
 
 function byQuota<Value extends z.ZodType>(value: Value) {
   return z.strictObject(
@@ -28,11 +28,13 @@ export const tenantShape = z
       }),
     ),
     tokens: z.int().describe("Number of its valid ACL tokens."),
-    quotas: byQuota(z.strictObject({ used: z.int(), max: z.int() })),
+    quotas: byQuota(
+      z.strictObject({ title: z.string().describe("What it counts."), used: z.int(), max: z.int() }),
+    ),
     problems: z.array(z.strictObject(advice)).describe("Includes quotas and pools that are nearly used up."),
   })
-  .register(models, { id: "Tenant" });
-export type Tenant = z.infer<typeof tenantShape>;
+  .register(models, { id: "Tenant" }) satisfies z.ZodType<Tenant>;
+export type Tenant = TenantOverview;
 
 export const newTenantShape = z.strictObject({
   ...tenantShape.shape,
@@ -42,7 +44,7 @@ export const newTenantShape = z.strictObject({
     .exactOptional()
     .describe("Port of the HTTPS API on the answering server, if it has one."),
 });
-export type NewTenant = z.infer<typeof newTenantShape>;
+export type NewTenant = Tenant & Omit<z.infer<typeof newTenantShape>, keyof Tenant>;
 
 export const holdingsShape = z.array(
   z.strictObject({

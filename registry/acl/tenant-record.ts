@@ -31,6 +31,22 @@ export interface TenantRecord {
   readonly quotas: Readonly<Partial<Record<QuotaName, number>>>;
 }
 
+/** A tenant as the API shows it. */
+export interface TenantOverview {
+  readonly name: string;
+  readonly createdAtMs: number;
+  readonly networks: readonly {
+    readonly name: string;
+    readonly pools: readonly string[];
+    readonly containers: number;
+  }[];
+  readonly tokens: number;
+  readonly quotas: Readonly<
+    Record<QuotaName, { readonly title: string; readonly used: number; readonly max: number }>
+  >;
+  readonly problems: readonly { readonly summary: string; readonly fix: string }[];
+}
+
 export type Tenants = ReadonlyMap<string, TenantRecord>;
 
 /** A damaged record still names a tenant, because forgetting one would show its names to everybody. */

@@ -71,6 +71,7 @@ test("a healthy fabric says so, and every view fits a phone", async () => {
     Networks: "10.90.0.0/22",
     Flows: "cache",
     Keys: "shop/",
+    Tenants: "has no tenants",
     Datacenters: "reads no other",
   };
   for (const [name, text] of Object.entries(contents)) {

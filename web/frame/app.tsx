@@ -15,6 +15,7 @@ import { Now, problemCount } from "../views/now/now.tsx";
 import { Search } from "../views/search/search.tsx";
 import { ServiceView } from "../views/service.tsx";
 import { Services } from "../views/services.tsx";
+import { Tenants, TenantView } from "../views/tenants.tsx";
 import { TraceView } from "../views/trace.tsx";
 import { Heading } from "../widgets/layout.tsx";
 import { ConnectionNotice, ConnectionState, isOutdated } from "./connection.tsx";
@@ -26,17 +27,29 @@ interface View {
   readonly name: string;
   readonly title: string;
   readonly draw: (subject: string) => ComponentChildren;
+  /** The navigation of a tenant leaves it out. */
+  readonly isForOperators?: true;
+}
+
+function FirstView() {
+  const tenant = sources.rights.value.value?.tenant;
+  return tenant === undefined ? <Now /> : <TenantView name={tenant} />;
 }
 
 /** A new view is one line here. */
 const listed: readonly View[] = [
-  { name: "", title: "Now", draw: () => <Now /> },
+  { name: "", title: "Now", draw: () => <FirstView /> },
   {
     name: "services",
     title: "Services",
     draw: (name) => (name ? <ServiceView name={name} /> : <Services />),
   },
-  { name: "nodes", title: "Nodes", draw: (name) => (name ? <NodeView name={name} /> : <Nodes />) },
+  {
+    name: "nodes",
+    title: "Nodes",
+    draw: (name) => (name ? <NodeView name={name} /> : <Nodes />),
+    isForOperators: true,
+  },
   {
     name: "networks",
     title: "Networks",
@@ -44,7 +57,13 @@ const listed: readonly View[] = [
   },
   { name: "flows", title: "Flows", draw: () => <Flows /> },
   { name: "keys", title: "Keys", draw: (name) => <Keys name={name} /> },
-  { name: "datacenters", title: "Datacenters", draw: () => <Datacenters /> },
+  {
+    name: "tenants",
+    title: "Tenants",
+    draw: (name) => (name ? <TenantView name={name} /> : <Tenants />),
+    isForOperators: true,
+  },
+  { name: "datacenters", title: "Datacenters", draw: () => <Datacenters />, isForOperators: true },
   { name: "trace", title: "Trace", draw: () => <TraceView /> },
 ];
 const views: readonly View[] = [...listed, { name: "search", title: "Search", draw: () => <Search /> }];
@@ -101,12 +120,14 @@ export function App() {
         </div>
       </header>
       <nav aria-label="Views">
-        {listed.map((each) => (
-          <a key={each.name} href={href(each.name)} aria-current={each === view ? "page" : undefined}>
-            {each.title}
-            {each.name === "" && problems > 0 && <span class="badge">{formatNumber(problems)}</span>}
-          </a>
-        ))}
+        {listed
+          .filter((each) => !(each.isForOperators && rights.value.value?.tenant))
+          .map((each) => (
+            <a key={each.name} href={href(each.name)} aria-current={each === view ? "page" : undefined}>
+              {each.title}
+              {each.name === "" && problems > 0 && <span class="badge">{formatNumber(problems)}</span>}
+            </a>
+          ))}
       </nav>
       <main ref={main} tabIndex={-1} class="stack">
         <ConnectionNotice />

@@ -16,7 +16,7 @@ import type {
 import type { AdmittedDatacenter, LinkStatus, LinkStore } from "../../control/index.ts";
 import type { NetworkRecord, PoolUse } from "../../ipam/index.ts";
 import type { ListedPolicy } from "../../policy/index.ts";
-import type { HistoryRule } from "../../registry/index.ts";
+import type { HistoryRule, TenantOverview } from "../../registry/index.ts";
 import { type Feed, PolledFeed, WatchedFeed } from "./feed.ts";
 
 export type ExportedService = ReturnType<LinkStore["exports"]>[number];
@@ -52,6 +52,7 @@ export const sources = {
   nodes: new WatchedFeed<FabricNode>("/v1/heddle/watch/nodes", ({ name }) => name.toLowerCase()),
   networks: new PolledFeed<readonly NetworkRecord[]>("/v1/heddle/networks"),
   policies: new PolledFeed<readonly ListedPolicy[]>("/v1/heddle/policies"),
+  tenants: new PolledFeed<readonly TenantOverview[]>("/v1/heddle/tenants"),
   links: new PolledFeed<readonly LinkStatus[]>("/v1/heddle/links"),
   admitted: new PolledFeed<readonly AdmittedDatacenter[]>("/v1/heddle/admitted"),
   exports: new PolledFeed<readonly ExportedService[]>("/v1/heddle/exports"),
@@ -66,6 +67,7 @@ export const sources = {
       `/v1/heddle/watch/checks/${segment(name)}`,
       (path) => new WatchedFeed<CheckShape>(path, keyOnNode),
     ),
+  tenant: (name: string) => polled<TenantOverview>(`/v1/heddle/tenants/${segment(name)}`),
   pools: (network: string) => polled<readonly PoolUse[]>(`/v1/heddle/ipam?network=${segment(network)}`),
   flows: (filter: Readonly<Record<string, string>>) =>
     polled<Flows>(`/v1/heddle/flows?${new URLSearchParams({ ...filter, limit: "500" })}`),

@@ -57,7 +57,10 @@ export function Failure({ failure, action }: { failure: SourceFailure; action: s
 /** Returns the kinds among `resources` of which the token may not read every entry. */
 export function hiddenKinds(...resources: readonly Resource[]): readonly Resource[] {
   const rights = sources.rights.value.value;
-  return rights ? resources.filter((resource) => mayHide(rights, resource)) : [];
+  // A tenant sees all that exists for it.
+  return rights && rights.tenant === undefined
+    ? resources.filter((resource) => mayHide(rights, resource))
+    : [];
 }
 
 export function RightsNote({ kinds }: { kinds: readonly Resource[] }) {
@@ -71,6 +74,7 @@ export function RightsNote({ kinds }: { kinds: readonly Resource[] }) {
 }
 
 function TokenButton() {
+  if (sources.rights.value.value?.tenant !== undefined) return null;
   return (
     <button type="button" class="link" onClick={askForToken}>
       {token.value === "" ? "Enter a token" : "Use another token"}

@@ -54,7 +54,11 @@ export async function overviewOf(
     const quotas = Object.fromEntries(
       quotaNames.map((quota) => [
         quota,
-        { used: counted[quota] ?? held((kind) => kind.quota === quota).length, max: quotaOf(record, quota) },
+        {
+          title: tenantQuotas[quota].title,
+          used: counted[quota] ?? held((kind) => kind.quota === quota).length,
+          max: quotaOf(record, quota),
+        },
       ]),
     ) as Tenant["quotas"];
     const tokens = held(({ title }) => title === "token")

@@ -107,6 +107,11 @@ const benches: Readonly<Record<string, Bench>> = {
     },
     measure: async (options) => (await import("./size.ts")).measureSize(options),
   },
+  tenants: {
+    title: "an idle agent and cached DNS answers among 200 tenants, beside as many plain networks",
+    options: { count: "200" },
+    measure: async ({ count = "200" }) => (await import("./tenants.ts")).measureTenants(Number(count)),
+  },
   distance: {
     title: "requests in round trips, with three servers at three sites and the client at a fourth",
     options: { "round-trip-ms": "200", rounds: "7" },

@@ -1,0 +1,296 @@
+/**
+ * Promise 19 on three servers: an application runs as one tenant, first alone and then beside a second tenant that has the
+ * same names and floods DNS and the API. It must observe the same both times. The tests build on each other.
+ */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { parse } from "yaml";
+import type { NewTenant } from "../../features/index.ts";
+import { allApplied } from "../lab/barrier.ts";
+import { waitFor } from "../lab/command.ts";
+import type { Container } from "../lab/container.ts";
+import type { Host } from "../lab/host.ts";
+import { askApi } from "../lab/local-api.ts";
+import { openProduction, type ProductionCluster } from "../lab/production-fabric.ts";
+import type { ListedResponse, RequestList } from "../lab/request-list.ts";
+import { routeRights } from "../reference/route-rights.ts";
+
+const pools = { physics: 60, genomics: 61 } as const;
+type Team = keyof typeof pools;
+const teams = Object.keys(pools) as Team[];
+const dbOf = (team: Team) => `10.${pools[team]}.0.10`;
+const clientOf = (team: Team) => `10.${pools[team]}.1.10`;
+
+let cluster: ProductionCluster;
+let s2: Host;
+let n1: Host;
+let authority: string;
+const tokens = new Map<Team, string>();
+const containers: {
+  readonly team: Team;
+  readonly host: Host;
+  readonly container: Container;
+  readonly args: string;
+}[] = [];
+
+beforeAll(async () => {
+  cluster = await openProduction({
+    agent: ({ name }) => ["--naming", "mesos", ...(name === "n1" ? ["--https", "0.0.0.0:8501"] : [])],
+  });
+  [s2, n1] = [cluster.host("s2"), cluster.host("n1")];
+  authority = file("ca.pem", s2.run(s2.heddle("ca", "show")));
+});
+beforeEach(({ onTestFailed }) => onTestFailed(() => void process.stderr.write(cluster.fabric.logs())));
+afterAll(() => cluster?.dispose());
+
+function file(name: string, content: unknown): string {
+  const path = join(n1.dataDir, name);
+  writeFileSync(path, typeof content === "string" ? content : JSON.stringify(content));
+  return path;
+}
+
+const tokenOf = (team: Team) => tokens.get(team) ?? "";
+const clientIn = (team: Team) =>
+  containers.find((each) => each.team === team && each.host === n1)?.container as Container;
+const runtimeOf = (team: Team, host: Host) =>
+  cluster.cniWith(host, { ...cluster.cni(host).list.plugins[0], type: "heddle", network: team });
+const heddleAs = (team: Team, ...args: string[]) =>
+  n1.run(n1.heddle(...args), { env: { HEDDLE_TOKEN: tokenOf(team) } });
+const script = (name: string, ...args: string[]) => [
+  "env",
+  `NODE_EXTRA_CA_CERTS=${authority}`,
+  process.execPath,
+  join(import.meta.dirname, "../lab", name),
+  ...args,
+];
+const apiOf = ({ address }: Host) => `https://${address}:8501`;
+
+async function send(from: Container, to: Host, requests: RequestList["requests"]): Promise<ListedResponse[]> {
+  const list = file(`requests-${to.name}.json`, { origin: apiOf(to), requests });
+  const { status, stdout, stderr } = await from.runAsync(script("request-list.ts", list), 240_000);
+  if (status !== 0) throw new Error(stderr);
+  return JSON.parse(stdout);
+}
+
+/** A database on a server's node and its client on the plain node, with one entry of each kind. Only the prefix differs. */
+async function deploy(team: Team): Promise<void> {
+  const pool = [`10.${pools[team]}.0.0/16`, `fd${pools[team]}::/64`];
+  const { token } = cluster.fabric.ask(s2, "tenant", "add", team, "--pool", ...pool) as NewTenant;
+  tokens.set(team, token.secret);
+  await allApplied(s2);
+  for (const [name, host, ip] of [
+    ["db", s2, dbOf(team)],
+    ["client", n1, clientOf(team)],
+  ] as const) {
+    const [container, args] = [cluster.container(host), `K8S_POD_NAME=${name};app=${name};IP=${ip}`];
+    await runtimeOf(team, host).add({ ...container.attachment, args });
+    containers.push({ team, host, container, args });
+    if (name === "db") container.serveHttp(80, host.binDir);
+  }
+  writeFileSync(join(s2.binDir, team), team);
+  const policy = `
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: { name: db }
+spec: { podSelector: { matchLabels: { app: db } }, ingress: [{ ports: [{ port: 80 }] }] }`;
+  const declaration = {
+    set: `${team}-app`,
+    keys: { [`${team}/color`]: team },
+    policies: [parse(policy)],
+    queries: [{ name: `${team}-db`, service: { service: `${team}-db` } }],
+  };
+  heddleAs(team, "apply", "--wait", file("app.json", declaration));
+  const put = (target: string, body?: object) => ({ token: tokenOf(team), method: "PUT", target, body });
+  const responses = await send(clientIn(team), s2, [
+    put("/v1/agent/service/register", {
+      Name: `${team}-db`,
+      Address: dbOf(team),
+      Port: 80,
+      Meta: { "heddle-virtual": "true", "heddle-provides": "/db" },
+      Check: { CheckID: `${team}-db`, TTL: "1h", Status: "passing" },
+    }),
+    put("/v1/session/create", { Name: "leader" }),
+    put(`/v1/event/fire/${team}-db`),
+  ]);
+  expect(responses).toMatchObject(Array(3).fill({ status: 200 }));
+  await allApplied(s2);
+  await waitFor("the database", () => fetched(team, dbOf(team), team) === team);
+}
+
+function fetched(from: Team, address: string, page: Team): string {
+  return clientIn(from).tryRun(["curl", "-s", "-m2", `${address}/${page}`]).stdout;
+}
+
+/** Names the team's entry of the route's kind. The default is its service, and an empty body. */
+function sample(
+  path: string,
+  team: Team,
+): { readonly rest?: string; readonly query?: string; readonly body?: unknown } {
+  const name = `${team}-db`;
+  const service = { Node: "s2", Service: { Service: name, Address: dbOf(team) } };
+  const policy = {
+    apiVersion: "networking.k8s.io/v1",
+    kind: "NetworkPolicy",
+    metadata: { name: "x", namespace: team },
+    spec: { podSelector: {} },
+  };
+  const samples: readonly (readonly [RegExp, ReturnType<typeof sample>])[] = [
+    [/\/(kv|history|history-rules)\/\*/, { rest: `${team}/color` }],
+    [/^\/v1\/kv$/, { query: "?recurse" }],
+    [/(\/node|\/nodes|node-services|watch\/checks|force-leave)\/\*/, { rest: "s2" }],
+    [/^\/v1\/session\/.*\*/, { rest: "00000000-0000-4000-8000-000000000000" }],
+    [/health\/state/, { rest: "any" }],
+    [/\/(networks|tenants)\/\*/, { rest: team }],
+    [/\/(sets|declaration)\/\*/, { rest: `${team}-app` }],
+    [/heddle\/policies\/\*/, { rest: `${team}/db` }],
+    [/heddle\/policies$/, { body: [policy] }],
+    [/\/addresses\/\*/, { rest: dbOf(team) }],
+    [/\/(ipam|containers)$/, { query: `?network=${team}` }],
+    [/\/discover$/, { query: "?need=/db" }],
+    [/\/explain$/, { query: `?name=${name}.service.consul` }],
+    [
+      /\/(plan|apply)$/,
+      { body: { declaration: { set: `${team}-app`, keys: { [`${team}/color`]: "red" } } } },
+    ],
+    [/\/trace$/, { body: { from: dbOf(team), to: clientOf("physics") } }],
+    [/\/peers$/, { body: { name, network: team, via: "s2", publicKey: `${"A".repeat(43)}=` } }],
+    [/agent\/service\/register/, { body: { ID: name, Name: "physics-other", Address: dbOf("physics") } }],
+    [/agent\/check\/register/, { body: { Name: "physics-other", ServiceID: name, TTL: "1h" } }],
+    [/catalog\/register/, { body: { ...service, Address: s2.address, SkipNodeUpdate: true } }],
+    [/catalog\/deregister/, { body: { Node: "s2", ServiceID: name } }],
+    [
+      /^\/v1\/txn/,
+      { body: [{ Service: { Verb: "get", Node: "s2", Service: { ID: name, Service: "physics-db" } } }] },
+    ],
+    [/^\/v1\/session\/create/, { body: { Node: "s2", ServiceChecks: [{ ID: name }] } }],
+    [/^\/v1\/query$/, { body: { Name: name, Service: { Service: name } } }],
+    [/maintenance/, { query: "?enable=true" }],
+  ];
+  return samples.find(([pattern]) => pattern.test(path))?.[1] ?? {};
+}
+
+/** Every route: reads of the names of both teams, and writes to those of the other one. Also without the token. */
+function everyRequest(): RequestList["requests"] {
+  const isWrite = (method: string, methods: readonly string[]) =>
+    method !== "GET" || (methods.includes("PUT") && methods.length === 2);
+  return routeRights.flatMap(({ path, methods }) =>
+    methods.flatMap((method) =>
+      (isWrite(method, methods) ? (["genomics"] as const) : teams).flatMap((team) => {
+        const { rest = `${team}-db`, query = "", body = {} } = sample(path, team);
+        const request = {
+          method,
+          target: path.replace("*", rest) + query,
+          ...(method !== "GET" && { body }),
+        };
+        return [tokenOf("physics"), ""].map((token) => ({ token, ...request }));
+      }),
+    ),
+  );
+}
+
+/** Indexes, times, and what is measured in time. */
+const varyingFields = /^(\w*Index|revision|\w+Ms|Coord)$/;
+const varyingHeaders = /^(date|content-length|transfer-encoding|x-consul-(index|lastcontact))$/;
+
+function comparable({ status, headers, body }: ListedResponse) {
+  const revive = (text: string) =>
+    JSON.parse(text, (field, value) => (varyingFields.test(field) ? undefined : value));
+  const type = headers["content-type"] ?? "";
+  const events = () => [...body.matchAll(/^data: (.*)$/gm)].map(([, data = ""]) => revive(data));
+  return {
+    status,
+    headers: Object.entries(headers).filter(([name]) => !varyingHeaders.test(name)),
+    body: type.includes("event-stream")
+      ? events()
+      : type.includes("json") && body !== ""
+        ? revive(body)
+        : body,
+  };
+}
+
+async function observe(): Promise<Record<string, unknown>> {
+  const client = clientIn("physics");
+  const requests = everyRequest().filter(({ target }) => target !== "/v1/acl/logout");
+  const seen: Record<string, unknown> = {};
+  await Promise.all(
+    [s2, n1].map(async (host) => {
+      for (const [at, response] of (await send(client, host, requests)).entries()) {
+        const { token, method, target } = requests[at] as RequestList["requests"][number];
+        seen[`${host.name} ${token ? "token" : "anonymous"} ${method} ${target}`] = comparable(response);
+      }
+    }),
+  );
+  const names = [
+    ...["db", "physics-db", "genomics-db"].flatMap((name) =>
+      ["service.consul", "virtual.consul", "query.consul", "marathon.mesos"].map(
+        (domain) => `${name}.${domain}`,
+      ),
+    ),
+    "db",
+    ...teams.flatMap((team) => [`db.${team}`, `db.${team}.docker.consul`, `-x ${dbOf(team)}`]),
+  ];
+  for (const name of names)
+    seen[name] = client.tryRun(["dig", "+short", "+time=5", "@169.254.1.1", ...name.split(" ")]).stdout;
+  for (const team of teams) seen[`page of ${team}`] = fetched("physics", dbOf(team), team);
+  return seen;
+}
+
+let alone: Record<string, unknown>;
+
+test("a tenant runs an application with its own token", async () => {
+  await deploy("physics");
+  // The first observation leaves the flows that the later ones repeat.
+  alone = await observe();
+  expect(alone).toMatchObject({
+    "db.service.consul": `${dbOf("physics")}\n`,
+    "db.query.consul": `${dbOf("physics")}\n`,
+    "page of physics": "physics",
+    "n1 token GET /v1/heddle/policies": { status: 200, body: [{ metadata: { namespace: "physics" } }] },
+    "n1 token GET /v1/catalog/services": { body: { "physics-db": [] } },
+  });
+  expect(JSON.stringify(alone["s2 anonymous GET /v1/agent/services"])).not.toContain("physics");
+  expect(heddleAs("physics", "lock", "physics/leader", "echo", "held")).toBe("held\n");
+  expect(
+    heddleAs(
+      "physics",
+      "render",
+      "haproxy",
+      "--service",
+      "physics-db",
+      "--output",
+      file("cfg", ""),
+      "--dry-run",
+    ),
+  ).toContain(`${dbOf("physics")}:80`);
+  heddleAs("physics", "kv", "rm", "physics/leader", "--recurse");
+}, 300_000);
+
+test("it observes the same beside a tenant with the same names that floods DNS and the API", async () => {
+  await deploy("genomics");
+  const noise = clientIn("genomics").start([
+    "env",
+    `HEDDLE_TOKEN=${tokenOf("genomics")}`,
+    ...script("noisy-neighbour.ts", apiOf(n1), "genomics", "240"),
+  ]);
+  await waitFor("the flood", () => noise.stdout.includes("flooding"), 120_000);
+  const beside = await observe();
+  expect(noise.running).toBe(true);
+  await noise.killHard();
+  expect(beside).toEqual(alone);
+}, 400_000);
+
+test("the operator sees both tenants, and removes one only after its containers", async () => {
+  expect(askApi(n1, "tenants")).toMatchObject(
+    ["genomics", "physics"].map((name) => ({ name, quotas: { services: { used: 1 } } })),
+  );
+  const remove = () => s2.runAsync(s2.heddle("tenant", "rm", "genomics", "--yes"), { timeoutMs: 120_000 });
+  expect((await remove()).stderr).toContain("has 2 containers");
+  for (const { team, host, container, args } of containers)
+    if (team === "genomics") await runtimeOf(team, host).del({ ...container.attachment, args });
+  expect(await remove()).toMatchObject({ status: 0 });
+  await expect
+    .poll(async () => (await cluster.http(s2, "GET", "/v1/agent/services")).body)
+    .not.toContain("genomics");
+  expect(fetched("physics", dbOf("physics"), "physics")).toBe("physics");
+}, 180_000);

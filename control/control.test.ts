@@ -608,25 +608,6 @@ describe("calls", () => {
     expect(agent.client.state.connected).toBe(true);
   });
 
-  test("leave room for writes when blocking queries have reached their limit", async () => {
-    let waiting = 0;
-    const server = await fabric.server({
-      http: async ({ method }) => {
-        if (method === "PUT") return { status: 200, headers: {}, body: new Uint8Array() };
-        waiting += 1;
-        return new Promise(() => undefined);
-      },
-    });
-    const { http } = (await joined(server)).client;
-    const send = (method: string, target: string) =>
-      http.whole({ method, target, headers: {}, body: new Uint8Array() });
-    for (let key = 0; key < 1024; key++) send("GET", `/v1/kv/${key}?index=1`).catch(() => undefined);
-    await vi.waitFor(() => expect(waiting).toBe(1024));
-    await expect(send("GET", "/v1/kv/more?wait=1m&index=1")).rejects.toMatchObject({ code: "CONTROL_LIMIT" });
-    const writes = await Promise.all(Array.from({ length: 128 }, () => send("PUT", "/v1/session/renew/s")));
-    expect(new Set(writes.map(({ status }) => status))).toEqual(new Set([200]));
-  });
-
   test("do not reveal the cause of an unexpected failure", async () => {
     const server = await fabric.server({ http: () => Promise.reject(new TypeError("secret")) });
     const agent = await joined(server);

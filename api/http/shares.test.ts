@@ -24,8 +24,9 @@ test("a blocking query displaces one of the largest client, whose other requests
   const get = limited(untilAborted, 2, 2);
   const leaving = new AbortController();
   const watch = (token: string) => get(token, "/?index=1", leaving.signal).catch((error: unknown) => error);
-  const [oldest, second, refused] = [watch("a"), watch("a"), watch("a")];
-  expect(await refused).toMatchObject({ code: "API_LIMIT" });
+  const oldest = watch("a");
+  const second = watch("a");
+  expect(await watch("a")).toMatchObject({ code: "API_LIMIT" });
   expect(await get("a", "/")).toMatchObject({ status: 200 });
   const other = watch("b");
   expect(await oldest).toMatchObject({ code: "API_LIMIT" });

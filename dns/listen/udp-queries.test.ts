@@ -2,7 +2,8 @@ import { expect, test, vi } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
 import { UdpQueries } from "./udp-queries.ts";
 
-const [job, other] = [parseIp("10.0.0.1"), parseIp("10.0.0.2")];
+const job = parseIp("10.0.0.1");
+const other = parseIp("10.0.0.2");
 
 test("a query passes the backlog of another client, although that one has filled the limit", async () => {
   const started: string[] = [];

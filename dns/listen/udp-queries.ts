@@ -21,7 +21,7 @@ export class UdpQueries {
   readonly #handlers: QueryHandlers;
   readonly #shares: Shares;
   /** Queries that have not started, by client, in the order of the clients' turns. */
-  readonly #waiting = new Map<Ip, (() => void)[]>();
+  readonly #waiting = new Map<Ip, (() => Promise<void>)[]>();
   #started = 0;
 
   constructor(handlers: QueryHandlers, max: number) {
@@ -56,7 +56,7 @@ export class UdpQueries {
     for (const [client, starts] of this.#waiting) {
       if (this.#started >= startsPerTurn) return;
       this.#waiting.delete(client);
-      starts.shift()?.();
+      void starts.shift()?.();
       if (starts.length > 0) this.#waiting.set(client, starts);
     }
   };

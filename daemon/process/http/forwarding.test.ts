@@ -1,12 +1,14 @@
 /** Streams of the API through an agent, with its own listener, real gRPC, and the API of a server. */
+
 import { randomBytes } from "node:crypto";
 import { afterEach, describe, expect, test } from "vitest";
 import { ApiClient, createApi } from "../../../api/index.ts";
 import { systemClock } from "../../../base/clock/index.ts";
+import { controlClientLimits } from "../../../control/index.ts";
 import { TestFabric } from "../../../test/control/fabric.ts";
 import { listen, agentSelf as self, until } from "../../../test/fixtures/api.ts";
 import { EventReader } from "../../../test/fixtures/events.ts";
-import { forwardTo, serveForwarded } from "./forwarding.ts";
+import { forwardTo, serveForwarded, sharingCalls } from "./forwarding.ts";
 
 const fabrics: TestFabric[] = [];
 afterEach(async () => {
@@ -112,6 +114,32 @@ describe("a snapshot through an agent", () => {
     expect((await agent.exchange("PUT", "/v1/snapshot", archive)).status).toBe(200);
     for (const [at, value] of values.entries())
       expect(Buffer.compare(registry.kv(`k/${at}`)?.value ?? Buffer.alloc(0), value)).toBe(0);
+    await http.close();
+  });
+});
+
+describe("an agent at its limit of forwarded requests", () => {
+  test("leaves room for the writes of the client whose blocking queries have reached it", async () => {
+    const { servers, client } = await behindAgent();
+    const forward = sharingCalls(forwardTo(client), controlClientLimits, systemClock);
+    const send = (method: string, target: string) =>
+      forward({ method, target, headers: {}, body: new Uint8Array() });
+    for (let key = 0; key < 1024; key++) send("GET", `/v1/kv/${key}?index=999999`).catch(() => undefined);
+    await until(() => servers[0].registry.status().waiters === 1024);
+    await expect(send("GET", "/v1/kv/more?index=999999")).rejects.toMatchObject({ code: "CONTROL_LIMIT" });
+    const writes = await Promise.all(Array.from({ length: 48 }, () => send("PUT", "/v1/kv/written")));
+    expect(new Set(writes.map(({ status }) => status))).toEqual(new Set([200]));
+  });
+
+  test("ends the oldest stream of the largest client for that of another one", async () => {
+    const { client } = await behindAgent();
+    const forward = sharingCalls(forwardTo(client), { callsMax: 2, callsReserved: 0 }, systemClock);
+    const http = await listen(createApi({ self, clock: systemClock, forward }));
+    const open = (token: string) => EventReader.open(http.port, `/v1/heddle/watch/kv/?token=${token}`);
+    const readers = [await open("a"), await open("a"), await open("a"), await open("b")];
+    expect(readers.map(({ status }) => status)).toEqual([200, 200, 429, 200]);
+    await readers[0]?.until("its end");
+    for (const reader of readers) reader.close();
     await http.close();
   });
 });

@@ -15,8 +15,8 @@ import { Backoff, type Clock, pause, type Timer, waitAtMost } from "../../../bas
 import { describeFault, FabricError, messageOf } from "../../../base/errors/index.ts";
 import type { Advice } from "../../../base/problems/index.ts";
 import type { EngineClient } from "../engine/engine-client.ts";
-import { unroutedContainers } from "./docker-provider.ts";
 import type { CheckAccess } from "./check-scope.ts";
+import { unroutedContainers } from "./docker-provider.ts";
 import { EffectQueue } from "./effect-queue.ts";
 import { type ContainerFacts, markHostOnly, readFacts } from "./facts.ts";
 import { publishesVariables } from "./fields.ts";

@@ -63,6 +63,7 @@ export const nodeSchema = z.object({
       isRevoked: z.literal(true).exactOptional(),
       isDisplaced: z.literal(true).exactOptional(),
       isEphemeral: z.literal(true).exactOptional(),
+      tenant: z.string().exactOptional(),
       epoch: z.int(),
     })
     .exactOptional(),
@@ -197,6 +198,7 @@ export function encodeNode(node: NodeRecord): Uint8Array {
         ...(fabric.isRevoked && { isRevoked: true }),
         ...(fabric.isDisplaced && { isDisplaced: true }),
         ...(fabric.isEphemeral && { isEphemeral: true }),
+        ...(fabric.tenant && { tenant: fabric.tenant }),
         epoch: fabric.epoch,
       },
     }),

@@ -38,6 +38,8 @@ export interface FabricIdentity {
   readonly isDisplaced?: true;
   /** The node is expected to vanish. Servers take this from its certificate. */
   readonly isEphemeral?: true;
+  /** The tenant to which the machine belongs. Servers take this from its certificate. */
+  readonly tenant?: string;
   /** Epoch of the node lease; a writer with a lower epoch is an outdated process of the same node. */
   readonly epoch: number;
 }

@@ -72,6 +72,7 @@ export interface TrustBackend {
     readonly datacenter?: string;
     readonly readmits?: boolean;
     readonly ephemeral?: boolean;
+    readonly tenant?: string;
     readonly uses?: number;
     readonly ttlMs?: number;
   }): Promise<NewJoinToken>;
@@ -153,6 +154,7 @@ export interface JoinTokenInfo {
   /** Nodes of the catalog can join with it even without the key of their last certificate. */
   readonly readmits?: boolean;
   readonly ephemeral?: boolean;
+  readonly tenant?: string;
   readonly usesLeft: number;
   readonly createdAtMs: number;
   readonly expiresAtMs: number;

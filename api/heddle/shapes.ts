@@ -43,6 +43,7 @@ export interface FabricNode {
   readonly address: string;
   readonly alive: boolean;
   readonly ephemeral?: boolean;
+  readonly tenant?: string;
   readonly zone?: string;
   readonly underlay: readonly string[];
   readonly epoch?: number;
@@ -58,6 +59,7 @@ export const nodeShape = z
     address: z.string(),
     alive: z.boolean(),
     ephemeral: z.boolean().exactOptional().describe("Present if the node is expected to vanish."),
+    tenant: z.string().exactOptional().describe("The tenant to which the machine belongs."),
     zone: z.string().exactOptional(),
     underlay: z.array(z.string()),
     epoch: z.int().exactOptional(),
@@ -130,6 +132,7 @@ export function nodeOf({ name, id, address, meta, fabric }: NodeEntry, alive: bo
     address: addressOfNode({ address }),
     alive,
     ...(fabric?.isEphemeral && { ephemeral: true }),
+    ...(fabric?.tenant && { tenant: fabric.tenant }),
     meta,
     underlay: fabric?.underlay ?? [],
     ...(fabric && { zone: fabric.zone, epoch: fabric.epoch }),

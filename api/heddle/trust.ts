@@ -26,6 +26,7 @@ const tokenSpec = z
       .boolean()
       .exactOptional()
       .describe("Admits nodes that are expected to vanish. The defaults are then a million uses and a year."),
+    tenant: z.string().max(64).exactOptional().describe("The tenant to which the admitted nodes belong."),
     uses: z
       .int()
       .min(1)
@@ -43,6 +44,7 @@ const token = z
     datacenter: z.string().exactOptional(),
     readmits: z.boolean().exactOptional(),
     ephemeral: z.boolean().exactOptional(),
+    tenant: z.string().exactOptional(),
     usesLeft: z.int(),
     createdAtMs: z.int(),
     expiresAtMs: z.int(),

@@ -14,20 +14,46 @@ export async function list(options: RemoteOptions & { readonly history?: boolean
   const byNode = new Map(paths.map(({ node, ...path }) => [node, path]));
   const probed = new Map(probes.map(({ node, ...probe }) => [node, probe]));
   const rows = nodes.map((node) => ({ ...node, path: byNode.get(node.name), probe: probed.get(node.name) }));
+  const hasTenants = nodes.some(({ tenant }) => tenant !== undefined);
   print(options, rows, () =>
     options.history
       ? historyTable(paths)
       : table(
-          ["NODE", "ALIVE", "ADDRESS", "ZONE", "EPOCH", "VERSION", "PATH", "REASON"],
-          rows.map(({ name, alive, underlay, address, zone, epoch, version, ephemeral, path, probe }) => [
-            name,
-            `${alive ? "yes" : "no"}${ephemeral ? " (ephemeral)" : ""}`,
-            underlay.join(" ") || address,
-            zone,
-            epoch,
-            version,
-            ...pathCells(path, probe),
-          ]),
+          [
+            "NODE",
+            ...(hasTenants ? ["TENANT"] : []),
+            "ALIVE",
+            "ADDRESS",
+            "ZONE",
+            "EPOCH",
+            "VERSION",
+            "PATH",
+            "REASON",
+          ],
+          rows.map(
+            ({
+              name,
+              tenant = "",
+              alive,
+              underlay,
+              address,
+              zone,
+              epoch,
+              version,
+              ephemeral,
+              path,
+              probe,
+            }) => [
+              name,
+              ...(hasTenants ? [tenant] : []),
+              `${alive ? "yes" : "no"}${ephemeral ? " (ephemeral)" : ""}`,
+              underlay.join(" ") || address,
+              zone,
+              epoch,
+              version,
+              ...pathCells(path, probe),
+            ],
+          ),
         ),
   );
 }

@@ -56,6 +56,7 @@ function summary(node: NodeDetails, downSinceMs: number | undefined, isDegraded:
     ["node", node.name],
     ["id", node.id],
     ["state", hasAgent ? (node.alive ? alive : "down") : "in the catalog, without an agent"],
+    ["tenant", node.tenant],
     ["ephemeral", node.ephemeral ? "yes: it is forgotten when its lease ends" : undefined],
     ["last seen", hasAgent ? seen : undefined],
     ["version", node.version],

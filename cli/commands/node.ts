@@ -59,8 +59,8 @@ export async function revoke(name: string, options: RemoteOptions): Promise<void
   await client.revokeNode(name);
   // Only the advice depends on the list, which may need other rights.
   const nodes = await client.nodes().catch(() => []);
-  const isEphemeral = nodes.some((each) => each.ephemeral && each.name.toLowerCase() === name.toLowerCase());
-  const kind = isEphemeral ? "--ephemeral" : `--node ${shellWord(name)}`;
+  const { ephemeral, tenant } = nodes.find((each) => each.name.toLowerCase() === name.toLowerCase()) ?? {};
+  const kind = `${ephemeral ? "--ephemeral" : `--node ${shellWord(name)}`}${tenant ? ` --tenant ${shellWord(tenant)}` : ""}`;
   print(
     options,
     { revoked: name },

@@ -16,6 +16,7 @@ interface CreateOptions extends RemoteOptions {
   readonly datacenter?: string;
   readonly readmit?: boolean;
   readonly ephemeral?: boolean;
+  readonly tenant?: string;
   readonly uses?: string;
   readonly ttl?: string;
 }
@@ -30,6 +31,7 @@ export async function create(options: CreateOptions): Promise<void> {
     ...(options.role === "server" && { role: options.role }),
     ...(options.node !== undefined && { node: options.node }),
     ...(options.datacenter !== undefined && { datacenter: options.datacenter }),
+    ...(options.tenant !== undefined && { tenant: options.tenant }),
     ...(options.readmit && { readmits: true }),
   });
   const token = await creation.catch((cause: unknown) => {
@@ -39,10 +41,13 @@ export async function create(options: CreateOptions): Promise<void> {
       cause,
     });
   });
-  const { usesLeft, expiresAtMs, node, datacenter } = token;
+  const { usesLeft, expiresAtMs, node, datacenter, tenant } = token;
   const nodes =
     node === undefined ? count(usesLeft, token.ephemeral ? "ephemeral node" : options.role) : `node ${node}`;
-  const whom = datacenter === undefined ? nodes : `a link from datacenter ${datacenter}`;
+  const whom =
+    datacenter === undefined
+      ? nodes + (tenant ? ` of tenant ${tenant}` : "")
+      : `a link from datacenter ${datacenter}`;
   const { server, advice } = await tokenAdvice(client, token);
   const join = server && datacenter === undefined && printJoinWord(token.token, server);
   const shown = { ...token, ...(join && { join }) };
@@ -89,13 +94,13 @@ export async function list(options: RemoteOptions): Promise<void> {
   print(options, tokens, () =>
     table(
       ["ID", "NODE", "USES LEFT", "UNTIL"],
-      tokens.map(({ id, role, node, datacenter, readmits, ephemeral, usesLeft, expiresAtMs }) => [
+      tokens.map(({ id, role, node, datacenter, readmits, ephemeral, tenant, usesLeft, expiresAtMs }) => [
         id,
-        node ??
+        (node ??
           (role && "any server") ??
           (datacenter && `datacenter ${datacenter}`) ??
           (ephemeral ? "any, as ephemeral" : undefined) ??
-          (readmits ? "any, including known nodes" : "any"),
+          (readmits ? "any, including known nodes" : "any")) + (tenant ? ` (tenant ${tenant})` : ""),
         usesLeft,
         timeOf(expiresAtMs),
       ]),

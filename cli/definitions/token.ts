@@ -17,6 +17,7 @@ export function defineToken(program: Command): void {
       "heddle token create",
       "heddle token create --uses 10 --ttl 24h",
       "heddle token create --ephemeral --ttl 17520h",
+      "heddle token create --tenant physics",
       "heddle token create --role server",
       "heddle token create --datacenter dc1",
     ),
@@ -44,6 +45,10 @@ export function defineToken(program: Command): void {
     .option(
       "--ephemeral",
       "create the token for a machine template: the fabric forgets its nodes when they vanish",
+    )
+    .option(
+      "--tenant <name>",
+      "admit machines of this tenant, which get only its addresses and register only its names",
     )
     .option(
       "--uses <count>",

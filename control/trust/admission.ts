@@ -2,7 +2,8 @@
  * Decides whether a join token admits a node under the name that it asks for. Pure.
  *
  * Always holds: an ephemeral token never gets the name of an ordinary node, a server, a relay or a live node. A machine gets the
- * name of an ephemeral node only after that node was removed, so it inherits nothing.
+ * name of an ephemeral node only after that node was removed, so it inherits nothing. A name keeps its owner, a tenant or the
+ * operator, until its node is forgotten.
  */
 import { canonicalNodeName, type NodeRecord, type RelayList } from "../../registry/index.ts";
 import type { EphemeralRecord } from "./ephemeral-nodes.ts";
@@ -10,7 +11,7 @@ import { checkReturn, type IssuedRecord } from "./issued.ts";
 import { isSecret } from "./join-token.ts";
 import { isUsable, type TokenRecord } from "./join-tokens.ts";
 import type { TrustLimits } from "./limits.ts";
-import { dismissed, nameInUse, nameKnown, refused, tokenUnusable } from "./refusals.ts";
+import { dismissed, nameInUse, nameKnown, nameOfOthers, refused, tokenUnusable } from "./refusals.ts";
 
 export interface Join {
   readonly tokenId: string;
@@ -45,6 +46,11 @@ export interface JoinRecords {
  */
 export type Admission = "repeated" | "itself" | "admitted" | "vacate";
 
+/** Returns the tenant of the node that has the name. A token without a tenant admits that node again as the tenant's. */
+export function ownerOfName({ issued, known }: JoinRecords): string | undefined {
+  return issued ? issued.tenant : known?.fabric?.tenant;
+}
+
 /**
  * @param key fingerprint of the key in the request
  * @throws CONTROL_TOKEN_REFUSED, CONTROL_NODE_NAME_TAKEN, CONTROL_RETURN_REFUSED
@@ -57,18 +63,25 @@ export function admit(
 ): Admission {
   const { node, tokenId, secret, earlier, isEphemeral = false, isInCatalog = false } = join;
   const { token, known, generation, issued, mark, relays } = records;
-  if (token && !isSecret(secret, token.hash)) throw tokenUnusable(node, isEphemeral);
+  if (token && !isSecret(secret, token.hash, token.tenant)) throw tokenUnusable(node, isEphemeral);
   // The key of the last certificate proves the node's identity, even if that certificate has spent the token's last use.
-  const mayReturn = !checkReturn(issued, generation, key);
-  if (mayReturn && (mark ?? issued)?.tokenId === tokenId) return "repeated";
+  const isItself = !checkReturn(issued, generation, key);
+  if (isItself && (mark ?? issued)?.tokenId === tokenId) return "repeated";
   if (!token || !isUsable(token, nowMs)) throw tokenUnusable(node, isEphemeral);
   if (token.node !== undefined && canonicalNodeName(token.node) !== node)
     throw refused(node, `the token is for node "${token.node}"`);
   if (records.isRevoked) throw dismissed(node, "revoked");
-  const isItself = issued?.generation === generation && issued.keys.includes(key);
   // A generation newer than the last certificate means that the node was revoked.
   const isReadmitted = token.readmits === true && generation === (issued?.generation ?? 0);
   const mayUseName = !isEphemeral && (token.node !== undefined || isItself || isReadmitted);
+  const owner = ownerOfName(records);
+  const isTaken = Boolean(issued || known || isInCatalog);
+  const isOfOperator = join.isServer || relays?.includes(node);
+  const isOfOthers =
+    token.tenant === undefined
+      ? owner !== undefined && !mayUseName
+      : owner !== token.tenant && (isTaken || isOfOperator);
+  if (isOfOthers) throw nameOfOthers(node, mark !== undefined);
   if (relays?.includes(node) && !mayUseName) throw nameKnown(node, "this name is reserved for a relay");
   if (mark && isItself) return "itself";
   if (isEphemeral && join.isServer) throw nameKnown(node, "a server has this name");

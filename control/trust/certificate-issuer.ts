@@ -26,7 +26,7 @@ import { admitMember, ClusterMembers, type ClusterNode, type MemberRecord } from
 import { contention } from "./contention.ts";
 import { EphemeralNodes, type Evict } from "./ephemeral-nodes.ts";
 import { checkReturn, type IssuedRecord } from "./issued.ts";
-import { fingerprintOf } from "./join-token.ts";
+import { boundTo, fingerprintOf } from "./join-token.ts";
 import { JoinTokens, type TokenRecord, type TokenSpec } from "./join-tokens.ts";
 import {
   authorityKey,
@@ -120,11 +120,11 @@ export class CertificateIssuer {
       ephemeralNodesPrefix + node,
     ];
     return this.#issue(node, request, `admit node "${node}"`, async () => {
-      const keys = [...compared, nodeKey(node), liveKey(node), relayListKey];
+      const keys = [...compared, nodeKey(node), liveKey(node), relayListKey, forgottenPrefix + node];
       const items = await readKeys(this.#store, keys);
-      const [member, issued, generationItem, mark, known, live, relays] = items;
+      const [member, issued, generationItem, mark, known, live, relays, forgotten] = items;
       const before = generationItem ? parseRecord<number>(generationItem) : 0;
-      const generation = admitMember(node, claim, shown, {
+      const admitted = admitMember(node, claim, shown, {
         member: member && parseRecord<MemberRecord>(member),
         issued: issued && parseRecord<IssuedRecord>(issued),
         generation: before,
@@ -132,6 +132,8 @@ export class CertificateIssuer {
         isLive: live !== undefined,
         isEphemeral: mark !== undefined,
       });
+      const followsTenant = !issued && forgotten && parseRecord<IssuedRecord>(forgotten).tenant !== undefined;
+      const generation = admitted + (followsTenant ? 1 : 0);
       return {
         generation,
         keys: [shown],
@@ -145,17 +147,24 @@ export class CertificateIssuer {
   }
 
   /**
-   * Renews the certificate of a node that presented a valid one, with the key `by`.
+   * Renews the certificate of a node that presented a valid one, with the key `by` and this tenant.
    * @throws CONTROL_IDENTITY_REFUSED, CONTROL_REQUEST_INVALID
    */
-  async renew(node: string, generation: number, request: string, by: string): Promise<IssuedCertificate> {
+  async renew(
+    node: string,
+    generation: number,
+    request: string,
+    by: string,
+    tenant?: string,
+  ): Promise<IssuedCertificate> {
     const shown = await requestedKey(request);
     const key = generationsPrefix + node;
     return this.#issue(node, request, `renew the certificate of node "${node}"`, async () => {
       const [item] = await readKeys(this.#store, [key]);
       if (generation !== (item ? parseRecord<number>(item) : 0)) throw revoked(node);
       const compare = [{ key, modRevision: item?.modRevision ?? 0 }];
-      return { generation, keys: [...new Set([shown, by])], compare, writes: [] };
+      const keys = [...new Set([shown, by])].map((each) => boundTo(tenant, each));
+      return { generation, keys, compare, writes: [], tenant };
     });
   }
 
@@ -176,7 +185,7 @@ export class CertificateIssuer {
         { key, modRevision: item?.modRevision ?? 0 },
         { key: issuedPrefix + node, modRevision: last?.modRevision ?? 0 },
       ];
-      return { generation, keys: record?.keys ?? [shown], compare, writes: [] };
+      return { generation, keys: record?.keys ?? [shown], compare, writes: [], tenant: record?.tenant };
     });
   }
 
@@ -240,6 +249,22 @@ export class CertificateIssuer {
     }
   }
 
+  /** Returns the tenants' nodes whose last certificate is not revoked, including forgotten ones. */
+  async nodesOfTenants(): Promise<readonly { readonly node: string; readonly tenant: string }[]> {
+    const read = async <T>(prefix: string) =>
+      (await this.#store.range(prefix)).items.map(
+        (item) => [item.key.slice(prefix.length), parseRecord<T>(item)] as const,
+      );
+    const [forgotten, issued] = await Promise.all([
+      read<IssuedRecord>(forgottenPrefix),
+      read<IssuedRecord>(issuedPrefix),
+    ]);
+    const generations = new Map(await read<number>(generationsPrefix));
+    return [...new Map([...forgotten, ...issued])].flatMap(([node, { tenant, generation }]) =>
+      tenant !== undefined && generation === (generations.get(node) ?? 0) ? { node, tenant } : [],
+    );
+  }
+
   /** Whether a certificate of the node is on record. */
   async hasIssued(node: string): Promise<boolean> {
     const items = await readKeys(this.#store, [issuedPrefix + node, forgottenPrefix + node]);
@@ -288,7 +313,7 @@ export class CertificateIssuer {
     return retry(contention(action), async () => {
       const [now, decided] = await Promise.all([this.authorities.now(), decide()]);
       if (decided === again) return again;
-      const { generation, keys, tokenId, token } = decided;
+      const { generation, keys, tokenId, token, tenant } = decided;
       const nowMs = this.#clock.wallMs();
       const { nodeCertificateMs } = this.#limits;
       const record: IssuedRecord = {
@@ -298,13 +323,14 @@ export class CertificateIssuer {
         by: fingerprintOf(now.state.certificate),
         believes: trustedAuthorities(now.state).map(fingerprintOf),
         ...(tokenId !== undefined && { tokenId }),
+        ...(tenant !== undefined && { tenant }),
       };
       const compare = [...decided.compare, { key: authorityKey, modRevision: now.modRevision }];
       const writes = [...decided.writes, putRecord(issuedPrefix + node, record)];
       const succeeded = token
         ? await this.#uses.spend({ node, token, compare, writes })
         : (await this.#store.txn({ compare, success: writes })).succeeded;
-      return succeeded ? this.#sign(now, node, generation, request, nowMs) : again;
+      return succeeded ? this.#sign(now, node, generation, request, nowMs, tenant) : again;
     });
   }
 
@@ -314,9 +340,10 @@ export class CertificateIssuer {
     generation: number,
     request: string,
     nowMs: number,
+    tenant?: string,
   ): Promise<IssuedCertificate> {
     const kind = linkOfHolder(name) === undefined ? "node" : "link";
-    const identity = { kind, fabric: state.fabric, name, generation } as const;
+    const identity = { kind, fabric: state.fabric, name, generation, ...(tenant && { tenant }) } as const;
     const leaf = await authority.issue(request, identity, this.#limits.nodeCertificateMs, nowMs);
     return withTrust(leaf, state, nowMs);
   }

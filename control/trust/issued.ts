@@ -2,12 +2,13 @@
  * The servers' record of a node's last certificate. It is sufficient to recognize the node after the certificate has
  * expired, and to track a rotation.
  */
+import { boundTo } from "./join-token.ts";
 
 export interface IssuedRecord {
   readonly generation: number;
   /**
    * Fingerprints of the certificate's key and of the key used to renew it. If the node crashes during a renewal, it may
-   * have either.
+   * have either. See `boundTo`.
    */
   readonly keys: readonly string[];
   readonly untilMs: number;
@@ -17,6 +18,8 @@ export interface IssuedRecord {
   readonly believes: readonly string[];
   /** The join token that it was issued for; absent after a renewal. */
   readonly tokenId?: string;
+  /** The tenant to which the node belongs. */
+  readonly tenant?: string;
 }
 
 /** Reason for refusing a new certificate to a node with `key`; "unknown" reveals nothing to an attacker who guesses. */
@@ -28,6 +31,6 @@ export function checkReturn(
   generation: number,
   key: string,
 ): ReturnRefusal | undefined {
-  if (!record?.keys.includes(key)) return "unknown";
+  if (!record?.keys.includes(boundTo(record.tenant, key))) return "unknown";
   return record.generation === generation ? undefined : "revoked";
 }

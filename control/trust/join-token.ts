@@ -63,12 +63,20 @@ export function parseServerToken(text: string): JoinToken {
   );
 }
 
-export function hashSecret(secret: string): string {
-  return createHash("sha256").update(secret).digest("base64url");
+/**
+ * Returns the stored form of a digest that admits a tenant's node: that of a token's secret, or of the node's key. It equals
+ * no digest that a server before 0.9.0 computes, so such a server cannot admit the node as an ordinary one.
+ */
+export function boundTo(tenant: string | undefined, digest: string): string {
+  return tenant === undefined ? digest : `${tenant}:${digest}`;
 }
 
-export function isSecret(secret: string, hash: string): boolean {
-  const a = Buffer.from(hashSecret(secret));
+export function hashSecret(secret: string, tenant?: string): string {
+  return boundTo(tenant, createHash("sha256").update(secret).digest("base64url"));
+}
+
+export function isSecret(secret: string, hash: string, tenant?: string): boolean {
+  const a = Buffer.from(hashSecret(secret, tenant));
   const b = Buffer.from(hash);
   return a.length === b.length && timingSafeEqual(a, b);
 }

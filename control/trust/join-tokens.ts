@@ -17,7 +17,7 @@ import type { TrustLimits } from "./limits.ts";
 
 export interface TokenRecord {
   readonly id: string;
-  /** SHA-256 of the secret, base64url. */
+  /** See `hashSecret`. */
   readonly hash: string;
   /** The only node that may use the token. */
   readonly node?: string;
@@ -25,6 +25,8 @@ export interface TokenRecord {
   readonly readmits?: boolean;
   /** Admits nodes that are expected to vanish (ephemeral-nodes.ts). */
   readonly ephemeral?: boolean;
+  /** The tenant to which its nodes belong. */
+  readonly tenant?: string;
   /** Absent in the token of a node. */
   readonly role?: "server";
   /** Hashes of the claims of the servers that have used the token (server-tokens.ts). */
@@ -42,6 +44,7 @@ export interface TokenSpec {
   /** For a store that was restored from an older copy, which has outdated node keys. */
   readonly readmits?: boolean;
   readonly ephemeral?: boolean;
+  readonly tenant?: string;
   /** Default 1; for an ephemeral token, the maximum. */
   readonly uses?: number;
   /** Default 1 h; for an ephemeral token, a year. */
@@ -79,7 +82,7 @@ export class JoinTokens {
     spec: TokenSpec,
     fingerprint: string,
   ): Promise<{ readonly text: string; readonly record: TokenRecord }> {
-    const { role, node, readmits = false, ephemeral = false } = spec;
+    const { role, node, tenant, readmits = false, ephemeral = false } = spec;
     const { tokensMax, tokenUsesMax, tokenTtlMaxMs, ephemeralUsesMax, ephemeralTtlMaxMs } = this.#limits;
     if (ephemeral && (role || node !== undefined || readmits))
       throw new FabricError(
@@ -109,7 +112,8 @@ export class JoinTokens {
     const createdAtMs = this.#clock.wallMs();
     const record: TokenRecord = {
       id: token.id,
-      hash: hashSecret(token.secret),
+      hash: hashSecret(token.secret, tenant),
+      ...(tenant !== undefined && { tenant }),
       ...(node !== undefined && { node }),
       ...(readmits && { readmits }),
       ...(ephemeral && { ephemeral, uses }),

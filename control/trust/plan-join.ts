@@ -13,7 +13,7 @@ import {
   type Store,
   type StoreItem,
 } from "../../store/index.ts";
-import { admit, type Join, type JoinRecords } from "./admission.ts";
+import { admit, type Join, type JoinRecords, ownerOfName } from "./admission.ts";
 import {
   type EphemeralNodes,
   type EphemeralRecord,
@@ -21,10 +21,12 @@ import {
   restoreGeneration,
 } from "./ephemeral-nodes.ts";
 import type { IssuedRecord } from "./issued.ts";
+import { boundTo } from "./join-token.ts";
 import type { TokenRecord } from "./join-tokens.ts";
 import {
   ephemeralNodesPrefix,
   ephemeralTokensPrefix,
+  forgottenPrefix,
   generationsPrefix,
   issuedPrefix,
   membersPrefix,
@@ -40,6 +42,7 @@ export interface Preconditions {
   readonly compare: readonly Compare[];
   readonly writes: readonly Operation[];
   readonly tokenId?: string;
+  readonly tenant?: string | undefined;
   /** The token of which the certificate spends a use. */
   readonly token?: StoreItem | undefined;
 }
@@ -65,9 +68,10 @@ export async function planJoin(
     nodeKey(node),
     liveKey(node),
     relayListKey,
+    forgottenPrefix + node,
     ...(earlier ? [revokedMachineKey(tokenId, earlier.generation)] : []),
   ]);
-  const [generation, issued, mark, token, known, live, relays, revoked] = items;
+  const [generation, issued, mark, token, known, live, relays, forgotten, revoked] = items;
   const records: JoinRecords = {
     token: token && parseRecord<TokenRecord>(token),
     known: known && parseRecord<NodeRecord>(known),
@@ -94,11 +98,25 @@ export async function planJoin(
       compare,
       writes: [],
       tokenId,
+      tenant: records.issued?.tenant,
     };
-  const kind = changeOfKind(join, records, nowMs);
+  const tenant = records.token?.tenant ?? ownerOfName(records);
+  // The certificate of a forgotten node stays valid, and must not act under the name of another owner.
+  const changesOwner = !issued && forgotten && parseRecord<IssuedRecord>(forgotten).tenant !== tenant;
+  const next = records.generation + (changesOwner ? 1 : 0);
+  const kind = changeOfKind(join, { ...records, generation: next }, nowMs);
+  const revocation = changesOwner && !join.isEphemeral ? [putRecord(generationsPrefix + node, next)] : [];
   // The record of the cluster member with this name is deleted, because the token may be used by another machine.
-  const writes = [...kind.writes, { op: "delete", key: membersPrefix + node } as const];
-  return { generation: kind.generation, keys: [key], compare, writes, tokenId, token };
+  const writes = [...kind.writes, ...revocation, { op: "delete", key: membersPrefix + node } as const];
+  return {
+    generation: kind.generation,
+    keys: [boundTo(tenant, key)],
+    compare,
+    writes,
+    tokenId,
+    token,
+    tenant,
+  };
 }
 
 /** The last token of a node decides whether it is ephemeral. A mark that exists here is that of the joining machine. */

@@ -29,6 +29,18 @@ export function nameKnown(node: string, why: string): FabricError {
   return refused(node, why, `choose another name with --node, or take this one with a token from ${token}`);
 }
 
+/** Names no owner. The name of an ephemeral node becomes free by itself, so the agent then retries. */
+export function nameOfOthers(node: string, isEphemeral: boolean): FabricError {
+  return new FabricError(
+    isEphemeral ? "CONTROL_NODE_NAME_TAKEN" : "CONTROL_TOKEN_REFUSED",
+    `admit node "${node}": a node of another owner has this name`,
+    {
+      fix: `choose another name with --node, or let the operator free it with \`heddle node forget ${shellWord(node)}\``,
+      details: { node },
+    },
+  );
+}
+
 export function nameInUse(node: string): FabricError {
   return new FabricError(
     "CONTROL_NODE_NAME_TAKEN",

@@ -26,7 +26,12 @@ import {
   trustLimits,
   waitedFor,
 } from "../../control/index.ts";
-import { fabricNodeName, type RegistryReads, type RegistryWriter } from "../../registry/index.ts";
+import {
+  fabricNodeName,
+  knownTenant,
+  type RegistryReads,
+  type RegistryWriter,
+} from "../../registry/index.ts";
 
 export function authorityBackend(issuer: CertificateIssuer): AuthorityBackend {
   return {
@@ -45,7 +50,7 @@ export function authorityBackend(issuer: CertificateIssuer): AuthorityBackend {
 
 export interface TrustBackendOptions {
   readonly issuer: CertificateIssuer;
-  readonly registry: Pick<RegistryReads, "node" | "nodes" | "servers">;
+  readonly registry: Pick<RegistryReads, "node" | "nodes" | "servers" | "acl" | "barrier">;
   readonly writer: Pick<RegistryWriter, "relayList" | "setRelayList" | "markRevoked">;
   /** Returns the servers, including the missing ones. */
   readonly servers: () => readonly { readonly id: string; readonly name: string }[];
@@ -62,6 +67,7 @@ export function trustBackend(options: TrustBackendOptions): TrustBackend {
   return {
     backup,
     async createToken({ datacenter, ...spec }) {
+      if (spec.tenant !== undefined) await assertForTenant(registry, spec.tenant, spec.role ?? datacenter);
       if (spec.ephemeral)
         assertOffered(
           "create an ephemeral token",
@@ -134,6 +140,22 @@ export function trustBackend(options: TrustBackendOptions): TrustBackend {
   };
 }
 
+/** @throws CONTROL_TOKEN_INVALID, TENANT_NOT_FOUND, CONTROL_CAPABILITY_MISSING */
+async function assertForTenant(
+  registry: TrustBackendOptions["registry"],
+  tenant: string,
+  otherRole: string | undefined,
+): Promise<void> {
+  const action = "create a token for a tenant";
+  if (otherRole !== undefined)
+    throw new FabricError("CONTROL_TOKEN_INVALID", `${action}: servers and links belong to no tenant`, {
+      fix: "omit --role and --datacenter, or --tenant",
+    });
+  await registry.barrier();
+  knownTenant(action, tenant, registry.acl.tenants);
+  assertOffered(action, { hasTenants: true }, membersOf([], registry.servers()));
+}
+
 function isServer(name: string, isOnly: boolean): FabricError {
   return new FabricError(
     "DAEMON_NODE_IS_SERVER",
@@ -149,6 +171,11 @@ function isServer(name: string, isOnly: boolean): FabricError {
 /** The node need not have joined yet. @throws CONTROL_INVALID_NODE */
 function relayName(registry: TrustBackendOptions["registry"], nameOrId: string): string {
   const name = fabricNodeName(registry, nameOrId);
+  if (registry.node(name)?.fabric?.tenant)
+    throw new FabricError(
+      "CONTROL_INVALID_NODE",
+      `allow relay "${name}": it belongs to a tenant, which could read the traffic of others; choose a node of the operator`,
+    );
   if (name.split(".").every(isHostLabel)) return name;
   throw new FabricError(
     "CONTROL_INVALID_NODE",

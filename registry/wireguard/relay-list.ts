@@ -1,5 +1,5 @@
 /**
- * The nodes that may be relays. Without a stored list, every node may that is not ephemeral. Pure.
+ * The nodes that may be relays. Without a stored list, every node may that is neither ephemeral nor a tenant's. Pure.
  *
  * Agents of all releases take the role from the node's record, so servers apply the list when they write that record.
  */
@@ -32,7 +32,8 @@ export function offersRelay({ fabric }: NodeRecord): boolean {
 export function withRelayRole(node: NodeRecord, list: RelayList): NodeRecord {
   const { fabric } = node;
   if (!fabric?.wireguard || !offersRelay(node)) return node;
-  const isRelay = !fabric.isEphemeral && (list?.includes(canonicalNodeName(node.name)) ?? true);
+  const isRelay =
+    !fabric.isEphemeral && !fabric.tenant && (list?.includes(canonicalNodeName(node.name)) ?? true);
   const { isRelayRefused: _previous, ...identity } = fabric.wireguard;
   const wireguard = { ...identity, isRelay, ...(!isRelay && { isRelayRefused: true as const }) };
   return { ...node, fabric: { ...fabric, wireguard } };

@@ -216,9 +216,9 @@ export function serveRenewal(
   const failed = (error: unknown) => log({ kind: "enrollFailed", error });
   const renew = unary(async ({ node, request }: RenewRequest, { caller: { certified } }) => {
     if (certified?.identity.kind !== "node") throw withoutCertificate(node);
-    const { name, generation } = certified.identity;
+    const { name, generation, tenant } = certified.identity;
     assertOwnName(registry, name);
-    const issued = await trust.renew(name, generation, request, certified.fingerprint());
+    const issued = await trust.renew(name, generation, request, certified.fingerprint(), tenant);
     return create(CertificateReplySchema, issued);
   }, failed);
   const serving = unary(async ({ node, request }: RenewRequest, { caller: { certified } }) => {

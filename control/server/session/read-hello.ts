@@ -13,7 +13,7 @@ import { protocolVersion } from "../../control-service.ts";
 import type { Certified } from "../../grpc/caller.ts";
 import type { Hello } from "../../proto/gen/fabric_pb.ts";
 import { releaseOfHello } from "../../release/peer-release.ts";
-import { isEphemeralIdentity } from "../../trust/peer-identity.ts";
+import { isEphemeralIdentity, tenantOfIdentity } from "../../trust/peer-identity.ts";
 import { readWireguard } from "./read-wireguard.ts";
 
 const uuid = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
@@ -28,6 +28,7 @@ const capabilityName = /^[a-z0-9-]{1,32}$/;
 export interface HelloNode extends AgentIdentity {
   readonly release: Release;
   readonly isEphemeral?: true;
+  readonly tenant?: string;
 }
 
 /** @throws CONTROL_PROTOCOL, CONTROL_INVALID_NODE */
@@ -55,17 +56,13 @@ export function readHello(hello: Hello, certified?: Certified): HelloNode {
   if (hello.underlay.length < 1 || hello.underlay.length > 2)
     refuse(name, "it must have one or two underlay addresses");
   const isEphemeral = isEphemeralIdentity(certified?.identity);
-  if (isEphemeral && !hello.capabilities.includes("ephemeral-nodes"))
-    throw new FabricError(
-      "CONTROL_PROTOCOL",
-      `join node "${name}": its release does not know ephemeral nodes`,
-      {
-        fix: "upgrade its agent",
-      },
-    );
+  if (isEphemeral && !hello.capabilities.includes("ephemeral-nodes")) throw tooOld(name, "ephemeral nodes");
+  const tenant = tenantOfIdentity(certified?.identity);
+  if (tenant && !hello.capabilities.includes("tenants")) throw tooOld(name, "tenants");
   try {
     return {
       ...(isEphemeral && { isEphemeral }),
+      ...(tenant && { tenant }),
       name,
       id: hello.id.toLowerCase(),
       version: hello.version,
@@ -114,6 +111,7 @@ export function nodeRecordOf(agent: HelloNode, datacenter: string, epoch: number
     epoch,
     ...(wireguard && { wireguard }),
     ...(agent.isEphemeral && { isEphemeral: agent.isEphemeral }),
+    ...(agent.tenant && { tenant: agent.tenant }),
   };
   return { name, id, address, datacenter, meta, taggedAddresses, fabric };
 }
@@ -141,6 +139,12 @@ function readTexts(node: string, texts: Record<string, string>): Record<string, 
       refuse(node, `meta "${key.slice(0, 60)}" is too long`);
   }
   return Object.fromEntries(entries);
+}
+
+function tooOld(name: string, feature: string): FabricError {
+  return new FabricError("CONTROL_PROTOCOL", `join node "${name}": its release does not know ${feature}`, {
+    fix: "upgrade its agent",
+  });
 }
 
 function refuse(name: string, reason: string): never {

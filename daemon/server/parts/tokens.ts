@@ -28,7 +28,7 @@ export const tokensPart = serverPart({
 
 /** A token with a short lifetime or few uses was meant to end, and is no problem. */
 export function tokenProblems(token: TokenRecord, nowMs: number): Problem[] {
-  const { id, createdAtMs, expiresAtMs, usesLeft, uses = 0 } = token;
+  const { id, createdAtMs, expiresAtMs, usesLeft, uses = 0, tenant } = token;
   const { templateTokenMinMs, templateTokenUsesMin } = fabricStatusLimits;
   if (expiresAtMs - createdAtMs < templateTokenMinMs) return [];
   const isNearlyUsed = uses >= templateTokenUsesMin && usesLeft <= uses / 6;
@@ -42,7 +42,7 @@ export function tokenProblems(token: TokenRecord, nowMs: number): Problem[] {
       code: "join-token-expiring",
       subject: id,
       summary: `the token ${id} of ephemeral nodes ${end}`,
-      fix: `${condition}put a token from \`heddle token create --ephemeral\` into the machine template, then run \`heddle token rm ${shellWord(id)}\``,
+      fix: `${condition}put a token from \`heddle token create --ephemeral${tenant ? ` --tenant ${tenant}` : ""}\` into the machine template, then run \`heddle token rm ${shellWord(id)}\``,
     },
   ];
 }

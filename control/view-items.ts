@@ -93,6 +93,7 @@ export interface NodeListItem {
   readonly up: boolean;
   /** Servers of release 0.3.0 and earlier never send it. */
   readonly inMaintenance?: true;
+  readonly tenant?: string;
   readonly addresses: readonly Ip[];
 }
 

@@ -81,4 +81,5 @@ export {
   tenantOfKey,
   tenantOfName,
   tenantOfNetwork,
+  tenantOfNetworkName,
 } from "./tenant.ts";

@@ -21,6 +21,11 @@ export function tenantOfName(name: string, tenants: TenantNames): string | undef
   return among(tenants, name.slice(0, Math.max(0, name.indexOf("-"))).toLowerCase());
 }
 
+/** Returns the tenant whose networks can have this name. Only the label tells whether the network is the tenant's. */
+export function tenantOfNetworkName(network: string, tenants: TenantNames): string | undefined {
+  return tenantOfName(`${network}-`, tenants);
+}
+
 export function tenantOfKey(key: string, tenants: TenantNames): string | undefined {
   return among(tenants, key.slice(0, Math.max(0, key.indexOf("/"))));
 }

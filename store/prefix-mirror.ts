@@ -16,7 +16,7 @@ export class PrefixMirror {
   #records = new Map<string, string>();
   #revision = 0;
 
-  /** Loads the records, then follows them until `close`. `onEvents` runs after each batch of the watch. @throws STORE_UNAVAILABLE */
+  /** Loads the records, then follows them until `close`. `onEvents` runs after each batch of the watch, and after each later load. @throws STORE_UNAVAILABLE */
   static async open(
     store: Store,
     prefix: string,
@@ -25,12 +25,12 @@ export class PrefixMirror {
   ): Promise<PrefixMirror> {
     const mirror = new PrefixMirror(store, prefix);
     const { signal } = mirror.#ending;
-    const load = () => mirror.#load();
+    const load = () => mirror.#load().finally(onEvents);
     const apply = (batch: WatchBatch) => {
       mirror.#apply(batch);
       if (batch.events.length > 0) onEvents?.();
     };
-    void follow(store, { prefix, clock, signal, load, apply, resumes: true }, await load());
+    void follow(store, { prefix, clock, signal, load, apply, resumes: true }, await mirror.#load());
     return mirror;
   }
 

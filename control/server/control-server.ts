@@ -42,6 +42,7 @@ import { keepReturningNodes } from "./session/returning-nodes.ts";
 import { Session, type SessionContext, type SessionStream } from "./session/session.ts";
 import type { ReceivedReport, SessionEvent } from "./session/session-events.ts";
 import { SessionTable } from "./session/session-table.ts";
+import type { TenantNodes } from "./tenants/tenant-nodes.ts";
 import { catalogViewSources } from "./views/catalog-view-sources.ts";
 import { fabricViewSource } from "./views/fabric-view-source.ts";
 import { keyViewSource } from "./views/key-view-source.ts";
@@ -109,6 +110,7 @@ export class ControlServer {
   readonly #secure: SecureListener[] = [];
   readonly #ending = new AbortController();
   readonly #reports: ReportSender;
+  #tenantNodes: Promise<TenantNodes> | undefined;
 
   constructor(options: ControlServerOptions) {
     const limits = { ...controlServerLimits, ...options.limits };
@@ -149,6 +151,7 @@ export class ControlServer {
       http,
       ask: (target, json, caller) =>
         caller.startsWith(serverCallerPrefix) ? this.askNode(target, json) : this.askAnyNode(target, json),
+      tenantOfNode: (node) => registry.node(node)?.fabric?.tenant,
       datacenter: registry.datacenter,
       calls: new CallCount(limits),
       log: (method, error) => log({ kind: "callFailed", method, error }),
@@ -261,6 +264,7 @@ export class ControlServer {
     this.#ending.abort();
     this.#admission.close();
     for (const session of [...this.#streams]) session.end(stopping());
+    (await this.#tenantNodes?.catch(() => undefined))?.close();
     this.#hub.close();
     for (const listener of this.#secure) await listener.close();
     await Promise.all([
@@ -295,6 +299,7 @@ export class ControlServer {
       random,
       log,
       hub: this.#hub,
+      confinementOf: async (tenant) => (await this.#openTenantNodes()).confinementOf(tenant),
       table: this.#table,
       deadlines: this.#deadlines,
       joins: new JoinQueue(this.#limits.joinsMax),
@@ -307,6 +312,19 @@ export class ControlServer {
       },
       gone: (session) => this.#streams.delete(session),
     };
+  }
+
+  #openTenantNodes(): Promise<TenantNodes> {
+    const { registry, store, clock } = this.#options;
+    this.#tenantNodes ??= import("./tenants/tenant-nodes.ts")
+      .then((loaded) =>
+        loaded.TenantNodes.open({ hub: this.#hub, registry, store, clock, limits: this.#limits }),
+      )
+      .catch((error: unknown) => {
+        this.#tenantNodes = undefined;
+        throw error;
+      });
+    return this.#tenantNodes;
   }
 
   #accept(stream: SessionStream): void {

@@ -73,12 +73,24 @@ export function guardedPools(pools: PoolAuthority, registry: RegistryReads): Poo
       `claim addresses of network "${network}": ${describeShortfall(shortfall)}; upgrade its agent`,
     );
   };
+  /** The node of a tenant gets addresses only in that tenant's networks. */
+  const assertOwns = async (name: string, tenant: string | undefined, network: string) => {
+    if (tenant === undefined) return;
+    if (tenantOfNetwork((await pools.networks()).find((each) => each.name === network)) === tenant) return;
+    throw new FabricError(
+      "IPAM_REQUEST_INVALID",
+      `claim addresses of network "${network}": node ${name} belongs to tenant ${tenant}, and the network does not`,
+      { fix: `use a network that \`heddle tenant show ${tenant}\` lists, or another node` },
+    );
+  };
   return {
-    async claimBlock(node, epoch, request) {
+    async claimBlock(node, epoch, request, tenant) {
+      await assertOwns(node, tenant, request.network);
       await assertCarries(node, request.network);
       return pools.claimBlock(node, epoch, request);
     },
-    async claimStatic(node, epoch, request) {
+    async claimStatic(node, epoch, request, tenant) {
+      await assertOwns(node, tenant, request.network);
       await assertCarries(node, request.network);
       return pools.claimStatic(node, epoch, request);
     },

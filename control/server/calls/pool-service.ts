@@ -17,9 +17,15 @@ export interface PoolService {
   renewNode(node: string, epoch: number): Promise<NodeLease>;
   /** @throws IPAM_STALE_EPOCH */
   confirmNodeLease(node: string, epoch: number): Promise<void>;
-  claimBlock(node: string, epoch: number, request: ClaimBlockRequest): Promise<BlockClaim>;
+  /** `tenant` is that of the node's certificate, here and in `claimStatic`. */
+  claimBlock(node: string, epoch: number, request: ClaimBlockRequest, tenant?: string): Promise<BlockClaim>;
   releaseBlock(claim: BlockClaim): Promise<void>;
-  claimStatic(node: string, epoch: number, request: ClaimStaticRequest): Promise<StaticClaim>;
+  claimStatic(
+    node: string,
+    epoch: number,
+    request: ClaimStaticRequest,
+    tenant?: string,
+  ): Promise<StaticClaim>;
   releaseStatic(claim: StaticClaim): Promise<void>;
   relinquish(node: string, epoch: number): Promise<void>;
   /** Records a node's inventory while the address plan is recovered. @throws IPAM_RECOVERY_STATE, IPAM_REQUEST_INVALID */

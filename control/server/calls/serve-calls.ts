@@ -3,6 +3,7 @@ import { controlService, type UnaryInput, type UnaryName, type UnaryOutput } fro
 import type { GrpcServer } from "../../grpc/grpc-server.ts";
 import type { ServedMethod } from "../../grpc/server-call.ts";
 import { unary } from "../../grpc/unary.ts";
+import { tenantOfIdentity } from "../../trust/peer-identity.ts";
 import { HttpBatchService } from "./http-batches.ts";
 import { serveHttpStream } from "./http-stream.ts";
 import { type UnaryContext, unaryCalls } from "./unary-calls.ts";
@@ -18,7 +19,8 @@ export function serveCalls(grpc: GrpcServer, context: CallsContext): void {
   const serve = <Name extends UnaryName>(name: Name) => {
     const method = controlService[name] as ServedMethod<UnaryInput<Name>, UnaryOutput<Name>>;
     const answer = unary(
-      (request: UnaryInput<Name>, { signal }) => works[name](request, signal),
+      (request: UnaryInput<Name>, { signal, caller }) =>
+        works[name](request, signal, tenantOfIdentity(caller.certified?.identity)),
       (error) => {
         // Failures of `askNode` are not logged: the asking node reports them itself, and may repeat its question every
         // second.

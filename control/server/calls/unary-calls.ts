@@ -33,6 +33,7 @@ export interface UnaryContext {
   readonly http: HttpHandler;
   /** Passes a question to the agent of a node. @throws CONTROL_NODE_UNREACHED, CONTROL_LIMIT, CONTROL_TIMEOUT */
   readonly ask: (target: string, json: string, caller: string) => Promise<string>;
+  readonly tenantOfNode: (node: string) => string | undefined;
   readonly datacenter: string;
   readonly calls: CallCount;
 }
@@ -40,35 +41,49 @@ export interface UnaryContext {
 type Work<Name extends UnaryName> = (
   request: UnaryInput<Name>,
   signal: AbortSignal,
+  /** The tenant in the caller's certificate. */
+  tenant?: string,
 ) => Promise<UnaryOutput<Name>>;
 
 export type UnaryCalls = { readonly [Name in UnaryName]: Work<Name> };
 
-export function unaryCalls({ pools, leave, http, ask, datacenter, calls }: UnaryContext): UnaryCalls {
+export function unaryCalls({
+  pools,
+  leave,
+  http,
+  ask,
+  tenantOfNode,
+  datacenter,
+  calls,
+}: UnaryContext): UnaryCalls {
   const counted =
     <Name extends UnaryName>(work: Work<Name>): Work<Name> =>
-    async (request, signal) => {
+    async (request, signal, tenant) => {
       calls.enter(request.node);
       try {
-        return await work(request, signal);
+        return await work(request, signal, tenant);
       } finally {
         calls.leave(request.node);
       }
     };
   return {
-    claimBlock: counted<"claimBlock">(async ({ node, epoch, network, pool, held, within }) => {
-      const request = {
-        network,
-        pool: parseCidr(pool),
-        held: held.map((text) => parseCidr(text)),
-        ...(within !== "" && { within: parseCidr(within) }),
-      };
-      return claimReply(await pools.claimBlock(node, Number(epoch), request));
-    }),
-    claimStatic: counted<"claimStatic">(async ({ node, epoch, network, ip, containerId, ifname }) => {
-      const request = { network, ip: parseIp(ip), owner: { containerId, ifname } };
-      return claimReply(await pools.claimStatic(node, Number(epoch), request));
-    }),
+    claimBlock: counted<"claimBlock">(
+      async ({ node, epoch, network, pool, held, within }, _signal, tenant) => {
+        const request = {
+          network,
+          pool: parseCidr(pool),
+          held: held.map((text) => parseCidr(text)),
+          ...(within !== "" && { within: parseCidr(within) }),
+        };
+        return claimReply(await pools.claimBlock(node, Number(epoch), request, tenant));
+      },
+    ),
+    claimStatic: counted<"claimStatic">(
+      async ({ node, epoch, network, ip, containerId, ifname }, _signal, tenant) => {
+        const request = { network, ip: parseIp(ip), owner: { containerId, ifname } };
+        return claimReply(await pools.claimStatic(node, Number(epoch), request, tenant));
+      },
+    ),
     releaseBlock: counted<"releaseBlock">(async (request) => {
       const claim = readClaim<BlockClaim>(request, ["cidr"]);
       await pools.releaseBlock({ ...claim, cidr: parseCidr(claim.cidr) satisfies Cidr });
@@ -89,15 +104,16 @@ export function unaryCalls({ pools, leave, http, ask, datacenter, calls }: Unary
       await leave(node, Number(epoch));
       return create(ReleaseReplySchema);
     }),
-    restate: counted<"restate">(async ({ node, hello, statement }) => {
-      const agent = readHello(hello ?? create(HelloSchema));
+    restate: counted<"restate">(async ({ node, hello, statement }, _signal, tenant) => {
+      const agent = { ...readHello(hello ?? create(HelloSchema)), ...(tenant && { tenant }) };
       if (agent.name !== node) throw foreignInventory(node);
       await pools.restate(node, statement, nodeRecordOf(agent, datacenter, Number(hello?.epoch ?? 0)));
       return create(ReleaseReplySchema);
     }),
-    askNode: counted<"askNode">(async ({ node, target, json }) =>
-      create(AskNodeReplySchema, { json: await ask(target, json, node) }),
-    ),
+    askNode: counted<"askNode">(async ({ node, target, json }, _signal, tenant) => {
+      if (tenant !== undefined && tenantOfNode(target) !== tenant) throw outsideOfTenant(target, tenant);
+      return create(AskNodeReplySchema, { json: await ask(target, json, node) });
+    }),
     http: counted<"http">(async ({ node, method, target, headers, body }, signal) => {
       const request = { node, method, target, headers: fromFields(headers, requestHeaders), body, signal };
       const response = await http({ ...request, takesStream: false });
@@ -108,6 +124,16 @@ export function unaryCalls({ pools, leave, http, ask, datacenter, calls }: Unary
       });
     }),
   };
+}
+
+/** The same for a node that does not exist. */
+function outsideOfTenant(target: string, tenant: string): FabricError {
+  const node = target.slice(0, 80);
+  return new FabricError(
+    "CONTROL_NODE_UNREACHED",
+    `ask node "${node}": a machine of tenant ${tenant} asks only that tenant's machines`,
+    { fix: "run the command on a node of the operator", details: { node, reason: "tenant" } },
+  );
 }
 
 function foreignInventory(node: string): FabricError {

@@ -29,6 +29,8 @@ export interface RegistrationTarget {
   readonly writer: RegistryWrites;
   readonly node: string;
   readonly epoch: number;
+  /** Set for the node of a tenant: leaves out the records of others. */
+  readonly admit?: ((sync: NodeSync) => NodeSync) | undefined;
 }
 
 /** Never rejects: errors are part of the result. */
@@ -75,7 +77,7 @@ async function write(
     removedServices: set.removedServices,
     removedChecks: set.removedChecks,
   };
-  const { revision } = await target.writer.syncNode(target.node, target.epoch, sync);
+  const { revision } = await target.writer.syncNode(target.node, target.epoch, target.admit?.(sync) ?? sync);
   return { revision };
 }
 

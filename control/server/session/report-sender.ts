@@ -11,6 +11,8 @@ import { frameOf } from "./send-queue.ts";
 export type ReportOrder = "at once" | "with the next heartbeat";
 
 export interface ReportReceiver {
+  /** True for the node of a tenant. */
+  readonly isConfined?: boolean;
   report(frame: Uint8Array, order: ReportOrder): void;
 }
 
@@ -18,7 +20,7 @@ export const reportsAtOnceMax = 64;
 
 export class ReportSender {
   readonly #receivers: () => Iterable<ReportReceiver>;
-  #latest: { readonly json: string; readonly frame: Uint8Array } | undefined;
+  #latest: { readonly json: string; readonly frame: Uint8Array; confined?: Uint8Array } | undefined;
 
   constructor(receivers: () => Iterable<ReportReceiver>) {
     this.#receivers = receivers;
@@ -27,15 +29,25 @@ export class ReportSender {
   /** Does nothing if the report is unchanged. */
   update(json: string): void {
     if (json === this.#latest?.json) return;
-    const frame = frameOf({ case: "report", value: create(ReportSchema, { json }) });
-    this.#latest = { json, frame };
+    this.#latest = { json, frame: frameOfReport(json) };
     let count = 0;
     for (const receiver of this.#receivers())
-      receiver.report(frame, count++ < reportsAtOnceMax ? "at once" : "with the next heartbeat");
+      this.sendTo(receiver, count++ < reportsAtOnceMax ? "at once" : "with the next heartbeat");
   }
 
-  /** Sends the latest report at once, for an agent that has joined. */
-  sendTo(receiver: ReportReceiver): void {
-    if (this.#latest) receiver.report(this.#latest.frame, "at once");
+  /** Sends the latest report, as for an agent that has joined. */
+  sendTo(receiver: ReportReceiver, order: ReportOrder = "at once"): void {
+    const latest = this.#latest;
+    if (!latest) return;
+    // The problems of public addresses name the services of all tenants.
+    const confined = () =>
+      (latest.confined ??= frameOfReport(
+        JSON.stringify({ ...JSON.parse(latest.json), publicAddresses: undefined }),
+      ));
+    receiver.report(receiver.isConfined ? confined() : latest.frame, order);
   }
+}
+
+function frameOfReport(json: string): Uint8Array {
+  return frameOf({ case: "report", value: create(ReportSchema, { json }) });
 }

@@ -16,7 +16,7 @@ import {
 } from "../../../base/clock/index.ts";
 import { type FabricError, isFabricError } from "../../../base/errors/index.ts";
 import type { EmptyBlocksRequest } from "../../../ipam/index.ts";
-import type { RegistryReads, RegistryWrites } from "../../../registry/index.ts";
+import type { NodeSync, RegistryReads, RegistryWrites } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { AgentIdentity } from "../../agent-identity.ts";
 import type { MessageReader } from "../../grpc/message-stream.ts";
@@ -55,6 +55,14 @@ export type SessionStream = Pick<
   "caller" | "read" | "writeFrame" | "end" | "fail"
 >;
 
+/** The limits of the session of a tenant's node. */
+export interface Confinement {
+  /** Has only the items that the tenant may see. */
+  readonly hub: ViewHub;
+  /** Returns the registrations that the tenant may make. */
+  readonly admit: (sync: NodeSync) => NodeSync;
+}
+
 export interface SessionContext {
   readonly server: string;
   readonly version: string;
@@ -64,6 +72,7 @@ export interface SessionContext {
   readonly store: Store;
   readonly pulse?: Pulse | undefined;
   readonly hub: ViewHub;
+  readonly confinementOf: (tenant: string) => Promise<Confinement>;
   readonly table: SessionTable<Session>;
   readonly joins: JoinQueue;
   readonly clock: Clock;
@@ -92,7 +101,8 @@ export class Session implements Due, MessageReader<AgentMessage> {
   readonly #stream: SessionStream;
   readonly #context: SessionContext;
   readonly #sendQueue: SendQueue;
-  readonly #subscriptions: Subscriptions;
+  #subscriptions: Subscriptions;
+  #admit: Confinement["admit"] | undefined;
   #phase: Phase = { kind: "new" };
   /** V8 changes a number in place only in a field that never held `undefined`. */
   #contactAtMs = 0;
@@ -130,6 +140,10 @@ export class Session implements Due, MessageReader<AgentMessage> {
   /** Kernel id of the agent. */
   get kernel(): string | undefined {
     return this.#agent?.kernel;
+  }
+
+  get isConfined(): boolean {
+    return this.#admit !== undefined;
   }
 
   get views(): number {
@@ -284,6 +298,12 @@ export class Session implements Due, MessageReader<AgentMessage> {
     table.add(agent, this);
     this.#agent = agent;
     this.#answersQuestions = hello.answers;
+    if (agent.tenant !== undefined) {
+      const { hub, admit } = await this.#context.confinementOf(agent.tenant);
+      if (this.#isClosed()) return;
+      this.#subscriptions = new Subscriptions(hub, this.#sendQueue, clock, limits);
+      this.#admit = admit;
+    }
     const { storeId } = hello;
     const previousEpoch = storeId !== "" && hello.epoch > 0n ? Number(hello.epoch) : undefined;
     const [nodeLease, unconfirmed] = await Promise.all([
@@ -384,7 +404,10 @@ export class Session implements Due, MessageReader<AgentMessage> {
     this.#registrationsPending += 1;
     const { registry, writer } = this.#context;
     this.#registrations = this.#registrations.then(async () => {
-      const answer = await handleRegistrations({ registry, writer, node, epoch }, message);
+      const answer = await handleRegistrations(
+        { registry, writer, node, epoch, admit: this.#admit },
+        message,
+      );
       this.#registrationsPending -= 1;
       this.#expectsFullSync = !answer.inSync;
       const { sequence } = message;

@@ -7,8 +7,9 @@ import {
   NetworkPolicyWriter,
   Registry,
   RegistryWriter,
+  tenantsPrefix,
 } from "../../../registry/index.ts";
-import { MemoryStore } from "../../../store/index.ts";
+import { MemoryStore, putRecord } from "../../../store/index.ts";
 import { service } from "../../../test/control/fabric.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { nodeRecord } from "../../../test/fixtures/api.ts";
@@ -47,11 +48,19 @@ async function open() {
     policies,
     whenReported: () => whenGroupsReported(registry, clock),
     progress: () => JSON.parse(read().items.get(groupProgressKey) ?? "null"),
-    async join(name: string, offered: readonly string[] = capabilities) {
+    addTenant: async (name: string) =>
+      registry.applied((await store.txn({ success: [putRecord(tenantsPrefix + name, {})] })).revision),
+    async join(name: string, offered: readonly string[] = capabilities, tenant?: string) {
       const { fabric, ...node } = nodeRecord(name);
       await writer.upsertNode({
         ...node,
-        ...(fabric && { fabric: { ...fabric, release: { version: "0.5.0", capabilities: offered } } }),
+        ...(fabric && {
+          fabric: {
+            ...fabric,
+            ...(tenant && { tenant }),
+            release: { version: "0.5.0", capabilities: offered },
+          },
+        }),
       });
     },
     setLive: async (name: string) =>
@@ -115,4 +124,15 @@ test("whenGroupsReported() waits for the running agents, for a limited time", as
   await report("live", "web");
   await clock.advance(0);
   expect(resolved).toHaveBeenCalledTimes(2);
+});
+
+test("the node of a tenant is awaited only for the policies that it gets", async () => {
+  const { policies, progress, join, report, addTenant } = await open();
+  await addTenant("genomics");
+  await join("p1", capabilities, "physics");
+  const ofOthers = { ...admitting("db"), metadata: { name: "db", namespace: "genomics" } };
+  await policies.put([admitting("web"), ofOthers]);
+  expect(progress().awaited).toEqual(["p1"]);
+  await report("p1", "web");
+  expect(progress().awaited).toEqual([]);
 });

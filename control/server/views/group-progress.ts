@@ -8,7 +8,14 @@
  * Cost: one look at each node that has not reported yet, per refresh. A complete group follows only the policies.
  */
 import { type Clock, type Timer, waitAtMost } from "../../../base/clock/index.ts";
-import { groupIdsOf, groupsDigest, isOfCluster, type ListedPolicy, policyOf } from "../../../policy/index.ts";
+import {
+  groupIdsOf,
+  groupsDigest,
+  isOfCluster,
+  type ListedPolicy,
+  policyOf,
+  tenantOfNetworkName,
+} from "../../../policy/index.ts";
 import {
   evaluatedGroups,
   isInternal,
@@ -55,6 +62,7 @@ const instanceWithoutAddress = {
 
 interface Groups {
   readonly index: number;
+  readonly tenants: object;
   readonly ids: ReadonlySet<string>;
   readonly digest: string;
 }
@@ -88,9 +96,12 @@ export class GroupProgress {
         return { topics: [...topics, policiesTopic], items };
       }
       digests.add(digest);
-      missing = (missing ?? this.#registry.nodes().map(({ name }) => name)).filter(
-        (node) => this.#registry.node(node)?.fabric && !digests.has(reportOf(this.#registry, node)),
-      );
+      missing = (missing ?? this.#registry.nodes().map(({ name }) => name)).filter((node) => {
+        const fabric = this.#registry.node(node)?.fabric;
+        const known = storedGroups(this.#registry, fabric?.tenant);
+        if (!fabric || !known.ids.has(group)) return false;
+        return !digests.add(known.digest).has(reportOf(this.#registry, node));
+      });
       for (const old of digests)
         if (digests.size > (missing.length > 0 ? digestsMax : 0)) digests.delete(old);
       const awaited: readonly Topic[] = missing.length > 0 ? [reportsTopic, { kind: "nodes" }] : [];
@@ -131,16 +142,19 @@ export class GroupProgress {
  * command that waits for this returns when its rules have nothing left to wait for.
  */
 export async function whenGroupsReported(registry: RegistryReads, clock: Clock): Promise<void> {
-  const first = storedGroups(registry);
-  if (first.ids.size === 0) return;
+  if (storedGroups(registry).ids.size === 0) return;
+  const groupsOf = (node: string) => storedGroups(registry, registry.node(node)?.fabric?.tenant);
   let missing = registry
     .nodes()
     .map(({ name }) => name)
-    .filter((node) => reportsGroups(registry, node));
+    .filter((node) => reportsGroups(registry, node) && groupsOf(node).ids.size > 0);
+  const first = new Map(missing.map((node) => [node, groupsOf(node).digest]));
   const reported = Promise.withResolvers<void>();
   const check = () => {
-    const digests = [first.digest, storedGroups(registry).digest];
-    missing = missing.filter((node) => registry.isLive(node) && !digests.includes(reportOf(registry, node)));
+    missing = missing.filter(
+      (node) =>
+        registry.isLive(node) && ![first.get(node), groupsOf(node).digest].includes(reportOf(registry, node)),
+    );
     if (missing.length === 0) reported.resolve();
   };
   check();
@@ -150,22 +164,32 @@ export async function whenGroupsReported(registry: RegistryReads, clock: Clock):
   unsubscribe();
 }
 
-const knownGroups = new WeakMap<RegistryReads, Groups>();
+const knownGroups = new WeakMap<RegistryReads, Map<string | undefined, Groups>>();
 const knownIds = new WeakMap<ListedPolicy, readonly string[]>();
 
-function storedGroups(registry: RegistryReads): Groups {
+/** The node of a tenant does not get the policies of other tenants, and so reports fewer groups. */
+function storedGroups(registry: RegistryReads, tenant?: string): Groups {
   const index = registry.indexOf(policiesTopic);
-  const known = knownGroups.get(registry);
-  if (known?.index === index) return known;
+  const { tenants } = registry.acl;
+  const byTenant = knownGroups.get(registry) ?? new Map<string | undefined, Groups>();
+  const known = byTenant.get(tenant);
+  if (known?.index === index && known.tenants === tenants) return known;
+  const isKnown = ({ origin, metadata }: ListedPolicy) =>
+    !tenant ||
+    origin !== undefined ||
+    (tenantOfNetworkName(metadata.namespace ?? "", tenants) ?? tenant) === tenant;
   const ids = new Set(
-    registry.networkPolicies().flatMap((listed) => {
-      const own = knownIds.get(listed) ?? groupIdsOfListed(listed);
-      knownIds.set(listed, own);
-      return own;
-    }),
+    registry
+      .networkPolicies()
+      .filter(isKnown)
+      .flatMap((listed) => {
+        const own = knownIds.get(listed) ?? groupIdsOfListed(listed);
+        knownIds.set(listed, own);
+        return own;
+      }),
   );
-  const groups = { index, ids, digest: groupsDigest(ids) };
-  knownGroups.set(registry, groups);
+  const groups = { index, tenants, ids, digest: groupsDigest(ids) };
+  knownGroups.set(registry, byTenant.set(tenant, groups));
   return groups;
 }
 

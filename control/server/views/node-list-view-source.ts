@@ -49,6 +49,7 @@ function readNodes(registry: RegistryReads): ReadonlyMap<string, string> {
     const item: NodeListItem = {
       up: registry.isLive(name),
       ...(registry.checkOfNode(name, nodeMaintenanceCheck) && { inMaintenance: true }),
+      ...(fabric.tenant && { tenant: fabric.tenant }),
       addresses: [...new Set([address, ...fabric.underlay])],
     };
     items.set(name, JSON.stringify(item));

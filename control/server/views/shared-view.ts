@@ -33,6 +33,7 @@ export class SharedView implements ViewSink {
   readonly #limits: ControlServerLimits;
   readonly #items = new Map<string, string>();
   readonly #listeners = new Set<ViewListener>();
+  #copies: Set<ViewSink> | undefined;
   /** Listeners not yet notified of a change. */
   #round: IterableIterator<ViewListener> | undefined;
   #changedAgain = false;
@@ -66,6 +67,8 @@ export class SharedView implements ViewSink {
       this.#revision = revision;
       this.#cached = [];
     }
+    for (const copy of this.#copies ?? [])
+      copy.change(revision, new Map([...puts].filter(([key]) => changed.has(key))), deletes);
     if (changed.size === 0) return;
     for (const [key, json] of changed) this.#set(key, json);
     this.#change += 1;
@@ -86,6 +89,16 @@ export class SharedView implements ViewSink {
 
   removeListener(listener: ViewListener): void {
     this.#listeners.delete(listener);
+  }
+
+  /** Loads the content into the sink, also if it was added before, and then passes each change to it at once. */
+  addCopy(copy: ViewSink): void {
+    this.#copies = (this.#copies ?? new Set()).add(copy);
+    copy.load(this.#revision, this.#items);
+  }
+
+  removeCopy(copy: ViewSink): void {
+    this.#copies?.delete(copy);
   }
 
   /** Returns the change that matches the agent's content; undefined when it needs a snapshot. */

@@ -39,6 +39,10 @@ export class ViewHub {
     return this.#slots.size;
   }
 
+  get prefixes(): readonly string[] {
+    return this.#sources.map(({ prefix }) => prefix);
+  }
+
   /** Each acquire needs one release. @throws CONTROL_VIEW_UNKNOWN, CONTROL_LIMIT, errors of the source */
   async acquire(name: string): Promise<OpenView> {
     const slot = this.#slots.get(name) ?? this.#open(name);

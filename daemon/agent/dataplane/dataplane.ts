@@ -127,6 +127,7 @@ export class Dataplane {
     const nodeAddress = new NodeAddress({
       ipam,
       networks: () => position.view.networks.values(),
+      tenant: () => position.view.nodes.get(position.self.name)?.fabric?.tenant,
       clock,
       log,
     });

@@ -13,6 +13,7 @@ import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import { familiesOf, type LeaseOwner, type NetworkRecord, type NodeIpam } from "../../../ipam/index.ts";
 import { backendOf, vxlanDevice } from "../../../overlay/index.ts";
+import { tenantOfNetwork } from "../../../policy/index.ts";
 import type { Log } from "../../process/log.ts";
 
 /** No container has this id, because runtimes use neither slashes nor colons. */
@@ -29,6 +30,8 @@ const avoidMs = 300_000;
 export interface NodeAddressOptions {
   readonly ipam: Pick<NodeIpam, "allocate" | "release" | "leasesOf" | "fenceStatus" | "remains">;
   readonly networks: () => Iterable<NetworkRecord>;
+  /** Returns the tenant to which the node belongs. The servers give it no address in the networks of others. */
+  readonly tenant?: () => string | undefined;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -128,7 +131,9 @@ export class NodeAddress {
   #candidates(): readonly NetworkRecord[] {
     const nowMs = this.#options.clock.monotonicMs();
     const isAvoided = ({ name }: NetworkRecord) => (this.#avoided.get(name) ?? 0) > nowMs;
+    const tenant = this.#options.tenant?.();
     return [...this.#options.networks()]
+      .filter((network) => tenantOfNetwork(network) === tenant)
       .filter((network) => backendOf(network)?.usesVxlan && !network.deleting && !isAvoided(network))
       .sort((a, b) => a.createdAtMs - b.createdAtMs || (a.name < b.name ? -1 : 1));
   }

@@ -14,6 +14,7 @@ import { KeyedQueue } from "../../../base/queue/index.ts";
 import { someOf } from "../../../base/text/index.ts";
 import { type LabelChanges, type NetworkRecord, pinOf } from "../../../ipam/index.ts";
 import { hasSegment } from "../../../overlay/index.ts";
+import { tenantOfNetwork } from "../../../policy/index.ts";
 import { containerServiceName, type NodeRecord, type RegistryReads } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 import { peerLimits } from "../limits.ts";
@@ -92,7 +93,7 @@ export class PeerDirectory {
   async add(
     given: Omit<PeerSpec, "via"> & { readonly via?: string; readonly routes?: PeerRoutes },
   ): Promise<Confirmed<ShownPeer>> {
-    const spec = this.define({ ...given, via: given.via ?? (await this.#defaultGateway(given.name)) });
+    const spec = this.define({ ...given, via: given.via ?? (await this.#defaultGateway(given)) });
     if (expiryMs(spec) <= this.#options.clock.wallMs())
       throw invalidPeer(spec.name, `it would have expired at ${spec.expires}; give a later time`);
     const sharesName = this.#options.registry.hasInstance(
@@ -113,7 +114,7 @@ export class PeerDirectory {
   }
 
   /** Checks what the fabric must have for a new peer. @throws PEER_INVALID, CONTROL_CAPABILITY_MISSING */
-  check<Network extends Pick<NetworkRecord, "name" | "pools" | "backend" | "deleting">>(
+  check<Network extends Pick<NetworkRecord, "name" | "pools" | "backend" | "deleting" | "labels">>(
     spec: PeerSpec,
     networks: readonly Network[],
   ): { readonly network: Network; readonly node: NodeRecord } {
@@ -130,6 +131,10 @@ export class PeerDirectory {
     const node = this.#options.registry.node(spec.via);
     if (!node?.fabric)
       throw fail(`no node ${JSON.stringify(spec.via)} runs an agent; see \`heddle node ls\``);
+    if (node.fabric.tenant !== undefined && node.fabric.tenant !== tenantOfNetwork(network))
+      throw fail(
+        `node ${node.name} belongs to another owner than network ${network.name}; choose another --via`,
+      );
     this.#options.assertOffered(`add peer "${spec.name}"`);
     return { network, node };
   }
@@ -272,12 +277,17 @@ export class PeerDirectory {
   }
 
   /** The first of these that is a single node: those with a public address, the present gateways, and all nodes. */
-  async #defaultGateway(name: string): Promise<string> {
-    const nodes = this.#options.registry.nodes().filter(({ fabric }) => fabric);
+  async #defaultGateway({ name, network }: Pick<PeerSpec, "name" | "network">): Promise<string> {
+    const { registry, networks } = this.#options;
+    const owner = tenantOfNetwork((await networks()).find((each) => each.name === network));
+    const mayServe = (node: string) => (registry.node(node)?.fabric?.tenant ?? owner) === owner;
+    const nodes = registry.nodes().filter((node) => node.fabric && mayServe(node.name));
     const namesOf = (some: readonly NodeRecord[]) => some.map((node) => node.name);
     const reachable = namesOf(nodes.filter(({ fabric }) => fabric?.wireguard?.publicAddress));
     const [only] =
-      [reachable, await this.#records.gateways(), namesOf(nodes)].find((some) => some.length === 1) ?? [];
+      [reachable, (await this.#records.gateways()).filter(mayServe), namesOf(nodes)].find(
+        (some) => some.length === 1,
+      ) ?? [];
     if (only !== undefined) return only;
     const choice = someOf(reachable.length > 0 ? reachable : namesOf(nodes));
     throw invalidPeer(

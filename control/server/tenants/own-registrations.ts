@@ -1,0 +1,37 @@
+/** Decides which registrations the servers take from the node of a tenant. Pure. A refused record blocks no other one. */
+import {
+  evaluatedGroups,
+  hostAddresses,
+  isInternal,
+  type NodeSync,
+  parseContainerService,
+  peerGroupOf,
+  type ServiceRecord,
+} from "../../../registry/index.ts";
+import type { TenantScope } from "./tenant-scope.ts";
+
+/** The internal records without an address, by which each node reports on itself. */
+const nodeRecords = [evaluatedGroups.name, hostAddresses.name, "addresses.released", "addresses.hosts"];
+
+export function ownRegistrations(scope: TenantScope, sync: NodeSync): NodeSync {
+  const refused = new Set(sync.services.flatMap((service) => (isOwn(scope, service) ? [] : service.id)));
+  const isOwnCheck = ({ serviceId, serviceName = "" }: NodeSync["checks"][number]) =>
+    !refused.has(serviceId) && (serviceName === "" || scope.ownsName(serviceName));
+  return {
+    ...sync,
+    services: sync.services.filter(({ id }) => !refused.has(id)),
+    checks: sync.checks.filter(isOwnCheck),
+    // A refused record may replace one that was accepted.
+    removedServices: [...(sync.removedServices ?? []), ...(sync.full ? [] : refused)],
+  };
+}
+
+function isOwn(scope: TenantScope, service: ServiceRecord): boolean {
+  const { name, address, taggedAddresses = {} } = service;
+  const container = parseContainerService(name.toLowerCase());
+  if (!isInternal(service)) return scope.ownsName(name) && !container;
+  if (Object.keys(taggedAddresses).length > 0) return false;
+  if (address === "") return nodeRecords.includes(name);
+  const network = scope.ownNetworkAt(address)?.toLowerCase();
+  return network !== undefined && (container?.network === network || peerGroupOf(name) !== undefined);
+}

@@ -1,0 +1,148 @@
+/** What a server gives to the node of a tenant, and takes from it, over real connections. */
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { parseCidr, parseIp } from "../../../base/addr/index.ts";
+import { systemClock as clock } from "../../../base/clock/index.ts";
+import { guardedPools } from "../../../daemon/server/releases.ts";
+import { tenantLabel } from "../../../policy/index.ts";
+import { containerNameKind as kind, peerGroupService, tenantsPrefix } from "../../../registry/index.ts";
+import { putRecord } from "../../../store/index.ts";
+import { check, service, TestFabric } from "../../../test/control/fabric.ts";
+import { nodeRecord } from "../../../test/fixtures/api.ts";
+import { testDirectory } from "../../../test/fixtures/directory.ts";
+import {
+  AgentTrust,
+  askOtherNode,
+  CertificateIssuer,
+  type ControlClientOptions,
+  controlBlockSource,
+} from "../../index.ts";
+
+const members = peerGroupService("00000000000000aa");
+
+async function open() {
+  const fabric = new TestFabric();
+  onTestFinished(() => fabric.close());
+  const { store, pools } = fabric;
+  const put = (key: string, value: object) => store.txn({ success: [putRecord(key, value)] });
+  for (const [at, name] of ["physics", "genomics", "office"].entries()) {
+    const labels = name === "office" ? {} : { [tenantLabel]: name };
+    if (name !== "office") await put(tenantsPrefix + name, { quotas: { peers: 7 } });
+    await pools.createNetwork({ name, labels, pools: [{ cidr: parseCidr(`10.${at + 1}.0.0/16`) }] });
+  }
+  const trust = new CertificateIssuer({ store, clock });
+  const server = await fabric.server({ trust, pools: guardedPools(pools, (await fabric.server()).registry) });
+  const servers = [server.address];
+  async function node(name: string, tenant?: string, options: Partial<ControlClientOptions> = {}) {
+    const { text: token } = await trust.createToken(tenant ? { tenant } : {});
+    const own = await AgentTrust.open({
+      node: name,
+      directory: join(testDirectory(), name),
+      servers,
+      clock,
+      token,
+    });
+    onTestFinished(() => own.close());
+    const { client } = fabric.agent(servers, { trust: own, node: fabric.identity(name), ...options });
+    await vi.waitFor(() => expect(client.state.connected).toBe(true), 20_000);
+    const view = async (view: string) => {
+      const handle = client.subscribe(view);
+      await handle.whenReady();
+      return handle;
+    };
+    return { client, view, keys: async (name: string) => [...(await view(name)).items.keys()] };
+  }
+  return { ...server, put, node, servers };
+}
+
+test("the node of a tenant gets addresses only in that tenant's networks", async () => {
+  const { client, view } = await (await open()).node("p1", "physics");
+  const source = controlBlockSource(client, await view("fabric"));
+  const claim = (network: string, pool: string) =>
+    source.claimBlock({ network, pool: parseCidr(pool), held: [] });
+  await expect(claim("physics", "10.1.0.0/16")).resolves.toMatchObject({ node: "p1" });
+  const refusal = "node p1 belongs to tenant physics, and the network does not";
+  await expect(claim("office", "10.3.0.0/16")).rejects.toThrow(refusal);
+  const owner = { containerId: "c", ifname: "eth0" };
+  await expect(source.claimStatic({ network: "genomics", ip: parseIp("10.2.0.9"), owner })).rejects.toThrow(
+    refusal,
+  );
+});
+
+test("the servers take only its tenant's records, and a refused one blocks no other", async () => {
+  const { node, registry } = await open();
+  const own = [
+    service("p1", "physics-db", { address: "10.1.0.2" }),
+    service("p1", "db.physics.docker", { kind, address: "10.1.0.2" }),
+    service("p1", "member", { kind, name: members, address: "10.1.0.2" }),
+    service("p1", "addresses.released", { kind }),
+  ];
+  const others = [
+    service("p1", "db"),
+    service("p1", "genomics-db"),
+    service("p1", "web", { kind, address: "10.1.0.2" }),
+    service("p1", "db.genomics.docker", { kind, address: "10.1.0.2" }),
+    service("p1", "far.physics.docker", { kind, address: "10.2.0.2" }),
+    service("p1", "stranger", { kind, name: members, address: "10.3.0.2" }),
+    service("p1", "host", { kind, name: members }),
+  ];
+  const checks = ["physics-db", "genomics-db"].map((id) =>
+    check("p1", id, { serviceId: id, serviceName: id }),
+  );
+  const registrations = {
+    registrations: () => ({ services: [...own, ...others], checks }),
+    onChange: () => () => {},
+  };
+  await (await node("p1", "physics", { registrations })).client.flushRegistrations();
+  const stored = [...own, ...others].filter(({ id }) => registry.serviceOfNode("p1", id));
+  expect(stored).toEqual(own);
+  expect(checks.filter(({ id }) => registry.checkOfNode("p1", id))).toEqual(checks.slice(0, 1));
+});
+
+test("its views have nothing of another tenant, and follow changes", async () => {
+  const { node, writer, put } = await open();
+  await writer.upsertNode(nodeRecord("n1"));
+  const register = (id: string, address: string, more = {}) =>
+    writer.registerService(service("n1", id, { address, ...more }));
+  await register("genomics-db", "10.2.0.2");
+  await register("db.genomics.docker", "10.2.0.2", { kind, tags: ["primary"] });
+  await register("theirs", "10.2.0.2", { kind, name: members });
+  await register("ours", "10.1.0.2", { kind, name: members });
+  await register("chemistry-db", "192.0.2.9");
+  const hidden = ["network-policies/genomics/db", "bgp/peers/tor", "service-addresses/public/192.0.2.80"];
+  for (const key of [...hidden, "network-policies/physics/db"]) await put(key, { owner: "service/web" });
+  const [p1, n2] = [await node("p1", "physics"), await node("n2")];
+  for (const view of [
+    "service/genomics-db",
+    "service/GENOMICS-db",
+    "service/db.genomics.docker",
+    "reverse/10.2.0.2",
+  ]) {
+    expect(await p1.keys(view), view).toEqual([]);
+    expect(await n2.keys(view), view).not.toEqual([]);
+  }
+  expect(await p1.keys(`service/${members}`)).toEqual(["n1/ours"]);
+  const seen = await p1.keys("fabric");
+  expect((await n2.keys("fabric")).filter((key) => !seen.includes(key)).toSorted()).toEqual(
+    hidden.toSorted(),
+  );
+
+  const [own, adopted] = [await p1.view("service/physics-db"), await p1.view("service/chemistry-db")];
+  expect([own.items.size, adopted.items.size]).toEqual([0, 1]);
+  await register("physics-db", "10.1.0.2");
+  await put(`${tenantsPrefix}chemistry`, {});
+  await expect.poll(() => [own.items.size, adopted.items.size]).toEqual([1, 0]);
+});
+
+test("it asks only the machines of its tenant, and gets no report on public addresses", async () => {
+  const { node, servers, server } = await open();
+  const answers = { onQuestion: async () => "here" };
+  const { client } = await node("p1", "physics");
+  await node("p2", "physics", answers);
+  await node("n1", undefined, answers);
+  const ask = (target: string) => askOtherNode(client, { servers }, { target, json: "" });
+  await expect(ask("p2")).resolves.toBe("here");
+  await expect(ask("n1")).rejects.toThrow("asks only that tenant's machines");
+  server.report(JSON.stringify({ servers: [], publicAddresses: { summary: "genomics-web" } }));
+  await expect.poll(() => client.state.serverReport).toBe('{"servers":[]}');
+});

@@ -1,0 +1,140 @@
+/**
+ * Serves the sessions of tenants' nodes. A server loads it when the first such node joins.
+ *
+ * Each tenant has a hub of its own, whose views are filtered copies of the server's. A change reaches the copy in the same
+ * turn, so the copy has caught up whenever the original has.
+ *
+ * Cost: one copy of each view per tenant that subscribes to it, whatever the number of its nodes.
+ */
+import type { Clock } from "../../../base/clock/index.ts";
+import { parseJson } from "../../../base/text/index.ts";
+import { ipamKeys, type NetworkRecord } from "../../../ipam/index.ts";
+import { tenantOfNetwork } from "../../../policy/index.ts";
+import { NetworkReach, type RegistryReads } from "../../../registry/index.ts";
+import { PrefixMirror, type Store } from "../../../store/index.ts";
+import type { ControlServerLimits } from "../../limits.ts";
+import type { Confinement } from "../session/session.ts";
+import { ViewHub } from "../views/view-hub.ts";
+import type { ViewFeed, ViewSink } from "../views/view-source.ts";
+import { ownRegistrations } from "./own-registrations.ts";
+import { type Ownership, TenantScope } from "./tenant-scope.ts";
+import { visibleItem } from "./visible-items.ts";
+
+/** The part of a server's open views that the nodes of one tenant may use. */
+const viewsShare = 0.25;
+
+export interface TenantNodesOptions {
+  readonly hub: ViewHub;
+  readonly registry: RegistryReads;
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly limits: ControlServerLimits;
+}
+
+export class TenantNodes {
+  readonly #options: TenantNodesOptions;
+  readonly #networks: PrefixMirror;
+  readonly #hubs = new Map<string, ViewHub>();
+  /** One per open copy: filters the whole view again. */
+  readonly #reloads = new Set<() => void>();
+  readonly #stopListening: () => void;
+  #ownership: Ownership;
+
+  /** @throws STORE_UNAVAILABLE */
+  static async open(options: TenantNodesOptions): Promise<TenantNodes> {
+    let nodes: TenantNodes | undefined;
+    const changed = () => {
+      if (nodes) nodes.#refresh();
+    };
+    const networks = await PrefixMirror.open(options.store, ipamKeys.networks, options.clock, changed);
+    nodes = new TenantNodes(options, networks);
+    return nodes;
+  }
+
+  private constructor(options: TenantNodesOptions, networks: PrefixMirror) {
+    const { registry } = options;
+    this.#options = options;
+    this.#networks = networks;
+    this.#ownership = this.#readOwnership();
+    this.#stopListening = registry.onChange(() => {
+      if (registry.acl.tenants !== this.#ownership.tenants) this.#refresh();
+    });
+  }
+
+  confinementOf(tenant: string): Confinement {
+    const { hub, clock, limits } = this.#options;
+    let own = this.#hubs.get(tenant);
+    if (!own) {
+      const sources = hub.prefixes.map((prefix) => ({
+        prefix,
+        open: (rest: string, sink: ViewSink) => this.#copy(tenant, [prefix, rest], sink),
+      }));
+      own = new ViewHub(sources, clock, {
+        ...limits,
+        viewsOpenMax: Math.ceil(limits.viewsOpenMax * viewsShare),
+      });
+      this.#hubs.set(tenant, own);
+    }
+    return { hub: own, admit: (sync) => ownRegistrations(new TenantScope(tenant, this.#ownership), sync) };
+  }
+
+  close(): void {
+    this.#stopListening();
+    this.#networks.close();
+    for (const hub of this.#hubs.values()) hub.close();
+  }
+
+  async #copy(tenant: string, name: readonly [string, string], sink: ViewSink): Promise<ViewFeed> {
+    const { hub } = this.#options;
+    const { view, feed } = await hub.acquire(name.join(""));
+    const visible = (items: ReadonlyMap<string, string>) => {
+      const scope = new TenantScope(tenant, this.#ownership);
+      const shown = new Map<string, string>();
+      for (const [key, json] of items) {
+        try {
+          const item = visibleItem(scope, name, key, json);
+          if (item !== undefined) shown.set(key, item);
+        } catch {
+          // A damaged record has no known owner. It must not stop the original view.
+        }
+      }
+      return shown;
+    };
+    const copy: ViewSink = {
+      load: (revision, items) => sink.load(revision, visible(items)),
+      change(revision, puts, deletes) {
+        const shown = visible(puts);
+        sink.change(revision, shown, [...deletes, ...puts.keys().filter((key) => !shown.has(key))]);
+      },
+    };
+    const reload = () => view.addCopy(copy);
+    reload();
+    this.#reloads.add(reload);
+    return {
+      caughtUp: (revision, signal) => feed.caughtUp(revision, signal),
+      close: () => {
+        this.#reloads.delete(reload);
+        view.removeCopy(copy);
+        hub.release(view.name);
+      },
+    };
+  }
+
+  #refresh(): void {
+    this.#ownership = this.#readOwnership();
+    for (const reload of this.#reloads) reload();
+  }
+
+  #readOwnership(): Ownership {
+    const owned = [...this.#networks.records.values()].flatMap((text) => {
+      const network = parseJson(text) as NetworkRecord | undefined;
+      const tenant = tenantOfNetwork(network);
+      return network && tenant !== undefined ? { ...network, tenant } : [];
+    });
+    return {
+      tenants: this.#options.registry.acl.tenants,
+      networks: new Map(owned.map(({ name, tenant }) => [name, tenant])),
+      reach: new NetworkReach(owned),
+    };
+  }
+}

@@ -228,9 +228,10 @@ function rightsSourceOf({ rightsOf, server, tenants }: ApiOptions): RightsSource
   const acl = server?.acl;
   const source = rightsOf ?? (acl ? (secret: string) => acl.rights.of(secret) : everybody);
   if (source === everybody) return everybody;
+  const tenantOfNode = server && ((node: string) => server.registry.node(node)?.fabric?.tenant);
   const confine = (rights: Rights) => {
     const known = server?.registry.acl.tenants ?? tenants?.();
-    return known ? rights.among(known) : rights;
+    return known ? rights.among(known, tenantOfNode) : rights;
   };
   return (secret) => {
     const rights = source(secret);

@@ -302,11 +302,14 @@ export function seesChange(rights: Rights, subject: ChangeSubject): boolean {
     case "kv":
       return rights.allows("key", subject.entry.key, "read");
     case "node":
-      return rights.allows("node", subject.node.name, "read");
+      return (
+        rights.allows("node", subject.node.name, "read") && !rights.hidesNodeOf(subject.node.fabric?.tenant)
+      );
     case "check":
-      return seesCheck(rights, subject.check);
+      return seesCheck(rights, subject.check) && !rights.hidesNodeOf(subject.tenant);
     case "instance": {
       const { node, service } = subject.instance;
+      if (rights.hidesNodeOf(node.fabric?.tenant)) return false;
       return rights.allows("node", node.name, "read") && rights.allows("service", service.name, "read");
     }
     default:

@@ -104,7 +104,7 @@ export async function update(
   print(options, tenant, () => describe(tenant));
 }
 
-function describe({ name, networks, tokens, quotas, problems }: Tenant): string {
+function describe({ name, networks, machines, tokens, quotas, problems }: Tenant): string {
   return [
     `tenant ${name}: ${count(tokens, "token")}, ${problems.length === 0 ? "no problems" : count(problems.length, "problem")}`,
     ...problems.map(({ summary, fix }) => `  ${printable(summary)}\n    fix: ${printable(fix)}`),
@@ -113,6 +113,15 @@ function describe({ name, networks, tokens, quotas, problems }: Tenant): string 
       ["NETWORK", "POOLS", "CONTAINERS"],
       networks.map((network) => [network.name, network.pools.join(" "), network.containers]),
     ),
+    ...(machines.length > 0
+      ? [
+          "",
+          table(
+            ["MACHINE", "ALIVE"],
+            machines.map((each) => [each.name, each.alive ? "yes" : "no"]),
+          ),
+        ]
+      : []),
     "",
     table(
       ["QUOTA", "USED", "MAXIMUM", "COUNTS"],

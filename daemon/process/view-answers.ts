@@ -16,8 +16,9 @@ export type ViewItems = ReadonlyMap<string, unknown>;
 export function nodeOf(items: ViewItems): NodeAnswer | undefined {
   const item = items.get("node") as NodeViewItem | undefined;
   if (!item) return undefined;
-  const { name, meta } = item.node;
-  return { name, up: isUp(item), addresses: addressesOf(item.node), meta, ...placeOf(item) };
+  const { name, meta, fabric } = item.node;
+  const owner = fabric?.tenant && { tenant: fabric.tenant };
+  return { name, up: isUp(item), addresses: addressesOf(item.node), meta, ...placeOf(item), ...owner };
 }
 
 /** @param unreachableAt returns the addresses of a node that do not work from here */

@@ -117,6 +117,8 @@ export function placeOf({ address = "", lanAddresses = [], nodeAddresses }: Serv
 
 export interface NodeAnswer {
   readonly name: string;
+  /** The tenant to which the machine belongs. */
+  readonly tenant?: string;
   readonly up: boolean;
   readonly addresses: readonly Ip[];
   readonly meta: Readonly<Record<string, string>>;

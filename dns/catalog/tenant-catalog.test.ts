@@ -92,3 +92,12 @@ test("containers and their reverse names exist only in the tenant's own networks
     expect(await found(physics)).toHaveLength(name === "physics" ? 2 : 0);
   }
 });
+
+test("the machine of a tenant has a name only for that tenant and for the operator", async () => {
+  const { catalog, ask } = fabric({});
+  const addresses = [parseIp("192.0.2.7")];
+  catalog.setNode("p1", { name: "p1", up: true, addresses, meta: {}, tenant: "physics" });
+  for (const client of [physics, node]) expect(await ask(client, "p1.node.consul")).toEqual(addresses);
+  expect(await ask(genomics, "p1.node.consul")).toEqual([]);
+  expect(await ask(genomics, "slave.mesos")).toEqual([]);
+});

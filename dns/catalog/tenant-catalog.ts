@@ -1,11 +1,11 @@
 /**
  * The catalog as the containers of one tenant see it. The name `db` means the tenant's `physics-db`, and the operator's `db`
- * only while that has no instance. The services, queries, keys, containers and addresses of other tenants do not exist.
+ * only while that has no instance. The services, queries, keys, containers, machines and addresses of other tenants do not exist.
  * Containers exist only in the tenant's networks, and in those that it reaches.
  */
 import { nameInTenant, tenantOfKey, tenantOfName } from "../../policy/index.ts";
 import type { NetworkReach } from "../../registry/index.ts";
-import type { CatalogReader, FederatedCatalog } from "./catalog-reader.ts";
+import type { CatalogReader, FederatedCatalog, ReverseTarget } from "./catalog-reader.ts";
 import type { Tenancy } from "./client-instances.ts";
 
 export function tenantCatalog(
@@ -70,7 +70,12 @@ export function tenantCatalog(
       const network = reach.networkOf(ip);
       if (network !== undefined && !visible.has(network.toLowerCase())) return [];
       const owners = await all.reverse(ip);
-      return owners.filter(({ kind, name }) => kind !== "service" || isVisible(tenantOfName(name, tenants)));
+      const tenantOf = async ({ kind, name, datacenter }: ReverseTarget) => {
+        if (kind === "node") return (await all.node(name, datacenter))?.tenant;
+        return kind === "service" ? tenantOfName(name, tenants) : undefined;
+      };
+      const theirTenants = await Promise.all(owners.map(tenantOf));
+      return owners.filter((_, at) => isVisible(theirTenants[at]));
     },
     async keys(path) {
       const { values, complete } = await all.keys(path);
@@ -79,8 +84,11 @@ export function tenantCatalog(
         complete,
       };
     },
-    node: (name, datacenter) => all.node(name, datacenter),
-    nodes: (datacenter) => all.nodes(datacenter),
+    async node(name, datacenter) {
+      const found = await all.node(name, datacenter);
+      return isVisible(found?.tenant) ? found : undefined;
+    },
+    nodes: async (datacenter) => (await all.nodes(datacenter)).filter((node) => isVisible(node.tenant)),
     datacenters: () => all.datacenters(),
     onChange: (listener) => all.onChange(listener),
   };

@@ -27,6 +27,9 @@ export const tenantShape = z
         containers: z.int().describe("Addresses in use of one family, according to the nodes' reports."),
       }),
     ),
+    machines: z
+      .array(z.strictObject({ name: z.string(), alive: z.boolean() }))
+      .describe("The nodes that have joined with a token of the tenant."),
     tokens: z.int().describe("Number of its valid ACL tokens."),
     quotas: byQuota(
       z.strictObject({ title: z.string().describe("What it counts."), used: z.int(), max: z.int() }),

@@ -47,6 +47,7 @@ export class Rights {
   readonly #compiled = new Map<Resource, Compiled>();
   /** Set in confined rights. */
   #tenants: TenantNames | undefined;
+  #tenantOfNode: ((node: string) => string | undefined) | undefined;
   #confined: Rights | undefined;
 
   constructor(spec: RightsSpec, basis?: readonly Compare[]) {
@@ -77,13 +78,14 @@ export class Rights {
   }
 
   /** Returns the rights that the API grants: the anonymous token sees no tenant, and a tenant's token no other one. */
-  among(tenants: TenantNames): Rights {
+  among(tenants: TenantNames, tenantOfNode?: (node: string) => string | undefined): Rights {
     const isAnonymous = this.spec.accessor === "" && this !== allRights;
     if (tenants.size === 0 || (!isAnonymous && this.tenant === undefined)) return this;
     if (!this.#confined || this.#confined.#tenants !== tenants) {
       this.#confined = new Rights(this.spec, this.basis);
       this.#confined.#tenants = tenants;
     }
+    this.#confined.#tenantOfNode ??= tenantOfNode;
     return this.#confined;
   }
 
@@ -92,9 +94,16 @@ export class Rights {
     return !this.isConfined || owner === this.tenant;
   }
 
+  /** Whether the node belongs to a tenant that is hidden. Unlike `hides`, it also judges a node that was just removed. */
+  hidesNodeOf(owner: string | undefined): boolean {
+    return owner !== undefined && !this.seesTenant(owner);
+  }
+
   /** Whether the name belongs to a tenant that is hidden, and must be treated as absent. */
   hides(resource: Resource, name: string): boolean {
-    const owner = this.#tenants && ownerOf(resource, name, this.#tenants);
+    const isNode = resource === "node" || resource === "session";
+    const owner =
+      this.#tenants && (isNode ? this.#tenantOfNode?.(name) : ownerOf(resource, name, this.#tenants));
     return owner !== undefined && owner !== this.tenant;
   }
 

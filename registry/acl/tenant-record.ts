@@ -40,6 +40,7 @@ export interface TenantOverview {
     readonly pools: readonly string[];
     readonly containers: number;
   }[];
+  readonly machines: readonly { readonly name: string; readonly alive: boolean }[];
   readonly tokens: number;
   readonly quotas: Readonly<
     Record<QuotaName, { readonly title: string; readonly used: number; readonly max: number }>

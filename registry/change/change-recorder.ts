@@ -151,6 +151,7 @@ export class ChangeRecorder {
       }
     }
     const affected = new Set(instances.keys());
+    const tenant = (after ?? node?.before)?.fabric?.tenant;
     for (const [id, before] of checks) {
       const now = this.#check(name, id);
       const check = now ?? before;
@@ -159,6 +160,7 @@ export class ChangeRecorder {
       add(changePath.check(name, id), actionOf(before, now, isExpiry), {
         kind: "check",
         check,
+        ...(tenant && { tenant }),
       });
       for (const { serviceId } of [before ?? check, check]) {
         if (serviceId !== "") affected.add(serviceId);

@@ -16,7 +16,8 @@ export type ChangeAction = "add" | "modify" | "delete" | "expire";
 export type ChangeSubject =
   | { readonly kind: "kv"; readonly entry: KvEntry }
   | { readonly kind: "node"; readonly node: NodeEntry; readonly alive: boolean }
-  | { readonly kind: "check"; readonly check: CheckEntry }
+  /** `tenant` is that of the check's node. */
+  | { readonly kind: "check"; readonly check: CheckEntry; readonly tenant?: string }
   | { readonly kind: "instance"; readonly instance: ServiceInstance };
 
 export interface Change {

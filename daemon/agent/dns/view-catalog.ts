@@ -174,12 +174,10 @@ export class ViewCatalog implements CatalogReader {
 
   nodes(): MaybePromise<readonly NodeAnswer[]> {
     return this.#read("nodes", { kind: "nodes" }, (items) =>
-      [...items].map(([name, item]) => ({
-        name,
-        up: (item as NodeListItem).up,
-        addresses: (item as NodeListItem).addresses,
-        meta: {},
-      })),
+      [...items].map(([name, item]) => {
+        const { up, addresses, tenant } = item as NodeListItem;
+        return { name, up, addresses, meta: {}, ...(tenant && { tenant }) };
+      }),
     );
   }
 

@@ -19,7 +19,7 @@ import {
 import { putRecord } from "../../../store/index.ts";
 import type { Holdings, NewTenant, QuotaChanges, Tenant } from "../shapes.ts";
 import { type HoldingKind, readHoldings, removeKeys } from "./holdings.ts";
-import { overviewOf } from "./overview.ts";
+import { machinesOf, overviewOf } from "./overview.ts";
 import type { TenantSources } from "./sources.ts";
 
 /** Their prefixes begin names and IDs that Heddle or Consul's clients use themselves. */
@@ -153,6 +153,13 @@ export class TenantDirectory {
   /** Returns what `remove` would remove. @throws TENANT_NOT_FOUND, TENANT_IN_USE */
   async planRemoval(name: string): Promise<Holdings> {
     await this.#known("remove", name);
+    const machines = machinesOf(this.#sources, name).map((machine) => machine.name);
+    if (machines.length > 0)
+      throw new FabricError(
+        "TENANT_IN_USE",
+        `remove tenant ${name}: it has ${count(machines.length, "machine")}: ${someOf(machines)}`,
+        { fix: "run `heddle node leave` on each, or `heddle node revoke` and `heddle node forget` here" },
+      );
     const networks = (await this.#sources.fabric.networks()).filter(
       (network) => tenantOfNetwork(network) === name,
     );

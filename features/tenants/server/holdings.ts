@@ -35,11 +35,13 @@ export async function readHoldings(
   sources: TenantSources,
   tenants: TenantNames,
 ): Promise<readonly HoldingKind[]> {
-  const { registry, writer, fabric, links, store, acl } = sources;
-  const [networks, peers, sets] = await Promise.all([
+  const { registry, writer, fabric, links, store, acl, issuer } = sources;
+  const [networks, peers, sets, joinTokens, certified] = await Promise.all([
     fabric.networks(),
     sources.peers().then((directory) => directory.specs()),
     sources.sets()?.list() ?? [],
+    issuer.tokens.list(),
+    issuer.nodesOfTenants(),
   ]);
   const owners = new Map(networks.map((network) => [network.name, tenantOfNetwork(network)]));
   const byPrefix = (name: string) => tenantOfName(name, tenants);
@@ -73,6 +75,19 @@ export async function readHoldings(
       registry.acl.tokens.list().filter(({ id }) => id !== anonymousTokenId),
       (token) => [tenantUses(token, registry.acl)[0]?.name, token.id],
       (token) => acl?.writer.deleteToken(token),
+    ),
+    kind(
+      "join token",
+      joinTokens,
+      ({ tenant, id }) => [tenant, id],
+      ({ id }) => issuer.tokens.remove(id),
+    ),
+    // A machine that was forgotten, or has not connected yet, could otherwise join a later tenant of this name.
+    kind(
+      "node certificate",
+      certified,
+      ({ tenant, node }) => [tenant, node],
+      ({ node }) => issuer.revoke(node),
     ),
     kind(
       "role",

@@ -80,21 +80,36 @@ export async function overviewOf(
         : []),
       ...ofNodes.flatMap((node) => node.problemsOf(name)).slice(0, nodeProblemsMax),
     ];
-    overview.push({ name, createdAtMs, networks: networks.map(shownNetwork), tokens, quotas, problems });
+    overview.push({
+      name,
+      createdAtMs,
+      networks: networks.map(shownNetwork),
+      machines: machinesOf(sources, name),
+      tokens,
+      quotas,
+      problems,
+    });
   }
   return overview;
 }
 
+export function machinesOf({ registry }: TenantSources, tenant: string): Tenant["machines"] {
+  return registry
+    .nodes()
+    .flatMap(({ name, fabric }) => (fabric?.tenant === tenant ? { name, alive: registry.isLive(name) } : []));
+}
+
+/** The machine of a tenant reports only on that tenant. */
 function nodeReports({ registry, reports }: TenantSources) {
-  return registry.nodes().map(({ name: node }) => {
-    const problems = new Map(
-      Object.entries(reports.share(node, "tenant-problems", problemsShare)?.value ?? {}),
-    );
+  return registry.nodes().map(({ name: node, fabric }) => {
+    const trusted = <T>(share: Record<string, T> = {}) =>
+      Object.entries(share).filter(([tenant]) => (fabric?.tenant ?? tenant) === tenant);
+    const problems = new Map(trusted(reports.share(node, "tenant-problems", problemsShare)?.value));
     return {
       // Without a prototype, because a tenant may be called `constructor`.
       ports: Object.assign(
         Object.create(null),
-        reports.share(node, "tenant-ports", portsShare)?.value,
+        Object.fromEntries(trusted(reports.share(node, "tenant-ports", portsShare)?.value)),
       ) as Partial<Record<string, number>>,
       problemsOf: (tenant: string) =>
         (problems.get(tenant) ?? []).map(({ summary, fix }) => ({

@@ -2,7 +2,13 @@
 import { gauge, statusRow } from "../../../api/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
 import { count } from "../../../base/text/index.ts";
-import { backendsPart, nodeReportsPart, serverPart, storePart } from "../../../daemon/server/index.ts";
+import {
+  backendsPart,
+  issuerPart,
+  nodeReportsPart,
+  serverPart,
+  storePart,
+} from "../../../daemon/server/index.ts";
 import { quotaNames, tenantQuotas } from "../../../registry/index.ts";
 import { peersPart } from "../../peers/server/part.ts";
 import { policyPart } from "../../policy/server/part.ts";
@@ -28,18 +34,19 @@ export const tenantsPart = serverPart({
   needs: {
     storage: storePart,
     api: backendsPart,
+    authority: issuerPart,
     reports: nodeReportsPart,
     policies: policyPart,
     peers: peersPart,
   },
-  open({ options, clock, parts }, { storage: { store }, api, ...others }) {
+  open({ options, clock, parts }, { storage: { store }, api, authority: { issuer }, ...others }) {
     const { registry, acl } = api;
     const httpsPort = options.https?.listen.port;
     const sets = () => parts.hooks.find((hooks) => hooks.declaredSets)?.declaredSets;
     let opened: Promise<TenantDirectory> | undefined;
     const directory = () =>
       (opened ??= import("./directory.ts").then(
-        (loaded) => new loaded.TenantDirectory({ ...api, ...others, sets, store, clock, httpsPort }),
+        (loaded) => new loaded.TenantDirectory({ ...api, ...others, issuer, sets, store, clock, httpsPort }),
       ));
     return {
       value: directory,

@@ -1,6 +1,7 @@
 /** The parts of a server that hold what tenants own. */
 import type { ServerBackends } from "../../../api/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
+import type { CertificateIssuer } from "../../../control/index.ts";
 import type { NodeReports } from "../../../daemon/server/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { PeerDirectory } from "../../peers/server/directory.ts";
@@ -15,6 +16,7 @@ export interface DeclaredSets {
 export interface TenantSources
   extends Required<Pick<ServerBackends, "registry" | "writer" | "fabric" | "addresses" | "links">>,
     Pick<ServerBackends, "acl"> {
+  readonly issuer: Pick<CertificateIssuer, "tokens" | "nodesOfTenants" | "revoke">;
   readonly store: Store;
   readonly clock: Clock;
   readonly reports: Pick<NodeReports, "share">;

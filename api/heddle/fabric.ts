@@ -202,7 +202,11 @@ export function fabricOperations(fabric: FabricBackend): readonly Operation[] {
       path: "/v1/heddle/nodes",
       summary: "Lists the nodes of the fabric.",
       answers: { 200: { description: "Nodes, sorted by name.", schema: z.array(nodeShape) } },
-      handle: async (call) => json(call, await fabric.nodes()),
+      handle: async (call) =>
+        json(
+          call,
+          (await fabric.nodes()).filter(({ tenant }) => !call.rights().hidesNodeOf(tenant)),
+        ),
     }),
     operation({
       id: "forgetNode",

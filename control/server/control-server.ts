@@ -299,7 +299,7 @@ export class ControlServer {
       random,
       log,
       hub: this.#hub,
-      confinementOf: async (tenant) => (await this.#openTenantNodes()).confinementOf(tenant),
+      confinementOf: async (...node) => (await this.#openTenantNodes()).confinementOf(...node),
       table: this.#table,
       deadlines: this.#deadlines,
       joins: new JoinQueue(this.#limits.joinsMax),

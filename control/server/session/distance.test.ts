@@ -66,6 +66,7 @@ async function joining({ roundTripMs, storeMs = 0, isHeld = false }: Conditions)
     random: Math.random,
     writer: new RegistryWriter({ store, registry, clock }),
     hub: new ViewHub([], clock, limits),
+    confinementOf: () => Promise.reject(new Error("no node has a tenant")),
     table: new SessionTable(registry),
     joins: new JoinQueue(1),
     deadlines: new Deadlines(clock),

@@ -72,7 +72,7 @@ export interface SessionContext {
   readonly store: Store;
   readonly pulse?: Pulse | undefined;
   readonly hub: ViewHub;
-  readonly confinementOf: (tenant: string) => Promise<Confinement>;
+  readonly confinementOf: (tenant: string, agent: AgentIdentity) => Promise<Confinement>;
   readonly table: SessionTable<Session>;
   readonly joins: JoinQueue;
   readonly clock: Clock;
@@ -299,7 +299,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
     this.#agent = agent;
     this.#answersQuestions = hello.answers;
     if (agent.tenant !== undefined) {
-      const { hub, admit } = await this.#context.confinementOf(agent.tenant);
+      const { hub, admit } = await this.#context.confinementOf(agent.tenant, agent);
       if (this.#isClosed()) return;
       this.#subscriptions = new Subscriptions(hub, this.#sendQueue, clock, limits);
       this.#admit = admit;

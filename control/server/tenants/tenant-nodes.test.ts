@@ -1,7 +1,7 @@
 /** What a server gives to the node of a tenant, and takes from it, over real connections. */
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { parseCidr, parseIp } from "../../../base/addr/index.ts";
+import { parseCidr, parseIp, parseMac } from "../../../base/addr/index.ts";
 import { systemClock as clock } from "../../../base/clock/index.ts";
 import { guardedPools } from "../../../daemon/server/releases.ts";
 import { tenantLabel } from "../../../policy/index.ts";
@@ -43,8 +43,12 @@ async function open() {
       token,
     });
     onTestFinished(() => own.close());
-    const { client } = fabric.agent(servers, { trust: own, node: fabric.identity(name), ...options });
-    await vi.waitFor(() => expect(client.state.connected).toBe(true), 20_000);
+    const { client } = fabric.agent(servers, {
+      trust: own,
+      node: { ...fabric.identity(name), vtepMac: parseMac(`02:00:00:00:01:0${tenant ? 1 : 2}`) },
+      ...options,
+    });
+    await vi.waitFor(() => expect(client.state.connected || client.state.error).toBeTruthy(), 20_000);
     const view = async (view: string) => {
       const handle = client.subscribe(view);
       await handle.whenReady();
@@ -145,4 +149,11 @@ test("it asks only the machines of its tenant, and gets no report on public addr
   await expect(ask("n1")).rejects.toThrow("asks only that tenant's machines");
   server.report(JSON.stringify({ servers: [], publicAddresses: { summary: "genomics-web" } }));
   await expect.poll(() => client.state.serverReport).toBe('{"servers":[]}');
+});
+
+test("it cannot join with the VXLAN MAC address of another owner's node", async () => {
+  const { node } = await open();
+  await node("p1", "physics");
+  const { client } = await node("g1", "genomics");
+  expect(client.state.error?.message).toContain("another owner has its VXLAN MAC address");
 });

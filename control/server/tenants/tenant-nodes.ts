@@ -7,11 +7,13 @@
  * Cost: one copy of each view per tenant that subscribes to it, whatever the number of its nodes.
  */
 import type { Clock } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import { parseJson } from "../../../base/text/index.ts";
 import { ipamKeys, type NetworkRecord } from "../../../ipam/index.ts";
 import { tenantOfNetwork } from "../../../policy/index.ts";
-import { NetworkReach, type RegistryReads } from "../../../registry/index.ts";
+import { NetworkReach, type NodeRecord, type RegistryReads } from "../../../registry/index.ts";
 import { PrefixMirror, type Store } from "../../../store/index.ts";
+import type { AgentIdentity } from "../../agent-identity.ts";
 import type { ControlServerLimits } from "../../limits.ts";
 import type { Confinement } from "../session/session.ts";
 import { ViewHub } from "../views/view-hub.ts";
@@ -61,8 +63,19 @@ export class TenantNodes {
     });
   }
 
-  confinementOf(tenant: string): Confinement {
-    const { hub, clock, limits } = this.#options;
+  /** @throws CONTROL_INVALID_NODE if the node would get the VXLAN packets of another owner's node */
+  confinementOf(tenant: string, { name, vtepMac }: AgentIdentity): Confinement {
+    const { hub, registry, clock, limits } = this.#options;
+    const isRival = ({ name: other, fabric }: NodeRecord) =>
+      other !== name && fabric?.vtepMac === vtepMac && fabric.tenant !== tenant;
+    if (registry.nodes().some(isRival))
+      throw new FabricError(
+        "CONTROL_INVALID_NODE",
+        `join node "${name}": a node of another owner has its VXLAN MAC address`,
+        {
+          fix: "if this machine is a copy, empty its data directory and join with a new token",
+        },
+      );
     let own = this.#hubs.get(tenant);
     if (!own) {
       const sources = hub.prefixes.map((prefix) => ({

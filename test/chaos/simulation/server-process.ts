@@ -112,6 +112,7 @@ export class ServerProcess {
       pools: this.pools,
       store: this.#store,
       hub: new ViewHub(sources, clock, limits),
+      confinementOf: () => Promise.reject(new Error("no tenants here")),
       table: new SessionTable(registry),
       deadlines: new Deadlines(clock),
       joins: new JoinQueue(limits.joinsMax),
@@ -127,6 +128,7 @@ export class ServerProcess {
       datacenter: registry.datacenter,
       http: () => Promise.reject(new Error("no HTTP here")),
       ask: () => Promise.reject(new Error("no questions here")),
+      tenantOfNode: () => undefined,
       calls: new CallCount(limits),
     });
     const { name } = machine;

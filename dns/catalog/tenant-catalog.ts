@@ -5,7 +5,7 @@
  */
 import { nameInTenant, tenantOfKey, tenantOfName } from "../../policy/index.ts";
 import type { NetworkReach } from "../../registry/index.ts";
-import type { CatalogReader, FederatedCatalog, ReverseTarget } from "./catalog-reader.ts";
+import type { CatalogReader, FederatedCatalog, MaybePromise, ReverseTarget } from "./catalog-reader.ts";
 import type { Tenancy } from "./client-instances.ts";
 
 export function tenantCatalog(
@@ -24,9 +24,9 @@ export function tenantCatalog(
   /** Returns the tenant's entry if `exists` accepts it, and otherwise the operator's. */
   const ownFirst = async <T>(
     name: string,
-    read: (name: string) => T,
-    exists: (found: Awaited<T>) => unknown,
-  ) => {
+    read: (name: string) => MaybePromise<T>,
+    exists: (found: T) => unknown,
+  ): Promise<T> => {
     const found = await read(nameInTenant(tenant, name));
     return tenantOfName(name, tenants) !== undefined || (await exists(found)) ? found : await read(name);
   };

@@ -49,6 +49,7 @@ export type { EndpointLimits } from "./endpoint/options.ts";
 export type { AddressSource, EndpointFlows, EndpointLinks, Lease, NetworkView } from "./endpoint/ports.ts";
 export { collides } from "./endpoint/published-ports.ts";
 export { EndpointService } from "./endpoint/service.ts";
+export { countPorts, type EndpointTenants } from "./endpoint/tenant-rules.ts";
 export * from "./netavark/index.ts";
 
 export const loadAccessReview = () => import("./docker/driver/access-review.ts");

@@ -18,6 +18,7 @@ const numbers: Partial<Record<ErrorCode, CniErrorNumber>> = {
   ENDPOINT_LEASE_LOST: cniErrorNumbers.endpointDrifted,
   ENDPOINT_NOT_FOUND: cniErrorNumbers.unknownContainer,
   ENDPOINT_PORT_TAKEN: cniErrorNumbers.portTaken,
+  ENDPOINT_TENANT_CONFLICT: cniErrorNumbers.invalidConfiguration,
   IPAM_ADDRESS_IN_USE: cniErrorNumbers.addressTaken,
   IPAM_ADDRESS_OUTSIDE: cniErrorNumbers.addressTaken,
   IPAM_ADDRESS_RESERVED: cniErrorNumbers.addressTaken,

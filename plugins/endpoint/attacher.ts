@@ -28,7 +28,8 @@ import type { EndpointJournal } from "./journal.ts";
 import { hasLeases, ownerOf } from "./leases.ts";
 import type { EndpointChange, EndpointServiceOptions } from "./options.ts";
 import { after } from "./overlap.ts";
-import { assertPortsFree } from "./published-ports.ts";
+import { assertPortQuota, assertPortsFree, requestedPorts } from "./published-ports.ts";
+import { assertOneTenant } from "./tenant-rules.ts";
 
 export class Attacher {
   readonly #options: EndpointServiceOptions;
@@ -83,19 +84,21 @@ export class Attacher {
     }
   }
 
-  /** @throws ENDPOINT_LIMIT, ENDPOINT_HOST_NETWORK, ENDPOINT_PORT_TAKEN */
+  /** @throws ENDPOINT_LIMIT, ENDPOINT_HOST_NETWORK, ENDPOINT_PORT_TAKEN, ENDPOINT_TENANT_CONFLICT, TENANT_QUOTA */
   #assertPossible(request: AttachRequest): void {
     const {
       publishedElsewhere = () => [],
       isTunnelPort = () => false,
       netnsExists = existsSync,
+      tenants,
     } = this.#options;
     assertOwnNamespace(request);
-    assertPortsFree(request, this.#journal.list(), {
-      elsewhere: publishedElsewhere(),
-      isTunnelPort,
-      netnsExists,
-    });
+    const endpoints = this.#journal.list();
+    const elsewhere = publishedElsewhere();
+    if (tenants) assertOneTenant(request, endpoints, tenants);
+    assertPortsFree(request, endpoints, { elsewhere, isTunnelPort, netnsExists });
+    const claim = { network: request.network, ports: requestedPorts(request), elsewhere };
+    assertPortQuota(`attach ${showEndpoint(request)}`, claim, endpoints, tenants);
     this.#journal.assertRoom(request);
   }
 

@@ -1,6 +1,7 @@
 /** Finds all networks of a container by one of its addresses. Cost: one pass over the endpoints after each change. */
 import type { Ip } from "../../base/addr/index.ts";
 import type { EndpointService } from "./service.ts";
+import { containerOf } from "./tenant-rules.ts";
 
 export function containerNetworks(
   endpoints: Pick<EndpointService, "list" | "onChange">,
@@ -11,10 +12,7 @@ export function containerNetworks(
   });
   const build = () => {
     const attached = endpoints.list().filter((endpoint) => endpoint.phase === "attached");
-    // Docker gives each interface an ID of its own, so only the namespace shows which belong together.
-    const containers = Map.groupBy(attached, ({ request: { form, containerId } }) =>
-      form.kind === "handover" ? form.netns : containerId,
-    );
+    const containers = Map.groupBy(attached, ({ request }) => containerOf(request));
     return new Map(
       containers.values().flatMap((own) => {
         const networks = [...new Set(own.map(({ request }) => request.network))];

@@ -4,6 +4,7 @@ import type { Clock } from "../../base/clock/index.ts";
 import type { AttachedEndpoint, PublishedPort, Segment } from "../../overlay/index.ts";
 import type { Store } from "../../store/index.ts";
 import type { AddressSource, EndpointFlows, EndpointLinks } from "./ports.ts";
+import type { EndpointTenants } from "./tenant-rules.ts";
 
 /**
  * Each deadline ends shortly before the runtime that waits least gives up, so that the runtime can still show the reason.
@@ -50,6 +51,7 @@ export interface EndpointServiceOptions {
   readonly publishedElsewhere?: () => readonly PublishedPort[];
   /** Returns true for a UDP port on which the node receives tunnels or probes. */
   readonly isTunnelPort?: (port: number) => boolean;
+  readonly tenants?: EndpointTenants;
   readonly limits?: Partial<EndpointLimits>;
   /** Differs after a reboot of the host. */
   readonly bootId?: string;

@@ -16,6 +16,7 @@ import {
   type PortRequest,
   showEndpoint,
 } from "./endpoint.ts";
+import { countPorts, type EndpointTenants } from "./tenant-rules.ts";
 
 const everyAddress: readonly Ip[] = [parseIp("0.0.0.0"), parseIp("::")];
 
@@ -68,12 +69,37 @@ export function assertPortsFree(
   }
 }
 
+/** The ports that a container in `network` asks for, and the others of this node. */
+export interface PortClaim {
+  readonly network: string;
+  readonly ports: readonly PublishedPort[];
+  /** Ports published for containers of other plugins. */
+  readonly elsewhere: readonly PublishedPort[];
+}
+
+/** @throws TENANT_QUOTA */
+export function assertPortQuota(
+  action: string,
+  { network, ports, elsewhere }: PortClaim,
+  endpoints: readonly Endpoint[],
+  tenants: EndpointTenants | undefined,
+): void {
+  const tenant = tenants?.ofNetwork(network);
+  if (!tenants || tenant === undefined || ports.length === 0) return;
+  const used = [
+    ...endpoints.filter(({ request }) => tenants.ofNetwork(request.network) === tenant).flatMap(claimedPorts),
+    ...elsewhere.filter(({ ip }) => tenants.ofAddress(ip) === tenant),
+  ];
+  const needed = countPorts([...used, ...ports]);
+  if (needed > countPorts(used)) tenants.assertPorts(action, tenant, needed);
+}
+
 function claimedPorts(endpoint: Endpoint): readonly PublishedPort[] {
   if (endpoint.phase === "attached") return portsOf(endpoint);
   return endpoint.phase === "attaching" ? requestedPorts(endpoint.request) : [];
 }
 
-function requestedPorts({ form }: AttachRequest): readonly PublishedPort[] {
+export function requestedPorts({ form }: AttachRequest): readonly PublishedPort[] {
   return form.kind === "interface" ? resolvePorts(form.ports ?? [], everyAddress) : [];
 }
 

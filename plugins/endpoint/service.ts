@@ -28,7 +28,7 @@ import {
   type EndpointServiceOptions,
   endpointLimits,
 } from "./options.ts";
-import { publishedPorts } from "./published-ports.ts";
+import { assertPortQuota, type PortClaim, publishedPorts } from "./published-ports.ts";
 
 /** Number of concurrent detachments of one `detachAll`. */
 const detachConcurrency = 8;
@@ -173,6 +173,11 @@ export class EndpointService {
   /** Host ports published for attached containers. */
   published(): readonly PublishedPort[] {
     return publishedPorts(this.list());
+  }
+
+  /** For a plugin that publishes ports itself. @throws TENANT_QUOTA */
+  assertPortQuota(action: string, claim: PortClaim): void {
+    assertPortQuota(action, claim, this.list(), this.#options.tenants);
   }
 
   /** Writes a test entry to the journal, like an attachment. @throws what the store throws */

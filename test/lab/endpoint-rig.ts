@@ -12,6 +12,7 @@ import {
   type EndpointLinks,
   type EndpointRef,
   EndpointService,
+  type EndpointTenants,
   type Lease,
   type NetworkView,
 } from "../../plugins/index.ts";
@@ -83,6 +84,7 @@ export interface RigParts {
   readonly limits?: Partial<EndpointLimits>;
   readonly bootId?: string;
   readonly netnsExists?: (path: string) => boolean;
+  readonly tenants?: EndpointTenants;
   /** The parts of an earlier rig: the same node after a restart. */
   readonly node?: Pick<EndpointRig, "kernel" | "store" | "addresses">;
   /** Wraps the service's dependencies. */
@@ -98,6 +100,7 @@ export async function endpointRig({
   limits = {},
   bootId = "first",
   netnsExists,
+  tenants,
   node,
   wrap,
 }: RigParts = {}): Promise<EndpointRig> {
@@ -114,6 +117,7 @@ export async function endpointRig({
     mtu: () => 1450,
     limits,
     bootId,
+    ...(tenants && { tenants }),
     ...(netnsExists && { netnsExists }),
   });
   const networks = {

@@ -50,6 +50,12 @@ export const endpointCodes = [
    */
   "ENDPOINT_PORT_TAKEN",
   /**
+   * The container would be in a tenant's network, and also in one of another tenant or of the operator. Or another CNI plugin
+   * would create its interface in a tenant's network.
+   * Fix: Keep the container in the networks of one tenant, and offer common services in a network with `--policy shared`.
+   */
+  "ENDPOINT_TENANT_CONFLICT",
+  /**
    * Attaching a container failed, and so did the cleanup. The journal entry stays.
    * Fix: Detach the container to finish the cleanup.
    */

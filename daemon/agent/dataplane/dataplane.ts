@@ -33,7 +33,12 @@ import {
   Reconciler,
   type ReconcilerStatus,
 } from "../../../overlay/index.ts";
-import { delegatedPools, type EndpointService, hasLeases } from "../../../plugins/index.ts";
+import {
+  delegatedPools,
+  type EndpointService,
+  type EndpointTenants,
+  hasLeases,
+} from "../../../plugins/index.ts";
 import { type AgentState, type NodeRecord, nodeMaintenanceCheck } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { ProcessLimits } from "../../process/limits.ts";
@@ -46,7 +51,7 @@ import type { DataplaneHooks } from "./hooks.ts";
 import { ipamComponent } from "./ipam-component.ts";
 import { attachedLinks, deleteUnusedLinks, leftovers } from "./leftovers.ts";
 import { NodeAddress } from "./node-address.ts";
-import { openEndpoints } from "./node-endpoints.ts";
+import { endpointTenants, openEndpoints } from "./node-endpoints.ts";
 import { nodeInventory } from "./node-inventory.ts";
 import { type NodePath, nodePaths, nodePathsMax } from "./node-paths.ts";
 
@@ -83,7 +88,7 @@ export interface DataplaneOptions {
   readonly netnsExists?: (path: string) => boolean;
 }
 
-type Members = Pick<Dataplane, "ipam" | "endpoints" | "nodeLease" | "reconciler" | "nodeAddress">;
+type Members = Pick<Dataplane, "ipam" | "endpoints" | "nodeLease" | "reconciler" | "nodeAddress" | "tenants">;
 
 export class Dataplane {
   readonly ipam: NodeIpam;
@@ -91,6 +96,7 @@ export class Dataplane {
   readonly nodeLease: NodeLeaseHolder;
   readonly reconciler: Reconciler;
   readonly nodeAddress: NodeAddress;
+  readonly tenants: EndpointTenants;
   readonly networks: Pick<BlockSource, "network">;
   readonly #options: DataplaneOptions;
   readonly #position: FabricPosition;
@@ -145,7 +151,8 @@ export class Dataplane {
       changes.notify();
       await reconciler.reconcileNow();
     };
-    const endpoints = await openEndpoints({ ...options, position, ipam, reconciler, onPublished });
+    const tenants = endpointTenants(position, ipam);
+    const endpoints = await openEndpoints({ ...options, position, ipam, tenants, reconciler, onPublished });
     teardown.add("endpoints", () => endpoints.idle());
     endpoints.cutOff.onAdded((ref) => log.warn(ref, cutOffWarning));
     const nodeLease = await NodeLeaseHolder.open({ journal, clock, ipam, endpoints, relinquish, log });
@@ -155,6 +162,7 @@ export class Dataplane {
       nodeLease,
       reconciler,
       nodeAddress,
+      tenants,
     });
     if (ipam.epoch() === undefined) dataplane.#unknownLinks = await attachedLinks(kernel);
     changes.add(() => dataplane.apply());
@@ -166,6 +174,7 @@ export class Dataplane {
     this.#options = options;
     this.#position = position;
     this.networks = options.source;
+    this.tenants = members.tenants;
     this.ipam = members.ipam;
     this.endpoints = members.endpoints;
     this.nodeLease = members.nodeLease;

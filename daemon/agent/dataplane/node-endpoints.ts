@@ -13,7 +13,9 @@ import {
   UnderlayMtu,
   wireguardMtu,
 } from "../../../overlay/index.ts";
-import { EndpointService } from "../../../plugins/index.ts";
+import { EndpointService, type EndpointTenants } from "../../../plugins/index.ts";
+import { tenantOfNetwork } from "../../../policy/index.ts";
+import { assertQuota } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { ProcessLimits } from "../../process/limits.ts";
 import { desiredOf, type FabricPosition } from "./fabric-view.ts";
@@ -29,6 +31,7 @@ interface NodeEndpointsOptions {
   readonly mesh?: { readonly spansNetworks: boolean };
   readonly ipam: NodeIpam;
   readonly reconciler: Reconciler;
+  readonly tenants: EndpointTenants;
   readonly hooks: readonly DataplaneHooks[];
   readonly onPublished: () => Promise<void>;
 }
@@ -75,10 +78,23 @@ export async function openEndpoints(options: NodeEndpointsOptions): Promise<Endp
       return segmentOf(network, self, await underlayMtu.read(self));
     },
     pools: (network) => source.network(network)?.pools.map(({ cidr }) => cidr),
+    tenants: options.tenants,
     onPublished,
     publishedElsewhere: () => hooks.flatMap((part) => part.published?.() ?? []),
     isTunnelPort: (port) => reconciler.ownsUdpPort(port),
   });
+}
+
+export function endpointTenants(position: FabricPosition, ipam: Pick<NodeIpam, "leaseAt">): EndpointTenants {
+  const ofNetwork = (name: string) => tenantOfNetwork(position.view.networks.get(name));
+  return {
+    ofNetwork,
+    ofAddress: (ip) => ofNetwork(ipam.leaseAt(ip)?.network ?? ""),
+    assertPorts(action, name, needed) {
+      const tenant = position.view.tenants.get(name);
+      if (tenant) assertQuota(action, tenant, "publishedPorts", needed);
+    },
+  };
 }
 
 /** Returns the MTU that fits every path of the network. With `spansNetworks`, WireGuard may replace VXLAN. */

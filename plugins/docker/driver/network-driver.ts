@@ -198,7 +198,7 @@ export class NetworkDriver {
 
   /**
    * Publishes nothing for an internal network, like Docker's own driver. @throws DOCKER_PORT_TAKEN,
-   * DOCKER_PORT_INVALID
+   * DOCKER_PORT_INVALID, TENANT_QUOTA
    */
   async publish(message: NetworkMessage<"ProgramExternalConnectivity">): Promise<object> {
     let isChanged = false;
@@ -219,14 +219,16 @@ export class NetworkDriver {
     if (internal) return false;
     const bindings = bindingsIn(message.Options);
     if (bindings.length > 0) await this.freeDeadPorts();
+    const elsewhere = this.published((id) => id !== endpoint.id);
     const ports = await publish(bindings, {
       addresses: endpoint.addresses,
       defaultIp: defaultHostIp(bridgeOptions),
-      others: [...this.published((id) => id !== endpoint.id), ...endpoints.published()],
+      others: [...elsewhere, ...endpoints.published()],
       probe: async (port) =>
         port.protocol === "udp" && isTunnelPort(port.hostPort) ? undefined : probePort(port),
     });
     if (ports.length === 0 && endpoint.ports.length === 0) return false;
+    endpoints.assertPortQuota("publish ports", { network: endpoint.network, ports, elsewhere });
     await journal.endpoints.put({ ...endpoint, ports });
     return true;
   }

@@ -53,6 +53,7 @@ import { podmanPart } from "./podman/part.ts";
 import { policyPart } from "./policy/agent/part.ts";
 import { publicAddressesPart } from "./public-addresses/agent/part.ts";
 import { serviceAddressesPart } from "./service-addresses/part.ts";
+import { tenantFloorPart } from "./tenants/agent/part.ts";
 import { tracePart } from "./trace/index.ts";
 import { wireguardKeyPart } from "./wireguard/key-part.ts";
 import { wireguardPart } from "./wireguard/part.ts";
@@ -86,6 +87,7 @@ export const agentParts: readonly AgentPart[] = [
   pathsPart,
   publicAddressesPart,
   serviceAddressesPart,
+  tenantFloorPart,
   peersPart,
   cniPart,
   dockerDriverPart,

@@ -29,6 +29,7 @@ export type {
   NodeLease,
   StaticClaim,
 } from "./plan/claims.ts";
+export { deniedRanges, deniedRangesMax, deniesMetadata, metadataRanges } from "./plan/denied-ranges.ts";
 export {
   changeNetwork,
   checkPlan,
@@ -37,6 +38,7 @@ export {
   excludesMax,
   familiesOf,
   type Isolation,
+  isolations,
   type NetworkChanges,
   type NetworkRecord,
   type NetworkSpec,

@@ -14,6 +14,7 @@ import { ownerTextMax } from "./node/node-allocate.ts";
 import { regainsAtOnceMax } from "./node/node-claims.ts";
 import { claimsPerAllocationMax, quarantineDefaultMs, tickIntervalMs } from "./node/node-ipam.ts";
 import { renewalJournalIntervalMs } from "./node/node-step.ts";
+import { deniedRangesMax } from "./plan/denied-ranges.ts";
 import { blockAddressesMax, excludesMax, poolsMax } from "./plan/network.ts";
 import { networkLabelsMax } from "./plan/network-labels.ts";
 import { attemptsMax } from "./plan/plan-reader.ts";
@@ -23,6 +24,7 @@ export const ipamLimits = {
   networksMax,
   poolsMax,
   excludesMax,
+  deniedRangesMax,
   networkLabelsMax,
   blockAddressesMax,
   ownerTextMax,

@@ -5,9 +5,9 @@ import type { AttachedEndpoint } from "./endpoint/spec.ts";
 
 /**
  * Which peers a network's containers can reach: `isolated` their own network and the outside, `open` also all
- * other open networks, `internal` only their own network.
+ * other open networks, `internal` only their own network. Isolated and open networks also reach the `shared` ones.
  */
-export type Isolation = "isolated" | "open" | "internal";
+export type Isolation = "isolated" | "open" | "internal" | "shared";
 
 export interface FabricSelf {
   readonly name: string;
@@ -75,6 +75,26 @@ export interface FabricNetwork {
   readonly separate?: true;
   /** Closes it to machines outside of the fabric: always, or if the node's Docker closes its own bridges to them. */
   readonly routedClients?: "closed" | "auto";
+  /** Its containers have the floor of nft/tenant-floor.ts. */
+  readonly tenant?: string;
+  /** Outside ranges that its containers never reach. */
+  readonly deny?: readonly Cidr[];
+}
+
+/** The fabric's machines, and what the containers of tenants reach there. */
+export interface TenantFloor {
+  /** All their known addresses outside the pools. */
+  readonly machines: readonly Ip[];
+  /** The endpoints of their HTTPS API. */
+  readonly apis: readonly { readonly ip: Ip; readonly port: number }[];
+  /** The HTTPS API of this node. Without `ip`, it listens on all addresses. */
+  readonly ownApi?: { readonly ip?: Ip; readonly port: number } | undefined;
+  /** The published ports of tenants on other nodes. No address belongs to two nodes. */
+  readonly remotePorts: readonly {
+    readonly node: string;
+    readonly addresses: readonly Ip[];
+    readonly ports: readonly PublishedPort[];
+  }[];
 }
 
 /** Containers that an option of Docker opens to machines outside of the fabric. */
@@ -150,6 +170,7 @@ export interface NodeDesired {
   /** Adds the rules of nft/probes.ts. Without `readsAnswers`, they need no nflog in the kernel. */
   readonly pathProbes?: { readonly node: string; readonly readsAnswers: boolean };
   readonly published?: readonly PublishedPort[];
+  readonly floor?: TenantFloor;
   readonly routedOpenings?: readonly RoutedOpening[];
   readonly announced?: readonly AnnouncedPrefix[];
   /**

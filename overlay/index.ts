@@ -27,6 +27,7 @@ export type {
   RemoteNode,
   RemotePrefix,
   RoutedOpening,
+  TenantFloor,
   TunnelPorts,
 } from "./desired.ts";
 export { withdrawEndpoint } from "./endpoint/detach.ts";
@@ -66,6 +67,7 @@ export {
 export {
   FlowSweeper,
   type GapCloser,
+  loadFloorRefusal,
   loadGapCloser,
   type Opening,
   purgeFlows,

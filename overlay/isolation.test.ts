@@ -4,12 +4,14 @@
  * Docker's, and the uplink of the second host is a bridge too.
  */
 import { spawn, spawnSync } from "node:child_process";
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { type Ip, parseCidr, parseIp, parseMac, parseVni } from "../base/addr/index.ts";
+import { once } from "node:events";
+import { text } from "node:stream/consumers";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { hostCidr, type Ip, parseCidr, parseIp, parseMac, parseVni } from "../base/addr/index.ts";
 import { type Kernel, openKernel } from "../kernel/index.ts";
 import { endpointSpec } from "../test/fixtures/overlay-nodes.ts";
 import { requireSandbox } from "../test/world.ts";
-import type { FabricNetwork, Isolation, NodeDesired, RemoteNode } from "./desired.ts";
+import type { FabricNetwork, Isolation, NodeDesired, PublishedPort, RemoteNode } from "./desired.ts";
 import { Reconciler } from "./reconcile/reconciler.ts";
 
 requireSandbox();
@@ -50,7 +52,8 @@ const containers = hostNumbers.flatMap((host) =>
 );
 
 let main: Kernel;
-const opened: { readonly kernel: Kernel; readonly reconciler: Reconciler }[] = [];
+const opened: { readonly kernel: Kernel; readonly reconciler: Reconciler; readonly desired: NodeDesired }[] =
+  [];
 
 function run(command: string): void {
   const [program = "", ...args] = command.split(" ");
@@ -145,7 +148,7 @@ async function openHost(host: number): Promise<void> {
   reconciler.setDesired(desired);
   reconciler.start();
   expect((await reconciler.reconcileNow()).problems).toEqual([]);
-  opened.push({ kernel, reconciler });
+  opened.push({ kernel, reconciler, desired });
 }
 
 beforeAll(async () => {
@@ -280,4 +283,129 @@ test.each([
   expect(listed()).toMatch(/_ports .*counter packets 0 /);
   inside("guest1", "bash", "-c", `echo > /dev/udp/${address}/4789`);
   await vi.waitFor(() => expect(listed()).toMatch(/_ports .*counter packets 1 /));
+});
+
+describe("the floor of tenants", () => {
+  /** Stand-ins for the metadata services and for a range of the site, on the outside host. */
+  const metadata = ["192.0.2.10", "fd99::10"];
+  const site = ["192.0.2.11", "fd99::11"];
+  const rangesOf = (ips: readonly string[]) => ips.map((ip) => hostCidr(parseIp(ip)));
+  const roles: readonly Partial<FabricNetwork>[] = [
+    { tenant: "a", deny: rangesOf(metadata) },
+    { tenant: "b", deny: rangesOf(metadata) },
+    { policy: "shared", deny: [parseCidr("0.0.0.0/0"), parseCidr("::/0")] },
+    { policy: "open", deny: rangesOf(site) },
+    { policy: "isolated", tenant: "a" },
+  ];
+  const addressesOf = (name: string) => containers.find((each) => each.name === name)?.addresses ?? [];
+  const underlay = (host: number) => remoteOf(host).underlay;
+  const at = (ips: readonly string[], ...ports: readonly number[]) =>
+    ips.flatMap((ip) => ports.map((port) => `${ip} ${port}`));
+  /** The container of network N has the port 8000 + N of its host. */
+  const portsOf = (host: number) =>
+    networks.flatMap((_, i) =>
+      addressesOf(`p${host}c${i}`).map(
+        (ip): PublishedPort => ({ protocol: "tcp", hostPort: 8000 + i, ip, port: 80 }),
+      ),
+    );
+  const inside = (netns: string, script: string) =>
+    spawn("nsenter", [`--net=/run/netns/${netns}`, process.execPath, "-e", script]);
+  const servers: ReturnType<typeof inside>[] = [];
+
+  /** Returns the targets that accept a connection. */
+  async function reached(netns: string, targets: readonly string[]): Promise<string[]> {
+    const script = `Promise.all(${JSON.stringify(targets)}.map((target) => new Promise((resolve) => {
+      const [host, port] = target.split(" ");
+      net.connect(port, host, () => resolve(target)).setTimeout(1500, () => resolve([])).on("error", () => resolve([]));
+    }))).then((all) => { console.log(JSON.stringify(all.flat())); process.exit(); })`;
+    return JSON.parse(await text(inside(netns, script).stdout));
+  }
+
+  beforeAll(async () => {
+    for (const ip of [...metadata, ...site])
+      run(`ip -n stranger address add dev eth0 ${ip}/${ip.includes(":") ? "64 nodad" : 24}`);
+    const machines = hostNumbers.flatMap(underlay);
+    for (const [i, { reconciler, desired }] of opened.entries()) {
+      const other = 2 - i;
+      reconciler.setDesired({
+        ...desired,
+        networks: networks.map((network, n) => ({ ...network, ...roles[n] })),
+        published: portsOf(i + 1),
+        floor: {
+          machines,
+          apis: machines.map((ip) => ({ ip, port: 8501 })),
+          ownApi: { port: 8501 },
+          // As if port 8003 still belonged to a container of tenant b.
+          remotePorts: [
+            {
+              node: `p${other}`,
+              addresses: underlay(other),
+              ports: portsOf(other)
+                .filter(({ hostPort }) => hostPort !== 8002)
+                .map((port, n, all) =>
+                  port.hostPort === 8003 ? { ...port, ip: all[n - 2]?.ip ?? port.ip } : port,
+                ),
+            },
+          ],
+        },
+      });
+      expect((await reconciler.reconcileNow()).problems).toEqual([]);
+    }
+    const listen = `for (const port of [53, 80, 8501]) net.createServer((c) => c.destroy()).listen(port); setImmediate(console.log, 1)`;
+    const names = ["stranger", "p1", "p2", ...containers.map(({ name }) => name)];
+    servers.push(...names.map((name) => inside(name, listen)));
+    await Promise.all(servers.map(({ stdout }) => once(stdout, "data")));
+    return () => {
+      for (const server of servers) server.kill();
+    };
+  }, 60_000);
+
+  test("nft lists the table as it was planned, so a second pass changes nothing", async () => {
+    for (const { reconciler } of opened) expect((await reconciler.dryRun()).ruleset).toBeUndefined();
+  });
+
+  test("each network reaches exactly its own part of containers, nodes and the outside", async () => {
+    const hosts = hostNumbers.flatMap(underlay);
+    const network = (n: number) =>
+      at(
+        hostNumbers.flatMap((host) => addressesOf(`p${host}c${n}`)),
+        80,
+      );
+    const outside = ["192.0.2.9", "fd99::9"];
+    const all = [
+      ...networks.flatMap((_, n) => network(n)),
+      ...at(hosts, 53, 80, 8000, 8001, 8002, 8003, 8004, 8501),
+      ...at(["169.254.1.1", "fe80::1%eth0"], 53, 80),
+      ...at([...outside, ...metadata, ...site], 80),
+    ];
+    const dns = "169.254.1.1 53";
+    const ofTenants = [...network(2), dns, ...at(hosts, 8501), ...at([...outside, ...site], 80)];
+    const wanted = {
+      p1c0: [...ofTenants, ...network(0), ...at(hosts, 8000, 8004)],
+      p1c1: [...ofTenants, ...network(1), ...at(hosts, 8001), ...at(underlay(2), 8003)],
+      p1c2: [...network(2), dns, "169.254.1.1 80"],
+      p1c3: [
+        ...[2, 3].flatMap(network),
+        ...at(hosts, 53, 80, 8000, 8001, 8002, 8003, 8004, 8501),
+        ...at(["169.254.1.1"], 53, 80),
+        ...at([...outside, ...metadata], 80),
+      ],
+    };
+    const found = await Promise.all(
+      Object.keys(wanted).map(async (name) => [name, (await reached(name, all)).toSorted()]),
+    );
+    expect(found).toEqual(Object.entries(wanted).map(([name, targets]) => [name, targets.toSorted()]));
+  });
+
+  test("the rules go with the last tenant and the last denied range", async () => {
+    for (const { reconciler, desired } of opened) {
+      reconciler.setDesired(desired);
+      expect((await reconciler.reconcileNow()).problems).toEqual([]);
+    }
+    const listed = spawnSync("ip", "netns exec p1 nft list table inet heddle".split(" "), {
+      encoding: "utf8",
+    });
+    expect(listed.stdout).toContain("chain isolation");
+    expect(listed.stdout).not.toMatch(/tenant|deni|remote|serving|machine/);
+  });
 });

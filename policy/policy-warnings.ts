@@ -199,6 +199,10 @@ function closedNetworkWarnings(
   networks: readonly KnownNetwork[],
 ): string[] {
   if (selected.some(({ name }) => name === own)) return [];
+  const mine = networks.find(({ name }) => name === own);
+  const connects = (from?: KnownNetwork, to?: KnownNetwork) =>
+    to?.policy === "shared" && (from?.policy === "isolated" || from?.policy === "open");
+  if (selected.some((other) => connects(mine, other) || connects(other, mine))) return [];
   const isOpen = ({ policy }: KnownNetwork) => policy === "open";
   const closed =
     networks.find((each) => each.name === own && !isOpen(each)) ??

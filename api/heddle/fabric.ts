@@ -1,7 +1,7 @@
 /** `/v1/heddle/networks`, `ipam`, `nodes`, and the state of the process on this node. */
 import * as z from "zod";
 import { FabricError } from "../../base/errors/index.ts";
-import { routedClientSettings } from "../../ipam/index.ts";
+import { deniedRangesMax, isolations, routedClientSettings } from "../../ipam/index.ts";
 import { backendNames } from "../../overlay/index.ts";
 import { empty } from "../http/request.ts";
 import { json } from "../http/route.ts";
@@ -20,6 +20,7 @@ const poolSpec = z.strictObject({
 });
 
 const routedClients = z.enum(routedClientSettings);
+const ranges = z.array(z.string().max(64)).max(deniedRangesMax).exactOptional();
 const labelText = z.string().max(317);
 
 /** Checks the format only; the address plan validates the content. */
@@ -31,10 +32,10 @@ export const networkSpec = z
     mtu: z.int().exactOptional(),
     masquerade: z.boolean().exactOptional(),
     policy: z
-      .enum(["isolated", "open", "internal"])
+      .enum(isolations)
       .exactOptional()
       .describe(
-        "Allowed traffic of its containers. `isolated`: with each other and with the outside. `open`: also with all other open networks. `internal`: only with each other.",
+        "Allowed traffic of its containers. `isolated`: with each other and with the outside. `open`: also with all other open networks. `internal`: only with each other. `shared`: like `isolated`, and isolated and open networks may connect to it.",
       ),
     separate: z
       .boolean()
@@ -47,6 +48,11 @@ export const networkSpec = z
       .describe(
         "Access of machines outside of the fabric to the addresses of its containers. `auto`, the default, which responses omit: closed on nodes whose Docker closes its own bridges, unless BGP announces the network. `closed`: closed on all nodes. `firewall`: only the hosts' firewalls decide.",
       ),
+    deny: ranges.describe("Outside ranges that its containers never reach, whatever their policies say."),
+    allowMetadata: z
+      .boolean()
+      .exactOptional()
+      .describe("Lets the containers of a tenant's network reach the metadata addresses of clouds."),
     advertise: z.boolean().exactOptional().describe("Announce its blocks to BGP peers."),
     labels: z
       .record(labelText, labelText)
@@ -152,7 +158,7 @@ export function fabricOperations(fabric: FabricBackend): readonly Operation[] {
       method: "PUT",
       path: "/v1/heddle/networks/{name}",
       summary:
-        "Adds pools to a network, and sets `separate`, `routedClients` and its labels. `null` removes a label, and labels that are not named stay.",
+        "Adds pools to a network, and changes `separate`, `routedClients`, its denied ranges and its labels. `null` removes a label, and labels that are not named stay.",
       argument: { description: "Name of the network." },
       body: z
         .strictObject({
@@ -163,10 +169,13 @@ export function fabricOperations(fabric: FabricBackend): readonly Operation[] {
             .nullable()
             .exactOptional()
             .describe("`null` takes back `closed` or `firewall`."),
+          deny: ranges.describe("Ranges to deny. Existing ones stay."),
+          removeDeny: ranges.describe("Denied ranges to take back."),
+          allowMetadata: networkSpec.shape.allowMetadata,
         })
         .refine(
           (changes) => Object.keys(changes).length > 0,
-          "Give labels, pools, separate or routedClients",
+          "Give labels, pools, separate, routedClients, deny, removeDeny or allowMetadata",
         ),
       answers: { 200: { description: "The network.", schema: network } },
       handle: async (call, { body }) => json(call, await fabric.updateNetwork(call.rest, body)),

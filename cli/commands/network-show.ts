@@ -8,12 +8,13 @@ import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 import { containerTable, fields, poolTable, sections, someOf } from "./address-tables.ts";
-import { isAdvertised, showLabels } from "./network.ts";
+import { isAdvertised, showDenied, showLabels } from "./network.ts";
 
 const reach = {
   isolated: "its containers reach each other and the outside",
   open: "its containers also reach other open networks",
   internal: "its containers reach only each other",
+  shared: "isolated and open networks may connect to it, and it connects to none",
 } as const;
 
 export async function show(name: string, options: RemoteOptions): Promise<void> {
@@ -45,6 +46,7 @@ export async function show(name: string, options: RemoteOptions): Promise<void> 
         ["isolation", `${network.policy}: ${reach[network.policy]}`],
         ["separate", network.separate ? "yes" : "no"],
         ["routed clients", routedClientsOf(network)],
+        ["denied", showDenied(network)],
         ["masquerade", network.masquerade ? "yes" : "no"],
         ["advertised", isAdvertised(network) ? "yes" : "no"],
         ["labels", showLabels(network.labels) ?? "none"],

@@ -4,7 +4,13 @@ import { FabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { count } from "../../base/text/index.ts";
 import { poolWarnings } from "../../daemon/index.ts";
-import type { NetworkRecord, NetworkSpec, RoutedClients } from "../../ipam/index.ts";
+import {
+  deniesMetadata,
+  type Isolation,
+  type NetworkRecord,
+  type NetworkSpec,
+  type RoutedClients,
+} from "../../ipam/index.ts";
 import { type BackendName, backendOf } from "../../overlay/index.ts";
 import { isLabelKey, type Labels, tenantLabel } from "../../policy/index.ts";
 import { connect } from "../connection.ts";
@@ -18,12 +24,17 @@ interface PoolOptions {
   readonly blockPrefix?: readonly string[];
 }
 
-interface CreateOptions extends RemoteOptions, PoolOptions {
+interface DenyOptions {
+  readonly deny?: readonly string[];
+  readonly allowMetadata?: boolean;
+}
+
+interface CreateOptions extends RemoteOptions, PoolOptions, DenyOptions {
   readonly tenant?: string;
   readonly backend?: BackendName;
   readonly mtu?: string;
   readonly masquerade: boolean;
-  readonly policy: "isolated" | "open" | "internal";
+  readonly policy: Isolation;
   readonly separate?: boolean;
   readonly routedClients?: RoutedClients;
   readonly advertise?: boolean;
@@ -38,7 +49,8 @@ export async function create(name: string, options: CreateOptions): Promise<void
   print(options, network, () => `created network ${network.name}: ${showPools(network)}`);
 }
 
-interface UpdateOptions extends RemoteOptions, PoolOptions {
+interface UpdateOptions extends RemoteOptions, PoolOptions, DenyOptions {
+  readonly removeDeny?: readonly string[];
   readonly label?: readonly string[];
   readonly separate?: boolean;
   readonly routedClients?: RoutedClients;
@@ -47,13 +59,21 @@ interface UpdateOptions extends RemoteOptions, PoolOptions {
 }
 
 export async function update(name: string, options: UpdateOptions): Promise<void> {
-  const { label = [], removeLabel = [], separate, routedClients } = options;
+  const { label = [], removeLabel = [], separate, routedClients, deny, removeDeny, allowMetadata } = options;
   const fail = (why: string) =>
     new FabricError("CLI_USAGE", `update network ${JSON.stringify(name)}: ${why}`);
   const pools = poolSpecs(`update network ${JSON.stringify(name)}`, options);
   const hasLabels = label.length + removeLabel.length > 0;
-  if (!hasLabels && pools.length === 0 && separate === undefined && !routedClients)
-    throw fail("nothing to change; give --pool, --separate, --routed-clients, --label or --remove-label");
+  const denial = {
+    ...(deny && { deny }),
+    ...(removeDeny && { removeDeny }),
+    ...(allowMetadata !== undefined && { allowMetadata }),
+  };
+  const hasDenial = Object.keys(denial).length > 0;
+  if (!hasLabels && !hasDenial && pools.length === 0 && separate === undefined && !routedClients)
+    throw fail(
+      "nothing to change; give --pool, --separate, --routed-clients, --deny, --label or another option of --help",
+    );
   const added = keyValues("--label", label);
   for (const key of removeLabel) {
     if (!isLabelKey(key))
@@ -72,6 +92,7 @@ export async function update(name: string, options: UpdateOptions): Promise<void
     ...(pools.length > 0 && { pools }),
     ...(separate !== undefined && { separate }),
     ...(routedClients && { routedClients }),
+    ...denial,
   });
   for (const warning of warnings) process.stderr.write(`heddle: ${printable(warning)}\n`);
   if (fresh.length > 0)
@@ -82,6 +103,7 @@ export async function update(name: string, options: UpdateOptions): Promise<void
     ...(pools.length > 0 ? [showPools(network)] : []),
     ...(separate === undefined ? [] : [`${separate ? "" : "not "}separate from the hosts' bridges`]),
     ...(routedClients ? [`routed clients: ${routedClients}`] : []),
+    ...(hasDenial ? [`denied: ${showDenied(network)}`] : []),
     ...(hasLabels ? [showLabels(network.labels) ?? "no labels"] : []),
   ];
   print(options, network, () => `updated network ${name}: ${changed.join("; ")}`);
@@ -89,6 +111,11 @@ export async function update(name: string, options: UpdateOptions): Promise<void
 
 function showPools({ pools }: NetworkRecord): string {
   return pools.map(({ cidr, blockPrefix }) => `${cidr} in blocks of /${blockPrefix}`).join(", ");
+}
+
+export function showDenied(network: NetworkRecord): string {
+  const metadata = deniesMetadata(network) ? ["the metadata addresses of clouds"] : [];
+  return [...(network.deny ?? []), ...metadata].join(", ") || "none";
 }
 
 export function isAdvertised(network: NetworkRecord): boolean {
@@ -141,6 +168,8 @@ function specOf(
     policy,
     separate,
     routedClients,
+    deny,
+    allowMetadata,
     advertise,
     encrypt,
     label = [],
@@ -164,6 +193,8 @@ function specOf(
     policy,
     ...(separate && { separate }),
     ...(routedClients && { routedClients }),
+    ...(deny && { deny }),
+    ...(allowMetadata && { allowMetadata }),
     ...(advertise && { advertise }),
     ...(Object.keys(labels).length > 0 && { labels }),
     ...(mtu !== undefined && { mtu: wholeNumber("--mtu", mtu, 1, 65_535) }),

@@ -24,18 +24,22 @@ const removalPauseMs = 3000;
 interface AddOptions extends RemoteOptions {
   readonly pool?: readonly string[];
   readonly encrypt?: boolean;
+  readonly deny?: readonly string[];
+  readonly allowMetadata?: boolean;
   readonly quota?: readonly string[];
   readonly adopt?: boolean;
 }
 
 export async function add(name: string, options: AddOptions): Promise<void> {
-  const { pool = [], encrypt, adopt } = options;
+  const { pool = [], encrypt, deny, allowMetadata, adopt } = options;
   const warnings = options.http === undefined ? poolWarnings(pool) : [];
   const tenant = await connect(options).json<NewTenant>("POST", path, {
     name,
     network: {
       ...(pool.length > 0 && { pools: pool.map((cidr) => ({ cidr })) }),
       ...(encrypt && { backend: "wireguard" }),
+      ...(deny && { deny }),
+      ...(allowMetadata && { allowMetadata }),
     },
     quotas: Object.fromEntries(Object.entries(readQuotas(options.quota)).filter(([, max]) => max !== null)),
     ...(adopt && { adopt }),

@@ -1,6 +1,6 @@
 /** `heddle network`. */
 import { type Command, Option } from "commander";
-import { routedClientSettings } from "../../ipam/index.ts";
+import { isolations, routedClientSettings } from "../../ipam/index.ts";
 import { backendNames, knownBackends } from "../../overlay/index.ts";
 import { define, remote } from "./options.ts";
 
@@ -8,6 +8,10 @@ const backends = backendNames.map((name) => `${name}: ${knownBackends[name].summ
 
 const separateHelp =
   "keep the network apart from containers on the hosts' own bridges, such as Docker's; published ports stay open";
+
+export const denyHelp = "outside ranges that the containers never reach, whatever their policies say";
+export const metadataHelp =
+  "let the containers of a tenant reach the metadata addresses of clouds, which may hand out the host's credentials";
 
 const routedClients = () =>
   new Option(
@@ -34,6 +38,7 @@ export function defineNetwork(program: Command): void {
       "heddle network create shop --pool 10.20.0.0/16 --advertise",
       "heddle network create vault --pool 10.21.0.0/16 --encrypt",
       "heddle network create lab --pool 10.22.0.0/16 --policy open --label stage=dev",
+      "heddle network create common --policy shared --deny 192.168.0.0/16",
     ),
   )
     .argument("<name>", "name of the network")
@@ -64,13 +69,15 @@ export function defineNetwork(program: Command): void {
     .addOption(
       new Option(
         "--policy <name>",
-        "isolation: containers reach each other and the outside (isolated), also other open networks (open), or only each other (internal)",
+        "isolation: containers reach each other and the outside (isolated), also other open networks (open), or only each other (internal); isolated and open networks may connect to a shared one",
       )
-        .choices(["isolated", "open", "internal"])
+        .choices(isolations)
         .default("isolated"),
     )
     .option("--separate", separateHelp)
     .addOption(routedClients())
+    .option("--deny <cidr...>", denyHelp)
+    .option("--allow-metadata", metadataHelp)
     .option("--advertise", "announce the network's addresses to routers by BGP; see `heddle bgp peer`")
     .option(
       "--label <key=value...>",
@@ -81,10 +88,11 @@ export function defineNetwork(program: Command): void {
     define(
       network,
       "update",
-      "add pools to a network, change who reaches it from outside of the fabric, or change its labels",
+      "add pools to a network, change what it reaches outside of the fabric and who reaches it from there, or change its labels",
       "heddle network update shop --pool 10.30.0.0/16",
       "heddle network update shop --separate",
       "heddle network update shop --routed-clients firewall",
+      "heddle network update shop --deny 192.168.0.0/16 --remove-deny 192.168.7.0/24",
       "heddle network update shop --label stage=prod --remove-label team",
     ),
   )
@@ -97,6 +105,10 @@ export function defineNetwork(program: Command): void {
     .option("--separate", separateHelp)
     .option("--no-separate", "let containers on those bridges count as their node again")
     .addOption(routedClients())
+    .option("--deny <cidr...>", `${denyHelp}; open connections end`)
+    .option("--remove-deny <cidr...>", "denied ranges to take back")
+    .option("--allow-metadata", metadataHelp)
+    .option("--no-allow-metadata", "deny those addresses again")
     .option("--label <key=value...>", "labels to add or replace")
     .option("--remove-label <key...>", "labels to remove")
     .option("--force", "add a pool although it overlaps an address or route of this host")

@@ -1,6 +1,7 @@
 /** `heddle tenant`. */
 import type { Command } from "commander";
 import { quotaNames, tenantQuotas } from "../../registry/index.ts";
+import { denyHelp, metadataHelp } from "./network.ts";
 import { define, remote } from "./options.ts";
 
 const load = () => import("../commands/tenant.ts");
@@ -31,6 +32,8 @@ export function defineTenant(program: Command): void {
       "address pools of its network (default: an IPv4 and an IPv6 pool that no node uses)",
     )
     .option("--encrypt", "encrypt the traffic of its network between nodes with WireGuard")
+    .option("--deny <cidr...>", denyHelp)
+    .option("--allow-metadata", metadataHelp)
     .option("--quota <name=value...>", quotaHelp)
     .option("--adopt", "hand existing keys, services and other entries with its prefix to the tenant")
     .action(async (name, options) => (await load()).add(name, options));

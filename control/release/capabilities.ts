@@ -20,7 +20,7 @@ import { isPublic, type NodeRecord } from "../../registry/index.ts";
 export interface FabricUse {
   readonly networks?: readonly Pick<
     NetworkSpec,
-    "backend" | "advertise" | "labels" | "separate" | "routedClients"
+    "backend" | "advertise" | "labels" | "separate" | "routedClients" | "policy" | "deny"
   >[];
   readonly policies?: readonly NetworkPolicy[];
   readonly nodes?: readonly NodeRecord[];
@@ -137,6 +137,16 @@ const features = {
     since: "0.9.0",
     isUsed: (use) =>
       use.hasTenants || use.networks?.some((network) => tenantOfNetwork(network) !== undefined),
+  },
+  "shared-networks": {
+    title: "shared networks",
+    since: "0.9.0",
+    isUsed: (use) => use.networks?.some(({ policy }) => policy === "shared"),
+  },
+  "denied-ranges": {
+    title: "denied ranges",
+    since: "0.9.0",
+    isUsed: (use) => use.networks?.some(({ deny = [] }) => deny.length > 0),
   },
   flows: { title: "flows", since: "0.4.0" },
 } as const satisfies Readonly<Record<string, Feature>>;

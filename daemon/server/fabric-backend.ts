@@ -72,6 +72,10 @@ export function fabricBackend(
         assertFabricOffers(registry, `separate network "${name}"`, { networks: [{ separate: true }] });
       if (changes.routedClients === "closed")
         assertFabricOffers(registry, `close network "${name}"`, { networks: [{ routedClients: "closed" }] });
+      if (changes.deny)
+        assertFabricOffers(registry, `deny ranges in network "${name}"`, {
+          networks: [{ deny: changes.deny }],
+        });
       const network = changes.pools && (await pools.networks()).find((each) => each.name === name);
       if (network)
         assertNoServiceRange(

@@ -52,8 +52,9 @@ export function assertFabricOffers(registry: RegistryReads, action: string, use:
 }
 
 /**
- * Gives a node no address in a network whose backend it lacks, nor in a tenant's if it lacks tenants. Such a node may join
- * after the network was created. It would send the packets of an encrypted network in clear, or mix the names of tenants.
+ * Gives a node no address in a network whose backend, isolation or denied ranges it lacks, nor in a tenant's if it lacks tenants.
+ * Such a node may join after the network was created. It would send the packets of an encrypted network in clear, let them
+ * into a denied range, or mix the names of tenants.
  */
 export function guardedPools(pools: PoolAuthority, registry: RegistryReads): PoolService {
   const assertCarries = async (name: string, network: string) => {
@@ -62,7 +63,7 @@ export function guardedPools(pools: PoolAuthority, registry: RegistryReads): Poo
     if (!release || capabilities.every((capability) => offers(release, capability))) return;
     const record = (await pools.networks()).find((each) => each.name === network);
     const use = {
-      networks: record ? [{ backend: record.backend }] : [],
+      networks: record ? [{ backend: record.backend, policy: record.policy, deny: record.deny ?? [] }] : [],
       hasTenants: !!tenantOfNetwork(record),
     };
     const [shortfall] = findShortfalls(use, membersOf([node]));

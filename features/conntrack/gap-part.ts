@@ -1,6 +1,7 @@
 /**
  * The part that ends the flows which got in while another program had removed or changed the rules, as a reload of the
- * host's firewall does, and those that a network refuses since it became `separate`. It loads its code at the first repair that may have let a flow in.
+ * host's firewall does, and those that a network refuses since it became `separate` or denies a range.
+ * It loads its code at the first repair that may have let a flow in.
  */
 import { problemRows } from "../../api/index.ts";
 import type { Ip } from "../../base/addr/index.ts";
@@ -36,7 +37,7 @@ export const gapPart = agentPart({
             ? await dataplane.reconciler.compare()
             : undefined;
           const bridgeSubnets = compared?.hostBridges.map(({ subnet }) => subnet) ?? [];
-          const facts = { networks, serviceRanges, hostAddresses, bridgeSubnets, isLeased };
+          const facts = { ...applied, networks, serviceRanges, hostAddresses, bridgeSubnets, isLeased };
           const byPolicy = withPolicies
             ? policyRefuses(policies.facts(), dataplane.view, hostAddresses)
             : () => false;
@@ -84,11 +85,14 @@ export const gapPart = agentPart({
         // While the networks stay the same, a search without a gap ends nothing. It only costs time.
         const isSame = (key: keyof NodeDesired) =>
           JSON.stringify(before?.[key]) === JSON.stringify(state[key]);
-        const isForPorts = isSame("networks") && !isSame("published");
+        const hasSameMachines = String(before?.floor?.machines) === String(state.floor?.machines);
+        const isForPorts = isSame("networks") && hasSameMachines && !(isSame("published") && isSame("floor"));
         const hasEndpoints = state.endpoints.length > 0;
         if (
           !isForPorts &&
-          state.networks.some(({ policy, separate }) => separate || (hasEndpoints && policy !== "open"))
+          state.networks.some(
+            ({ policy, separate, deny }) => separate || (hasEndpoints && (policy !== "open" || deny)),
+          )
         )
           use((opened) => opened.repaired("isolation"));
       },

@@ -3,7 +3,7 @@
  * name must not admit any other way to the same host.
  *
  * A node publishes them as the tags of one internal record, so they pass servers of any release and end with the node. It
- * does so from the fabric's first policy on: before that, every container could reach them anyway. A node reads the
+ * does so from the fabric's first policy or tenant on: before that, every container could reach them anyway. A node reads the
  * records from its containers' first lookup on. A record can only close addresses, so it needs no proof.
  *
  * Cost: one dump of addresses per burst of changes. A host without a further address publishes nothing.
@@ -17,7 +17,7 @@ import { containerNameKind, isInternal, type ServiceRecord } from "../../registr
 import { egressNameLimits } from "./limits.ts";
 
 /** Its dot keeps it apart from names that DNS can query. */
-const hostsService = "addresses.hosts";
+export const hostsService = "addresses.hosts";
 /** Earlier releases, too, refuse this prefix to their clients. */
 const recordId = "heddle-released:host-addresses";
 

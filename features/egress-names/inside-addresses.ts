@@ -2,6 +2,7 @@
  * The addresses that no DNS answer may admit. Whoever controls an allowed name could otherwise point it at a container, at a
  * node, or at the metadata service of a cloud.
  */
+
 import {
   type Cidr,
   cidrContains,
@@ -11,13 +12,13 @@ import {
   parseCidr,
 } from "../../base/addr/index.ts";
 import type { FabricView } from "../../daemon/agent/index.ts";
+import { metadataRanges } from "../../ipam/index.ts";
 import type { NodeDesired } from "../../overlay/index.ts";
 
 /** RFC 6890, unless noted. */
 const specialRanges = [
   "0.0.0.0/8",
   "127.0.0.0/8",
-  "169.254.0.0/16",
   // Multicast, reserved and broadcast.
   "224.0.0.0/3",
   // Unspecified, loopback and IPv4-compatible.
@@ -25,16 +26,9 @@ const specialRanges = [
   "::ffff:0:0/96",
   "fe80::/10",
   "ff00::/8",
-  // Metadata services outside the link-local range: AWS, Google, Alibaba, Azure's WireServer, Oracle (two), Scaleway, Akamai.
-  "fd00:ec2::/32",
-  "fd20:ce::254/128",
-  "100.100.100.200/32",
-  "168.63.129.16/32",
-  "192.0.0.192/32",
-  "fd00:c1::a9fe:a9fe/128",
-  "fd00:42::42/128",
-  "fd00:a9fe:a9fe::1/128",
-].map((text) => parseCidr(text));
+]
+  .map((text) => parseCidr(text))
+  .concat(metadataRanges);
 
 /** A NAT64 gateway translates these to the IPv4 address in their last four bytes (RFC 6052). */
 const nat64Range = parseCidr("64:ff9b::/96");

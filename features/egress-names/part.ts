@@ -70,7 +70,9 @@ export const egressNamesPart = agentPart({
     };
     let following: Promise<void> | undefined;
     const followIfNeeded = () => {
-      if (policies.all.length > 0) following ??= followOwn().catch(onFailure);
+      // The floor of tenants closes these addresses, too.
+      if (policies.all.length > 0 || dataplane.view.tenants.size > 0)
+        following ??= followOwn().catch(onFailure);
       return following;
     };
     const load = async () => {

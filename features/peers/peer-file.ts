@@ -123,9 +123,12 @@ export function currentRoute(
 
 function rangesOf(network: string, ranges: FabricRanges, routes: PeerRoutes): readonly Cidr[] {
   const { networks, serviceRanges, serviceAddresses } = ranges;
-  const isOpen = networks.find(({ name }) => name === network)?.policy === "open";
+  const own = networks.find(({ name }) => name === network)?.policy;
+  const isOpen = own === "open";
+  const reaches = (policy: string) =>
+    policy === "shared" ? isOpen || own === "isolated" : isOpen && policy === "open";
   const pools = networks
-    .filter(({ name, policy }) => name === network || (routes === "all" && isOpen && policy === "open"))
+    .filter(({ name, policy }) => name === network || (routes === "all" && reaches(policy)))
     .flatMap((each) => each.pools.map(({ cidr }) => cidr));
   if (routes === "all") return [...pools, ...serviceRanges];
   const services = serviceAddresses.get(network) ?? [];

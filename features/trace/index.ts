@@ -9,6 +9,7 @@ import {
   rangesPart,
 } from "../../daemon/agent/index.ts";
 import { systemHost } from "../../host/index.ts";
+import type { NodeDesired } from "../../overlay/index.ts";
 import { bgpPart } from "../bgp/agent/part.ts";
 import { enginePart } from "../docker/engine-part.ts";
 import { kubernetesPart } from "../kubernetes/agent/part.ts";
@@ -37,7 +38,9 @@ export const tracePart = agentPart({
     { options, kernel, clock, log },
     { engine, cluster, connection, dataplane, names, ranges, policies, bgp, services, dns, peers },
   ) {
+    let applied: NodeDesired | undefined;
     const sources: NodeSources = {
+      applied: () => applied,
       node: connection.client.node.name,
       clock,
       log,
@@ -67,6 +70,9 @@ export const tracePart = agentPart({
     const answer = async (json: string) => (await tracer()).answer(json);
     return {
       localApi: { trace },
+      applied(state) {
+        applied = state;
+      },
       answers: { send: answer, receive: answer, "send-again": answer, "source-drops": answer },
     };
   },

@@ -3,7 +3,7 @@
  */
 import type { Ip } from "../../base/addr/index.ts";
 import type { FabricNetwork } from "../../overlay/index.ts";
-import type { Labels } from "../../policy/index.ts";
+import { type Labels, tenantOfNetwork } from "../../policy/index.ts";
 
 export interface PolicyParty {
   readonly kind: "container" | "node" | "outside";
@@ -50,10 +50,22 @@ const containerFix = "attach both containers to one network, or use networks wit
 export const serviceFix =
   "start an instance in the client's network; if this instance is the right one, attach both containers to one network";
 
+/** No container joins the networks of two owners, and the network of a tenant is never open. */
+function fixFor(from: PolicyParty, to: PolicyParty, isService: boolean | undefined): string {
+  const [own, other] = [from, to].map(({ network }) => tenantOfNetwork(network));
+  const isInternal = from.network?.policy === "internal";
+  if (to.network?.policy === "shared" && isInternal)
+    return "attach the client to a network with `--policy isolated`";
+  if (own === other && own !== undefined) return "attach both containers to one network of the tenant";
+  if (own === other) return isService ? serviceFix : containerFix;
+  if (own === undefined) return "publish the port of the tenant's container, and connect to its node";
+  return "run the service in the client's network, or ask the operator to offer it in a network with `--policy shared`";
+}
+
 /** The policies of networks. The sending node decides, as the packet filter of overlay/nft/isolation.ts does. Pure. */
 export const byNetworks: PolicyJudge = ({ side, from, to, isService }) => {
   if (side === "receiver") return undefined;
-  const fix = isService ? serviceFix : containerFix;
+  const fix = fixFor(from, to, isService);
   if (from.kind === "node") return to.network && { rule: "nodes reach every container" };
   const own = from.network;
   const other = to.network;
@@ -61,9 +73,16 @@ export const byNetworks: PolicyJudge = ({ side, from, to, isService }) => {
   if (own?.policy === "internal")
     return {
       rule: `network ${own.name} is internal: its containers reach only each other`,
-      fix: other ? fix : "use a network with `--policy isolated` or `--policy open`",
+      fix: other
+        ? fix
+        : `use a network with \`--policy isolated\`${tenantOfNetwork(own) ? "" : " or `--policy open`"}`,
     };
   if (!other) return { rule: "containers reach addresses outside of the fabric" };
+  if (other.policy === "shared" && own?.policy !== "shared")
+    return { rule: `network ${other.name} is shared: isolated and open networks reach it` };
+  const tenant = tenantOfNetwork(own);
+  if (tenant !== undefined && tenant !== tenantOfNetwork(other))
+    return { rule: `tenant ${tenant} reaches only its own network and shared ones`, fix };
   const closed = [own, other].find((network) => network && network.policy !== "open");
   if (closed)
     return {

@@ -27,6 +27,7 @@ import {
 } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { type Labels, tenantLabel, tenantOfNetwork } from "../../policy/index.ts";
+import { changeDenial, type DenialChanges, type DenialFields } from "./denied-ranges.ts";
 import { changeLabels, type LabelChanges } from "./network-labels.ts";
 import {
   firstGeneration,
@@ -37,9 +38,10 @@ import {
 
 /**
  * Which peers its containers can reach: their own network and the outside; also all open networks; only their
- * own network.
+ * own network. A `shared` network is like an isolated one, but isolated and open networks may connect to it.
  */
-export type Isolation = "isolated" | "open" | "internal";
+export const isolations = ["isolated", "open", "internal", "shared"] as const;
+export type Isolation = (typeof isolations)[number];
 
 export interface PoolRecord {
   readonly cidr: Cidr;
@@ -51,7 +53,7 @@ export interface PoolRecord {
 }
 
 /** Stored at `ipam/networks/<name>`. */
-export interface NetworkRecord extends RoutedClientFields {
+export interface NetworkRecord extends RoutedClientFields, DenialFields {
   readonly name: string;
   readonly pools: readonly PoolRecord[];
   /** How its nodes reach each other. Overlay defines the names, so the address plan stores any. */
@@ -71,7 +73,7 @@ export interface NetworkRecord extends RoutedClientFields {
 }
 
 /** The operator's definition of a network. Its text is parsed here, at the edge. */
-export interface NetworkSpec {
+export interface NetworkSpec extends Omit<DenialChanges, "removeDeny"> {
   readonly name: string;
   readonly pools: readonly {
     readonly cidr: string;
@@ -118,7 +120,7 @@ export const reservedRanges: readonly (readonly [Cidr, string])[] = (
 ).map(([cidr, meaning]) => [parseCidr(cidr), meaning] as const);
 
 /** A change of a network. */
-export interface NetworkChanges {
+export interface NetworkChanges extends DenialChanges {
   readonly labels?: LabelChanges;
   readonly separate?: boolean;
   readonly routedClients?: RoutedClients | null;
@@ -153,6 +155,7 @@ export function defineNetwork(spec: NetworkSpec, createdAtMs: number): NetworkRe
     policy: spec.policy ?? "isolated",
     ...((spec.separate || tenant !== undefined) && { separate: true }),
     ...(spec.routedClients && spec.routedClients !== "auto" && { routedClients: spec.routedClients }),
+    ...changeDenial({ labels: spec.labels ?? {} }, spec, fail),
     ...(spec.advertise && { advertise: spec.advertise }),
     ...(spec.labels && { labels: changeLabels({}, spec.labels, fail) }),
     generation: firstGeneration,
@@ -180,7 +183,12 @@ export function changeNetwork(network: NetworkRecord, changes: NetworkChanges): 
   if (pools.length > poolsMax) throw fail(`a network has at most ${poolsMax} pools; create another network`);
   assertDisjoint(pools, fail);
   const labels = changeLabels(network.labels ?? {}, changes.labels ?? {}, fail);
-  const { separate: wasSeparate, ...kept } = withRoutedClients(network, changes.routedClients);
+  const {
+    separate: wasSeparate,
+    deny: _,
+    allowMetadata: __,
+    ...kept
+  } = withRoutedClients(network, changes.routedClients);
   const separate = changes.separate ?? wasSeparate;
   const tenant = tenantOfNetwork(network);
   if (labels[tenantLabel] !== tenant)
@@ -191,6 +199,7 @@ export function changeNetwork(network: NetworkRecord, changes: NetworkChanges): 
     ...kept,
     pools,
     ...(separate && { separate }),
+    ...changeDenial(network, changes, fail),
     ...(!isDeepStrictEqual(labels, network.labels ?? {}) && { labels }),
   };
 }

@@ -5,6 +5,8 @@ export { purgeFlows } from "./purge-flows.ts";
 export type { Opening } from "./refused-flow.ts";
 export type { RemoteRelease } from "./stale-flow.ts";
 
+export const loadFloorRefusal = async () => (await import("./floor-refusal.ts")).floorRefusal;
+
 /** Most nodes never lose their rules. */
 export const loadGapCloser = async () => ({
   ...(await import("./gap-closer.ts")),

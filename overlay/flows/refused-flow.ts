@@ -5,11 +5,12 @@
  * Without any rule, Linux may stop tracking. It then takes the sender of the first packet after the repair for the client,
  * even if that is the server. Such a flow is recognized by its ports, because clients use high ones.
  */
-import { type Cidr, cidrContains, type Ip } from "../../base/addr/index.ts";
+import type { Cidr, Ip } from "../../base/addr/index.ts";
 import type { Flow } from "../../kernel/index.ts";
 import type { FabricNetwork } from "../desired.ts";
 import { isGateway } from "../entry/ownership.ts";
 import { probePorts } from "../path/path-prober.ts";
+import { dnsPorts, type FloorFacts, floorRefusal, networkOf } from "./floor-refusal.ts";
 import { isWithin } from "./stale-flow.ts";
 
 /** The first packet of a flow, as the rules on `forward` and `input` see it. */
@@ -24,10 +25,8 @@ export interface Opening {
   readonly mayBeOld: boolean;
 }
 
-export interface IsolationFacts {
-  readonly networks: readonly FabricNetwork[];
+export interface IsolationFacts extends FloorFacts {
   readonly serviceRanges: readonly Cidr[];
-  readonly hostAddresses: ReadonlySet<Ip>;
   /** The subnets of the host's own bridges. */
   readonly bridgeSubnets: readonly Cidr[];
   /** True for an address of the fabric that this node has leased. */
@@ -39,7 +38,6 @@ export type FlowVerdict = "keep" | "forget" | "end";
 
 /** The start of the range from which Linux, and every other common system, takes the ports of clients. */
 const clientPortMin = 32_768;
-const dnsPorts = [53, 853];
 
 export function judgeFlow(
   flow: Flow,
@@ -83,12 +81,13 @@ export function judgeFlow(
   return isReverseRefused || (protocol === "udp" && !looksReversed) ? "end" : "forget";
 }
 
-/** The rules of nft/isolation.ts and nft/separation.ts, and the row `internal` of nft/source-table.ts. The other rows judge every packet. */
+/** The rules of nft/isolation.ts, nft/separation.ts and floor-refusal.ts, and the row `internal` of nft/source-table.ts. The other rows judge every packet. */
 export function isolationRefuses(opening: Opening, facts: IsolationFacts): boolean {
   const { protocol, source, destination, port, dialled } = opening;
   const { networks, serviceRanges, hostAddresses, bridgeSubnets, isLeased } = facts;
   if (hostAddresses.has(source) || isGateway(source)) return false;
   const from = networkOf(networks, source);
+  if (from && isLeased(source) && floorRefusal(from, opening, facts)) return true;
   if (isGateway(destination))
     return from?.policy === "internal" && protocol !== "other" && !dnsPorts.includes(port);
   if (hostAddresses.has(destination)) return from?.policy === "internal" && isLeased(source);
@@ -100,9 +99,6 @@ export function isolationRefuses(opening: Opening, facts: IsolationFacts): boole
   // The node of the client decides.
   if (from === to || !isLeased(source)) return false;
   if (from.policy === "internal") return true;
+  if (to?.policy === "shared" && from.policy !== "shared") return false;
   return !isPublished && to !== undefined && (from.policy !== "open" || to.policy !== "open");
-}
-
-function networkOf(networks: readonly FabricNetwork[], ip: Ip): FabricNetwork | undefined {
-  return networks.find(({ pools }) => pools.some((pool) => cidrContains(pool, ip)));
 }

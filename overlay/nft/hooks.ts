@@ -8,6 +8,7 @@
 import { hostPrefix } from "../entry/ownership.ts";
 import type { PoolGuard } from "../pool-guard.ts";
 import { containerProbeRules, type ProbeInput, untrackedQueryRules } from "./container-probes.ts";
+import { deniedChain, deniedChains } from "./denied.ts";
 import { type FenceInput, fenceForwardRules, fenceOutputRules } from "./fence.ts";
 import { invalidForwardRules, invalidOutputRules, isInvalid } from "./invalid-packets.ts";
 import { isolationInputRules, isolationRules, outsideQueryRules } from "./isolation.ts";
@@ -26,6 +27,7 @@ import {
   plainSet,
   rule,
 } from "./syntax.ts";
+import { type FloorInput, floorSets } from "./tenant-floor.ts";
 import { type TransitInput, transitRules } from "./transit.ts";
 import { guardedSets, unassignedRules } from "./unassigned.ts";
 import { type SenderInput, vxlanSenderRules } from "./vxlan-senders.ts";
@@ -35,6 +37,7 @@ export type HookInput = SourceInput &
   ProbeInput &
   DockerInput &
   FenceInput &
+  FloorInput &
   SenderInput &
   TransitInput & { readonly poolGuards?: readonly PoolGuard[] };
 
@@ -47,18 +50,28 @@ const priorities = {
   input: 0,
 } as const;
 
+const fromContainer = link("iifname", "==", `${hostPrefix}*`);
+
+/** Returns the rules of a chain that call the chain of denied.ts. */
+type Denial = (inChain: string, ...matches: readonly NftObject[]) => readonly NftObject[];
+
 export function hookChains(input: HookInput): NftObject[] {
+  const denied = deniedChains(input);
+  const denial = (name: string, ...matches: readonly NftObject[]) =>
+    denied.length === 0 ? [] : [rule(name, fromContainer, ...matches, { jump: { target: deniedChain } })];
   return [
+    ...denied,
+    ...floorSets(input),
     ...guardedSets(input.poolGuards ?? []),
     plainSet("outer_links", "ifname", input.outerLinks ?? []),
-    ...forwardChain(input),
-    ...inputChain(input),
+    ...forwardChain(input, denial),
+    ...inputChain(input, denial),
     ...outputChain(input),
   ];
 }
 
-function forwardChain(input: HookInput): NftObject[] {
-  const { networks, serviceRanges = [], poolGuards = [] } = input;
+function forwardChain(input: HookInput, denial: Denial): NftObject[] {
+  const { poolGuards = [] } = input;
   const name = "forward";
   const opening = "opening";
 
@@ -75,7 +88,8 @@ function forwardChain(input: HookInput): NftObject[] {
     ...transitRules(opening, input),
     ...outsideClientRules(opening, input),
     ...separationRules(opening, input),
-    ...branch(opening, [], "isolation", (target) => isolationRules(target, networks, serviceRanges)),
+    ...denial(opening),
+    ...branch(opening, [], "isolation", (target) => isolationRules(target, input)),
     chain(name, "filter", name, priorities.forward),
     ...fenceForwardRules(name, input),
     ...unassignedRules(name, poolGuards),
@@ -85,19 +99,20 @@ function forwardChain(input: HookInput): NftObject[] {
   ];
 }
 
-function inputChain(input: HookInput): NftObject[] {
+function inputChain(input: HookInput, denial: Denial): NftObject[] {
   const name = "input";
-  const opensFromContainer = [link("iifname", "==", `${hostPrefix}*`), opensConnection];
+  const opensFromContainer = [fromContainer, opensConnection];
   const sources = sourceRules("input", input);
   // As in `forward`, a source rule names the cause of a refusal before the isolation does.
   const isolation = (target: string) => {
-    const rules = isolationInputRules(target, input.networks);
+    const rules = isolationInputRules(target, input);
     return rules.length === 0 ? [] : [...branch(target, [], "sources_input", sources.dispatch), ...rules];
   };
   return [
     ...sources.chains,
     ...untrackedQueryRules("sources_input_containers", input),
     chain(name, "filter", name, priorities.input),
+    ...denial(name, opensConnection),
     ...branch(name, opensFromContainer, "isolation_input", isolation),
     ...vxlanSenderRules(name, input),
     ...outsideQueryRules(name),

@@ -4,11 +4,13 @@
  *   open      to the containers of all open networks, and to the outside
  *   isolated  to its own containers, and to the outside
  *   internal  to its own containers only
+ *   shared    like isolated; the containers of open and isolated networks may connect to it
  *
  * The decision is made where the packet leaves its container. `antispoof` has verified the source there, and
  * every node has the same table, so the receiving node does not check again. Nodes themselves reach all
  * containers, and source-table.ts keeps the outside away from internal networks. Replies pass, and
- * published ports are open to everybody but internal networks. On its own node an internal container reaches only
+ * published ports are open to everybody but internal networks and tenants (tenant-floor.ts).
+ * On its own node an internal container reaches only
  * DNS and ICMP at the gateway: every service of the host that listens on all addresses listens there too.
  *
  * The table has sets of pools, and one map from a source to the chain of its network. They change with networks
@@ -26,17 +28,19 @@ import {
   addressSet,
   branch,
   cidrElement,
+  dialled,
   field,
   isTranslated,
+  jumpMap,
   link,
   match,
   type NftObject,
   pass,
-  place,
   plainChain,
   protocols,
   rule,
 } from "./syntax.ts";
+import { type FloorInput, floorForwardRules, floorInputRules, hasTenants } from "./tenant-floor.ts";
 
 const linkLocal6 = { prefix: { addr: "fe80::", len: 10 } };
 /** ICMP destinations: the gateways, and `ff00::/8` to resolve their MAC (RFC 4861). */
@@ -73,15 +77,12 @@ export function outsideQueryRules(name: string): NftObject[] {
 }
 
 /** Rules for forwarded packets that open a connection, with their sets. Empty when all networks are open. */
-export function isolationRules(
-  name: string,
-  networks: readonly FabricNetwork[],
-  serviceRanges: readonly Cidr[],
-): NftObject[] {
+export function isolationRules(name: string, input: FloorInput): NftObject[] {
+  const { networks, serviceRanges = [] } = input;
   const closed = networks.filter(({ policy }) => policy !== "open");
   if (closed.length === 0) return [];
   const sets = protocols.flatMap(([family, protocol]) => [
-    ...ownPools(family, protocol, closed),
+    ...ownPools(family, protocol, closed, serviceRanges),
     addressSet(
       `closed${family}`,
       family,
@@ -101,6 +102,8 @@ export function isolationRules(
       ],
     ),
     rule(name, match("!=", { meta: { key: "iifname" } }, `${hostPrefix}*`), accept),
+    ...floorForwardRules(name, input),
+    ...sharedNetworks(name, networks),
     ...publishedPorts(name, serviceRanges, accept),
     ...each(
       (protocol, family) => [
@@ -116,6 +119,17 @@ export function isolationRules(
   ];
 }
 
+/** The sets `shared…` of source-scope.ts mean something else. */
+function sharedNetworks(name: string, networks: readonly FabricNetwork[]): NftObject[] {
+  const pools = networks.flatMap((network) => (network.policy === "shared" ? network.pools : []));
+  if (pools.length === 0) return [];
+  return protocols.flatMap(([family, ip]) => {
+    const set = `serving${family}`;
+    const enters = [match("==", field(ip, "daddr"), `@${set}`), match("!=", field(ip, "saddr"), `@${set}`)];
+    return [addressSet(set, family, pools), rule(name, ...enters, accept)];
+  });
+}
+
 /** A service address is no published port: it opens no path to an instance that the client could not reach itself. */
 export function publishedPorts(
   name: string,
@@ -125,18 +139,18 @@ export function publishedPorts(
   if (serviceRanges.length === 0) return [rule(name, isTranslated, verdict)];
   return protocols.map(([family, protocol]) => {
     const range = serviceRanges.find((each) => cidrFamily(each) === family);
-    const destination = { ct: { key: `${protocol} daddr`, dir: "original" } };
     const isOther =
       range === undefined
         ? match("==", { meta: { key: "nfproto" } }, family === 4 ? "ipv4" : "ipv6")
-        : match("!=", destination, cidrElement(range));
+        : match("!=", dialled(protocol), cidrElement(range));
     return rule(name, isTranslated, isOther, verdict);
   });
 }
 
-/** Rules for packets of containers that open a connection to their node. Empty without an internal network. */
-export function isolationInputRules(name: string, networks: readonly FabricNetwork[]): NftObject[] {
-  if (!networks.some(({ policy }) => policy === "internal")) return [];
+/** Rules for packets of containers that open a connection to their node. Empty without tenants and internal networks. */
+export function isolationInputRules(name: string, input: FloorInput): NftObject[] {
+  const hasInternal = input.networks.some(({ policy }) => policy === "internal");
+  if (!hasInternal && !hasTenants(input)) return [];
   const transport = { meta: { key: "l4proto" } };
   return [
     ...gatewayIcmp.map(([protocol, icmp, range]) =>
@@ -148,23 +162,37 @@ export function isolationInputRules(name: string, networks: readonly FabricNetwo
       name,
       match("==", field("ip6", "saddr"), linkLocal6),
       match("!=", transport, "ipv6-icmp"),
-      ...refuse("internal"),
+      ...refuse(hasInternal ? "internal" : "tenant-node"),
     ),
     ...protocols.map(([family, protocol]) =>
       rule(name, match("==", field(protocol, "saddr"), `@internal${family}`), ...refuse("internal")),
     ),
+    ...floorInputRules(name, input),
   ];
 }
 
-/** Accepts traffic within one network: a map from source to chain, and per network a chain with its pools. */
-function ownPools(family: Family, protocol: "ip" | "ip6", networks: readonly FabricNetwork[]): NftObject[] {
+/**
+ * Accepts traffic within one network: a map from source to chain, and per network a chain with its pools. That chain also accepts
+ * the published ports in the further networks of a tenant.
+ */
+function ownPools(
+  family: Family,
+  protocol: "ip" | "ip6",
+  networks: readonly FabricNetwork[],
+  serviceRanges: readonly Cidr[],
+): NftObject[] {
+  const isOfFamily = (range: Cidr) => cidrFamily(range) === family;
+  const noService = serviceRanges
+    .filter(isOfFamily)
+    .map((range) => match("!=", dialled(protocol), cidrElement(range)));
+  const byTenant = Map.groupBy(networks, ({ tenant }) => tenant);
   const name = `within${family}`;
   const chains: NftObject[] = [];
   const rules: NftObject[] = [];
   const sources = new Map<Cidr, string>();
   const unused = new Set(outermostCidrs(networks.flatMap(({ pools }) => pools)));
   for (const network of networks.toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
-    const pools = network.pools.filter((pool) => cidrFamily(pool) === family);
+    const pools = network.pools.filter(isOfFamily);
     // The address plan has no overlaps; nft would refuse a whole map that had one.
     const own = pools.filter((pool) => unused.delete(pool));
     if (own.length === 0) continue;
@@ -175,9 +203,12 @@ function ownPools(family: Family, protocol: "ip" | "ip6", networks: readonly Fab
       sources.set(pool, target);
       rules.push(rule(target, match("==", field(protocol, "daddr"), cidrElement(pool)), accept));
     }
+    if (network.tenant === undefined || network.policy === "internal") continue;
+    const siblings = byTenant.get(network.tenant)?.filter((other) => other !== network) ?? [];
+    for (const pool of siblings.flatMap((other) => other.pools.filter(isOfFamily)).toSorted()) {
+      const toPool = match("==", field(protocol, "daddr"), cidrElement(pool));
+      rules.push(rule(target, toPool, isTranslated, ...noService, accept));
+    }
   }
-  const type = family === 4 ? "ipv4_addr" : "ipv6_addr";
-  const map = { ...place, name, type, map: "verdict", flags: ["interval"] };
-  const elem = [...sources].map(([pool, target]) => [cidrElement(pool), { jump: { target } }]);
-  return [...chains, ...rules, { map: elem.length === 0 ? map : { ...map, elem } }];
+  return [...chains, ...rules, jumpMap(name, family, [...sources])];
 }

@@ -9,6 +9,8 @@
  * - `fenced` keeps the addresses of an ended node lease on the node: see fence.ts.
  * - `source_nat` gives traffic that leaves the fabric the node's address, for networks that ask for it.
  * - `isolation` separates networks: see isolation.ts.
+ * - `denied` closes outside ranges to a network: see denied.ts.
+ * - `tenant_floor…` and `publish_remote` keep tenants from each other and from the nodes: see tenant-floor.ts.
  * - `from_host_bridge` and `to_host_bridge` separate networks from the host's own bridges: see separation.ts.
  * - `transit` keeps the host from becoming a router: see transit.ts.
  * - `outside_clients` leaves other machines to the host's firewall: see outside-clients.ts.
@@ -32,6 +34,7 @@ import { segmentSources } from "./segment.ts";
 import { preroutingChains } from "./source-rules.ts";
 import { sourceSets } from "./source-scope.ts";
 import { chain, field, match, type NftObject, protocols, rule } from "./syntax.ts";
+import { remotePortChains } from "./tenant-floor.ts";
 import { encryptedOutputChain } from "./wireguard.ts";
 
 export type TableInput = HookInput & Pick<NodeDesired, "published" | "pathProbes">;
@@ -53,6 +56,7 @@ export function nodeTable(input: TableInput): NftObject[] {
     ...segmentSources(networks),
     ...masquerading(),
     ...publishedChains(input),
+    ...remotePortChains(input),
     ...encryptedOutputChain(input),
     ...untrackedProbes(input),
   ];

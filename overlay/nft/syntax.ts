@@ -70,6 +70,11 @@ export function field(protocol: string, name: string): NftObject {
   return { payload: { protocol, field: name } };
 }
 
+/** The destination of a flow before any translation. */
+export function dialled(protocol: "ip" | "ip6"): NftObject {
+  return { ct: { key: `${protocol} daddr`, dir: "original" } };
+}
+
 export function link(key: "iifname" | "oifname", op: "==" | "!=", name: string): NftObject {
   return match(op, { meta: { key } }, name);
 }
@@ -95,6 +100,20 @@ export function addressSet(name: string, family: Family, cidrs: readonly Cidr[])
   const elem = outermostCidrs(cidrs.filter((cidr) => cidrFamily(cidr) === family)).map(cidrElement);
   const set = { ...place, name, type: family === 4 ? "ipv4_addr" : "ipv6_addr", flags: ["interval"] };
   return { set: elem.length === 0 ? set : { ...set, elem } };
+}
+
+/** A named map from address blocks to chains. It omits a block within another one, because nft would refuse the whole map. */
+export function jumpMap(
+  name: string,
+  family: Family,
+  targets: readonly (readonly [block: Cidr, chain: string])[],
+): NftObject {
+  const unused = new Set(outermostCidrs(targets.map(([block]) => block)));
+  const elem = targets
+    .filter(([block]) => unused.delete(block))
+    .map(([block, target]) => [cidrElement(block), { jump: { target } }]);
+  const map = { ...place, name, type: `ipv${family}_addr`, map: "verdict", flags: ["interval"] };
+  return { map: elem.length === 0 ? map : { ...map, elem } };
 }
 
 /** An element of a set, in the form in which nft lists it. */

@@ -23,7 +23,7 @@ import type { ServiceRecord } from "../model.ts";
 
 export interface ReachedNetwork {
   readonly name: string;
-  readonly policy: "open" | "isolated" | "internal";
+  readonly policy: "open" | "isolated" | "internal" | "shared";
   readonly pools: readonly (Cidr | { readonly cidr: Cidr })[];
 }
 
@@ -85,10 +85,11 @@ export class NetworkReach {
     if (from === to) return true;
     const policy = this.#policies.get(from);
     if (to === undefined) return policy !== "internal";
+    if (this.#policies.get(to) === "shared") return policy === "isolated" || policy === "open";
     return policy === "open" && this.#policies.get(to) === "open";
   }
 
-  /** Returns true if no container of one network reaches the other. Metadata does not cross such a border. */
+  /** Returns true unless both networks reach each other. Metadata does not cross such a border, so no client shapes a shared service. */
   areApart(a: string | undefined, b: string | undefined): boolean {
     return (a !== undefined && !this.reaches(a, b)) || (b !== undefined && !this.reaches(b, a));
   }

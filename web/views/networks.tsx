@@ -147,7 +147,7 @@ export function NetworkView({ name }: { name: string }) {
 }
 
 function Network(network: NetworkRecord) {
-  const { name, backend, policy, separate, mtu, masquerade, advertise, labels } = network;
+  const { name, backend, policy, separate, mtu, masquerade, advertise, labels, deny } = network;
   const ofPods = podPoliciesIn(name);
   const claimsOf = (pools: readonly PoolUse[]) =>
     pools.flatMap(({ pool, byNode }) => byNode.map((claim) => ({ ...claim, pool })));
@@ -158,6 +158,7 @@ function Network(network: NetworkRecord) {
           Backend: backend,
           Isolation: policy,
           "Separate from bridges": separate && "yes",
+          "Denied ranges": deny?.join(", "),
           MTU: mtu ?? "automatic",
           Masquerade: masquerade ? "yes" : "no",
           "Announced by BGP": advertise && "yes",

@@ -8,6 +8,7 @@ import { type BgpPeer, bgpPeersPrefix } from "../../../bgp/index.ts";
 import { offers, releaseOfNode, type ViewHandle } from "../../../control/index.ts";
 import {
   type BlockClaim,
+  deniedRanges,
   type NetworkRecord,
   routedClientsOf,
   type StaticClaim,
@@ -164,6 +165,8 @@ export function desiredOf(
 ): NodeDesired {
   const networks = [...view.networks.values()].map((network): FabricNetwork => {
     const { name, pools, backend, masquerade, policy, separate } = network;
+    const tenant = tenantOfNetwork(network);
+    const deny = deniedRanges(network);
     const setting = routedClientsOf(network);
     const closes = setting === "closed" || (setting === "auto" && followsDocker(network));
     return {
@@ -173,7 +176,10 @@ export function desiredOf(
       masquerade,
       policy,
       ...(separate && { separate }),
-      ...(closes && { routedClients: setting }),
+      // A routed client may be a tenant of a linked datacenter.
+      ...(closes && { routedClients: tenant === undefined ? setting : "closed" }),
+      ...(tenant !== undefined && { tenant }),
+      ...(deny.length > 0 && { deny }),
     };
   });
   const remotes: RemoteNode[] = [];

@@ -13,6 +13,7 @@ import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import { familiesOf, type LeaseOwner, type NetworkRecord, type NodeIpam } from "../../../ipam/index.ts";
 import { backendOf, vxlanDevice } from "../../../overlay/index.ts";
+import { tenantOfNetwork } from "../../../policy/index.ts";
 import type { Log } from "../../process/log.ts";
 
 /** No container has this id, because runtimes use neither slashes nor colons. */
@@ -128,7 +129,11 @@ export class NodeAddress {
   #candidates(): readonly NetworkRecord[] {
     const nowMs = this.#options.clock.monotonicMs();
     const isAvoided = ({ name }: NetworkRecord) => (this.#avoided.get(name) ?? 0) > nowMs;
+    // Tenants reach every address of these networks, and must not reach the node.
+    const isOpenToTenants = (network: NetworkRecord) =>
+      network.policy === "shared" || tenantOfNetwork(network) !== undefined;
     return [...this.#options.networks()]
+      .filter((network) => !isOpenToTenants(network))
       .filter((network) => backendOf(network)?.usesVxlan && !network.deleting && !isAvoided(network))
       .sort((a, b) => a.createdAtMs - b.createdAtMs || (a.name < b.name ? -1 : 1));
   }

@@ -21,7 +21,9 @@ export function networkKind(host: DeclarationHost): Kind<Entry<"networks">, Netw
     ...(Object.keys(labels).length > 0 && { labels }),
   });
   const recordOf = (spec: Network): NetworkRecord => ({ ...spec, createdAtMs: 0 });
-  const fixedPart = ({ labels: _, pools: __, separate: ___, routedClients: ____, ...rest }: Network) => rest;
+  const changeable = ["labels", "pools", "separate", "routedClients", "deny", "allowMetadata"];
+  const fixedPart = (spec: Network) =>
+    Object.fromEntries(Object.entries(spec).filter(([key]) => !changeable.includes(key)));
   return {
     title: "network",
     define: (entry) => ({ name: entry.name, spec: specOf(defineNetwork(entry, 0)) }),
@@ -64,6 +66,9 @@ export function networkKind(host: DeclarationHost): Kind<Entry<"networks">, Netw
         pools,
         separate,
         routedClients,
+        deny: spec.deny ?? [],
+        removeDeny: (before.deny ?? []).filter((range) => !spec.deny?.includes(range)),
+        allowMetadata: spec.allowMetadata ?? false,
       });
     },
     remove: ({ name }) => fabric.deleteNetwork(name, { force: false }),

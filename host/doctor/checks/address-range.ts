@@ -73,6 +73,8 @@ function optionsOf(network: NetworkRecord, pools: readonly Cidr[]): string[] {
   if (policy !== "isolated") options.push("--policy", policy);
   if (separate) options.push("--separate");
   if (network.routedClients) options.push("--routed-clients", network.routedClients);
+  if (network.deny) options.push("--deny", ...network.deny);
+  if (network.allowMetadata) options.push("--allow-metadata");
   if (!masquerade) options.push("--no-masquerade");
   if (advertise) options.push("--advertise");
   if (mtu !== undefined) options.push("--mtu", `${mtu}`);

@@ -79,6 +79,7 @@ const sections: readonly Section[] = [
       "backupLimits",
       "flowLogLimits",
       "egressNameLimits",
+      "floorLimits",
       "ownDnsLimits",
       "aliasNodesMax",
       "checkLogLimits",

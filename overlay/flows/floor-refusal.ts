@@ -1,0 +1,47 @@
+/** The rules of nft/denied.ts and nft/tenant-floor.ts as a function, for open flows and for traces. Pure. */
+import { type Cidr, cidrContains, type Ip } from "../../base/addr/index.ts";
+import type { FabricNetwork } from "../desired.ts";
+import { isGateway } from "../entry/ownership.ts";
+import { neverDenied } from "../nft/denied.ts";
+import type { FloorInput } from "../nft/tenant-floor.ts";
+import type { Opening } from "./refused-flow.ts";
+import { isWithin } from "./stale-flow.ts";
+
+export type FloorFacts = FloorInput & { readonly hostAddresses: ReadonlySet<Ip> };
+
+export type FloorRefusal =
+  | { readonly kind: "denied"; readonly range: Cidr }
+  | { readonly kind: "tenant" | "tenant-node" };
+
+export const dnsPorts = [53, 853];
+
+/** Judges a connection that a container of this node opens. `from` is its network. */
+export function floorRefusal(
+  from: FabricNetwork,
+  { protocol, destination, port, dialled }: Omit<Opening, "source" | "mayBeOld">,
+  facts: FloorFacts,
+): FloorRefusal | undefined {
+  const { networks, serviceRanges = [], publicRanges = [], floor, hostAddresses } = facts;
+  for (const address of [destination, dialled ?? destination]) {
+    const range = from.deny?.find((each) => cidrContains(each, address));
+    if (range && !isWithin(neverDenied(facts), address)) return { kind: "denied", range };
+  }
+  if (from.tenant === undefined) return undefined;
+  const closed = { kind: "tenant-node" } as const;
+  const isApi = (api?: { readonly ip?: Ip; readonly port: number }) =>
+    protocol === "tcp" && api?.port === port && (api.ip ?? destination) === destination;
+  if (isGateway(destination) && (protocol === "other" || dnsPorts.includes(port))) return undefined;
+  if (isGateway(destination) || hostAddresses.has(destination))
+    return isApi(floor?.ownApi) ? undefined : closed;
+  const to = networkOf(networks, destination);
+  const isPublished = dialled !== undefined && !isWithin(serviceRanges, dialled);
+  if (to === from || (isPublished && to?.tenant === from.tenant)) return undefined;
+  if (isPublished && !isWithin(publicRanges, dialled)) return closed;
+  if (to?.tenant !== undefined) return { kind: "tenant" };
+  if (floor?.apis.some(isApi)) return undefined;
+  return floor?.machines.includes(destination) || isWithin(publicRanges, destination) ? closed : undefined;
+}
+
+export function networkOf(networks: readonly FabricNetwork[], ip: Ip): FabricNetwork | undefined {
+  return networks.find(({ pools }) => isWithin(pools, ip));
+}

@@ -40,3 +40,18 @@ test.each(["isolated", "internal"] as const)(
     expect(byNetworks({ ...question, isService: true })?.fix).toMatch(/^start an instance(?!.*open)/);
   },
 );
+
+test("the advice for a tenant is a shared network, and never an open or a further one", () => {
+  const ofTenant = (name: string): PolicyParty => ({
+    kind: "container",
+    ip,
+    network: { name, policy: "isolated", labels: { "heddle.io/tenant": name } },
+  });
+  const decide = (to: PolicyParty) => byNetworks({ side: "sender", from: ofTenant("a"), to });
+  expect(decide(inside("common", "shared"))).toEqual({ rule: expect.stringContaining("is shared") });
+  for (const to of [ofTenant("b"), inside("lab", "open")])
+    expect(decide(to)).toEqual({
+      rule: "tenant a reaches only its own network and shared ones",
+      fix: expect.stringContaining("--policy shared"),
+    });
+});

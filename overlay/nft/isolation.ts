@@ -9,9 +9,9 @@
  * The decision is made where the packet leaves its container. `antispoof` has verified the source there, and
  * every node has the same table, so the receiving node does not check again. Nodes themselves reach all
  * containers, and source-table.ts keeps the outside away from internal networks. Replies pass, and
- * published ports are open to everybody but internal networks and tenants (tenant-floor.ts).
- * On its own node an internal container reaches only
- * DNS and ICMP at the gateway: every service of the host that listens on all addresses listens there too.
+ * published ports are open to everybody but internal networks and tenants (tenant-floor.ts). On its own node an internal
+ * container reaches only DNS and ICMP at the gateway: every service of the host that listens on all addresses listens
+ * there too.
  *
  * The table has sets of pools, and one map from a source to the chain of its network. They change with networks
  * only, so an endpoint costs no rule and no element. The chains are absent when all networks are open. One set

@@ -49,7 +49,7 @@ const reasons = {
   unencrypted: "no encrypted path",
   "vxlan-sender": "the sender is no node that uses VXLAN with this one",
   unlabelled: "the container's labels are not known yet",
-  ended: "the flow was open while the rules were missing, and they refuse it",
+  ended: "the flow began while the rules were missing or different, and they refuse it",
   unchecked: "policies cannot check this frame",
 } as const;
 

@@ -12,6 +12,7 @@ import {
 import { acceptChain, isDevice, nftFamily, nftTableName, vxlanDevice } from "../entry/ownership.ts";
 import type { TableEntry } from "../entry/table-entry.ts";
 import { planRemoval } from "../host/host-state.ts";
+import { deniedChain } from "../nft/denied.ts";
 import { filterRollback } from "../nft/docker-filter.ts";
 import { routedClientsChain } from "../nft/routed-clients.ts";
 import { deleteTable } from "../nft/ruleset.ts";
@@ -69,7 +70,7 @@ export async function rollBackKernel(
   // Releases before 0.4.0 lack public addresses. Each removes their routes and rules itself.
   const addresses = target >= "0.4.0" ? [] : await removeFloatingAddresses(kernel, isDryRun);
   const ofDocker = target >= "0.8.0" ? [] : (await listFilters(kernel)).flatMap(filterRollback);
-  const reopens = target < "0.9.0" && (await closesNetworks(kernel));
+  const chains = target < "0.9.0" ? await chainNames(kernel) : [];
   if (!isDryRun) {
     if (ofDocker.length > 0) await kernel.nftApply(ofDocker);
     await applyAll(kernel, operations);
@@ -82,17 +83,20 @@ export async function rollBackKernel(
     ...operations.map((operation) => describeOperation(operation, (index) => names.get(index))),
     ...(ofDocker.length > 0 ? [`replace the chain ${acceptChain} of iptables by rules in DOCKER-USER`] : []),
     ...tables.map(([family, name]) => `nft delete table ${family} ${name}`),
-    ...(reopens
+    ...(chains.includes(deniedChain) || chains.includes("tenant_floor4")
+      ? [
+          `release ${target} will open the denied ranges and the nodes to this node's containers; stop them first`,
+        ]
+      : []),
+    ...(chains.includes(routedClientsChain)
       ? [`release ${target} will leave routed clients to the firewall, and no longer close networks to them`]
       : []),
   ];
 }
 
-async function closesNetworks(kernel: Kernel): Promise<boolean> {
+async function chainNames(kernel: Kernel): Promise<readonly string[]> {
   const objects = (await kernel.nftTable(nftFamily, nftTableName)) ?? [];
-  return objects.some(
-    (object) => (object as { chain?: { name?: string } }).chain?.name === routedClientsChain,
-  );
+  return objects.flatMap((object) => (object as { chain?: { name?: string } }).chain?.name ?? []);
 }
 
 /** A purge of only the unknown part, which has the safe order of rules, routes and links. */

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { parseIp, parseMac } from "../../base/addr/index.ts";
+import { assertQuota } from "../../registry/index.ts";
 import { MemoryStore, putRecord, type Store } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import {
@@ -9,8 +10,9 @@ import {
   rigNetns,
   traces,
 } from "../../test/lab/endpoint-rig.ts";
-import type { AttachRequest } from "./endpoint.ts";
+import type { AttachRequest, Endpoint } from "./endpoint.ts";
 import type { EndpointLinks } from "./ports.ts";
+import { assertOneTenant, type EndpointTenants } from "./tenant-rules.ts";
 
 const request: AttachRequest = {
   containerId: "c1",
@@ -458,4 +460,69 @@ test("a hanging kernel makes the call time out, and the next attach completes it
   letGo();
   const again = await rig.endpoints.attach(request);
   expect(again.addresses).toEqual([{ ip: "10.1.0.1", pool: "10.1.0.0/29" }]);
+});
+
+describe("tenants", () => {
+  const owners: Readonly<Record<string, string>> = { web: "a", "a-db": "a", b: "b" };
+  const tenants: EndpointTenants = {
+    ofNetwork: (network) => owners[network],
+    ofAddress: () => "a",
+    assertPorts: (action, name, needed) =>
+      assertQuota(action, { name, createdAtMs: 0, quotas: { publishedPorts: 2 } }, "publishedPorts", needed),
+  };
+
+  function requestIn(network: string, more: Partial<AttachRequest> = {}): AttachRequest {
+    const form = { kind: "interface", netns: rigNetns } as const;
+    const origin = { plugin: "cni", name: network } as const;
+    return { containerId: "c1", ifname: "eth0", network, origin, form, addresses: [], ...more };
+  }
+
+  test("attach() refuses a container of a tenant in a network of the operator, and changes nothing", async () => {
+    const rig = await endpointRig({ tenants });
+    await rig.endpoints.attach(requestIn("web"));
+    const before = await traces(rig);
+    await expect(rig.endpoints.attach(requestIn("default", { ifname: "eth1" }))).rejects.toThrow(
+      'a container in network "web" of tenant a cannot join network "default" of the operator',
+    );
+    expect(await traces(rig)).toEqual(before);
+  });
+
+  test.each([
+    ["web", "a-db", true],
+    ["default", "shop", true],
+    ["web", "b", false],
+    ["default", "web", false],
+  ])("a Docker container in %s may join %s: %s", (first, second, isAllowed) => {
+    const form = { kind: "handover", netns: "/sandbox", gateways: [] } as const;
+    const joined: Endpoint = { phase: "attaching", request: requestIn(first, { form }), createdAtMs: 0 };
+    const join = () => assertOneTenant(requestIn(second, { containerId: "c2", form }), [joined], tenants);
+    if (isAllowed) expect(join).not.toThrow();
+    else expect(join).toThrow("--policy shared");
+  });
+
+  test("only a peer gets the addresses of a tenant without an interface", () => {
+    const bare = requestIn("web", { form: { kind: "addresses" } });
+    expect(() => assertOneTenant(bare, [], tenants)).toThrow("another plugin");
+    expect(() =>
+      assertOneTenant({ ...bare, origin: { plugin: "peer", name: "a-pc" } }, [], tenants),
+    ).not.toThrow();
+  });
+
+  test("the quota of published ports counts those of all runtimes, and a refusal changes nothing", async () => {
+    const rig = await endpointRig({ tenants });
+    const ports = (...all: readonly number[]) =>
+      all.map((hostPort) => ({ protocol: "tcp" as const, hostPort, port: 80 }));
+    const publish = (...all: readonly number[]) =>
+      rig.endpoints.attach(
+        requestIn("web", { form: { kind: "interface", netns: rigNetns, ports: ports(...all) } }),
+      );
+    await expect(publish(1, 2, 3)).rejects.toMatchObject({ code: "TENANT_QUOTA" });
+    expect(await traces(rig)).toEqual([]);
+    await publish(1);
+    const [second = [], third = []] = ports(2, 3).map((port) => [{ ...port, ip: parseIp("10.1.0.5") }]);
+    const ofDocker = (elsewhere: typeof second) => () =>
+      rig.endpoints.assertPortQuota("publish ports", { network: "a-db", ports: third, elsewhere });
+    expect(ofDocker([])).not.toThrow();
+    expect(ofDocker(second)).toThrow("2 published ports per node");
+  });
 });

@@ -5,7 +5,7 @@
  * published ports causes no work.
  */
 import { isDeepStrictEqual } from "node:util";
-import { type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
+import { cidrContains, type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import {
   type ControlClient,
@@ -38,11 +38,13 @@ export interface NodeFloorOptions {
 export class NodeFloor {
   records: readonly ServiceRecord[];
   report: Readonly<Record<string, unknown>> = {};
+  /** The state that the kernel has. */
+  applied: NodeDesired | undefined;
   readonly #options: NodeFloorOptions;
   readonly #views: readonly ViewHandle[];
   readonly #api: Openings["api"];
   #known: { readonly view: FabricView; readonly servers: string; readonly floor: TenantFloor } | undefined;
-  #applied: Promise<void> | undefined;
+  #ready: Promise<unknown> | undefined;
 
   constructor(options: NodeFloorOptions) {
     const { node, https, connection, dataplane } = options;
@@ -61,17 +63,17 @@ export class NodeFloor {
     connection.recordsChanged();
   }
 
-  /** Resolves when the packet filter has had the addresses of the other machines for the first time. */
-  whenApplied(): Promise<void> {
+  /** Resolves when the packet filter has the floor for this address of a tenant. */
+  async admit(ip: Ip, tenant: string): Promise<void> {
     const { clock, dataplane } = this.#options;
     const known = () => Promise.allSettled(this.#views.map((view) => view.whenReady()));
-    this.#applied ??= waitAtMost(clock, floorLimits.machinesWaitMs, known())
-      .then(() => dataplane.republish())
-      .catch((error: unknown) => {
-        this.#applied = undefined;
-        throw error;
-      });
-    return this.#applied;
+    this.#ready ??= waitAtMost(clock, floorLimits.machinesWaitMs, known());
+    await this.#ready;
+    const { networks = [], floor } = this.applied ?? {};
+    const hasPool = networks.some(
+      (network) => network.tenant === tenant && network.pools.some((pool) => cidrContains(pool, ip)),
+    );
+    if (!hasPool || String(floor?.machines) !== String(this.#floor().machines)) await dataplane.republish();
   }
 
   desired(state: NodeDesired): NodeDesired {

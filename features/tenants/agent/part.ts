@@ -41,7 +41,13 @@ export const tenantFloorPart = agentPart({
     return {
       desired: (state) => floor?.desired(state) ?? state,
       async admit({ addresses }) {
-        if (addresses.some((ip) => dataplane.tenants.ofAddress(ip))) await (await load()).whenApplied();
+        for (const ip of addresses) {
+          const tenant = dataplane.tenants.ofAddress(ip);
+          if (tenant !== undefined) await (await load()).admit(ip, tenant);
+        }
+      },
+      applied(state) {
+        if (floor) floor.applied = state;
       },
       records: () => floor?.records ?? [],
       report: () => floor?.report ?? {},

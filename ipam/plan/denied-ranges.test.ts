@@ -1,0 +1,33 @@
+import { expect, test } from "vitest";
+import { parseCidr } from "../../base/addr/index.ts";
+import { tenantLabel } from "../../policy/index.ts";
+import { deniedRanges } from "./denied-ranges.ts";
+import { changeNetwork, defineNetwork, type NetworkSpec } from "./network.ts";
+
+const define = (more: Partial<NetworkSpec>) =>
+  defineNetwork({ name: "lab", pools: [{ cidr: "10.1.0.0/16" }], ...more }, 0);
+const standIn = [parseCidr("192.0.2.10/32")];
+
+test("changeNetwork() adds denied ranges and takes them back, and leaves no empty field", () => {
+  const denying = changeNetwork(define({ deny: ["fd00:9::/32"] }), { deny: ["192.168.0.0/16"] });
+  expect(denying.deny).toEqual(["192.168.0.0/16", "fd00:9::/32"]);
+  expect(changeNetwork(denying, { separate: true }).deny).toEqual(denying.deny);
+  expect(changeNetwork(denying, { removeDeny: denying.deny ?? [] })).toStrictEqual(define({}));
+});
+
+test("only a tenant's network denies the metadata addresses, until the operator allows them", () => {
+  const network = define({ labels: { [tenantLabel]: "lab" } });
+  const allowed = changeNetwork(network, { allowMetadata: true });
+  const closed = changeNetwork(allowed, { allowMetadata: false });
+  const all = [define({}), network, allowed, closed];
+  expect(all.map((each) => deniedRanges(each, standIn))).toEqual([[], standIn, [], standIn]);
+});
+
+test.each<[Partial<NetworkSpec>, string]>([
+  [{ deny: ["campus"] }, "campus"],
+  [{ deny: Array.from({ length: 65 }, (_, i) => `192.168.${i}.0/24`) }, "at most 64 ranges"],
+  [{ allowMetadata: true }, "omit --allow-metadata"],
+  [{ policy: "shared", labels: { [tenantLabel]: "lab" } }, "cannot be shared"],
+])("defineNetwork() refuses a wrong denial (%#)", (spec, cause) => {
+  expect(() => define(spec)).toThrow(cause);
+});

@@ -1,11 +1,19 @@
 /** The rules of nft/denied.ts and nft/tenant-floor.ts as a function, for open flows and for traces. Pure. */
 import { type Cidr, cidrContains, type Ip } from "../../base/addr/index.ts";
+import type { Flow } from "../../kernel/index.ts";
 import type { FabricNetwork } from "../desired.ts";
 import { isGateway } from "../entry/ownership.ts";
 import { neverDenied } from "../nft/denied.ts";
 import type { FloorInput } from "../nft/tenant-floor.ts";
-import type { Opening } from "./refused-flow.ts";
 import { isWithin } from "./stale-flow.ts";
+
+interface Connection {
+  readonly protocol: Flow["protocol"];
+  readonly destination: Ip;
+  readonly port: number;
+  /** The address to which the client sends, if the node translates the destination. */
+  readonly dialled?: Ip;
+}
 
 export type FloorFacts = FloorInput & { readonly hostAddresses: ReadonlySet<Ip> };
 
@@ -18,7 +26,7 @@ export const dnsPorts = [53, 853];
 /** Judges a connection that a container of this node opens. `from` is its network. */
 export function floorRefusal(
   from: FabricNetwork,
-  { protocol, destination, port, dialled }: Omit<Opening, "source" | "mayBeOld">,
+  { protocol, destination, port, dialled }: Connection,
   facts: FloorFacts,
 ): FloorRefusal | undefined {
   const { networks, serviceRanges = [], publicRanges = [], floor, hostAddresses } = facts;

@@ -39,6 +39,9 @@ const reasons = {
   isolated: "one of the two networks is not open",
   internal: "the client's network is internal",
   separate: "the network is separate from the bridges of the host",
+  denied: "the client's network denies the destination",
+  tenant: "a tenant reaches no other network of a tenant",
+  "tenant-node": "on a node, a tenant reaches only DNS, the HTTPS API and its own published ports",
   "not-router": "the host forwards only for containers",
   "routed-client": "the network is closed to machines outside of the fabric",
   "outside-query": "the name server of containers does not serve other machines",
@@ -46,7 +49,7 @@ const reasons = {
   unencrypted: "no encrypted path",
   "vxlan-sender": "the sender is no node that uses VXLAN with this one",
   unlabelled: "the container's labels are not known yet",
-  ended: "the flow was open while the rules were missing, and they refuse it",
+  ended: "the flow began while the rules were missing or different, and they refuse it",
   unchecked: "policies cannot check this frame",
 } as const;
 

@@ -132,8 +132,9 @@ export class NodeAddress {
     const nowMs = this.#options.clock.monotonicMs();
     const isAvoided = ({ name }: NetworkRecord) => (this.#avoided.get(name) ?? 0) > nowMs;
     const tenant = this.#options.tenant?.();
+    // Tenants reach every address of their own and of shared networks, and must not reach the operator's nodes.
     return [...this.#options.networks()]
-      .filter((network) => tenantOfNetwork(network) === tenant)
+      .filter((network) => tenantOfNetwork(network) === tenant && network.policy !== "shared")
       .filter((network) => backendOf(network)?.usesVxlan && !network.deleting && !isAvoided(network))
       .sort((a, b) => a.createdAtMs - b.createdAtMs || (a.name < b.name ? -1 : 1));
   }

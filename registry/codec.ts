@@ -29,7 +29,7 @@ const textMap = z.record(z.string(), z.string()).default({});
 const text = z.string().default("");
 const port = z.int().min(0).max(65_535);
 
-const cidr = z.custom<Cidr>((value) => typeof value === "string" && isCidr(value));
+export const cidrSchema = z.custom<Cidr>((value) => typeof value === "string" && isCidr(value));
 
 const assignedOffsetSchema = z.object({
   name: z.string().min(1),
@@ -292,7 +292,7 @@ export function encodeServiceRanges(ranges: readonly Cidr[]): Uint8Array {
 }
 
 export function decodeServiceRanges(bytes: Uint8Array): readonly Cidr[] | undefined {
-  return decode(z.array(cidr), bytes);
+  return decode(z.array(cidrSchema), bytes);
 }
 
 export function decodeNode(bytes: Uint8Array): NodeRecord | undefined {

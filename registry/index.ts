@@ -209,6 +209,21 @@ export { entryKinds, isNamed, type Selection, selectableNames, selectRecords } f
 export { isSnapshotRecord, type SnapshotRecord, snapshotRecords } from "./snapshot/snapshot-records.ts";
 export { withNames } from "./snapshot/snapshot-writer.ts";
 export { entriesIn, userEntry } from "./snapshot/user-entries.ts";
+export { admitSync } from "./tenancy/admit-sync.ts";
+export { assertTenantRegistrations } from "./tenancy/service-quotas.ts";
+export { Tenancy } from "./tenancy/tenancy.ts";
+export {
+  assertCheckTarget,
+  assertPlacement,
+  assertServiceOfTenant,
+  checkRefusal,
+  hostOfUrl,
+  markOfTenant,
+  poolFix,
+  serviceInTenant,
+  tenantAt,
+  tenantMeta,
+} from "./tenancy/tenant-services.ts";
 export { missingNode } from "./txn/txn-catalog.ts";
 export { isReadOnlyTxn } from "./txn/txn-memory.ts";
 export {

@@ -9,6 +9,8 @@ export const nodesPrefix = "catalog/nodes/";
 export const servicesPrefix = "catalog/services/";
 export const checksPrefix = "catalog/checks/";
 const coordinatesPrefix = "catalog/coordinates/";
+/** `ipam` writes the networks. The registry only reads the pools of tenants. */
+export const networksPrefix = "ipam/networks/";
 export const livePrefix = "live/";
 export const serversPrefix = "servers/";
 /** The registry does not load the pulses of servers, so they wake no reader. */
@@ -159,7 +161,7 @@ type IdKind = "session" | "sessionTtl" | "kvTtl" | "event" | "query";
 export type KeyParts =
   | { readonly kind: "node" | "live"; readonly node: string }
   | { readonly kind: "server"; readonly id: string }
-  | { readonly kind: "networkPolicy" | "acl"; readonly key: string }
+  | { readonly kind: "networkPolicy" | "acl" | "network"; readonly key: string }
   | { readonly kind: "service" | "check"; readonly node: string; readonly id: string }
   | { readonly kind: "coordinate"; readonly node: string; readonly segment: string }
   | { readonly kind: IdKind; readonly id: string }
@@ -195,6 +197,7 @@ export function parseKey(storeKey: string): KeyParts | undefined {
   if (storeKey.startsWith(eventsPrefix)) return withId("event", storeKey.slice(eventsPrefix.length));
   if (storeKey.startsWith(queriesPrefix)) return withId("query", storeKey.slice(queriesPrefix.length));
   if (aclPrefixes.some((prefix) => storeKey.startsWith(prefix))) return { kind: "acl", key: storeKey };
+  if (storeKey.startsWith(networksPrefix)) return { kind: "network", key: storeKey };
   if (storeKey === serviceRangesKey) return { kind: "serviceRanges" };
   if (storeKey.startsWith(publicAddressPrefix))
     return { kind: "publicAddress", id: storeKey.slice(publicAddressPrefix.length) };

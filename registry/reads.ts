@@ -22,6 +22,7 @@ import type {
 } from "./model.ts";
 import type { PublicReads } from "./public-addresses/public-state.ts";
 import type { ServerEntry } from "./servers/server-record.ts";
+import type { Tenancy } from "./tenancy/tenancy.ts";
 import type { Topic } from "./wait/topic.ts";
 import type { Waiter } from "./wait/waiters.ts";
 
@@ -182,4 +183,6 @@ export interface RegistryReads {
   networkPolicies(): readonly ListedPolicy[];
   /** Tokens and policies. */
   readonly acl: AclReads;
+  /** The tenants with their pools. */
+  readonly tenancy: Tenancy;
 }

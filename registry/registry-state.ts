@@ -49,6 +49,7 @@ import { QueryIndex } from "./query/query-index.ts";
 import { ServerState } from "./servers/server-state.ts";
 import { AddressState } from "./service-addresses/address-state.ts";
 import { isSessionTopic, SessionState } from "./session/session-state.ts";
+import { TenancyState } from "./tenancy/tenancy-state.ts";
 import { topicKey } from "./wait/topic.ts";
 
 export class RegistryState {
@@ -60,6 +61,7 @@ export class RegistryState {
   readonly events: EntryList<EventEntry>;
   readonly queries: QueryIndex;
   readonly acl: AclState;
+  readonly tenancy = new TenancyState();
   readonly coordinates: CoordinateState;
   readonly addresses: AddressState;
   readonly publicAddresses = new PublicState((service) => this.catalog.serviceChanged(service));
@@ -159,6 +161,7 @@ export class RegistryState {
     for (const { id } of this.events.list()) yield eventKey(id);
     for (const { id } of this.queries.list()) yield queryKey(id);
     yield* this.acl.keys();
+    yield* this.tenancy.keys();
     yield* this.networkPolicies.keys();
     for (const { node, segment } of this.coordinates.list()) yield coordinateKey(node, segment);
     yield* this.addresses.keys();
@@ -251,6 +254,9 @@ export class RegistryState {
       }
       case "acl":
         return this.acl.put(item);
+      case "network":
+        this.tenancy.put(item);
+        return true;
       case "networkPolicy": {
         const policy = decodeNetworkPolicy(item.value);
         if (policy) this.networkPolicies.set(parts.key, { policy, modifyIndex: item.modRevision });
@@ -321,6 +327,9 @@ export class RegistryState {
       case "acl":
         this.acl.delete(parts.key);
         break;
+      case "network":
+        this.tenancy.delete(parts.key);
+        break;
       case "networkPolicy":
         this.networkPolicies.delete(parts.key);
         this.#topics.set("networkPolicies", { kind: "networkPolicies" });
@@ -388,6 +397,8 @@ export class RegistryState {
         return this.publicAddresses.revisionOf(parts.id);
       case "acl":
         return this.acl.revisionOf(parts.key);
+      case "network":
+        return this.tenancy.revisionOf(parts.key);
       case "networkPolicy":
         return this.networkPolicies.get(parts.key)?.modifyIndex ?? 0;
       default:

@@ -281,6 +281,10 @@ export class Registry implements RegistryReads {
     return this.#state.kv.listKeys(prefix, separator);
   }
 
+  get tenancy(): RegistryReads["tenancy"] {
+    return this.#state.tenancy.with(this.acl.tenants);
+  }
+
   get acl(): AclReads {
     return this.#state.acl;
   }

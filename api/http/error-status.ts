@@ -100,6 +100,7 @@ const statusOfCode: Partial<Record<ErrorCode, number>> = {
   SET_NOT_FOUND: 404,
   SET_PLAN_OUTDATED: 409,
   STORE_LIMIT: 413,
+  TENANT_BOUNDARY: 400,
   TENANT_EXISTS: 409,
   TENANT_IN_USE: 409,
   TENANT_INVALID: 400,

@@ -242,7 +242,7 @@ export class FabricObserver {
     const lostNames = this.#shares(nodes, lostNamesShare, lostNamesShape).flatMap(({ node, value }) =>
       value.map((lost) => ({ ...lost, node })),
     );
-    const routers = routerConflicts(registry);
+    const routers = routerConflicts(registry, (name) => registry.tenancy.ofName(name));
     const split = splitServices(registry, this.#stored.reach);
     return { status: withProblems(status, problems), checks: this.#checks(nodes), lostNames, routers, split };
   }

@@ -55,8 +55,11 @@ export function assertQuota(action: string, tenant: TenantRecord, quota: QuotaNa
   const { title, flag } = tenantQuotas[quota];
   throw new FabricError(
     "TENANT_QUOTA",
-    `${action}: tenant ${tenant.name} would exceed its quota of ${max} ${title}; remove some, or ask the operator for \`heddle tenant update ${tenant.name} --quota ${flag}=N\``,
-    { details: { tenant: tenant.name, quota, max } },
+    `${action}: tenant ${tenant.name} would exceed its quota of ${max} ${title}`,
+    {
+      fix: `remove some, or ask the operator for \`heddle tenant update ${tenant.name} --quota ${flag}=N\``,
+      details: { tenant: tenant.name, quota, max },
+    },
   );
 }
 

@@ -16,6 +16,14 @@ export function full(what: string, limit: string, max: number): FabricError {
   );
 }
 
+export function shareUsed(tenant: string, limit: string, max: number): FabricError {
+  return new FabricError(
+    "TENANT_QUOTA",
+    `register with the agent: tenant ${tenant} has used its share of the node's limit ${limit} (${max})`,
+    { fix: "deregister unused entries, or use other nodes", details: { tenant, limit, max } },
+  );
+}
+
 export function notFound(
   code: "REGISTRY_SERVICE_NOT_FOUND" | "REGISTRY_CHECK_NOT_FOUND",
   action: string,

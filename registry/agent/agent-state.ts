@@ -29,9 +29,10 @@ import {
 import { encodeCheck, encodeService } from "../codec.ts";
 import { assertNotReserved } from "../internal-records.ts";
 import { type CheckStatus, livenessCheckId, type ServiceRecord } from "../model.ts";
+import { tenantShare } from "../tenancy/tenancy.ts";
 import { writeQueue } from "../write-queue.ts";
 import type { NodeSync } from "../writes.ts";
-import { full, notFound } from "./agent-errors.ts";
+import { full, notFound, shareUsed } from "./agent-errors.ts";
 import { AgentJournal, idsOf, type JournalChange, type UnusableEntries } from "./agent-journal.ts";
 import {
   type AgentLimits,
@@ -60,6 +61,9 @@ export interface AgentStateOptions {
   readonly clock?: Clock;
 }
 
+/** Returns the tenant whose share of the node's limits a service uses. */
+type TenantOf = (service: ServiceRecord) => string | undefined;
+
 export class AgentState {
   readonly node: string;
   readonly #limits: AgentLimits;
@@ -73,6 +77,7 @@ export class AgentState {
   readonly #renewed = new Set<string>();
   /** Checks in the journal whose service is unusable. They are removed when it is replaced or deregistered. */
   readonly #orphans: RegisteredCheck[] = [];
+  #tenants: () => TenantOf | undefined = () => undefined;
   #bytes = 0;
   #revision = 1;
   #hash: { readonly revision: number; readonly value: string } | undefined;
@@ -127,6 +132,11 @@ export class AgentState {
   /** Calls the listener for every later change, in order. Returns a function that unsubscribes. */
   onChange(listener: (delta: AgentDelta) => void): () => void {
     return this.#listeners.add(listener);
+  }
+
+  /** Limits each tenant to `tenantShare` of the node's limits. `tenants` returns undefined while there is none. */
+  shareAmong(tenants: () => TenantOf | undefined): void {
+    this.#tenants = tenants;
   }
 
   /** Returns the whole state, for a full sync. */
@@ -326,14 +336,29 @@ export class AgentState {
   /** A node above a limit can still make changes that add nothing. */
   #assertRoom(change: JournalChange, before: Required<JournalChange>): void {
     const { services = [], checks = [] } = change;
+    const own = this.#useOfTenant(services[0] ?? this.#services.get(checks[0]?.record.serviceId ?? ""));
     for (const [limit, used, added] of [
       ["servicesMax", this.#services.size, services.length - before.services.length],
       ["checksMax", this.#checks.size, checks.length - before.checks.length],
       ["registeredBytesMax", this.#bytes, registeredBytes(change) - registeredBytes(before)],
     ] as const) {
+      if (added <= 0) continue;
       const max = this.#limits[limit];
-      if (added > 0 && used + added > max) throw full("register with the agent", limit, max);
+      const share = Math.ceil(max * tenantShare);
+      if (own && own[limit] + added > share) throw shareUsed(own.tenant, limit, share);
+      if (used + added > max) throw full("register with the agent", limit, max);
     }
+  }
+
+  #useOfTenant(service: ServiceRecord | undefined) {
+    const tenantOf = this.#tenants();
+    const tenant = service && tenantOf?.(service);
+    if (!tenantOf || tenant === undefined) return undefined;
+    const services = this.services().filter((each) => tenantOf(each) === tenant);
+    const ids = new Set(services.map(({ id }) => id));
+    const checks = this.checks().filter(({ record }) => ids.has(record.serviceId));
+    const registeredBytesMax = registeredBytes({ services, checks });
+    return { tenant, servicesMax: services.length, checksMax: checks.length, registeredBytesMax };
   }
 }
 

@@ -50,3 +50,14 @@ test("the instances of a service may differ only in their servers", () => {
     "service s: loadbalancer.sticky.cookie",
   ]);
 });
+
+test("routers of different tenants do not conflict", () => {
+  const tagsOf = (name: string) => ["traefik.enable=true", `traefik.http.routers.web.rule=Host(\`${name}\`)`];
+  const registry = {
+    serviceNames: () => new Map(["physics-web", "genomics-web"].map((name) => [name, tagsOf(name)])),
+    service: (name: string) =>
+      [{ service: { name, tags: tagsOf(name) }, checks: [] }] as unknown as ServiceInstance[],
+  };
+  expect(routerConflicts(registry)).toHaveLength(1);
+  expect(routerConflicts(registry, (name) => name.split("-")[0])).toEqual([]);
+});

@@ -1,6 +1,7 @@
 /**
  * Finds the routers, services and middlewares of Traefik that instances define differently in their tags. Traefik then drops the whole
- * object, and its requests get a 404 on all hosts (traefik#8256).
+ * object, and its requests get a 404 on all hosts (traefik#8256). Each tenant runs a Traefik of its own, so instances of
+ * different tenants never conflict.
  *
  * Cost: one pass over the instances of the services that have Traefik's tags.
  */
@@ -23,19 +24,21 @@ const definingTag = /^traefik\.(http|tcp|udp)\.(router|service|middleware)s\.([^
 
 export function routerConflicts(
   registry: Pick<RegistryReads, "serviceNames" | "service">,
+  tenantOf: (service: string) => string | undefined = () => undefined,
 ): readonly RouterConflict[] {
   const first = new Map<string, { readonly instance: ServiceInstance; readonly settings: Settings }>();
   const conflicts = new Map<string, RouterConflict>();
   const routed = [...registry.serviceNames()].filter(([, tags]) => tags.includes(enabling));
   for (const instance of routed.flatMap(([name]) => registry.service(name)).filter(isUsed))
     for (const [subject, settings] of objectsOf(instance)) {
-      const other = first.get(subject) ?? { instance, settings };
-      first.set(subject, other);
+      const scoped = `${tenantOf(instance.service.name) ?? ""} ${subject}`;
+      const other = first.get(scoped) ?? { instance, settings };
+      first.set(scoped, other);
       const setting = [...settings.keys(), ...other.settings.keys()].find(
         (key) => settings.get(key) !== other.settings.get(key),
       );
-      if (setting !== undefined && !conflicts.has(subject))
-        conflicts.set(subject, { subject, setting, instances: [other.instance, instance] });
+      if (setting !== undefined && !conflicts.has(scoped))
+        conflicts.set(scoped, { subject, setting, instances: [other.instance, instance] });
     }
   return [...conflicts.values()];
 }

@@ -74,6 +74,7 @@ export class ChangeRecorder {
       case "query":
       case "coordinate":
       case "acl":
+      case "network":
       case "publicAddress":
       case "serviceRanges":
       case "serviceAddress":

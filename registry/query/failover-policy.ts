@@ -7,7 +7,7 @@
  *   standby@dc2    another service, also in this datacenter
  *   v2.web@dc2     only instances with a tag, as in DNS
  */
-const failoverMeta = "heddle-failover";
+export const failoverMeta = "heddle-failover";
 
 export interface FailoverTarget {
   readonly datacenter: string;
@@ -30,6 +30,11 @@ export function failoverPolicyOf(
     if (text !== undefined && text > policy) policy = text;
   }
   return policy === "" ? undefined : policy;
+}
+
+/** Returns the policy with another name for each service that it names. */
+export function withFailoverServices(policy: string, rename: (service: string) => string): string {
+  return policy.replace(/[^@\s.,]+(@?)/g, (word, at) => (at ? `${rename(word.slice(0, -1))}@` : word));
 }
 
 /**

@@ -126,6 +126,7 @@ export function isSnapshotRecord({ key, value }: SnapshotRecord): boolean {
     case "historyCut":
     case "event":
     case "publicAddress":
+    case "network":
     case "serviceRanges":
     case "serviceAddress":
     // Snapshots are passed around; access rights must not be.

@@ -1,6 +1,11 @@
 /** Tenants, which `heddle tenant` manages. */
 export const tenantCodes = [
   /**
+   * A service has the prefix of a tenant without addresses in its pools, or the reverse; or one of its checks or settings leads out of the tenant.
+   * Fix: Use the name or the addresses that the message gives.
+   */
+  "TENANT_BOUNDARY",
+  /**
    * A tenant of this name exists.
    * Fix: Choose another name, or change the tenant with `heddle tenant update`.
    */

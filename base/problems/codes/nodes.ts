@@ -91,7 +91,7 @@ export const nodeProblems = {
   "dns-upstream-failing": { explainedBy: losesPackets, isForDoctor: true },
   /** ACLs hide all services from the agent's DNS. */
   "names-hidden": {},
-  /** The node's services and checks have not reached the servers. */
+  /** The node's services and checks have not reached the servers, or the servers refuse a service. */
   "catalog-not-synced": {},
   /** A service or a check of the journal, of a file or of a container cannot be registered. */
   "registration-unusable": {},

@@ -28,6 +28,7 @@ import {
   type NodeRecord,
   nodesPrefix,
   readTenant,
+  Tenancy,
   type TenantRecord,
   type Tenants,
   tenantsPrefix,
@@ -44,6 +45,8 @@ export interface FabricView {
   readonly peers: readonly BgpPeer[];
   /** Includes a tenant that only the label of a network names, so that a lost record opens nothing. */
   readonly tenants: Tenants;
+  /** The same tenants, with their pools. */
+  readonly tenancy: Tenancy;
   /** Whether nodes must use WireGuard between public addresses. */
   readonly encryption: EncryptionSetting;
   readonly damaged: number;
@@ -56,6 +59,7 @@ export const emptyFabricView: FabricView = {
   nodes: new Map(),
   peers: [],
   tenants: new Map(),
+  tenancy: new Tenancy(new Map(), []),
   encryption: "unset",
   damaged: 0,
 };
@@ -131,6 +135,7 @@ export function readFabricView(items: ReadonlyMap<string, unknown>): FabricView 
     nodes,
     peers,
     tenants,
+    tenancy: new Tenancy(tenants, networks.values()),
     encryption: encryptionOf(items.get(encryptionKey)),
     damaged,
   };

@@ -11,6 +11,7 @@ import {
   type QuotaName,
   quotaNames,
   quotaOf,
+  routerConflicts,
   serviceOfOwner,
   type TenantRecord,
   tenantQuotas,
@@ -40,6 +41,10 @@ export async function overviewOf(
   const publicServices = servicesWithPublicAddress(sources, names);
   const failing = Map.groupBy(registry.checksInState("critical"), (check) =>
     tenantOfName(check.serviceName, names),
+  );
+  const tenantOf = (service: string) => tenantOfName(service, registry.acl.tenants);
+  const routers = Map.groupBy(routerConflicts(registry, tenantOf), ({ instances: [{ service }] }) =>
+    tenantOf(service.name),
   );
   const overview: Tenant[] = [];
   for (const record of records) {
@@ -74,6 +79,10 @@ export async function overviewOf(
       ...(failed.length > 0
         ? [{ summary: `checks of ${someOf(failed)} fail`, fix: "`heddle check ls` shows why" }]
         : []),
+      ...(routers.get(name) ?? []).slice(0, nodeProblemsMax).map(({ subject, setting }) => ({
+        summary: `Traefik drops ${subject}, because its ${setting} differs between containers`,
+        fix: "give the containers the same labels, or use different names in them",
+      })),
       ...ofNodes.flatMap((node) => node.problemsOf(name)).slice(0, nodeProblemsMax),
     ];
     overview.push({ name, createdAtMs, networks: networks.map(shownNetwork), tokens, quotas, problems });

@@ -1,0 +1,100 @@
+/**
+ * Counts the instances of one request against the quotas of their tenants, in the whole fabric. Only an increase is
+ * refused, so a lowered quota removes nothing. The count is that of the registry's memory, which concurrent requests can
+ * pass slightly.
+ *
+ * Cost: one pass over a tenant's instances, in a request that adds one.
+ */
+import { FabricError } from "../../base/errors/index.ts";
+import { assertQuota } from "../acl/tenant-record.ts";
+import type { CheckRecord, ServiceRecord } from "../model.ts";
+import type { RegistryReads } from "../reads.ts";
+import { offsetsIn, serviceAddressesMax } from "../service-addresses/address-plan.ts";
+import { asksForAddress, asksForPublicAddress } from "../service-addresses/balanced-service.ts";
+import { tenantShare } from "./tenancy.ts";
+import { assertExternalCheck, assertServiceOfTenant } from "./tenant-services.ts";
+
+type Place = Pick<ServiceRecord, "node" | "id">;
+type Instances = Map<string, ServiceRecord>;
+
+const keyOf = ({ node, id }: Place) => `${node.toLowerCase()}/${id}`;
+
+export class ServiceQuotas {
+  readonly #registry: RegistryReads;
+  readonly #removed: ReadonlySet<string>;
+  readonly #byTenant = new Map<string, Instances>();
+
+  /** @param removed the instances that the same request removes */
+  constructor(registry: RegistryReads, removed: readonly Place[] = []) {
+    this.#registry = registry;
+    this.#removed = new Set(removed.map(keyOf));
+  }
+
+  /** A refused instance is not counted. @throws TENANT_QUOTA */
+  take(service: ServiceRecord): void {
+    const { tenancy, serviceRanges } = this.#registry;
+    const tenant = tenancy.tenants.get(tenancy.ofName(service.name) ?? "");
+    if (!tenant) return;
+    const key = keyOf(service);
+    const stored = this.#removed.has(key)
+      ? undefined
+      : this.#registry.serviceOfNode(service.node, service.id);
+    const adds = (asks: typeof asksForAddress) =>
+      asks(service) && !(stored?.name === service.name && asks(stored));
+    if (stored?.name === service.name && !adds(asksForAddress) && !adds(asksForPublicAddress)) return;
+    const instances = this.#instancesOf(tenant.name);
+    /** Returns the number of asking services afterwards, or 0 if it does not grow. */
+    const grownTo = (asks: typeof asksForAddress) => {
+      if (!adds(asks)) return 0;
+      const all = [...instances].filter(([, each]) => asks(each));
+      const namesOf = (some: typeof all) => new Set(some.map(([, { name }]) => name.toLowerCase()));
+      const { size } = namesOf(all.filter(([other]) => other !== key)).add(service.name.toLowerCase());
+      return size > namesOf(all).size ? size : 0;
+    };
+    const action = `register service ${JSON.stringify(service.name)}`;
+    if (!instances.has(key)) assertQuota(action, tenant, "services", instances.size + 1);
+    assertQuota(action, tenant, "publicAddresses", grownTo(asksForPublicAddress));
+    const max = Math.ceil(tenantShare * Math.min(serviceAddressesMax, offsetsIn(serviceRanges) || Infinity));
+    if (grownTo(asksForAddress) > max)
+      throw new FabricError(
+        "TENANT_QUOTA",
+        `${action}: tenant ${tenant.name} would exceed its share of ${max} service addresses`,
+        { fix: "remove heddle-virtual from other services", details: { tenant: tenant.name, max } },
+      );
+    instances.set(key, service);
+  }
+
+  #instancesOf(tenant: string): Instances {
+    const registry = this.#registry;
+    const known = this.#byTenant.get(tenant);
+    if (known) return known;
+    const instances: Instances = new Map();
+    for (const name of registry.serviceNames().keys())
+      if (registry.tenancy.ofName(name) === tenant)
+        for (const { service } of registry.service(name)) instances.set(keyOf(service), service);
+    for (const key of this.#removed) instances.delete(key);
+    this.#byTenant.set(tenant, instances);
+    return instances;
+  }
+}
+
+/**
+ * Checks all that one request of a tenant writes to the catalog: names, addresses, targets of checks, and quotas.
+ * @throws TENANT_BOUNDARY, TENANT_QUOTA
+ */
+export function assertTenantRegistrations(
+  registry: RegistryReads,
+  tenant: string,
+  change: {
+    readonly services: readonly ServiceRecord[];
+    readonly checks?: readonly CheckRecord[];
+    readonly removed?: readonly Place[];
+  },
+): void {
+  const quotas = new ServiceQuotas(registry, change.removed);
+  for (const check of change.checks ?? []) assertExternalCheck(check, tenant, registry.tenancy);
+  for (const service of change.services) {
+    assertServiceOfTenant(service, tenant, registry.tenancy);
+    quotas.take(service);
+  }
+}

@@ -1,0 +1,42 @@
+/** The stored networks, as far as a server's registry needs them to know the pools of tenants. */
+import * as z from "zod";
+import type { StoreItem } from "../../store/index.ts";
+import type { Tenants } from "../acl/tenant-record.ts";
+import { cidrSchema, decode } from "../codec.ts";
+import { Tenancy, type TenancyNetwork } from "./tenancy.ts";
+
+const networkSchema = z.object({
+  labels: z.record(z.string(), z.string()).default({}),
+  pools: z.array(z.object({ cidr: cidrSchema })),
+});
+
+export class TenancyState {
+  /** By store key. */
+  readonly #networks = new Map<string, TenancyNetwork & { readonly revision: number }>();
+  #current: Tenancy | undefined;
+
+  /** Returns the same object until a tenant or a network changes. */
+  with(tenants: Tenants): Tenancy {
+    if (this.#current?.tenants !== tenants) this.#current = new Tenancy(tenants, this.#networks.values());
+    return this.#current;
+  }
+
+  /** A damaged network has no pools here. The pool authority reports it. */
+  put({ key, value, modRevision }: StoreItem): void {
+    this.#networks.set(key, { pools: [], ...decode(networkSchema, value), revision: modRevision });
+    this.#current = undefined;
+  }
+
+  delete(key: string): void {
+    this.#networks.delete(key);
+    this.#current = undefined;
+  }
+
+  keys(): Iterable<string> {
+    return this.#networks.keys();
+  }
+
+  revisionOf(key: string): number {
+    return this.#networks.get(key)?.revision ?? 0;
+  }
+}

@@ -7,6 +7,7 @@ import type {
   RegistryReads,
   RegistryWrites,
   SnapshotRecord,
+  Tenancy,
   Tenants,
 } from "../registry/index.ts";
 import type { RightsSource, ServerAcl } from "./access/access.ts";
@@ -44,6 +45,8 @@ export interface ApiOptions {
   readonly rightsOf?: RightsSource;
   /** Set on agents: returns the tenants of the fabric, as the same object until one changes. */
   readonly tenants?: () => Tenants;
+  /** Set on agents: returns those tenants with their pools. */
+  readonly tenancy?: () => Tenancy;
   /** Time without events after which an event stream sends a heartbeat. */
   readonly heartbeatEveryMs?: number;
   /** Set on agents. */

@@ -18,6 +18,7 @@ import { guardedAgent, openAgent } from "./access/guarded-agent.ts";
 import { GuardedReads } from "./access/guarded-reads.ts";
 import { guardedWrites } from "./access/guarded-writes.ts";
 import { routeBackends } from "./access/route-backends.ts";
+import { tenantAgent } from "./access/tenant-agent.ts";
 import type { ApiOptions, ServerBackends } from "./api-options.ts";
 import type { ReadContext } from "./blocking/blocking.ts";
 import { confirmed } from "./blocking/confirmation.ts";
@@ -139,7 +140,12 @@ export function routesOf(options: ApiOptions): readonly Route[] {
     const open = openAgent(agent);
     const agentOf = (call: Call) => {
       const rights = call.rights();
-      return rights === allRights ? open : guardedAgent(agent, self.node, rights);
+      const tenancy = options.tenancy?.();
+      // The node may learn of a token before it learns of the token's tenant.
+      if (!tenancy || (tenancy.tenants.size === 0 && !rights.isConfined))
+        return rights === allRights ? open : guardedAgent(agent, self.node, rights);
+      const backend = tenantAgent(agent, self.node, rights, tenancy);
+      return rights === allRights ? openAgent(backend) : guardedAgent(backend, self.node, rights);
     };
     const context = { agentOf, renewRights, clock, random, warnings: new Warnings(options.onWarning) };
     routes.push(...consul.onAgent.flatMap((make) => make({ context, self })));

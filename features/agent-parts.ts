@@ -53,6 +53,7 @@ import { podmanPart } from "./podman/part.ts";
 import { policyPart } from "./policy/agent/part.ts";
 import { publicAddressesPart } from "./public-addresses/agent/part.ts";
 import { serviceAddressesPart } from "./service-addresses/part.ts";
+import { tenantServicesPart } from "./tenants/agent/services-part.ts";
 import { tracePart } from "./trace/index.ts";
 import { wireguardKeyPart } from "./wireguard/key-part.ts";
 import { wireguardPart } from "./wireguard/part.ts";
@@ -74,6 +75,7 @@ export const agentParts: readonly AgentPart[] = [
   containerNamesPart,
   dottedNamesPart,
   ownRecordsPart,
+  tenantServicesPart,
   blocksPart,
   containersPart,
   policyPart,

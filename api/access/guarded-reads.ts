@@ -55,6 +55,7 @@ export interface ContentReads
     | "isLockDelayed"
     | "hasSessionTtl"
     | "acl"
+    | "tenancy"
     | "networkPolicies"
     | "history"
     | "addressedServices"

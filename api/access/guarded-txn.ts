@@ -4,20 +4,23 @@
  */
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import {
+  assertTenantRegistrations,
   canonicalNodeName,
   catalogNodeName,
   type NodeRecord,
   type RegistryReads,
   type Rights,
   type Subject,
+  serviceMaintenancePrefix,
   subjectsOfCheck,
   subjectsOfService,
   type TxnOperation,
 } from "../../registry/index.ts";
+import { assertIdOfTenant, isAbsentFor } from "./tenant-ids.ts";
 
 type CatalogOperation = Exclude<TxnOperation, { kind: "kv" }>;
 
-/** @throws REGISTRY_PERMISSION_DENIED, with the index of the operation as `at` */
+/** @throws REGISTRY_PERMISSION_DENIED, with the index of the operation as `at`; TENANT_BOUNDARY, TENANT_QUOTA */
 export function assertTxn(
   operations: readonly TxnOperation[],
   registry: RegistryReads,
@@ -26,22 +29,56 @@ export function assertTxn(
   operations.forEach((operation, at) => {
     try {
       if (operation.kind === "kv") assertKeyOperation(operation, rights);
-      else
+      else {
+        if (rights.isConfined) assertIds(operation, registry, rights);
         rights.assertAll(
-          subjectsOf(operation, operations.slice(0, at), registry),
+          subjectsOf(operation, operations.slice(0, at), registry, rights),
           operation.verb === "get" ? "read" : "write",
         );
+      }
     } catch (error) {
       if (!isFabricError(error, "REGISTRY_PERMISSION_DENIED")) throw error;
       throw new FabricError(error.code, error.message, { details: { ...error.details, at } });
     }
   });
+  if (rights.tenant !== undefined)
+    assertTenantRegistrations(registry, rights.tenant, writesOf(operations, registry));
+}
+
+/** Precedes the check of rights, whose refusal would name the service that has the ID. */
+function assertIds(operation: CatalogOperation, registry: RegistryReads, rights: Rights): void {
+  if (operation.kind === "node") return;
+  const node = nodeOf(operation, registry);
+  const assertService = (id: string) =>
+    assertIdOfTenant(rights, registry.tenancy, id, registry.serviceOfNode(node, id)?.name);
+  const { id } = operation.record;
+  if (operation.kind === "service") {
+    const { name } = operation.record;
+    // The default ID is the name, so the advice about the name is the useful one.
+    if (isPut(operation) && isAbsentFor(rights, name)) throw rights.denied("service", name, "write");
+    assertService(id);
+    return;
+  }
+  assertIdOfTenant(rights, registry.tenancy, id, registry.checkOfNode(node, id)?.serviceName);
+  if (operation.record.serviceId !== "") assertService(operation.record.serviceId);
+  if (id.startsWith(serviceMaintenancePrefix)) assertService(id.slice(serviceMaintenancePrefix.length));
+}
+
+function writesOf(operations: readonly TxnOperation[], registry: RegistryReads) {
+  const services = operations.filter((each) => each.kind === "service");
+  const recordOf = (each: (typeof services)[number]) => ({ ...each.record, node: nodeOf(each, registry) });
+  return {
+    services: services.filter(isPut).map(recordOf),
+    removed: services.filter(({ verb }) => verb.startsWith("delete")).map(recordOf),
+    checks: operations.flatMap((each) => (each.kind === "check" && isPut(each) ? each.record : [])),
+  };
 }
 
 function subjectsOf(
   operation: CatalogOperation,
   earlier: readonly TxnOperation[],
   registry: RegistryReads,
+  rights: Rights,
 ): Subject[] {
   const node = nodeOf(operation, registry);
   const itself: Subject = { resource: "node", name: node };
@@ -65,6 +102,8 @@ function subjectsOf(
       const existing = registry.checkOfNode(node, record.id);
       const services = registry.servicesOfNode(node);
       if (!isPut(operation) && existing) return [...toRead, ...subjectsOfCheck(existing, services)];
+      // A client deregisters a check again after its service, and a tenant has no right over the node.
+      if (!isPut(operation) && rights.tenant !== undefined) return toRead;
       const added = earlier.flatMap((other) =>
         other.kind === "service" && isPut(other) && nodeOf(other, registry) === node ? [other.record] : [],
       );

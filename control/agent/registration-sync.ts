@@ -3,7 +3,8 @@
  * time; later changes go into the next one, so a burst of a thousand registrations takes a few messages.
  *
  * On a new connection, and every `antiEntropyMs`, both sides compare a digest; all registrations are sent only if it
- * differs. After a refusal everything is sent again, with increasing delays.
+ * differs. After a refusal everything is sent again, with increasing delays. A service that the server has left out is
+ * sent again with every message, so each answer lists all such services.
  */
 import { backoffMs, type Clock, type Timer } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
@@ -25,6 +26,8 @@ export interface RegistrationSource {
   onChange(listener: () => void): () => void;
   /** Receives the result of each attempt to send them; undefined if the server has them. */
   onSynced?(failure: FabricError | undefined): void;
+  /** Receives the services that the server has left out, by ID, with every answer. */
+  onRefused?(refused: ReadonlyMap<string, FabricError>): void;
 }
 
 type Body = Registrations["body"];
@@ -132,7 +135,7 @@ export class RegistrationSync {
     if (sent?.sequence !== ack.sequence) return;
     this.#inFlight = undefined;
     if (ack.error !== "") {
-      this.#refused(ack.error);
+      this.#failed(refusalOf(ack.error));
       return;
     }
     if (sent.kind === "probe" && !ack.inSync) {
@@ -141,7 +144,10 @@ export class RegistrationSync {
     }
     this.#failures = 0;
     this.#source.onSynced?.(undefined);
-    this.#acked = sent;
+    const refused = new Map<string, FabricError>();
+    for (const [id, text] of Object.entries(ack.refused)) refused.set(id, refusalOf(text));
+    this.#source.onRefused?.(refused);
+    this.#acked = refused.size === 0 ? sent : withoutTexts(sent, refused);
     this.#ackedVersion = sent.version;
     for (const waiter of this.#waiters) {
       if (waiter.version > sent.version) continue;
@@ -212,15 +218,6 @@ export class RegistrationSync {
     this.#send?.(this.#sequence, body);
   }
 
-  #refused(text: string): void {
-    const error =
-      decodeError(text) ??
-      new FabricError("CONTROL_PROTOCOL", "sync registrations: the server rejected the request", {
-        fix: "install the same release on agent and server",
-      });
-    this.#failed(error);
-  }
-
   /** Rejects pending flushes and schedules a full retry. */
   #failed(error: FabricError): void {
     this.#acked = undefined;
@@ -241,6 +238,24 @@ export class RegistrationSync {
       if (this.#send && !this.#inFlight) this.#probe();
     });
   }
+}
+
+function refusalOf(text: string): FabricError {
+  return (
+    decodeError(text) ??
+    new FabricError("CONTROL_PROTOCOL", "sync registrations: the server rejected the request", {
+      fix: "install the same release on agent and server",
+    })
+  );
+}
+
+/** Makes these services and their checks count as changed. Their IDs stay, because the server may have earlier records. */
+function withoutTexts({ services, checks }: InFlight, ids: ReadonlyMap<string, unknown>) {
+  const isLeftOut = (check: string) => ids.has((JSON.parse(check) as CheckRecord).serviceId);
+  return {
+    services: new Map([...services].map(([id, json]) => [id, ids.has(id) ? "" : json])),
+    checks: new Map([...checks].map(([id, json]) => [id, isLeftOut(json) ? "" : json])),
+  };
 }
 
 function textsOf({ services, checks }: RegistrationRecords): Pick<InFlight, "services" | "checks"> {

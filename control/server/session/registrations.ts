@@ -4,6 +4,7 @@
  */
 import { FabricError } from "../../../base/errors/index.ts";
 import {
+  admitSync,
   type CheckRecord,
   livenessCheckId,
   type NodeSync,
@@ -22,6 +23,8 @@ export interface RegistrationAnswer {
   readonly inSync: boolean;
   /** Empty if there was no error. */
   readonly error: string;
+  /** The encoded errors of the services that were left out, by ID. */
+  readonly refused?: Record<string, string>;
 }
 
 export interface RegistrationTarget {
@@ -61,7 +64,7 @@ async function write(
   target: RegistrationTarget,
   full: boolean,
   set: RegistrationSet,
-): Promise<{ revision: number }> {
+): Promise<Pick<RegistrationAnswer, "revision" | "refused">> {
   const sync: NodeSync = {
     full,
     services: set.services.map((json) => ({
@@ -75,8 +78,16 @@ async function write(
     removedServices: set.removedServices,
     removedChecks: set.removedChecks,
   };
-  const { revision } = await target.writer.syncNode(target.node, target.epoch, sync);
-  return { revision };
+  const { registry, writer, node, epoch } = target;
+  let admitted = admitSync(registry, node, sync);
+  if (admitted.refused.size > 0) {
+    // The agent may know a new tenant or pool before this server's memory does.
+    await registry.barrier();
+    admitted = admitSync(registry, node, sync);
+  }
+  const { revision } = await writer.syncNode(node, epoch, admitted.sync);
+  const refused = [...admitted.refused].map(([id, error]) => [id, encodeError(error)]);
+  return { revision, ...(refused.length > 0 && { refused: Object.fromEntries(refused) }) };
 }
 
 /** Omits the generated instance of a server, which its agent does not know. */

@@ -215,7 +215,7 @@ async function openTrust(
 
 /** Returns the node's registrations together with the records of all parts. */
 function withRecords(
-  { state, onSynced }: Registrations,
+  { state, onSynced, onRefused }: Registrations,
   hooks: readonly ConnectionHooks[],
   changes: Listeners,
 ): RegistrationSource {
@@ -232,6 +232,7 @@ function withRecords(
       };
     },
     onSynced,
+    onRefused,
   };
 }
 

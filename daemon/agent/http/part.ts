@@ -20,6 +20,7 @@ import { dataplanePart } from "../dataplane/part.ts";
 import { dnsPart } from "../dns/part.ts";
 import { leavePart } from "../leave/part.ts";
 import { nodePart, underlayPart } from "../node/part.ts";
+import { confirmedRegistrations } from "../registrations/confirmed-registrations.ts";
 import { registrationsPart } from "../registrations/part.ts";
 import { statusPart } from "../status/part.ts";
 
@@ -64,10 +65,11 @@ export const httpPart = agentPart({
       },
       clock,
       consulNamespace: options.consulNamespace,
-      agent: seenByServer(registrations.backend, client, clock),
+      agent: seenByServer(confirmedRegistrations(registrations, client, clock), client, clock),
       agentTokens: rights.tokens.backend(rights.own),
       rightsOf: rights.ofRequest,
       tenants: () => dataplane.view.tenants,
+      tenancy: () => dataplane.view.tenancy,
       meters: [() => parts.metrics(), () => server?.metrics() ?? []],
       ...(server
         ? { server: server.api }

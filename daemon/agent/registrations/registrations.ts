@@ -8,6 +8,7 @@ import { type AgentBackend, type ApiHandler, type ComponentStatus, problemRows }
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError, prefixed } from "../../../base/errors/index.ts";
 import { problemOfFault } from "../../../base/problems/index.ts";
+import { count } from "../../../base/text/index.ts";
 import {
   type CheckDefinition,
   type ContainerExec,
@@ -50,6 +51,9 @@ export interface Registrations {
   readonly backend: AgentBackend;
   /** Records the result of sending the registrations to a server, for the status. */
   readonly onSynced: (failure: FabricError | undefined) => void;
+  readonly onRefused: (refused: ReadonlyMap<string, FabricError>) => void;
+  /** Returns the services that the server has left out of the catalog, by ID. */
+  readonly refused: () => ReadonlyMap<string, FabricError>;
   components(): readonly ComponentStatus[];
   close(): Promise<void>;
 }
@@ -121,14 +125,19 @@ export async function openRegistrations(options: RegistrationsOptions): Promise<
           log,
         });
   let syncFailure: FabricError | undefined;
+  let refused: ReadonlyMap<string, FabricError> = new Map();
   return {
     state,
     backend: files ? defendedRegistrations(own, files) : own,
     onSynced: (failure) => {
       syncFailure = failure;
     },
+    onRefused: (current) => {
+      refused = current;
+    },
+    refused: () => refused,
     components: () => [
-      ...syncComponents(syncFailure),
+      ...syncComponents(syncFailure, refused),
       ...unusableComponents(state),
       ...(files?.components() ?? []),
     ],
@@ -178,14 +187,18 @@ function unusableComponents({ unusable }: AgentState): readonly ComponentStatus[
   });
 }
 
-/** Nothing unless the last attempt to send the registrations to a server has failed. */
-function syncComponents(failure: FabricError | undefined): readonly ComponentStatus[] {
-  if (!failure) return [];
-  const fault = prefixed(
-    "changes to this node's services and checks have not reached the servers: ",
-    failure,
-  );
-  return problemRows("catalog-sync", [problemOfFault("catalog-not-synced", fault)], { code: failure.code });
+/** Nothing unless the last attempt to send the registrations to a server has failed, or the server has left a service out. */
+function syncComponents(
+  failure: FabricError | undefined,
+  refused: ReadonlyMap<string, FabricError>,
+): readonly ComponentStatus[] {
+  const error = failure ?? refused.values().next().value;
+  if (!error) return [];
+  const lead = failure
+    ? "changes to this node's services and checks have not reached the servers"
+    : `the servers refuse ${count(refused.size, "service")} of this node`;
+  const problem = problemOfFault("catalog-not-synced", prefixed(`${lead}: `, error));
+  return problemRows("catalog-sync", [problem], { code: error.code });
 }
 
 function agentBackend(state: AgentState, runner: HealthRunner): AgentBackend {

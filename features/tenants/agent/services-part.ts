@@ -1,0 +1,90 @@
+/** The part that keeps this node's registrations in line with the tenants. Without tenants it only compares a digest. */
+import { Listeners } from "../../../base/listeners/index.ts";
+import { agentPart, connectionPart, dataplanePart, registrationsPart } from "../../../daemon/agent/index.ts";
+import { isInternal, tenantMeta } from "../../../registry/index.ts";
+
+export interface TenantProblem {
+  readonly tenant: string;
+  /** Names nothing of other tenants or of the operator. */
+  readonly summary: string;
+  readonly fix: string;
+}
+
+declare module "../../../daemon/agent/index.ts" {
+  interface AgentHooks {
+    /** Returns problems for `heddle tenant show`. Runs every 2 s while the fabric has tenants. */
+    tenantProblems?(): readonly TenantProblem[];
+  }
+}
+
+/** The report of a node has a limit of bytes, which all tenants share. */
+const problemsMax = 30;
+const problemsPerTenantMax = 3;
+const problemCharsMax = 300;
+
+export const tenantServicesPart = agentPart({
+  name: "tenant-services",
+  needs: { registrations: registrationsPart, connection: connectionPart, dataplane: dataplanePart },
+  open({ log, teardown, parts }, { registrations: { state, refused }, connection, dataplane }) {
+    const { fabric } = connection;
+    const tenancy = () => dataplane.view.tenancy;
+    const changes = new Listeners();
+    let digest = "";
+    let following = Promise.resolve();
+    const follow = () => {
+      const now = `${fabric.confirmed} ${[...dataplane.view.networks.keys()]} ${tenancy().digest()}`;
+      if (now === digest) return;
+      digest = now;
+      changes.notify();
+      // A quota may have been raised.
+      if (refused().size > 0) connection.recordsChanged();
+      // A cached view may be older than a tenant.
+      if (!fabric.confirmed || !state.services().some(({ meta }) => tenantMeta.record in meta)) return;
+      following = following
+        .then(async () => (await import("./follow-tenants.ts")).followTenants(state, tenancy, log))
+        .catch((error: unknown) => {
+          digest = "";
+          log.error({ error }, "apply a change of tenants to the registrations");
+        });
+    };
+    state.shareAmong(() =>
+      tenancy().tenants.size === 0
+        ? undefined
+        : (service) =>
+            isInternal(service) ? tenancy().ofAddress(service.address) : tenancy().ofName(service.name),
+    );
+    teardown.add("registrations of tenants", () => following);
+    teardown.add("changes of tenants", fabric.onChange(follow));
+    return {
+      /** `onChange` reports changes of the tenants, their quotas and pools, and the set of networks. */
+      value: { onChange: (listener: () => void) => changes.add(listener) },
+      start: () => void fabric.whenConfirmed().then(follow, () => undefined),
+      tenantProblems: () =>
+        [...refused()].flatMap(([id, { summary, fix = "register it again" }]) => {
+          const service = state.service(id);
+          const tenant = tenancy().ofName(service?.name ?? "");
+          // Any other service is the operator's.
+          if (tenant === undefined || tenant !== tenancy().ofAddress(service?.address)) return [];
+          return { tenant, summary, fix };
+        }),
+      report() {
+        if (tenancy().tenants.size === 0) return {};
+        const problems = parts.hooks.flatMap((hooks) => hooks.tenantProblems?.() ?? []);
+        return problems.length === 0 ? {} : { "tenant-problems": shareOf(problems) };
+      },
+    };
+  },
+});
+
+/** Takes the first problem of every tenant before any second one. */
+function shareOf(problems: readonly TenantProblem[]) {
+  const byTenant = (some: readonly TenantProblem[]) => [...Map.groupBy(some, ({ tenant }) => tenant)];
+  const lists = byTenant(problems);
+  const turns = Array.from({ length: problemsPerTenantMax }, (_, at) =>
+    lists.flatMap(([, all]) => all[at] ?? []),
+  );
+  const shown = ({ summary, fix }: TenantProblem) => ({ summary: summary.slice(0, problemCharsMax), fix });
+  return Object.fromEntries(
+    byTenant(turns.flat().slice(0, problemsMax)).map(([tenant, own]) => [tenant, own.map(shown)]),
+  );
+}

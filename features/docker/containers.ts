@@ -12,7 +12,7 @@ import type { Clock } from "../../base/clock/index.ts";
 import { faultOfMessage } from "../../base/errors/index.ts";
 import { problemOfFault } from "../../base/problems/index.ts";
 import { count, someOf } from "../../base/text/index.ts";
-import type { ContainerNames } from "../../daemon/agent/index.ts";
+import type { ContainerNames, FabricView } from "../../daemon/agent/index.ts";
 import type { Log, Teardown } from "../../daemon/process/index.ts";
 import type { NodeIpam } from "../../ipam/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
@@ -57,10 +57,11 @@ export interface ContainersOptions {
   readonly isInternal: (network: string) => boolean;
   readonly copiesTraefikLabels: boolean;
   readonly checkScopeOf: CheckAccess["scopeOf"];
+  readonly view: () => FabricView;
   readonly log: Log;
 }
 
-export interface FollowedContainers {
+export interface FollowedContainers extends Pick<Registrar, "replan" | "tenantProblems"> {
   running(): readonly ContainerFacts[];
   isConnected(): boolean;
   rows(): readonly ComponentStatus[];
@@ -96,6 +97,7 @@ export async function followContainers(
     clock,
     copiesTraefikLabels: options.copiesTraefikLabels,
     isInternal: options.isInternal,
+    known: options.view,
     checkAccess: {
       scopeOf: options.checkScopeOf,
       // Docker accepts any address in `--publish`, also that of another container.
@@ -147,6 +149,8 @@ export async function followContainers(
     interfacesOf,
   };
   return {
+    replan: () => registrar.replan(),
+    tenantProblems: () => registrar.tenantProblems(),
     running: () => registrar.containers(),
     isConnected: () => registrar.status().engine === "connected",
     rows: () => [

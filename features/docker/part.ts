@@ -14,6 +14,7 @@ import {
 } from "../../daemon/agent/index.ts";
 import { dockerSocket } from "../../daemon/process/index.ts";
 import { type ContainerFacts, DockerLabels, markProcess } from "../../plugins/index.ts";
+import { tenantServicesPart } from "../tenants/agent/services-part.ts";
 import { type FollowedContainers, followContainers } from "./containers.ts";
 import { openDockerNetwork } from "./docker-network.ts";
 import { openEngineDns } from "./engine-dns.ts";
@@ -85,6 +86,7 @@ export const registrarPart = agentPart({
     catalog: catalogPart,
     journal: journalPart,
     dnsService: dnsPart,
+    tenants: tenantServicesPart,
   },
   async open({ options, kernel, clock, log, teardown, parts }, needed) {
     const { node, underlay, facts, engine, registrations, dataplane, names } = needed;
@@ -138,14 +140,19 @@ export const registrarPart = agentPart({
         isInternal: (network) => dataplane.view.networks.get(network)?.policy === "internal",
         copiesTraefikLabels: options.dockerTags === "traefik",
         checkScopeOf: () => options.containerChecks ?? "own",
+        view: () => dataplane.view,
         log,
       },
       teardown,
     );
-    const { rows, isConnected, running } = containers;
+    const { rows, isConnected, running, replan, tenantProblems } = containers;
+    teardown.add("tenants of containers", needed.tenants.onChange(replan));
+    // The view may have changed while the registrar started.
+    replan();
     return {
       value: { running },
       status: rows,
+      tenantProblems,
       // Only Docker takes an interface over. Without the engine's API, no inspection would end the wait of a query.
       admit: async ({ handover, addresses }) =>
         handover && isConnected() ? ownDns.expect(addresses) : undefined,

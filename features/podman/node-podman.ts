@@ -16,6 +16,7 @@ interface Needed {
   readonly nodeAddress: () => Ip;
   readonly registry: AgentBackend;
   readonly dataplane: Dataplane;
+  readonly onTenants: (listener: () => void) => void;
   readonly policies: Pick<NodePolicies, "all">;
 }
 
@@ -65,10 +66,16 @@ export class NodePodman {
       },
       clock,
       copiesTraefikLabels: options.dockerTags === "traefik",
+      known: () => dataplane.view,
       checkAccess: { scopeOf: () => options.containerChecks ?? "own" },
       isInternal: (network) => dataplane.view.networks.get(network)?.policy === "internal",
       log: (level, message, details) => log[level](details, `podman: ${message}`),
     });
+    needed.onTenants(() => this.#registrar?.replan());
+  }
+
+  tenantProblems() {
+    return this.#registrar?.tenantProblems() ?? [];
   }
 
   rows(): readonly ComponentStatus[] {

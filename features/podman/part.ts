@@ -8,6 +8,7 @@ import {
 } from "../../daemon/agent/index.ts";
 import { isOfPodman } from "../../plugins/index.ts";
 import { policyPart } from "../policy/agent/part.ts";
+import { tenantServicesPart } from "../tenants/agent/services-part.ts";
 import type { NodePodman } from "./node-podman.ts";
 
 export const podmanPart = agentPart({
@@ -18,10 +19,12 @@ export const podmanPart = agentPart({
     registrations: registrationsPart,
     dataplane: dataplanePart,
     policies: policyPart,
+    tenants: tenantServicesPart,
   },
-  async open(context, { node, underlay, registrations, dataplane, policies }) {
+  async open(context, { node, underlay, registrations, dataplane, policies, tenants }) {
     const registry = registrations.backend;
     let opened: Promise<NodePodman> | undefined;
+    let podman: NodePodman | undefined;
     /** Most hosts have no podman, and a connection to its socket starts a process. */
     const openIfUsed = () => {
       if (opened || !dataplane.endpoints.list().some(({ request }) => request.origin.plugin === "podman"))
@@ -30,8 +33,17 @@ export const podmanPart = agentPart({
     };
     const open = () => {
       const nodeAddress = () => underlay.addresses[0];
-      const needed = { node: node.name, nodeAddress, registry, dataplane, policies };
-      opened = import("./node-podman.ts").then(({ NodePodman }) => NodePodman.open(context, needed));
+      const needed = {
+        node: node.name,
+        nodeAddress,
+        registry,
+        dataplane,
+        policies,
+        onTenants: tenants.onChange,
+      };
+      opened = import("./node-podman.ts").then(
+        async ({ NodePodman }) => (podman = await NodePodman.open(context, needed)),
+      );
       return opened;
     };
     context.teardown.add("podman", async () => (await opened)?.close());
@@ -39,6 +51,9 @@ export const podmanPart = agentPart({
     // Registrations of the previous run are checked before a server receives them.
     if (registry.services().some(isOfPodman)) await open();
     openIfUsed();
-    return { status: async () => (await opened)?.rows() ?? [] };
+    return {
+      status: async () => (await opened)?.rows() ?? [],
+      tenantProblems: () => podman?.tenantProblems() ?? [],
+    };
   },
 });

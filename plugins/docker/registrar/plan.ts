@@ -6,6 +6,7 @@ import { createHash } from "node:crypto";
 import { familyOf, type Ip } from "../../../base/addr/index.ts";
 import { FabricError, type Fault, faultOf, isFabricError } from "../../../base/errors/index.ts";
 import { shownName } from "../../../base/text/index.ts";
+import { nameInTenant } from "../../../policy/index.ts";
 import {
   composeLabels,
   containerNameKind,
@@ -18,10 +19,18 @@ import {
   registrarMeta,
   reservedUse,
   type ServiceDefinition,
+  serviceInTenant,
 } from "../../../registry/index.ts";
 import { containerNameCharsMax } from "../../endpoint/container-name.ts";
 import { type CheckAccess, withinScope } from "./check-scope.ts";
 import { checksOf, dockerCheckId, invalid, truth } from "./checks.ts";
+import {
+  assertNoTenantPrefix,
+  assertOwnerKnown,
+  type KnownNetworks,
+  tenantsOf,
+  withinTenant,
+} from "./container-tenant.ts";
 import type { Attachment, ContainerFacts, Port } from "./facts.ts";
 import { portOf } from "./facts.ts";
 import { type Fields, isIgnored, readFields, type ServiceFields } from "./fields.ts";
@@ -42,6 +51,12 @@ export interface PlanOptions {
   /** Returns true for a network with the isolation `internal`. */
   readonly isInternal?: ((network: string) => boolean) | undefined;
   readonly checkAccess?: CheckAccess | undefined;
+  /** Absent: the fabric has no tenants. */
+  readonly known?: KnownNetworks | undefined;
+}
+
+interface ServiceOptions extends PlanOptions {
+  readonly tenant: string | undefined;
 }
 
 export interface Registration {
@@ -60,8 +75,16 @@ export interface Plan {
   readonly problems: readonly Fault[];
 }
 
-export function planContainer(container: ContainerFacts, options: PlanOptions): Plan {
-  const facts = inSharedNetwork(container);
+export function planContainer(container: ContainerFacts, planOptions: PlanOptions): Plan {
+  const { known, checkAccess } = planOptions;
+  const [tenant] = tenantsOf(container, known?.tenancy);
+  const whole = inSharedNetwork(container);
+  const facts = known && tenant ? withinTenant(whole, tenant, known.tenancy) : whole;
+  const options: ServiceOptions = {
+    ...planOptions,
+    tenant,
+    ...(tenant && { checkAccess: { ...checkAccess, scopeOf: () => "confined" } }),
+  };
   const given = readFields(facts.labels, facts.environment);
   const problems = given.unknown.map(
     (name): Fault => ({ summary: `${shownName(name)} is unknown and ignored` }),
@@ -108,6 +131,7 @@ export function planContainer(container: ContainerFacts, options: PlanOptions): 
         const merged = new Map([...fields.common, ...own]);
         if (isIgnored(merged)) return;
         assertHasNetwork(facts);
+        if (known) assertOwnerKnown(whole, known);
         if (services.length >= options.servicesMax)
           throw new FabricError(
             "REGISTRAR_LIMIT",
@@ -190,12 +214,13 @@ function knownPorts(facts: ContainerFacts): readonly Port[] {
 /** Returns the instances that have Traefik's tags. `given` has the fields without the defaults from Traefik's labels. */
 function planRouted(
   facts: ContainerFacts,
-  options: PlanOptions,
+  options: ServiceOptions,
   fields: Fields,
   port: Port | undefined,
   given: ServiceFields,
   locate: () => Place,
 ): Plan {
+  const { tenant } = options;
   const needsPlace = !allServicesHave(facts, urlSetting);
   const network = fields.get("network") ?? facts.attachments[0]?.network ?? "";
   if (needsPlace) assertRoutable(facts, port !== undefined, options.isInternal?.(network) ?? false);
@@ -203,6 +228,7 @@ function planRouted(
     needsPlace || given.isNamed || facts.attachments.length > 0 ? locate() : { address: "", port: 0 };
   const { tags, twin, problems } = planRoute(facts, {
     name: fields.get("name") ?? "",
+    scoped: (name) => (tenant ? nameInTenant(tenant, name) : name),
     attachment: place.attachment,
     port: port?.number,
     isPortChosen: given.common.has("port") || [...given.byPort.values()].some((own) => own.has("name")),
@@ -220,17 +246,19 @@ function planRouted(
 
 function planService(
   facts: ContainerFacts,
-  options: PlanOptions,
+  options: ServiceOptions,
   fields: Fields,
   port: Port | undefined,
   { address, port: number, attachment, further = [] }: Place,
   traefikTags?: readonly string[],
 ): Registration {
-  const { node, nodeAddress } = options;
+  const { node, nodeAddress, tenant } = options;
   const name = fields.get("name") ?? "";
   const protocol = port?.protocol === "udp" ? ":udp" : "";
   const made = port ? `${node}:${facts.name}:${port.number}${protocol}` : `${node}:${facts.name}`;
-  const serviceId = fields.get("id") || made;
+  const id = fields.get("id") || made;
+  const serviceId = tenant ? nameInTenant(tenant, id) : id;
+  if (!tenant) assertNoTenantPrefix(name, fields.get("id") ?? "", options.known?.tenancy);
   // Refused here, because the container's end would otherwise deregister the record that has this ID.
   const reserved = reservedUse({ id: serviceId, name, kind: "" });
   if (reserved)
@@ -249,7 +277,7 @@ function planService(
   const meta = [...fields].flatMap(([field, value]) =>
     field.startsWith("meta.") ? [[field.slice("meta.".length), value] as const] : [],
   );
-  return seal(facts, options, "service", {
+  const definition = {
     id: serviceId,
     name,
     tags: [...splitTags(fields.get("tags") ?? ""), ...(traefikTags ?? [])],
@@ -259,7 +287,8 @@ function planService(
     ...(attachment && { taggedAddresses: taggedAddresses(attachment, further, number) }),
     checks: withinScope(checks, facts, options),
     ...(checks.some(({ id }) => id === healthCheck) && { healthCheck }),
-  });
+  };
+  return seal(facts, options, "service", tenant ? serviceInTenant(definition, tenant) : definition);
 }
 
 function planNames(facts: ContainerFacts, options: PlanOptions): readonly Registration[] {

@@ -15,8 +15,9 @@ import { Backoff, type Clock, pause, type Timer, waitAtMost } from "../../../bas
 import { describeFault, FabricError, messageOf } from "../../../base/errors/index.ts";
 import type { Advice } from "../../../base/problems/index.ts";
 import type { EngineClient } from "../engine/engine-client.ts";
-import { unroutedContainers } from "./docker-provider.ts";
 import type { CheckAccess } from "./check-scope.ts";
+import { type KnownNetworks, tenantsOf } from "./container-tenant.ts";
+import { unroutedContainers } from "./docker-provider.ts";
 import { EffectQueue } from "./effect-queue.ts";
 import { type ContainerFacts, markHostOnly, readFacts } from "./facts.ts";
 import { publishesVariables } from "./fields.ts";
@@ -54,6 +55,8 @@ export interface RegistrarOptions {
   /** Returns true for a network with the isolation `internal`. */
   readonly isInternal?: (network: string) => boolean;
   readonly checkAccess?: CheckAccess;
+  /** Returns the node's current view of the fabric. Call `replan` when it has changed. */
+  readonly known?: () => KnownNetworks;
   readonly limits?: Partial<RegistrarLimits>;
 }
 
@@ -141,6 +144,26 @@ export class Registrar {
     for (const [id, { facts }] of this.#state.containers)
       if (facts && endpointsOf(facts).includes(endpointId))
         this.#dispatch({ kind: "inspected", id, facts: cutOff(facts) });
+  }
+
+  replan(): void {
+    if (!this.#stopped.signal.aborted) this.#dispatch({ kind: "replanned" });
+  }
+
+  /** Returns the problems of the containers of tenants. */
+  tenantProblems(): readonly (Advice & { readonly tenant: string })[] {
+    const tenancy = this.#options.known?.().tenancy;
+    return [...this.#state.containers.values()].flatMap(({ facts, problems }) => {
+      const [tenant, another] = facts && problems.length > 0 ? tenantsOf(facts, tenancy) : [];
+      if (!facts || !tenant || another) return [];
+      return problems.map(({ summary, fix = "correct that container" }) => ({
+        tenant,
+        summary: summary.includes(`container ${facts.name}`)
+          ? summary
+          : `container ${facts.name}: ${summary}`,
+        fix,
+      }));
+    });
   }
 
   /** Returns the running containers. */
@@ -280,6 +303,7 @@ export class Registrar {
       copiesTraefikLabels,
       isInternal,
       checkAccess,
+      known: this.#options.known?.(),
     });
     this.#state = state;
     for (const effect of effects) {

@@ -63,6 +63,8 @@ export type RegistrarEvent =
   | { readonly kind: "vanished"; readonly id: string }
   /** The time after its stop signal has expired. */
   | { readonly kind: "overdue"; readonly id: string }
+  /** The networks or the tenants of the fabric have changed. */
+  | { readonly kind: "replanned" }
   /** The agent refused a registration. */
   | { readonly kind: "refused"; readonly registration: Registration; readonly why: Fault };
 
@@ -104,6 +106,9 @@ export function step(state: RegistrarState, event: RegistrarEvent, options: Step
       break;
     case "overdue":
       draft.overdue(event.id);
+      break;
+    case "replanned":
+      draft.replan();
       break;
     case "refused":
       draft.refuse(event.registration, event.why);
@@ -206,6 +211,10 @@ class Draft {
     this.#containers.delete(id);
     for (const { serviceId, containerId } of this.#registered.values())
       if (containerId === id) this.#withdraw(serviceId);
+  }
+
+  replan(): void {
+    for (const [id, { facts }] of this.#containers) if (facts) this.#reconcile(id);
   }
 
   overdue(id: string): void {

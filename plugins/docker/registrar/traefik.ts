@@ -37,6 +37,8 @@ import {
 /** The instance that gets the tags. */
 export interface RoutedInstance {
   readonly name: string;
+  /** Adds the prefix of the container's tenant to a default name. */
+  readonly scoped: (name: string) => string;
   /** Set if the instance has the container's address in the fabric. */
   readonly attachment: Attachment | undefined;
   /** The container's port behind the instance; undefined if the labels need none. */
@@ -127,7 +129,10 @@ export function unenabledProblems(facts: ContainerFacts): readonly Fault[] {
 export function planRoute(facts: ContainerFacts, instance: RoutedInstance): Route {
   const problems: Fault[] = [];
   const sections = instance.hasRoutingTags ? [] : sectionsOf(facts);
-  const names = { own: normalize(instance.name), docker: defaultName(facts) };
+  const names = {
+    own: normalize(instance.scoped(instance.name)),
+    docker: instance.scoped(defaultName(facts)),
+  };
   const tagsOf = (isTwin: boolean) => {
     const labels: Labels = new Map(traefikLabels(facts).filter(([key]) => !/^traefik\.enable$/i.test(key)));
     for (const section of sections) {

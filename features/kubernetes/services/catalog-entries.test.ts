@@ -112,3 +112,12 @@ test("any annotations yield an entry that the agent accepts, and printable messa
     }),
   );
 });
+
+test("no Service gets a name with the prefix of a tenant", () => {
+  const services = [kubernetesService("prod/physics"), named("lab/physics", "simulator")];
+  const { entries, notices } = planCatalog(services, () => true, new Set(["physics"]));
+  expect(entries.map(({ name }) => name)).toEqual(["simulator"]);
+  expect(notices).toContainEqual(
+    expect.objectContaining({ reason: "NotSynced", message: expect.stringContaining("prefix of a tenant") }),
+  );
+});

@@ -6,6 +6,7 @@
  * annotation yields a name or metadata key that Heddle trusts (docs/internals/decisions/runtimes.md#services-of-kubernetes).
  */
 import { printable } from "../../../base/files/index.ts";
+import { type TenantNames, tenantOfName } from "../../../policy/index.ts";
 import { defaultAgentLimits, serverService } from "../../../registry/index.ts";
 import {
   annotationPrefix,
@@ -60,6 +61,7 @@ type Ignore = (annotation: string, why: string) => void;
 export function planCatalog(
   services: Iterable<KubernetesService>,
   mayChooseAnyName: (namespace: string) => boolean,
+  tenants: TenantNames = new Set(),
 ): CatalogPlan {
   const entries: CatalogEntry[] = [];
   const notices: Notice[] = [];
@@ -71,7 +73,7 @@ export function planCatalog(
       notices.push({ service, type: "Warning", reason, message });
     const ignore: Ignore = (annotation, why) => warn("InvalidAnnotation", `${annotation} is ignored: ${why}`);
     const name = chosenName(service, holders, mayChooseAnyName, ignore) ?? defaultName(service);
-    const refusal = whyNotSynced(service, name, holders);
+    const refusal = whyNotSynced(service, name, holders, tenants);
     if (refusal) warn("NotSynced", `not in Heddle's catalog: ${refusal}`);
     else entries.push({ service, name, ...readAnnotations(service, ignore) });
   }
@@ -112,11 +114,13 @@ function whyNotSynced(
   service: KubernetesService,
   name: string,
   holders: ReadonlyMap<string, KubernetesService>,
+  tenants: TenantNames,
 ): string | undefined {
   if (service.sync !== "true") return `the label ${syncLabel} is ${quoted(service.sync)}; set it to "true"`;
   if (service.type === "ExternalName")
     return "the type ExternalName has no endpoints; register an external service in Heddle";
   if (!dnsLabel.test(name)) return `the name ${name} is longer than 63 characters; set ${keys.name}`;
+  if (tenantOfName(name, tenants)) return `the name ${name} has the prefix of a tenant; set ${keys.name}`;
   const holder = holders.get(name) ?? service;
   return holder.namespace === service.namespace
     ? undefined

@@ -11,6 +11,7 @@ import { type Problem, problemOfFault } from "../../../../base/problems/index.ts
 import { ago, count } from "../../../../base/text/index.ts";
 import { type RightsNow, readJson, writeJson } from "../../../../daemon/agent/index.ts";
 import type { Log } from "../../../../daemon/process/index.ts";
+import type { TenantNames } from "../../../../policy/index.ts";
 import { type AgentState, allRights, registrarMeta, type ServiceRecord } from "../../../../registry/index.ts";
 import type { Store } from "../../../../store/index.ts";
 import { kubernetesLimits } from "../../client/limits.ts";
@@ -28,6 +29,7 @@ export interface CatalogSyncOptions {
   readonly rights: RightsNow;
   /** Returns a test for addresses of the fabric that no container of this node has. */
   readonly goneAddresses: () => (address: Ip) => boolean;
+  readonly tenants?: () => TenantNames;
   readonly journal: Store;
   readonly clock: Clock;
   readonly log: Log;
@@ -135,6 +137,7 @@ export class CatalogSync {
     const { entries } = planCatalog(
       endpoints.services.items.values(),
       (namespace) => !hasAcl || cluster.namespaces.items.get(namespace)?.[anyNameLabel] === "true",
+      this.#options.tenants?.(),
     );
     const slices = endpoints.slices(goneAddresses());
     const instances = entries.flatMap((entry) =>

@@ -72,7 +72,8 @@ export async function followServices(
     return "done";
   });
   teardown.add("LoadBalancers", () => offering.close());
-  const catalog = await CatalogSync.open({ ...options, endpoints, goneAddresses });
+  const tenants = () => dataplane.view.tenants;
+  const catalog = await CatalogSync.open({ ...options, endpoints, goneAddresses, tenants });
   teardown.add("catalog of Services", () => catalog.close());
   teardown.add("containers of Services", dataplane.endpoints.onChange(update));
   followers.push(offering, catalog);

@@ -31,6 +31,7 @@ import {
   rightsPart,
   standbyPart,
   statusPart,
+  tenantServicesPart,
   underlayPart,
 } from "../daemon/agent/index.ts";
 import { certificateFilesPart, configurationPart, filesPart } from "../daemon/process/index.ts";
@@ -53,7 +54,6 @@ import { podmanPart } from "./podman/part.ts";
 import { policyPart } from "./policy/agent/part.ts";
 import { publicAddressesPart } from "./public-addresses/agent/part.ts";
 import { serviceAddressesPart } from "./service-addresses/part.ts";
-import { tenantServicesPart } from "./tenants/agent/services-part.ts";
 import { tracePart } from "./trace/index.ts";
 import { wireguardKeyPart } from "./wireguard/key-part.ts";
 import { wireguardPart } from "./wireguard/part.ts";

@@ -223,6 +223,7 @@ export {
   serviceInTenant,
   tenantAt,
   tenantMeta,
+  withoutTenantMeta,
 } from "./tenancy/tenant-services.ts";
 export { missingNode } from "./txn/txn-catalog.ts";
 export { isReadOnlyTxn } from "./txn/txn-memory.ts";

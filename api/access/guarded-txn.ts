@@ -70,7 +70,9 @@ function writesOf(operations: readonly TxnOperation[], registry: RegistryReads) 
   return {
     services: services.filter(isPut).map(recordOf),
     removed: services.filter(({ verb }) => verb.startsWith("delete")).map(recordOf),
-    checks: operations.flatMap((each) => (each.kind === "check" && isPut(each) ? each.record : [])),
+    checks: operations.flatMap((each) =>
+      each.kind === "check" && isPut(each) ? { ...each.record, node: nodeOf(each, registry) } : [],
+    ),
   };
 }
 

@@ -27,6 +27,7 @@ import {
   type Tenancy,
   tenantAt,
   tenantMeta,
+  withoutTenantMeta,
 } from "../../registry/index.ts";
 import type { AgentBackend } from "../agent/agent-backend.ts";
 import { assertIdOfTenant, isAbsentFor } from "./tenant-ids.ts";
@@ -78,7 +79,7 @@ export function tenantAgent(
       agent.services().flatMap((each) => {
         if (isAbsent(each.name)) return [];
         return tenantMeta.record in each.meta
-          ? { ...each, name: shownName(each), meta: unmarked(each.meta) }
+          ? { ...each, name: shownName(each), meta: withoutTenantMeta(each.meta) }
           : each;
       }),
     checks() {
@@ -92,7 +93,7 @@ export function tenantAgent(
     },
     async registerService(sent, options) {
       const { name, id = name, checks = [] } = sent;
-      const given = { ...sent, id, meta: unmarked(sent.meta) };
+      const given = { ...sent, id, meta: withoutTenantMeta(sent.meta) };
       const ids = planService(node, given, defaultAgentLimits).checks.map(({ record }) => record.id);
       assertIdOfTenant(rights, tenancy, id, service(id)?.name);
       for (const checkId of ids) assertCheckId(checkId, id);
@@ -139,9 +140,4 @@ export function tenantAgent(
       return agent.setCheck(id, status, output);
     },
   };
-}
-
-function unmarked(meta: ServiceRecord["meta"] = {}): ServiceRecord["meta"] {
-  const { [tenantMeta.record]: _record, [tenantMeta.plainName]: _plainName, ...others } = meta;
-  return others;
 }

@@ -19,6 +19,7 @@ import type { ConnectionHooks } from "./connection/hooks.ts";
 import type { DataplaneHooks } from "./dataplane/hooks.ts";
 import type { DnsHooks } from "./dns/hooks.ts";
 import type { HostHooks } from "./host/hooks.ts";
+import type { TenantHooks } from "./tenants/hooks.ts";
 
 export interface AgentContext extends ProcessContext {
   readonly options: AgentOptions;
@@ -27,7 +28,7 @@ export interface AgentContext extends ProcessContext {
   readonly startServer: (() => Promise<LocalServer>) | undefined;
 }
 
-export interface AgentHooks extends DataplaneHooks, ConnectionHooks, DnsHooks, HostHooks {
+export interface AgentHooks extends DataplaneHooks, ConnectionHooks, DnsHooks, HostHooks, TenantHooks {
   /** Answers the agent's own requests to its API, with the rights of its token. One part has this hook. */
   readonly api?: ApiHandler;
   /** Adds backends to the routes about this process. Parts with this hook precede the part `http`. */

@@ -40,3 +40,4 @@ export { knownServersPart } from "./servers/part.ts";
 export { standbyPart } from "./standby/part.ts";
 export type { ShownSession } from "./status/node-status.ts";
 export { statusPart } from "./status/part.ts";
+export { tenantServicesPart } from "./tenants/part.ts";

@@ -10,11 +10,11 @@ import {
   journalPart,
   nodePart,
   registrationsPart,
+  tenantServicesPart,
   underlayPart,
 } from "../../daemon/agent/index.ts";
 import { dockerSocket } from "../../daemon/process/index.ts";
 import { type ContainerFacts, DockerLabels, markProcess } from "../../plugins/index.ts";
-import { tenantServicesPart } from "../tenants/agent/services-part.ts";
 import { type FollowedContainers, followContainers } from "./containers.ts";
 import { openDockerNetwork } from "./docker-network.ts";
 import { openEngineDns } from "./engine-dns.ts";

@@ -4,11 +4,11 @@ import {
   dataplanePart,
   nodePart,
   registrationsPart,
+  tenantServicesPart,
   underlayPart,
 } from "../../daemon/agent/index.ts";
 import { isOfPodman } from "../../plugins/index.ts";
 import { policyPart } from "../policy/agent/part.ts";
-import { tenantServicesPart } from "../tenants/agent/services-part.ts";
 import type { NodePodman } from "./node-podman.ts";
 
 export const podmanPart = agentPart({

@@ -7,6 +7,7 @@
  */
 import { FabricError } from "../../base/errors/index.ts";
 import { assertQuota } from "../acl/tenant-record.ts";
+import { defaultAgentLimits } from "../agent/definition.ts";
 import type { CheckRecord, ServiceRecord } from "../model.ts";
 import type { RegistryReads } from "../reads.ts";
 import { offsetsIn, serviceAddressesMax } from "../service-addresses/address-plan.ts";
@@ -93,8 +94,26 @@ export function assertTenantRegistrations(
 ): void {
   const quotas = new ServiceQuotas(registry, change.removed);
   for (const check of change.checks ?? []) assertExternalCheck(check, tenant, registry.tenancy);
+  for (const [, own] of Map.groupBy(change.checks ?? [], ({ node, serviceId }) =>
+    keyOf({ node, id: serviceId }),
+  ))
+    assertRoomForChecks(registry, own);
   for (const service of change.services) {
     assertServiceOfTenant(service, tenant, registry.tenancy);
     quotas.take(service);
   }
+}
+
+/** The catalog itself takes any number of checks, by which a tenant could fill the store within its quota of instances. */
+function assertRoomForChecks(registry: RegistryReads, ofOneInstance: readonly CheckRecord[]): void {
+  const { node = "", serviceId = "" } = ofOneInstance[0] ?? {};
+  const stored = registry.checksOfNode(node, serviceId);
+  const { size } = new Set([...stored, ...ofOneInstance].map(({ id }) => id));
+  const max = defaultAgentLimits.checksPerServiceMax;
+  if (size <= Math.max(max, stored.length)) return;
+  throw new FabricError(
+    "TENANT_QUOTA",
+    `add a check to service ${JSON.stringify(serviceId)}: an instance of a tenant has at most ${max} checks`,
+    { fix: "deregister unused ones" },
+  );
 }

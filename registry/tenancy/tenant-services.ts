@@ -23,6 +23,11 @@ export const tenantMeta = {
   plainName: "heddle-plain-name",
 } as const;
 
+export function withoutTenantMeta(meta: Service["meta"] = {}): NonNullable<Service["meta"]> {
+  const { [tenantMeta.record]: _record, [tenantMeta.plainName]: _plainName, ...others } = meta;
+  return others;
+}
+
 export function markOfTenant({ name, createdAtMs }: TenantRecord): string {
   return `${name} ${createdAtMs}`;
 }

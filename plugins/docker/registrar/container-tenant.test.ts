@@ -22,7 +22,13 @@ const options = {
 
 function container(networks: readonly Network[], labels: Record<string, string>): ContainerFacts {
   return {
-    ...{ id: "c0ffee", name: "web", image: "nginx", paused: false, startedMs: 1, pid: 1, stopSignal: 15 },
+    id: "c0ffee",
+    name: "web",
+    image: "nginx",
+    paused: false,
+    startedMs: 1,
+    pid: 1,
+    stopSignal: 15,
     labels,
     environment: {},
     exposed: [{ number: 80, protocol: "tcp" }],
@@ -80,6 +86,14 @@ test.each<[string, Network[], Record<string, string>, Partial<ContainerFacts>?]>
     services: [],
     problem: expect.stringContaining(why),
   });
+});
+
+test("no label makes a service appear under another name in the agent's API", () => {
+  const { services } = plan(["physics"], {
+    "heddle.service": "db",
+    "heddle.meta.heddle-plain-name": "vault",
+  });
+  expect(services[0]?.meta).not.toHaveProperty("heddle-plain-name");
 });
 
 test("the default names for Traefik have the tenant's prefix", () => {

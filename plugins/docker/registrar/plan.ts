@@ -20,6 +20,7 @@ import {
   reservedUse,
   type ServiceDefinition,
   serviceInTenant,
+  withoutTenantMeta,
 } from "../../../registry/index.ts";
 import { containerNameCharsMax } from "../../endpoint/container-name.ts";
 import { type CheckAccess, withinScope } from "./check-scope.ts";
@@ -283,7 +284,7 @@ function planService(
     tags: [...splitTags(fields.get("tags") ?? ""), ...(traefikTags ?? [])],
     address,
     port: number,
-    meta: Object.fromEntries(meta),
+    meta: withoutTenantMeta(Object.fromEntries(meta)),
     ...(attachment && { taggedAddresses: taggedAddresses(attachment, further, number) }),
     checks: withinScope(checks, facts, options),
     ...(checks.some(({ id }) => id === healthCheck) && { healthCheck }),

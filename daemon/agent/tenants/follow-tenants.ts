@@ -3,7 +3,6 @@
  * its checks reach the current pools, because a former pool may pass to another tenant.
  */
 import { isFabricError } from "../../../base/errors/index.ts";
-import type { Log } from "../../../daemon/process/index.ts";
 import {
   type AgentState,
   assertPlacement,
@@ -11,6 +10,7 @@ import {
   type Tenancy,
   tenantMeta,
 } from "../../../registry/index.ts";
+import type { Log } from "../../process/log.ts";
 
 export async function followTenants(
   state: AgentState,

@@ -1,21 +1,11 @@
 /** The part that keeps this node's registrations in line with the tenants. Without tenants it only compares a digest. */
 import { Listeners } from "../../../base/listeners/index.ts";
-import { agentPart, connectionPart, dataplanePart, registrationsPart } from "../../../daemon/agent/index.ts";
 import { isInternal, tenantMeta } from "../../../registry/index.ts";
-
-export interface TenantProblem {
-  readonly tenant: string;
-  /** Names nothing of other tenants or of the operator. */
-  readonly summary: string;
-  readonly fix: string;
-}
-
-declare module "../../../daemon/agent/index.ts" {
-  interface AgentHooks {
-    /** Returns problems for `heddle tenant show`. Runs every 2 s while the fabric has tenants. */
-    tenantProblems?(): readonly TenantProblem[];
-  }
-}
+import { agentPart } from "../agent-part.ts";
+import { connectionPart } from "../connection/part.ts";
+import { dataplanePart } from "../dataplane/part.ts";
+import { registrationsPart } from "../registrations/part.ts";
+import type { TenantProblem } from "./hooks.ts";
 
 /** The report of a node has a limit of bytes, which all tenants share. */
 const problemsMax = 30;

@@ -6,15 +6,15 @@ import { systemClock as clock } from "../../../base/clock/index.ts";
 import { RegistrationSync } from "../../../control/agent/registration-sync.ts";
 import { controlClientLimits } from "../../../control/index.ts";
 import { handleRegistrations } from "../../../control/server/session/registrations.ts";
-import { registrationSource } from "../../../daemon/agent/connection/server-connection.ts";
-import { confirmedRegistrations } from "../../../daemon/agent/registrations/confirmed-registrations.ts";
-import { openRegistrations } from "../../../daemon/agent/registrations/registrations.ts";
 import { allowsTarget } from "../../../health/index.ts";
 import { noRights, serviceRangesWrite } from "../../../registry/index.ts";
 import { MemoryStore } from "../../../store/index.ts";
 import { agentSelf } from "../../../test/fixtures/api.ts";
 import { twoTenants } from "../../../test/fixtures/tenancy.ts";
 import { tenantFabric } from "../../../test/fixtures/tenant-fabric.ts";
+import { registrationSource } from "../connection/server-connection.ts";
+import { confirmedRegistrations } from "../registrations/confirmed-registrations.ts";
+import { openRegistrations } from "../registrations/registrations.ts";
 import { followTenants } from "./follow-tenants.ts";
 
 const ignore = () => undefined;
@@ -27,7 +27,12 @@ async function open(limits = {}) {
   const fabric = await tenantFabric();
   const { registry, writer } = fabric;
   const registrations = await openRegistrations({
-    ...{ node: "n1", store: new MemoryStore(), enableScripts: true, ask: fabric.handle, limits, log },
+    node: "n1",
+    store: new MemoryStore(),
+    enableScripts: true,
+    ask: fabric.handle,
+    limits,
+    log,
     // No check ever runs.
     clock: Object.assign(Object.create(clock), { setTimer: () => ({ cancel: ignore }) }),
   });
@@ -69,7 +74,9 @@ async function open(limits = {}) {
   };
   return {
     ...fabric,
-    ...{ registrations, state, agent },
+    registrations,
+    state,
+    agent,
     register: (token: string, service: object) => agent(token, "PUT service/register", service),
     setQuotas: (quotas: object) => fabric.ask(fabric.root, "PUT", "/v1/heddle/tenants/physics", { quotas }),
     async catalog() {
@@ -120,12 +127,12 @@ test("a tenant gets the same answers with and without the entries of others", as
     for (const ID of ["genomics-1", "plain"]) {
       const CheckID = `service:${ID}`;
       for (const line of [
-        ...[`GET service/${ID}`, `GET health/service/id/${ID}`, `PUT service/deregister/${ID}`],
-        ...[
-          `PUT service/maintenance/${ID}?enable=true`,
-          `PUT check/pass/${CheckID}`,
-          `PUT check/deregister/${CheckID}`,
-        ],
+        `GET service/${ID}`,
+        `GET health/service/id/${ID}`,
+        `PUT service/deregister/${ID}`,
+        `PUT service/maintenance/${ID}?enable=true`,
+        `PUT check/pass/${CheckID}`,
+        `PUT check/deregister/${CheckID}`,
       ])
         all.push(await agent(physics, line));
       all.push(await register(physics, { ...db, ID }));
@@ -194,12 +201,16 @@ test("quotas count the whole fabric, and a refused request changes nothing", asy
   await ask(root, "PUT", "/v1/catalog/register", { Node: "outside", Address: "192.0.2.2" });
   const external = (ID: string, more: object = {}, Address = db.Address) =>
     call(physics, "PUT", "/v1/catalog/register", {
-      ...{ Node: "outside", SkipNodeUpdate: true, ...more },
+      Node: "outside",
+      SkipNodeUpdate: true,
+      ...more,
       Service: { Service: db.Name, ID, Address },
     });
   expect((await external("physics-1", {}, "10.61.0.5")).text).toContain("outside of the networks");
   const Check = { CheckID: "physics-up", ServiceID: "physics-1", Definition: { TCP: "192.0.2.1:22" } };
   expect((await external("physics-1", { Check })).text).toContain("outside of the networks");
+  const Checks = Array.from({ length: 33 }, (_, n) => ({ CheckID: `physics-${n}`, ServiceID: "physics-1" }));
+  expect((await external("physics-1", { Checks })).text).toContain("at most 32 checks");
   expect((await external("physics-1")).status).toBe(200);
   expect(await register(physics, { ...db, Check: ttl })).toBe("200");
   const before = state.snapshot();

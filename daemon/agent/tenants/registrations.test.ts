@@ -49,9 +49,10 @@ async function open(limits = {}) {
     sync.close();
     return registrations.close();
   });
-  sync.connected(async (sequence, body) => {
-    const answer = await handleRegistrations({ registry, writer, node: "n1", epoch: 1 }, { body } as never);
-    sync.acknowledged({ refused: {}, ...answer, sequence } as never);
+  sync.connected((sequence, body) => {
+    void handleRegistrations({ registry, writer, node: "n1", epoch: 1 }, { body } as never).then((answer) =>
+      sync.acknowledged({ refused: {}, ...answer, sequence } as never),
+    );
   });
   const handle = createApi({
     self: agentSelf,

@@ -31,6 +31,7 @@ import {
   rightsPart,
   standbyPart,
   statusPart,
+  tenantServicesPart,
   underlayPart,
 } from "../daemon/agent/index.ts";
 import { certificateFilesPart, configurationPart, filesPart } from "../daemon/process/index.ts";
@@ -75,6 +76,7 @@ export const agentParts: readonly AgentPart[] = [
   containerNamesPart,
   dottedNamesPart,
   ownRecordsPart,
+  tenantServicesPart,
   blocksPart,
   containersPart,
   policyPart,

@@ -4,7 +4,9 @@
  */
 import { FabricError } from "../../../base/errors/index.ts";
 import {
+  admitSync,
   type CheckRecord,
+  isInternal,
   livenessCheckId,
   type NodeSync,
   type RegistryReads,
@@ -22,6 +24,8 @@ export interface RegistrationAnswer {
   readonly inSync: boolean;
   /** Empty if there was no error. */
   readonly error: string;
+  /** The encoded errors of the services that were left out, by ID. */
+  readonly refused?: Record<string, string>;
 }
 
 export interface RegistrationTarget {
@@ -63,7 +67,7 @@ async function write(
   target: RegistrationTarget,
   full: boolean,
   set: RegistrationSet,
-): Promise<{ revision: number }> {
+): Promise<Pick<RegistrationAnswer, "revision" | "refused">> {
   const sync: NodeSync = {
     full,
     services: set.services.map((json) => ({
@@ -77,8 +81,38 @@ async function write(
     removedServices: set.removedServices,
     removedChecks: set.removedChecks,
   };
-  const { revision } = await target.writer.syncNode(target.node, target.epoch, target.admit?.(sync) ?? sync);
-  return { revision };
+  const { registry, writer, node, epoch } = target;
+  const own = target.admit?.(sync) ?? sync;
+  let admitted = admitSync(registry, node, own);
+  if (admitted.refused.size > 0) {
+    // The agent may know a new tenant or pool before this server's memory does.
+    await registry.barrier();
+    admitted = admitSync(registry, node, own);
+  }
+  const { revision } = await writer.syncNode(node, epoch, admitted.sync);
+  const refused = [...admitted.refused, ...foreignServices(sync, own)].map(([id, error]) => [
+    id,
+    encodeError(error),
+  ]);
+  return { revision, ...(refused.length > 0 && { refused: Object.fromEntries(refused) }) };
+}
+
+/** Returns the refusals of the services that the node of a tenant has sent, but does not own. */
+function foreignServices(sent: NodeSync, own: NodeSync): (readonly [string, FabricError])[] {
+  if (own === sent) return [];
+  const kept = new Set(own.services);
+  return sent.services
+    .filter((service) => !kept.has(service) && !isInternal(service))
+    .map(({ id, name }) => [
+      id,
+      new FabricError(
+        "TENANT_BOUNDARY",
+        `register service ${JSON.stringify(name)}: this machine belongs to a tenant`,
+        {
+          fix: "give the service the tenant's prefix, and an address in its pools",
+        },
+      ),
+    ]);
 }
 
 /** Omits the generated instance of a server, which its agent does not know. */

@@ -11,7 +11,13 @@ import {
 import type { TenantScope } from "./tenant-scope.ts";
 
 /** The internal records without an address, by which each node reports on itself. */
-const nodeRecords = [evaluatedGroups.name, hostAddresses.name, "addresses.released", "addresses.hosts"];
+const nodeRecords = [
+  evaluatedGroups.name,
+  hostAddresses.name,
+  "addresses.released",
+  "addresses.hosts",
+  "openings.tenants",
+];
 
 export function ownRegistrations(scope: TenantScope, sync: NodeSync): NodeSync {
   const refused = new Set(sync.services.flatMap((service) => (isOwn(scope, service) ? [] : service.id)));

@@ -3,6 +3,7 @@
 export { everybody, type RightsSource, type ServerAcl, secretOfRequest } from "./access/access.ts";
 export { seesCheck } from "./access/guarded-reads.ts";
 export { hiddenName, readableEntries, withReadableSentences } from "./access/hidden-services.ts";
+export { unobservedReason } from "./access/tenant-addresses.ts";
 export type { AgentBackend, SelfInfo } from "./agent/agent-backend.ts";
 export type { ApiOptions, ServerBackends } from "./api-options.ts";
 export { boundedWaitMs } from "./blocking/long-polls.ts";

@@ -82,3 +82,5 @@ export {
   tenantOfName,
   tenantOfNetwork,
 } from "./tenant.ts";
+export { type PooledNetwork, TenantNetworks } from "./tenant-networks.ts";
+export { assertPolicyOfTenant } from "./tenant-policy.ts";

@@ -122,7 +122,8 @@ export {
   setsPrefix,
 } from "./keys.ts";
 export { expireKeys } from "./kv/expire-keys.ts";
-export { assertKey, assertValue } from "./kv/kv-writer.ts";
+export { storedBytes } from "./kv/kv-index.ts";
+export { assertKey, assertRoom, assertValue } from "./kv/kv-writer.ts";
 export { registryLimits } from "./limits.ts";
 export {
   addressOfNode,

@@ -7,8 +7,10 @@ import { type Ip, parseIp } from "../../base/addr/index.ts";
 import { isInternal, registrarMeta, type ServiceEntry, worstStatus } from "../../registry/index.ts";
 import type { ContentReads } from "../access/guarded-reads.ts";
 import { filteredHeader } from "../access/hidden-services.ts";
+import { containersOfTenant, holderForTenant, networksOfTenant } from "../access/tenant-addresses.ts";
 import { marked, type ReadContext } from "../blocking/blocking.ts";
 import { json } from "../http/route.ts";
+import type { FabricBackend } from "./fabric-backend.ts";
 import { containerShape } from "./lease-shapes.ts";
 import { type Operation, operation } from "./operation.ts";
 import { checkOf, checkShape, type FabricNode, models, nodeShape } from "./shapes.ts";
@@ -38,9 +40,10 @@ const holder = z
         "free",
         "outside",
         "unobserved",
+        "shared",
       ])
       .describe(
-        "`quarantined`: released a moment ago. `reserved`: never assigned. `outside`: not of the fabric. `unobserved`: its node could not be asked.",
+        "`quarantined`: released a moment ago. `reserved`: never assigned. `outside`: not of the fabric. `unobserved`: its node could not be asked. `shared`: in a shared network, for a tenant.",
       ),
     node: z.string().exactOptional().describe("Node that has the address, or its block."),
     network: z.string().exactOptional(),
@@ -110,11 +113,15 @@ export interface AddressBackend {
   node(name: string): Promise<FabricNode & Pick<NodeDetails, "certificateExpiresAtMs" | "blocks">>;
 }
 
-export function addressOperations(context: ReadContext, backend: AddressBackend): readonly Operation[] {
+export function addressOperations(
+  context: ReadContext,
+  backend: AddressBackend,
+  fabric: FabricBackend | undefined,
+): readonly Operation[] {
   return [
     operation({
       id: "addressHolder",
-      needs: "operator:read",
+      needs: "tenant:read",
       method: "GET",
       path: "/v1/heddle/addresses/{ip}",
       summary: "Shows who has an address, anywhere in the fabric.",
@@ -122,7 +129,11 @@ export function addressOperations(context: ReadContext, backend: AddressBackend)
       answers: { 200: { description: "Its holder.", schema: holder } },
       handle: async (call) => {
         const ip = parseIp(call.rest);
-        const found = await backend.holderOf(ip);
+        const rights = call.rights();
+        const ofTenant = await networksOfTenant(rights, fabric);
+        const found = await (ofTenant
+          ? holderForTenant(backend, ofTenant, rights, ip)
+          : backend.holderOf(ip));
         const reads = context.reads(call);
         const services = servicesAt(reads, ip, found).map((service) => instanceOf(reads, service));
         const { service, ...unnamed } = found;
@@ -130,14 +141,14 @@ export function addressOperations(context: ReadContext, backend: AddressBackend)
         const isHidden =
           service !== undefined &&
           !service.startsWith("kubernetes/") &&
-          !call.rights().allows("service", service, "read");
+          !rights.allows("service", service, "read");
         if (isHidden) return json(call, { ...unnamed, services }, filteredHeader);
         return marked(json(call, { ...found, services }), reads);
       },
     }),
     operation({
       id: "listContainers",
-      needs: "operator:read",
+      needs: "tenant:read",
       method: "GET",
       path: "/v1/heddle/containers",
       summary: "Lists containers with their names and addresses. The server asks their nodes.",
@@ -155,7 +166,10 @@ export function addressOperations(context: ReadContext, backend: AddressBackend)
       }),
       answers: { 200: { description: "The containers.", schema: containerList } },
       handle: async (call, { query }) => {
-        const { containers, unobserved } = await backend.containers(query);
+        const ofTenant = await networksOfTenant(call.rights(), fabric);
+        const { containers, unobserved } = await (ofTenant
+          ? containersOfTenant(backend, ofTenant, query)
+          : backend.containers(query));
         const reads = context.reads(call);
         const listed = [...Map.groupBy(containers, ({ node }) => node)].flatMap(([node, ofNode]) => {
           const find = servicesByContainer(reads, node);

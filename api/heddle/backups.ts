@@ -1,6 +1,7 @@
 /** `/v1/heddle/restore` and `/v1/heddle/backups`: the restore of chosen user data, and the records of backups. */
 import * as z from "zod";
 import { FabricError } from "../../base/errors/index.ts";
+import { Shares } from "../../base/queue/index.ts";
 import {
   entryKinds,
   type Rights,
@@ -77,17 +78,20 @@ export function backupOperations(
 ): readonly Operation[] {
   const { result, outcome } = shapes();
   const names = (description: string) => z.array(z.string()).exactOptional().describe(description);
-  let running = 0;
+  const running = new Shares({ max: restoreLimits.restoresMax });
   const restore = async (call: Call, request: Omit<RestoreRequest, "records">) => {
     const bytesMax = authorize(call.rights(), request.selection);
-    if (running >= restoreLimits.restoresMax)
-      throw new FabricError("API_LIMIT", `restore a backup: ${running} restores are in progress; try again`);
-    running++;
+    const { tenant = "" } = call.rights();
+    if (!running.enter(tenant))
+      throw new FabricError(
+        "API_LIMIT",
+        `restore a backup: ${restoreLimits.restoresMax} restores are in progress; try again`,
+      );
     try {
       const { records } = await unpackUpload(call.request, bytesMax);
       return json(call, await backend.restore({ ...request, records }));
     } finally {
-      running--;
+      running.leave(tenant);
     }
   };
   return [

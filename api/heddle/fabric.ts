@@ -3,6 +3,7 @@ import * as z from "zod";
 import { FabricError } from "../../base/errors/index.ts";
 import { routedClientSettings } from "../../ipam/index.ts";
 import { backendNames } from "../../overlay/index.ts";
+import { chosenNetworks, listedNetworks, networksOfTenant } from "../access/tenant-addresses.ts";
 import { empty } from "../http/request.ts";
 import { json } from "../http/route.ts";
 import type { FabricBackend, LocalBackend } from "./fabric-backend.ts";
@@ -72,6 +73,14 @@ const network = z
   })
   .register(models, { id: "Network" });
 
+const sharedNetwork = z
+  .strictObject({
+    name: z.string(),
+    policy: z.literal("shared"),
+    pools: z.array(poolSpec.pick({ cidr: true })),
+  })
+  .describe("A shared network, as a tenant sees it.");
+
 const poolUse = z
   .strictObject({
     network: z.string(),
@@ -128,12 +137,17 @@ export function fabricOperations(fabric: FabricBackend): readonly Operation[] {
   return [
     operation({
       id: "listNetworks",
-      needs: "operator:read",
+      needs: "tenant:read",
       method: "GET",
       path: "/v1/heddle/networks",
       summary: "Lists the networks of the fabric.",
-      answers: { 200: { description: "Networks, sorted by name.", schema: z.array(network) } },
-      handle: async (call) => json(call, await fabric.networks()),
+      answers: {
+        200: { description: "Networks, sorted by name.", schema: z.array(z.union([network, sharedNetwork])) },
+      },
+      async handle(call) {
+        const ofTenant = await networksOfTenant(call.rights(), fabric);
+        return json(call, ofTenant ? listedNetworks(ofTenant) : await fabric.networks());
+      },
     }),
     operation({
       id: "createNetwork",
@@ -187,13 +201,18 @@ export function fabricOperations(fabric: FabricBackend): readonly Operation[] {
     }),
     operation({
       id: "poolUse",
-      needs: "operator:read",
+      needs: "tenant:read",
       method: "GET",
       path: "/v1/heddle/ipam",
       summary: "Shows how much of each address pool is in use.",
       query: z.strictObject({ network: z.string().exactOptional() }),
       answers: { 200: { description: "One entry per pool.", schema: z.array(poolUse) } },
-      handle: async (call, { query }) => json(call, await fabric.poolUse(query.network || undefined)),
+      async handle(call, { query }) {
+        const only = query.network || undefined;
+        const ofTenant = await networksOfTenant(call.rights(), fabric);
+        const chosen = ofTenant ? chosenNetworks(ofTenant, only) : [only];
+        return json(call, (await Promise.all(chosen.map((name) => fabric.poolUse(name)))).flat());
+      },
     }),
     operation({
       id: "listNodes",

@@ -204,6 +204,8 @@ export interface FlowsRequest {
   /** `start`, or the cursor of the previous response. */
   readonly follow?: string | undefined;
   readonly mayReadService: (name: string) => boolean;
+  /** Only the flows of this tenant's containers. */
+  readonly tenant?: string | undefined;
   readonly withHalves?: boolean;
   readonly labels?: { readonly keys: readonly string[]; readonly mayRead: (node: string) => boolean };
 }
@@ -215,7 +217,7 @@ interface FlowSource {
 export function flowsOperation(local: FlowSource | undefined): Operation {
   return operation({
     id: "flows",
-    needs: "operator:read",
+    needs: "tenant:read",
     method: "GET",
     path: "/v1/heddle/flows",
     summary: "Lists allowed and refused connections of all nodes. Names of services need `service:read`.",
@@ -229,6 +231,7 @@ export function flowsOperation(local: FlowSource | undefined): Operation {
       const request: FlowsRequest = {
         filter: { ...filter, ...(dropped && { verdict: "refused" }), ...(audit && { audit }) },
         limit,
+        tenant: rights.tenant,
         follow: cursor ?? (follow ? "start" : undefined),
         mayReadService: (service) => rights.allows("service", service, "read"),
         ...(halves && { withHalves: true }),

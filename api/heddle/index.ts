@@ -58,7 +58,8 @@ export const onServer: readonly ((parts: OperationParts) => readonly Operation[]
   ({ context }) => kvOperations(context),
   ({ context }) => [discoverOperation(context), checksOperation(context)],
   ({ backends: { fabric } }) => (fabric ? fabricOperations(fabric) : []),
-  ({ context, backends: { addresses } }) => (addresses ? addressOperations(context, addresses) : []),
+  ({ context, backends: { addresses, fabric } }) =>
+    addresses ? addressOperations(context, addresses, fabric) : [],
   ({ backends: { recovery } }) => (recovery ? recoveryOperations(recovery) : []),
   ({ backends: { cluster, trust } }) => (cluster ? serverOperations(cluster, trust !== undefined) : []),
   ({ backends: { barrier } }) => (barrier ? [waitOperation(barrier)] : []),

@@ -7,6 +7,7 @@ import * as z from "zod";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { checkBounded } from "../../base/files/index.ts";
 import { withReadableSentences } from "../access/hidden-services.ts";
+import { TenantTurns } from "../access/tenant-turns.ts";
 import type { ApiResponse } from "../http/request.ts";
 import type { Call, Route, RouteHandler } from "../http/route.ts";
 
@@ -45,7 +46,7 @@ export interface Operation {
 /**
  * Rights that the token needs: none (`open`); those that the guarded registry checks for each entry (`guarded`); or a
  * right over the fabric or over the responding process. `tenant:…` is that right over the fabric, or the token of a
- * tenant, for which the handler must then leave out everything that is not the tenant's.
+ * tenant, for which the handler must then leave out everything that is not the tenant's, also in sentences.
  */
 export type Needs = "open" | "guarded" | `${"operator" | "tenant" | "agent"}:${"read" | "write"}`;
 
@@ -53,6 +54,8 @@ interface Spec<Query extends z.ZodObject, Body extends z.ZodType | "bytes">
   extends Omit<Operation, "query" | "body" | "handle"> {
   readonly query?: Query;
   readonly body?: Body;
+  /** The request lasts, so a tenant's requests do not take turns. The handler must share its own limit. */
+  readonly isLasting?: true;
   readonly handle: (
     call: Call,
     input: {
@@ -68,7 +71,8 @@ export function operation<
   Query extends z.ZodObject = typeof nothing,
   Body extends z.ZodType | "bytes" = "bytes",
 >(spec: Spec<Query, Body>): Operation {
-  const { query = nothing, body, handle, ...rest } = spec;
+  const { query = nothing, body, handle, isLasting, ...rest } = spec;
+  let turns: TenantTurns | undefined;
   const run = async (call: Call): Promise<ApiResponse> => {
     assertNeeds(call, spec.needs);
     if (spec.argument && !spec.argument.mayBeEmpty && call.rest === "")
@@ -81,7 +85,14 @@ export function operation<
     if (spec.needs === "open" || spec.needs === "guarded") return handled();
     // Read first, so that a token which expires meanwhile does not hide the result of a write.
     const rights = call.rights();
-    return withReadableSentences(await handled(), rights);
+    if (rights.tenant === undefined) return withReadableSentences(await handled(), rights);
+    if (isLasting) return handled();
+    turns ??= new TenantTurns();
+    return turns.run(rights.tenant, async () => {
+      // The token may have been revoked during the wait.
+      assertNeeds(call, spec.needs);
+      return handled();
+    });
   };
   return { ...rest, query, ...(body !== undefined && { body }), handle: run };
 }

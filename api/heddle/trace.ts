@@ -63,6 +63,8 @@ export type Trace = z.infer<typeof traceShape>;
 export interface TraceCaller {
   /** Probes may also go to this host itself and out of the fabric. Never true for another node. */
   readonly mayProbeHosts: boolean;
+  /** The trace starts in a container of this tenant, and shows only what the tenant can see. */
+  readonly tenant?: string | undefined;
   /** Gets the catalog's sources behind an end. Absent if the caller may read all. @throws REGISTRY_PERMISSION_DENIED */
   readonly assertReadable?: (sources: readonly string[]) => void;
 }
@@ -74,7 +76,7 @@ interface Tracer {
 export function traceOperation(local: Tracer | undefined): Operation {
   return operation({
     id: "trace",
-    needs: "operator:read",
+    needs: "tenant:read",
     method: "POST",
     path: "/v1/heddle/trace",
     summary:
@@ -90,6 +92,7 @@ export function traceOperation(local: Tracer | undefined): Operation {
       const rights = call.rights();
       const caller: TraceCaller = {
         mayProbeHosts: rights.allows("agent", call.node, "write"),
+        tenant: rights.tenant,
         ...(!readsEveryService(rights) && {
           assertReadable: (sources) => assertReadableSources(sources, rights),
         }),

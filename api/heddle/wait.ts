@@ -30,6 +30,8 @@ export interface BarrierRequest {
   /** Nodes that are down count as lagging. */
   readonly includesDown: boolean;
   readonly signal?: AbortSignal | undefined;
+  /** Each tenant has a share of the limit. */
+  readonly tenant?: string | undefined;
 }
 
 /** Present on servers. */
@@ -41,7 +43,8 @@ export interface BarrierBackend {
 export function waitOperation(backend: BarrierBackend): Operation {
   return operation({
     id: "wait",
-    needs: "operator:read",
+    needs: "tenant:read",
+    isLasting: true,
     method: "GET",
     path: "/v1/heddle/wait",
     summary: "Waits until every living node has all earlier changes in its kernel and DNS.",
@@ -52,7 +55,19 @@ export function waitOperation(backend: BarrierBackend): Operation {
     answers: { 200: { description: "The result, also after a timeout.", schema: result } },
     handle: async (call, { query: { timeout = timeoutDefaultMs, all = false } }) => {
       const timeoutMs = Math.min(timeout, timeoutMaxMs);
-      return json(call, await backend.wait({ timeoutMs, includesDown: all, signal: call.request.signal }));
+      const { tenant } = call.rights();
+      const found = await backend.wait({ timeoutMs, includesDown: all, signal: call.request.signal, tenant });
+      return json(call, tenant === undefined ? found : withoutReasons(found));
     },
   });
+}
+
+/** The reasons name containers, services and policies of any tenant. */
+function withoutReasons({ lagging, serversWaitFor, ...rest }: BarrierResult): BarrierResult {
+  const waitsFor = "earlier changes";
+  return {
+    ...rest,
+    lagging: lagging.map(({ node }) => ({ node, waitsFor })),
+    ...(serversWaitFor !== undefined && { serversWaitFor: waitsFor }),
+  };
 }

@@ -24,6 +24,7 @@ import {
 } from "../../base/addr/index.ts";
 import { someOf } from "../../base/text/index.ts";
 import type { NetworkRecord } from "../../ipam/index.ts";
+import { tenantOfNetwork } from "../../policy/index.ts";
 import type { NodeRecord, RegistryReads } from "../../registry/index.ts";
 import { peerLimits } from "./limits.ts";
 import {
@@ -92,14 +93,17 @@ export function fabricRanges(
 
 /**
  * Returns a function that chooses the routes of each new peer. The first network with peers gets `all`. So does an open one,
- * because its peers reach the other open networks without a second file.
+ * because its peers reach the other open networks without a second file. For a tenant, only its own networks count.
  */
 export function defaultRoutes(
   peers: readonly Pick<PeerRecord, "spec" | "issued">[],
-): (network: Pick<NetworkRecord, "name" | "policy">) => PeerRoutes {
+): (network: Pick<NetworkRecord, "name" | "policy" | "labels">) => PeerRoutes {
   const withAll = new Set(peers.flatMap(({ spec, issued }) => (issued.routes ? [] : [spec.network])));
-  return ({ name, policy }) => {
-    if (withAll.size === 0 || policy === "open") withAll.add(name);
+  return (network) => {
+    const { name, policy } = network;
+    const tenant = tenantOfNetwork(network);
+    const counts = (other: string) => tenant === undefined || `${other}-`.startsWith(`${tenant}-`);
+    if (!withAll.values().some(counts) || policy === "open") withAll.add(name);
     return withAll.has(name) ? "all" : "own";
   };
 }

@@ -15,6 +15,7 @@ import type { PoolAuthority } from "../../../ipam/index.ts";
 import { policyOf } from "../../../policy/index.ts";
 import {
   assertKey,
+  assertRoom,
   assertValue,
   declaredSetsPrefix,
   entriesIn,
@@ -80,6 +81,11 @@ function assertWritable(options: RestoreOptions, work: readonly RestoreStep[]): 
     assertKey(entry.name);
     assertValue(entry.name, entry.data.value, kvValueBytesMax);
   }
+  // Keys are written in several transactions, of which only the last might exceed a quota.
+  assertRoom(
+    registry,
+    work.flatMap(({ action, entry }) => (entry.kind === "key" && action !== "delete" ? entry.data : [])),
+  );
   const policies = policiesOf(work, "create", "change").map(policyOf);
   if (policies.length > 0) assertFabricOffers(registry, "restore policies", { policies });
 }

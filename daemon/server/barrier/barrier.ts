@@ -11,6 +11,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { BarrierRequest, BarrierResult } from "../../../api/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
+import { Shares } from "../../../base/queue/index.ts";
 import { lacksAddress, type RegistryReads } from "../../../registry/index.ts";
 import type { Store, StoreItem } from "../../../store/index.ts";
 import { barrierLimits, pollUntil } from "../../process/barrier.ts";
@@ -46,7 +47,7 @@ export class Barrier {
   readonly #options: BarrierOptions;
   readonly #agents: OwnAgents;
   #otherServers: OtherServers | undefined;
-  #requests = 0;
+  readonly #requests = new Shares({ max: barrierLimits.barriersMax });
 
   constructor(options: BarrierOptions) {
     const { clock, parts } = options;
@@ -68,10 +69,15 @@ export class Barrier {
   }
 
   /** @throws CONTROL_LIMIT, CONTROL_UNAVAILABLE if the server stops */
-  async wait({ timeoutMs, includesDown, signal: cancelled }: BarrierRequest): Promise<BarrierResult> {
+  async wait({
+    timeoutMs,
+    includesDown,
+    signal: cancelled,
+    tenant = "",
+  }: BarrierRequest): Promise<BarrierResult> {
     const { clock, ending } = this.#options;
     const { barriersMax: max } = barrierLimits;
-    if (this.#requests >= max)
+    if (!this.#requests.enter(tenant))
       throw new FabricError("CONTROL_LIMIT", `wait for the nodes: ${max} requests already wait; try again`, {
         details: { limit: "barriersMax", max },
       });
@@ -83,14 +89,13 @@ export class Barrier {
     const waiting: Waiting = { includesDown, endMs, signal, nodes: new Map(), servers: undefined };
     const aborted = Promise.withResolvers<false>();
     signal.addEventListener("abort", () => aborted.resolve(false), { once: true });
-    this.#requests += 1;
     try {
       // A request to a store that does not answer cannot be aborted.
       const isOver = await Promise.race([this.#run(waiting), aborted.promise]);
       if (ending.aborted) throw stopped();
       return this.#resultOf(waiting, isOver, Math.round(clock.monotonicMs() - startMs));
     } finally {
-      this.#requests -= 1;
+      this.#requests.leave(tenant);
       timer.cancel();
       late.abort();
     }

@@ -14,7 +14,14 @@ import { KeyedQueue } from "../../../base/queue/index.ts";
 import { someOf } from "../../../base/text/index.ts";
 import { type LabelChanges, type NetworkRecord, pinOf } from "../../../ipam/index.ts";
 import { hasSegment } from "../../../overlay/index.ts";
-import { containerServiceName, type NodeRecord, type RegistryReads } from "../../../registry/index.ts";
+import { TenantNetworks } from "../../../policy/index.ts";
+import {
+  containerServiceName,
+  knownTenant,
+  type NodeRecord,
+  type RegistryReads,
+  type Rights,
+} from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 import { peerLimits } from "../limits.ts";
 import { changeAnswer, digestOf, type GatewayState, reserveAnswer, stateAnswer } from "../messages.ts";
@@ -30,11 +37,12 @@ import {
 import { currentRoute, defaultRoutes, type FabricRanges, fabricRanges } from "../peer-file.ts";
 import { fileOf, type ShownPeer, showPeer } from "../shown-peer.ts";
 import { batchPeersMax, firstOf, PeerRecords, peerNotFound, type StoredPeer } from "./peer-records.ts";
+import type { PeerChanges } from "./tenant-peers.ts";
 
 export interface DirectoryOptions {
   readonly store: Store;
   readonly clock: Clock;
-  readonly registry: Pick<RegistryReads, "node" | "nodes" | "hasInstance"> &
+  readonly registry: Pick<RegistryReads, "node" | "nodes" | "hasInstance" | "acl"> &
     Parameters<typeof fabricRanges>[1];
   readonly networks: () => Promise<readonly NetworkRecord[]>;
   /** Returns the answer of each agent, or the reason why there is none. */
@@ -76,13 +84,22 @@ export class PeerDirectory {
     this.#records = new PeerRecords(options.store);
   }
 
+  /** Returns the peers that a token manages. @throws TENANT_NOT_FOUND */
+  async of({ tenant }: Rights): Promise<PeerChanges> {
+    if (tenant === undefined) return this;
+    const { tenantPeers } = await import("./tenant-peers.ts");
+    const networks = new TenantNetworks(tenant, await this.#options.networks());
+    return tenantPeers(this, networks, knownTenant("use peers", tenant, this.#options.registry.acl.tenants));
+  }
+
   async specs(): Promise<readonly PeerSpec[]> {
     return (await this.#records.list()).map(({ spec }) => spec);
   }
 
   /** Asks the gateways for the state of each peer. */
-  async list(): Promise<readonly ShownPeer[]> {
-    const [peers, ranges] = await Promise.all([this.#records.list(), this.#ranges()]);
+  async list(isChosen: (spec: PeerSpec) => boolean = () => true): Promise<readonly ShownPeer[]> {
+    const [all, ranges] = await Promise.all([this.#records.list(), this.#ranges()]);
+    const peers = all.filter(({ spec }) => isChosen(spec));
     const nodes = [...new Set(peers.map(({ spec }) => spec.via))];
     const states = await this.#askAll(nodes, { kind: "peer-state" }, stateAnswer);
     return peers.map((peer) => this.#show(peer, ranges, states.get(peer.spec.via) ?? ""));

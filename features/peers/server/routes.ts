@@ -1,6 +1,7 @@
 /** `/v1/heddle/peers`: machines that are endpoints of a network through a stock WireGuard client. No private key passes here. */
 import * as z from "zod";
 import { json, models, type Operation, operation } from "../../../api/index.ts";
+import type { Rights } from "../../../registry/index.ts";
 import type { PeerDirectory } from "./directory.ts";
 
 const text = z.string();
@@ -62,30 +63,31 @@ const argument = { description: "Name of the peer." };
 
 /** `directory` loads its code at the first request about peers. */
 export function peerOperations(directory: () => Promise<PeerDirectory>): readonly Operation[] {
+  const peersOf = async (call: { rights(): Rights }) => (await directory()).of(call.rights());
   return [
     operation({
       id: "listPeers",
-      needs: "operator:read",
+      needs: "tenant:read",
       method: "GET",
       path,
       summary: "All WireGuard peers, with their state at their gateways.",
       answers: { 200: { description: "Peers by name.", schema: z.array(peer) } },
-      handle: async (call) => json(call, await (await directory()).list()),
+      handle: async (call) => json(call, await (await peersOf(call)).list()),
     }),
     operation({
       id: "addPeer",
-      needs: "operator:write",
+      needs: "tenant:write",
       method: "POST",
       path,
       summary:
         "Adds a WireGuard peer. Without `via`, the server chooses the gateway if there is an obvious one.",
       body: wireguardPeerSpec.extend({ via: wireguardPeerSpec.shape.via.exactOptional(), routes }),
       answers: { 201: { description: "The peer.", schema: peer } },
-      handle: async (call, { body }) => json(call, await (await directory()).add(body), {}, 201),
+      handle: async (call, { body }) => json(call, await (await peersOf(call)).add(body), {}, 201),
     }),
     operation({
       id: "updatePeer",
-      needs: "operator:write",
+      needs: "tenant:write",
       method: "PUT",
       path: `${path}/{name}`,
       summary: "Changes the given fields of a WireGuard peer; `null` removes a field or a label.",
@@ -101,11 +103,11 @@ export function peerOperations(directory: () => Promise<PeerDirectory>): readonl
         routes,
       }),
       answers: { 200: { description: "The peer.", schema: peer } },
-      handle: async (call, { body }) => json(call, await (await directory()).update(call.rest, body)),
+      handle: async (call, { body }) => json(call, await (await peersOf(call)).update(call.rest, body)),
     }),
     operation({
       id: "removePeer",
-      needs: "operator:write",
+      needs: "tenant:write",
       method: "DELETE",
       path: `${path}/{name}`,
       summary: "Removes a WireGuard peer, and waits until its gateway has ended its traffic.",
@@ -116,7 +118,7 @@ export function peerOperations(directory: () => Promise<PeerDirectory>): readonl
           schema: z.strictObject({ name: z.string(), via: z.string(), unconfirmed }),
         },
       },
-      handle: async (call) => json(call, await (await directory()).remove(call.rest)),
+      handle: async (call) => json(call, await (await peersOf(call)).remove(call.rest)),
     }),
   ];
 }

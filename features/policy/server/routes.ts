@@ -7,23 +7,23 @@ import type { StoredPolicies } from "./stored-policies.ts";
 const policy = listedPolicyShape.register(models, {
   id: "NetworkPolicy",
   description:
-    "Kubernetes' NetworkPolicy; its namespace is a network, `default` when not named, or CLUSTER:NAMESPACE for a copy from Kubernetes.",
+    "Kubernetes' NetworkPolicy; its namespace is a network, `default` or a tenant's main network when not named, or CLUSTER:NAMESPACE for a copy from Kubernetes.",
 });
 
-export function policyOperations(stored: StoredPolicies): readonly Operation[] {
+export function policyOperations(policies: Pick<StoredPolicies, "of">): readonly Operation[] {
   return [
     operation({
       id: "listPolicies",
-      needs: "operator:read",
+      needs: "tenant:read",
       method: "GET",
       path: "/v1/heddle/policies",
       summary: "All network policies, also those of Kubernetes clusters.",
       answers: { 200: { description: "Policies by scope and name.", schema: z.array(policy) } },
-      handle: async (call) => json(call, await stored.policies()),
+      handle: async (call) => json(call, await (await policies.of(call.rights())).policies()),
     }),
     operation({
       id: "applyPolicies",
-      needs: "operator:write",
+      needs: "tenant:write",
       method: "POST",
       path: "/v1/heddle/policies",
       summary: "Creates network policies, or replaces those of the same network and name.",
@@ -37,14 +37,14 @@ export function policyOperations(stored: StoredPolicies): readonly Operation[] {
       }),
       body: z.array(policy).min(1),
       answers: { 204: { description: "The policies are stored; nodes apply them immediately." } },
-      handle: async (_, { body }) => {
-        await stored.applyPolicies(body);
+      handle: async (call, { body }) => {
+        await (await policies.of(call.rights())).applyPolicies(body);
         return empty(204);
       },
     }),
     operation({
       id: "removePolicy",
-      needs: "operator:write",
+      needs: "tenant:write",
       method: "DELETE",
       path: "/v1/heddle/policies/{policy}",
       summary: "Removes a network policy.",
@@ -53,7 +53,9 @@ export function policyOperations(stored: StoredPolicies): readonly Operation[] {
           "Network and name, separated by a slash; or `CLUSTER:*` for all policies of a Kubernetes cluster that has left the fabric.",
       },
       answers: { 204: { description: "It is gone." } },
-      handle: async ({ rest }) => {
+      handle: async (call) => {
+        const { rest } = call;
+        const stored = await policies.of(call.rights());
         const slash = rest.lastIndexOf("/");
         if (slash < 0 && rest.endsWith(":*")) await stored.removeClusterPolicies(rest.slice(0, -2));
         else await stored.removePolicy(rest.slice(0, Math.max(slash, 0)), rest.slice(slash + 1));

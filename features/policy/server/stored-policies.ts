@@ -4,8 +4,19 @@ import { FabricError } from "../../../base/errors/index.ts";
 import { whenGroupsReported } from "../../../control/index.ts";
 import { assertFabricOffers, type PolicyChange } from "../../../daemon/server/index.ts";
 import { ipamKeys, type PoolAuthority } from "../../../ipam/index.ts";
-import { assertNetworksExist, type KubernetesPolicy, policyOf } from "../../../policy/index.ts";
-import { loadClusterPolicyWriter, NetworkPolicyWriter, type RegistryReads } from "../../../registry/index.ts";
+import {
+  assertNetworksExist,
+  type KubernetesPolicy,
+  policyOf,
+  TenantNetworks,
+} from "../../../policy/index.ts";
+import {
+  knownTenant,
+  loadClusterPolicyWriter,
+  NetworkPolicyWriter,
+  type RegistryReads,
+  type Rights,
+} from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 
 interface StoredPoliciesOptions {
@@ -19,7 +30,23 @@ interface StoredPoliciesOptions {
 
 export type StoredPolicies = ReturnType<typeof storedPolicies>;
 
-export function storedPolicies({ store, registry, pools, clock, clusters }: StoredPoliciesOptions) {
+export type PolicyRequests = Omit<ReturnType<typeof allPolicies>, "changePolicies">;
+
+export function storedPolicies(options: StoredPoliciesOptions) {
+  const all = allPolicies(options);
+  return {
+    ...all,
+    /** Returns the policies that a token manages. @throws TENANT_NOT_FOUND */
+    async of({ tenant }: Rights): Promise<PolicyRequests> {
+      if (tenant === undefined) return all;
+      const { tenantPolicies } = await import("./tenant-policies.ts");
+      const networks = new TenantNetworks(tenant, await options.pools.networks());
+      return tenantPolicies(all, networks, knownTenant("use policies", tenant, options.registry.acl.tenants));
+    },
+  };
+}
+
+function allPolicies({ store, registry, pools, clock, clusters }: StoredPoliciesOptions) {
   const writer = new NetworkPolicyWriter({ store, registry, clock });
   /** @throws IPAM_NETWORK_NOT_FOUND, POLICY_INVALID, POLICY_LIMIT, POLICY_READ_ONLY */
   const changePolicies = async ({ put, remove, labels }: PolicyChange) => {

@@ -1,0 +1,42 @@
+/** The policies as a tenant reads and changes them: those of its networks, within its quota. */
+import { FabricError } from "../../../base/errors/index.ts";
+import {
+  assertPolicyOfTenant,
+  type KubernetesPolicy,
+  plainPolicy,
+  type TenantNetworks,
+} from "../../../policy/index.ts";
+import { assertQuota, type TenantRecord } from "../../../registry/index.ts";
+import type { PolicyRequests } from "./stored-policies.ts";
+
+export function tenantPolicies(
+  stored: PolicyRequests,
+  networks: TenantNetworks,
+  tenant: TenantRecord,
+): PolicyRequests {
+  const keyOf = ({ metadata }: KubernetesPolicy) => `${metadata.namespace}/${metadata.name}`;
+  const policies = async () =>
+    (await stored.policies()).filter(({ metadata }) => networks.owns(metadata.namespace));
+  const notFound = (network: string, name: string) =>
+    new FabricError(
+      "POLICY_NOT_FOUND",
+      `remove policy ${JSON.stringify(name)}: network ${JSON.stringify(network)} has no such policy; \`heddle policy ls\` lists them`,
+    );
+  return {
+    policies,
+    async applyPolicies(given) {
+      const put = given.map((policy) => plainPolicy(policy, tenant.name));
+      for (const policy of put) assertPolicyOfTenant(policy, networks);
+      const before = await policies();
+      const { size } = new Set([...before, ...put].map(keyOf));
+      if (size > before.length) assertQuota("apply policies", tenant, "policies", size);
+      await stored.applyPolicies(put);
+    },
+    async removePolicy(given, name) {
+      const network = given || tenant.name;
+      if (!networks.owns(network)) throw notFound(network, name);
+      await stored.removePolicy(network, name);
+    },
+    removeClusterPolicies: (cluster) => Promise.reject(notFound(cluster, "*")),
+  };
+}

@@ -60,7 +60,7 @@ export const tracePart = agentPart({
       ask: connection.ask,
       cluster,
     };
-    let opened: Promise<Tracer> | undefined;
+    let opened: Promise<Pick<Tracer, "trace" | "answer">> | undefined;
     const tracer = () =>
       (opened ??= import("./open-tracer.ts").then(({ openTracer }) => openTracer(sources)));
     const trace: Tracer["trace"] = async (request, caller) => (await tracer()).trace(request, caller);

@@ -1,10 +1,16 @@
 /** Gives the tracer its judges and probes. The part loads this module, and with it all hops, at the first trace. */
+import { readMessage } from "../../daemon/agent/index.ts";
 import { echo, tryConnect } from "../../kernel/index.ts";
+import { TenantNetworks } from "../../policy/index.ts";
 import type { NodeCluster } from "../kubernetes/agent/part.ts";
+import { TracePace } from "./admission.ts";
 import { byLabels, type LabelPolicies, withinSegments } from "./by-labels.ts";
 import { readClusterService } from "./cluster-address.ts";
 import { toHostBridge } from "./host-bridge.ts";
 import { byNetworks } from "./policy.ts";
+import { nodeQuestion } from "./questions.ts";
+import { tenantSources } from "./tenant-sources.ts";
+import { senderName, type TenantTrace, traceOfTenant, withoutText } from "./tenant-tracer.ts";
 import { Tracer, type TracerOptions } from "./tracer.ts";
 
 export interface NodeSources extends Omit<TracerOptions, "judges" | "probes" | "clusterService"> {
@@ -12,7 +18,40 @@ export interface NodeSources extends Omit<TracerOptions, "judges" | "probes" | "
   readonly cluster: NodeCluster | undefined;
 }
 
-export function openTracer({ policyFacts, cluster, ...sources }: NodeSources): Tracer {
+export function openTracer(given: NodeSources): Pick<Tracer, "trace" | "answer"> {
+  const whole = { ...given, pace: new TracePace(given.clock) };
+  const tracer = tracerOf(whole);
+  const ofTenant = (tenant: string): TenantTrace => {
+    const networks = new TenantNetworks(tenant, whole.view().networks.values());
+    const sources: NodeSources = {
+      ...tenantSources(whole, networks),
+      ask: (node, json) => whole.ask(node, JSON.stringify({ ...JSON.parse(json), tenant })),
+      // The receiver may be in a shared network, whose containers the restricted facts lack.
+      async receive(node, question) {
+        const found = await tracer.receive(node, question);
+        const isOwn = found.own?.kind === "container" && networks.owns(found.own.network);
+        return isOwn ? found : { hops: found.hops.map(withoutText) };
+      },
+    };
+    return { tracer: tracerOf(sources), sources, networks };
+  };
+  return {
+    trace: (request, caller) =>
+      caller.tenant === undefined
+        ? tracer.trace(request, caller)
+        : traceOfTenant(ofTenant(caller.tenant), request),
+    async answer(json) {
+      const question = readMessage(nodeQuestion, json);
+      if (!("from" in question) || question.tenant === undefined) return tracer.answer(json);
+      const own = ofTenant(question.tenant);
+      return own.tracer.answer(
+        JSON.stringify({ ...question, from: await senderName(question.from, own.sources) }),
+      );
+    },
+  };
+}
+
+function tracerOf({ policyFacts, cluster, ...sources }: NodeSources): Tracer {
   return new Tracer({
     ...sources,
     judges: [

@@ -12,6 +12,8 @@ const probe = {
   from: z.string().max(253),
   to: z.string().max(253),
   port,
+  /** The sender is a container of this tenant. */
+  tenant: z.string().max(64).exactOptional(),
   askedBy: z.string().max(255).exactOptional(),
 };
 

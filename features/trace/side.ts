@@ -39,6 +39,8 @@ export interface SideSources extends TargetSources, BackendSources, Pick<Interfa
   readonly vxlanPort: number;
   readonly judges: readonly (PolicyJudge | AsyncPolicyJudge)[];
   readonly probes: Probes;
+  /** The node sends no probe in a container's place, because its own packets pass the isolation of networks. */
+  readonly probesOnlyFromContainers?: true;
   /** Returns why this node's knowledge of the fabric may be out of date. */
   readonly whyOutdated: () => string | undefined;
 }
@@ -137,10 +139,11 @@ export async function repeatProbe(
 }
 
 async function mayProbe(
-  { node, view, kernel }: SideSources,
-  { mayProbeHosts }: Sender,
+  { node, view, kernel, probesOnlyFromContainers }: SideSources,
+  { mayProbeHosts, container }: Sender,
   target: TraceEnd,
 ): Promise<boolean> {
+  if (probesOnlyFromContainers && !container?.interfaces.every(({ netns }) => netns)) return false;
   return (
     mayProbeHosts || (isFabricTarget(target, node, view()) && !(await isOwnAddress(kernel, target.address)))
   );

@@ -39,6 +39,10 @@ export interface TracerOptions extends SideSources {
   readonly log: Log;
   /** Asks the agent of another node. @throws CONTROL_* */
   readonly ask: (node: string, json: string) => Promise<string>;
+  /** Shared by the tracers of one node. */
+  readonly pace?: TracePace;
+  /** Checks the receiver in place of this tracer. */
+  readonly receive?: Tracer["receive"];
 }
 
 type SendQuestion = Extract<NodeQuestion, { kind: "send" }>;
@@ -51,7 +55,7 @@ export class Tracer {
 
   constructor(options: TracerOptions) {
     this.#options = options;
-    this.#pace = new TracePace(options.clock);
+    this.#pace = options.pace ?? new TracePace(options.clock);
   }
 
   /** @throws DAEMON_TRACE_END, DNS_INVALID_NAME, CONTROL_LIMIT, REGISTRY_PERMISSION_DENIED */
@@ -69,7 +73,7 @@ export class Tracer {
     const received =
       other?.node === undefined
         ? undefined
-        : await this.#receive(other.node, {
+        : await this.receive(other.node, {
             own: other,
             other: own,
             isSilent,
@@ -241,10 +245,11 @@ export class Tracer {
   }
 
   /** A node that cannot be asked matters only if the probe got no answer. */
-  async #receive(
+  async receive(
     node: string,
     question: Omit<ReceiveQuestion, "kind">,
   ): Promise<Partial<ReceiveAnswer> & Pick<ReceiveAnswer, "hops">> {
+    if (this.#options.receive) return await this.#options.receive(node, question);
     if (node === this.#options.node) return await this.#receiveHere(question);
     const answer = await this.#ask(node, { ...question, kind: "receive" });
     return typeof answer === "string" ? readMessage(receiveAnswer, answer) : { hops: [answer] };

@@ -12,6 +12,7 @@ import { isFabricError } from "../../../base/errors/index.ts";
 import { type FabricView, readMessage } from "../../../daemon/agent/index.ts";
 import type { Connection, LoggedPacket, TrackedConnection, Traffic } from "../../../kernel/index.ts";
 import { fixedRefusals, gateway4, probePorts } from "../../../overlay/index.ts";
+import { TenantNetworks } from "../../../policy/index.ts";
 import { AddressIndex } from "../../conntrack/address-index.ts";
 import type { RefusedQuery } from "../../egress-names/query-limit.ts";
 import { LocalDecisions } from "../../policy/agent/local-decisions.ts";
@@ -20,6 +21,7 @@ import { fairShare } from "../collector/fair-share.ts";
 import { flowMatcher } from "../collector/flow-filter.ts";
 import { flowLogLimits } from "../collector/limits.ts";
 import { endsQuestion, type FlowsAnswer, flowsQuestion, type ReportedFlow } from "../collector/questions.ts";
+import { flowOfTenant } from "../collector/tenant-flows.ts";
 import { AuditLog } from "./audit-log.ts";
 import { FlowNamer, type NodeKnowledge } from "./flow-namer.ts";
 import { type FlowRecord, FlowTable, type Refusal, type Sieve } from "./flow-table.ts";
@@ -122,13 +124,28 @@ export class FlowLog {
 
   /** @throws CONTROL_PROTOCOL, CONTROL_LIMIT */
   async answerFlows(json: string): Promise<string> {
-    const { filter, limit, follower: asking, withAudits = false, labels } = readMessage(flowsQuestion, json);
+    const {
+      filter,
+      limit,
+      follower: asking,
+      withAudits = false,
+      labels,
+      tenant,
+    } = readMessage(flowsQuestion, json);
     const wantsAllowed = filter.verdict !== "refused" && !filter.audit;
     const wantsAudits = filter.verdict !== "refused" && withAudits;
     const sieve: Sieve = (records) =>
-      Object.keys(filter).length === 0 ? records : [...this.#matching(records, filter).keys()];
+      Object.keys(filter).length === 0 && tenant === undefined
+        ? records
+        : [...this.#matching(records, filter, tenant).keys()];
     const follower =
-      asking && this.#followers.advance(asking.id, asking.round, { wantsAllowed, wantsAudits, sieve });
+      asking &&
+      this.#followers.advance(`${tenant ?? ""}/${asking.id}`, asking.round, {
+        wantsAllowed,
+        wantsAudits,
+        sieve,
+        tenant,
+      });
     const batch = follower?.answered ?? new FlowBatch(sieve);
     const isRecent = limit > 0 && (asking?.round ?? 0) === 0;
     const oldestMs = this.#options.clock.wallMs() - flowLogLimits.refusalKeepMs;
@@ -137,23 +154,25 @@ export class FlowLog {
       : [];
     if (limit > 0) this.#hostAddresses = await this.#options.hostAddresses();
     if (isRecent && wantsAllowed) await this.#readConnections(batch, follower);
-    const flows = [...this.#matching([...sampled, ...batch.table.records()], filter).values()];
+    const flows = [...this.#matching([...sampled, ...batch.table.records()], filter, tenant).values()];
     const counts = this.counts();
     const auditGaps = filter.audit ? this.#audits.gaps() : [];
     const { node, policies, knowledge, clock, problem } = this.#options;
+    const ofTenant = this.#networksOf(tenant);
     const labelled =
       labels &&
       labelledContainers(
         {
           node,
           nowMs: clock.wallMs(),
-          endpoints: policies.facts().endpoints,
+          endpoints: policies.facts().endpoints.filter(({ network }) => ofTenant?.owns(network) ?? true),
           history: knowledge().containers,
           lookupsOf: this.#options.lookupsOf,
         },
         labels,
       );
     const rest = {
+      ...(tenant !== undefined && { tenant }),
       refusals: counts.refusals.filter(({ packets }) => packets > 0),
       audits: counts.audits.filter(({ packets }) => packets > 0),
       ...(labelled && { containers: labelled.containers }),
@@ -242,15 +261,22 @@ export class FlowLog {
   }
 
   /** Keeps the flows that match, or may match once the node of the other end has added its facts. */
-  #matching(records: readonly FlowRecord[], filter: FlowFilter): ReadonlyMap<FlowRecord, ReportedFlow> {
+  #matching(
+    records: readonly FlowRecord[],
+    filter: FlowFilter,
+    tenant: string | undefined,
+  ): ReadonlyMap<FlowRecord, ReportedFlow> {
     const found = new Map<FlowRecord, ReportedFlow>();
     if (records.length === 0) return found;
     const namer = this.#namer(this.#hostAddresses);
     const matches = flowMatcher(filter);
     const mayBeDialled = namer.isDialled(filter.to, filter.port);
+    const ofTenant = this.#networksOf(tenant);
     for (const record of records) {
       const flow = namer.flow(record);
-      if (!flow) continue;
+      // The count of omitted flows must not tell whether a filter matches a hidden name.
+      const seen = flow && ofTenant ? flowOfTenant(flow, ofTenant) : flow;
+      if (!flow || !seen) continue;
       const isRemote = ({ node = flow.node }: ReportedFlow["from"]) => node !== flow.node;
       const from = isRemote(flow.from);
       const pending = {
@@ -259,9 +285,15 @@ export class FlowLog {
         via: from && mayBeDialled,
         policy: from && flow.verdict === "allowed",
       };
-      if (matches(flow, pending)) found.set(record, flow);
+      if (matches(seen, pending)) found.set(record, flow);
     }
     return found;
+  }
+
+  #networksOf(tenant: string | undefined): TenantNetworks | undefined {
+    return tenant === undefined
+      ? undefined
+      : new TenantNetworks(tenant, this.#options.view().networks.values());
   }
 
   /** Other nodes are not told of `hostAddresses`, because their policies do not take them for this node's. */

@@ -4,6 +4,7 @@
  */
 import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { Shares } from "../../../base/queue/index.ts";
 import type { TrackedConnection, Traffic } from "../../../kernel/index.ts";
 import { flowLogLimits } from "../collector/limits.ts";
 import { type FlowRecord, FlowTable, type Sieve } from "./flow-table.ts";
@@ -22,6 +23,7 @@ export interface Interest {
   readonly wantsAllowed: boolean;
   readonly wantsAudits: boolean;
   readonly sieve: Sieve;
+  readonly tenant?: string | undefined;
 }
 
 export interface Follower extends Interest {
@@ -44,6 +46,10 @@ export interface FollowersOptions {
 export class Followers {
   readonly #options: FollowersOptions;
   readonly #byId = new Map<string, Follower>();
+  readonly #places = new Shares<string>({
+    max: flowLogLimits.followersMax,
+    displace: (id) => this.#remove(id),
+  });
   #subscription: AbortController | undefined;
 
   constructor(options: FollowersOptions) {
@@ -82,7 +88,7 @@ export class Followers {
 
   #add(id: string, round: number, interest: Interest): Follower {
     const { followersMax: max } = flowLogLimits;
-    if (this.#byId.size >= max)
+    if (!this.#places.enter(interest.tenant ?? "", id))
       throw new FabricError(
         "CONTROL_LIMIT",
         "follow flows: the limit followersMax is reached; stop another follower",
@@ -106,7 +112,9 @@ export class Followers {
   }
 
   #remove(id: string): void {
-    this.#byId.get(id)?.expiry?.cancel();
+    const follower = this.#byId.get(id);
+    follower?.expiry?.cancel();
+    this.#places.leave(follower?.tenant ?? "", id);
     this.#byId.delete(id);
     if (this.#ofAllowed().length > 0) return;
     this.#subscription?.abort();

@@ -123,6 +123,7 @@ export const flowLogPart = agentPart({
         flows: lazyCollector({
           clock,
           nodes: () => [...new Set([self.name, ...agents()])],
+          networks: async () => dataplane.view.networks.values(),
           // The node's own flows need no server.
           ask: (node, json) =>
             node === self.name ? answerByKind([{ answers }], json) : connection.ask(node, json),

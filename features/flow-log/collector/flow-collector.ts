@@ -17,6 +17,8 @@ import {
 } from "../../../api/index.ts";
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
+import { Shares } from "../../../base/queue/index.ts";
+import { type PooledNetwork, TenantNetworks } from "../../../policy/index.ts";
 import { fairShare } from "./fair-share.ts";
 import { flowMatcher } from "./flow-filter.ts";
 import { flowLogLimits } from "./limits.ts";
@@ -30,11 +32,13 @@ import {
   outdatedReason,
   type ReportedFlow,
 } from "./questions.ts";
+import { flowOfTenant, reportOfTenant } from "./tenant-flows.ts";
 
 export interface FlowCollectorOptions {
   readonly clock: Clock;
   /** Names of the nodes that run an agent. */
   readonly nodes: () => readonly string[];
+  readonly networks?: () => Promise<Iterable<PooledNetwork>>;
   readonly ask: (node: string, json: string) => Promise<string>;
 }
 
@@ -44,7 +48,7 @@ const passingLimits: readonly unknown[] = ["questionsMax", "lookupsMax"];
 
 export class FlowCollector {
   readonly #options: FlowCollectorOptions;
-  #requests = 0;
+  readonly #requests = new Shares({ max: flowLogLimits.flowRequestsMax });
 
   constructor(options: FlowCollectorOptions) {
     this.#options = options;
@@ -53,7 +57,8 @@ export class FlowCollector {
   /** @throws CONTROL_LIMIT, IPAM_NODE_NOT_FOUND, ADDR_INVALID_CIDR */
   async collect(request: FlowsRequest): Promise<Flows> {
     const { flowRequestsMax: max } = flowLogLimits;
-    if (this.#requests >= max)
+    const { tenant } = request;
+    if (!this.#requests.enter(tenant ?? ""))
       throw new FabricError(
         "CONTROL_LIMIT",
         "list flows: the limit flowRequestsMax is reached; ask again later",
@@ -61,22 +66,19 @@ export class FlowCollector {
           details: { limit: "flowRequestsMax", max },
         },
       );
-    this.#requests++;
     try {
-      return await this.#collect(request);
+      if (tenant === undefined) return await this.#collect(request);
+      const networks = new TenantNetworks(tenant, (await this.#options.networks?.()) ?? []);
+      return reportOfTenant(await this.#collect(request, networks), networks);
     } finally {
-      this.#requests--;
+      this.#requests.leave(tenant ?? "");
     }
   }
 
-  async #collect({
-    filter,
-    limit,
-    follow,
-    mayReadService,
-    withHalves,
-    labels,
-  }: FlowsRequest): Promise<Flows> {
+  async #collect(
+    { filter, limit, follow, mayReadService, withHalves, labels, tenant }: FlowsRequest,
+    ofTenant?: TenantNetworks,
+  ): Promise<Flows> {
     const { askedNodesMax, examinedFlowsMax, reportedFlowsMax, labelledContainersMax } = flowLogLimits;
     const matches = flowMatcher(filter);
     const all = inOrderOfInterest(this.#options.nodes(), filter);
@@ -91,6 +93,7 @@ export class FlowCollector {
       limit: Math.min(examinedMax, flowsShownMax, Math.ceil(reportedFlowsMax / nodes.length)),
       ...(follower && { follower }),
       withAudits: true,
+      ...(tenant !== undefined && { tenant }),
     };
     const questionFor = (node: string): FlowsQuestion =>
       labels?.mayRead(node)
@@ -100,6 +103,7 @@ export class FlowCollector {
           }
         : question;
     const reports = await this.#askAll(nodes, (node, ask) => ask(node, questionFor(node), flowsAnswer));
+    for (const [node, answer] of reports.results) if (answer.tenant !== tenant) reports.results.delete(node);
     const answers = [...reports.results.values()];
     const reported = [...reports.results].flatMap(([node, { flows }]) =>
       flows.map((flow) => ({ ...flow, node })),
@@ -111,6 +115,7 @@ export class FlowCollector {
     );
     const whole = examined.flatMap((flow) => completed(flow, others.facts.get(flow), withHalves) ?? []);
     const matching = mergeAudits(whole)
+      .flatMap((flow) => (ofTenant ? (flowOfTenant(flow, ofTenant) ?? []) : flow))
       .map((flow) => withReadableServices(flow, mayReadService))
       .filter((flow) => matches(flow));
     const shown = fairShare(matching, limit);

@@ -30,6 +30,8 @@ export const flowsQuestion = z.object({
   follower: z.object({ id: z.string().max(32), round: z.int().min(0) }).exactOptional(),
   /** Release 0.4.0 does not send this, and would list an audit record as a second connection. */
   withAudits: z.literal(true).exactOptional(),
+  /** Only the flows of this tenant, so that those of others take no place in the answer. */
+  tenant: z.string().max(64).exactOptional(),
   /** Asks for `containers`, with these labels besides the stable ones. */
   labels: z.object({ keys: z.array(z.string()), max: z.int().min(0) }).exactOptional(),
 });
@@ -54,6 +56,8 @@ export const flowsAnswer = z.object({
   refusals: z.array(refusalCountShape),
   audits: z.array(refusalCountShape).exactOptional(),
   containers: z.array(labelledContainerShape).exactOptional(),
+  /** Repeats that of the question. Releases before 0.9.0 ignore it, and run no containers of tenants. */
+  tenant: z.string().exactOptional(),
   /** Why flows are missing. */
   gaps: z.array(z.string()),
 });

@@ -1,0 +1,50 @@
+/**
+ * The facts from which a node judges a tenant's trace. They lack the networks, containers and services that the tenant cannot
+ * see, so the hops treat those like addresses outside of the fabric and names that do not exist.
+ */
+import { isIp, parseIp } from "../../base/addr/index.ts";
+import type { Explanation } from "../../dns/index.ts";
+import { type TenantNetworks, tenantOfName } from "../../policy/index.ts";
+import type { NodeSources } from "./open-tracer.ts";
+
+export function tenantSources(sources: NodeSources, networks: TenantNetworks): NodeSources {
+  const { endpoints, services, policyFacts } = sources;
+  const whole = sources.view();
+  const view = { ...whole, networks: new Map([...whole.networks].filter(([name]) => networks.sees(name))) };
+  const isForeign = (service: string) =>
+    (tenantOfName(service, whole.tenants) ?? networks.tenant) !== networks.tenant;
+  const isHidden = (address: string) => isIp(address) && networks.hidesAddress(parseIp(address));
+  // A service of the operator is visible through its instances in shared networks.
+  const visible = [...services.byName].filter(
+    ([name, { targets }]) =>
+      tenantOfName(name, whole.tenants) === networks.tenant ||
+      (!isForeign(name) && targets.length > 0 && !targets.some(({ addresses }) => addresses.some(isHidden))),
+  );
+  const shown = (found: Explanation): Explanation => {
+    const { lookups, choices, reply } = found;
+    const instances = choices.flatMap((choice) => choice.instances);
+    const isAbsent =
+      lookups.some(({ source }) => isForeign(source.slice(source.lastIndexOf("/") + 1))) ||
+      reply.answers.some((record) => isHidden(record.split(/\s+/).at(-1) ?? "")) ||
+      instances.some(({ address }) => isHidden(address));
+    return {
+      ...found,
+      hidden: [],
+      choices: isAbsent ? [] : choices,
+      reply: { ...reply, meaning: "the name has no address", answers: isAbsent ? [] : reply.answers },
+    };
+  };
+  return {
+    ...sources,
+    cluster: undefined,
+    probesOnlyFromContainers: true,
+    view: () => view,
+    endpoints: { list: () => endpoints.list().filter(({ request }) => networks.owns(request.network)) },
+    services: { ranges: services.ranges, byName: new Map(visible) },
+    explain: async (question) => shown(await sources.explain(question)),
+    policyFacts() {
+      const facts = policyFacts();
+      return { ...facts, problem: facts.problem && "the node has a problem" };
+    },
+  };
+}

@@ -13,6 +13,7 @@ import { PrefixMirror } from "../../store/index.ts";
 import { bgpPart } from "../bgp/server/part.ts";
 import { peersPart } from "../peers/server/part.ts";
 import { policyPart } from "../policy/server/part.ts";
+import { tenantsPart } from "../tenants/server/part.ts";
 import type { SetMember } from "./declaration/planner.ts";
 import { setLimits } from "./limits.ts";
 import type { openSets } from "./open-sets.ts";
@@ -20,8 +21,15 @@ import { accessorOf, currentReport, readSets } from "./records.ts";
 
 export const setsPart = serverPart({
   name: "sets",
-  needs: { storage: storePart, api: backendsPart, policies: policyPart, bgp: bgpPart, peers: peersPart },
-  async open({ options, clock, log, teardown }, { storage, api, policies, bgp, peers }) {
+  needs: {
+    storage: storePart,
+    api: backendsPart,
+    policies: policyPart,
+    bgp: bgpPart,
+    peers: peersPart,
+    tenants: tenantsPart,
+  },
+  async open({ options, clock, log, teardown }, { storage, api, policies, bgp, peers, tenants }) {
     const { store } = storage;
     const mirror = await PrefixMirror.open(store, setsPrefix, clock);
     let opened: Promise<ReturnType<typeof openSets>> | undefined;
@@ -33,6 +41,7 @@ export const setsPart = serverPart({
             policies: await policies(),
             bgp,
             peers: await peers(),
+            tenants,
             networksMax: options.limits?.ipam?.networksMax,
           },
           {

@@ -13,8 +13,13 @@ export function isPolicyChange({ member }: SetChange): boolean {
   return member.section === "policies";
 }
 
-export function isNetworkChange({ member }: SetChange): boolean {
+function isNetworkChange({ member }: SetChange): boolean {
   return member.section === "networks";
+}
+
+/** Tenants and networks are written before the members that refer to them. */
+export function isWrittenFirst(change: SetChange): boolean {
+  return isNetworkChange(change) || change.member.section === "tenants";
 }
 
 export function isRelabelling(change: SetChange): boolean {

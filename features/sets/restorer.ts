@@ -16,9 +16,10 @@ import { count, someOf } from "../../base/text/index.ts";
 import { isGathering } from "../../ipam/index.ts";
 import { allRights, type Rights } from "../../registry/index.ts";
 import type { SetChange } from "./declaration/planner.ts";
+import type { TenantScope } from "./declaration/tenant-scope.ts";
 import { setLimits } from "./limits.ts";
 import type { Turn } from "./lock.ts";
-import { isNetworkChange, isPolicyChange, isRelabelling, putMember, writePolicies } from "./policy-step.ts";
+import { isPolicyChange, isRelabelling, isWrittenFirst, putMember, writePolicies } from "./policy-step.ts";
 import { ownerAccessor, readSets, reportWrite, type StoredSet } from "./records.ts";
 import type { SetsOptions } from "./sets.ts";
 
@@ -79,12 +80,12 @@ export class Restorer {
           await putMember(change);
         });
     };
-    await put(work.filter(isNetworkChange));
+    await put(work.filter(isWrittenFirst));
     const together = work.filter((each) => !each.refusal && (isPolicyChange(each) || isRelabelling(each)));
     const differing = new Set(changes.filter(isPolicyChange).map(({ member }) => member.name));
     const equal = set.members.filter(({ section, name }) => section === "policies" && !differing.has(name));
     await attempt(together, () => writePolicies(this.#options.policies, together, equal));
-    await put(work.filter((change) => !isNetworkChange(change) && !isPolicyChange(change)));
+    await put(work.filter((change) => !isWrittenFirst(change) && !isPolicyChange(change)));
     for (const change of work.filter(({ refusal }) => !refusal)) {
       const found = change.action === "remove" ? "left over" : change.before ? "changed" : "missing";
       log.warn(
@@ -111,11 +112,15 @@ export class Restorer {
     const changes = (await planner.compare(members, formerPolicies)).filter(
       ({ action }) => action !== "keep",
     );
+    let scope: TenantScope | undefined;
     for (const change of changes) {
       try {
-        planner.authorize(change, this.#rightsOf(accessor), "write");
+        const rights = this.#rightsOf(accessor);
+        scope ??= await planner.scopeOf(rights);
+        if (scope) scope.authorize(change);
+        else planner.authorize(change, rights, "write");
       } catch (error) {
-        if (!isFabricError(error)) throw error;
+        if (!isFabricError(error) || error.code.startsWith("STORE_")) throw error;
         change.refusal = new FabricError(
           "REGISTRY_PERMISSION_DENIED",
           "the token that applied the set is gone, or lacks the right; apply the set again",
@@ -128,18 +133,19 @@ export class Restorer {
           "it must be deleted first; change the file, or apply it again",
         );
     }
+    scope?.checkQuotas(changes.filter(({ refusal }) => !refusal));
     await planner.check(changes.filter(({ refusal }) => !refusal));
     return changes;
   }
 
   /** @throws REGISTRY_TOKEN_UNKNOWN */
   #rightsOf(accessor: string): Rights {
-    const { acl } = this.#options;
+    const { acl, registry } = this.#options;
     if (!acl || accessor === ownerAccessor) return allRights;
     const secret = accessor === "" ? "" : acl.reads.tokens.get(accessor)?.secret;
     if (secret === undefined)
       throw new FabricError("REGISTRY_TOKEN_UNKNOWN", `token ${accessor} was deleted`);
-    return acl.rights.of(secret);
+    return acl.rights.of(secret).among(registry.acl.tenants);
   }
 
   #problemOf({ leaving }: StoredSet, changes: readonly SetChange[]): string | undefined {

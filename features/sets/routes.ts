@@ -1,6 +1,6 @@
 /**
  * `/v1/heddle/plan`, `apply`, `sets` and `declaration`: sets, whose members one file declares. Besides the operator's
- * right, the planner checks the token's right on each member.
+ * right, the planner checks the token's right on each member. A tenant has the sets with its prefix.
  */
 import * as z from "zod";
 import { empty, json, type Operation, operation } from "../../api/index.ts";
@@ -12,7 +12,7 @@ export function setOperations(sets: () => Promise<Sets>): readonly Operation[] {
   return [
     operation({
       id: "planSet",
-      needs: "operator:read",
+      needs: "tenant:read",
       method: "POST",
       path: "/v1/heddle/plan",
       summary: "Compares a declaration with the fabric, and changes nothing.",
@@ -22,7 +22,7 @@ export function setOperations(sets: () => Promise<Sets>): readonly Operation[] {
     }),
     operation({
       id: "applySet",
-      needs: "operator:write",
+      needs: "tenant:write",
       method: "POST",
       path: "/v1/heddle/apply",
       summary: "Changes the fabric to match a declaration. One without members removes its set.",
@@ -32,26 +32,26 @@ export function setOperations(sets: () => Promise<Sets>): readonly Operation[] {
     }),
     operation({
       id: "listSets",
-      needs: "operator:read",
+      needs: "tenant:read",
       method: "GET",
       path: "/v1/heddle/sets",
       summary: "Lists the sets.",
       answers: { 200: { description: "Sets, sorted by name.", schema: z.array(setSummaryShape) } },
-      handle: async (call) => json(call, await (await sets()).list()),
+      handle: async (call) => json(call, await (await sets()).list(call.rights().tenant)),
     }),
     operation({
       id: "releaseSet",
-      needs: "operator:write",
+      needs: "tenant:write",
       method: "DELETE",
       path: "/v1/heddle/sets/{name}",
       summary: "Deletes a set and leaves its members in the fabric.",
       argument: { description: "Name of the set." },
       answers: { 204: { description: "Done." } },
-      handle: async ({ rest }) => (await sets()).release(rest).then(() => empty(204)),
+      handle: async (call) => (await sets()).release(call.rest, call.rights().tenant).then(() => empty(204)),
     }),
     operation({
       id: "importSet",
-      needs: "operator:read",
+      needs: "tenant:read",
       method: "GET",
       path: "/v1/heddle/declaration/{name}",
       summary: "Returns what the token may read and no other set has, as the declaration of a set.",

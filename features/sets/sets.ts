@@ -4,7 +4,7 @@
  * 1. Removes networks. If that fails, the previous record still holds, and the servers restore it.
  * 2. Stores the new members, and the former ones as `leaving`. From here on the set owns both, so a repeated apply
  *    needs no `--adopt` and forgets no removal.
- * 3. Writes networks, then all policies and labels of networks as one change, removals included.
+ * 3. Writes tenants and networks, then all policies and labels of networks as one change, removals included.
  * 4. Writes the other members, and removes the other former ones.
  * 5. Stores the members alone.
  */
@@ -13,20 +13,23 @@ import type { ServerAcl } from "../../api/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { Log } from "../../daemon/process/index.ts";
+import { tenantOfName } from "../../policy/index.ts";
 import { allRights, type RegistryReads, type Rights } from "../../registry/index.ts";
 import type { Store } from "../../store/index.ts";
+import { gatewayReason } from "../peers/server/tenant-peers.ts";
 import type { StoredPolicies } from "../policy/server/stored-policies.ts";
 import { whyOtherFile } from "./declaration/other-file.ts";
 import type { Planner, SetChange, SetMember } from "./declaration/planner.ts";
+import { isSetOfTenant, isTenantSection, setOfOperator } from "./declaration/tenant-scope.ts";
 import { setLimits } from "./limits.ts";
 import type { SetLock } from "./lock.ts";
-import { isNetworkChange, isPolicyChange, putMember, writePolicies } from "./policy-step.ts";
+import { isPolicyChange, isWrittenFirst, putMember, writePolicies } from "./policy-step.ts";
 import { ownerAccessor, readSets, type StoredSet, setWrites } from "./records.ts";
 import type { ImportedSet, SetPlan, SetRequest, SetSummary } from "./shapes.ts";
 
 export interface SetsOptions {
   readonly store: Store;
-  readonly registry: Pick<RegistryReads, "barrier" | "index">;
+  readonly registry: Pick<RegistryReads, "barrier" | "index" | "acl">;
   readonly planner: Planner;
   readonly policies: Pick<StoredPolicies, "changePolicies">;
   readonly lock: SetLock;
@@ -43,14 +46,15 @@ export class Sets {
     this.#options = options;
   }
 
-  async list(): Promise<readonly SetSummary[]> {
-    return [...(await readSets(this.#options.store))].map(
-      ([name, { members, appliedAtMs, currentReport }]) => {
+  /** Returns all sets, or those of one tenant. */
+  async list(tenant?: string): Promise<readonly SetSummary[]> {
+    return [...(await readSets(this.#options.store))]
+      .filter(([name]) => isVisible(name, tenant))
+      .map(([name, { members, appliedAtMs, currentReport }]) => {
         const sections = [...Map.groupBy(members, ({ section }) => section)];
         const counts = Object.fromEntries(sections.map(([section, { length }]) => [section, length]));
         return { name, members: counts, appliedAtMs, ...currentReport };
-      },
-    );
+      });
   }
 
   /** @throws SET_INVALID, SET_LIMIT, REGISTRY_PERMISSION_DENIED */
@@ -105,25 +109,31 @@ export class Sets {
             }
           }
         };
-        await put(changes.filter(isNetworkChange));
+        await put(changes.filter(isWrittenFirst));
         assertHeld();
         await writePolicies(this.#options.policies, changes);
-        await put(changes.filter((change) => !isNetworkChange(change) && !isPolicyChange(change)));
+        await put(changes.filter((change) => !isWrittenFirst(change) && !isPolicyChange(change)));
         await remove(removals.filter((change) => !change.kind.replaces && !isPolicyChange(change)));
         await store.txn({ success: setWrites(set, record) });
         log.info({ set, plan: id, steps: steps.length }, "applied a set");
-        const unconfirmed = await whyUnconfirmed(changes);
+        const reasons = await whyUnconfirmed(changes);
+        const unconfirmed =
+          rights.tenant === undefined
+            ? reasons
+            : reasons.map(() => `peers may keep their access: ${gatewayReason}`);
         return { ...plan, ...(unconfirmed.length > 0 && { unconfirmed }) };
       }),
     );
   }
 
   /** Deletes the set and leaves its members. @throws SET_NOT_FOUND, SET_BUSY */
-  release(name: string): Promise<void> {
+  release(name: string, tenant?: string): Promise<void> {
     return this.#counted(() =>
       this.#options.lock.run(async ({ store }) => {
-        if (!(await readSets(store)).has(name))
+        const set = (await readSets(store)).get(name);
+        if (!set || !isVisible(name, tenant))
           throw new FabricError("SET_NOT_FOUND", `remove set "${name}": no such set; see \`heddle set ls\``);
+        assertNotOfOperator(name, set, tenant);
         await store.txn({ success: setWrites(name) });
       }),
     );
@@ -133,19 +143,26 @@ export class Sets {
   import(name: string, keyPrefix: string, rights: Rights): Promise<ImportedSet> {
     const { planner, store } = this.#options;
     return this.#counted(async () => {
-      const { set } = planner.define({ declaration: { set: name } });
+      const { set } = planner.define({ declaration: { set: name } }, rights.tenant);
       return planner.import(set, keyPrefix, ownersIn(await readSets(store)), rights);
     });
   }
 
   async #plan(request: SetRequest, rights: Rights, access: "read" | "write") {
     const { planner, store, registry } = this.#options;
-    const declared = planner.define(request);
+    const declared = planner.define(request, rights.tenant);
     const { set, members } = declared;
     await registry.barrier();
     const sets = await readSets(store);
+    assertNotOfOperator(set, sets.get(set), rights.tenant);
+    // The sets of a tenant count towards its quota instead.
+    const siblings = [...sets.keys()].filter(
+      (name) => tenantOfName(name, registry.acl.tenants) === rights.tenant,
+    );
     const { setsMax } = setLimits;
-    if (!sets.has(set) && sets.size >= setsMax) throw limit(`the fabric has ${setsMax} sets; combine some`);
+    if (!sets.has(set) && rights.tenant === undefined && siblings.length >= setsMax)
+      throw limit(`the fabric has ${setsMax} sets; combine some`);
+    const drawn = await planner.fillPools(declared, sets.get(set)?.members ?? []);
     // Only the names of former members are kept, so that the record stays within the store's limit.
     const leaving = without(ownedBy(sets.get(set)), members).map((member) => ({ ...member, spec: {} }));
     const otherFile = request.replace ? undefined : whyOtherFile(sets.get(set)?.members ?? [], members);
@@ -156,6 +173,8 @@ export class Sets {
       adopts: request.adopt ?? false,
       rights,
       access,
+      drawn,
+      setsOfTenant: sets.has(set) ? undefined : siblings.length,
     };
     return { ...(await planner.plan(declared, context)), sets, members, leaving };
   }
@@ -170,6 +189,16 @@ export class Sets {
       this.#requests--;
     }
   }
+}
+
+function isVisible(set: string, tenant: string | undefined): boolean {
+  return tenant === undefined || isSetOfTenant(set, tenant);
+}
+
+/** The operator may have given a set with networks the prefix of a tenant. @throws REGISTRY_PERMISSION_DENIED */
+function assertNotOfOperator(name: string, set: StoredSet | undefined, tenant: string | undefined): void {
+  if (tenant !== undefined && !ownedBy(set).every(({ section }) => isTenantSection(section)))
+    throw setOfOperator(tenant, name);
 }
 
 async function whyUnconfirmed(changes: readonly SetChange[]): Promise<string[]> {

@@ -13,6 +13,7 @@ import type { NetworkRecord } from "../../../ipam/index.ts";
 import type { Rights } from "../../../registry/index.ts";
 import type { PeerDirectory } from "../../peers/server/directory.ts";
 import type { StoredPolicies } from "../../policy/server/stored-policies.ts";
+import type { TenantDirectory } from "../../tenants/server/directory.ts";
 import type { Section } from "./schema.ts";
 
 /** The parts of a server that the single commands use too. */
@@ -22,6 +23,7 @@ export interface DeclarationHost
   readonly policies: StoredPolicies;
   readonly bgp: BgpPeerStore;
   readonly peers: PeerDirectory;
+  readonly tenants: () => Promise<TenantDirectory>;
   /** The server's `limits.networks`, if it is set. */
   readonly networksMax?: number | undefined;
   /** @throws CONTROL_CAPABILITY_MISSING */
@@ -52,9 +54,9 @@ export interface Kind<Entry = unknown, Spec extends object = object> {
   /** Returns the form that plans compare and show. Default: the spec without its name. */
   show?(spec: Spec): object;
   /** Throws if the member cannot be written. `after` returns the specs of a section as they are after the apply. */
-  check?(spec: Spec, after: <Other>(section: Section) => Promise<readonly Other[]>): unknown;
+  check?(spec: Spec, after: <Other>(section: Section) => Promise<readonly Other[]>, adopts: boolean): unknown;
   /** Throws if the member is in use. Only an apply removes a member of such a kind, even to replace it. */
-  checkRemoval?(name: string): Promise<void>;
+  checkRemoval?(name: string, isLeaving: (title: string, name: string) => boolean): Promise<void>;
   /** Whether a change needs a removal. Such kinds are removed before anything is written, to free what they hold. */
   replaces?(before: Spec, after: Spec): boolean;
   /** `before` is absent if the member does not exist. */

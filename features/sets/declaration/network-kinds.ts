@@ -1,15 +1,22 @@
-/** The kinds of members that only an operator may change: networks, policies, peers, BGP peers and exports. */
+/** The kinds of members that need the right `operator`: networks, policies, peers, BGP peers and exports. */
 import { isDeepStrictEqual } from "node:util";
 import { FabricError } from "../../../base/errors/index.ts";
 import { count, someOf } from "../../../base/text/index.ts";
 import { assertNoDuplicate, type BgpPeer, defineBgpPeer } from "../../../bgp/index.ts";
 import { exportedName } from "../../../control/index.ts";
-import { checkPlan, defineNetwork, type NetworkRecord } from "../../../ipam/index.ts";
-import { assertNetworksExist, type KubernetesPolicy, plainPolicy, policyOf } from "../../../policy/index.ts";
+import { checkPlan, type NetworkRecord } from "../../../ipam/index.ts";
+import {
+  assertNetworksExist,
+  type KubernetesPolicy,
+  plainPolicy,
+  policyOf,
+  tenantOfNetwork,
+} from "../../../policy/index.ts";
 import { assertPolicySize, fabricNodeName } from "../../../registry/index.ts";
 import type { PeerSpec } from "../../peers/peer.ts";
 import { assertFitsGateway } from "../../peers/server/peer-records.ts";
 import { byName, type DeclarationHost, type Kind, secretOf } from "./kind.ts";
+import { declaredNetwork } from "./network-pools.ts";
 import type { Entry } from "./schema.ts";
 
 type Network = Omit<NetworkRecord, "createdAtMs" | "generation">;
@@ -24,7 +31,7 @@ export function networkKind(host: DeclarationHost): Kind<Entry<"networks">, Netw
   const fixedPart = ({ labels: _, pools: __, separate: ___, routedClients: ____, ...rest }: Network) => rest;
   return {
     title: "network",
-    define: (entry) => ({ name: entry.name, spec: specOf(defineNetwork(entry, 0)) }),
+    define: (entry) => ({ name: entry.name, spec: specOf(declaredNetwork(entry)) }),
     read: async () => byName((await fabric.networks()).map(specOf), ({ name }) => name),
     // An added pool is stored last, wherever the file has it.
     show: ({ name: _, pools, ...rest }) => ({
@@ -34,6 +41,12 @@ export function networkKind(host: DeclarationHost): Kind<Entry<"networks">, Netw
     async check(spec, after) {
       const others = (await after<Network>("networks")).filter(({ name }) => name !== spec.name);
       checkPlan(recordOf(spec), others.map(recordOf));
+      const tenant = tenantOfNetwork(spec);
+      if (tenant !== undefined && !(await after<Network>("tenants")).some(({ name }) => name === tenant))
+        throw new FabricError(
+          "TENANT_NOT_FOUND",
+          `declare network "${spec.name}": there is no tenant "${tenant}"; add it to the section tenants`,
+        );
       host.assertNoServiceRange(recordOf(spec));
       host.assertOffered(`declare network "${spec.name}"`, { networks: [spec] });
     },

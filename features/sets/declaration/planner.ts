@@ -13,14 +13,18 @@ import { isDeepStrictEqual } from "node:util";
 import { hiddenName } from "../../../api/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { checkBounded } from "../../../base/files/index.ts";
+import { plainPolicy } from "../../../policy/index.ts";
 import type { Rights } from "../../../registry/index.ts";
 import { setLimits } from "../limits.ts";
 import type { ImportedSet, PlanStep, SetPlan, SetRequest } from "../shapes.ts";
 import type { DeclarationHost, Kind, Source } from "./kind.ts";
 import { bgpPeerKind, exportKind, networkKind, peerKind, policyKind } from "./network-kinds.ts";
+import { fillPools } from "./network-pools.ts";
 import { keyKind, queryKind, serviceKind } from "./registry-kinds.ts";
 import { declarationShape, type Section } from "./schema.ts";
 import { assertEntryCounts, assertSetSize, kibibytes, type SizedMember } from "./set-size.ts";
+import { tenantKind } from "./tenant-kind.ts";
+import { assertDeclarationOfTenant, isSetOfTenant, TenantScope } from "./tenant-scope.ts";
 
 /** Stored in the record of its set. */
 export interface SetMember {
@@ -59,6 +63,7 @@ export class Planner {
   constructor(host: DeclarationHost) {
     this.#host = host;
     this.#kinds = {
+      tenants: tenantKind(host),
       networks: networkKind(host),
       policies: policyKind(host),
       peers: peerKind(host),
@@ -71,11 +76,15 @@ export class Planner {
   }
 
   /** @throws SET_INVALID, SET_LIMIT, and the errors of the single commands; `details.at` is the place of the entry */
-  define({ declaration, files = {} }: Pick<SetRequest, "declaration" | "files">): Declared {
+  define({ declaration, files = {} }: Pick<SetRequest, "declaration" | "files">, tenant?: string): Declared {
     const invalid = (why: string) => new FabricError("SET_INVALID", why);
     assertEntryCounts(declaration, this.#host.networksMax);
     const { data, issues } = checkBounded(declarationShape, declaration);
     if (!data) throw invalid(`read the declaration: ${issues[0]?.path.join(".")}: ${issues[0]?.message}`);
+    if (tenant !== undefined) {
+      assertDeclarationOfTenant(tenant, data);
+      data.policies = data.policies?.map((policy) => plainPolicy(policy, tenant)) ?? [];
+    }
     const read = (path: string) => {
       const content = Object.hasOwn(files, path) ? files[path] : undefined;
       if (content === undefined) throw invalid(`read ${path}: the request lacks it; add it to "files"`);
@@ -121,6 +130,16 @@ export class Planner {
     return changes;
   }
 
+  /** Returns undefined unless the token is a tenant's. @throws TENANT_NOT_FOUND */
+  async scopeOf(rights: Rights): Promise<TenantScope | undefined> {
+    return rights.tenant === undefined ? undefined : TenantScope.read(this.#host, rights, rights.tenant);
+  }
+
+  /** As `fillPools`. */
+  fillPools({ members }: Declared, stored: readonly SetMember[]): Promise<ReadonlySet<SetMember>> {
+    return fillPools(this.#host.fabric, members, stored);
+  }
+
   /** @throws REGISTRY_PERMISSION_DENIED */
   authorize({ member, kind, before, action }: SetChange, rights: Rights, access: "read" | "write"): void {
     // No route returns such a secret, and a plan shows whether it was guessed.
@@ -137,7 +156,7 @@ export class Planner {
   }
 
   /** Adds a refusal to each change that the fabric would not accept. */
-  async check(changes: readonly SetChange[]): Promise<void> {
+  async check(changes: readonly SetChange[], adopts = false): Promise<void> {
     const read = this.#reader();
     const after = once(async (section: Section) => {
       const now = await read(section);
@@ -151,12 +170,16 @@ export class Planner {
     const losesNetwork = changes.some(
       ({ member, action }) => member.section === "networks" && action === "remove",
     );
+    const isLeaving = (title: string, name: string) =>
+      changes.some(
+        ({ kind, member, action }) => action === "remove" && kind.title === title && member.name === name,
+      );
     for (const change of changes) {
       const { kind, member, action } = change;
       try {
         if (isWritten(change) || (losesNetwork && action !== "remove"))
-          await kind.check?.(member.spec, after as never);
-        if (action === "remove" || action === "replace") await kind.checkRemoval?.(member.name);
+          await kind.check?.(member.spec, after as never, adopts);
+        if (action === "remove" || action === "replace") await kind.checkRemoval?.(member.name, isLeaving);
       } catch (error) {
         if (!isFabricError(error) || error.code.startsWith("STORE_")) throw error;
         change.refusal ??= error;
@@ -175,21 +198,42 @@ export class Planner {
       adopts: boolean;
       rights: Rights;
       access: "read" | "write";
+      /** The networks whose pools were drawn for this plan. The apply draws again, so the ID leaves them out. */
+      drawn: ReadonlySet<SetMember>;
+      /** For a set that does not exist yet: the number of sets that its tenant has. */
+      setsOfTenant: number | undefined;
     },
   ): Promise<{ readonly plan: SetPlan; readonly changes: readonly SetChange[] }> {
-    const { leaving, otherFile, ownerOf, adopts, rights, access } = context;
+    const { leaving, otherFile, ownerOf, adopts, rights, access, drawn, setsOfTenant } = context;
+    const scope = await this.scopeOf(rights);
     const changes = await this.compare(members, leaving);
+    const at = ({ member }: SetChange, check: () => void) => {
+      try {
+        check();
+      } catch (error) {
+        throw isFabricError(error) ? placed(error, places.get(member)) : error;
+      }
+    };
     const taken = new Map<SetChange, string>();
     for (const change of changes) {
-      this.authorize(change, rights, access);
+      if (scope) at(change, () => scope.authorize(change));
+      else this.authorize(change, rights, access);
       if (otherFile && change.action === "remove") change.refusal = nameTaken(set, otherFile);
       const owner = ownerOf(change.member)?.set ?? (change.before && "");
       if (owner === undefined || owner === set) continue;
+      if (scope && owner !== "" && !isSetOfTenant(owner, scope.record.name)) {
+        change.refusal = keptByOperator(change);
+        continue;
+      }
       taken.set(change, owner);
       if (change.action === "keep") change.action = "adopt";
       if (!adopts) change.refusal = foreign(change, owner);
     }
-    await this.check(changes);
+    const [first] = changes;
+    if (first && setsOfTenant !== undefined)
+      scope?.refuseBeyond(first, `declare set "${set}"`, "sets", setsOfTenant + 1);
+    scope?.checkQuotas(changes);
+    await this.check(changes, adopts);
     const steps = changes.flatMap((change): PlanStep[] => {
       const { member, kind, action, refusal } = change;
       if (action === "keep" && !refusal) return [];
@@ -212,9 +256,15 @@ export class Planner {
       if (member.section === "keys") return this.#host.registry.kv(member.name)?.modifyIndex;
       return before && shownOf(kind, before, "(secret)");
     });
-    const id = hash("sha256", JSON.stringify([set, steps, unseen.flat()])).slice(0, 12);
+    const drawnNames = new Set([...drawn].map(({ name }) => name));
+    const planned = steps.map((step) =>
+      step.kind === this.#kinds.networks.title && drawnNames.has(step.name)
+        ? { ...step, after: { ...step.after, pools: "(drawn by the apply)" } }
+        : step,
+    );
+    const id = hash("sha256", JSON.stringify([set, planned, unseen.flat()])).slice(0, 12);
     const unchanged = changes.filter(({ action, refusal }) => action === "keep" && !refusal).length;
-    const shown = steps.map((step) =>
+    const shown = (access === "read" ? planned : steps).map((step) =>
       step.action === "remove" && step.kind === this.#kinds.exports.title && isHiddenExport(step.name, rights)
         ? { ...step, name: hiddenName }
         : step,
@@ -225,6 +275,7 @@ export class Planner {
   /** Returns what the token may read and no other set has, as a declaration. @throws SET_LIMIT */
   async import(set: string, keyPrefix: string, ownerOf: OwnerOf, rights: Rights): Promise<ImportedSet> {
     const declaration: Record<string, unknown> = { set };
+    const scope = await this.scopeOf(rights);
     let leftOut = 0;
     let bytes = 0;
     for (const [section, kind] of this.#sections()) {
@@ -232,12 +283,18 @@ export class Planner {
       const entries: unknown[] = [];
       for (const name of now.keys()) {
         const spec = section !== "keys" || name.startsWith(keyPrefix) ? now.get(name) : undefined;
-        if (!spec || !subjectsOf(kind, spec).every(([resource, of]) => rights.allows(resource, of, "read")))
-          continue;
+        if (!spec) continue;
+        const subjects = scope ? (kind.subjects?.(spec) ?? []) : subjectsOf(kind, spec);
+        if (!subjects.every(([resource, of]) => rights.allows(resource, of, "read"))) continue;
+        if (scope && !scope.owns({ section, spec })) continue;
         if (section === "exports" && isHiddenExport(name, rights)) continue;
         const owner = ownerOf({ section, name });
         const entry = kind.declare ? kind.declare(spec, owner?.member.source) : spec;
-        if (entry === undefined || (owner && owner.set !== set)) {
+        if (
+          entry === undefined ||
+          (owner && owner.set !== set) ||
+          scope?.mayDeclare({ section, spec }) === false
+        ) {
           leftOut++;
           continue;
         }
@@ -321,6 +378,13 @@ function foreign({ kind, member }: SetChange, owner: string): FabricError {
   return new FabricError(
     "SET_FOREIGN",
     `declare ${kind.title} ${member.name}: ${why}; take it over with --adopt`,
+  );
+}
+
+function keptByOperator({ kind, member }: SetChange): FabricError {
+  return new FabricError(
+    "SET_FOREIGN",
+    `declare ${kind.title} ${member.name}: it belongs to a set of the operator; choose another name`,
   );
 }
 

@@ -7,6 +7,7 @@ import { networkSpec } from "../../../api/index.ts";
 import { policyShape } from "../../../policy/index.ts";
 import { bgpPeerSpec } from "../../bgp/server/routes.ts";
 import { wireguardPeerSpec } from "../../peers/server/routes.ts";
+import { quotasShape } from "../../tenants/shapes.ts";
 
 const text = z.string();
 const freeText = z.string({
@@ -47,10 +48,21 @@ const pool = z.union(
   "expected a range such as 10.40.0.0/16, or the field cidr",
 );
 const network = networkSpec.extend({
-  pools: z.array(pool).min(1).max(8),
+  pools: z
+    .array(pool)
+    .min(1)
+    .max(8)
+    .exactOptional()
+    .describe("Default: those that the network has, or free ones that the apply draws."),
+  tenant: text
+    .max(64)
+    .exactOptional()
+    .describe("The tenant that owns it. The same as the label heddle.io/tenant."),
   // A record has no field for `auto`, so a plan could not show that it closes a network of an earlier release.
   routedClients: z.enum(["closed", "firewall"]).exactOptional(),
 });
+
+const tenant = z.strictObject({ name: text.max(64), quotas: quotasShape.exactOptional() });
 
 const peer = bgpPeerSpec
   .omit({ password: true })
@@ -98,6 +110,7 @@ export const declarationShape = z.strictObject({
     .string("expected the name of the set; start the file with `set: NAME`")
     .regex(/^[a-z0-9][a-z0-9_.-]{0,62}$/, "expected up to 63 lower-case letters, digits, dots and hyphens")
     .describe("Name of the set that owns everything in this file."),
+  tenants: z.array(tenant).exactOptional().describe("Tenants, without their networks and tokens."),
   networks: z.array(network).exactOptional(),
   keys: z.record(text, keyValue).exactOptional().describe("Values of the key/value store, by key."),
   services: z.array(service).exactOptional().describe("Services that run outside the fabric."),

@@ -11,9 +11,9 @@ import {
   type SetRequest,
   type SetSummary,
 } from "../../features/index.ts";
-import { defineNetwork } from "../../ipam/index.ts";
-import type { ListedPolicy } from "../../policy/index.ts";
-import { cleanName, dnsNameWarning } from "../../registry/index.ts";
+import type { NetworkRecord } from "../../ipam/index.ts";
+import { type ListedPolicy, nameInTenant, plainPolicy } from "../../policy/index.ts";
+import { cleanName, dnsNameWarning, tenantTemplate } from "../../registry/index.ts";
 import { connect } from "../connection.ts";
 import { declarationText } from "../declaration/declaration-text.ts";
 import { planText } from "../declaration/plan-text.ts";
@@ -22,6 +22,7 @@ import { invocation } from "../invocation.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 import { table } from "../table.ts";
+import { tenantOfToken } from "../token-tenant.ts";
 import { applyWarnings, policiesPath, warn } from "./policy.ts";
 
 /** An apply may wait for another one, and then writes its members one by one. */
@@ -67,6 +68,11 @@ export async function apply(path: string, options: ApplyOptions): Promise<void> 
     );
   const { found } = await submit("apply", path, options);
   print(options, found, () => planText(found, "done"));
+  for (const { kind, action, name } of found.steps)
+    if (kind === "tenant" && action === "create")
+      warn([
+        `tenant ${name} has no token yet; create one with \`${invocation()} acl token create --templated-policy ${tenantTemplate}:${name}\``,
+      ]);
   failUnconfirmed(found);
 }
 
@@ -139,9 +145,11 @@ async function submit(route: "plan" | "apply", path: string, options: ApplyOptio
   const kept = listed.filter(
     ({ origin, metadata }) => origin || !removed.has(`${metadata.namespace}/${metadata.name}`),
   );
+  const tenant = declaration.policies && (await tenantOfToken(client));
+  const policies = declaration.policies?.map((policy) => plainPolicy(policy, tenant)) ?? [];
   warn(
-    warningsOf(
-      declaration,
+    await warningsOf(
+      { ...declaration, policies },
       existing,
       kept,
       route === "plan" ? "planned" : "done",
@@ -152,14 +160,14 @@ async function submit(route: "plan" | "apply", path: string, options: ApplyOptio
 }
 
 /** Those of `heddle service register`, `heddle network create` and `heddle policy apply`. */
-function warningsOf(
+async function warningsOf(
   { networks = [], policies = [], services = [] }: Declaration,
-  existing: readonly ReturnType<typeof defineNetwork>[],
+  existing: readonly NetworkRecord[],
   listed: readonly ListedPolicy[],
   tense: "planned" | "done",
   isLocal: boolean,
-): readonly string[] {
-  const declared = networks.map((network) => defineNetwork(network, 0));
+): Promise<readonly string[]> {
+  const declared = networks.map((await loadDeclarations()).declaredNetwork);
   const all = [...declared, ...existing.filter(({ name }) => !declared.some((each) => each.name === name))];
   const poolsOf = (of: typeof existing) => of.flatMap(({ pools }) => pools.map(({ cidr }) => cidr));
   const known = new Set(poolsOf(existing));
@@ -192,7 +200,8 @@ function showPlan(
 }
 
 async function importFabric(path: string | undefined, options: PlanOptions): Promise<void> {
-  const { set = "fabric", prefix = "" } = options;
+  const tenant = await tenantOfToken(connect(options));
+  const { set = tenant === undefined ? "fabric" : nameInTenant(tenant, "fabric"), prefix = "" } = options;
   const route = `declaration/${encodeURIComponent(set)}?prefix=${encodeURIComponent(prefix)}`;
   const { declaration, leftOut } = await ask<ImportedSet>(options, "GET", route);
   const text = declarationText(declaration, path ?? (options.json ? ".json" : ""));

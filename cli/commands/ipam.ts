@@ -58,6 +58,8 @@ function attempt<T>(request: Promise<T>): Promise<T | Error> {
 }
 
 function note(subject: string, error: Error, right: string): void {
+  // A tenant has no use for a stronger token, and `heddle network show` lists its containers.
+  if (isFabricError(error) && "tenant" in error.details) return;
   const why = isFabricError(error, "REGISTRY_PERMISSION_DENIED")
     ? `hidden: the token lacks ${right}; set HEDDLE_TOKEN to one that has it`
     : `not shown: ${error.message}`;
@@ -125,6 +127,8 @@ function verdict({ kind, node, network, container, service, services, reason }: 
       return `is in quarantine on ${node}: a container released it a moment ago`;
     case "reserved":
       return "is reserved: an edge of its pool, or in an excluded range";
+    case "shared":
+      return `is in the shared network ${network}`;
     case "free":
       return "is free";
     case "outside":

@@ -8,7 +8,7 @@ import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 import { containerTable, fields, poolTable, sections, someOf } from "./address-tables.ts";
-import { isAdvertised, showLabels } from "./network.ts";
+import { isAdvertised, isOutline, showLabels } from "./network.ts";
 
 const reach = {
   isolated: "its containers reach each other and the outside",
@@ -23,6 +23,14 @@ export async function show(name: string, options: RemoteOptions): Promise<void> 
     throw new FabricError(
       "IPAM_NETWORK_NOT_FOUND",
       `show network ${JSON.stringify(name)}: no such network; see \`heddle network ls\``,
+    );
+  if (isOutline(network))
+    return print(options, network, () =>
+      fields([
+        ["network", name],
+        ["isolation", network.policy],
+        ["pools", network.pools.map(({ cidr }) => cidr).join(" ")],
+      ]),
     );
   const [use, allPolicies, list] = await Promise.all([
     client.poolUse(name),

@@ -108,19 +108,35 @@ export async function list(options: RemoteOptions): Promise<void> {
   print(options, networks, () =>
     table(
       ["NAME", "POOLS", "BLOCKS", "BACKEND", "MTU", "MASQUERADE", "POLICY", "ADVERTISED", "LABELS"],
-      networks.map((network) => [
-        network.name,
-        network.pools.map(({ cidr }) => cidr).join(" "),
-        network.pools.map(({ blockPrefix }) => `/${blockPrefix}`).join(" "),
-        network.backend,
-        network.mtu,
-        network.masquerade ? "yes" : "no",
-        network.separate ? `${network.policy},separate` : network.policy,
-        isAdvertised(network) ? "yes" : "no",
-        showLabels(network.labels),
-      ]),
+      networks.map((network) =>
+        isOutline(network)
+          ? [
+              network.name,
+              network.pools.map(({ cidr }) => cidr).join(" "),
+              ...Array(4).fill(undefined),
+              network.policy,
+              undefined,
+              undefined,
+            ]
+          : [
+              network.name,
+              network.pools.map(({ cidr }) => cidr).join(" "),
+              network.pools.map(({ blockPrefix }) => `/${blockPrefix}`).join(" "),
+              network.backend,
+              network.mtu,
+              network.masquerade ? "yes" : "no",
+              network.separate ? `${network.policy},separate` : network.policy,
+              isAdvertised(network) ? "yes" : "no",
+              showLabels(network.labels),
+            ],
+      ),
     ),
   );
+}
+
+/** A tenant gets only the name, the policy and the pools of a shared network. */
+export function isOutline({ backend }: { readonly backend?: string }): boolean {
+  return backend === undefined;
 }
 
 interface RemoveOptions extends RemoteOptions {

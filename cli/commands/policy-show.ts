@@ -34,7 +34,7 @@ const namedMax = 10;
 export async function show(given: string, options: RemoteOptions): Promise<void> {
   const client = connect(options);
   const policies = await client.json<readonly ListedPolicy[]>("GET", policiesPath);
-  const policy = find(policies, given);
+  const policy = find(policies, given, await qualified(client, given));
   const model = policyOf(policy);
   const { origin, ...written } = policy;
   const query = new URLSearchParams(
@@ -74,8 +74,7 @@ export async function show(given: string, options: RemoteOptions): Promise<void>
 }
 
 /** @throws POLICY_NOT_FOUND */
-function find(policies: readonly ListedPolicy[], given: string): ListedPolicy {
-  const name = qualified(given);
+function find(policies: readonly ListedPolicy[], given: string, name: string): ListedPolicy {
   const policy = policies.find((each) => nameOf(each) === name);
   if (policy) return policy;
   const other = policies.find(

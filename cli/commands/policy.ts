@@ -22,6 +22,7 @@ import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 import { fileOrInput } from "../standard-input.ts";
 import { table } from "../table.ts";
+import { tenantOfToken } from "../token-tenant.ts";
 
 export const policiesPath = "/v1/heddle/policies";
 /** Half of what a request may have, and more than the largest policy. */
@@ -35,9 +36,9 @@ interface ApplyOptions extends RemoteOptions {
 export async function apply(paths: readonly string[], options: ApplyOptions): Promise<void> {
   const files = await Promise.all([...new Set(paths)].map((file) => fileOrInput("the policies from", file)));
   const { readPolicies } = await loadPolicyReader();
-  const { policies: written, skipped } = readPolicies(files, options.network);
-  const policies = options.audit ? written.map(inAuditMode) : written;
   const agent = connect(options);
+  const { policies: written, skipped } = readPolicies(files, options.network ?? (await tenantOfToken(agent)));
+  const policies = options.audit ? written.map(inAuditMode) : written;
   const networks = await agent.networks();
   const listed = await agent.json<readonly ListedPolicy[]>("GET", policiesPath);
   const ofClusters = listed.filter(({ origin }) => origin);
@@ -108,18 +109,17 @@ export async function list(options: RemoteOptions): Promise<void> {
 
 export async function remove(given: string, options: RemoteOptions): Promise<void> {
   const isCluster = given.endsWith(":*");
-  const name = isCluster ? given : qualified(given);
-  await connect(options).send(
-    "DELETE",
-    `${policiesPath}/${name.split("/").map(encodeURIComponent).join("/")}`,
-  );
+  const client = connect(options);
+  const name = isCluster ? given : await qualified(client, given);
+  await client.send("DELETE", `${policiesPath}/${name.split("/").map(encodeURIComponent).join("/")}`);
   print(options, { removed: name }, () =>
     isCluster ? `deleted the policies of cluster ${name.slice(0, -2)}` : `deleted policy ${name}`,
   );
 }
 
-export function qualified(name: string): string {
-  return name.includes("/") ? name : `${defaultPolicyNetwork}/${name}`;
+/** A tenant's main network has the tenant's name. */
+export async function qualified(client: ApiClient, name: string): Promise<string> {
+  return name.includes("/") ? name : `${(await tenantOfToken(client)) ?? defaultPolicyNetwork}/${name}`;
 }
 
 export function warn(warnings: readonly string[]): void {

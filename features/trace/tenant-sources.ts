@@ -22,16 +22,20 @@ export function tenantSources(sources: NodeSources, networks: TenantNetworks): N
   );
   const shown = (found: Explanation): Explanation => {
     const { lookups, choices, reply } = found;
-    const instances = choices.flatMap((choice) => choice.instances);
-    const isAbsent =
-      lookups.some(({ source }) => isForeign(source.slice(source.lastIndexOf("/") + 1))) ||
-      reply.answers.some((record) => isHidden(record.split(/\s+/).at(-1) ?? "")) ||
-      instances.some(({ address }) => isHidden(address));
+    const isAbsent = lookups.some(({ source }) => isForeign(source.slice(source.lastIndexOf("/") + 1)));
+    const isShown = (address = "") => !isAbsent && !isHidden(address);
     return {
       ...found,
       hidden: [],
-      choices: isAbsent ? [] : choices,
-      reply: { ...reply, meaning: "the name has no address", answers: isAbsent ? [] : reply.answers },
+      choices: choices.map((each) => ({
+        ...each,
+        instances: each.instances.filter(({ address }) => isShown(address)),
+      })),
+      reply: {
+        ...reply,
+        meaning: "the name has no address",
+        answers: reply.answers.filter((record) => isShown(record.split(/\s+/).at(-1))),
+      },
     };
   };
   return {

@@ -8,7 +8,7 @@ import { FlowLog } from "../../features/flow-log/agent/flow-log.ts";
 import { FlowCollector } from "../../features/flow-log/collector/flow-collector.ts";
 import type { Connection, NftCounts, TrackedConnection } from "../../kernel/index.ts";
 import { fixedRefusals, type PublishedPort } from "../../overlay/index.ts";
-import type { NetworkPolicy } from "../../policy/index.ts";
+import { type NetworkPolicy, tenantLabel } from "../../policy/index.ts";
 import type { ServiceRecord } from "../../registry/index.ts";
 import { ManualClock } from "./manual-clock.ts";
 
@@ -27,7 +27,21 @@ const view = {
   nodes: new Map(
     [1, 2].map((n) => [`h${n}`, { name: `h${n}`, address: `192.0.2.${n}`, fabric: { underlay: [] } }]),
   ),
-  prefixes: new Map([1, 2].map((n) => [`h${n}`, [{ network: "shop", cidr: parseCidr(`10.1.${n}.0/24`) }]])),
+  networks: new Map(
+    ["shop", "bank"].map((name, at) => [
+      name,
+      { name, labels: { [tenantLabel]: name }, pools: [{ cidr: `10.${at + 1}.0.0/16` }] },
+    ]),
+  ),
+  prefixes: new Map(
+    [1, 2].map((n) => [
+      `h${n}`,
+      [
+        { network: "shop", cidr: parseCidr(`10.1.${n}.0/24`) },
+        { network: "bank", cidr: parseCidr(`10.2.${n}.0/24`) },
+      ],
+    ]),
+  ),
 } as unknown as FabricView;
 
 export function tcp(
@@ -117,6 +131,7 @@ export function fabric(others: Readonly<Record<string, (json: string) => Promise
   const collector = new FlowCollector({
     clock,
     nodes: () => ["h1", "h2", ...Object.keys(others)],
+    networks: async () => view.networks.values(),
     ask: (node, json) => others[node]?.(json) ?? answerByKind([node === "h1" ? h1 : h2], json),
   });
   const ask = (request: Partial<FlowsRequest> = {}) =>

@@ -38,7 +38,7 @@ export interface FlowCollectorOptions {
   readonly clock: Clock;
   /** Names of the nodes that run an agent. */
   readonly nodes: () => readonly string[];
-  readonly networks?: () => Promise<Iterable<PooledNetwork>>;
+  readonly networks: () => Promise<Iterable<PooledNetwork>>;
   readonly ask: (node: string, json: string) => Promise<string>;
 }
 
@@ -68,7 +68,7 @@ export class FlowCollector {
       );
     try {
       if (tenant === undefined) return await this.#collect(request);
-      const networks = new TenantNetworks(tenant, (await this.#options.networks?.()) ?? []);
+      const networks = new TenantNetworks(tenant, await this.#options.networks());
       return reportOfTenant(await this.#collect(request, networks), networks);
     } finally {
       this.#requests.leave(tenant ?? "");

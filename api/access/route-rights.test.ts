@@ -95,7 +95,7 @@ function samples({ name, session, query, accessor, policy }: Entries): Record<st
     "/v1/heddle/watch/checks/*": node,
     "/v1/heddle/watch/nodes/*": node,
     "/v1/kv": { query: "?recurse" },
-    "/v1/query": { body: { Name: "new", Service: { Service: name } } },
+    "/v1/query": { body: { Name: `${name}-new`, Service: { Service: name } } },
     "/v1/query/*": { rest: query, body: { Name: name, Service: { Service: name } } },
     "/v1/session/destroy/*": { rest: session },
     "/v1/session/info/*": { rest: session },
@@ -128,6 +128,15 @@ async function sendWithAllRights(api: GuardedApi, method: string, path: string) 
   const required = [...all].filter((right) => !isImplied(right)).toSorted();
   const optional = [...new Set(rightsOf(consulted))].filter((right) => !all.has(right)).toSorted();
   return { ...answer, required, optional };
+}
+
+/** Runs last, because a tenant changes what the anonymous token sees. Tests of the features check the content. */
+async function resultOfTenant(api: GuardedApi, method: string, path: string): Promise<string> {
+  const { secret, entries } = await api.addTenant("lab");
+  const isKey = /\/(?:kv|history|history-rules)\/\*$|\/restore$/.test(path);
+  const name = isKey ? "lab/web" : path === "/v1/heddle/tenants/*" ? "lab" : entries.name;
+  const { status, isRefused } = await send(api, secret, method, path, { ...entries, name });
+  return isRefused ? "no" : status < 300 ? "yes" : String(status);
 }
 
 /** Returns the cells of a route's row. A list counts as filtered if it lacks a name that a token with all rights gets. */
@@ -163,6 +172,7 @@ async function observe(method: string, path: string) {
   const foreign = await send(api, secret, method, path, api.entries.vault);
   expect(foreign.names, "the narrow token reads entries of others").not.toContain("vault");
   expect(api.registry.index, "the narrow token changes entries of others").toBe(index);
+  results.push(await resultOfTenant(api, method, path));
   return { required: full.required, optional: full.optional, results };
 }
 

@@ -2,8 +2,10 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { CniRuntime } from "../lab/cni-runtime.ts";
 import { waitFor } from "../lab/command.ts";
 import { Lab } from "../lab/lab.ts";
+import { ipv4Of } from "../lab/test-cluster.ts";
 import { routeRights } from "../reference/route-rights.ts";
 import { joined } from "./conditions.ts";
 
@@ -134,4 +136,41 @@ test("a command says that the server's socket ignores a narrow token, and its ad
   expect(advised.stdout, advised.stderr).toContain("web");
   expect(advised.stdout + advised.stderr).not.toMatch(/payroll|ignored/);
   expect(list(root).stderr).toBe("");
+});
+
+test("a tenant traces from its own containers, and another tenant's are outside of the fabric", async () => {
+  const add = (name: string, cidr: string): string => {
+    const added = http(root, "POST", "/v1/heddle/tenants", { name, network: { pools: [{ cidr }] } });
+    const folders = ["--bin-dir", host.binDir, "--conf-dir", join(host.confDir, name)];
+    host.run(host.heddle("cni", "install", "--network", name, ...folders));
+    return JSON.parse(added).token.secret;
+  };
+  const attach = async (network: string, name: string) => {
+    const cni = new CniRuntime({
+      binDirs: [host.binDir],
+      conf: join(host.confDir, network),
+      enter: host.enter,
+    });
+    return ipv4Of(await cni.add(host.addContainer(name).attachment));
+  };
+  const physics = add("physics", "10.60.0.0/16");
+  add("genomics", "10.61.0.0/16");
+  const web = await attach("physics", "web");
+  const db = await attach("physics", "db");
+  const vault = await attach("genomics", "vault");
+  http(root, "PUT", "/v1/agent/service/register", { Name: "genomics-db", Address: vault, Port: 80 });
+  http(physics, "GET", "/v1/heddle/wait");
+  const trace = (from: string, to: string) => http(physics, "POST", "/v1/heddle/trace", { from, to });
+  expect(JSON.parse(trace(web, db)).hops).toContainEqual(
+    expect.objectContaining({ hop: "probe", state: "passed" }),
+  );
+  for (const [foreign, absent] of [
+    [vault, "10.62.0.9"],
+    ["genomics-db.service.consul", "optics-db.service.consul"],
+  ] as const) {
+    expect(trace(web, foreign).replaceAll(foreign, absent)).toBe(trace(web, absent));
+    expect(trace(foreign, web).replaceAll(foreign, absent)).toBe(trace(absent, web));
+  }
+  expect(trace("h1", web)).toContain("DAEMON_TRACE_END");
+  expect(JSON.parse(http(physics, "GET", "/v1/heddle/containers")).containers).toHaveLength(2);
 });

@@ -37,6 +37,7 @@ const sections: readonly Section[] = [
       "snapshotBytesMax",
       "snapshotLimits",
       "restoreLimits",
+      "tenantTurnLimits",
       "needsMax",
       "filterCharsMax",
       "filterDepthMax",

@@ -37,14 +37,17 @@ export function page(): string {
     "Routes",
     "`api/heddle/`, the `routes.ts` of features and the tested table `test/reference/route-rights.ts`",
     [
-      "With [ACLs](../guides/acl.md), a request without a **required** right gets status 403. Without a right under **filtered by**, the response leaves out the entries or fields that need it. `key:write` means a rule `key` or `key_prefix` with the policy `write` for the key of the request; `write` includes `read`. The rules `agent` and `session` name the node. A `*` stands for the rest of the path.",
+      "With [ACLs](../guides/acl.md), a request without a **required** right gets status 403. Without a right under **filtered by**, the response leaves out the entries or fields that need it. `key:write` means a rule `key` or `key_prefix` with the policy `write` for the key of the request; `write` includes `read`. The rules `agent` and `session` name the node. A `*` stands for the rest of the path. The column **tenant** says whether a tenant's token may use the route, for the tenant's own entries.",
       "## Heddle's API",
       "`/v1/heddle/openapi.json` describes the parameters and the responses.",
-      table(["route", "purpose", "required", "filtered by"], served.filter(isOwn).flatMap(operationRows)),
+      table(
+        ["route", "purpose", "required", "filtered by", "tenant"],
+        served.filter(isOwn).flatMap(operationRows),
+      ),
       "## Consul's API",
       "[compatibility.md](compatibility.md) lists the differences from Consul. `/v1/config`, `/v1/enumerate`, `/v1/hosts/*`, `/v1/services/*` and `/v1/version` are the routes of Mesos-DNS, which need `--naming mesos`.",
       table(
-        ["paths", "methods", "required", "filtered by", "notes"],
+        ["paths", "methods", "required", "filtered by", "tenant", "notes"],
         consulRows(served.filter((route) => !isOwn(route))),
       ),
       "## Unsupported routes of Consul",
@@ -74,8 +77,12 @@ function operationRows(route: RouteRights): string[][] {
   });
 }
 
-function rightsCells({ required, optional }: RouteRights): string[] {
-  return [required.map(code).join(", ") || "none", optional.map(code).join(", ")];
+function rightsCells({ required, optional, results }: RouteRights): string[] {
+  return [
+    required.map(code).join(", ") || "none",
+    optional.map(code).join(", "),
+    results[3] === "no" ? "no" : "yes",
+  ];
 }
 
 function noteOf({ path }: RouteRights): string {

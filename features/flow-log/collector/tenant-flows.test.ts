@@ -1,0 +1,49 @@
+import { expect, test } from "vitest";
+import { db, fabric, forgedMark, guest, tcp, web } from "../../../test/fakes/flow-logs.ts";
+import { flowLogLimits } from "./limits.ts";
+
+const tenant = "shop";
+/** In the network of the tenant `bank`, on h2. */
+const foreign = "10.2.2.2";
+
+function tenants() {
+  const opened = fabric();
+  opened.h2.holders.set(foreign, { name: "vault-1", sinceMs: 0 });
+  return opened;
+}
+
+test("a tenant sees its own flows, and another tenant's end as a bare address", async () => {
+  const { h1, h2, flows } = tenants();
+  h1.tracked.push(tcp(web, db));
+  h2.tracked.push(tcp(foreign, "198.51.100.1"));
+  h2.refuse(tcp(foreign, db, 81));
+  const seen = await flows({ tenant });
+  expect(seen.toSorted((a, b) => (a.port ?? 0) - (b.port ?? 0))).toMatchObject([
+    { from: { container: "shop/web-1" }, to: { container: "db-1" } },
+    { node: "h1", to: { container: "db-1" } },
+  ]);
+  expect(seen.find(({ port }) => port === 81)?.from).toEqual({ kind: "outside", address: foreign });
+  expect(JSON.stringify(await flows())).toContain("vault-1");
+});
+
+test("another tenant learns nothing from filters, counts and labels", async () => {
+  const { h1, ask } = tenants();
+  h1.tracked.push(tcp(web, db), tcp(guest, db));
+  h1.refuse(tcp(guest, db, 81));
+  h1.refuse(tcp(foreign, db), forgedMark);
+  const labels = { keys: [], mayRead: () => true };
+  for (const filter of [{}, { to: "db-1" }, { network: "shop" }, { policy: "shop/db" }])
+    expect(await ask({ tenant: "bank", filter, limit: 1, labels })).toMatchObject({
+      flows: [],
+      omitted: 0,
+      refusals: [],
+      containers: [],
+    });
+});
+
+test("a tenant with all followers of a node leaves a place to another one", async () => {
+  const { ask } = tenants();
+  for (let n = 0; n < flowLogLimits.followersMax; n++) await ask({ tenant: "bank", follow: "start" });
+  expect((await ask({ tenant: "bank", follow: "start" })).unobserved).toHaveLength(2);
+  expect((await ask({ tenant, follow: "start" })).unobserved).toEqual([]);
+});

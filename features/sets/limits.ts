@@ -1,6 +1,6 @@
 /** Limits of sets. */
 export const setLimits = {
-  /** Sets. */
+  /** Sets, without those of tenants, which have a quota. */
   setsMax: 64,
   /** One set as it is stored: its entries and files as JSON, and per entry about 60 bytes and its name again. */
   setBytesMax: 512 * 1024,

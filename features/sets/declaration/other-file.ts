@@ -26,7 +26,7 @@ export function whyOtherFile(
   const before = networksOf(stored);
   const after = networksOf(declared);
   if (before.size > 0 && after.size > 0)
-    return before.isDisjointFrom(after) ? "this file has none of its networks" : undefined;
+    return [...before].some((each) => after.has(each)) ? undefined : "this file has none of its networks";
   const idOf = ({ section, name }: SetMember) => `${section}/${name}`;
   const ids = new Set(declared.map(idOf));
   if (stored.some((member) => ids.has(idOf(member)))) return undefined;

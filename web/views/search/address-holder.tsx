@@ -17,6 +17,7 @@ const kinds: Readonly<Record<AddressHolder["kind"], string>> = {
   reserved: "nobody; it is never assigned",
   free: "nobody; it is free",
   outside: "nobody in this fabric",
+  shared: "unknown; it is in a shared network",
   unobserved: "unknown; its node could not be asked",
 };
 

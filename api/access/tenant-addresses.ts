@@ -41,6 +41,20 @@ export function chosenNetworks(networks: Networks, only: string | undefined): re
   return networks.own.map(({ name }) => name).filter((name) => only === undefined || name === only);
 }
 
+export async function addressesFor(
+  rights: Rights,
+  backend: AddressBackend,
+  fabric: FabricBackend | undefined,
+): Promise<AddressBackend> {
+  const networks = await networksOfTenant(rights, fabric);
+  if (!networks) return backend;
+  return {
+    holderOf: (address) => holderForTenant(backend, networks, rights, address),
+    containers: (filter) => containersOfTenant(backend, networks, filter),
+    node: () => Promise.reject(rights.denied("operator", "", "read")),
+  };
+}
+
 export async function holderForTenant(
   backend: AddressBackend,
   networks: Networks,
@@ -59,7 +73,7 @@ export async function holderForTenant(
   return isPublic ? { address, kind: "outside" } : { address, kind: "free", pool };
 }
 
-export async function containersOfTenant(
+async function containersOfTenant(
   backend: AddressBackend,
   networks: Networks,
   filter: ContainerFilter,

@@ -4,13 +4,17 @@
  */
 import * as z from "zod";
 import { type Ip, parseIp } from "../../base/addr/index.ts";
-import { isInternal, registrarMeta, type ServiceEntry, worstStatus } from "../../registry/index.ts";
+import {
+  isInternal,
+  type Rights,
+  registrarMeta,
+  type ServiceEntry,
+  worstStatus,
+} from "../../registry/index.ts";
 import type { ContentReads } from "../access/guarded-reads.ts";
 import { filteredHeader } from "../access/hidden-services.ts";
-import { containersOfTenant, holderForTenant, networksOfTenant } from "../access/tenant-addresses.ts";
 import { marked, type ReadContext } from "../blocking/blocking.ts";
 import { json } from "../http/route.ts";
-import type { FabricBackend } from "./fabric-backend.ts";
 import { containerShape } from "./lease-shapes.ts";
 import { type Operation, operation } from "./operation.ts";
 import { checkOf, checkShape, type FabricNode, models, nodeShape } from "./shapes.ts";
@@ -113,10 +117,10 @@ export interface AddressBackend {
   node(name: string): Promise<FabricNode & Pick<NodeDetails, "certificateExpiresAtMs" | "blocks">>;
 }
 
+/** `backendOf` returns the addresses as a token sees them. */
 export function addressOperations(
   context: ReadContext,
-  backend: AddressBackend,
-  fabric: FabricBackend | undefined,
+  backendOf: (rights: Rights) => Promise<AddressBackend>,
 ): readonly Operation[] {
   return [
     operation({
@@ -129,11 +133,7 @@ export function addressOperations(
       answers: { 200: { description: "Its holder.", schema: holder } },
       handle: async (call) => {
         const ip = parseIp(call.rest);
-        const rights = call.rights();
-        const ofTenant = await networksOfTenant(rights, fabric);
-        const found = await (ofTenant
-          ? holderForTenant(backend, ofTenant, rights, ip)
-          : backend.holderOf(ip));
+        const found = await (await backendOf(call.rights())).holderOf(ip);
         const reads = context.reads(call);
         const services = servicesAt(reads, ip, found).map((service) => instanceOf(reads, service));
         const { service, ...unnamed } = found;
@@ -141,7 +141,7 @@ export function addressOperations(
         const isHidden =
           service !== undefined &&
           !service.startsWith("kubernetes/") &&
-          !rights.allows("service", service, "read");
+          !call.rights().allows("service", service, "read");
         if (isHidden) return json(call, { ...unnamed, services }, filteredHeader);
         return marked(json(call, { ...found, services }), reads);
       },
@@ -166,10 +166,7 @@ export function addressOperations(
       }),
       answers: { 200: { description: "The containers.", schema: containerList } },
       handle: async (call, { query }) => {
-        const ofTenant = await networksOfTenant(call.rights(), fabric);
-        const { containers, unobserved } = await (ofTenant
-          ? containersOfTenant(backend, ofTenant, query)
-          : backend.containers(query));
+        const { containers, unobserved } = await (await backendOf(call.rights())).containers(query);
         const reads = context.reads(call);
         const listed = [...Map.groupBy(containers, ({ node }) => node)].flatMap(([node, ofNode]) => {
           const find = servicesByContainer(reads, node);
@@ -190,7 +187,7 @@ export function addressOperations(
       argument: { description: "Name or ID of the node." },
       answers: { 200: { description: "The node.", schema: nodeDetails } },
       handle: async (call) => {
-        const node = await backend.node(call.rest);
+        const node = await (await backendOf(call.rights())).node(call.rest);
         const reads = context.reads(call);
         const services = ownServices(reads, node.name).map((service) => instanceOf(reads, service));
         const checks = reads.checksOfNode(node.name).map(checkOf);

@@ -5,6 +5,7 @@
  */
 import type { Clock } from "../../base/clock/index.ts";
 import type { RouteBackends } from "../access/route-backends.ts";
+import { addressesFor } from "../access/tenant-addresses.ts";
 import type { SelfInfo } from "../agent/agent-backend.ts";
 import type { ReadContext } from "../blocking/blocking.ts";
 import { SharedAnswers } from "../blocking/shared-answers.ts";
@@ -59,7 +60,7 @@ export const onServer: readonly ((parts: OperationParts) => readonly Operation[]
   ({ context }) => [discoverOperation(context), checksOperation(context)],
   ({ backends: { fabric } }) => (fabric ? fabricOperations(fabric) : []),
   ({ context, backends: { addresses, fabric } }) =>
-    addresses ? addressOperations(context, addresses, fabric) : [],
+    addresses ? addressOperations(context, (rights) => addressesFor(rights, addresses, fabric)) : [],
   ({ backends: { recovery } }) => (recovery ? recoveryOperations(recovery) : []),
   ({ backends: { cluster, trust } }) => (cluster ? serverOperations(cluster, trust !== undefined) : []),
   ({ backends: { barrier } }) => (barrier ? [waitOperation(barrier)] : []),

@@ -14,7 +14,7 @@ import { bgpPart } from "../bgp/server/part.ts";
 import { peersPart } from "../peers/server/part.ts";
 import { policyPart } from "../policy/server/part.ts";
 import { tenantsPart } from "../tenants/server/part.ts";
-import type { SetMember } from "./declaration/planner.ts";
+import type { SetMember } from "./declaration/member.ts";
 import { setLimits } from "./limits.ts";
 import type { openSets } from "./open-sets.ts";
 import { accessorOf, currentReport, readSets } from "./records.ts";

@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { KubernetesPolicy, Labels } from "../../policy/index.ts";
 import type { StoredPolicies } from "../policy/server/stored-policies.ts";
-import type { SetChange } from "./declaration/planner.ts";
+import type { SetChange } from "./declaration/member.ts";
 
 type Network = { readonly labels?: Labels };
 

@@ -7,7 +7,7 @@
 
 import { declaredSetsPrefix, setsPrefix } from "../../registry/index.ts";
 import { putRecord, type Store, type Write } from "../../store/index.ts";
-import type { SetMember } from "./declaration/planner.ts";
+import type { SetMember } from "./declaration/member.ts";
 import type { SetSummary } from "./shapes.ts";
 
 export const reportsPrefix = `${setsPrefix}reports/`;

@@ -15,7 +15,7 @@ import { FabricError, isFabricError, messageOf } from "../../base/errors/index.t
 import { count, someOf } from "../../base/text/index.ts";
 import { isGathering } from "../../ipam/index.ts";
 import { allRights, type Rights } from "../../registry/index.ts";
-import type { SetChange } from "./declaration/planner.ts";
+import type { SetChange } from "./declaration/member.ts";
 import type { TenantScope } from "./declaration/tenant-scope.ts";
 import { setLimits } from "./limits.ts";
 import type { Turn } from "./lock.ts";

@@ -18,8 +18,9 @@ import { allRights, type RegistryReads, type Rights } from "../../registry/index
 import type { Store } from "../../store/index.ts";
 import { gatewayReason } from "../peers/server/tenant-peers.ts";
 import type { StoredPolicies } from "../policy/server/stored-policies.ts";
+import type { SetChange, SetMember } from "./declaration/member.ts";
 import { whyOtherFile } from "./declaration/other-file.ts";
-import type { Planner, SetChange, SetMember } from "./declaration/planner.ts";
+import type { Planner } from "./declaration/planner.ts";
 import { isSetOfTenant, isTenantSection, setOfOperator } from "./declaration/tenant-scope.ts";
 import { setLimits } from "./limits.ts";
 import type { SetLock } from "./lock.ts";

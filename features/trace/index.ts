@@ -15,7 +15,7 @@ import { kubernetesPart } from "../kubernetes/agent/part.ts";
 import { peersPart } from "../peers/agent/part.ts";
 import { policyPart } from "../policy/agent/part.ts";
 import { serviceAddressesPart } from "../service-addresses/part.ts";
-import type { NodeSources } from "./open-tracer.ts";
+import type { NodeSources } from "./node-sources.ts";
 import type { Tracer } from "./tracer.ts";
 
 export const tracePart = agentPart({

@@ -2,21 +2,16 @@
 import { readMessage } from "../../daemon/agent/index.ts";
 import { echo, tryConnect } from "../../kernel/index.ts";
 import { TenantNetworks } from "../../policy/index.ts";
-import type { NodeCluster } from "../kubernetes/agent/part.ts";
 import { TracePace } from "./admission.ts";
-import { byLabels, type LabelPolicies, withinSegments } from "./by-labels.ts";
+import { byLabels, withinSegments } from "./by-labels.ts";
 import { readClusterService } from "./cluster-address.ts";
 import { toHostBridge } from "./host-bridge.ts";
+import type { NodeSources } from "./node-sources.ts";
 import { byNetworks } from "./policy.ts";
 import { nodeQuestion } from "./questions.ts";
 import { tenantSources } from "./tenant-sources.ts";
 import { senderName, type TenantTrace, traceOfTenant, withoutText } from "./tenant-tracer.ts";
-import { Tracer, type TracerOptions } from "./tracer.ts";
-
-export interface NodeSources extends Omit<TracerOptions, "judges" | "probes" | "clusterService"> {
-  readonly policyFacts: () => LabelPolicies;
-  readonly cluster: NodeCluster | undefined;
-}
+import { Tracer } from "./tracer.ts";
 
 export function openTracer(given: NodeSources): Pick<Tracer, "trace" | "answer"> {
   const whole = { ...given, pace: new TracePace(given.clock) };

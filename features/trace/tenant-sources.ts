@@ -5,7 +5,7 @@
 import { isIp, parseIp } from "../../base/addr/index.ts";
 import type { Explanation } from "../../dns/index.ts";
 import { type TenantNetworks, tenantOfName } from "../../policy/index.ts";
-import type { NodeSources } from "./open-tracer.ts";
+import type { NodeSources } from "./node-sources.ts";
 
 export function tenantSources(sources: NodeSources, networks: TenantNetworks): NodeSources {
   const { endpoints, services, policyFacts } = sources;

@@ -5,6 +5,7 @@
 import type { Trace, TraceHop, TraceRequest } from "../../api/index.ts";
 import { isIp, parseIp } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { shellWord } from "../../base/text/index.ts";
 import type { TenantNetworks } from "../../policy/index.ts";
 import { type ContainerSources, findContainer } from "./find-container.ts";
 import { agentHop, probeHop } from "./hop.ts";
@@ -45,7 +46,7 @@ export async function traceOfTenant(
   if (!isOwn)
     throw new FabricError(
       "DAEMON_TRACE_END",
-      `trace from ${JSON.stringify(request.from)}: tenant ${networks.tenant} has no such container; \`heddle network show ${networks.tenant}\` lists them`,
+      `trace from ${JSON.stringify(request.from)}: tenant ${networks.tenant} has no such container; \`heddle network show ${shellWord(networks.tenant)}\` lists them`,
     );
   const from = await senderName(request.from, sources);
   const found = await tracer.trace({ ...request, from }, { mayProbeHosts: false });

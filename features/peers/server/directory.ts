@@ -14,14 +14,7 @@ import { KeyedQueue } from "../../../base/queue/index.ts";
 import { someOf } from "../../../base/text/index.ts";
 import { type LabelChanges, type NetworkRecord, pinOf } from "../../../ipam/index.ts";
 import { hasSegment } from "../../../overlay/index.ts";
-import { TenantNetworks } from "../../../policy/index.ts";
-import {
-  containerServiceName,
-  knownTenant,
-  type NodeRecord,
-  type RegistryReads,
-  type Rights,
-} from "../../../registry/index.ts";
+import { containerServiceName, type NodeRecord, type RegistryReads } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 import { peerLimits } from "../limits.ts";
 import { changeAnswer, digestOf, type GatewayState, reserveAnswer, stateAnswer } from "../messages.ts";
@@ -37,12 +30,11 @@ import {
 import { currentRoute, defaultRoutes, type FabricRanges, fabricRanges } from "../peer-file.ts";
 import { fileOf, type ShownPeer, showPeer } from "../shown-peer.ts";
 import { batchPeersMax, firstOf, PeerRecords, peerNotFound, type StoredPeer } from "./peer-records.ts";
-import type { PeerChanges } from "./tenant-peers.ts";
 
 export interface DirectoryOptions {
   readonly store: Store;
   readonly clock: Clock;
-  readonly registry: Pick<RegistryReads, "node" | "nodes" | "hasInstance" | "acl"> &
+  readonly registry: Pick<RegistryReads, "node" | "nodes" | "hasInstance"> &
     Parameters<typeof fabricRanges>[1];
   readonly networks: () => Promise<readonly NetworkRecord[]>;
   /** Returns the answer of each agent, or the reason why there is none. */
@@ -82,14 +74,6 @@ export class PeerDirectory {
   constructor(options: DirectoryOptions) {
     this.#options = options;
     this.#records = new PeerRecords(options.store);
-  }
-
-  /** Returns the peers that a token manages. @throws TENANT_NOT_FOUND */
-  async of({ tenant }: Rights): Promise<PeerChanges> {
-    if (tenant === undefined) return this;
-    const { tenantPeers } = await import("./tenant-peers.ts");
-    const networks = new TenantNetworks(tenant, await this.#options.networks());
-    return tenantPeers(this, networks, knownTenant("use peers", tenant, this.#options.registry.acl.tenants));
   }
 
   async specs(): Promise<readonly PeerSpec[]> {

@@ -8,7 +8,8 @@ import {
   serverPart,
   storePart,
 } from "../../../daemon/server/index.ts";
-import { wireguardPeerKeys } from "../../../registry/index.ts";
+import { TenantNetworks } from "../../../policy/index.ts";
+import { knownTenant, type Rights, wireguardPeerKeys } from "../../../registry/index.ts";
 import { PrefixMirror } from "../../../store/index.ts";
 import type { PeerDirectory } from "./directory.ts";
 
@@ -39,9 +40,15 @@ export const peersPart = serverPart({
             assertOffered: (action) => assertFabricOffers(registry, action, { hasPeers: true }),
           }),
       ));
+    const peersOf = async ({ tenant }: Rights) => {
+      if (tenant === undefined) return peers();
+      const { tenantPeers } = await import("./tenant-peers.ts");
+      const networks = new TenantNetworks(tenant, await fabric.networks());
+      return tenantPeers(await peers(), networks, knownTenant("use peers", tenant, registry.acl.tenants));
+    };
     return {
       value: peers,
-      operations: async () => (await import("./routes.ts")).peerOperations(peers),
+      operations: async () => (await import("./routes.ts")).peerOperations(peersOf),
       status() {
         const down = [...gateways.records.keys()]
           .map(decodeURIComponent)

@@ -2,7 +2,7 @@
 import * as z from "zod";
 import { json, models, type Operation, operation } from "../../../api/index.ts";
 import type { Rights } from "../../../registry/index.ts";
-import type { PeerDirectory } from "./directory.ts";
+import type { PeerChanges } from "./tenant-peers.ts";
 
 const text = z.string();
 const expires = text.describe("The time at which its traffic ends, as 2030-01-31 or 2030-01-31T18:00:00Z.");
@@ -61,9 +61,8 @@ const peer = wireguardPeerSpec
 const path = "/v1/heddle/peers";
 const argument = { description: "Name of the peer." };
 
-/** `directory` loads its code at the first request about peers. */
-export function peerOperations(directory: () => Promise<PeerDirectory>): readonly Operation[] {
-  const peersOf = async (call: { rights(): Rights }) => (await directory()).of(call.rights());
+/** `peersOf` returns the peers that a token manages, and loads its code at the first request about peers. */
+export function peerOperations(peersOf: (rights: Rights) => Promise<PeerChanges>): readonly Operation[] {
   return [
     operation({
       id: "listPeers",
@@ -72,7 +71,7 @@ export function peerOperations(directory: () => Promise<PeerDirectory>): readonl
       path,
       summary: "All WireGuard peers, with their state at their gateways.",
       answers: { 200: { description: "Peers by name.", schema: z.array(peer) } },
-      handle: async (call) => json(call, await (await peersOf(call)).list()),
+      handle: async (call) => json(call, await (await peersOf(call.rights())).list()),
     }),
     operation({
       id: "addPeer",
@@ -83,7 +82,7 @@ export function peerOperations(directory: () => Promise<PeerDirectory>): readonl
         "Adds a WireGuard peer. Without `via`, the server chooses the gateway if there is an obvious one.",
       body: wireguardPeerSpec.extend({ via: wireguardPeerSpec.shape.via.exactOptional(), routes }),
       answers: { 201: { description: "The peer.", schema: peer } },
-      handle: async (call, { body }) => json(call, await (await peersOf(call)).add(body), {}, 201),
+      handle: async (call, { body }) => json(call, await (await peersOf(call.rights())).add(body), {}, 201),
     }),
     operation({
       id: "updatePeer",
@@ -103,7 +102,8 @@ export function peerOperations(directory: () => Promise<PeerDirectory>): readonl
         routes,
       }),
       answers: { 200: { description: "The peer.", schema: peer } },
-      handle: async (call, { body }) => json(call, await (await peersOf(call)).update(call.rest, body)),
+      handle: async (call, { body }) =>
+        json(call, await (await peersOf(call.rights())).update(call.rest, body)),
     }),
     operation({
       id: "removePeer",
@@ -118,7 +118,7 @@ export function peerOperations(directory: () => Promise<PeerDirectory>): readonl
           schema: z.strictObject({ name: z.string(), via: z.string(), unconfirmed }),
         },
       },
-      handle: async (call) => json(call, await (await peersOf(call)).remove(call.rest)),
+      handle: async (call) => json(call, await (await peersOf(call.rights())).remove(call.rest)),
     }),
   ];
 }

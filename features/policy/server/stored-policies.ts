@@ -18,6 +18,7 @@ import {
   type Rights,
 } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
+import type { PolicyRequests } from "./tenant-policies.ts";
 
 interface StoredPoliciesOptions {
   readonly store: Store;
@@ -29,8 +30,6 @@ interface StoredPoliciesOptions {
 }
 
 export type StoredPolicies = ReturnType<typeof storedPolicies>;
-
-export type PolicyRequests = Omit<ReturnType<typeof allPolicies>, "changePolicies">;
 
 export function storedPolicies(options: StoredPoliciesOptions) {
   const all = allPolicies(options);

@@ -7,7 +7,14 @@ import {
   type TenantNetworks,
 } from "../../../policy/index.ts";
 import { assertQuota, type TenantRecord } from "../../../registry/index.ts";
-import type { PolicyRequests } from "./stored-policies.ts";
+
+/** What the routes do with policies. stored-policies.ts describes each method. */
+export interface PolicyRequests {
+  policies(): Promise<readonly KubernetesPolicy[]>;
+  applyPolicies(put: readonly KubernetesPolicy[]): Promise<void>;
+  removePolicy(network: string, name: string): Promise<void>;
+  removeClusterPolicies(cluster: string): Promise<void>;
+}
 
 export function tenantPolicies(
   stored: PolicyRequests,

@@ -4,7 +4,7 @@ import { FabricError } from "../../../base/errors/index.ts";
 import { defineNetwork, type NetworkRecord } from "../../../ipam/index.ts";
 import { tenantLabel } from "../../../policy/index.ts";
 import type { DeclarationHost } from "./kind.ts";
-import type { SetMember } from "./planner.ts";
+import type { SetMember } from "./member.ts";
 import type { Entry } from "./schema.ts";
 
 type Pooled = { readonly name: string; pools: NetworkRecord["pools"] };

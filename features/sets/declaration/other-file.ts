@@ -5,7 +5,7 @@
  * may share them (docs/internals/decisions/api.md#sets).
  */
 import { defaultPolicyNetwork } from "../../../policy/index.ts";
-import type { SetMember } from "./planner.ts";
+import type { SetMember } from "./member.ts";
 
 /** The fields of all kinds that show what a member is for. */
 interface Spec {

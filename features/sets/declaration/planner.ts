@@ -17,7 +17,8 @@ import { plainPolicy } from "../../../policy/index.ts";
 import type { Rights } from "../../../registry/index.ts";
 import { setLimits } from "../limits.ts";
 import type { ImportedSet, PlanStep, SetPlan, SetRequest } from "../shapes.ts";
-import type { DeclarationHost, Kind, Source } from "./kind.ts";
+import type { DeclarationHost, Kind } from "./kind.ts";
+import type { SetChange, SetMember } from "./member.ts";
 import { bgpPeerKind, exportKind, networkKind, peerKind, policyKind } from "./network-kinds.ts";
 import { fillPools } from "./network-pools.ts";
 import { keyKind, queryKind, serviceKind } from "./registry-kinds.ts";
@@ -25,23 +26,6 @@ import { declarationShape, type Section } from "./schema.ts";
 import { assertEntryCounts, assertSetSize, kibibytes, type SizedMember } from "./set-size.ts";
 import { tenantKind } from "./tenant-kind.ts";
 import { assertDeclarationOfTenant, isSetOfTenant, TenantScope } from "./tenant-scope.ts";
-
-/** Stored in the record of its set. */
-export interface SetMember {
-  readonly section: Section;
-  readonly name: string;
-  readonly spec: object;
-  readonly source?: Source;
-}
-
-export interface SetChange {
-  readonly member: SetMember;
-  readonly kind: Kind;
-  /** The member's current state; absent if the fabric has no member of that name. */
-  readonly before: object | undefined;
-  action: PlanStep["action"] | "keep";
-  refusal?: FabricError;
-}
 
 /** Returns the set that has a member, with its stored form. */
 export type OwnerOf = (

@@ -1,6 +1,6 @@
 /** The tenants that an operator declares. An apply writes only their records: it creates no token, and deletes no data. */
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
-import { count, someOf } from "../../../base/text/index.ts";
+import { count, shellWord, someOf } from "../../../base/text/index.ts";
 import { quotaNames, type TenantRecord } from "../../../registry/index.ts";
 import { byName, type DeclarationHost, type Kind, withoutEmpty } from "./kind.ts";
 import type { Entry } from "./schema.ts";
@@ -17,7 +17,7 @@ export function tenantKind({ registry, tenants }: DeclarationHost): Kind<Spec, S
     const refuse = (owned: string) =>
       new FabricError(
         "TENANT_IN_USE",
-        `remove tenant ${name}: it still owns ${owned}; \`heddle tenant rm ${name}\` removes it with everything`,
+        `remove tenant ${name}: it still owns ${owned}; \`heddle tenant rm ${shellWord(name)}\` removes it with everything`,
       );
     const holdings = await (await tenants()).planRemoval(name).catch((error: unknown) => {
       throw isFabricError(error, "TENANT_IN_USE") ? refuse("addresses that are in use") : error;

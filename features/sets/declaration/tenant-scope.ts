@@ -21,7 +21,7 @@ import {
 import type { PeerSpec } from "../../peers/peer.ts";
 import { assertPeerOfTenant } from "../../peers/server/tenant-peers.ts";
 import type { DeclarationHost } from "./kind.ts";
-import type { SetChange, SetMember } from "./planner.ts";
+import type { SetChange, SetMember } from "./member.ts";
 import type { Entry } from "./schema.ts";
 
 type Member = Pick<SetMember, "section" | "spec">;

@@ -83,3 +83,5 @@ export {
   tenantOfNetwork,
   tenantOfNetworkName,
 } from "./tenant.ts";
+export { type PooledNetwork, TenantNetworks } from "./tenant-networks.ts";
+export { assertPolicyOfTenant } from "./tenant-policy.ts";

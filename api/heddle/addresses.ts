@@ -4,7 +4,13 @@
  */
 import * as z from "zod";
 import { type Ip, parseIp } from "../../base/addr/index.ts";
-import { isInternal, registrarMeta, type ServiceEntry, worstStatus } from "../../registry/index.ts";
+import {
+  isInternal,
+  type Rights,
+  registrarMeta,
+  type ServiceEntry,
+  worstStatus,
+} from "../../registry/index.ts";
 import type { ContentReads } from "../access/guarded-reads.ts";
 import { filteredHeader } from "../access/hidden-services.ts";
 import { marked, type ReadContext } from "../blocking/blocking.ts";
@@ -38,9 +44,10 @@ const holder = z
         "free",
         "outside",
         "unobserved",
+        "shared",
       ])
       .describe(
-        "`quarantined`: released a moment ago. `reserved`: never assigned. `outside`: not of the fabric. `unobserved`: its node could not be asked.",
+        "`quarantined`: released a moment ago. `reserved`: never assigned. `outside`: not of the fabric. `unobserved`: its node could not be asked. `shared`: in a shared network, for a tenant.",
       ),
     node: z.string().exactOptional().describe("Node that has the address, or its block."),
     network: z.string().exactOptional(),
@@ -110,11 +117,15 @@ export interface AddressBackend {
   node(name: string): Promise<FabricNode & Pick<NodeDetails, "certificateExpiresAtMs" | "blocks">>;
 }
 
-export function addressOperations(context: ReadContext, backend: AddressBackend): readonly Operation[] {
+/** `backendOf` returns the addresses as a token sees them. */
+export function addressOperations(
+  context: ReadContext,
+  backendOf: (rights: Rights) => Promise<AddressBackend>,
+): readonly Operation[] {
   return [
     operation({
       id: "addressHolder",
-      needs: "operator:read",
+      needs: "tenant:read",
       method: "GET",
       path: "/v1/heddle/addresses/{ip}",
       summary: "Shows who has an address, anywhere in the fabric.",
@@ -122,7 +133,7 @@ export function addressOperations(context: ReadContext, backend: AddressBackend)
       answers: { 200: { description: "Its holder.", schema: holder } },
       handle: async (call) => {
         const ip = parseIp(call.rest);
-        const found = await backend.holderOf(ip);
+        const found = await (await backendOf(call.rights())).holderOf(ip);
         const reads = context.reads(call);
         const services = servicesAt(reads, ip, found).map((service) => instanceOf(reads, service));
         const { service, ...unnamed } = found;
@@ -137,7 +148,7 @@ export function addressOperations(context: ReadContext, backend: AddressBackend)
     }),
     operation({
       id: "listContainers",
-      needs: "operator:read",
+      needs: "tenant:read",
       method: "GET",
       path: "/v1/heddle/containers",
       summary: "Lists containers with their names and addresses. The server asks their nodes.",
@@ -155,7 +166,7 @@ export function addressOperations(context: ReadContext, backend: AddressBackend)
       }),
       answers: { 200: { description: "The containers.", schema: containerList } },
       handle: async (call, { query }) => {
-        const { containers, unobserved } = await backend.containers(query);
+        const { containers, unobserved } = await (await backendOf(call.rights())).containers(query);
         const reads = context.reads(call);
         const listed = [...Map.groupBy(containers, ({ node }) => node)].flatMap(([node, ofNode]) => {
           const find = servicesByContainer(reads, node);
@@ -176,7 +187,7 @@ export function addressOperations(context: ReadContext, backend: AddressBackend)
       argument: { description: "Name or ID of the node." },
       answers: { 200: { description: "The node.", schema: nodeDetails } },
       handle: async (call) => {
-        const node = await backend.node(call.rest);
+        const node = await (await backendOf(call.rights())).node(call.rest);
         const reads = context.reads(call);
         const services = ownServices(reads, node.name).map((service) => instanceOf(reads, service));
         const checks = reads.checksOfNode(node.name).map(checkOf);

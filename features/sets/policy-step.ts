@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { KubernetesPolicy, Labels } from "../../policy/index.ts";
 import type { StoredPolicies } from "../policy/server/stored-policies.ts";
-import type { SetChange } from "./declaration/planner.ts";
+import type { SetChange } from "./declaration/member.ts";
 
 type Network = { readonly labels?: Labels };
 
@@ -13,8 +13,13 @@ export function isPolicyChange({ member }: SetChange): boolean {
   return member.section === "policies";
 }
 
-export function isNetworkChange({ member }: SetChange): boolean {
+function isNetworkChange({ member }: SetChange): boolean {
   return member.section === "networks";
+}
+
+/** Tenants and networks are written before the members that refer to them. */
+export function isWrittenFirst(change: SetChange): boolean {
+  return isNetworkChange(change) || change.member.section === "tenants";
 }
 
 export function isRelabelling(change: SetChange): boolean {

@@ -16,7 +16,7 @@ import { kubernetesPart } from "../kubernetes/agent/part.ts";
 import { peersPart } from "../peers/agent/part.ts";
 import { policyPart } from "../policy/agent/part.ts";
 import { serviceAddressesPart } from "../service-addresses/part.ts";
-import type { NodeSources } from "./open-tracer.ts";
+import type { NodeSources } from "./node-sources.ts";
 import type { Tracer } from "./tracer.ts";
 
 export const tracePart = agentPart({
@@ -63,7 +63,7 @@ export const tracePart = agentPart({
       ask: connection.ask,
       cluster,
     };
-    let opened: Promise<Tracer> | undefined;
+    let opened: Promise<Pick<Tracer, "trace" | "answer">> | undefined;
     const tracer = () =>
       (opened ??= import("./open-tracer.ts").then(({ openTracer }) => openTracer(sources)));
     const trace: Tracer["trace"] = async (request, caller) => (await tracer()).trace(request, caller);

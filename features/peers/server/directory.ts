@@ -82,8 +82,9 @@ export class PeerDirectory {
   }
 
   /** Asks the gateways for the state of each peer. */
-  async list(): Promise<readonly ShownPeer[]> {
-    const [peers, ranges] = await Promise.all([this.#records.list(), this.#ranges()]);
+  async list(isChosen: (spec: PeerSpec) => boolean = () => true): Promise<readonly ShownPeer[]> {
+    const [all, ranges] = await Promise.all([this.#records.list(), this.#ranges()]);
+    const peers = all.filter(({ spec }) => isChosen(spec));
     const nodes = [...new Set(peers.map(({ spec }) => spec.via))];
     const states = await this.#askAll(nodes, { kind: "peer-state" }, stateAnswer);
     return peers.map((peer) => this.#show(peer, ranges, states.get(peer.spec.via) ?? ""));

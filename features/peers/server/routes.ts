@@ -1,7 +1,8 @@
 /** `/v1/heddle/peers`: machines that are endpoints of a network through a stock WireGuard client. No private key passes here. */
 import * as z from "zod";
 import { json, models, type Operation, operation } from "../../../api/index.ts";
-import type { PeerDirectory } from "./directory.ts";
+import type { Rights } from "../../../registry/index.ts";
+import type { PeerChanges } from "./tenant-peers.ts";
 
 const text = z.string();
 const expires = text.describe("The time at which its traffic ends, as 2030-01-31 or 2030-01-31T18:00:00Z.");
@@ -60,32 +61,32 @@ const peer = wireguardPeerSpec
 const path = "/v1/heddle/peers";
 const argument = { description: "Name of the peer." };
 
-/** `directory` loads its code at the first request about peers. */
-export function peerOperations(directory: () => Promise<PeerDirectory>): readonly Operation[] {
+/** `peersOf` returns the peers that a token manages, and loads its code at the first request about peers. */
+export function peerOperations(peersOf: (rights: Rights) => Promise<PeerChanges>): readonly Operation[] {
   return [
     operation({
       id: "listPeers",
-      needs: "operator:read",
+      needs: "tenant:read",
       method: "GET",
       path,
       summary: "All WireGuard peers, with their state at their gateways.",
       answers: { 200: { description: "Peers by name.", schema: z.array(peer) } },
-      handle: async (call) => json(call, await (await directory()).list()),
+      handle: async (call) => json(call, await (await peersOf(call.rights())).list()),
     }),
     operation({
       id: "addPeer",
-      needs: "operator:write",
+      needs: "tenant:write",
       method: "POST",
       path,
       summary:
         "Adds a WireGuard peer. Without `via`, the server chooses the gateway if there is an obvious one.",
       body: wireguardPeerSpec.extend({ via: wireguardPeerSpec.shape.via.exactOptional(), routes }),
       answers: { 201: { description: "The peer.", schema: peer } },
-      handle: async (call, { body }) => json(call, await (await directory()).add(body), {}, 201),
+      handle: async (call, { body }) => json(call, await (await peersOf(call.rights())).add(body), {}, 201),
     }),
     operation({
       id: "updatePeer",
-      needs: "operator:write",
+      needs: "tenant:write",
       method: "PUT",
       path: `${path}/{name}`,
       summary: "Changes the given fields of a WireGuard peer; `null` removes a field or a label.",
@@ -101,11 +102,12 @@ export function peerOperations(directory: () => Promise<PeerDirectory>): readonl
         routes,
       }),
       answers: { 200: { description: "The peer.", schema: peer } },
-      handle: async (call, { body }) => json(call, await (await directory()).update(call.rest, body)),
+      handle: async (call, { body }) =>
+        json(call, await (await peersOf(call.rights())).update(call.rest, body)),
     }),
     operation({
       id: "removePeer",
-      needs: "operator:write",
+      needs: "tenant:write",
       method: "DELETE",
       path: `${path}/{name}`,
       summary: "Removes a WireGuard peer, and waits until its gateway has ended its traffic.",
@@ -116,7 +118,7 @@ export function peerOperations(directory: () => Promise<PeerDirectory>): readonl
           schema: z.strictObject({ name: z.string(), via: z.string(), unconfirmed }),
         },
       },
-      handle: async (call) => json(call, await (await directory()).remove(call.rest)),
+      handle: async (call) => json(call, await (await peersOf(call.rights())).remove(call.rest)),
     }),
   ];
 }

@@ -212,7 +212,7 @@ export { isSnapshotRecord, type SnapshotRecord, snapshotRecords } from "./snapsh
 export { withNames } from "./snapshot/snapshot-writer.ts";
 export { entriesIn, userEntry } from "./snapshot/user-entries.ts";
 export { admitSync } from "./tenancy/admit-sync.ts";
-export { assertTenantRegistrations } from "./tenancy/service-quotas.ts";
+export { assertTenantRegistrations, ServiceQuotas } from "./tenancy/service-quotas.ts";
 export { Tenancy } from "./tenancy/tenancy.ts";
 export {
   assertCheckTarget,

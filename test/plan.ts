@@ -423,6 +423,7 @@ const plan: Plan = {
   share5: [
     [90, "test/closed/stock.test.ts"],
     [155, "test/closed/ufw.test.ts"],
+    [100, "test/e2e/tenants.test.ts"],
     [11, "test/lab/distant-lab.test.ts"],
     [63, "test/long/advice-names.test.ts"],
     [71, "test/long/advice-routes.test.ts"],

@@ -13,7 +13,7 @@ import type { InstanceNetworks, NetworkReach } from "../../registry/index.ts";
 import type { AnswerSettings, ServiceInstance } from "./catalog-reader.ts";
 import { answerSettings } from "./service-settings.ts";
 
-export interface Tenancy {
+export interface TenantsForDns {
   readonly tenants: TenantNames;
   /** The networks that belong to tenants. */
   readonly networks: readonly {
@@ -27,7 +27,7 @@ export interface Tenancy {
 export interface FabricNetworks {
   reach(): NetworkReach;
   /** Returns the same object until something changes. Absent: there are no tenants. */
-  tenancy?(): Tenancy;
+  tenancy?(): TenantsForDns;
   /** Calls the listener after each change. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void;
 }

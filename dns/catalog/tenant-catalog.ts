@@ -6,12 +6,12 @@
 import { nameInTenant, tenantOfKey, tenantOfName } from "../../policy/index.ts";
 import type { NetworkReach } from "../../registry/index.ts";
 import type { CatalogReader, FederatedCatalog, MaybePromise, ReverseTarget } from "./catalog-reader.ts";
-import type { Tenancy } from "./client-instances.ts";
+import type { TenantsForDns } from "./client-instances.ts";
 
 export function tenantCatalog(
   all: CatalogReader,
   tenant: string,
-  { tenants, networks }: Tenancy,
+  { tenants, networks }: TenantsForDns,
   reach: NetworkReach,
 ): CatalogReader {
   const own = networks.filter((network) => network.tenant === tenant).map(({ name }) => name);

@@ -7,7 +7,7 @@ import type { Cidr, Ip } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import type { ServiceInstance } from "../catalog/catalog-reader.ts";
 import { anyInstance, type ChoicePolicy, chooseInstances } from "../catalog/choose-instances.ts";
-import { clientInstances, type FabricNetworks, type Tenancy } from "../catalog/client-instances.ts";
+import { clientInstances, type FabricNetworks, type TenantsForDns } from "../catalog/client-instances.ts";
 import { ConsulNaming } from "../consul/consul-naming.ts";
 import type { ConsulOptions } from "../consul/instance-answers.ts";
 import { domainOf, type NamingScheme } from "../naming/naming-scheme.ts";
@@ -71,7 +71,7 @@ export class Resolver {
   /** Set in the resolver of one tenant. */
   readonly #tenant: TenantScope | undefined;
   /** The resolvers of tenants by the names of their networks, each created at its first question. */
-  #ofTenants: { readonly tenancy: Tenancy; readonly byNetwork: Map<string, Resolver> } | undefined;
+  #ofTenants: { readonly tenancy: TenantsForDns; readonly byNetwork: Map<string, Resolver> } | undefined;
 
   constructor(options: ResolverOptions, tenant?: TenantScope) {
     this.#options = options;

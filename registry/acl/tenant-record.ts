@@ -3,7 +3,7 @@
  * complete backups only. Earlier releases ignore it, and keep it in their backups.
  */
 import { FabricError } from "../../base/errors/index.ts";
-import { parseJson } from "../../base/text/index.ts";
+import { parseJson, shellWord } from "../../base/text/index.ts";
 import { tenantNameGrammar } from "../../policy/index.ts";
 
 export const tenantsPrefix = "acl/tenants/";
@@ -74,7 +74,7 @@ export function assertQuota(action: string, tenant: TenantRecord, quota: QuotaNa
     "TENANT_QUOTA",
     `${action}: tenant ${tenant.name} would exceed its quota of ${max} ${title}`,
     {
-      fix: `remove some, or ask the operator for \`heddle tenant update ${tenant.name} --quota ${flag}=N\``,
+      fix: `remove some, or ask the operator for \`heddle tenant update ${shellWord(tenant.name)} --quota ${shellWord(flag)}=N\``,
       details: { tenant: tenant.name, quota, max },
     },
   );

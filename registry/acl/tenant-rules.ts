@@ -1,4 +1,5 @@
 /** What the token of a tenant may do, and what a refusal tells it. */
+import { shellWord } from "../../base/text/index.ts";
 import { nameInTenant, type TenantNames, tenantOfKey, tenantOfName } from "../../policy/index.ts";
 import type { Access, Resource, Rule } from "./rule.ts";
 
@@ -37,7 +38,7 @@ export function ownerOf(resource: Resource, name: string, tenants: TenantNames):
 export function tenantAdvice(tenant: string, resource: Resource, name: string): string {
   if (resource === "session") return `tenant ${tenant} uses only the sessions that its tokens have created`;
   if (!isOwnable(resource))
-    return `tenant ${tenant} leaves this to the operator; \`heddle tenant show ${tenant}\` shows its own state`;
+    return `tenant ${tenant} leaves this to the operator; \`heddle tenant show ${shellWord(tenant)}\` shows its own state`;
   const [prefix, example] =
     resource === "key" ? [`${tenant}/`, `${tenant}/${name}`] : [`${tenant}-`, nameInTenant(tenant, name)];
   const suchAs = name === "" || name.startsWith(prefix) ? "" : `, such as ${JSON.stringify(example)}`;

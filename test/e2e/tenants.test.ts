@@ -240,7 +240,6 @@ let alone: Record<string, unknown>;
 
 test("a tenant runs an application with its own token", async () => {
   await deploy("physics");
-  // The first observation leaves the flows that the later ones repeat.
   alone = await observe();
   expect(alone).toMatchObject({
     "db.service.consul": `${dbOf("physics")}\n`,

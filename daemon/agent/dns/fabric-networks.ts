@@ -1,7 +1,7 @@
 /** The networks and tenants of the fabric for DNS. Blocks and nodes change often, and must not empty the cache of responses. */
 import { Listeners } from "../../../base/listeners/index.ts";
 import type { ViewHandle } from "../../../control/index.ts";
-import type { FabricNetworks, Tenancy } from "../../../dns/index.ts";
+import type { FabricNetworks, TenantsForDns } from "../../../dns/index.ts";
 import { ipamKeys } from "../../../ipam/index.ts";
 import { tenantOfNetwork } from "../../../policy/index.ts";
 import { NetworkReach, tenantsPrefix } from "../../../registry/index.ts";
@@ -13,7 +13,7 @@ export function followNetworks(
 ): FabricNetworks & { close(): void } {
   const listeners = new Listeners();
   let reach: NetworkReach | undefined;
-  let tenancy: Tenancy | undefined;
+  let tenancy: TenantsForDns | undefined;
   const close = fabric.onChange(({ puts, deletes }) => {
     const matters = (key: string) => key.startsWith(ipamKeys.networks) || key.startsWith(tenantsPrefix);
     if (![...puts.keys(), ...deletes].some(matters)) return;

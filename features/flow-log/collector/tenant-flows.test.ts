@@ -1,6 +1,8 @@
 import { expect, test } from "vitest";
+import { TenantNetworks } from "../../../policy/index.ts";
 import { db, fabric, forgedMark, guest, tcp, web } from "../../../test/fakes/flow-logs.ts";
 import { flowLogLimits } from "./limits.ts";
+import { flowOfTenant } from "./tenant-flows.ts";
 
 const tenant = "shop";
 /** In the network of the tenant `bank`, on h2. */
@@ -46,4 +48,20 @@ test("a tenant with all followers of a node leaves a place to another one", asyn
   for (let n = 0; n < flowLogLimits.followersMax; n++) await ask({ tenant: "bank", follow: "start" });
   expect((await ask({ tenant: "bank", follow: "start" })).unobserved).toHaveLength(2);
   expect((await ask({ tenant, follow: "start" })).unobserved).toEqual([]);
+});
+
+test("the published port of another tenant shows as the address that was dialled", () => {
+  const networks = new TenantNetworks(tenant, [
+    { name: "shop", pools: [{ cidr: "10.1.0.0/16" }], labels: { "heddle.io/tenant": tenant } },
+    { name: "bank", pools: [{ cidr: "10.2.0.0/16" }], labels: { "heddle.io/tenant": "bank" } },
+  ]);
+  const flow = {
+    port: 80,
+    from: { kind: "container", address: web, network: "shop" },
+    to: { kind: "container", address: foreign, network: "bank" },
+    via: { address: "192.0.2.2", port: 8080 },
+  };
+  const seen = flowOfTenant(flow, networks);
+  expect(seen).toMatchObject({ port: 8080, to: { kind: "outside", address: "192.0.2.2" } });
+  expect(JSON.stringify(seen)).not.toContain(foreign);
 });

@@ -10,16 +10,20 @@ import type { ReportedFlow } from "./questions.ts";
 /** Returns undefined for a flow that is not the tenant's. The caller removes the services that the token may not read. */
 export function flowOfTenant(flow: ReportedFlow, networks: TenantNetworks): ReportedFlow | undefined {
   const isOwn = ({ kind, network }: FlowEnd) => kind === "container" && networks.owns(network);
-  const { atMs, verdict, protocol, port, from, to, via, rule, reason, audit, query, isPickedUp, open } = flow;
+  const { atMs, verdict, protocol, from, to, via, rule, reason, audit, query, isPickedUp, open } = flow;
   const isClient = isOwn(from);
   // The source of such a packet is forged, so anybody may have sent it.
   if ((!isClient && !isOwn(to)) || rule?.startsWith("source:")) return undefined;
   const ownOf = (keys: readonly string[] = []) => keys.filter((key) => networks.ownsPolicy(key));
   const policies = ownOf(flow.policies);
   const audited = ownOf(audit?.policies);
+  // Behind a published port or a public address stands a container whose address the client has never seen.
+  const dialled = isClient && via && networks.hidesAddress(parseIp(to.address)) ? via : undefined;
+  const target = dialled ? ({ kind: "outside", address: dialled.address } as const) : to;
+  const port = dialled ? dialled.port : flow.port;
   const ends: Pick<Flow, "from" | "to"> = {
     from: isClient ? from : farEnd(from, networks),
-    to: { ...(isOwn(to) ? withoutNames(to) : farEnd(to, networks)), ...(isClient && namesOf(to)) },
+    to: { ...(isOwn(to) ? withoutNames(to) : farEnd(target, networks)), ...(isClient && namesOf(to)) },
   };
   const nodes = [ends.from.node, ends.to.node].filter((node) => node !== undefined);
   return {
@@ -30,7 +34,7 @@ export function flowOfTenant(flow: ReportedFlow, networks: TenantNetworks): Repo
     protocol,
     ...(port !== undefined && { port }),
     ...ends,
-    ...(via && { via }),
+    ...(via && !dialled && { via }),
     ...(policies[0] !== undefined && { policy: policies[0], policies }),
     ...(rule !== undefined && { rule }),
     ...(reason !== undefined && { reason }),

@@ -65,15 +65,20 @@ export function keyKind(host: DeclarationHost): Kind<Entry<"keys">, Key> {
   };
 }
 
-type Service = Entry<"services"> & { readonly node: string; readonly id: string };
+export type Service = Entry<"services"> & { readonly node: string; readonly id: string };
 
 /** Marks the nodes that exist only to hold declared services. They go with their last service. */
 const createdNodeMeta = "heddle-declared";
 
+export function serviceRecordOf({
+  node,
+  ...entry
+}: Entry<"services"> & Pick<Service, "node">): ServiceRecord {
+  return readCatalogService(BodyFields.of(entry, ""), node);
+}
+
 export function serviceKind({ registry, writer }: DeclarationHost): Kind<Entry<"services">, Service> {
   const nameOf = ({ node, id }: Service) => `${node.toLowerCase()}/${id}`;
-  const recordOf = ({ node, ...entry }: Entry<"services"> & Pick<Service, "node">) =>
-    readCatalogService(BodyFields.of(entry, ""), node);
   const specOf = ({ name, id, node, address, port, tags, meta, weights, taggedAddresses }: ServiceRecord) => {
     const isWeighted = weights.passing !== 1 || weights.warning !== 1;
     const optional = { port, tags: [...tags], meta, ...(isWeighted && { weights }), taggedAddresses };
@@ -95,7 +100,7 @@ export function serviceKind({ registry, writer }: DeclarationHost): Kind<Entry<"
   return {
     title: "service",
     define({ node = "external", ...entry }) {
-      const spec = specOf(recordOf({ ...entry, node: nodeOf(catalogNodeName(registry, node)).name }));
+      const spec = specOf(serviceRecordOf({ ...entry, node: nodeOf(catalogNodeName(registry, node)).name }));
       return { name: nameOf(spec), spec };
     },
     async read() {
@@ -120,7 +125,7 @@ export function serviceKind({ registry, writer }: DeclarationHost): Kind<Entry<"
       );
     },
     put(spec) {
-      const service = { kind: "service", verb: "set", index: 0, record: recordOf(spec) } as const;
+      const service = { kind: "service", verb: "set", index: 0, record: serviceRecordOf(spec) } as const;
       if (registry.node(spec.node)) return run(service);
       return run({ kind: "node", verb: "cas", index: 0, record: nodeOf(spec.node) }, service);
     },

@@ -2,7 +2,6 @@
  * What a tenant may declare. For policies and peers it takes the place of the operator's right. Each refusal follows from the
  * entry alone, so it is the same whether or not another tenant has an entry of that name.
  */
-import { isIp, parseIp } from "../../../base/addr/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import {
   assertPolicyOfTenant,
@@ -12,17 +11,21 @@ import {
 } from "../../../policy/index.ts";
 import {
   assertQuota,
+  assertServiceOfTenant,
   knownTenant,
   type QuotaName,
   type Rights,
+  ServiceQuotas,
+  type ServiceRecord,
   storedBytes,
+  type Tenancy,
   type TenantRecord,
 } from "../../../registry/index.ts";
 import type { PeerSpec } from "../../peers/peer.ts";
 import { assertPeerOfTenant } from "../../peers/server/tenant-peers.ts";
 import type { DeclarationHost } from "./kind.ts";
 import type { SetChange, SetMember } from "./member.ts";
-import type { Entry } from "./schema.ts";
+import { type Service, serviceRecordOf } from "./registry-kinds.ts";
 
 type Member = Pick<SetMember, "section" | "spec">;
 type Key = { readonly name: string; readonly value: string | { readonly base64: string } };
@@ -116,13 +119,29 @@ export class TenantScope {
 
   /** Adds a refusal to each change beyond a quota. */
   checkQuotas(changes: readonly SetChange[]): void {
+    const isOfService = ({ member }: SetChange) => member.section === "services";
+    this.#checkServices(changes.filter(isOfService));
+    this.#checkCounts(changes.filter((change) => !isOfService(change)));
+  }
+
+  #checkServices(changes: readonly SetChange[]): void {
+    const { true: removals = [], false: others = [] } = Object.groupBy(
+      changes,
+      ({ action }) => `${action === "remove"}` as const,
+    );
+    const quotas = new ServiceQuotas(
+      this.#host.registry,
+      removals.map(({ before }) => before as Service),
+    );
+    for (const change of others) refuseIfThrown(change, () => quotas.take(recordOf(change.member)));
+  }
+
+  #checkCounts(changes: readonly SetChange[]): void {
     const { registry } = this.#host;
     const owned = (section: Member["section"], specs: readonly object[]) =>
       specs.filter((spec) => this.owns({ section, spec })).length;
-    const services = [...registry.serviceNames().keys()].filter((name) => owned("services", [{ name }]) > 0);
     const used: Partial<Record<QuotaName, number>> = {
       keyBytes: registry.kvUse.bytesIn(this.record.name),
-      services: services.reduce((sum, name) => sum + registry.service(name).length, 0),
       queries: owned("queries", registry.queries()),
       policies: owned("policies", registry.networkPolicies()),
       peers: owned("peers", this.#peers),
@@ -146,12 +165,7 @@ export class TenantScope {
   }
 
   refuseBeyond(change: SetChange, action: string, quota: QuotaName, needed: number): void {
-    try {
-      assertQuota(action, this.record, quota, needed);
-    } catch (error) {
-      if (!isFabricError(error)) throw error;
-      change.refusal ??= error;
-    }
+    refuseIfThrown(change, () => assertQuota(action, this.record, quota, needed));
   }
 
   #assertDeclarable(member: Member): void {
@@ -162,20 +176,31 @@ export class TenantScope {
       const resource = section === "keys" ? "key" : section === "queries" ? "query" : "service";
       throw this.#rights.denied(resource, (spec as Key).name, "write");
     }
-    if (section === "services") assertServiceOfTenant(spec as Entry<"services">, this.#networks);
+    if (section === "services")
+      assertDeclaredService(recordOf(member), this.record.name, this.#host.registry.tenancy);
   }
 }
 
 /** All tenants share the node `external`, on which an ID is unique. */
-function assertServiceOfTenant(service: Entry<"services">, networks: TenantNetworks): void {
-  const { name, id = name, node, address, taggedAddresses = {} } = service;
-  const { tenant } = networks;
-  const refuse = (why: string) => denied(tenant, `declare service "${name}"`, why);
-  if (node !== "external") throw refuse("uses only the default node; omit `node`");
-  if (!id.toLowerCase().startsWith(`${tenant}-`)) throw refuse(withPrefix(tenant, id, "IDs"));
-  const addresses = [address, ...Object.values(taggedAddresses).map((tagged) => tagged.address)];
-  if (!addresses.every((each) => isIp(each) && networks.owns(networks.at(parseIp(each)))))
-    throw refuse("uses only addresses in its pools; `heddle network ls` lists them");
+function assertDeclaredService(service: ServiceRecord, tenant: string, tenancy: Tenancy): void {
+  const refuse = (why: string) => denied(tenant, `declare service "${service.name}"`, why);
+  if (service.node !== "external") throw refuse("uses only the default node; omit `node`");
+  if (tenancy.ofName(service.id) !== tenant) throw refuse(withPrefix(tenant, service.id, "IDs"));
+  assertServiceOfTenant(service, tenant, tenancy);
+}
+
+/** Records what the check throws as the change's refusal. */
+function refuseIfThrown(change: SetChange, check: () => void): void {
+  try {
+    check();
+  } catch (error) {
+    if (!isFabricError(error)) throw error;
+    change.refusal ??= error;
+  }
+}
+
+function recordOf({ spec }: Member): ServiceRecord {
+  return serviceRecordOf(spec as Service);
 }
 
 function bytesOf({ name: key, value }: Key): number {

@@ -5,7 +5,7 @@
  * between therefore leaves a tenant that `tenant show` can explain, and that `tenant rm` can finish.
  */
 import { FabricError } from "../../../base/errors/index.ts";
-import { count, someOf } from "../../../base/text/index.ts";
+import { count, shellWord, someOf } from "../../../base/text/index.ts";
 import { assertFabricOffers } from "../../../daemon/server/index.ts";
 import type { NetworkSpec } from "../../../ipam/index.ts";
 import { tenantLabel, tenantNameGrammar, tenantOfNetwork } from "../../../policy/index.ts";
@@ -224,6 +224,6 @@ export class TenantDirectory {
 function exists(name: string): FabricError {
   return new FabricError(
     "TENANT_EXISTS",
-    `add tenant ${name}: it exists already; see \`heddle tenant show ${name}\``,
+    `add tenant ${name}: it exists already; see \`heddle tenant show ${shellWord(name)}\``,
   );
 }

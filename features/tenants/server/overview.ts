@@ -4,7 +4,7 @@
  */
 import type { CountedPool } from "../../../api/index.ts";
 import type { Advice } from "../../../base/problems/index.ts";
-import { formatNumber, someOf } from "../../../base/text/index.ts";
+import { formatNumber, shellWord, someOf } from "../../../base/text/index.ts";
 import { type TenantNames, tenantOfName } from "../../../policy/index.ts";
 import {
   isValidToken,
@@ -138,8 +138,8 @@ function servicesWithPublicAddress({ registry }: TenantSources, tenants: TenantN
 }
 
 function missingParts(tenant: string, networks: number, tokens: number): Advice[] {
-  const network = `the operator creates one with \`heddle network create ${tenant} --tenant ${tenant}\``;
-  const token = `the operator creates one with \`heddle acl token create --templated-policy ${tenantTemplate}:${tenant}\``;
+  const network = `the operator creates one with \`heddle network create ${shellWord(tenant)} --tenant ${shellWord(tenant)}\``;
+  const token = `the operator creates one with \`heddle acl token create --templated-policy ${shellWord(tenantTemplate)}:${shellWord(tenant)}\``;
   return [
     ...(networks === 0 ? [{ summary: "the tenant has no network", fix: network }] : []),
     ...(tokens === 0 ? [{ summary: "the tenant has no valid token", fix: token }] : []),
@@ -152,7 +152,7 @@ function nearQuota(tenant: string, quota: QuotaName, { used, max }: Tenant["quot
   return [
     {
       summary: `the tenant uses ${formatNumber(used)} of ${formatNumber(max)} ${title}`,
-      fix: `remove some, or ask the operator for \`heddle tenant update ${tenant} --quota ${flag}=N\``,
+      fix: `remove some, or ask the operator for \`heddle tenant update ${shellWord(tenant)} --quota ${shellWord(flag)}=N\``,
     },
   ];
 }
@@ -163,7 +163,7 @@ function nearlyFull(network: string, pools: readonly CountedPool[]): Advice[] {
       ? []
       : {
           summary: `network ${network} uses ${formatNumber(used)} of ${formatNumber(size)} addresses`,
-          fix: `ask the operator for \`heddle network update ${network} --pool CIDR\``,
+          fix: `ask the operator for \`heddle network update ${shellWord(network)} --pool CIDR\``,
         },
   );
 }

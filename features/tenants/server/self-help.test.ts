@@ -127,7 +127,15 @@ test.each([
   [{ networks: [{ name: "physics-b" }] }, "declares only keys"],
   [{ tenants: [{ name: "physics", quotas: { sets: 99 } }] }, "declares only keys"],
   [{ keys: { color: "blue" } }, '"physics/color"'],
-  [{ services: [{ name: "physics-db", address: "10.61.0.9" }] }, "addresses in its pools"],
+  [{ services: [{ name: "physics-db", address: "10.61.0.9" }] }, "outside of the networks of tenant physics"],
+  [
+    {
+      services: [
+        { name: "physics-db", address: "10.60.0.9", meta: { "heddle-failover": "genomics-db@dc1" } },
+      ],
+    },
+    "physics-genomics-db",
+  ],
   [{ services: [{ name: "physics-db", id: "db", address: "10.60.0.9" }] }, '"physics-db"'],
   [{ services: [{ name: "physics-db", node: "n1", address: "10.60.0.9" }] }, "omit `node`"],
 ])("a tenant cannot declare %j", async (entries, advice) => {

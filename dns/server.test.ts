@@ -102,10 +102,8 @@ test.each(udpModes)("a cached response never crosses tenants (%s)", async (udp) 
     policy: "isolated" as const,
     pools: [parseCidr(`127.${at + 1}.0.0/16`)],
   }));
-  const [reach, tenancy] = [
-    new NetworkReach(networks),
-    { networks, tenants: new Set(["physics", "genomics"]) },
-  ];
+  const reach = new NetworkReach(networks);
+  const tenancy = { networks, tenants: new Set(["physics", "genomics"]) };
   const { catalog, port, server } = await start({
     udp,
     networks: { reach: () => reach, tenancy: () => tenancy, onChange: () => () => undefined },

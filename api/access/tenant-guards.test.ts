@@ -16,7 +16,8 @@ test("a refusal names the prefix that would work", async () => {
 test("a tenant neither sees nor ends the sessions of others", async () => {
   const { call, ask, root, physics, genomics } = await tenantFabric();
   const create = async (token: string) => (await ask(token, "PUT", "/v1/session/create", session)).ID;
-  const [own, ...others] = [await create(physics), await create(genomics), await create(root)];
+  const own = await create(physics);
+  const others = [await create(genomics), await create(root)];
   for (const path of ["list", "node/n1"]) {
     const { text, headers } = await call(physics, "GET", `/v1/session/${path}`);
     expect(JSON.parse(text)).toMatchObject([{ ID: own }]);

@@ -2,6 +2,7 @@
 import type { ComponentStatus } from "../../api/index.ts";
 import { type Clock, waitAtMost } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { shellWord } from "../../base/text/index.ts";
 import { BgpPeerStore } from "../../bgp/index.ts";
 import {
   assertOffered,
@@ -81,7 +82,7 @@ export function guardedPools(pools: PoolAuthority, registry: RegistryReads): Poo
     throw new FabricError(
       "IPAM_REQUEST_INVALID",
       `claim addresses of network "${network}": node ${name} belongs to tenant ${tenant}, and the network does not`,
-      { fix: `use a network that \`heddle tenant show ${tenant}\` lists, or another node` },
+      { fix: `use a network that \`heddle tenant show ${shellWord(tenant)}\` lists, or another node` },
     );
   };
   return {

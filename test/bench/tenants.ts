@@ -29,7 +29,8 @@ const dnsRounds = 7;
 export async function measureTenants(count: number): Promise<BenchResult> {
   const lab = new Lab();
   try {
-    const [tenants, networks] = [await openFabric(lab, kinds[0], count), await openFabric(lab, kinds[1], count)];
+    const tenants = await openFabric(lab, kinds[0], count);
+    const networks = await openFabric(lab, kinds[1], count);
     const both = [tenants, networks];
     await sleep(settleMs);
     for (let round = 0; round < idleRounds; round++) {
@@ -42,9 +43,22 @@ export async function measureTenants(count: number): Promise<BenchResult> {
     }
     // The first round fills the caches, and starts the threads.
     for (const { lookups } of both) lookups();
-    for (let round = 0; round < dnsRounds; round++) for (const { rates, lookups } of both) rates.push(lookups());
-    const row = (metric: string, field: "cpu" | "memory" | "rates", budget: number, bound: "at most" | "at least") =>
-      benchRow({ metric, heddle: tenants[field], peers: { networks: networks[field] }, budget, bound, isPaired: true });
+    for (let round = 0; round < dnsRounds; round++)
+      for (const { rates, lookups } of both) rates.push(lookups());
+    const row = (
+      metric: string,
+      field: "cpu" | "memory" | "rates",
+      budget: number,
+      bound: "at most" | "at least",
+    ) =>
+      benchRow({
+        metric,
+        heddle: tenants[field],
+        peers: { networks: networks[field] },
+        budget,
+        bound,
+        isPaired: true,
+      });
     const rows = [
       row("idle_agent_cpu_ms_per_minute", "cpu", 1.1, "at most"),
       row("idle_agent_private_mib", "memory", 1.1, "at most"),
@@ -57,7 +71,8 @@ export async function measureTenants(count: number): Promise<BenchResult> {
 }
 
 async function openFabric(lab: Lab, kind: (typeof kinds)[number], count: number) {
-  const [server, node] = [lab.addHost(`${kind[0]}s`, 1), lab.addHost(`${kind[0]}a`, 1)];
+  const server = lab.addHost(`${kind[0]}s`, 1);
+  const node = lab.addHost(`${kind[0]}a`, 1);
   const token = randomUUID();
   const tokenFile = join(lab.directory, `${kind}.token`);
   writeFileSync(tokenFile, token);
@@ -66,14 +81,17 @@ async function openFabric(lab: Lab, kind: (typeof kinds)[number], count: number)
   await fabric.startServer("--acl", "deny", "--acl-initial-token-file", tokenFile, "--default-pool", "none");
   const { pid } = await fabric.startAgent(node);
   for (let n = 0; n < count; n++) {
-    const [name, pools] = [`t${n}`, [{ cidr: `10.${100 + (n >> 8)}.${n & 255}.0/24` }, { cidr: `fd00:${n + 1}::/64` }]];
+    const name = `t${n}`;
+    const pools = [{ cidr: `10.${100 + (n >> 8)}.${n & 255}.0/24` }, { cidr: `fd00:${n + 1}::/64` }];
     askApi(server, kind, { body: kind === "tenants" ? { name, network: { pools } } : { name, pools } });
   }
   await allApplied(node);
   const { binDir, confDir, enter } = node;
   node.run(node.heddle("cni", "install", "--network", "t0", "--bin-dir", binDir, "--conf-dir", confDir));
   const container = node.addContainer(`${kind}-client`);
-  const Address = ipv4Of(await new CniRuntime({ binDirs: [binDir], conf: confDir, enter }).add(container.attachment));
+  const Address = ipv4Of(
+    await new CniRuntime({ binDirs: [binDir], conf: confDir, enter }).add(container.attachment),
+  );
   put(node, `acl/token/${anonymousTokenId}`, { TemplatedPolicies: [{ TemplateName: "builtin/dns" }] });
   const services = Array.from({ length: names }, (_, n) => `s${n}`);
   for (const name of services)

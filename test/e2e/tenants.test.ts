@@ -57,6 +57,7 @@ const runtimeOf = (team: Team, host: Host) =>
   cluster.cniWith(host, { ...cluster.cni(host).list.plugins[0], type: "heddle", network: team });
 const heddleAs = (team: Team, ...args: string[]) =>
   n1.run(n1.heddle(...args), { env: { HEDDLE_TOKEN: tokenOf(team) } });
+
 const script = (name: string, ...args: string[]) => [
   "env",
   `NODE_EXTRA_CA_CERTS=${authority}`,
@@ -83,7 +84,8 @@ async function deploy(team: Team): Promise<void> {
     ["db", s2, dbOf(team)],
     ["client", n1, clientOf(team)],
   ] as const) {
-    const [container, args] = [cluster.container(host), `K8S_POD_NAME=${name};app=${name};IP=${ip}`];
+    const container = cluster.container(host);
+    const args = `K8S_POD_NAME=${name};app=${name};IP=${ip}`;
     await runtimeOf(team, host).add({ ...container.attachment, args });
     containers.push({ team, host, container, args });
     if (name === "db") container.serveHttp(80, host.binDir);
@@ -189,11 +191,14 @@ function everyRequest(): RequestList["requests"] {
   );
 }
 
-/** Indexes, times, and what is measured in time. */
-const varyingFields = /^(\w*Index|revision|\w+Ms|Coord)$/;
+/** Indexes, times, what is measured in time, and the counts of the test's own connections. */
+const varyingFields = /^(\w*Index|revision|\w+Ms|Coord|count|open)$/;
+/** A prefix is reserved for the anonymous token too, so the reason for its refusal can differ. */
+const anonymousRefusal = /Permission denied: (anonymous|the) token(\\.|[^"\\]|"(?![,}]))*/;
 const varyingHeaders = /^(date|content-length|transfer-encoding|x-consul-(index|lastcontact))$/;
 
-function comparable({ status, headers, body }: ListedResponse) {
+function comparable({ status, headers, body: text }: ListedResponse, token: string) {
+  const body = token === "" ? text.replace(anonymousRefusal, "denied") : text;
   const revive = (text: string) =>
     JSON.parse(text, (field, value) => (varyingFields.test(field) ? undefined : value));
   const type = headers["content-type"] ?? "";
@@ -217,7 +222,10 @@ async function observe(): Promise<Record<string, unknown>> {
     [s2, n1].map(async (host) => {
       for (const [at, response] of (await send(client, host, requests)).entries()) {
         const { token, method, target } = requests[at] as RequestList["requests"][number];
-        seen[`${host.name} ${token ? "token" : "anonymous"} ${method} ${target}`] = comparable(response);
+        seen[`${host.name} ${token ? "token" : "anonymous"} ${method} ${target}`] = comparable(
+          response,
+          token,
+        );
       }
     }),
   );
@@ -230,8 +238,10 @@ async function observe(): Promise<Record<string, unknown>> {
     "db",
     ...teams.flatMap((team) => [`db.${team}`, `db.${team}.docker.consul`, `-x ${dbOf(team)}`]),
   ];
-  for (const name of names)
-    seen[name] = client.tryRun(["dig", "+short", "+time=5", "@169.254.1.1", ...name.split(" ")]).stdout;
+  for (const name of names) {
+    const { stdout } = client.tryRun(["dig", "+short", "+time=5", "@169.254.1.1", ...name.split(" ")]);
+    seen[name] = stdout.split("\n").filter(Boolean).sort();
+  }
   for (const team of teams) seen[`page of ${team}`] = fetched("physics", dbOf(team), team);
   return seen;
 }
@@ -242,14 +252,15 @@ test("a tenant runs an application with its own token", async () => {
   await deploy("physics");
   alone = await observe();
   expect(alone).toMatchObject({
-    "db.service.consul": `${dbOf("physics")}\n`,
-    "db.query.consul": `${dbOf("physics")}\n`,
+    "db.service.consul": [dbOf("physics")],
+    "db.query.consul": [dbOf("physics")],
     "page of physics": "physics",
     "n1 token GET /v1/heddle/policies": { status: 200, body: [{ metadata: { namespace: "physics" } }] },
     "n1 token GET /v1/catalog/services": { body: { "physics-db": [] } },
   });
   expect(JSON.stringify(alone["s2 anonymous GET /v1/agent/services"])).not.toContain("physics");
-  expect(heddleAs("physics", "lock", "physics/leader", "echo", "held")).toBe("held\n");
+  const lock = [...n1.heddle("lock"), "physics/leader", "echo", "held"];
+  expect(n1.run(lock, { env: { HEDDLE_TOKEN: tokenOf("physics") } })).toBe("held\n");
   expect(
     heddleAs(
       "physics",

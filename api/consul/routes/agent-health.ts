@@ -50,7 +50,9 @@ export function agentHealthRoutes(agentOf: (call: Call) => AgentView, self: Self
   const byName = (call: Call) => {
     refuseUnsupported(call.query);
     const name = argument(call, "Missing service Name");
-    call.rights().assert("service", name, "read");
+    const rights = call.rights();
+    // For the anonymous token, the service of a tenant is absent and not forbidden.
+    if (rights.tenant !== undefined || !rights.hides("service", name)) rights.assert("service", name, "read");
     const agent = agentOf(call);
     const states = agent
       .services()

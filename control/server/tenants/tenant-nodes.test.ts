@@ -115,7 +115,8 @@ test("its views have nothing of another tenant, and follow changes", async () =>
   await register("chemistry-db", "192.0.2.9");
   const hidden = ["network-policies/genomics/db", "bgp/peers/tor", "service-addresses/public/192.0.2.80"];
   for (const key of [...hidden, "network-policies/physics/db"]) await put(key, { owner: "service/web" });
-  const [p1, n2] = [await node("p1", "physics"), await node("n2")];
+  const p1 = await node("p1", "physics");
+  const n2 = await node("n2");
   for (const view of [
     "service/genomics-db",
     "service/GENOMICS-db",
@@ -131,7 +132,8 @@ test("its views have nothing of another tenant, and follow changes", async () =>
     hidden.toSorted(),
   );
 
-  const [own, adopted] = [await p1.view("service/physics-db"), await p1.view("service/chemistry-db")];
+  const own = await p1.view("service/physics-db");
+  const adopted = await p1.view("service/chemistry-db");
   expect([own.items.size, adopted.items.size]).toEqual([0, 1]);
   await register("physics-db", "10.1.0.2");
   await put(`${tenantsPrefix}chemistry`, {});

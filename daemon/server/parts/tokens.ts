@@ -29,6 +29,7 @@ export const tokensPart = serverPart({
 /** A token with a short lifetime or few uses was meant to end, and is no problem. */
 export function tokenProblems(token: TokenRecord, nowMs: number): Problem[] {
   const { id, createdAtMs, expiresAtMs, usesLeft, uses = 0, tenant } = token;
+  const option = tenant ? ` --tenant ${shellWord(tenant)}` : "";
   const { templateTokenMinMs, templateTokenUsesMin } = fabricStatusLimits;
   if (expiresAtMs - createdAtMs < templateTokenMinMs) return [];
   const isNearlyUsed = uses >= templateTokenUsesMin && usesLeft <= uses / 6;
@@ -42,7 +43,7 @@ export function tokenProblems(token: TokenRecord, nowMs: number): Problem[] {
       code: "join-token-expiring",
       subject: id,
       summary: `the token ${id} of ephemeral nodes ${end}`,
-      fix: `${condition}put a token from \`heddle token create --ephemeral${tenant ? ` --tenant ${tenant}` : ""}\` into the machine template, then run \`heddle token rm ${shellWord(id)}\``,
+      fix: `${condition}put a token from \`heddle token create --ephemeral${option}\` into the machine template, then run \`heddle token rm ${shellWord(id)}\``,
     },
   ];
 }

@@ -1,7 +1,9 @@
 import { expect, test } from "vitest";
+import { parseCidr } from "../../../base/addr/index.ts";
 import { TenantNetworks } from "../../../policy/index.ts";
 import { db, fabric, forgedMark, guest, tcp, web } from "../../../test/fakes/flow-logs.ts";
 import { flowLogLimits } from "./limits.ts";
+import type { ReportedFlow } from "./questions.ts";
 import { flowOfTenant } from "./tenant-flows.ts";
 
 const tenant = "shop";
@@ -52,8 +54,8 @@ test("a tenant with all followers of a node leaves a place to another one", asyn
 
 test("the published port of another tenant shows as the address that was dialled", () => {
   const networks = new TenantNetworks(tenant, [
-    { name: "shop", pools: [{ cidr: "10.1.0.0/16" }], labels: { "heddle.io/tenant": tenant } },
-    { name: "bank", pools: [{ cidr: "10.2.0.0/16" }], labels: { "heddle.io/tenant": "bank" } },
+    { name: "shop", pools: [{ cidr: parseCidr("10.1.0.0/16") }], labels: { "heddle.io/tenant": tenant } },
+    { name: "bank", pools: [{ cidr: parseCidr("10.2.0.0/16") }], labels: { "heddle.io/tenant": "bank" } },
   ]);
   const flow = {
     port: 80,
@@ -61,7 +63,7 @@ test("the published port of another tenant shows as the address that was dialled
     to: { kind: "container", address: foreign, network: "bank" },
     via: { address: "192.0.2.2", port: 8080 },
   };
-  const seen = flowOfTenant(flow, networks);
+  const seen = flowOfTenant(flow as unknown as ReportedFlow, networks);
   expect(seen).toMatchObject({ port: 8080, to: { kind: "outside", address: "192.0.2.2" } });
   expect(JSON.stringify(seen)).not.toContain(foreign);
 });

@@ -38,7 +38,7 @@ export class MixedFabric {
   readonly lab = new Lab();
   readonly #machines = new Map<HostName, Machine>();
   readonly #logs: string[] = [];
-  #store: readonly string[] = [];
+  #serverOptions: readonly string[] = [];
   #token = "";
   #containers = 0;
 
@@ -51,8 +51,9 @@ export class MixedFabric {
   }
 
   /** Starts the servers and removes their default network, so that the test decides which paths exist. */
-  async startServers(): Promise<void> {
-    if (this.servers.length > 1) this.#store = ["--store", `etcd:${await this.#startEtcd()}`];
+  async startServers(...options: readonly string[]): Promise<void> {
+    const store = this.servers.length > 1 ? ["--store", `etcd:${await this.#startEtcd()}`] : [];
+    this.#serverOptions = [...store, ...options];
     for (const name of this.servers) await this.start(name);
     this.heddle("s1", "network", "rm", "default", "--force");
     this.#token = JSON.parse(this.heddle("s1", "token", "create", "--uses", "10", "--json")).token;
@@ -103,7 +104,7 @@ export class MixedFabric {
     const { host } = machine;
     const isServer = this.servers.includes(name);
     const role = isServer
-      ? ["server", "--grpc", `${host.address}:8502`, ...this.#store]
+      ? ["server", "--grpc", `${host.address}:8502`, ...this.#serverOptions]
       : this.#agentArgs(name);
     if (machine.process) this.#logs.push(`── ${machine.process.command}\n${machine.process.stderr}`);
     const process = host.start(this.#command(name, [...role, "--data-dir", host.dataDir, "--json"]));

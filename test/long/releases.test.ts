@@ -323,4 +323,17 @@ describe("a feature that a host lacks", () => {
     await reports("h1", "degraded", "node h2 (0.1.0) lacks WireGuard");
     await expect(fabric.attach("h2", "secret")).rejects.toThrow("lacks WireGuard");
   });
+
+  test("keeps tenants and nodes of 0.8.0 apart, whichever comes first", async () => {
+    fabric = new MixedFabric(current);
+    await fabric.startServers("--acl", "deny");
+    fabric.heddle("s1", "tenant", "add", "physics");
+    await fabric.start("h1");
+    await fabric.attach("h1", "physics");
+    await expect(fabric.down("h1", "--rollback", "0.8.0")).rejects.toThrow("lacks tenants");
+    await fabric.install("h2", earlierRelease("0.8.0"));
+    await reports("h1", "degraded", "node h2 (0.8.0) lacks tenants");
+    await expect(fabric.attach("h2", "physics")).rejects.toThrow("lacks tenants");
+    expect(fabric.tryHeddle("s1", "tenant", "add", "genomics").stderr).toContain("h2 (0.8.0) lacks tenants");
+  });
 });

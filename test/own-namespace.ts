@@ -32,7 +32,7 @@ if (insideSandbox()) {
   if (unshare(cloneNewNs | cloneNewNet) !== 0)
     throw new Error("move to a new network namespace: unshare(2) failed; run these tests as root");
   const entries = inject("prerequisites")[expect.getState().testPath ?? ""] ?? [];
-  const names = entries.map((path) => basename(path));
+  const names = new Set(entries.map((path) => basename(path)));
   const { status, stderr } = spawnSync("sh", ["-ec", settle, cacheFolder, ...names], { encoding: "utf8" });
   if (status !== 0) throw new Error(`prepare the namespaces of a test file: ${stderr}`);
   process.env["HOME"] = "/run/home";

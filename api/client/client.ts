@@ -376,7 +376,7 @@ function unreachable(address: ApiAddress, cause: unknown): FabricError {
 }
 
 function adviceOn({ kind }: ApiAddress, errno: string): string {
-  if (errno === "EACCES") return "run the command as root";
+  if (errno === "EACCES") return "run the command as root, or with a token and --http http://127.0.0.1:8500";
   if (kind === "tls" && isTlsFailure(errno))
     return "set the CA with --ca-file (`heddle ca show` prints the fabric's), and the name in the certificate with --tls-server-name";
   if (kind === "tls" && errno === "ECONNRESET")

@@ -62,6 +62,7 @@ Your token manages the keys below ${name}/, and the services, queries, events, s
 whose names begin with ${name}-. ${api}
 
   export HEDDLE_TOKEN=${token.secret}    # CONSUL_HTTP_TOKEN for Consul's clients
+  export HEDDLE_HTTP=http://127.0.0.1:8500
   heddle tenant show ${name}
 
 Add this to each Compose file. Begin each project's name with ${name}-, so that it differs from those of other teams.

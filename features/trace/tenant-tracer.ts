@@ -26,6 +26,8 @@ const describedHops = [
 /** The fixes of the hops are written for the operator. These words mark those that a tenant cannot carry out. */
 const operatorsFix =
   /heddle (?:status|explain)|as root|the agent|nft |--policy|--mtu|the node|its node|tcpdump/;
+const unprobed =
+  "not checked: no packet was sent; the address is refused if another network of the fabric has it";
 const askOperator = "ask the operator, who can see more with the same trace";
 
 export interface TenantTrace {
@@ -54,7 +56,10 @@ export async function traceOfTenant(
   // The route to an address would tell whether a hidden network has it.
   const hops = found.hops.filter(({ hop }) => !isOutside || hop === agentHop || describedHops.includes(hop));
   const broken = isOutside ? hops.find(({ state }) => state === "failed") : found.broken;
-  const shown = (hop: TraceHop) => (describedHops.includes(hop.hop) ? withOwnFix(hop) : withoutText(hop));
+  const shown = (hop: TraceHop) => {
+    if (isOutside && hop.hop === probeHop) return { ...hop, text: unprobed };
+    return describedHops.includes(hop.hop) ? withOwnFix(hop) : withoutText(hop);
+  };
   return {
     from: found.from,
     ...(found.to && { to: shownEnd(found.to, networks) }),

@@ -44,7 +44,7 @@ export function assertOneTenant(
     return `network "${name}" of ${owner === undefined ? "the operator" : `tenant ${owner}`}`;
   };
   throw refuse(
-    `a container in ${owned(other)} cannot join ${owned(network)}; use one of them, and put common services into a network with --policy shared`,
+    `a container in ${owned(other)} cannot join ${owned(network)}; use one of them; a container reaches a network with --policy shared without joining it`,
   );
 }
 

@@ -149,6 +149,8 @@ function sample(
     [/heddle\/policies$/, { body: [policy] }],
     [/\/addresses\/\*/, { rest: dbOf(team) }],
     [/\/(ipam|containers)$/, { query: `?network=${team}` }],
+    // The other flows are those of earlier observations.
+    [/\/flows$/, { query: "?port=80" }],
     [/\/discover$/, { query: "?need=/db" }],
     [/\/explain$/, { query: `?name=${name}.service.consul` }],
     [
@@ -191,7 +193,7 @@ function everyRequest(): RequestList["requests"] {
   );
 }
 
-/** Indexes, times, what is measured in time, and the counts of the test's own connections. */
+/** Indexes, times, and what depends on them. */
 const varyingFields = /^(\w*Index|revision|\w+Ms|Coord|count|open)$/;
 /** A prefix is reserved for the anonymous token too, so the reason for its refusal can differ. */
 const anonymousRefusal = /Permission denied: (anonymous|the) token(\\.|[^"\\]|"(?![,}]))*/;
@@ -218,6 +220,7 @@ async function observe(): Promise<Record<string, unknown>> {
   const client = clientIn("physics");
   const requests = everyRequest().filter(({ target }) => target !== "/v1/acl/logout");
   const seen: Record<string, unknown> = {};
+  for (const team of tokens.keys()) expect(fetched(team, dbOf(team), team)).toBe(team);
   await Promise.all(
     [s2, n1].map(async (host) => {
       for (const [at, response] of (await send(client, host, requests)).entries()) {
@@ -242,7 +245,6 @@ async function observe(): Promise<Record<string, unknown>> {
     const { stdout } = client.tryRun(["dig", "+short", "+time=5", "@169.254.1.1", ...name.split(" ")]);
     seen[name] = stdout.split("\n").filter(Boolean).sort();
   }
-  for (const team of teams) seen[`page of ${team}`] = fetched("physics", dbOf(team), team);
   return seen;
 }
 
@@ -254,7 +256,7 @@ test("a tenant runs an application with its own token", async () => {
   expect(alone).toMatchObject({
     "db.service.consul": [dbOf("physics")],
     "db.query.consul": [dbOf("physics")],
-    "page of physics": "physics",
+    "n1 token GET /v1/heddle/flows?port=80": { body: { flows: [{ to: { container: "db" } }] } },
     "n1 token GET /v1/heddle/policies": { status: 200, body: [{ metadata: { namespace: "physics" } }] },
     "n1 token GET /v1/catalog/services": { body: { "physics-db": [] } },
   });
@@ -273,7 +275,6 @@ test("a tenant runs an application with its own token", async () => {
       "--dry-run",
     ),
   ).toContain(`${dbOf("physics")}:80`);
-  heddleAs("physics", "kv", "rm", "physics/leader", "--recurse");
 }, 300_000);
 
 test("it observes the same beside a tenant with the same names that floods DNS and the API", async () => {
@@ -287,7 +288,8 @@ test("it observes the same beside a tenant with the same names that floods DNS a
   const beside = await observe();
   expect(noise.running).toBe(true);
   await noise.killHard();
-  expect(beside).toEqual(alone);
+  for (const [what, seen] of Object.entries(alone)) expect.soft(beside[what], what).toEqual(seen);
+  expect(fetched("physics", dbOf("genomics"), "genomics")).toBe("");
 }, 400_000);
 
 test("the operator sees both tenants, and removes one only after its containers", async () => {

@@ -66,4 +66,7 @@ test("the published port of another tenant shows as the address that was dialled
   const seen = flowOfTenant(flow as unknown as ReportedFlow, networks);
   expect(seen).toMatchObject({ port: 8080, to: { kind: "outside", address: "192.0.2.2" } });
   expect(JSON.stringify(seen)).not.toContain(foreign);
+  const refused = { ...flow, via: undefined, rule: "tenant-node" } as unknown as ReportedFlow;
+  expect(flowOfTenant(refused, networks)).toMatchObject({ to: { address: "0.0.0.0" } });
+  expect(flowOfTenant(refused, networks)).not.toHaveProperty("port");
 });

@@ -17,8 +17,7 @@ export function flowOfTenant(flow: ReportedFlow, networks: TenantNetworks): Repo
   const ownOf = (keys: readonly string[] = []) => keys.filter((key) => networks.ownsPolicy(key));
   const policies = ownOf(flow.policies);
   const audited = ownOf(audit?.policies);
-  // Behind a published port or a public address stands a container whose address the client has never seen.
-  const dialled = isClient && via && networks.hidesAddress(parseIp(to.address)) ? via : undefined;
+  const dialled = isClient && networks.hidesAddress(parseIp(to.address)) ? dialledOf(flow) : undefined;
   const target = dialled ? ({ kind: "outside", address: dialled.address } as const) : to;
   const port = dialled ? dialled.port : flow.port;
   const ends: Pick<Flow, "from" | "to"> = {
@@ -68,6 +67,20 @@ export function reportOfTenant(report: Flows, networks: TenantNetworks): Flows {
     unaskedNodes,
     ...(cursor !== undefined && { cursor }),
   };
+}
+
+/**
+ * Behind a published port or a public address stands a container whose address the client has never seen. Returns what
+ * replaces it. The log of a refusal has only the translated packet.
+ */
+function dialledOf({
+  via,
+  rule,
+  to,
+}: ReportedFlow): { readonly address: string; readonly port?: number } | undefined {
+  return (
+    via ?? (rule === "tenant-node" ? { address: to.address.includes(":") ? "::" : "0.0.0.0" } : undefined)
+  );
 }
 
 function farEnd({ kind, address, node, network }: FlowEnd, networks: TenantNetworks): FlowEnd {

@@ -88,6 +88,17 @@ test.each<[string, Network[], Record<string, string>, Partial<ContainerFacts>?]>
   });
 });
 
+test.each([
+  ["physics", "physics-db"],
+  ["shared", "db"],
+] as const)(
+  "a refused connection to another tenant leaves a container of %s its service",
+  (network, name) => {
+    const refused = { otherAddresses: [parseIp(addresses.genomics)] };
+    expect(plan([network], { "heddle.service": "db" }, refused).services).toMatchObject([{ name }]);
+  },
+);
+
 test("no label makes a service appear under another name in the agent's API", () => {
   const { services } = plan(["physics"], {
     "heddle.service": "db",

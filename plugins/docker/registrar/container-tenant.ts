@@ -1,8 +1,7 @@
 /**
  * Decides to which tenant the services of a container belong. Pure.
  *
- * The container's addresses tell the tenant. Its services are offered only in that tenant's networks, so a container that is
- * also in a shared network publishes nothing there.
+ * The container's addresses tell the tenant. Its services are offered only in that tenant's networks.
  */
 import { FabricError } from "../../../base/errors/index.ts";
 import type { Tenancy } from "../../../registry/index.ts";
@@ -13,10 +12,13 @@ export interface KnownNetworks {
   readonly tenancy: Tenancy;
 }
 
-/** Counts addresses without a lease too, because Docker still shows them after the node has lost its lease. */
+/**
+ * Addresses without a lease count only if the container has no other: Docker still shows them after the node has lost its
+ * lease, but also after a `docker network connect` that was refused.
+ */
 export function tenantsOf(container: ContainerFacts, tenancy: Tenancy | undefined): readonly string[] {
   const { attachments, otherAddresses = [] } = container.networkOwner ?? container;
-  const addresses = [...attachments.flatMap((each) => each.addresses), ...otherAddresses];
+  const addresses = attachments.length > 0 ? attachments.flatMap((each) => each.addresses) : otherAddresses;
   return [...new Set(addresses.flatMap((address) => tenancy?.ofAddress(address) ?? []))];
 }
 
@@ -33,7 +35,7 @@ export function assertOwnerKnown(facts: ContainerFacts, { networks, tenancy }: K
   const unknown = facts.attachments.find(({ network }) => !networks.has(network));
   if (unknown) throw refused(`the node does not know network ${unknown.network} yet`, "wait for a server");
   const [tenant, another] = tenantsOf(facts, tenancy);
-  if (another) throw refused("it is in the networks of two tenants", "disconnect it from one");
+  if (another) throw refused("it is in the networks of two tenants", "recreate the container");
   if (tenant && withinTenant(facts, tenant, tenancy).attachments.length === 0)
     throw refused("it has lost its address", "recreate the container");
 }

@@ -37,6 +37,9 @@ function stable(value: unknown, key = ""): string {
     return `[${(key === "elem" || key === "flags" ? items.sort() : items).join(",")}]`;
   }
   if (!isObject(value)) return JSON.stringify(value);
+  // Most of a large table are these elements, and an idle agent reads them all every minute.
+  const { prefix } = value;
+  if (isObject(prefix)) return `{"prefix":{"addr":"${prefix["addr"]}","len":${prefix["len"]}}}`;
   const members = Object.keys(value)
     .filter((name) => !volatileKeys.has(name))
     .sort()

@@ -202,7 +202,8 @@ export class NodePass {
   async compare(desired: NodeDesired): Promise<Comparison> {
     const state = await this.settings.load();
     const observed = await this.#observe(desired, state);
-    const { desiredEntries, problems } = this.#plan(desired, observed);
+    const endpoints = this.#options.attachments.endpoints(desired.endpoints);
+    const { entries: desiredEntries, problems } = this.#designs.design({ ...desired, endpoints }, observed);
     const { links, addresses, entries } = observed;
     const { self, published = [] } = desired;
     const host = { links, addresses, hostBridges: hostBridges(self, observed) };

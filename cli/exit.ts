@@ -22,6 +22,7 @@ const usage: readonly ErrorCode[] = [
   "PEER_INVALID",
   "POLICY_INVALID",
   "SET_INVALID",
+  "TENANT_INVALID",
   "DNS_INVALID_OPTION",
   "ADDR_INVALID_IP",
   "ADDR_INVALID_CIDR",
@@ -40,6 +41,7 @@ const notFound: readonly ErrorCode[] = [
   "POLICY_NOT_FOUND",
   "REGISTRY_SNAPSHOT_NO_MATCH",
   "SET_NOT_FOUND",
+  "TENANT_NOT_FOUND",
 ];
 
 /** Returns 1 for a failure, 2 for wrong usage, 3 if Heddle cannot be reached, 4 for not found, 5 for a copied machine. */

@@ -1,9 +1,9 @@
 /** The backend of the API's routes for the address plan and the nodes. Runs on servers. */
 import { type FabricBackend, nodeOf } from "../../api/index.ts";
-import { isFabricError } from "../../base/errors/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import type { CertificateIssuer } from "../../control/index.ts";
 import { changeNetwork, defineNetwork, type NetworkSpec, type PoolAuthority } from "../../ipam/index.ts";
-import { tenantOfNetwork } from "../../policy/index.ts";
+import { tenantOfNetwork, tenantOfNetworkName } from "../../policy/index.ts";
 import {
   fabricNodeName,
   knownTenant,
@@ -43,6 +43,12 @@ export function fabricBackend(
     assertFabricOffers(registry, action, { networks: [spec] });
     const tenant = tenantOfNetwork(spec);
     if (tenant !== undefined) knownTenant(action, tenant, registry.acl.tenants);
+    const byName = tenantOfNetworkName(spec.name, registry.acl.tenants);
+    if (tenant === undefined && byName !== undefined)
+      throw new FabricError(
+        "IPAM_NETWORK_INVALID",
+        `${action}: the name belongs to tenant ${byName}; add --tenant ${byName}, or choose another name`,
+      );
     return pools.createNetwork(spec);
   };
   return {

@@ -267,6 +267,16 @@ test("behind a proxy with a prefix, tokens tell hidden from empty, and a lost pr
   await press(page, "Save");
   await see(page, "Saved as revision");
 
+  const tenant = { name: "physics", quotas: { keyBytes: 100 } };
+  await http("POST", `${proxy}/v1/heddle/tenants`, JSON.stringify(tenant), SecretID);
+  await http("PUT", `${proxy}/v1/kv/physics/a`, "x".repeat(85), SecretID);
+  await page.getByRole("link", { name: "Tenants" }).click();
+  await row(page, "Tenants", "1 problem");
+  await page.getByRole("link", { name: "physics" }).first().click();
+  await see(page, "heddle tenant update physics");
+  await page.getByRole("link", { name: "Keys" }).click();
+  await page.getByRole("link", { name: "secret" }).click();
+
   await press(page, "Token");
   await press(page, "Forget current token");
   await see(page, "No permission to read this key.");

@@ -99,6 +99,13 @@ test.each([
   },
 );
 
+test("a tenant's container on Docker's bridge is reported, and no check connects to it there", () => {
+  const labels = { "heddle.service": "db", "heddle.check.tcp": "172.17.0.2:80" };
+  const { services, problem } = plan(["physics"], labels, { otherAddresses: [parseIp("172.17.0.2")] });
+  expect(problem).toContain("also lists it at 172.17.0.2, outside of its tenant");
+  expect(services).toEqual([]);
+});
+
 test("no label makes a service appear under another name in the agent's API", () => {
   const { services } = plan(["physics"], {
     "heddle.service": "db",

@@ -3,7 +3,7 @@
  *
  * The container's addresses tell the tenant. Its services are offered only in that tenant's networks.
  */
-import { FabricError } from "../../../base/errors/index.ts";
+import { FabricError, type Fault } from "../../../base/errors/index.ts";
 import type { Tenancy } from "../../../registry/index.ts";
 import type { ContainerFacts } from "./facts.ts";
 
@@ -25,7 +25,18 @@ export function tenantsOf(container: ContainerFacts, tenancy: Tenancy | undefine
 /** Returns the facts as far as they concern services. */
 export function withinTenant(facts: ContainerFacts, tenant: string, tenancy: Tenancy): ContainerFacts {
   const attachments = facts.attachments.filter(({ addresses }) => tenancy.ofAddress(addresses[0]) === tenant);
-  return { ...facts, attachments };
+  return { ...facts, attachments, otherAddresses: [] };
+}
+
+/** For the container of a tenant. Docker does not ask Heddle before it attaches a network of another driver. */
+export function bypassProblems({ attachments, otherAddresses = [] }: ContainerFacts): readonly Fault[] {
+  if (attachments.length === 0 || otherAddresses.length === 0) return [];
+  return [
+    {
+      summary: `Docker also lists it at ${otherAddresses[0]}, outside of its tenant, where the rules for tenants do not apply`,
+      fix: "recreate it with only the tenant's networks",
+    },
+  ];
 }
 
 /** @throws REGISTRAR_LABEL_INVALID while a service of the container could get the wrong owner */

@@ -28,6 +28,7 @@ import { checksOf, dockerCheckId, invalid, truth } from "./checks.ts";
 import {
   assertNoTenantPrefix,
   assertOwnerKnown,
+  bypassProblems,
   type KnownNetworks,
   tenantsOf,
   withinTenant,
@@ -90,6 +91,7 @@ export function planContainer(container: ContainerFacts, planOptions: PlanOption
   const problems = given.unknown.map(
     (name): Fault => ({ summary: `${shownName(name)} is unknown and ignored` }),
   );
+  if (tenant) problems.push(...bypassProblems(container));
   for (const { network, omittedNames, hasLinkLocalIp } of container.attachments) {
     // The kernel prefers that address as the source, because the gateway is link-local too, and the node drops it.
     if (hasLinkLocalIp)

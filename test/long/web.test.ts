@@ -267,9 +267,9 @@ test("behind a proxy with a prefix, tokens tell hidden from empty, and a lost pr
   await press(page, "Save");
   await see(page, "Saved as revision");
 
-  const tenant = { name: "physics", quotas: { keyBytes: 100 } };
+  const tenant = { name: "physics", quotas: { keyBytes: 10_000 } };
   await http("POST", `${proxy}/v1/heddle/tenants`, JSON.stringify(tenant), SecretID);
-  await http("PUT", `${proxy}/v1/kv/physics/a`, "x".repeat(85), SecretID);
+  await http("PUT", `${proxy}/v1/kv/physics/a`, "x".repeat(8500), SecretID);
   await page.getByRole("link", { name: "Tenants" }).click();
   await row(page, "Tenants", "1 problem");
   await page.getByRole("link", { name: "physics" }).first().click();

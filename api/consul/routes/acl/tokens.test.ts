@@ -149,7 +149,7 @@ test("a templated policy grants its rules, in its datacenters only", async () =>
 test("the preview of each template is a valid policy", async () => {
   const { acl } = await aclApi();
   const templates = await acl<Record<string, { Schema: string }>>("GET", "templated-policies");
-  expect(Object.keys(templates)).toHaveLength(5);
+  expect(Object.keys(templates)).toHaveLength(6);
   for (const [name, { Schema }] of Object.entries(templates)) {
     const preview = await acl("POST", `templated-policy/preview/${name}`, { Name: Schema && "web" });
     await acl("PUT", "policy", { ...preview, ID: "" });

@@ -21,6 +21,8 @@ const labels: readonly (readonly [name: RegExp, labels: string])[] = [
   [/^heddle_public_addresses_free/, "family"],
   [/^heddle_fabric_problems/, "kind"],
   [/^heddle_fabric_(servers|store|nodes|paths|bgp|links)/, "state"],
+  [/^heddle_tenant_quota/, "quota tenant"],
+  [/^heddle_tenant_/, "tenant"],
   [/^heddle_dns_queries/, "clients transport"],
   [/^heddle_dns_replies/, "clients result"],
   [/^heddle_dns_/, "clients"],

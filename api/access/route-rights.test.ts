@@ -3,7 +3,7 @@ import { buffer } from "node:stream/consumers";
 import { expect, test, vi } from "vitest";
 import { Rights } from "../../registry/index.ts";
 import { declaredFabric } from "../../test/fixtures/declared-fabric.ts";
-import { coordinate, type GuardedApi, guardedApi } from "../../test/fixtures/guarded-api.ts";
+import { coordinate, type GuardedApi, guardedApi, tenantAddress } from "../../test/fixtures/guarded-api.ts";
 import { routeRights } from "../../test/reference/route-rights.ts";
 import { packSnapshot } from "../consul/snapshot/archive.ts";
 import { routesOf } from "../create-api.ts";
@@ -35,7 +35,10 @@ type Entries = GuardedApi["entries"]["web"];
 /** Valid requests for the paths that need more than a name. */
 function samples({ name, session, query, accessor, policy }: Entries): Record<string, Sample> {
   const node = { rest: "n1" };
-  const service = { Node: "n1", Service: { Service: name, Port: 81 } };
+  const service = {
+    Node: "n1",
+    Service: { Service: name, Port: 81, ...(name.startsWith("lab-") && { Address: tenantAddress }) },
+  };
   return {
     "/debug/pprof/heap": { query: "?seconds=0.001" },
     "/debug/pprof/profile": { query: "?seconds=0.001" },

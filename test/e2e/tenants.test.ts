@@ -193,8 +193,8 @@ function everyRequest(): RequestList["requests"] {
   );
 }
 
-/** Indexes, times, and what depends on them. */
-const varyingFields = /^(\w*Index|revision|\w+Ms|Coord|count|open)$/;
+/** Indexes, times, and what depends on them. The last two name the server that the node currently uses. */
+const varyingFields = /^(\w*Index|revision|\w+Ms|Coord|count|open|Listener|Coordinates)$/;
 /** A prefix is reserved for the anonymous token too, so the reason for its refusal can differ. */
 const anonymousRefusal = /Permission denied: (anonymous|the) token(\\.|[^"\\]|"(?![,}]))*/;
 const varyingHeaders = /^(date|content-length|transfer-encoding|x-consul-(index|lastcontact))$/;
@@ -282,7 +282,7 @@ test("it observes the same beside a tenant with the same names that floods DNS a
   const noise = clientIn("genomics").start([
     "env",
     `HEDDLE_TOKEN=${tokenOf("genomics")}`,
-    ...script("noisy-neighbour.ts", apiOf(n1), "genomics", "240"),
+    ...script("noisy-neighbour.ts", apiOf(n1), "genomics", "400"),
   ]);
   await waitFor("the flood", () => noise.stdout.includes("flooding"), 120_000);
   const beside = await observe();

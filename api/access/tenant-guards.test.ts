@@ -1,4 +1,4 @@
-/** What the token of a tenant, and the anonymous token, can do with keys, sessions and queries. */
+/** Tests the access of a tenant's token and of the anonymous token to keys, sessions and queries. */
 import { expect, test } from "vitest";
 import { anonymousTokenId, Rights } from "../../registry/index.ts";
 import { tenantFabric } from "../../test/fixtures/tenant-fabric.ts";

@@ -1,5 +1,5 @@
 /**
- * What the containers of tenants may ask of a node, for all runtimes. The packet filter tells a tenant by the source address,
+ * Checks the attachments of tenants' containers, for all runtimes. The packet filter identifies a tenant by the source address,
  * so a further interface in another network would take a container past the operator's floor.
  */
 import type { Ip } from "../../base/addr/index.ts";

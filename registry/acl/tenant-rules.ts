@@ -1,4 +1,4 @@
-/** What the token of a tenant may do, and what a refusal tells it. */
+/** The ACL rules of a tenant's token, and the advice in its refusals. */
 import { shellWord } from "../../base/text/index.ts";
 import { nameInTenant, type TenantNames, tenantOfKey, tenantOfName } from "../../policy/index.ts";
 import type { Access, Resource, Rule } from "./rule.ts";

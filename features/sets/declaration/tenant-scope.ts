@@ -1,5 +1,5 @@
 /**
- * What a tenant may declare. For policies and peers it takes the place of the operator's right. Each refusal follows from the
+ * Checks a tenant's declarations. For policies and peers, this replaces the operator's right. Each refusal follows from the
  * entry alone, so it is the same whether or not another tenant has an entry of that name.
  */
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";

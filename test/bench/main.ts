@@ -58,11 +58,12 @@ const benches: Readonly<Record<string, Bench>> = {
     measure: async () => (await import("./peers.ts")).measurePeers(),
   },
   packets: {
-    title: "work per CPU second between containers, beside bare hosts and a path like flannel's",
+    title:
+      "work per CPU second between containers, beside Swarm's overlay, bare hosts and a path like flannel's",
     options: {
       paths: "vxlan,direct,bgp",
-      cases: "plain,policy,networks,flows,ipv6",
-      "fast-path": "off,on",
+      cases: "docker,docker_policy,plain,policy,networks,flows,ipv6",
+      "fast-path": "on,off",
       rounds: "121",
     },
     measure: async (options) => (await import("./packets.ts")).measurePackets(options),

@@ -1,11 +1,13 @@
 /**
  * The cost of the packet path, as work per CPU second: a TCP stream, requests of 64 bytes, and connections. Bare hosts, a
- * path like flannel's and Heddle's paths exist at the same time and take turns of a few milliseconds, so other load meets
- * all alike. A ratio is the median of the ratios within each round. packets/driver.c has the method.
+ * peer and Heddle's paths exist at the same time and take turns of a few milliseconds, so other load meets all alike. On
+ * hosts with Docker the peer is Swarm's overlay network, and otherwise a path like flannel's. A ratio is the median of the
+ * ratios within each round. packets/driver.c has the method.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { openSwarm } from "./packets/docker-hosts.ts";
 import { compileDriver, type Driver, type Work } from "./packets/driver.ts";
 import { type BackendName, backendLinks, type FabricSpec, openFabric } from "./packets/fabric.ts";
 import { bareHosts, likeFlannel } from "./packets/peers.ts";
@@ -17,8 +19,10 @@ interface Case extends Omit<FabricSpec, "backends" | "hasFastPath"> {
 
 const basicWorks = ["stream", "requests", "connections"] as const;
 const cases = {
+  docker: { family: 4, works: basicWorks, hasDocker: true },
+  docker_policy: { family: 4, works: basicWorks, hasDocker: true, hasPolicy: true },
   plain: { family: 4, works: basicWorks },
-  policy: { family: 4, works: basicWorks, isGuarded: true },
+  policy: { family: 4, works: basicWorks, hasPolicy: true, hasService: true },
   networks: { family: 4, works: basicWorks, idleNetworks: 50 },
   flows: { family: 4, works: ["flows"] },
   ipv6: { family: 6, works: basicWorks },
@@ -54,7 +58,8 @@ export async function measurePackets(
   const rounds = Number(options["rounds"] ?? roundsDefault);
   if (!Number.isInteger(rounds) || rounds < 1) throw new Error("--rounds: expected a positive whole number");
   const backends = choose("paths", Object.keys(backendLinks) as BackendName[]);
-  const fastPaths = choose("fast-path", ["off", "on"]).map((name) => name === "on");
+  // A new node has the fast path, so its rows come first.
+  const fastPaths = choose("fast-path", ["on", "off"]).map((name) => name === "on");
   const names = choose("cases", Object.keys(cases) as CaseName[]);
   const directory = mkdtempSync(join(tmpdir(), "heddle-bench-packets-"));
   try {
@@ -72,7 +77,8 @@ async function measureCase(name: CaseName, driver: Driver, choice: Choice): Prom
   await using cleanup = new AsyncDisposableStack();
   const { works, ...spec }: Case = cases[name];
   const { backends, fastPaths, rounds } = choice;
-  const paths = [bareHosts(cleanup, spec.family), likeFlannel(cleanup, spec.family)];
+  const peer = spec.hasDocker ? await openSwarm(cleanup) : likeFlannel(cleanup, spec.family);
+  const paths = [bareHosts(cleanup, spec.family), peer];
   // A `bgp` network makes its nodes add policy rules, which would slow the other backends.
   const fabrics = [...Map.groupBy(backends, (backend) => backend === "bgp").values()];
   for (const hasFastPath of fastPaths)
@@ -81,12 +87,12 @@ async function measureCase(name: CaseName, driver: Driver, choice: Choice): Prom
   const sides = fastPaths.flatMap((hasFastPath) => backends.map((backend) => ({ backend, hasFastPath })));
   return works.flatMap((work) => {
     const count = work === "flows" ? Math.ceil(rounds / roundsPerFlowsRound) : rounds;
-    const [hosts = [], flannel = [], ...ours] = driver(work, count, paths);
+    const [hosts = [], theirs = [], ...ours] = driver(work, count, paths);
     return sides.map(({ backend, hasFastPath }, index) =>
       benchRow({
         metric: `${name}_${backend}${hasFastPath ? "_fast" : ""}_${units[work]}_per_cpu_s`,
         heddle: ours[index] ?? [],
-        peers: { hosts, flannel },
+        peers: { hosts, [spec.hasDocker ? "swarm" : "flannel"]: theirs },
         isPaired: true,
         bound: "at least",
         ...budgetOf(name, work, hasFastPath),
@@ -95,8 +101,17 @@ async function measureCase(name: CaseName, driver: Driver, choice: Choice): Prom
   });
 }
 
-/** Flannel has no policies, so the default path has no budget with them. */
+const swarmBudgets: Partial<Record<CaseName, Partial<Record<Work, number>>>> = {
+  docker: { stream: 1.5, requests: 1.4, connections: 0.85 },
+  docker_policy: { stream: 1.3, requests: 1.3 },
+};
+
+/** Flannel has no policies, so the normal path has no budget with them. */
 function budgetOf(name: CaseName, work: Work, hasFastPath: boolean): Pick<RowSpec, "budget" | "budgetPeer"> {
+  if (name in swarmBudgets) {
+    const budget = swarmBudgets[name]?.[work];
+    return hasFastPath && budget !== undefined ? { budget, budgetPeer: "swarm" } : {};
+  }
   if (work === "connections") return hasFastPath ? { budget: 0.95, budgetPeer: "flannel" } : {};
   if (hasFastPath) return { budget: 0.65, budgetPeer: "hosts" };
   return name === "policy" ? {} : { budget: 1.05, budgetPeer: "flannel" };

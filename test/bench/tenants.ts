@@ -21,9 +21,10 @@ import { type BenchResult, benchRow, machine } from "./result.ts";
 const kinds = ["tenants", "networks"] as const;
 const names = 100;
 const settleMs = 30_000;
-const idleRounds = 3;
+const idleRounds = 7;
 /** The agent compares the kernel with its plan once per minute. */
 const idleRoundMs = 60_000;
+const sampleMs = 1000;
 const dnsRounds = 7;
 
 export async function measureTenants(count: number): Promise<BenchResult> {
@@ -35,10 +36,10 @@ export async function measureTenants(count: number): Promise<BenchResult> {
     await sleep(settleMs);
     for (let round = 0; round < idleRounds; round++) {
       const before = both.map(({ pid }) => cpuMsOf(pid));
-      await sleep(idleRoundMs);
+      const meanMiB = await meanMemory(both.map(({ pid }) => pid));
       for (const [at, { pid, cpu, memory }] of both.entries()) {
         cpu.push(cpuMsOf(pid) - (before[at] ?? 0));
-        memory.push(memoryOf(pid).privateMiB);
+        memory.push(meanMiB[at] ?? Number.NaN);
       }
     }
     // The first round fills the caches, and starts the threads.
@@ -68,6 +69,17 @@ export async function measureTenants(count: number): Promise<BenchResult> {
   } finally {
     await lab.dispose();
   }
+}
+
+/** Takes an idle round. An agent's memory rises with each comparison and falls when it collects garbage, so one sample says little. */
+async function meanMemory(pids: readonly number[]): Promise<number[]> {
+  const samples = idleRoundMs / sampleMs;
+  let means = pids.map(() => 0);
+  for (let sample = 0; sample < samples; sample++) {
+    await sleep(sampleMs);
+    means = pids.map((pid, at) => (means[at] ?? 0) + memoryOf(pid).privateMiB / samples);
+  }
+  return means;
 }
 
 async function openFabric(lab: Lab, kind: (typeof kinds)[number], count: number) {

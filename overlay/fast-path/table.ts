@@ -38,9 +38,9 @@ export function tableScript(): string {
       `${other} != "${wireguardPrefix}*"`,
       `meta priority set ${offered} accept`,
     ].join(" ");
-  // The cache takes neither flag, and short connections save the other rules.
+  // The cache learns nothing from a FIN, and short connections save the other rules.
   const rules = [
-    "tcp flags & (fin | syn) != 0 accept",
+    "tcp flags & fin != 0 accept",
     offer("iifname", "oifname"),
     offer("oifname", "iifname"),
   ];

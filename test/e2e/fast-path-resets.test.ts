@@ -2,10 +2,10 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import { countUncached, tcpFlows, trackedConnections } from "../lab/fast-path.ts";
+import { assertSurvivesStrayResets } from "../lab/stray-resets.ts";
 import { addressesOf, type Member, TestCluster } from "../lab/test-cluster.ts";
 
 const ports = { reset: 9000, idle: 9001 } as const;
-const daySeconds = 86_400;
 
 let cluster: TestCluster;
 let client: Member;
@@ -47,32 +47,5 @@ test("cached connections that end by a reset are closed in conntrack, without an
   await expect.poll(() => tracked(ports.reset).map(({ state }) => state)).toEqual(Array(24).fill("CLOSE"));
 });
 
-test("an idle connection to a service address keeps its entries, also after stray resets", async () => {
-  const connection = client.container.start([...tcpFlows, "idle", serviceAddress, `${ports.idle}`]);
-  const lasting = { state: "ESTABLISHED", timeoutSeconds: expect.toSatisfy((left) => left > daySeconds) };
-  await waitFor("the first exchanges", () => connection.stdout === "idle\n");
-  // The rules below would take a delayed ACK and those of its retransmissions, whose number is the right one.
-  await waitFor("the last ACK", () =>
-    /^0 +0 /.test(server.container.run(["ss", "-Htn", "state", "established", `sport = ${ports.idle}`])),
-  );
-  expect(tracked(ports.idle)).toEqual([lasting, lasting]);
-
-  // Three keepalives become resets: two that are half the range apart, and one that is one below the right number.
-  const strays = ["tcp sequence set 7", `tcp sequence set ${2 ** 31 + 7}`, ""];
-  // `tcp flags set` also writes the header's length, which recent kernels refuse.
-  const rules = strays
-    .map(
-      (stray) => `tcp flags == ack limit rate 1/day burst 1 packets ${stray} @th,104,8 set 4 counter accept;`,
-    )
-    .join("");
-  client.container.run([
-    "nft",
-    `table inet stray { chain out { type filter hook output priority 0; ${rules} }; }`,
-  ]);
-  await waitFor("the resets", () => !client.container.run(["nft", "list ruleset"]).includes("packets 0 "));
-  expect(tracked(ports.idle)).toEqual([lasting, lasting]);
-
-  connection.kill("SIGUSR2");
-  await waitFor("more exchanges", () => connection.stdout === "idle\nidle\n" || !connection.running);
-  expect(connection.running, connection.stderr).toBe(true);
-});
+test("an idle connection to a service address keeps its entries, also after stray resets", () =>
+  assertSurvivesStrayResets(client, server, serviceAddress, ports.idle));

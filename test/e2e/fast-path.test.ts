@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Background, waitFor } from "../lab/command.ts";
+import { trackedConnections } from "../lab/fast-path.ts";
 import type { Host } from "../lab/host.ts";
 import { difference, ipv4Of, type Member, TestCluster } from "../lab/test-cluster.ts";
 
@@ -139,7 +140,7 @@ describe("established flows take the fast path, and their data arrives intact", 
   });
 
   test.each([4, 6])(
-    "short connections of IPv%i skip the outer half of VXLAN, but no rule of their own",
+    "short connections of IPv%i skip the outer half of VXLAN, and only their handshakes and ends meet the rules",
     async (family) => {
       const address = family === 4 ? servers.vxlan.ipv4 : ipv6Of(servers.vxlan);
       await reaches(client, address);
@@ -149,6 +150,7 @@ describe("established flows take the fast path, and their data arrives intact", 
       const chains = Object.entries(rules).map(
         ([hook, rule]) => `chain ${hook} { type filter hook ${hook} priority 0; ${rule} counter; };`,
       );
+      chains.push("chain data { type filter hook forward priority 0; tcp flags == psh | ack counter; };");
       const counted = (host: Host, chain: string) =>
         Number(/packets (\d+)/.exec(host.run(["nft", `list chain inet short ${chain}`]))?.[1]);
       for (const host of [h1, far]) host.run(["nft", `table inet short { ${chains.join("")} }`]);
@@ -160,6 +162,12 @@ describe("established flows take the fast path, and their data arrives intact", 
       h1.run(["ethtool", "-K", "eth0", "tx", "on"]);
       for (const host of [h1, far]) expect(counted(host, "forward")).toBeGreaterThanOrEqual(500);
       for (const seen of [counted(h1, "output"), counted(far, "input")]) expect(seen).toBeLessThan(450);
+      // Of 3,000 segments with data.
+      for (const host of [h1, far]) expect(counted(host, "data")).toBeLessThan(300);
+      for (const host of [h1, far]) {
+        const states = () => trackedConnections(host, Number(port)).map(({ state }) => state);
+        await expect.poll(states).not.toContain("ESTABLISHED");
+      }
 
       // The host's firewall still decides, a second later.
       far.run(["nft", "add rule inet short input udp dport 4789 drop"]);

@@ -1,14 +1,15 @@
 /**
  * Observes the fast path of a host in the kernel, without asking its agent.
  *
- * Agents inherit HEDDLE_FAST_PATH, so any test file can show whether the fast path changes a verdict. fabric.ts then requires
- * the programs on each node: `HEDDLE_FAST_PATH=true npm test -- test/e2e/trace`.
+ * Agents inherit HEDDLE_FAST_PATH, which the suite sets where the kernel allows it, and fabric.ts then requires the programs on
+ * each node. Any test file can show whether the fast path changes a verdict: `HEDDLE_FAST_PATH=false npm test -- test/e2e/trace`.
  */
+import { release } from "node:os";
 import { join } from "node:path";
 import { waitFor } from "./command.ts";
 import type { Host } from "./host.ts";
 
-export const isFastPathForced = process.env["HEDDLE_FAST_PATH"] === "true";
+export const kernelHasTcx = release().localeCompare("6.6", "en", { numeric: true }) >= 0;
 export const tcpFlows = [process.execPath, join(import.meta.dirname, "tcp-flows.ts")];
 
 export interface TrackedConnection {

@@ -5,11 +5,11 @@ import { mkdtempSync, writeFileSync } from "node:fs";
 import { release, tmpdir } from "node:os";
 import { join } from "node:path";
 import { waitFor } from "../lab/command.ts";
-import { countUncached, tcpFlows, trackedConnections } from "../lab/fast-path.ts";
+import { countUncached, kernelHasTcx as hasTcx, tcpFlows, trackedConnections } from "../lab/fast-path.ts";
+import { assertSurvivesStrayResets } from "../lab/stray-resets.ts";
 import { addressesOf, difference, TestCluster } from "../lab/test-cluster.ts";
 
-const hasTcx = release().localeCompare("6.6", "en", { numeric: true }) >= 0;
-const ports = { download: 8080, reset: 9000 } as const;
+const ports = { download: 8080, reset: 9000, idle: 9001 } as const;
 const passed = (title: string) => process.stdout.write(`ok on Linux ${release()}: ${title}\n`);
 
 const cluster = await TestCluster.open({
@@ -23,7 +23,7 @@ for (const address of addresses)
   await waitFor("a ping", () => client.container.run(["ping", "-c1", "-W1", address]));
 
 const { state, summary = "" } = cluster.fabric.component(client.host, "fast path") ?? {};
-assert.equal(state, hasTcx ? "ok" : "degraded", summary);
+assert.equal(state, "ok", summary);
 assert.match(summary, hasTcx ? /^active/ : /^not active.*Linux 6\.6/);
 passed(`the status says "${summary}"`);
 
@@ -48,6 +48,18 @@ if (hasTcx) {
   const tracked = cluster.hosts.flatMap((host) => trackedConnections(host, ports.reset));
   assert.deepEqual(new Set(tracked.map((connection) => connection.state)), new Set(["CLOSE"]));
   passed("connections that end by a reset are closed in conntrack");
+
+  const idle = server.container.start([...tcpFlows, "serve", `${ports.idle}`]);
+  await waitFor("the server", () => idle.stdout !== "");
+  const service = { Name: "db", Address: server.ipv4, Port: ports.idle, Meta: { "heddle-virtual": "true" } };
+  await cluster.registered(server.host, service);
+  await assertSurvivesStrayResets(
+    client,
+    server,
+    await cluster.serviceAddress(client.host, "db"),
+    ports.idle,
+  );
+  passed("an idle connection to a service address keeps its translation after stray resets");
 }
 
 const { host, container } = server;

@@ -6,9 +6,10 @@
 //
 // Invariants:
 // - A step repeats a verdict of the normal path: for the same link, VXLAN sender, addresses, ports, TTL and DSCP, and for
-//   a packet that is no longer. So Linux still creates all ICMP errors and fragments.
+//   a packet that is no longer, or that fits every path. So Linux still creates all ICMP errors and fragments.
 // - Only nftables offers a flow (table.ts). The marks of a packet count only on the link where `arrive` has reset them.
-// - Packets of flows that are not cached may skip the VXLAN device, and nothing else (tunnels.h).
+// - TCP flows are learned from their handshake, so a short connection gains too. Its FINs remove the steps again.
+// - Packets that take the normal path may skip the VXLAN device, and nothing else (tunnels.h).
 //
 // `npm run generate` compiles this file. flow-cache.ts reads `struct counts`.
 #include "packet.h"
@@ -21,8 +22,8 @@ enum { VXLAN_HAS_ID = 0x08000000 };
 
 enum {
   OFFERED = 0x72730000,  // the priority by which nftables offers a packet's flow
-  SAMPLE = 32,         // one in so many packets of unknown flows is noted, so short connections rarely enter
-  SAMPLE_EMPTY = 128,  // the same without payload, as most of their packets are
+  SAMPLE = 32,         // one in so many packets of unknown flows is noted, so too many flows do not thrash the cache
+  SAMPLE_EMPTY = 128,  // the same without payload, such as the last ACK of a connection
   NOTES_MAX = 64,      // per CPU; the VXLAN device queues that many packets between `arrive` and `leave`
   TOKEN_BIT = 0x8000,  // set in every `tc_index` that refers to a note
 };
@@ -30,10 +31,11 @@ enum {
 // A packet on the normal path, as it arrived.
 struct note {
   struct packet packet;
+  struct shortcut borrowed;  // if it has skipped the VXLAN device; its own step must not outlive that of the node
   __u32 generation;
   __u32 hash;  // on the VXLAN device
   __u16 token;
-  bool is_in_tunnel;
+  bool is_handshake, is_in_tunnel;
 };
 
 struct notes {
@@ -107,16 +109,23 @@ INLINE int repeat(struct __sk_buff *skb, const struct packet *packet, struct ste
   return bpf_redirect(step->link, 0);
 }
 
-INLINE void take_note(struct __sk_buff *skb, const struct packet *packet, const struct settings *now) {
+INLINE struct note *take_note(struct __sk_buff *skb, const struct packet *packet, const struct settings *now) {
   struct notes *all = only_value(&notes);
-  if (!all) return;
+  if (!all) return NULL;
   __u16 token = ++all->count | TOKEN_BIT;
-  all->each[token % NOTES_MAX] = (struct note){*packet, now->generation, .token = token};
+  struct note *note = &all->each[token % NOTES_MAX];
+  *note = (struct note){*packet, .generation = now->generation, .token = token};
   skb->tc_index = token;
+  return note;
 }
 
 SEC("arrive") int heddle_arrive(struct __sk_buff *skb) {
+  bool is_for_conntrack = skb->tc_index == QUEUED_FOR_CONNTRACK;
   skb->tc_index = 0;
+  if (is_for_conntrack) {
+    skb->priority = FOR_CONNTRACK;
+    return NEXT;
+  }
   if (skb->priority == OFFERED) skb->priority = 0;
 
   struct packet packet;
@@ -127,15 +136,20 @@ SEC("arrive") int heddle_arrive(struct __sk_buff *skb) {
   struct step step;
   bool is_hit = stored && !packet.changes_state && read_step(&step, stored, &packet.flow, now) && applies_to(&step, &packet);
   // The bare ACKs of a cached flow move no sequence number.
-  if (packet.flow.protocol == IPPROTO_TCP && (packet.payload || !is_hit)) follow_sequence(skb, &packet, stored != NULL);
+  bool is_followed = packet.flow.protocol == IPPROTO_TCP && (packet.payload || !is_hit);
+  bool is_handshake = is_followed && follow_sequence(skb, &packet, stored != NULL);
   if (is_hit) return repeat(skb, &packet, &step);
-  if (packet.changes_state) {
-    if (stored) bpf_map_delete_elem(&steps, &packet.flow);
-  } else if (stored || bpf_get_prandom_u32() % (packet.payload ? SAMPLE : SAMPLE_EMPTY) == 0) {
-    take_note(skb, &packet, now);
-    return NEXT;
+  if (packet.changes_state && stored) bpf_map_delete_elem(&steps, &packet.flow);
+  bool is_noted = is_handshake || (!packet.changes_state &&
+                                   (stored || bpf_get_prandom_u32() % (packet.payload ? SAMPLE : SAMPLE_EMPTY) == 0));
+  struct note *note = is_noted ? take_note(skb, &packet, now) : NULL;
+  if (note && !is_handshake) return NEXT;
+  int verdict = unwrap(skb, &packet, &step, now);
+  if (note) {
+    note->is_handshake = true;
+    if (verdict != NEXT) note->borrowed.expires_ns = step.expires_ns;
   }
-  return unwrap(skb, &packet, &step, now);
+  return verdict;
 }
 
 // Returns the note of this very packet. A token proves nothing by itself: the packet may come from a link without `arrive`.
@@ -160,10 +174,10 @@ INLINE bool record(struct __sk_buff *skb, __u32 at, struct note *note, const str
   struct packet *before = &note->packet, after;
   if (!parse(skb, at, &after) || !is_forwarded(before, &after)) return false;
   struct step step = {
-      .expires_ns = bpf_ktime_get_coarse_ns() + STEP_LIFE_NS,
+      .expires_ns = note->borrowed.expires_ns ?: bpf_ktime_get_coarse_ns() + STEP_LIFE_NS,
       .generation = note->generation,
-      .link = skb->ifindex,
-      .segment_max = before->segment,
+      .link = note->borrowed.link ?: skb->ifindex,
+      .segment_max = before->segment < ALWAYS_FITS ? ALWAYS_FITS : before->segment,
       .tuple = after.flow.tuple,
       .ttl = before->ttl,
       .dscp = before->tos & ~ECN_MASK,
@@ -177,7 +191,7 @@ INLINE bool record(struct __sk_buff *skb, __u32 at, struct note *note, const str
   step.address_difference = bpf_csum_diff(old, sizeof step.tuple.addresses, new, sizeof step.tuple.addresses, 0);
   if (bpf_skb_load_bytes(skb, 0, &step.envelope, at)) return false;
   if (!write_step(&before->flow, &step)) return false;
-  record_tunnel(&before->flow, &step, note->hash, now);
+  if (!note->borrowed.expires_ns) record_tunnel(&before->flow, &step, note->hash, now);
   return true;
 }
 
@@ -186,7 +200,7 @@ INLINE bool record(struct __sk_buff *skb, __u32 at, struct note *note, const str
 INLINE void learn(struct __sk_buff *skb, struct note *note, const struct settings *now) {
   __u16 token = note->token;
   note->token = 0;
-  if (note->is_in_tunnel) {
+  if (note->is_in_tunnel || note->borrowed.link) {
     struct packet outer;
     if (parse(skb, PLAIN, &outer) && is_wrapped(skb, &outer, now)) record(skb, WRAPPED, note, now);
   } else if (record(skb, PLAIN, note, now) && skb->ifindex == now->tunnel_link && !note->packet.flow.sender) {
@@ -210,7 +224,11 @@ SEC("leave") int heddle_leave(struct __sk_buff *skb) {
   if (count) count->misses++;
   // A step could not repeat what routing rules and queues do with a mark.
   struct note *note = is_offered && token & TOKEN_BIT && !skb->mark ? note_of(skb, token, now) : NULL;
-  if (!note) return skb->ifindex == now->tunnel_link ? wrap(skb, now) : NEXT;
+  bool may_wrap = skb->ifindex == now->tunnel_link && (!note || (note->is_handshake && !note->packet.flow.sender));
+  struct shortcut taken = {};
+  int verdict = may_wrap ? wrap(skb, &taken, now) : NEXT;
+  if (!note || verdict == DROP) return verdict;
+  if (taken.link) note->borrowed = taken;
   learn(skb, note, now);
-  return NEXT;
+  return verdict;
 }

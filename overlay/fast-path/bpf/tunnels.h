@@ -1,8 +1,8 @@
 // Spares short connections the outer half of VXLAN: a route, all hooks of netfilter and a new conntrack entry at each node.
-// Their own packets still take the normal path on both nodes, so policies and NAT meet every one of them.
+// The packet inside still takes the normal path on both nodes, or the step of its own flow.
 //
 // What Linux does to the outer packet depends only on the other node. So the step of any flow also yields a step for that
-// node, under a key without a protocol. A packet that was noted takes neither shortcut, so only Linux renews these steps.
+// node, under a key without a protocol. A packet that took a shortcut records none, so only Linux renews these steps.
 //
 // Source: udp_flow_src_port() in include/net/udp.h.
 #pragma once
@@ -11,6 +11,12 @@
 
 // Fits every path together with its envelope, because Linux accepts no path MTU below 552.
 enum { ALWAYS_FITS = 552 - OVERHEAD };
+
+// The step of a node that a packet has used.
+struct shortcut {
+  __u64 expires_ns;
+  __u32 link;  // by which a wrapped packet leaves
+};
 
 // `inner` is the Ethernet header of a packet on the VXLAN device.
 INLINE void key_towards(struct flow *key, const struct ethhdr *inner) {
@@ -51,7 +57,7 @@ INLINE bool find_step(struct step *step, const struct flow *key, const struct se
 }
 
 // Takes a packet that is about to enter the VXLAN device.
-INLINE int wrap(struct __sk_buff *skb, const struct settings *now) {
+INLINE int wrap(struct __sk_buff *skb, struct shortcut *taken, const struct settings *now) {
   if (skb->len > PLAIN + ALWAYS_FITS || skb->gso_size || skb->mark || skb->priority || !skb->ingress_ifindex) return NEXT;
   struct packet packet;
   if (!parse(skb, PLAIN, &packet) || packet.flow.protocol != IPPROTO_TCP) return NEXT;
@@ -64,6 +70,7 @@ INLINE int wrap(struct __sk_buff *skb, const struct settings *now) {
   if (!hash || !find_step(&step, &packet.flow, now) || grow(skb, &packet)) return NEXT;
   step.envelope.udp.source = source_port(hash, step.port_count, now);
   address(&step.envelope, &packet);
+  *taken = (struct shortcut){step.expires_ns, step.link};
   return write_envelope(skb, WRAPPED, &step.envelope) ? DROP : bpf_redirect(step.link, 0);
 }
 

@@ -12,7 +12,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { documentedMetrics, etcdMetrics } from "../fixtures/metric-names.ts";
+import { documentedMetrics, etcdMetrics, tenantMetrics } from "../fixtures/metric-names.ts";
 import type { Background } from "../lab/command.ts";
 import { labelsOf } from "../reference/pages/metrics.ts";
 import { projectRoot } from "../rules/source-files.ts";
@@ -58,8 +58,9 @@ describe("Heddle's own metrics", () => {
     const answer = await fetch(`http://${server}/v1/agent/metrics?format=prometheus`);
     const served = [...(await answer.text()).matchAll(/^# TYPE (\w+)/gm)].map(([, name = ""]) => name);
     const documented = documentedMetrics();
-    // test/e2e/grow.test.ts checks these on a server that has a member of etcd.
-    expect(documented.filter((name) => !served.includes(name))).toEqual(etcdMetrics());
+    // test/e2e/grow.test.ts and tenants.test.ts check these on servers that have them.
+    const elsewhere = [...etcdMetrics(), ...tenantMetrics()];
+    expect(documented.filter((name) => !served.includes(name))).toEqual(elsewhere);
     const own = served.filter((name) => /^(heddle|consul)_/.test(name));
     expect(own.filter((name) => !documented.includes(name))).toEqual([]);
   });

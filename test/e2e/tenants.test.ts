@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { parse } from "yaml";
 import type { NewTenant } from "../../features/index.ts";
+import { metricsIn, tenantMetrics } from "../fixtures/metric-names.ts";
 import { allApplied } from "../lab/barrier.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
@@ -296,6 +297,9 @@ test("the operator sees both tenants, and removes one only after its containers"
   expect(askApi(n1, "tenants")).toMatchObject(
     ["genomics", "physics"].map((name) => ({ name, quotas: { services: { used: 1 } } })),
   );
+  const { body } = await cluster.http(s2, "GET", "/v1/agent/metrics?format=prometheus");
+  expect(metricsIn(body)).toEqual(expect.arrayContaining([...tenantMetrics()]));
+  expect(body).toMatch(/^heddle_tenant_containers\{tenant="genomics"\} 2$/m);
   const remove = () => s2.runAsync(s2.heddle("tenant", "rm", "genomics", "--yes"), { timeoutMs: 120_000 });
   expect((await remove()).stderr).toContain("has 2 containers");
   for (const { team, host, container, args } of containers)

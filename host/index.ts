@@ -12,7 +12,7 @@ export { type HostView, systemHost } from "./doctor/host-view.ts";
 export { type CheckReport, inspect } from "./doctor/inspect.ts";
 export { containerDns, type HostUses, type ListenAddress, type ProbeFindings } from "./doctor/uses.ts";
 export { dropOf, type Packet, type PacketFilter } from "./firewalls/filter/packet-filter.ts";
-export { readFilters } from "./firewalls/filter/read-filters.ts";
+export { readFilters, readRateLimits } from "./firewalls/filter/read-filters.ts";
 export { hostNetworks } from "./ranges/host-networks.ts";
 export { poolWarnings } from "./ranges/pool-warnings.ts";
 export { peersOf } from "./ranges/proc-net.ts";

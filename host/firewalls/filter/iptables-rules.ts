@@ -1,14 +1,17 @@
 /** Parses a table as printed by iptables-save(8), in both variants. */
 import { cidrFromIp, type Family, parseIpWithPrefix } from "../../../base/addr/index.ts";
 import { outsideMark } from "../../../overlay/index.ts";
-import type {
-  Condition,
-  FilterChain,
-  FilterRule,
-  Match,
-  PacketFilter,
-  PortRange,
-  Verdict,
+import {
+  type Condition,
+  type FilterChain,
+  type FilterRule,
+  flowsByFlags,
+  hasFlags,
+  type Match,
+  type PacketFilter,
+  type PortRange,
+  tcpFlags,
+  type Verdict,
 } from "./packet-filter.ts";
 
 export function readIptables(
@@ -70,11 +73,15 @@ const nonTerminating = new Set([
 ]);
 
 const translating = new Set(["MASQUERADE", "SNAT", "DNAT", "REDIRECT", "NETMAP"]);
+const marking = new Set(["MARK", "CONNMARK", "SET"]);
+/** Options that each use of a rate or a quota has. */
+const rateOption = /^--(?:limit|hashlimit(?:-upto|-above)?|quota|nfacct-name|hitcount|rateest\d?)$/;
 
 function ruleOf(words: readonly string[], position: number): FilterRule {
   const matches: Match[] = [];
   let verdict: Verdict = { kind: "none" };
   let isNegated = false;
+  let marks = false;
   for (let at = 0; at < words.length; at++) {
     const word = words[at] ?? "";
     if (word === "!") {
@@ -86,15 +93,23 @@ function ruleOf(words: readonly string[], position: number): FilterRule {
       verdict = translating.has(value)
         ? { kind: "translate", action: value }
         : verdictOf(value, word === "-g");
+      marks = marking.has(value);
       // All further words are options of the target.
       break;
     }
     const condition = conditionOf(word, value);
-    if (condition) matches.push({ condition, isNegated });
+    const isRate = rateOption.test(word) || undefined;
+    const flows = word === "--tcp-flags" && flowsOf(value, words[at + 2] ?? "", isNegated);
+    if (condition) matches.push({ condition, isNegated, ...(isRate && { isRate }), ...flows });
     isNegated = false;
     while (at + 1 < words.length && !/^(-|!$)/.test(words[at + 1] ?? "")) at++;
   }
-  return { position, words, matches, verdict };
+  return { position, words, matches, verdict, ...(marks && { marks }) };
+}
+
+function flowsOf(mask: string, expected: string, isNegated: boolean): Pick<Match, "metByFlows"> {
+  const flagsIn = (list: string) => (list === "ALL" ? tcpFlags : list.toLowerCase().split(","));
+  return flowsByFlags((flags) => hasFlags(flags, flagsIn(mask), flagsIn(expected)) !== isNegated);
 }
 
 function verdictOf(target: string, isGoto: boolean): Verdict {

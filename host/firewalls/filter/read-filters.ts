@@ -10,6 +10,7 @@ import type { HostView } from "../../doctor/host-view.ts";
 import { readIptables } from "./iptables-rules.ts";
 import { readNft } from "./nft-rules.ts";
 import type { PacketFilter } from "./packet-filter.ts";
+import { forwardingHooks, rateLimitsIn } from "./rate-limits.ts";
 
 interface BaseChain {
   readonly family: string;
@@ -52,6 +53,21 @@ export function readNat(host: HostView, hook: "prerouting" | "postrouting"): Pro
   return readSelected(host, { type: "nat", hooks: [hook], iptablesTables: ["nat"] });
 }
 
+export interface RateLimits extends Pick<ReadFilters, "unread"> {
+  /** The chains that limit the rate of forwarded flows. */
+  readonly limits: readonly string[];
+}
+
+export async function readRateLimits(host: HostView): Promise<RateLimits> {
+  const iptablesTables = ["filter", "raw", "mangle"];
+  const { filters, unread } = await readSelected(host, {
+    type: "filter",
+    hooks: forwardingHooks,
+    iptablesTables,
+  });
+  return { limits: rateLimitsIn(filters), unread };
+}
+
 async function readSelected(host: HostView, selection: Selection): Promise<ReadFilters> {
   const chains = objectsOf(await host.run(["nft", "-j", "list", "chains"]));
   if (chains === undefined) return { filters: [], unread: ["the ruleset of nftables"] };
@@ -59,7 +75,7 @@ async function readSelected(host: HostView, selection: Selection): Promise<ReadF
     chains.flatMap((object) => {
       const { chain } = object as { chain?: BaseChain };
       const isOurs = chain && own.includes(`${chain.family} ${chain.table}`);
-      const routes = ["ip", "ip6", "inet"].includes(chain?.family ?? "");
+      const routes = ["ip", "ip6", "inet", "netdev"].includes(chain?.family ?? "");
       const isOnHook = selection.hooks.includes(chain?.hook ?? "");
       const decides = routes && chain?.type === selection.type && isOnHook;
       return decides && !isOurs ? [`${chain.family} ${chain.table}`] : [];

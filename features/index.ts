@@ -6,6 +6,7 @@
 export type { WithdrawnPrefixes } from "./bgp/agent/bgp-component.ts";
 export type { BgpPeerShape } from "./bgp/server/routes.ts";
 export type { Encryption } from "./encryption/routes.ts";
+export type { FastPathObstacle } from "./fast-path/obstacles.ts";
 export { KubernetesClient } from "./kubernetes/client/client.ts";
 export type { KubernetesObject } from "./kubernetes/client/objects/object.ts";
 export { nodeNameInFabric } from "./kubernetes/cluster-access.ts";
@@ -23,6 +24,9 @@ export { setLimits } from "./sets/limits.ts";
 export type { ImportedSet, PlanStep, SetPlan, SetRequest, SetSummary } from "./sets/shapes.ts";
 export { loadParts, startAgent, startServer, startUp } from "./start.ts";
 export type { Holdings, NewTenant, QuotaChanges, Tenant } from "./tenants/shapes.ts";
+
+/** Loads the test of whether the fast path suits this host, for the set-up and the doctor. */
+export const loadFastPathObstacles = () => import("./fast-path/obstacles.ts");
 
 /** Loads the schema of declarations, which only the commands for sets need. */
 export const loadDeclarations = () => import("./sets/declaration/index.ts");

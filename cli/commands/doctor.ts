@@ -53,6 +53,8 @@ function capabilityGap(): typeof fabricGap | undefined {
 export interface Findings extends Examination {
   /** Rows of the status that are starting or degraded, and whose problems are not those of the host. */
   readonly degraded: readonly Row[];
+  /** Suggestions, which are no problems. */
+  readonly notes: readonly string[];
 }
 
 export async function doctor(options: DoctorOptions): Promise<void> {
@@ -103,7 +105,23 @@ export async function examine({ runDir, dataDir, fix = false }: DoctorOptions): 
     silence ? [{ code: "process-silent" as const, check: "process", ...silence, fixable: false }] : [],
   );
   const obstacles = [...silent, ...examined.obstacles, ...observed];
-  return { ...examined, obstacles, unknown: [...examined.unknown, ...gaps], degraded };
+  return {
+    ...examined,
+    obstacles,
+    unknown: [...examined.unknown, ...gaps],
+    degraded,
+    notes: await fastPathNotes(agent),
+  };
+}
+
+async function fastPathNotes({ facts }: Reported): Promise<readonly string[]> {
+  const isUnset = facts && "uses" in facts && facts.uses.fastPath === "unset";
+  if (!isUnset || capabilityGap()) return [];
+  const { loadFastPathObstacles } = await import("../../features/index.ts");
+  if (await (await loadFastPathObstacles()).fastPathObstacle()) return [];
+  return [
+    "the fast path would give containers about twice the throughput per CPU second for streams and requests, but relaxes the host's connection tracking; to turn it on, set `fast-path: true` in the configuration file and restart Heddle, or use `--fast-path`; `fast-path: false` ends this note",
+  ];
 }
 
 /** A failed row is always a problem, as it is for the exit status of `heddle status`. */
@@ -150,7 +168,7 @@ async function rowsOf(runDir: string, role: "agent" | "server"): Promise<readonl
   return (await connect({ runDir, http: `unix:${join(runDir, apiSockets[role])}` }).status()).components;
 }
 
-export function findingsText({ obstacles, unknown, fixed, degraded }: Findings): string {
+export function findingsText({ obstacles, unknown, fixed, degraded, notes }: Findings): string {
   return [
     ...fixed.map(({ summary, done, undo, error }) =>
       error === undefined
@@ -159,6 +177,7 @@ export function findingsText({ obstacles, unknown, fixed, degraded }: Findings):
     ),
     ...obstacles.map(({ summary, cure }) => `${printable(summary)}\n  fix   ${cure}\n`),
     ...unknown.map(({ check, reason }) => `not checked: ${check} (${printable(reason)})`),
+    ...notes.map((note) => `note: ${note}`),
     conclusion(obstacles),
     ...degraded.map(
       ({ name, state, summary }) => `In \`heddle status\`, ${name} is ${state}: ${printable(summary)}`,

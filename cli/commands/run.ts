@@ -310,7 +310,7 @@ function agentOptions(flags: AgentFlags, log: ProcessLog): AgentSettings {
     zone,
     enableScripts,
     ...(flags.containerChecks && { containerChecks: flags.containerChecks }),
-    fastPath: flags.fastPath ?? false,
+    ...(flags.fastPath !== undefined && { fastPath: flags.fastPath }),
     servicesDir: flags.servicesDir,
     insecure,
     ...(node !== undefined && { node }),

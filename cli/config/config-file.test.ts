@@ -123,3 +123,10 @@ test.each([
 ])("a fence of Markdown in %j is named at line %i", (text, line) => {
   expect(() => flags(text)).toThrow(`line ${line}: \`\`\` belongs to Markdown`);
 });
+
+test("`fast-path: false` differs from no line, and --no-fast-path overrides the file", () => {
+  expect(flags("fast-path: false\n")).toEqual({ fastPath: false });
+  expect(flags("no-fast-path: true\nfast-path: true\n")).toEqual({ fastPath: false });
+  expect(command("up").opts()).not.toHaveProperty("fastPath");
+  expect(flags("fast-path: true\n", command("agent", "--no-fast-path"))).toEqual({});
+});

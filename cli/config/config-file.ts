@@ -8,7 +8,7 @@ import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { readText } from "../../base/files/index.ts";
 import { readLimits } from "./limit-settings.ts";
 import { nearest } from "./nearest.ts";
-import { type Config, type ConfigEntry, configError, parseConfig } from "./parse-config.ts";
+import { type Config, type ConfigEntry, configError, parseConfig, switchOf } from "./parse-config.ts";
 import { backupCommandKey, isRole } from "./roles.ts";
 import { settableLimits } from "./settable-limits.ts";
 
@@ -63,6 +63,8 @@ export class ConfigFile {
       const name = option.attributeName();
       const source = command.getOptionValueSource(name);
       const value = this.#valueOf(command, option, entry);
+      // A key such as `no-fast-path` wins against its opposite, wherever that stands.
+      if (flags[name] === false) continue;
       if (value !== undefined && (source === undefined || source === "default")) flags[name] = value;
     }
     const limits = readLimits(this.#limits, command.name(), (line, why) => configError(this.path, line, why));
@@ -104,7 +106,7 @@ export class ConfigFile {
     if (!takesValue) {
       if (isOn === undefined) throw fail("expected true or false");
       if (option.negate) return isOn ? false : undefined;
-      return isOn ? true : undefined;
+      return isOn || opposite ? isOn : undefined;
     }
     if (opposite && isOn !== undefined) return isOn ? undefined : false;
     if (option.variadic)
@@ -123,10 +125,4 @@ export class ConfigFile {
       throw cause;
     }
   }
-}
-
-/** Parses the boolean words of YAML 1.1. */
-function switchOf(text: string): boolean | undefined {
-  if (/^(?:true|yes|on)$/i.test(text)) return true;
-  return /^(?:false|no|off)$/i.test(text) ? false : undefined;
 }

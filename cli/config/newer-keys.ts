@@ -17,7 +17,7 @@ const keysByRelease: Readonly<Record<string, readonly string[]>> = {
   "0.5.0": ["fast-path"],
   "0.6.0": ["docker-tags", "grpc-advertise", "no-learn-servers", "peer-port"],
   "0.7.0": [backupCommandKey],
-  "0.9.0": ["consul-namespace", "container-checks"],
+  "0.9.0": ["consul-namespace", "container-checks", "no-fast-path"],
 };
 
 export function keysUnknownTo(release: string, file: ConfigFile): readonly string[] {

@@ -85,3 +85,9 @@ export function configError(path: string, line: number, why: string, cause?: unk
     details: { path, line },
   });
 }
+
+/** Parses the boolean words of YAML 1.1. */
+export function switchOf(text: string): boolean | undefined {
+  if (/^(?:true|yes|on)$/i.test(text)) return true;
+  return /^(?:false|no|off)$/i.test(text) ? false : undefined;
+}

@@ -181,6 +181,7 @@ export function agentOptions(command: Command): Command {
         "speed up established connections with a BPF cache; needs Linux 6.6 or later, and relaxes the host's TCP connection tracking",
       ).env("HEDDLE_FAST_PATH"),
     )
+    .option("--no-fast-path", "keep the fast path off, even if the configuration file turns it on")
     .hook("preAction", readFastPathVariable)
     .option(...publicAddress)
     .option("--relay", "forward WireGuard traffic between nodes that cannot reach each other")

@@ -146,6 +146,7 @@ export interface AgentOptions extends ProcessOptions {
   readonly dnsTls?: TlsOptions;
   readonly answers: AnswerOptions;
   readonly vxlanPort: number;
+  /** If absent, it is off, and `heddle doctor` may suggest it. */
   readonly fastPath?: boolean;
   readonly wireguard: WireguardOptions;
   readonly enableScripts: boolean;

@@ -24,24 +24,32 @@ const refuse = (operation: string, errno: "EINVAL" | "EPERM") => () => {
   throw refusal(operation, errno);
 };
 
-test.each<[string, Partial<TrafficControl>, string]>([
+test.each<[string, Partial<TrafficControl>, string, RegExp]>([
   [
     "lacks tcx",
     { attached: refuse("list the tcx programs of link 1", "EINVAL") },
-    "tcx programs of link 1: Linux answers EINVAL",
+    "ok",
+    /lacks BPF with tcx, which came with Linux 6\.6$/,
+  ],
+  [
+    "forbids bpf(2)",
+    { attached: refuse("list the tcx programs of link 1", "EPERM") },
+    "degraded",
+    /link 1: Linux answers EPERM.*--no-fast-path/,
   ],
   [
     "forbids BPF maps",
     { attached: () => undefined, load: refuse("create BPF map steps", "EPERM") },
-    "steps: Linux answers EPERM",
+    "degraded",
+    /steps: Linux answers EPERM.*--no-fast-path/,
   ],
 ])(
   "a kernel that %s stays unchanged, and the log, the status and the metrics say so",
-  async (_, control, cause) => {
+  async (_, control, state, cause) => {
     const kernel = Object.assign(new MemoryKernel(), { trafficControl: async () => control });
     const dataDir = directory();
-    const warnings: string[] = [];
-    const log = { warn: (_: object, text: string) => warnings.push(text) };
+    const lines: string[] = [];
+    const log = { [state === "ok" ? "info" : "warn"]: (_: object, text: string) => lines.push(text) };
     const context = {
       options: { fastPath: true, dataDir },
       kernel,
@@ -52,12 +60,12 @@ test.each<[string, Partial<TrafficControl>, string]>([
     const fastPath = await startNodeFastPath(context as unknown as AgentContext, () => []);
     const [row] = fastPath.status();
     expect(row).toMatchObject({
-      state: "degraded",
-      summary: expect.stringContaining(cause),
+      state,
+      summary: expect.stringMatching(cause),
       details: { active: false },
     });
-    expect(row?.summary).toMatch(/^not active, so packets take the normal path: .*Linux 6\.6/);
-    expect(warnings).toEqual([`fast path: ${row?.summary}`]);
+    expect(row?.summary).toMatch(/^not active, so packets take the normal path: /);
+    expect(lines).toEqual([`fast path: ${row?.summary}`]);
     expect(fastPath.metrics()[0]).toMatchObject({ name: "heddle.fast_path.active", values: [{ value: 0 }] });
     expect(await kernel.nftTable("inet", "heddle_fast_path")).toBeUndefined();
     expect(existsSync(formerSettingsPath(dataDir))).toBe(false);

@@ -5,10 +5,18 @@ import { isFabricError } from "../../base/errors/index.ts";
 import type { AgentContext } from "../../daemon/agent/index.ts";
 import { loadFastPath } from "../../overlay/index.ts";
 import { formerSettings } from "./former-settings.ts";
-import { fastPathComponent, fastPathMetrics, leftoverComponent, refusedComponent } from "./report.ts";
+import { kernelObstacle } from "./obstacles.ts";
+import {
+  fastPathComponent,
+  fastPathMetrics,
+  idleComponent,
+  leftoverComponent,
+  refusedComponent,
+} from "./report.ts";
 import { turnOffFastPath } from "./turn-off.ts";
 
 export interface NodeFastPath {
+  readonly isOn?: true;
   status(): readonly ComponentStatus[];
   metrics(): readonly Metric[];
 }
@@ -25,8 +33,10 @@ export async function startNodeFastPath(
     return await turnOn(context, underlay);
   } catch (error) {
     if (!isFabricError(error)) throw error;
-    const row = refusedComponent(error.message);
-    context.log.warn({}, `fast path: ${row.summary}`);
+    const obstacle = await kernelObstacle(context.kernel);
+    const row =
+      obstacle?.kind === "old kernel" ? idleComponent(obstacle.cause) : refusedComponent(error.message);
+    context.log[row.state === "ok" ? "info" : "warn"]({}, `fast path: ${row.summary}`);
     // The programs of an earlier agent would not follow this one's changes.
     await turnOff(context);
     return { status: () => [row], metrics: () => fastPathMetrics(undefined) };
@@ -43,13 +53,14 @@ async function turnOn(context: AgentContext, underlay: () => readonly Ip[]): Pro
     former: formerSettings(options.dataDir, kernel),
     onChanged(settings) {
       const changes = settings.map(({ name, from, to }) => `net.netfilter.${name} from ${from} to ${to}`);
-      log.info({}, `the fast path changes ${changes.join(", ")}; a start without --fast-path restores them`);
+      log.info({}, `the fast path changes ${changes.join(", ")}; a start with --no-fast-path restores them`);
     },
   });
   teardown.add("fast path", () => fastPath.stop());
   const { state, summary } = fastPathComponent(fastPath.status);
   if (state !== "ok") log.warn({}, `fast path: ${summary}`);
   return {
+    isOn: true,
     status: () => [fastPathComponent(fastPath.status)],
     metrics: () => fastPathMetrics(fastPath.status),
   };

@@ -15,6 +15,10 @@ export const fastPathPart = agentPart({
         const { startNodeFastPath } = await import("./node-fast-path.ts");
         fastPath = await startNodeFastPath(context, () => underlay.addresses);
       },
+      hostUses() {
+        if (options.fastPath === undefined) return { fastPath: "unset" };
+        return fastPath?.isOn ? { fastPath: "on" } : {};
+      },
       status: () => fastPath?.status() ?? [],
       metrics: () => fastPath?.metrics() ?? [],
     };

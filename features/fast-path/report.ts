@@ -32,8 +32,14 @@ function hitRate(hits: number, misses: number): string {
   return `hit rate ${(Math.floor((1000 * hits) / total) / 10).toFixed(1)}% of ${formatNumber(total)} packets`;
 }
 
+/** A host may boot an older kernel than the one on which it was set up, which is no problem. */
+export function idleComponent(cause: string): ComponentStatus {
+  const summary = `not active, so packets take the normal path: ${cause}`;
+  return { name, state: "ok", summary, details: { active: false } };
+}
+
 export function refusedComponent(cause: string): ComponentStatus {
-  const fix = "use Linux 6.6 or later with bpf(2) allowed, or remove --fast-path";
+  const fix = "allow the system call bpf(2) for the agent, or start it with --no-fast-path";
   const summary = `not active, so packets take the normal path: ${cause}`;
   return statusRow(name, [{ code, summary, fix }], { details: { active: false } });
 }

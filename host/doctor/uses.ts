@@ -76,6 +76,8 @@ export interface HostUses {
     /** The servers in the agent's `--forward`. */
     readonly ofZones: readonly string[];
   };
+  /** `unset`: the operator has turned it neither on nor off. Absent if it is turned off, or the kernel refuses it. */
+  readonly fastPath?: "on" | "unset";
   /** The findings of the agent's container probes. */
   readonly probes?: ProbeFindings;
   /** Forwarding that an earlier release has turned on for all packets. */

@@ -22,6 +22,8 @@ export const hostProblems = {
   "host-dns-redirect": {},
   /** A rule of another program changes the source of traffic between containers. */
   "host-masquerade": {},
+  /** The fast path takes packets past a rate limit of the host's firewall. */
+  "host-rate-limits": {},
   /** An earlier release has made the host a router for other machines. */
   "host-forwarding": {},
   /** The MTU of the interface to the other nodes is too small. */

@@ -65,7 +65,7 @@ export const nodeProblems = {
   "bgp-family-missing": {},
   /** Routes of a BGP peer are ignored, because they are too many, or their next hop is unreachable. */
   "bgp-routes-ignored": {},
-  /** The fast path is not active, is incomplete, or could not be removed. */
+  /** The kernel has tcx, but the fast path is not active, is incomplete, or could not be removed. */
   "fast-path-failing": {},
   /** The node does not balance some service addresses, or leaves out instances. */
   "service-addresses-failing": {},

@@ -15,6 +15,7 @@ import { dnsRedirect, masquerade } from "./nat-rules.ts";
 import { nftProgram } from "./nft-program.ts";
 import { openFiles } from "./open-files.ts";
 import { ports } from "./ports.ts";
+import { rateLimits } from "./rate-limits.ts";
 import { underlayMtu } from "./underlay-mtu.ts";
 
 /** The type of the facts is private to a check: `read` returns what `judge` takes. */
@@ -31,6 +32,7 @@ export const checks: readonly Check<any>[] = [
   firewall,
   dnsRedirect,
   masquerade,
+  rateLimits,
   forwarding,
   underlayMtu,
   ports,

@@ -24,11 +24,13 @@ export { EngineClient } from "./docker/engine/engine-client.ts";
 export type { EngineNetwork } from "./docker/engine/network.ts";
 export { EngineBridges } from "./docker/engine-dns/bridges.ts";
 export {
+  type EngineProcess,
   engineBridgeDefaults,
   engineConfigPath,
   engineResolver,
   engineSocket,
   findEngine,
+  flagOf,
   watchResolver,
 } from "./docker/engine-dns/engine-process.ts";
 export { type DnsChange, installEngineDns, uninstallEngineDns } from "./docker/engine-dns/install.ts";

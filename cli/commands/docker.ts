@@ -12,6 +12,7 @@ import { dockerSocket } from "../../daemon/index.ts";
 import {
   type DnsChange,
   EngineClient,
+  type EngineProcess,
   engineConfigPath,
   engineResolver,
   engineSocket,
@@ -47,21 +48,31 @@ export async function install(options: DockerOptions, command: Command): Promise
   const address = `unix://${join(runDir, dockerSocket)}`;
   const actions = installDocker({ pluginDir: resolve(pluginDir), address, dryRun });
   printActions(options, [...actions, ...change.map(described)]);
-  for (const { kind, after } of change) {
-    const others = after.slice(1).join(" ");
-    if (kind === "write" && others)
-      advise(
-        `${others} stay in the list, and Alpine on the default bridge asks all servers at once, so it can miss the fabric's names; give them to the agent with --upstream, and remove them from the file`,
-      );
-    const lans = engine ? await lanNetworks(engineSocket(engine)) : [];
-    if (lans.length > 0)
-      advise(
-        `containers of the macvlan or ipvlan networks ${someOf(lans)} cannot reach Heddle, and will lose outside names; ${lanFix}`,
-      );
+  for (const each of change) {
+    for (const effect of await sideEffectsOf(each, engine)) advise(effect);
     if (dryRun) advise("this was a dry run, which changed nothing");
-    else if (engine && (kind === "write" || engineResolver(engine) === "pending"))
+    else if (engine && (each.kind === "write" || engineResolver(engine) === "pending"))
       advise(`Docker reads the setting at its next start; ${restart}`);
   }
+}
+
+/** Returns the cases in which containers miss names after the change, each with its fix. */
+export async function sideEffectsOf(
+  { kind, after }: DnsChange,
+  engine: EngineProcess | undefined,
+): Promise<readonly string[]> {
+  const effects: string[] = [];
+  const others = after.slice(1).join(" ");
+  if (kind === "write" && others)
+    effects.push(
+      `${others} stay in the list, and Alpine on the default bridge asks all servers at once, so it can miss the fabric's names; give them to the agent with --upstream, and remove them from the file`,
+    );
+  const lans = engine ? await lanNetworks(engineSocket(engine)) : [];
+  if (lans.length > 0)
+    effects.push(
+      `containers of the macvlan or ipvlan networks ${someOf(lans)} cannot reach Heddle, and will lose outside names; ${lanFix}`,
+    );
+  return effects;
 }
 
 export async function uninstall(options: DockerOptions): Promise<void> {

@@ -16,6 +16,8 @@ import type { SnapshotRecord } from "../../registry/index.ts";
 import { openStore, syncPath } from "../../store/index.ts";
 import { inputName, readBackup } from "../backup-input.ts";
 import { carryOut, nodeName, type SetupOptions, writePrivate } from "../setup/carry-out.ts";
+import { dockerDnsOption } from "../setup/docker-engine.ts";
+import { chooseFastPath } from "../setup/fast-path.ts";
 import { printJoinWord } from "../setup/join-word.ts";
 import { locationSettings } from "../setup/location.ts";
 import { addressOf, assertPortsFree, localClient, observeMachine } from "../setup/machine.ts";
@@ -42,7 +44,9 @@ export async function initFromBackup(file: string, options: SetupOptions): Promi
   assertRestorable(machine, backup);
   const address = await addressOf(machine, options.advertise);
   const node = nodeName(machine, options.node);
-  const desired = withBackup(ownSettings(machine, options, node, address), backup);
+  const fastPath = await chooseFastPath("init", machine, options.fastPath);
+  const own = ownSettings(machine, options, node, address).with("init", fastPath.settings);
+  const desired = withBackup(own, backup);
   const server = serverOf(desired, address);
   if (machine.roles.length === 0) await assertPortsFree("init", listenersOf(desired));
 
@@ -55,7 +59,7 @@ export async function initFromBackup(file: string, options: SetupOptions): Promi
       desired,
       changes: planRestore(machine, desired, backup, token !== undefined),
       uses: portsOf(desired),
-      notes: notesOf(backup, node),
+      notes: [...notesOf(backup, node), ...fastPath.notes],
       apply: {
         store: () => writeStore(join(machine.dataDir, "store.sqlite"), records),
         async token() {
@@ -66,10 +70,11 @@ export async function initFromBackup(file: string, options: SetupOptions): Promi
       async conclude() {
         const word = printJoinWord(token ?? "", server);
         const recovery = await client.recovery();
-        const steps = remainingSteps(recovery, { server: printHostPort(server), word });
+        const words = word + dockerDnsOption();
+        const steps = remainingSteps(recovery, { server: printHostPort(server), word: words });
         const remaining =
           steps.length === 0
-            ? `The recovery has ended, so the backup was not applied again. To add a node, run as root there:\n\n  heddle join ${word}`
+            ? `The recovery has ended, so the backup was not applied again. To add a node, run as root there:\n\n  heddle join ${words}`
             : `Running containers keep their addresses. No node joins before you have taken these steps:\n\n${steps.map((step, at) => `${at + 1}. ${step}`).join("\n")}\n\n${afterwards}`;
         return {
           fields: { server: printHostPort(server), join: word, backup, recovery },

@@ -15,6 +15,8 @@ import { isServerToken, parseServerToken, parseToken } from "../../control/index
 import { type HostPort, isWildcard, loadMember, printHostPort } from "../../daemon/index.ts";
 import { anonymousTokenId } from "../../registry/index.ts";
 import { carryOut, nodeName, type SetupOptions, writePrivate } from "../setup/carry-out.ts";
+import { dockerDnsOption } from "../setup/docker-engine.ts";
+import { chooseFastPath } from "../setup/fast-path.ts";
 import { fromOutside, neighbourAdvice, printJoinWord, type ReachableServer } from "../setup/join-word.ts";
 import { addressNotes, listensOnOneAddress, locationSettings, publicIpIn } from "../setup/location.ts";
 import { addressOf, assertPortsFree, localClient, observeMachine } from "../setup/machine.ts";
@@ -48,7 +50,8 @@ export async function init(options: InitOptions): Promise<void> {
   assertSuits("init", machine);
   assertNoRestorePending(machine);
   const address = await addressOf(machine, options.advertise);
-  const desired = desiredSettings(machine, options, address);
+  const fastPath = await chooseFastPath("init", machine, options.fastPath);
+  const desired = desiredSettings(machine, options, address).with("init", fastPath.settings);
   const server = serverOf(desired, address);
   if (machine.roles.length === 0) await assertPortsFree("init", listenersOf(desired));
 
@@ -83,6 +86,7 @@ export async function init(options: InitOptions): Promise<void> {
       notes: [
         ...addressNotes("Other machines", desired, address),
         ...(isDrawn ? ["The ranges of containers are drawn at random; `--default-pool` chooses them."] : []),
+        ...fastPath.notes,
       ],
       apply: {
         secret: () => writePrivate(adminTokenPath, `${randomUUID()}\n`),
@@ -104,6 +108,7 @@ export async function init(options: InitOptions): Promise<void> {
           );
         const { usesLeft, expiresAtMs } = token;
         const word = printJoinWord(token.token, server);
+        const option = dockerDnsOption();
         const joinServer = serverToken && printJoinWord(serverToken.token, server);
         const fromElsewhere = publicIpIn(desired)
           ? `\nOn a machine that has a public address, add \`--public-address\` with that address. ${neighbourAdvice(server)}`.trimEnd()
@@ -112,11 +117,11 @@ export async function init(options: InitOptions): Promise<void> {
           fields: { server: printHostPort(server), join: word, usesLeft, expiresAtMs, joinServer },
           text: `Node ${node} runs the server of the fabric. To add a node, install the package there and run as root:
 
-  heddle join ${word}
+  heddle join ${word}${option}
 
 Keep this line secret. It admits ${count(usesLeft, "node")} until ${new Date(expiresAtMs).toISOString()}; \`heddle token create\` makes another.${fromElsewhere}
 
-${furtherServers(server, serverToken, noEtcd)}`,
+${furtherServers(server, serverToken, noEtcd, option)}`,
         };
       },
     },
@@ -124,11 +129,12 @@ ${furtherServers(server, serverToken, noEtcd)}`,
   );
 }
 
-/** `noEtcd` is the reason why this machine cannot run etcd. */
+/** `noEtcd` is the reason why this machine cannot run etcd, and `option` ends the line. */
 function furtherServers(
   server: HostPort,
   token: NewJoinToken | undefined,
   noEtcd: string | undefined,
+  option: string,
 ): string {
   const create = "`heddle token create --role server` prints the line for a further server.";
   if (noEtcd !== undefined)
@@ -136,7 +142,7 @@ function furtherServers(
   if (!token) return create;
   return `To survive the loss of a machine, the fabric needs three servers. To add a server, install the package and etcd there and run as root:
 
-  heddle join ${printJoinWord(token.token, server)}
+  heddle join ${printJoinWord(token.token, server)}${option}
 
 This line gives full control of the fabric. It admits ${count(token.usesLeft, "server")} until ${new Date(token.expiresAtMs).toISOString()}; \`heddle token rm ${token.id}\` revokes it.`;
 }

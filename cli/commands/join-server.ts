@@ -11,6 +11,7 @@ import { authorityOfToken, fabricOfAuthorities, parseServerToken } from "../../c
 import { isWildcard, loadEnlist, printHostPort, readJoinRecord } from "../../daemon/index.ts";
 import { readMarker } from "../../store/index.ts";
 import { carryOut, hostName, nodeName, type SetupOptions } from "../setup/carry-out.ts";
+import { chooseFastPath } from "../setup/fast-path.ts";
 import type { JoinWord } from "../setup/join-word.ts";
 import { addressNotes, listensOnOneAddress, locationSettings, publicIpIn } from "../setup/location.ts";
 import { addressOf, assertPortsFree, localClient, observeMachine } from "../setup/machine.ts";
@@ -36,11 +37,13 @@ export async function joinServer({ server, token }: JoinWord, options: SetupOpti
   const setsListener =
     !grpc || ((options.advertise ?? options.publicAddress) !== undefined && !settings.isOperators("grpc"));
   const listen = setsListener ? { ip, port: grpc?.port ?? 8502 } : grpc;
+  const fastPath = await chooseFastPath(command, machine, options.fastPath);
   const own = settings.with(command, {
     grpc: setsListener ? printHostPort(listen) : undefined,
     node: node === hostName() && node === nodeName(machine, undefined) ? undefined : node,
     advertise: options.advertise && address,
     ...locationSettings(command, settings, options),
+    ...fastPath.settings,
   });
   if (machine.roles.length === 0) await assertPortsFree(command, listenersOf(own));
   else if (!machine.roles.includes("up")) await assertPortsFree(command, { grpc: listen });
@@ -80,6 +83,7 @@ export async function joinServer({ server, token }: JoinWord, options: SetupOpti
       notes: [
         ...addressNotes("Other machines", desired, address),
         "The servers keep the store in an etcd that they run. The first server moves it there when the second one joins.",
+        ...fastPath.notes,
       ],
       apply: {
         admission: () => enlist({ ...place, datacenter: datacenter ?? "dc1", ...(acl && { acl }) }, join),

@@ -19,6 +19,7 @@ import {
 import { loadMemberPurge } from "../../daemon/index.ts";
 import { duration } from "../options.ts";
 import { carryOut, hostName, nodeName, type SetupOptions } from "../setup/carry-out.ts";
+import { chooseFastPath } from "../setup/fast-path.ts";
 import { JoinRetry } from "../setup/join-retry.ts";
 import { type JoinWord, parseJoinWord } from "../setup/join-word.ts";
 import { addressNotes, locationSettings } from "../setup/location.ts";
@@ -40,9 +41,10 @@ const backupsStay =
 
 export async function join(
   text: string,
-  options: SetupOptions & { readonly force?: boolean; readonly retryFor?: string },
+  given: SetupOptions & { readonly force?: boolean; readonly retryFor?: string },
 ): Promise<void> {
   const word = parseJoinWord(text.startsWith("@") ? readText("the token", text.slice(1)) : text);
+  const options = { ...given, ...(word.dockerDns && { dockerDns: true }) };
   if (isServerToken(word.token)) return (await import("./join-server.ts")).joinServer(word, options);
   const { server } = word;
   if (parseToken(word.token).isEphemeral && options.relay)
@@ -59,11 +61,13 @@ export async function join(
   const isListed = settings.value("server")?.split(" ").includes(server) ?? false;
   // An agent without a journal takes the host name, whatever its certificate says.
   const needsName = (!machine.hasJournal || options.node !== undefined) && node !== hostName();
+  const fastPath = await chooseFastPath("join", machine, options.fastPath);
   const desired = settings.with("join", {
     server: isListed ? undefined : server,
     node: needsName ? node : undefined,
     advertise: options.advertise && address,
     ...locationSettings("join", settings, options),
+    ...fastPath.settings,
   });
   if (machine.roles.length === 0) await assertPortsFree("join", listenersOf(desired));
   // A connected node needs no token, so the command can be repeated with one that has expired.
@@ -81,6 +85,7 @@ export async function join(
         ...addressNotes("Other nodes", desired, address),
         "The node routes the address ranges of the fabric, which `heddle network ls` lists on the server.",
         ...(machine.isFormerServer ? [backupsStay] : []),
+        ...fastPath.notes,
       ],
       apply: {
         certificate: () => enroll(machine, node, word, !isOtherFabric, retry),

@@ -7,6 +7,7 @@ import { type HostPort, printHostPort } from "../../daemon/index.ts";
 import { connectServer } from "../connection.ts";
 import { duration, type RemoteOptions, wholeNumber } from "../options.ts";
 import { print, printSecret } from "../print.ts";
+import { dockerDnsOption } from "../setup/docker-engine.ts";
 import { neighbourAdvice, printJoinWord, reachableServer } from "../setup/join-word.ts";
 import { table } from "../table.ts";
 
@@ -74,7 +75,7 @@ async function tokenAdvice(
   const lines =
     datacenter === undefined
       ? [
-          `On a new machine with Heddle's package, run:\n  heddle join ${word}`,
+          `On a new machine with Heddle's package, run:\n  heddle join ${word}${dockerDnsOption()}`,
           `To start ${own} --server ${address} --join-token ${secret}`,
         ]
       : [`In that datacenter, run:\n  heddle link add NAME --server ${address} --token ${secret}`];

@@ -13,6 +13,7 @@ export function defineSetup(program: Command): void {
       "init",
       "set up this machine as the server and first node of a new fabric, with TLS, ACLs, DNS and hourly backups",
       "heddle init",
+      "heddle init --docker-dns",
       "heddle init --advertise 192.0.2.10 --default-pool 10.72.0.0/16 --dry-run",
       "heddle init --public-address 203.0.113.7 --zone frankfurt",
       "heddle init --restore heddle-20260101T120000Z.snapshot",
@@ -69,6 +70,15 @@ function setupOptions(command: Command): Command {
     )
     .option("--no-relay", "do not forward that traffic")
     .option("--wireguard-go", "run wireguard-go if the kernel has no WireGuard; it is much slower")
+    .option(
+      "--docker-dns",
+      "make Heddle the name server of all containers of Docker; restarts Docker only if no container runs",
+    )
+    .option(
+      "--fast-path",
+      "speed up established connections with a BPF cache (default: on for a new node, unless its kernel is too old or its firewall limits the rate of forwarded packets)",
+    )
+    .option("--no-fast-path", "keep the fast path off, and the host's connection tracking as it is")
     .option("--dry-run", "print the changes without making them")
     .option("--json", "print JSON")
     .addHelpText("after", epilog);

@@ -11,11 +11,12 @@ import { FabricError } from "../../base/errors/index.ts";
 import { makeDirectory, writeWhole } from "../../base/files/index.ts";
 import { formatDuration, shellWord } from "../../base/text/index.ts";
 import { keptNodeName } from "../../daemon/index.ts";
-import { engineResolver, findEngine } from "../../plugins/index.ts";
 import { examine, findingsText } from "../commands/doctor.ts";
 import { notReady } from "../commands/status.ts";
 import { print } from "../print.ts";
 import { table } from "../table.ts";
+import type { DockerDnsPlan } from "./docker-dns.ts";
+import { dockerDnsPlan, dockerOffer, installDns, installPlugin, restartLeftNow } from "./docker-engine.ts";
 import type { LocationOptions } from "./location.ts";
 import { statusIn } from "./machine.ts";
 import { awaitsRecovery, type Change, isConnected, type Machine, unitOfCommand } from "./plan.ts";
@@ -25,6 +26,9 @@ import type { Settings } from "./settings.ts";
 export interface SetupOptions extends LocationOptions {
   readonly node?: string;
   readonly advertise?: string;
+  /** Undefined without `--fast-path` and `--no-fast-path`. */
+  readonly fastPath?: boolean;
+  readonly dockerDns?: boolean;
   readonly dryRun?: boolean;
   readonly json?: boolean;
 }
@@ -53,32 +57,35 @@ const pollMs = 100;
 const kernelNote =
   "The agent turns on IP forwarding, and adds interfaces, routes and nftables tables. `heddle down --purge` removes them.";
 
-/** @throws CLI_SETUP_FAILED, FILES_WRITE_FAILED, the errors of `apply` */
-export async function carryOut(setup: Setup, options: SetupOptions): Promise<void> {
-  const { machine, changes, uses } = setup;
+/** @throws CLI_SETUP_FAILED, FILES_WRITE_FAILED, the errors of `apply` and of `dockerDnsPlan` */
+export async function carryOut(own: Setup, options: SetupOptions): Promise<void> {
+  const { machine, desired, uses } = own;
+  const docker: DockerDnsPlan = options.dockerDns
+    ? await dockerDnsPlan(machine, desired)
+    : { changes: [], notes: [] };
+  let { leftStep } = docker;
+  const changes = [...own.changes, ...docker.changes];
+  const notesNow = () => [...own.notes, ...docker.notes, ...(leftStep ? [leftStep] : []), kernelNote];
+  const setup = { ...own, changes, notes: notesNow() };
   const dryRun = options.dryRun ?? false;
-  const plan = { dryRun, changes, uses };
+  const plan = { dryRun, changes, uses, notes: setup.notes };
   if (dryRun)
     return print(options, plan, () => `${planText(setup)}\nThis was a dry run, which changed nothing.`);
   if (!options.json) print({}, plan, () => planText(setup));
-  for (const change of changes) await make(change, setup);
+  for (const change of changes) {
+    if (change.kind === "docker-restart") leftStep = await restartLeftNow();
+    if (change.kind !== "docker-restart" || !leftStep) await make(change, setup);
+  }
   const status = await whenReady(machine, Math.max(connectMaxMs, setup.connectMs?.() ?? 0));
   const { fields, text } = await setup.conclude(status);
   const doctor = await examine(machine);
-  const result = { ...plan, node: status.node, ...fields, doctor };
-  print(
-    options,
-    result,
-    () => `${text}${dockerOffer()}\n\nFindings of \`heddle doctor\`:\n${findingsText(doctor)}`,
+  const result = { ...plan, notes: notesNow(), node: status.node, ...fields, doctor };
+  print(options, result, () =>
+    [text, leftStep ?? dockerOffer(), `Findings of \`heddle doctor\`:\n${findingsText(doctor)}`]
+      .filter(Boolean)
+      .join("\n\n"),
   );
   if (doctor.obstacles.length > 0) process.exitCode = 1;
-}
-
-/** The step needs a restart of the engine, so it is left to the operator. */
-function dockerOffer(): string {
-  const engine = findEngine();
-  if (!engine || engineResolver(engine) !== "other") return "";
-  return "\n\nDocker runs on this machine. To let its containers find those of other hosts by name, run `heddle docker install --dns`, and then restart Docker.";
 }
 
 function planText({ changes, uses, notes }: Setup): string {
@@ -87,13 +94,16 @@ function planText({ changes, uses, notes }: Setup): string {
   return [
     changes.length === 0 ? "Nothing needs to change." : table(["TARGET", "CHANGE"], rows),
     table(["PORT OR RANGE", "USE"], resources),
-    `${[...notes, kernelNote].join("\n")}\n`,
+    `${notes.join("\n")}\n`,
   ].join("\n\n");
 }
 
 async function make({ kind, target }: Change, { desired, machine, apply }: Setup): Promise<void> {
   if (kind === "settings") writePrivate(target, desired.text);
   else if (kind === "restart" || kind === "start") systemctl([kind], target);
+  else if (kind === "docker-plugin") installPlugin(machine.runDir);
+  else if (kind === "docker-dns") installDns(machine.runDir);
+  else if (kind === "docker-restart") systemctl(["try-restart"], target);
   else if (kind === "disable") systemctl(["disable", "--now"], target);
   else if (kind !== "enable") await apply[kind]?.();
   else {

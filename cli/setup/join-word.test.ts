@@ -25,3 +25,7 @@ test.each(["secret", "secret@host", "secret@host:0", "secret@a_b:1", "@host:1", 
     expect(() => parseJoinWord(text)).toThrow(/^(?!.*secret).*expected TOKEN@HOST:PORT/);
   },
 );
+
+test("parseJoinWord() keeps the option of a whole printed line", () => {
+  expect(parseJoinWord("heddle join secret@host:1 --docker-dns\n")).toMatchObject({ dockerDns: true });
+});

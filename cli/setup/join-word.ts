@@ -12,6 +12,8 @@ export interface JoinWord {
   readonly token: string;
   /** In the form of `--server`. */
   readonly server: string;
+  /** The text was a whole printed command with `--docker-dns`. */
+  readonly dockerDns?: true;
 }
 
 export interface ReachableServer extends HostPort {
@@ -36,10 +38,15 @@ export function printJoinWord(token: string, { ip, port }: HostPort): string {
 
 /** Also accepts the whole printed command. @throws CLI_USAGE; the message does not contain the text, which is a secret */
 export function parseJoinWord(text: string): JoinWord {
-  const [, token, host, port] = /^(?:heddle join )?([^@\s]+)@([^@\s]+):(\d+)$/.exec(text.trim()) ?? [];
+  const [, token, host, port, option] =
+    /^(?:heddle join )?([^@\s]+)@([^@\s]+):(\d+)( +--docker-dns)?$/.exec(text.trim()) ?? [];
   try {
     if (token && host)
-      return { token, server: serverAddress(`${isIpv6(host) ? `[${host}]` : host}:${port}`) };
+      return {
+        token,
+        server: serverAddress(`${isIpv6(host) ? `[${host}]` : host}:${port}`),
+        ...(option && { dockerDns: true }),
+      };
   } catch {
     // The error below names the right option.
   }

@@ -23,11 +23,17 @@ import {
 import { configPath } from "../config/configured.ts";
 import { checkRoot, serverAlone } from "../privileges.ts";
 import { hasSystemd, packagedUnits, show } from "../service-manager.ts";
-import { adminTokenPath, backupTimer, type Machine, type UnitState, unitOfCommand } from "./plan.ts";
+import {
+  adminTokenPath,
+  backupTimer,
+  environmentPath,
+  type Machine,
+  type UnitState,
+  unitOfCommand,
+} from "./plan.ts";
 import { listenersOf } from "./resources.ts";
 import { refused, Settings, type SetupCommand } from "./settings.ts";
 
-const environmentPath = "/etc/heddle/environment";
 const backupDir = "/var/lib/heddle-backup";
 
 /** @throws CLI_PERMISSION, CLI_SETUP_REFUSED, CLI_USAGE, DAEMON_MACHINE_COPIED, FILES_READ_FAILED, KERNEL_PERMISSION */
@@ -41,6 +47,7 @@ export async function observeMachine(command: SetupCommand): Promise<Machine> {
   if (!status && isCopied(dataDir)) throw copiedMachine(dataDir);
   return {
     settings,
+    fastPathVariable: fastPathVariable(),
     dataDir,
     runDir,
     status,
@@ -81,13 +88,21 @@ function assertCanSetUp(command: SetupCommand): void {
       command,
       `systemd has no unit ${unit}; install Heddle's Debian or RPM package, or run ${byHand}`,
     );
-  const variables = existsSync(environmentPath) ? readText("", environmentPath) : "";
-  const variable = /^\s*(HEDDLE_(?:CONFIG|DATA_DIR|RUN_DIR|JOIN_TOKEN))=/m.exec(variables)?.[1];
+  const variable = /^\s*(HEDDLE_(?:CONFIG|DATA_DIR|RUN_DIR|JOIN_TOKEN))=/m.exec(unitVariables())?.[1];
   if (variable)
     throw refused(
       command,
       `${environmentPath} sets ${variable}, which overrides ${configPath}; remove that line`,
     );
+}
+
+function unitVariables(): string {
+  return existsSync(environmentPath) ? readText("", environmentPath) : "";
+}
+
+function fastPathVariable(): boolean | undefined {
+  const value = [...unitVariables().matchAll(/^\s*HEDDLE_FAST_PATH=["']?(\w*)/gm)].at(-1)?.[1];
+  return value === undefined ? undefined : value === "true" || value === "1";
 }
 
 function unitState(unit: string): UnitState {

@@ -71,6 +71,9 @@ function changed(command: SetupCommand, state: State, changes: readonly Change[]
       "server-token": { needsServerToken: false },
       admission: { isInvited: true },
       disable: { units: { ...now.units, [target]: { isEnabled: false, isActive: false } } },
+      "docker-plugin": {},
+      "docker-dns": {},
+      "docker-restart": {},
     };
     now = { ...now, ...effects[kind] };
   }

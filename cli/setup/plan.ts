@@ -11,6 +11,7 @@ import type { Role } from "../../daemon/index.ts";
 import { labelOf, refused, type Settings, type SetupCommand } from "./settings.ts";
 
 export const adminTokenPath = "/etc/heddle/admin.token";
+export const environmentPath = "/etc/heddle/environment";
 export const backupTimer = "heddle-backup.timer";
 export const unitOfCommand = {
   init: "heddle.service",
@@ -25,6 +26,8 @@ export interface UnitState {
 
 export interface Machine {
   readonly settings: Settings;
+  /** The value of HEDDLE_FAST_PATH in the units, which overrides the settings. */
+  readonly fastPathVariable?: boolean | undefined;
   readonly dataDir: string;
   readonly runDir: string;
   /** Undefined while no agent responds. */
@@ -59,7 +62,10 @@ export interface Change {
     | "token"
     | "server-token"
     | "admission"
-    | "disable";
+    | "disable"
+    | "docker-plugin"
+    | "docker-dns"
+    | "docker-restart";
   /** A path, a unit, or the name of a record in the store. */
   readonly target: string;
   readonly summary: string;

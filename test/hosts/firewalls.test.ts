@@ -3,7 +3,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { firewall } from "../../host/doctor/checks/firewall.ts";
 import { defaultUses } from "../../host/doctor/uses.ts";
-import { type HostView, inspect, systemHost } from "../../host/index.ts";
+import { type HostView, inspect, readRateLimits, systemHost } from "../../host/index.ts";
 import { waitFor } from "../lab/command.ts";
 import { commandPoll } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
@@ -112,6 +112,8 @@ describe("a host with a firewall", () => {
         run: async (command) => output(command),
         read: (path) => output(["cat", path]),
       };
+      // No stock rule keeps the fast path off.
+      expect(await readRateLimits(host)).toEqual({ limits: [], unread: [] });
       const cidr = parseCidr("10.72.0.0/16");
       const uses = {
         ...defaultUses(own.dataDir),

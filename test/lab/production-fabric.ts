@@ -39,7 +39,8 @@ export interface ProductionSpec extends Partial<ClusterSpec> {
 export type ProductionCluster = TestCluster<ProductionFabric>;
 
 const serverCount = 3;
-const furtherServer = { grpc: "0.0.0.0:8502", acl: "deny", https: "0.0.0.0:8501" };
+const ofNewNode = { "fast-path": "true" };
+const furtherServer = { grpc: "0.0.0.0:8502", acl: "deny", https: "0.0.0.0:8501", ...ofNewNode };
 
 /** The content of /etc/heddle/heddle.yaml on each kind of machine, at the end of the guide. */
 export const productionSettings = {
@@ -49,7 +50,7 @@ export const productionSettings = {
     "default-pool": "10.80.0.0/18 fd80::/64",
   },
   furtherServer,
-  node: (firstServer: string) => ({ server: `${firstServer}:8502` }),
+  node: (firstServer: string) => ({ server: `${firstServer}:8502`, ...ofNewNode }),
 };
 
 /** `$0` is the host's name, and `$1` the folder that lies over /etc. Containers that are created later stay visible. */

@@ -67,8 +67,13 @@ function meets({ condition, isNegated, metByFlows }: Match, protocol: FlowProtoc
       return condition.names.some((name) => name.endsWith("nat")) ? undefined : isNegated;
     case "link":
       return condition.names.join() === "lo" ? isNegated : undefined;
-    default:
+    case "address":
+    case "family":
+    case "local":
+    case "unknown":
       return undefined;
+    default:
+      return condition satisfies never;
   }
 }
 

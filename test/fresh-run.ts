@@ -10,6 +10,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { TestProject } from "vitest/node";
+import { kernelHasTcx } from "./lab/fast-path.ts";
 import { plannedFiles } from "./plan.ts";
 import { prerequisitesOf } from "./prerequisites.ts";
 import { projectRoot } from "./rules/source-files.ts";
@@ -34,6 +35,8 @@ export function setup(project: TestProject): void {
     execFileSync("mount", ["-t", "tmpfs", "-o", "mode=755", "fresh", folder]);
   }
   for (const name of Object.keys(process.env)) if (foreignVariable.test(name)) delete process.env[name];
+  // As on a node that `heddle init` or `heddle join` has set up.
+  process.env["HEDDLE_FAST_PATH"] ??= String(kernelHasTcx);
   const selected = selectedTiers();
   const needs = plannedFiles()
     .filter(({ tier }) => selected.includes(tier))

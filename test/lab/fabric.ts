@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ComponentStatus } from "../../api/index.ts";
 import { type Background, ready } from "./command.ts";
-import { fastPathAttached, isFastPathForced } from "./fast-path.ts";
+import { fastPathAttached } from "./fast-path.ts";
 import type { Host } from "./host.ts";
 import { askApi, componentOf } from "./local-api.ts";
 
@@ -120,7 +120,9 @@ export class Fabric extends LabFabric {
     );
     this.#agents.set(host, agent);
     await ready(agent);
-    if (isFastPathForced) await fastPathAttached(host);
+    const inheritsFastPath =
+      process.env["HEDDLE_FAST_PATH"] === "true" && !options.includes("--no-fast-path");
+    if (inheritsFastPath && !this.programOf(host)) await fastPathAttached(host);
     return agent;
   }
 

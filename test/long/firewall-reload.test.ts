@@ -43,7 +43,7 @@ async function fallSilent(clients: readonly Background[]): Promise<void> {
   });
 }
 
-describe.each([[[]], [["--fast-path"]]])("with the options %j", (options) => {
+describe.each([[["--no-fast-path"]], [["--fast-path"]]])("with the options %j", (options) => {
   let cluster: TestCluster;
   let h1: Host;
   let [db, open, web, guest, stranger]: [Workload, Workload, Workload, Workload, Workload] = [] as never;

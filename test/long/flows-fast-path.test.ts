@@ -1,5 +1,0 @@
-/** The tests of tracked connections, with `--fast-path` on every node. Their flows last long enough to be cached. */
-import { vi } from "vitest";
-
-vi.stubEnv("HEDDLE_FAST_PATH", "true");
-await import("./flows.test.ts");

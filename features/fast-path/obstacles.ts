@@ -40,7 +40,7 @@ export async function fastPathObstacle(): Promise<FastPathObstacle | undefined> 
   if (ofKernel) return ofKernel;
   const { limits, unread } = await readRateLimits(systemHost());
   if (limits.length > 0)
-    return { kind: "firewall", cause: `${limits[0]} limits the rate of forwarded packets` };
+    return { kind: "firewall", cause: `${limits[0]} limits the rate of forwarded packets or inspects them` };
   if (unread.length > 0)
     return { kind: "firewall", cause: `${unread[0]} could not be searched for rate limits` };
   return undefined;

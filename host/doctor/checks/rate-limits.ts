@@ -12,7 +12,7 @@ export const rateLimits: Check<RateLimits> = {
     if (limits.length === 0) return [];
     return [
       {
-        summary: `the fast path takes most packets of containers past the rate limits in ${someOf(limits)}`,
+        summary: `the fast path takes most packets of containers past the rate limits or inspections in ${someOf(limits)}`,
         fix: "set `fast-path: false` in the configuration file, or start the agent with `--no-fast-path`; if a limit is meant for new connections, let it match only those",
       },
     ];

@@ -74,8 +74,9 @@ const nonTerminating = new Set([
 
 const translating = new Set(["MASQUERADE", "SNAT", "DNAT", "REDIRECT", "NETMAP"]);
 const marking = new Set(["MARK", "CONNMARK", "SET"]);
-/** Options that each use of a rate or a quota has. */
-const rateOption = /^--(?:limit|hashlimit(?:-upto|-above)?|quota|nfacct-name|hitcount|rateest\d?)$/;
+/** Options that each use of a rate, a quota or an inspection of the payload has. */
+const allPacketsOption =
+  /^--(?:limit|hashlimit(?:-upto|-above)?|quota|nfacct-name|hitcount|rateest\d?|connbytes|(?:hex-)?string|u32)$/;
 
 function ruleOf(words: readonly string[], position: number): FilterRule {
   const matches: Match[] = [];
@@ -94,13 +95,17 @@ function ruleOf(words: readonly string[], position: number): FilterRule {
         ? { kind: "translate", action: value }
         : verdictOf(value, word === "-g");
       marks = marking.has(value);
+      // A program behind the queue judges the packet.
+      if (value === "NFQUEUE")
+        matches.push({ condition: { kind: "unknown" }, isNegated: false, needsAllPackets: true });
       // All further words are options of the target.
       break;
     }
     const condition = conditionOf(word, value);
-    const isRate = rateOption.test(word) || undefined;
+    const needsAllPackets = allPacketsOption.test(word) || undefined;
     const flows = word === "--tcp-flags" && flowsOf(value, words[at + 2] ?? "", isNegated);
-    if (condition) matches.push({ condition, isNegated, ...(isRate && { isRate }), ...flows });
+    if (condition)
+      matches.push({ condition, isNegated, ...(needsAllPackets && { needsAllPackets }), ...flows });
     isNegated = false;
     while (at + 1 < words.length && !/^(-|!$)/.test(words[at + 1] ?? "")) at++;
   }

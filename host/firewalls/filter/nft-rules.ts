@@ -71,8 +71,8 @@ function ruleOf(statements: readonly Json[], position: number, sets: Sets): Filt
   let marks = false;
   for (const statement of statements) {
     const [[key = "", value] = []] = Object.entries(statement);
-    const rate = isRate(statement, sets) && { isRate: true as const };
-    marks ||= key === "mangle" || (key === "set" && !rate);
+    const rate = (isRate(statement, sets) || inspects(statement)) && { needsAllPackets: true as const };
+    marks ||= key === "mangle" || key === "queue" || (key === "set" && !rate);
     if (key === "match") matches.push({ ...matchOf(value as Json), ...flowsOf(value as Json), ...rate });
     else if (key === "accept" || key === "drop" || key === "return") verdict = { kind: key };
     else if (key === "reject") verdict = { kind: "drop" };
@@ -104,6 +104,16 @@ function isRate(statement: Json, sets: Sets): boolean {
   return (
     inner.some((each) => each?.["limit"] ?? each?.["quota"]) ||
     /limit$|^quota/.test(`${xt?.["name"]}`.replace("connlimit", ""))
+  );
+}
+
+/** A queue, a match on the payload, or one on the counters of conntrack. */
+function inspects({ queue, match, xt }: Json): boolean {
+  const left = JSON.stringify((match as Json | undefined)?.["left"] ?? {});
+  return (
+    queue !== undefined ||
+    /"base":"ih"|"ct":\{"key":"(?:bytes|packets|avgpkt)"/.test(left) ||
+    /^(?:string|u32|connbytes)$/.test(`${(xt as Json | undefined)?.["name"]}`)
   );
 }
 

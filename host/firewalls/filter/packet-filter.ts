@@ -58,8 +58,8 @@ export type FlowProtocol = "tcp" | "udp";
 export interface Match {
   readonly condition: Condition;
   readonly isNegated: boolean;
-  /** The unknown condition is a rate or a quota. */
-  readonly isRate?: true;
+  /** The unknown condition is a rate, a quota, or an inspection of the payload. */
+  readonly needsAllPackets?: true;
   /** For an unknown condition: the data packets of these protocols meet the match, and those of the other do not. */
   readonly metByFlows?: readonly FlowProtocol[];
 }

@@ -21,6 +21,8 @@ test("a limit is named by its chain and table", () => {
 test.each([
   "FORWARD -m hashlimit --hashlimit-above 5/sec --hashlimit-name a -j DROP",
   "FORWARD -p udp -m quota --quota 100 -j ACCEPT",
+  'FORWARD -p tcp -m string --string "example.org" --algo bm -j DROP',
+  "FORWARD -j NFQUEUE --queue-num 0",
   `FORWARD ${limit} -j DSCP --set-dscp 0x08`,
   `FORWARD ${limit} -j MARK --set-xmark 0x1/0xffffffff`,
   `FORWARD -j mine; mine ${limit} -j RETURN; mine -j DROP`,
@@ -39,6 +41,7 @@ test.each([
   `FORWARD -m conntrack --ctstate NEW -j mine; mine ${limit} -j ACCEPT`,
   `FORWARD -p tcp --tcp-flags FIN,SYN,RST,ACK SYN ${limit} -j ACCEPT`,
   `FORWARD -j mine; mine ${established} -j ACCEPT; FORWARD ${limit} -j ACCEPT`,
+  "FORWARD -m conntrack --ctstate NEW -j NFQUEUE --queue-num 0",
   "FORWARD -m connlimit --connlimit-above 9 -j DROP",
 ])("iptables limits no flow with %s", (rules) => {
   expect(iptables(rules)).toEqual([]);
@@ -62,6 +65,9 @@ test.each<[string, boolean, ...(readonly object[])[]]>([
   ["a set with a limit", true, [{ set: { op: "update", set: "@metered" } }, drop]],
   ["a chain behind a map", true, [map({ meta: { key: "iifname" } }, "eth0", { jump: { target: "mine" } })]],
   ["a limit of UDP", true, [match(field("ip", "protocol"), "udp"), ...limited]],
+  ["a queue", true, [{ queue: { num: 0 } }]],
+  ["a match on the payload", true, [match({ payload: { base: "ih", offset: 0, len: 8 } }, 71), drop]],
+  ["a match on a flow's bytes", true, [match({ ct: { key: "bytes" } }, 1000, ">"), drop]],
   ["a throttled log", false, [rate, { log: null }]],
   ["a limit of new connections", false, [match(state, "new", "in"), ...limited]],
   ["a limit of SYN", false, [match(field("tcp", "flags"), "syn", "in"), ...limited]],

@@ -1,6 +1,6 @@
 /**
- * Finds the rules that limit the rate or the volume of forwarded flows. The fast path takes most packets of established TCP and
- * UDP flows past them. Pure.
+ * Finds the rules that limit the rate or the volume of forwarded flows, or that inspect their payload. The fast path takes most
+ * packets of established TCP and UDP flows past them. Pure.
  *
  * Addresses, ports and links are left open: a rule counts if the packets of any such flow can reach it. A limit that only
  * throttles a log does not count, nor does one behind a rule that accepts all established flows.
@@ -34,7 +34,8 @@ function limitingChains(filter: PacketFilter, protocol: FlowProtocol): ReadonlyS
     for (const rule of rulesOf(filter, name)) {
       const met = rule.matches.map((match) => meets(match, protocol));
       if (met.includes(false)) continue;
-      if (rule.matches.some(({ isRate }) => isRate) && hasEffect(filter, name, rule)) found.add(name);
+      if (rule.matches.some(({ needsAllPackets }) => needsAllPackets) && hasEffect(filter, name, rule))
+        found.add(name);
       const { verdict } = rule;
       const ends = "chain" in verdict ? visit(verdict.chain) : ["accept", "drop"].includes(verdict.kind);
       const returns = verdict.kind === "return" || (verdict.kind === "goto" && !ends);

@@ -57,14 +57,14 @@ const commandMaxMs = 200_000;
 
 export class Reader {
   readonly #sites: Readonly<Record<string, number>> | undefined;
-  readonly #docker: CacheEntry | undefined;
+  readonly #docker: Readonly<Record<string, CacheEntry>>;
   #etcdPackage: string | undefined;
 
   /**
    * @param sites the site of each machine in a `DistantLab`. Without it, the hosts have 10.77.1.10, 10.77.1.11 and so on.
-   * @param docker the engine that the machines have instead of Debian's
+   * @param docker the engines that machines have instead of Debian's, by their names
    */
-  constructor(sites?: Readonly<Record<string, number>>, docker?: CacheEntry) {
+  constructor(sites?: Readonly<Record<string, number>>, docker: Readonly<Record<string, CacheEntry>> = {}) {
     this.#docker = docker;
     this.#sites = sites;
   }
@@ -123,7 +123,8 @@ export class Reader {
   async #prepare(machine: PackagedHost): Promise<void> {
     // The machine's files are on an overlay already, and it has no name server.
     machine.write("etc/docker/daemon.json", JSON.stringify({ "storage-driver": "vfs" }));
-    if (this.#docker) machine.installDocker(this.#docker);
+    const docker = this.#docker[machine.host.name];
+    if (docker) machine.installDocker(docker);
     machine.write("etc/resolv.conf", `nameserver ${machine.host.address.replace(/\d+$/, "1")}\n`);
     const [, file] = await Promise.all([machine.boot(), debianPackage()]);
     this.#etcdPackage ??= etcdPackage(buildEtcdDebian, mkdtempSync(join(inject("runFolder"), "etcd-")));

@@ -50,9 +50,7 @@ export const firstSteps = `Set up a fabric, as root:
   heddle up            # or only try Heddle, in this terminal
 
 Connect containers:
-  heddle network create shop --pool 10.50.0.0/16    # once for the fabric
-  docker network create -d heddle --ipam-driver heddle \\
-    --subnet 10.50.0.0/16 -o heddle.network=shop shop    # on each host
+  heddle network create shop --docker    # once, for Docker on all hosts
   docker run -d --network shop --dns 169.254.1.1 -l heddle.service=web nginx
   heddle cni install   # instead, for podman, containerd and Nomad
 

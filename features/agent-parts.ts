@@ -39,6 +39,7 @@ import { bgpPart } from "./bgp/agent/part.ts";
 import { gapPart } from "./conntrack/gap-part.ts";
 import { flowsPart } from "./conntrack/part.ts";
 import { enginePart } from "./docker/engine-part.ts";
+import { managedNetworksPart } from "./docker/managed-networks/part.ts";
 import { containersPart, dockerDriverPart, registrarPart } from "./docker/part.ts";
 import { routedClientsPart } from "./docker/routed-clients-part.ts";
 import { egressNamesPart } from "./egress-names/part.ts";
@@ -103,6 +104,7 @@ export const agentParts: readonly AgentPart[] = [
   ownServerPart,
   podmanPart,
   registrarPart,
+  managedNetworksPart,
   hostPortsPart,
   leavePart,
   tracePart,

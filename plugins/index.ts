@@ -17,10 +17,11 @@ export { installDocker, installedDockerSocket, specPath, uninstallDocker } from 
 export { DockerJournal } from "./docker/driver/journal.ts";
 export { endpointRef } from "./docker/driver/network-driver.ts";
 export { isMadeName } from "./docker/driver/network-make.ts";
-export { networkOption } from "./docker/driver/network-options.ts";
+export { createOption, networkOption } from "./docker/driver/network-options.ts";
 export { isDockerOwner } from "./docker/driver/owners.ts";
 export type { DockerEndpoint, DockerNetwork } from "./docker/driver/records.ts";
 export { EngineClient } from "./docker/engine/engine-client.ts";
+export type { ListedContainer } from "./docker/engine/listed-container.ts";
 export type { EngineNetwork } from "./docker/engine/network.ts";
 export { EngineBridges } from "./docker/engine-dns/bridges.ts";
 export {
@@ -38,7 +39,7 @@ export { DockerLabels } from "./docker/registrar/docker-labels.ts";
 export { type Attachment, type ContainerFacts, isIpv6Only, ownServersIn } from "./docker/registrar/facts.ts";
 export { isOfPodman, podmanEngineId, seenBy } from "./docker/registrar/owned.ts";
 export { markProcess } from "./docker/registrar/process-watch.ts";
-export { Registrar } from "./docker/registrar/registrar.ts";
+export { type EngineChange, Registrar } from "./docker/registrar/registrar.ts";
 export { Restarter, type RestarterStatus } from "./docker/restarter/restarter.ts";
 export { containerName, containerNameCharsMax, shortId } from "./endpoint/container-name.ts";
 export { containerNetworks } from "./endpoint/container-networks.ts";
@@ -53,4 +54,5 @@ export { countPorts, type EndpointTenants } from "./endpoint/tenant-rules.ts";
 export * from "./netavark/index.ts";
 
 export const loadAccessReview = () => import("./docker/driver/access-review.ts");
+export const loadRemovalPlugin = () => import("./docker/driver/removal-plugin.ts");
 export const loadPortBindings = () => import("./docker/driver/port-bindings.ts");

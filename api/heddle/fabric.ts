@@ -44,6 +44,10 @@ export const networkSpec = z
       .describe(
         "Its containers and those on the hosts' own bridges, such as Docker's, do not reach each other.",
       ),
+    docker: z
+      .boolean()
+      .exactOptional()
+      .describe("Each agent keeps a Docker network of the same name for it."),
     routedClients: routedClients
       .exactOptional()
       .describe(
@@ -172,13 +176,14 @@ export function fabricOperations(fabric: FabricBackend): readonly Operation[] {
       method: "PUT",
       path: "/v1/heddle/networks/{name}",
       summary:
-        "Adds pools to a network, and changes `separate`, `routedClients`, its denied ranges and its labels. `null` removes a label, and labels that are not named stay.",
+        "Adds pools to a network, and changes `separate`, `docker`, `routedClients`, its denied ranges and its labels. `null` removes a label, and labels that are not named stay.",
       argument: { description: "Name of the network." },
       body: z
         .strictObject({
           labels: z.record(labelText, labelText.nullable()).exactOptional(),
           pools: networkSpec.shape.pools.exactOptional().describe("Pools to add. Existing ones stay."),
           separate: networkSpec.shape.separate,
+          docker: networkSpec.shape.docker,
           routedClients: routedClients
             .nullable()
             .exactOptional()
@@ -189,7 +194,7 @@ export function fabricOperations(fabric: FabricBackend): readonly Operation[] {
         })
         .refine(
           (changes) => Object.keys(changes).length > 0,
-          "Give labels, pools, separate, routedClients, deny, removeDeny or allowMetadata",
+          "Give labels, pools, separate, docker, routedClients, deny, removeDeny or allowMetadata",
         ),
       answers: { 200: { description: "The network.", schema: network } },
       handle: async (call, { body }) => json(call, await fabric.updateNetwork(call.rest, body)),

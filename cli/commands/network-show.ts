@@ -53,6 +53,7 @@ export async function show(name: string, options: RemoteOptions): Promise<void> 
         ["MTU", network.mtu ?? "automatic"],
         ["isolation", `${network.policy}: ${reach[network.policy]}`],
         ["separate", network.separate ? "yes" : "no"],
+        ["in Docker", network.docker ? "on every host" : "no"],
         ["routed clients", routedClientsOf(network)],
         ["denied", showDenied(network)],
         ["masquerade", network.masquerade ? "yes" : "no"],

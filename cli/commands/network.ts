@@ -14,6 +14,7 @@ import {
 import { type BackendName, backendOf } from "../../overlay/index.ts";
 import { isLabelKey, type Labels, tenantLabel } from "../../policy/index.ts";
 import { connect } from "../connection.ts";
+import { awaitDockerNetworks } from "../docker-networks.ts";
 import { keyValues } from "../key-values.ts";
 import { type RemoteOptions, wholeNumber } from "../options.ts";
 import { print } from "../print.ts";
@@ -36,6 +37,7 @@ interface CreateOptions extends RemoteOptions, PoolOptions, DenyOptions {
   readonly masquerade: boolean;
   readonly policy: Isolation;
   readonly separate?: boolean;
+  readonly docker?: boolean;
   readonly routedClients?: RoutedClients;
   readonly advertise?: boolean;
   readonly encrypt?: boolean;
@@ -46,6 +48,7 @@ export async function create(name: string, options: CreateOptions): Promise<void
   const warnings = options.http === undefined ? poolWarnings(options.pool ?? []) : [];
   const network = await connect(options).createNetwork(specOf(name, options));
   for (const warning of warnings) process.stderr.write(`heddle: ${printable(warning)}\n`);
+  if (network.docker) await awaitDockerNetworks(options);
   print(options, network, () => `created network ${network.name}: ${showPools(network)}`);
 }
 
@@ -53,6 +56,7 @@ interface UpdateOptions extends RemoteOptions, PoolOptions, DenyOptions {
   readonly removeDeny?: readonly string[];
   readonly label?: readonly string[];
   readonly separate?: boolean;
+  readonly docker?: boolean;
   readonly routedClients?: RoutedClients;
   readonly removeLabel?: readonly string[];
   readonly force?: boolean;
@@ -60,6 +64,7 @@ interface UpdateOptions extends RemoteOptions, PoolOptions, DenyOptions {
 
 export async function update(name: string, options: UpdateOptions): Promise<void> {
   const { label = [], removeLabel = [], separate, routedClients, deny, removeDeny, allowMetadata } = options;
+  const { docker } = options;
   const fail = (why: string) =>
     new FabricError("CLI_USAGE", `update network ${JSON.stringify(name)}: ${why}`);
   const pools = poolSpecs(`update network ${JSON.stringify(name)}`, options);
@@ -70,9 +75,9 @@ export async function update(name: string, options: UpdateOptions): Promise<void
     ...(allowMetadata !== undefined && { allowMetadata }),
   };
   const hasDenial = Object.keys(denial).length > 0;
-  if (!hasLabels && !hasDenial && pools.length === 0 && separate === undefined && !routedClients)
+  if (!hasLabels && !hasDenial && pools.length === 0 && (separate ?? docker ?? routedClients) === undefined)
     throw fail(
-      "nothing to change; give --pool, --separate, --routed-clients, --deny, --label or another option of --help",
+      "nothing to change; give --pool, --docker, --separate, --routed-clients, --deny, --label or another option of --help",
     );
   const added = keyValues("--label", label);
   for (const key of removeLabel) {
@@ -91,6 +96,7 @@ export async function update(name: string, options: UpdateOptions): Promise<void
     ...(hasLabels && { labels: { ...added, ...removed } }),
     ...(pools.length > 0 && { pools }),
     ...(separate !== undefined && { separate }),
+    ...(docker !== undefined && { docker }),
     ...(routedClients && { routedClients }),
     ...denial,
   });
@@ -99,9 +105,11 @@ export async function update(name: string, options: UpdateOptions): Promise<void
     process.stderr.write(
       "heddle: restart containers that are in several networks, so that they get a route to the new pool\n",
     );
+  if (docker !== undefined || (network.docker && fresh.length > 0)) await awaitDockerNetworks(options);
   const changed = [
     ...(pools.length > 0 ? [showPools(network)] : []),
     ...(separate === undefined ? [] : [`${separate ? "" : "not "}separate from the hosts' bridges`]),
+    ...(docker === undefined ? [] : [docker ? "in Docker on every host" : "no longer kept in Docker"]),
     ...(routedClients ? [`routed clients: ${routedClients}`] : []),
     ...(hasDenial ? [`denied: ${showDenied(network)}`] : []),
     ...(hasLabels ? [showLabels(network.labels) ?? "no labels"] : []),
@@ -134,7 +142,7 @@ export async function list(options: RemoteOptions): Promise<void> {
   const networks = await connect(options).networks();
   print(options, networks, () =>
     table(
-      ["NAME", "POOLS", "BLOCKS", "BACKEND", "MTU", "MASQUERADE", "POLICY", "ADVERTISED", "LABELS"],
+      ["NAME", "POOLS", "BLOCKS", "BACKEND", "MTU", "MASQUERADE", "POLICY", "ADVERTISED", "DOCKER", "LABELS"],
       networks.map((network) =>
         isOutline(network)
           ? [
@@ -142,8 +150,7 @@ export async function list(options: RemoteOptions): Promise<void> {
               network.pools.map(({ cidr }) => cidr).join(" "),
               ...Array(4).fill(undefined),
               network.policy,
-              undefined,
-              undefined,
+              ...Array(3).fill(undefined),
             ]
           : [
               network.name,
@@ -154,6 +161,7 @@ export async function list(options: RemoteOptions): Promise<void> {
               network.masquerade ? "yes" : "no",
               network.separate ? `${network.policy},separate` : network.policy,
               isAdvertised(network) ? "yes" : "no",
+              network.docker ? "yes" : "no",
               showLabels(network.labels),
             ],
       ),
@@ -171,7 +179,10 @@ interface RemoveOptions extends RemoteOptions {
 }
 
 export async function remove(name: string, options: RemoveOptions): Promise<void> {
-  await connect(options).deleteNetwork(name, { force: options.force ?? false });
+  const client = connect(options);
+  const isInDocker = (await client.networks()).some((each) => each.name === name && each.docker);
+  await client.deleteNetwork(name, { force: options.force ?? false });
+  if (isInDocker) await awaitDockerNetworks(options);
   print(options, { removed: name }, () => `deleted network ${name}`);
 }
 
@@ -183,6 +194,7 @@ function specOf(
     masquerade,
     policy,
     separate,
+    docker,
     routedClients,
     deny,
     allowMetadata,
@@ -208,6 +220,7 @@ function specOf(
     masquerade,
     policy,
     ...(separate && { separate }),
+    ...(docker && { docker }),
     ...(routedClients && { routedClients }),
     ...(deny && { deny }),
     ...(allowMetadata && { allowMetadata }),

@@ -62,7 +62,9 @@ async function ask(options: StatusOptions): Promise<ProcessStatus | undefined> {
 
 export function notReady(components: readonly ComponentStatus[]): ComponentStatus | undefined {
   const parts = needed.flatMap((name) => components.find((each) => each.name === name) ?? []);
-  return parts.find(({ state }) => state !== "ok");
+  // A problem of one Docker network leaves the node ready, but `docker run` should not come before the first attempt.
+  const docker = components.find(({ name, state }) => name === "docker networks" && state === "starting");
+  return parts.find(({ state }) => state !== "ok") ?? docker;
 }
 
 /** Problems in the format of `heddle doctor`; empty for a server without an agent. */

@@ -10,6 +10,7 @@ import type { Holdings, NewTenant, QuotaChanges, Tenant } from "../../features/i
 import { type QuotaName, quotaNames, tenantQuotas } from "../../registry/index.ts";
 import { parseQuantity } from "../config/quantity.ts";
 import { connect } from "../connection.ts";
+import { awaitDockerNetworks } from "../docker-networks.ts";
 import { keyValues } from "../key-values.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
@@ -23,6 +24,7 @@ const removalPauseMs = 3000;
 
 interface AddOptions extends RemoteOptions {
   readonly pool?: readonly string[];
+  readonly docker?: boolean;
   readonly encrypt?: boolean;
   readonly deny?: readonly string[];
   readonly allowMetadata?: boolean;
@@ -31,12 +33,13 @@ interface AddOptions extends RemoteOptions {
 }
 
 export async function add(name: string, options: AddOptions): Promise<void> {
-  const { pool = [], encrypt, deny, allowMetadata, adopt } = options;
+  const { pool = [], docker = false, encrypt, deny, allowMetadata, adopt } = options;
   const warnings = options.http === undefined ? poolWarnings(pool) : [];
   const tenant = await connect(options).json<NewTenant>("POST", path, {
     name,
     network: {
       ...(pool.length > 0 && { pools: pool.map((cidr) => ({ cidr })) }),
+      ...(docker && { docker }),
       ...(encrypt && { backend: "wireguard" }),
       ...(deny && { deny }),
       ...(allowMetadata && { allowMetadata }),
@@ -45,16 +48,19 @@ export async function add(name: string, options: AddOptions): Promise<void> {
     ...(adopt && { adopt }),
   });
   for (const warning of warnings) process.stderr.write(`heddle: ${printable(warning)}\n`);
-  print(options, tenant, () => instructions(tenant));
+  if (docker) await awaitDockerNetworks(options);
+  print(options, tenant, () => instructions(tenant, docker));
 }
 
-function instructions({ name, networks, token, httpsPort }: NewTenant): string {
+function instructions({ name, networks, token, httpsPort }: NewTenant, isInDocker: boolean): string {
   const pools = networks.find((network) => network.name === name)?.pools ?? [];
-  const subnet = pools.find((pool) => !pool.includes(":"));
+  const forDocker = isInDocker
+    ? ""
+    : `\nIf the team uses Docker, run \`heddle network update ${name} --docker\` first.`;
   const api = httpsPort
     ? `Containers reach the API at https://NODE:${httpsPort}.`
     : "Programs on the nodes reach the API at 127.0.0.1:8500. For containers, set `https: 0.0.0.0:8501` on the nodes.";
-  return `created tenant ${name} with network ${name}: ${pools.join(", ")}
+  return `created tenant ${name} with network ${name}: ${pools.join(", ")}${forDocker}
 
 Give the team the following text. Keep the token secret.
 
@@ -70,12 +76,8 @@ Add this to each Compose file. Begin each project's name with ${name}-, so that 
   name: ${name}-app
   networks:
     default:
-      driver: heddle
-      driver_opts: { heddle.network: ${name} }${subnet ? "" : "\n      enable_ipv6: true"}
-      ipam:
-        driver: heddle
-        options: { heddle.network: ${name} }
-        config: [subnet: "${subnet ?? pools[0]}"]`;
+      name: ${name}
+      external: true`;
 }
 
 export async function list(options: RemoteOptions): Promise<void> {
@@ -179,7 +181,7 @@ export async function remove(name: string, options: RemoveOptions): Promise<void
   if (options.dryRun) return print(options, holdings, () => owns);
   if (!options.yes) await confirm(name, owns);
   await removeAfterQuarantine(client, name);
-  const onHosts = "Remove Docker's networks that refer to its networks on each host.";
+  const onHosts = "If you have created Docker networks for it by hand, remove them on each host.";
   print(
     options,
     holdings,

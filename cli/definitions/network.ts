@@ -9,6 +9,8 @@ const backends = backendNames.map((name) => `${name}: ${knownBackends[name].summ
 const separateHelp =
   "keep the network apart from containers on the hosts' own bridges, such as Docker's; published ports stay open";
 
+export const dockerHelp =
+  "keep a Docker network of the same name on every host, also on those that join later";
 export const denyHelp = "outside ranges that the containers never reach, whatever their policies say";
 export const metadataHelp =
   "let the containers of a tenant reach the metadata addresses of clouds, which may hand out the host's credentials";
@@ -24,7 +26,7 @@ export function defineNetwork(program: Command): void {
     program,
     "network",
     "manage networks and their address pools",
-    "heddle network create shop --pool 10.20.0.0/16",
+    "heddle network create shop --docker",
     "heddle network ls",
   );
   remote(
@@ -32,7 +34,7 @@ export function defineNetwork(program: Command): void {
       network,
       "create",
       "create a network",
-      "heddle network create shop",
+      "heddle network create shop --docker",
       "heddle network create shop --pool 10.20.0.0/16",
       "heddle network create shop --pool 10.20.0.0/16 fd00:20::/48 --policy open",
       "heddle network create shop --pool 10.20.0.0/16 --advertise",
@@ -46,6 +48,7 @@ export function defineNetwork(program: Command): void {
       "--pool <cidr...>",
       "address pools, of IPv4, IPv6 or both (default: one of each that no node uses)",
     )
+    .option("--docker", dockerHelp)
     .option(
       "--tenant <name>",
       "create a further network of this tenant; its name is TENANT or begins with TENANT-",
@@ -88,8 +91,9 @@ export function defineNetwork(program: Command): void {
     define(
       network,
       "update",
-      "add pools to a network, change what it reaches outside of the fabric and who reaches it from there, or change its labels",
+      "add pools to a network, keep it in Docker, change what it reaches outside of the fabric and who reaches it from there, or change its labels",
       "heddle network update shop --pool 10.30.0.0/16",
+      "heddle network update shop --docker",
       "heddle network update shop --separate",
       "heddle network update shop --routed-clients firewall",
       "heddle network update shop --deny 192.168.0.0/16 --remove-deny 192.168.7.0/24",
@@ -102,6 +106,8 @@ export function defineNetwork(program: Command): void {
       "--block-prefix <length...>",
       "prefix length of the address blocks that nodes take from a pool, one value per added pool",
     )
+    .option("--docker", dockerHelp)
+    .option("--no-docker", "remove those Docker networks, each when it has no container left")
     .option("--separate", separateHelp)
     .option("--no-separate", "let containers on those bridges count as their node again")
     .addOption(routedClients())

@@ -1,7 +1,7 @@
 /** `heddle tenant`. */
 import type { Command } from "commander";
 import { quotaNames, tenantQuotas } from "../../registry/index.ts";
-import { denyHelp, metadataHelp } from "./network.ts";
+import { denyHelp, dockerHelp, metadataHelp } from "./network.ts";
 import { define, remote } from "./options.ts";
 
 const load = () => import("../commands/tenant.ts");
@@ -22,7 +22,7 @@ export function defineTenant(program: Command): void {
       tenant,
       "add",
       "create a tenant with a network and a token, and print what its team needs",
-      "heddle tenant add physics",
+      "heddle tenant add physics --docker",
       "heddle tenant add physics --pool 10.60.0.0/16 --quota key-bytes=128MiB",
     ),
   )
@@ -31,6 +31,7 @@ export function defineTenant(program: Command): void {
       "--pool <cidr...>",
       "address pools of its network (default: an IPv4 and an IPv6 pool that no node uses)",
     )
+    .option("--docker", dockerHelp)
     .option("--encrypt", "encrypt the traffic of its network between nodes with WireGuard")
     .option("--deny <cidr...>", denyHelp)
     .option("--allow-metadata", metadataHelp)

@@ -20,7 +20,7 @@ import { isPublic, type NodeRecord } from "../../registry/index.ts";
 export interface FabricUse {
   readonly networks?: readonly Pick<
     NetworkSpec,
-    "backend" | "advertise" | "labels" | "separate" | "routedClients" | "policy" | "deny"
+    "backend" | "advertise" | "labels" | "separate" | "routedClients" | "policy" | "deny" | "docker"
   >[];
   readonly policies?: readonly NetworkPolicy[];
   readonly nodes?: readonly NodeRecord[];
@@ -147,6 +147,11 @@ const features = {
     title: "denied ranges",
     since: "0.9.0",
     isUsed: (use) => use.networks?.some(({ deny = [] }) => deny.length > 0),
+  },
+  "docker-networks": {
+    title: "networks that agents keep in Docker",
+    since: "0.9.0",
+    isUsed: (use) => use.networks?.some(({ docker }) => docker),
   },
   flows: { title: "flows", since: "0.4.0" },
 } as const satisfies Readonly<Record<string, Feature>>;

@@ -3,7 +3,14 @@
  * exports only types, and values of modules that every agent loads anyway.
  */
 
-export { type AgentContext, type AgentHooks, type AgentPart, agentPart } from "./agent-part.ts";
+export {
+  type AgentContext,
+  type AgentHooks,
+  type AgentPart,
+  agentPart,
+  type Purge,
+  type PurgeContext,
+} from "./agent-part.ts";
 export { barrierPart } from "./barrier/part.ts";
 export { cniPart } from "./cni/part.ts";
 export { connectionPart } from "./connection/part.ts";

@@ -76,6 +76,8 @@ export function fabricBackend(
       assertFabricOffers(registry, `label network "${name}"`, { networks: [{ labels }] });
       if (changes.separate)
         assertFabricOffers(registry, `separate network "${name}"`, { networks: [{ separate: true }] });
+      if (changes.docker)
+        assertFabricOffers(registry, `keep network "${name}" in Docker`, { networks: [{ docker: true }] });
       if (changes.routedClients === "closed")
         assertFabricOffers(registry, `close network "${name}"`, { networks: [{ routedClients: "closed" }] });
       if (changes.deny)

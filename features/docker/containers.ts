@@ -21,6 +21,7 @@ import {
   type ContainerFacts,
   type DockerLabels,
   type EndpointService,
+  type EngineChange,
   type EngineClient,
   endpointRef,
   markProcess,
@@ -48,6 +49,7 @@ export interface ContainersOptions {
   readonly labels: DockerLabels;
   readonly names: Pick<ContainerNames, "learn">;
   readonly onNames: () => void;
+  readonly onChange: (change: EngineChange) => void;
   readonly dns: EngineDns;
   readonly ownDns: OwnDns;
   /** Returns true if other nodes have addresses of the network. */
@@ -106,6 +108,7 @@ export async function followContainers(
     },
     onNetwork: dns.noteNetwork,
     onNames: options.onNames,
+    onChange: options.onChange,
     async onSeveralNetworks({ name, pid, attachments }) {
       const ips = attachments.flatMap(({ network, addresses }) =>
         options.isInternal(network) ? [] : addresses,

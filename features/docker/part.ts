@@ -1,5 +1,6 @@
 /** Docker's parts: what the journal knows about its containers, their registration, and the network driver. */
 import { join } from "node:path";
+import { Listeners } from "../../base/listeners/index.ts";
 import {
   agentPart,
   catalogPart,
@@ -14,7 +15,7 @@ import {
   underlayPart,
 } from "../../daemon/agent/index.ts";
 import { dockerSocket } from "../../daemon/process/index.ts";
-import { type ContainerFacts, DockerLabels, markProcess } from "../../plugins/index.ts";
+import { type ContainerFacts, DockerLabels, type EngineChange, markProcess } from "../../plugins/index.ts";
 import { type FollowedContainers, followContainers } from "./containers.ts";
 import { openDockerNetwork } from "./docker-network.ts";
 import { openEngineDns } from "./engine-dns.ts";
@@ -91,7 +92,11 @@ export const registrarPart = agentPart({
   async open({ options, kernel, clock, log, teardown, parts }, needed) {
     const { node, underlay, facts, engine, registrations, dataplane, names } = needed;
     const { labels, dns } = facts;
-    if (!engine || !dns) return { value: { running: (): readonly ContainerFacts[] => [] } };
+    const changes = new Listeners<[EngineChange]>();
+    if (!engine || !dns)
+      return {
+        value: { running: (): readonly ContainerFacts[] => [], isConnected: (): boolean => false, changes },
+      };
     let containers: FollowedContainers | undefined;
     const ownDns = await openOwnDns(
       {
@@ -121,6 +126,7 @@ export const registrarPart = agentPart({
         labels,
         names,
         onNames: needed.driver.noteNames,
+        onChange: (change) => changes.notify(change),
         dns,
         ownDns,
         spansHosts: (network) =>
@@ -150,7 +156,7 @@ export const registrarPart = agentPart({
     // The view may have changed while the registrar started.
     replan();
     return {
-      value: { running },
+      value: { running, isConnected, changes },
       status: rows,
       tenantProblems,
       // Only Docker takes an interface over. Without the engine's API, no inspection would end the wait of a query.

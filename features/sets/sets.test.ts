@@ -91,13 +91,14 @@ describe("apply()", () => {
     expect((await fabric.fabric.networks()).map(({ name }) => name)).toEqual(["default", "store"]);
   });
 
-  test("makes a network separate and takes that back, without replacing it", async () => {
+  test("makes a network separate, keeps it in Docker, and takes that back, without replacing it", async () => {
     const fabric = await declaredFabric();
     await fabric.apply({ set: "a", networks: [network] });
     for (const separate of [true, false]) {
-      const declared = { set: "a", networks: [{ ...network, separate }] };
+      const declared = { set: "a", networks: [{ ...network, separate, docker: separate }] };
       expect(stepsOf(await fabric.apply(declared))).toEqual(["change network shop"]);
-      expect((await fabric.fabric.networks()).at(-1)?.separate).toBe(separate || undefined);
+      const stored = (await fabric.fabric.networks()).at(-1);
+      expect([stored?.separate, stored?.docker]).toEqual([separate || undefined, separate || undefined]);
       expect((await fabric.plan(declared)).steps).toEqual([]);
     }
   });

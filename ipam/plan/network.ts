@@ -63,6 +63,8 @@ export interface NetworkRecord extends RoutedClientFields, DenialFields {
   readonly policy: Isolation;
   /** Its containers and those on the hosts' own bridges do not reach each other. */
   readonly separate?: true;
+  /** Each agent keeps a Docker network of the same name for it. */
+  readonly docker?: true;
   /** BGP peers learn its blocks, as they do with backend `bgp`. */
   readonly advertise?: true;
   readonly labels?: Labels;
@@ -89,6 +91,7 @@ export interface NetworkSpec extends Omit<DenialChanges, "removeDeny"> {
   /** Default `isolated`. */
   readonly policy?: Isolation;
   readonly separate?: boolean;
+  readonly docker?: boolean;
   /** Default `auto`. */
   readonly routedClients?: RoutedClients;
   readonly advertise?: boolean;
@@ -103,6 +106,7 @@ export const excludesMax = 64;
 export const blockAddressesMax = 4096;
 const mtuMin = 1280;
 const mtuMax = 65_535;
+const reservedByDocker = ["default", "bridge", "host", "none"];
 const nameGrammar = /^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}$/;
 
 /** Ranges that no pool may touch, and their meaning. */
@@ -123,6 +127,7 @@ export const reservedRanges: readonly (readonly [Cidr, string])[] = (
 export interface NetworkChanges extends DenialChanges {
   readonly labels?: LabelChanges;
   readonly separate?: boolean;
+  readonly docker?: boolean;
   readonly routedClients?: RoutedClients | null;
   /** Pools to add. */
   readonly pools?: NetworkSpec["pools"];
@@ -143,6 +148,7 @@ export function defineNetwork(spec: NetworkSpec, createdAtMs: number): NetworkRe
   }
   const pools = spec.pools.map((pool) => definePool(pool, fail));
   assertDisjoint(pools, fail);
+  if (spec.docker) assertSuitsDocker(spec.name, fail);
   const tenant = tenantOfNetwork(spec);
   if (tenant !== undefined) assertSuitsTenant(spec, tenant, fail);
   return {
@@ -154,6 +160,7 @@ export function defineNetwork(spec: NetworkSpec, createdAtMs: number): NetworkRe
     masquerade: spec.masquerade ?? true,
     policy: spec.policy ?? "isolated",
     ...((spec.separate || tenant !== undefined) && { separate: true }),
+    ...(spec.docker && { docker: true }),
     ...(spec.routedClients && spec.routedClients !== "auto" && { routedClients: spec.routedClients }),
     ...changeDenial({ labels: spec.labels ?? {} }, spec, fail),
     ...(spec.advertise && { advertise: spec.advertise }),
@@ -185,11 +192,14 @@ export function changeNetwork(network: NetworkRecord, changes: NetworkChanges): 
   const labels = changeLabels(network.labels ?? {}, changes.labels ?? {}, fail);
   const {
     separate: wasSeparate,
+    docker: wasInDocker,
     deny: _,
     allowMetadata: __,
     ...kept
   } = withRoutedClients(network, changes.routedClients);
   const separate = changes.separate ?? wasSeparate;
+  const docker = changes.docker ?? wasInDocker;
+  if (docker) assertSuitsDocker(network.name, fail);
   const tenant = tenantOfNetwork(network);
   if (labels[tenantLabel] !== tenant)
     throw fail(`its label ${tenantLabel} cannot change; remove the network, and create it again`);
@@ -199,9 +209,15 @@ export function changeNetwork(network: NetworkRecord, changes: NetworkChanges): 
     ...kept,
     pools,
     ...(separate && { separate }),
+    ...(docker && { docker }),
     ...changeDenial(network, changes, fail),
     ...(!isDeepStrictEqual(labels, network.labels ?? {}) && { labels }),
   };
+}
+
+function assertSuitsDocker(name: string, fail: Fail): void {
+  if (reservedByDocker.includes(name))
+    throw fail("Docker reserves this name; use --docker for a network with another name");
 }
 
 function assertSuitsTenant({ name, policy = "isolated" }: NetworkSpec, tenant: string, fail: Fail): void {

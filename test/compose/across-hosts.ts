@@ -1,4 +1,7 @@
-/** Changes a project as docs/guides/compose.md tells its readers to, and in no other way. Pure. */
+/**
+ * Changes a project as docs/guides/compose.md tells its readers to. Pure. Only the networks differ: Compose creates them with
+ * Heddle's drivers (docs/reference/compose.md), so that they have the same names and options as on plain Docker.
+ */
 import { type ComposeCase, mapValues } from "./compose-case.ts";
 import type { Network, Project, Service } from "./project.ts";
 import { isProxy, traefikAcrossHosts } from "./traefik.ts";

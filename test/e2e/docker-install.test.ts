@@ -58,14 +58,49 @@ test("an engine that does not see the socket finds it by the file that install w
   );
 });
 
-test("down --purge removes sockets, interfaces and rules, even after kill -9; uninstall removes the file", async () => {
+const networks = () =>
+  engine.docker("network", "ls", "-f", "driver=heddle", "--format", "{{.Name}}").split("\n");
+
+test("a network with --docker returns after a prune, and goes with the fabric's network", async () => {
+  for (const name of ["shop", "brief"]) fabric.ask(host, "network", "create", name, "--docker");
+  engine.docker("run", "--network", "shop", "--name", "ended", image, "/bin/true");
+  expect(engine.docker("network", "prune", "-f", "--filter", "label!=heddle.managed")).toBe("");
+  expect(engine.docker("network", "prune", "-f")).toContain("shop");
+  await waitFor("the networks to return", () => networks().length === 3 || undefined);
+  expect(engine.tryDocker("start", "ended").stderr).toMatch(/network \w+ not found/);
+  engine.docker("network", "connect", "shop", "ended");
+  engine.docker("start", "-a", "ended");
+  fabric.ask(host, "network", "rm", "brief");
+  expect(networks()).toEqual(["demo", "shop"]);
+});
+
+test("down --purge removes its own Docker networks, sockets, interfaces and rules, even after kill -9; uninstall removes the file", async () => {
   const rules = () => host.run(["iptables", "-S"]);
   expect(rules()).toContain("-j HEDDLE-FORWARD");
   engine.docker("rm", "-f", "c1");
+  engine.docker(
+    "run",
+    "-d",
+    "--network",
+    "shop",
+    "--name",
+    "c2",
+    "-p",
+    "8080:80",
+    image,
+    "/bin/sleep",
+    "1000",
+  );
+  expect(fabric.ask(host, "down", "--purge", "--dry-run", "--data-dir", host.dataDir)).toMatchObject({
+    steps: expect.arrayContaining(["docker network rm shop"]),
+  });
   await fabric.agent(host).killHard();
   expect(existsSync(join(otherDir, "heddle.sock"))).toBe(true);
   fabric.ask(host, "down", "--purge", "--data-dir", host.dataDir);
   fabric.ask(host, "docker", "uninstall", "--plugin-dir", engine.specDir);
+  expect(networks()).toEqual(["demo"]);
+  expect(engine.log()).not.toContain("Unable to connect to plugin");
+  engine.docker("rm", "-f", "c2");
   expect(rules()).not.toMatch(/heddle/i);
   expect(readdirSync(otherDir)).toEqual([]);
   expect(readdirSync(engine.specDir)).toEqual([]);

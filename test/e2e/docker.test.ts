@@ -4,6 +4,7 @@ import { waitFor } from "../lab/command.ts";
 import { createNetwork, DockerFabric, type Running } from "../lab/docker-fabric.ts";
 import { image } from "../lab/engine.ts";
 import { commandPoll } from "../lab/heddle.ts";
+import { componentsOf } from "../lab/local-api.ts";
 
 const lab = new DockerFabric(2);
 const h1 = lab.host(0);
@@ -21,6 +22,11 @@ afterAll(() => lab.dispose(), 60_000);
 
 function tryDocker(host: typeof h1, ...args: readonly string[]) {
   return lab.engine(host).tryDocker(...args);
+}
+
+/** Empty if the engine has no such network. */
+function idOf(host: typeof h1, network: string): string {
+  return lab.docker(host, "network", "ls", "-q", "-f", `name=^${network}$`);
 }
 
 /** The answer of a TCP port as seen from a host. */
@@ -101,7 +107,7 @@ describe("containers of two engines", () => {
   });
 
   test("get addresses of a pool that was added later, although Docker does not know it", async () => {
-    lab.createNetwork("grown", "--subnet", "10.85.0.0/30", "-o", "heddle.network=grown");
+    lab.fabric.ask(h1, "network", "create", "grown", "--pool", "10.85.0.0/30", "--docker");
     const [first] = ["c1", "c2"].map((name) => lab.run(h1, "grown", name));
     expect(() => lab.run(h2, "grown", "c3")).toThrow("heddle network update grown --pool");
     lab.fabric.ask(h2, "network", "update", "grown", "--pool", "10.86.0.0/24");
@@ -112,7 +118,8 @@ describe("containers of two engines", () => {
     const { stdout } = h1.tryRun(h1.heddle("trace", "c1", added.ipv4, "--json"));
     expect(JSON.parse(stdout)).toMatchObject({ from: { container: "c1" }, to: { container: "c3" } });
     await lab.clear();
-    for (const host of lab.hosts) lab.docker(host, "network", "rm", "grown");
+    lab.fabric.ask(h1, "network", "update", "grown", "--no-docker");
+    expect(lab.hosts.map((host) => idOf(host, "grown"))).toEqual(["", ""]);
   });
 
   test("reach addresses outside the fabric", () => {
@@ -346,6 +353,25 @@ describe("networks are isolated", () => {
   });
 });
 
+test("with --docker, the agents keep a network in Docker, and touch none that they did not create", async () => {
+  const row = (host: typeof h1) => componentsOf(host).find(({ name }) => name === "docker networks");
+  const foreign = lab.docker(h2, "network", "create", "shop");
+  const { stderr } = h2.tryRun(h2.heddle("network", "create", "shop", "--docker"));
+  expect(stderr).toContain("`docker network rm shop`");
+  expect(row(h2)?.problems).toMatchObject([{ code: "docker-network-missing" }]);
+  expect(foreign).toContain(idOf(h2, "shop"));
+  const { ipv4, ipv6 } = lab.run(h1, "shop", "c1");
+  lab.docker(h2, "network", "rm", "shop");
+  await expect.poll(() => row(h2)?.state, commandPoll).toBe("ok");
+  await lab.reaches(lab.run(h2, "shop", "c2"), ipv4, ipv6);
+
+  lab.docker(h1, "kill", "c1");
+  lab.fabric.ask(h1, "network", "update", "shop", "--no-docker");
+  expect(row(h1)).toMatchObject({ state: "ok", summary: "shop stays until the removal of c1" });
+  await lab.removeContainers();
+  await expect.poll(() => lab.hosts.map((host) => idOf(host, "shop")), commandPoll).toEqual(["", ""]);
+});
+
 describe("docker network create", () => {
   const create = (...args: readonly string[]) =>
     tryDocker(h1, "network", "create", "-d", "heddle", ...args, "wrong");
@@ -380,6 +406,11 @@ describe("docker network create", () => {
       "with a label that the network lacks",
       ["--ipam-driver", "heddle", "--subnet", "10.90.0.0/16", "-o", "heddle.label.stage=dev"],
       "exists without label stage=dev",
+    ],
+    [
+      "for a network that must exist",
+      ["--ipam-driver", "heddle", "-o", "heddle.network=gone", "-o", "heddle.create=false"],
+      'the fabric has no network "gone"',
     ],
     [
       "with an option that is unknown",

@@ -21,6 +21,8 @@ const lazy = [
   "daemon/server/reports/member-watch.ts",
   "dns/explain/explain.ts",
   "features/bgp/server/routes.ts",
+  "features/docker/managed-networks/managed-networks.ts",
+  "features/docker/managed-networks/plan.ts",
   "features/fabric-status/routes.ts",
   "features/flow-log/agent/flow-log.ts",
   "features/kubernetes/client/",

@@ -1,6 +1,5 @@
 /** Options that only recent engines have, on Docker 29 with Heddle as its name server. */
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { waitFor } from "../lab/command.ts";
 import { compiledDocker } from "../lab/compiled-runtimes.ts";
 import { createNetwork, DockerFabric } from "../lab/docker-fabric.ts";
 import { componentsOf } from "../lab/local-api.ts";
@@ -36,9 +35,7 @@ test("an interface gets the name that its container asks for", () => {
 });
 
 test("the status reports a network without IPv4, and its fix gives the names of other hosts", async () => {
-  const ipv6 = ["--ipv6", "--subnet", "fd50::/64", "-o", "heddle.network=six"];
-  // Older clients lack the flag --ipv4.
-  lab.createNetwork("six", ...ipv6, "-o", "com.docker.network.enable_ipv4=false");
+  lab.fabric.ask(h1, "network", "create", "six", "--pool", "fd50::/64", "--docker");
   const start = () => [lab.run(h2, "six", "db"), lab.run(h1, "six", "client")] as const;
   const [unnamed, client] = start();
   const ip = lab.docker(h2, "inspect", "-f", "{{.NetworkSettings.Networks.six.GlobalIPv6Address}}", "db");
@@ -51,13 +48,9 @@ test("the status reports a network without IPv4, and its fix gives the names of 
     },
   ]);
   lab.fabric.ask(h1, "network", "update", "six", "--pool", "10.50.0.0/16");
-  for (const { host, name } of [unnamed, client]) {
-    lab.docker(host, "rm", "-f", name);
-    lab.docker(host, "network", "rm", "six");
-    await waitFor("the network with IPv4", () =>
-      lab.docker(host, ...createNetwork, ...ipv6, "--subnet", "10.50.0.0/16", "six"),
-    );
-  }
+  for (const { host, name } of [unnamed, client]) lab.docker(host, "rm", "-f", name);
+  // The agents replace the Docker network once it has no container.
+  lab.fabric.ask(h1, "wait");
   const [db] = start();
   await expect.poll(() => lookUp("db.")).toContain(db.ipv6);
   await expect.poll(problems).toEqual([]);

@@ -158,6 +158,7 @@ function Network(network: NetworkRecord) {
           Backend: backend,
           Isolation: policy,
           "Separate from bridges": separate && "yes",
+          "On every Docker host": network.docker && "yes",
           "Denied ranges": deny?.join(", "),
           MTU: mtu ?? "automatic",
           Masquerade: masquerade ? "yes" : "no",

@@ -101,6 +101,12 @@ export const nodeProblems = {
   "docker-lost": {},
   /** Docker cannot find the plugin. */
   "docker-plugin-missing": {},
+  /** Docker lacks a network with the setting `docker`, because another network has its name, or the host cannot have it. */
+  "docker-network-missing": {},
+  /** Docker lacks a network with the setting `docker`, because one of Docker's own networks overlaps it. */
+  "docker-subnet-taken": { explainedBy: ["host-address-range"] },
+  /** Docker refuses to create or remove a network that the agent manages. */
+  "docker-network-refused": { explainedBy: ["docker-lost", "docker-plugin-missing"] },
   /** Containers of Docker wait for the agent. */
   "docker-containers-waiting": {},
   /** Containers lose names or traffic that they would have on one Docker host. */

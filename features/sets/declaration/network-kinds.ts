@@ -28,7 +28,7 @@ export function networkKind(host: DeclarationHost): Kind<Entry<"networks">, Netw
     ...(Object.keys(labels).length > 0 && { labels }),
   });
   const recordOf = (spec: Network): NetworkRecord => ({ ...spec, createdAtMs: 0 });
-  const changeable = ["labels", "pools", "separate", "routedClients", "deny", "allowMetadata"];
+  const changeable = ["labels", "pools", "separate", "docker", "routedClients", "deny", "allowMetadata"];
   const fixedPart = (spec: Network) =>
     Object.fromEntries(Object.entries(spec).filter(([key]) => !changeable.includes(key)));
   return {
@@ -78,6 +78,7 @@ export function networkKind(host: DeclarationHost): Kind<Entry<"networks">, Netw
         labels: { ...removed, ...labels },
         pools,
         separate,
+        docker: spec.docker ?? false,
         routedClients,
         deny: spec.deny ?? [],
         removeDeny: (before.deny ?? []).filter((range) => !spec.deny?.includes(range)),

@@ -72,6 +72,7 @@ function optionsOf(network: NetworkRecord, pools: readonly Cidr[]): string[] {
   else if (backend !== (policy === "internal" ? "vxlan" : "auto")) options.push("--backend", backend);
   if (policy !== "isolated") options.push("--policy", policy);
   if (separate) options.push("--separate");
+  if (network.docker) options.push("--docker");
   if (network.routedClients) options.push("--routed-clients", network.routedClients);
   if (network.deny) options.push("--deny", ...network.deny);
   if (network.allowMetadata) options.push("--allow-metadata");

@@ -40,6 +40,17 @@ export const dockerPluginLimits = {
 
 export type DockerPluginLimits = Readonly<typeof dockerPluginLimits>;
 
+/** The answers to the calls with which an engine loads a plugin. */
+export const handshake = {
+  "Plugin.Activate": { Implements: ["NetworkDriver", "IpamDriver"] },
+  "NetworkDriver.GetCapabilities": { Scope: "local", ConnectivityScope: "global", GwAllocChecker: true },
+  "IpamDriver.GetCapabilities": { RequiresMACAddress: false, RequiresRequestReplay: false },
+  "IpamDriver.GetDefaultAddressSpaces": {
+    LocalDefaultAddressSpace: addressSpace,
+    GlobalDefaultAddressSpace: addressSpace,
+  },
+} as const;
+
 export interface PluginAnswer {
   readonly status: number;
   readonly body: object;
@@ -146,14 +157,10 @@ function handlersOf({ networks, pools, addresses, kept }: DockerPluginOptions): 
     keyOf: uniqueKey,
     run: async () => {
       kept?.noteEngine("activation");
-      return { Implements: ["NetworkDriver", "IpamDriver"] };
+      return handshake["Plugin.Activate"];
     },
   });
-  onNetwork("GetCapabilities", uniqueKey, () => ({
-    Scope: "local",
-    ConnectivityScope: "global",
-    GwAllocChecker: true,
-  }));
+  onNetwork("GetCapabilities", uniqueKey, () => handshake["NetworkDriver.GetCapabilities"]);
   onNetwork("GwAllocCheck", uniqueKey, () => ({ SkipIPv4: true, SkipIPv6: true }));
   onNetwork("AllocateNetwork", uniqueKey, () => ({ Options: {} }));
   onNetwork("FreeNetwork", uniqueKey, () => ({}));
@@ -174,14 +181,8 @@ function handlersOf({ networks, pools, addresses, kept }: DockerPluginOptions): 
   onNetwork("DiscoverDelete", uniqueKey, () => ({}));
   onNetwork("ProgramExternalConnectivity", ofEndpoint, (message) => networks.publish(message));
   onNetwork("RevokeExternalConnectivity", ofEndpoint, (message) => networks.revoke(message));
-  onAddress("GetCapabilities", uniqueKey, () => ({
-    RequiresMACAddress: false,
-    RequiresRequestReplay: false,
-  }));
-  onAddress("GetDefaultAddressSpaces", uniqueKey, () => ({
-    LocalDefaultAddressSpace: addressSpace,
-    GlobalDefaultAddressSpace: addressSpace,
-  }));
+  onAddress("GetCapabilities", uniqueKey, () => handshake["IpamDriver.GetCapabilities"]);
+  onAddress("GetDefaultAddressSpaces", uniqueKey, () => handshake["IpamDriver.GetDefaultAddressSpaces"]);
   onAddress(
     "RequestPool",
     () => "pools",

@@ -55,6 +55,8 @@ export async function makeNetwork(parts: Parts, message: NetworkMessage<"CreateN
   if (pools.length === 0) throw invalid(id, "it has no subnet; create it with --ipam-driver heddle");
   const name = nameOf(id, options, pools);
   const existing = plan.network(name);
+  if (!existing && options.mustExist)
+    throw invalid(id, `the fabric has no network "${name}"; see \`heddle network ls\``);
   const bridgeOptions = bridgeOptionsIn({ ...parts.bridgeDefaults(), ...options.bridgeOptions });
   const spec = specOf(name, { ...options, bridgeOptions }, pools);
   const [refused] = unfollowedOptions(bridgeOptions, existing ?? spec);
@@ -95,7 +97,7 @@ async function create(plan: FabricPlan, spec: PlannedSpec): Promise<void> {
     const subnets = subnetWords(spec.pools.map(({ cidr }) => parseCidr(cidr))).join(" ");
     throw new FabricError(
       cause.code,
-      `create network "${spec.name}": ACLs are on, and Docker cannot send a token; run \`${creationLine(spec)}\` on a server's host, then repeat this command with ${subnets}`,
+      `create network "${spec.name}": ACLs are on, and Docker cannot send a token; run \`${creationLine(spec)}\` on a server's host, then repeat this command with ${subnets}; with --docker, that first command is enough for all hosts`,
       { cause },
     );
   }

@@ -11,6 +11,8 @@ import { type BridgeOptions, bridgeOptionsIn } from "./bridge-options.ts";
 
 /** `-o` and `--ipam-opt`: the fabric network to join; created if it does not exist. */
 export const networkOption = "heddle.network";
+/** `false` refuses a fabric network that does not exist, such as one that was deleted a moment ago. */
+export const createOption = "heddle.create";
 /** Overrides what the pool's options imply. Debian 13's Compose drops those. */
 const fixedOption = "heddle.fixed-addresses";
 /** Docker does not pass the labels of a network to its driver. */
@@ -19,6 +21,7 @@ const genericKey = "com.docker.network.generic";
 
 export interface NetworkOptions {
   readonly network?: string;
+  readonly mustExist?: true;
   readonly backend?: string;
   readonly masquerade?: boolean;
   readonly mtu?: number;
@@ -40,6 +43,7 @@ const schema = z
     "heddle.backend": z.enum(backendNames).optional(),
     "heddle.masquerade": z.enum(["true", "false"]).optional(),
     "heddle.policy": z.enum(["isolated", "open", "internal"]).optional(),
+    [createOption]: z.enum(["true", "false"]).optional(),
     [fixedOption]: z.enum(["true", "false"]).optional(),
     "com.docker.network.driver.mtu": size.optional(),
   })
@@ -61,6 +65,7 @@ const known: ReadonlySet<string> = new Set([
   "heddle.masquerade",
   "heddle.policy",
   fixedOption,
+  createOption,
 ]);
 
 /** @throws DOCKER_OPTION_INVALID */
@@ -82,6 +87,7 @@ export function networkOptions(options: Readonly<Record<string, unknown>>): Netw
     bridgeOptions: bridgeOptionsIn(given),
     ...(labels.length > 0 && { labels: Object.fromEntries(labels) }),
     ...(network !== undefined && { network }),
+    ...(given[createOption] === "false" && { mustExist: true }),
     ...(given["heddle.backend"] && { backend: given["heddle.backend"] }),
     ...(masquerade && { masquerade: masquerade === "true" }),
     ...(mtu !== undefined && { mtu }),

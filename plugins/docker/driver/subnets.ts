@@ -22,7 +22,7 @@ export function subnetProblem({ name, pools }: PlannedNetwork, cidr: Cidr | unde
   if (cidr !== undefined && pools.some((pool) => pool.cidr === cidr)) return undefined;
   const words = subnetWords(pools.map((pool) => pool.cidr)).join(" ");
   const what = cidr === undefined ? "its subnets must be named" : `${cidr} is not one of its pools`;
-  return `network "${name}" exists, and ${what}: docker network create -d heddle --ipam-driver heddle ${words} -o heddle.network=${name} …`;
+  return `network "${name}" exists, and ${what}; \`heddle network update ${name} --docker\` creates it on all hosts, or use: docker network create -d heddle --ipam-driver heddle ${words} -o heddle.network=${name} …`;
 }
 
 /** Returns the options of `docker network create` that select these pools. */

@@ -6,7 +6,7 @@
 import { Agent, type IncomingHttpHeaders, type IncomingMessage, request } from "node:http";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
-import { linesOf, readAtMost } from "../../../base/text/index.ts";
+import { linesOf, parseJson, readAtMost } from "../../../base/text/index.ts";
 import { type EngineEvent, parseEvent, podmanActions } from "./event.ts";
 import { OutputFrames } from "./exec.ts";
 import { type EngineLimits, engineLimits } from "./limits.ts";
@@ -24,7 +24,7 @@ interface EngineApi {
 
 /**
  * For containers: events that change the running ones, their names or their health. For networks: events that
- * change the members.
+ * change the members, and the creation and removal of a network.
  */
 const watchedEvents = [
   "create",
@@ -43,8 +43,16 @@ const watchedEvents = [
   ...podmanActions.keys(),
 ];
 
-/** `start` is a POST without a body in either direction. `wait` is an answer that may take as long as a start. */
-type RequestKind = "answer" | "wait" | "stream" | "start";
+/**
+ * `start` is a POST without a body in either direction. `wait` is an answer that may take as long as a start, and so may the
+ * changes `POST` and `DELETE`.
+ */
+type RequestKind = "answer" | "wait" | "stream" | "start" | ChangeMethod;
+type ChangeMethod = "POST" | "DELETE";
+
+/** Statuses whose body has the engine's reason. */
+const refusals = [400, 403, 404, 409, 500, 503];
+const reasonCharsMax = 300;
 
 /** The statuses of a success. 404: no such object; 304: the container runs already. */
 const expectedStatuses: Readonly<Record<RequestKind, readonly number[]>> = {
@@ -52,6 +60,8 @@ const expectedStatuses: Readonly<Record<RequestKind, readonly number[]>> = {
   wait: [200, 404],
   stream: [200, 201],
   start: [204, 304],
+  POST: [200, 201, ...refusals],
+  DELETE: [204, ...refusals],
 };
 
 export interface EngineClientOptions {
@@ -168,6 +178,26 @@ export class EngineClient {
       const listed = parseNetwork(item);
       if (!listed) throw unreadable("/networks", "it has an entry that is not a network");
       return listed;
+    });
+  }
+
+  /** Changes an object, and returns the engine's answer. Deleting a missing one succeeds. @throws DOCKER_ENGINE_* */
+  async change(
+    method: ChangeMethod,
+    path: string,
+    body: object | undefined,
+    signal: AbortSignal,
+  ): Promise<Readonly<Record<string, unknown>>> {
+    const response = await this.#get(path, signal, method, body);
+    const bytes = await readAtMost(response, this.#limits.bodyBytesMax).catch((cause: unknown) => {
+      throw this.#unreachable(path, cause);
+    });
+    const answer: Record<string, unknown> = { ...(parseJson(bytes?.toString() ?? "") as object) };
+    const { statusCode = 0 } = response;
+    if (statusCode < 300 || (method === "DELETE" && statusCode === 404)) return answer;
+    const reason = String(answer["message"] ?? `status ${statusCode}`).slice(0, reasonCharsMax);
+    throw new FabricError("DOCKER_ENGINE_ANSWER", `Docker refuses the change: ${reason}`, {
+      fix: "check the engine's log",
     });
   }
 
@@ -303,13 +333,13 @@ export class EngineClient {
       const signal = AbortSignal.any([timeout.signal, ...(outer ? [outer] : [])]);
       const { startTimeoutMs, requestTimeoutMs } = this.#limits;
       const timer = this.#clock.setTimer(
-        kind === "start" || kind === "wait" ? startTimeoutMs : requestTimeoutMs,
+        kind === "answer" || kind === "stream" ? requestTimeoutMs : startTimeoutMs,
         () => timeout.abort(),
       );
       const req = request({
         socketPath: this.socketPath,
         path,
-        method: body || kind === "start" ? "POST" : "GET",
+        method: kind === "DELETE" ? kind : body || kind === "start" ? "POST" : "GET",
         headers: { host: "docker", ...(body && { "content-type": "application/json" }) },
         signal,
         ...(kind === "answer" && { agent: this.#agent }),

@@ -5,6 +5,9 @@
 import * as z from "zod";
 import { parseJson } from "../../../base/text/index.ts";
 
+/** The action of an event without a container: a network was created or removed. */
+export const networksChanged = "networks";
+
 export interface EngineEvent {
   readonly containerId: string;
   /** `start`, `die`, `health_status: healthy`, …; a network's are `connect` and `disconnect`. */
@@ -34,6 +37,8 @@ export function parseEvent(line: string): EngineEvent | undefined {
   const parsed = eventSchema.safeParse(parseJson(line));
   if (!parsed.success) return undefined;
   const { Type: type, Action: action, Actor: actor, timeNano } = parsed.data;
+  if (type === "network" && (action === "create" || action === "destroy"))
+    return { containerId: "", action: networksChanged, atMs: timeNano / 1e6 };
   const containerId = type === "network" ? actor.Attributes?.["container"] : actor.ID;
   if (!containerId || (type !== "container" && type !== "network")) return undefined;
   const signal = Number(actor.Attributes?.["signal"] ?? Number.NaN);

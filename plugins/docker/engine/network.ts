@@ -1,6 +1,13 @@
 /** A network as the engine reports it: its endpoints and its reserved addresses. */
 import * as z from "zod";
-import { type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
+import {
+  type Cidr,
+  cidrFromIp,
+  type Ip,
+  isIp,
+  parseIp,
+  parseIpWithPrefix,
+} from "../../../base/addr/index.ts";
 
 export interface EngineNetwork {
   readonly id: string;
@@ -12,6 +19,9 @@ export interface EngineNetwork {
   /** Set for a network of Docker's bridge driver whose interface has a chosen name. */
   readonly bridgeName?: string;
   readonly isDefaultBridge?: true;
+  readonly isInternal?: true;
+  readonly subnets?: readonly Cidr[];
+  readonly labels?: Readonly<Record<string, string>>;
   /** The values of `-o`. */
   readonly options?: Readonly<Record<string, string>>;
   /** Set for a network that Compose has created: its `-o` and `--ipam-opt` together. */
@@ -34,13 +44,20 @@ const networkSchema = z.object({
   Id: z.string().min(1),
   Name: text,
   Driver: z.string(),
+  Internal: z.boolean().nullish(),
   Options: texts,
   Labels: texts,
   IPAM: z.object({
     Options: texts,
     Driver: z.string(),
     Config: z
-      .array(z.object({ Gateway: text, AuxiliaryAddresses: z.record(z.string(), z.string()).nullish() }))
+      .array(
+        z.object({
+          Subnet: text,
+          Gateway: text,
+          AuxiliaryAddresses: z.record(z.string(), z.string()).nullish(),
+        }),
+      )
       .nullish(),
   }),
   Containers: z
@@ -62,6 +79,7 @@ export function parseNetwork(inspection: unknown): EngineNetwork | undefined {
     ...Object.values(AuxiliaryAddresses ?? {}),
   ]);
   const own = members.flatMap(({ IPv4Address, IPv6Address }) => [IPv4Address, IPv6Address]);
+  const subnets = (IPAM.Config ?? []).flatMap(({ Subnet }) => subnetIn(Subnet));
   const bridgeName = driver === "bridge" ? Options?.["com.docker.network.bridge.name"] : undefined;
   return {
     id,
@@ -74,6 +92,9 @@ export function parseNetwork(inspection: unknown): EngineNetwork | undefined {
     ...(bridgeName && { bridgeName }),
     ...(Options?.["com.docker.network.bridge.default_bridge"] === "true" && { isDefaultBridge: true }),
     ...(["macvlan", "ipvlan"].includes(driver) && { lanName: parsed.data.Name }),
+    ...(parsed.data.Internal && { isInternal: true }),
+    ...(subnets.length > 0 && { subnets }),
+    ...(Labels && { labels: Labels }),
     ...(Options && { options: Options }),
     ...(Labels?.["com.docker.compose.network"] && { composeOptions: { ...IPAM.Options, ...Options } }),
     ...(Containers && {
@@ -84,6 +105,16 @@ export function parseNetwork(inspection: unknown): EngineNetwork | undefined {
     endpoints: members.map(({ EndpointID }) => EndpointID),
     addresses: [...aside, ...own].map(withoutPrefix).filter(isIp).map(parseIp),
   };
+}
+
+/** Docker returns the user's text, which may have bits set beyond the prefix. Empty if it is no subnet. */
+function subnetIn(text: string): Cidr[] {
+  try {
+    const { ip, prefix } = parseIpWithPrefix(text);
+    return [cidrFromIp(ip, prefix)];
+  } catch {
+    return [];
+  }
 }
 
 function withoutPrefix(address: string): string {

@@ -15,6 +15,7 @@ import { Backoff, type Clock, pause, type Timer, waitAtMost } from "../../../bas
 import { describeFault, FabricError, messageOf } from "../../../base/errors/index.ts";
 import type { Advice } from "../../../base/problems/index.ts";
 import type { EngineClient } from "../engine/engine-client.ts";
+import { networksChanged } from "../engine/event.ts";
 import type { CheckAccess } from "./check-scope.ts";
 import { type KnownNetworks, tenantsOf } from "./container-tenant.ts";
 import { unroutedContainers } from "./docker-provider.ts";
@@ -27,6 +28,9 @@ import { ownedServices } from "./owned.ts";
 import type { RegistrarLog, ServiceRegistry } from "./ports.ts";
 import { findProcesses, isAlive, markProcess, type ProcessMark } from "./process-watch.ts";
 import { initialState, type RegistrarEvent, type RegistrarState, step } from "./step.ts";
+
+/** `networks`: the list of networks may have changed. `members`: a container was removed, or has left a network. */
+export type EngineChange = "networks" | "members";
 
 export interface RegistrarOptions {
   readonly engine: EngineClient;
@@ -51,6 +55,8 @@ export interface RegistrarOptions {
   readonly onSeveralNetworks?: (facts: ContainerFacts) => Promise<void>;
   /** Called when a container joins a network, and without an ID when the engine is reached. */
   readonly onNetwork?: (id?: string) => void;
+  /** Also called with `networks` when a session is established, because events may have been missed. */
+  readonly onChange?: (change: EngineChange) => void;
   readonly copiesTraefikLabels?: boolean;
   /** Returns true for a network with the isolation `internal`. */
   readonly isInternal?: (network: string) => boolean;
@@ -250,6 +256,7 @@ export class Registrar {
       this.#connected = true;
       this.#problem = undefined;
       established();
+      this.#options.onChange?.("networks");
     } catch (error) {
       session.abort();
       await events.return(undefined);
@@ -259,6 +266,11 @@ export class Registrar {
     try {
       for await (const event of events) {
         this.#lastContactMs = Math.max(this.#lastContactMs, event.atMs);
+        if (event.action === networksChanged) {
+          this.#options.onChange?.("networks");
+          continue;
+        }
+        if (event.action === "destroy" || event.action === "disconnect") this.#options.onChange?.("members");
         if (event.networkId !== undefined) this.#options.onNetwork?.(event.networkId);
         if (event.action === "create" || event.action === "rename") this.#options.onNames?.();
         if (event.action === "create") this.#options.onCreated?.(event.containerId);

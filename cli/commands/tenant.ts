@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ApiClient } from "../../api/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { printable, printableLines } from "../../base/files/index.ts";
-import { count, formatNumber, someOf } from "../../base/text/index.ts";
+import { count, formatNumber, shellWord, someOf } from "../../base/text/index.ts";
 import { poolWarnings } from "../../daemon/index.ts";
 import type { Holdings, NewTenant, QuotaChanges, Tenant } from "../../features/index.ts";
 import { type QuotaName, quotaNames, tenantQuotas } from "../../registry/index.ts";
@@ -56,7 +56,7 @@ function instructions({ name, networks, token, httpsPort }: NewTenant, isInDocke
   const pools = networks.find((network) => network.name === name)?.pools ?? [];
   const forDocker = isInDocker
     ? ""
-    : `\nIf the team uses Docker, run \`heddle network update ${name} --docker\` first.`;
+    : `\nIf the team uses Docker, run \`heddle network update ${shellWord(name)} --docker\` first.`;
   const api = httpsPort
     ? `Containers reach the API at https://NODE:${httpsPort}.`
     : "Programs on the nodes reach the API at 127.0.0.1:8500. For containers, set `https: 0.0.0.0:8501` on the nodes.";

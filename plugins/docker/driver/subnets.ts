@@ -12,6 +12,7 @@ import {
   type Ip,
   subnetCount,
 } from "../../../base/addr/index.ts";
+import { shellWord } from "../../../base/text/index.ts";
 import type { ClaimedBlock, PlannedNetwork } from "./fabric-plan.ts";
 
 /** In a subnet with more blocks, a fixed address is unlikely to lie in the block of another node. */
@@ -22,7 +23,7 @@ export function subnetProblem({ name, pools }: PlannedNetwork, cidr: Cidr | unde
   if (cidr !== undefined && pools.some((pool) => pool.cidr === cidr)) return undefined;
   const words = subnetWords(pools.map((pool) => pool.cidr)).join(" ");
   const what = cidr === undefined ? "its subnets must be named" : `${cidr} is not one of its pools`;
-  return `network "${name}" exists, and ${what}; \`heddle network update ${name} --docker\` creates it on all hosts, or use: docker network create -d heddle --ipam-driver heddle ${words} -o heddle.network=${name} …`;
+  return `network "${name}" exists, and ${what}; \`heddle network update ${shellWord(name)} --docker\` creates it on all hosts, or use: docker network create -d heddle --ipam-driver heddle ${words} -o heddle.network=${name} …`;
 }
 
 /** Returns the options of `docker network create` that select these pools. */

@@ -43,6 +43,7 @@ export {
   type NetworkRecord,
   type NetworkSpec,
   reservedRanges,
+  type SuspendedNetwork,
 } from "./plan/network.ts";
 export type { LabelChanges } from "./plan/network-labels.ts";
 export { drawPool, isDefaultRoute, poolCandidates, type UsedRange, usesOf } from "./plan/pool-draw.ts";

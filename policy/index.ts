@@ -74,7 +74,9 @@ export const loadPolicyReader = () => import("./read-policies.ts");
 export const loadPolicyWriter = () => import("./describe-policy.ts");
 export const loadMistakeFinder = () => import("./explain-mistake.ts");
 export {
+  firstGeneration,
   nameInTenant,
+  type OwnedNetwork,
   type TenantNames,
   tenantLabel,
   tenantNameGrammar,

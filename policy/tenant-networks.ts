@@ -1,11 +1,9 @@
 /** The networks of a fabric as one tenant knows them: its own, and the shared ones. All others do not exist for it. Pure. */
 import { type Cidr, cidrContains, type Ip } from "../base/addr/index.ts";
-import type { Labels } from "./label-selector.ts";
-import { tenantOfNetwork } from "./tenant.ts";
+import { type OwnedNetwork, tenantOfNetwork } from "./tenant.ts";
 
-export interface PooledNetwork {
+export interface PooledNetwork extends OwnedNetwork {
   readonly name: string;
-  readonly labels?: Labels;
   readonly policy?: string;
   readonly pools: readonly { readonly cidr: Cidr }[];
 }

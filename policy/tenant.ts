@@ -12,8 +12,20 @@ export const tenantNameGrammar = /^[a-z][a-z0-9]{0,30}$/;
 /** The tenants of a fabric, by name. */
 export type TenantNames = Pick<ReadonlySet<string>, "has" | "size" | "keys">;
 
-export function tenantOfNetwork(network: { readonly labels?: Labels } | undefined): string | undefined {
-  return network?.labels?.[tenantLabel];
+/** The generation of a new network. Releases before 0.9.0 begin at 0, and every release adds 1 per change. */
+export const firstGeneration = 1_000_000;
+
+/** A stored network, or the definition of a new one, which has only labels. */
+export interface OwnedNetwork {
+  readonly labels?: Labels;
+  readonly createdAtMs?: number;
+  readonly generation?: number;
+}
+
+/** In a network that a release before 0.9.0 has created, the label is an ordinary one. */
+export function tenantOfNetwork(network: OwnedNetwork | undefined): string | undefined {
+  const isEarlier = network?.createdAtMs && (network.generation ?? 0) < firstGeneration;
+  return isEarlier ? undefined : network?.labels?.[tenantLabel];
 }
 
 /** Returns the owner of a service, query, event, set or peer. Like DNS, it ignores case. */

@@ -5,8 +5,12 @@
  *
  * The meta key is written last. A crash in between leaves content whose digest does not match: the view still answers,
  * and the first connected server repairs it.
+ *
+ * An agent of an earlier release reads the same cache after a downgrade, so the networks of tenants are stored as suspended.
  */
 import { type Operation, putRecord, type Store } from "../../store/index.ts";
+import { resumeNetworks, suspendNetworks } from "../release/suspended-networks.ts";
+import { fabricView } from "../view-items.ts";
 import type { ViewDelta } from "./view-mirror.ts";
 
 export interface CachedView {
@@ -45,14 +49,15 @@ export function storeViewCache(store: Store): ViewCache {
       const { items: stamps } = await store.range(contactKey);
       const contactWallMs = Number(decoder.decode(stamps[0]?.value ?? new Uint8Array()));
       const prefix = `${base}items/`;
-      const { items } = await store.range(prefix);
-      return {
-        ...meta,
-        savedWallMs: Math.max(meta.savedWallMs, contactWallMs),
-        items: new Map(items.map((item) => [item.key.slice(prefix.length), decoder.decode(item.value)])),
-      };
+      const { items: stored } = await store.range(prefix);
+      const items = new Map(
+        stored.map((item) => [item.key.slice(prefix.length), decoder.decode(item.value)]),
+      );
+      if (view === fabricView) resumeNetworks(items);
+      return { ...meta, savedWallMs: Math.max(meta.savedWallMs, contactWallMs), items };
     },
-    async save(view, { puts, deletes }, stamp) {
+    async save(view, delta, stamp) {
+      const { puts, deletes } = view === fabricView ? suspendNetworks(delta, "cache") : delta;
       const base = baseOf(view);
       let batch: Operation[] = [];
       let bytes = 0;

@@ -299,7 +299,7 @@ export class ControlServer {
       random,
       log,
       hub: this.#hub,
-      confinementOf: async (...node) => (await this.#openTenantNodes()).confinementOf(...node),
+      confinementOf: async (agent) => (await this.#openTenantNodes()).confinementOf(agent),
       table: this.#table,
       deadlines: this.#deadlines,
       joins: new JoinQueue(this.#limits.joinsMax),

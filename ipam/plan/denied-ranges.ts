@@ -4,7 +4,7 @@
  */
 import { type Cidr, parseCidr } from "../../base/addr/index.ts";
 import { messageOf } from "../../base/errors/index.ts";
-import { type Labels, tenantOfNetwork } from "../../policy/index.ts";
+import { type OwnedNetwork, tenantOfNetwork } from "../../policy/index.ts";
 
 /** Denied ranges per network. */
 export const deniedRangesMax = 64;
@@ -38,7 +38,7 @@ export interface DenialChanges {
   readonly allowMetadata?: boolean;
 }
 
-type Network = DenialFields & { readonly labels?: Labels };
+type Network = DenialFields & OwnedNetwork;
 
 export function deniesMetadata(network: Network): boolean {
   return tenantOfNetwork(network) !== undefined && !network.allowMetadata;

@@ -26,15 +26,10 @@ import {
   parseIp,
 } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import { type Labels, tenantLabel, tenantOfNetwork } from "../../policy/index.ts";
+import { firstGeneration, type Labels, tenantLabel, tenantOfNetwork } from "../../policy/index.ts";
 import { changeDenial, type DenialChanges, type DenialFields } from "./denied-ranges.ts";
 import { changeLabels, type LabelChanges } from "./network-labels.ts";
-import {
-  firstGeneration,
-  type RoutedClientFields,
-  type RoutedClients,
-  withRoutedClients,
-} from "./routed-clients.ts";
+import { type RoutedClientFields, type RoutedClients, withRoutedClients } from "./routed-clients.ts";
 
 /**
  * Which peers its containers can reach: their own network and the outside; also all open networks; only their
@@ -70,6 +65,13 @@ export interface NetworkRecord extends RoutedClientFields, DenialFields {
   readonly createdAtMs: number;
   /** The network is being deleted: no further claim succeeds. */
   readonly deleting?: true;
+}
+
+/** A tenant's network as an agent without tenants has it (control/release/suspended-networks.ts). */
+export interface SuspendedNetwork extends NetworkRecord {
+  readonly suspendedBy: "server" | "cache";
+  /** The JSON of the real record. */
+  readonly original: string;
 }
 
 /** The operator's definition of a network. Its text is parsed here, at the edge. */
@@ -191,8 +193,14 @@ export function changeNetwork(network: NetworkRecord, changes: NetworkChanges): 
   } = withRoutedClients(network, changes.routedClients);
   const separate = changes.separate ?? wasSeparate;
   const tenant = tenantOfNetwork(network);
-  if (labels[tenantLabel] !== tenant)
+  const isOrdinaryLabel = tenant === undefined && network.labels?.[tenantLabel] !== undefined;
+  if (!isOrdinaryLabel && labels[tenantLabel] !== tenant)
     throw fail(`its label ${tenantLabel} cannot change; remove the network, and create it again`);
+  // The setting `auto` is stored as the generation of a new network.
+  if (tenantOfNetwork({ ...kept, labels }) !== tenant)
+    throw fail(
+      `with --routed-clients auto, its label ${tenantLabel} would give it to a tenant; remove the label first`,
+    );
   if (tenant !== undefined && changes.separate === false)
     throw fail("the network of a tenant is always separate; omit --no-separate");
   return {

@@ -5,6 +5,7 @@
  * 0.8.0 compares a declared network with every field of its record but the generation and the time of creation, and would want
  * to replace the network. So the generation carries the default, and only the other two settings are stored as a field.
  */
+import { firstGeneration } from "../../policy/index.ts";
 
 /**
  * - `auto`: closed on the nodes whose Docker Engine closes its own bridges, unless BGP announces the network.
@@ -13,9 +14,6 @@
  */
 export const routedClientSettings = ["auto", "closed", "firewall"] as const;
 export type RoutedClients = (typeof routedClientSettings)[number];
-
-/** The generation of a new network. Releases before 0.9.0 begin at 0, and every release adds 1 per change. */
-export const firstGeneration = 1_000_000;
 
 export interface RoutedClientFields {
   readonly routedClients?: Exclude<RoutedClients, "auto">;

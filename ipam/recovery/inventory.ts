@@ -5,9 +5,9 @@
  */
 
 import { FabricError } from "../../base/errors/index.ts";
-import { shellWord } from "../../base/text/index.ts";
+import { parseJson, shellWord } from "../../base/text/index.ts";
 import type { BlockClaim, NodeLease, StaticClaim } from "../plan/claims.ts";
-import type { NetworkRecord } from "../plan/network.ts";
+import type { NetworkRecord, SuspendedNetwork } from "../plan/network.ts";
 
 /** Other nodes that a node names in its report during a recovery. */
 export const peersMax = 64;
@@ -90,12 +90,18 @@ export function readInventory(node: string, text: string): NodeInventory {
     networks.every((network) => typeof network?.name === "string" && Array.isArray(network.pools)) &&
     Array.isArray(peers) &&
     peers.every((peer) => typeof peer === "string");
-  if (isValid) return read as NodeInventory;
+  if (isValid) return { ...(read as NodeInventory), networks: networks.map(realRecord) };
   throw new FabricError(
     "IPAM_REQUEST_INVALID",
     `record the addresses of node "${node}": the report is damaged or includes addresses of another node; install the same release on agent and servers`,
     { details: { node } },
   );
+}
+
+/** A node without tenants reports their networks as it has got them. */
+function realRecord(network: NetworkRecord & Partial<SuspendedNetwork>): NetworkRecord {
+  const real = parseJson(network.original ?? "") as NetworkRecord | undefined;
+  return real?.name === network.name && Array.isArray(real.pools) ? real : network;
 }
 
 function isCount(value: unknown): value is number {

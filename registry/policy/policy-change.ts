@@ -13,7 +13,7 @@
  */
 import { randomUUID } from "node:crypto";
 import { FabricError } from "../../base/errors/index.ts";
-import { type Labels, tenantLabel, tenantOfNetwork } from "../../policy/index.ts";
+import { type Labels, type OwnedNetwork, tenantLabel, tenantOfNetwork } from "../../policy/index.ts";
 import {
   again,
   type Compare,
@@ -138,11 +138,12 @@ function relabel(store: Store, isOpen: Compare, key: string, labels: Labels): Pr
     const { results } = await store.txn(transaction([isOpen], [{ op: "get", key }]));
     const item = results[0]?.op === "get" ? results[0].item : undefined;
     if (!item) return undefined;
-    const record = parseRecord<{ readonly generation?: number; readonly labels?: Labels }>(item);
+    const record = parseRecord<OwnedNetwork>(item);
     // A network never changes its tenant, whatever a backup says.
     const { [tenantLabel]: _, ...others } = labels;
     const tenant = tenantOfNetwork(record);
-    const next = { ...others, ...(tenant !== undefined && { [tenantLabel]: tenant }) };
+    const isOrdinary = tenant === undefined && tenantOfNetwork({ ...record, labels }) === undefined;
+    const next = isOrdinary ? labels : { ...others, ...(tenant !== undefined && { [tenantLabel]: tenant }) };
     const value = encodeRecord({ ...record, labels: next, generation: (record.generation ?? 0) + 1 });
     const unchanged: Compare = { key, modRevision: item.modRevision };
     const { succeeded } = await store.txn(transaction([isOpen, unchanged], [{ op: "put", key, value }]));

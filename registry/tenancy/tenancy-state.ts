@@ -7,6 +7,8 @@ import { Tenancy, type TenancyNetwork } from "./tenancy.ts";
 
 const networkSchema = z.object({
   labels: z.record(z.string(), z.string()).default({}),
+  createdAtMs: z.number().exactOptional(),
+  generation: z.number().exactOptional(),
   pools: z.array(z.object({ cidr: cidrSchema })),
 });
 

@@ -3,15 +3,14 @@
  * and agents decide about registrations with the same object. Immutable.
  */
 import type { Cidr } from "../../base/addr/index.ts";
-import { type Labels, tenantOfName, tenantOfNetwork } from "../../policy/index.ts";
+import { type OwnedNetwork, tenantOfName, tenantOfNetwork } from "../../policy/index.ts";
 import type { Tenants } from "../acl/tenant-record.ts";
 import { NetworkReach } from "../catalog/network-reach.ts";
 
 /** The part of a node's limits, and of the service addresses, that one tenant may use. */
 export const tenantShare = 0.25;
 
-export interface TenancyNetwork {
-  readonly labels?: Labels;
+export interface TenancyNetwork extends OwnedNetwork {
   readonly pools: readonly { readonly cidr: Cidr }[];
 }
 
@@ -27,6 +26,11 @@ export class Tenancy {
       if (tenant !== undefined)
         this.#pools.set(tenant, [...this.poolsOf(tenant), ...network.pools.map(({ cidr }) => cidr)].sort());
     }
+  }
+
+  /** False also if only a network is left of a tenant. */
+  get isEmpty(): boolean {
+    return this.tenants.size + this.#pools.size === 0;
   }
 
   /** Equal for the same tenants, quotas and pools. */

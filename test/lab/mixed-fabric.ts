@@ -99,7 +99,14 @@ export class MixedFabric {
     for (const agent of this.agents) await this.#connected(agent);
   }
 
-  async start(name: HostName): Promise<void> {
+  /** Like `install`, while no server runs. */
+  async installAlone(name: HostName, release: Release): Promise<void> {
+    await this.down(name);
+    this.#machine(name).release = release;
+    await this.start(name, { hasServer: false });
+  }
+
+  async start(name: HostName, { hasServer = true } = {}): Promise<void> {
     const machine = this.#machine(name);
     const { host } = machine;
     const isServer = this.servers.includes(name);
@@ -111,7 +118,7 @@ export class MixedFabric {
     machine.process = process;
     await ready(process);
     if (isServer) return;
-    await this.#connected(name);
+    if (hasServer) await this.#connected(name);
     this.heddle(name, "cni", "install", "--bin-dir", host.binDir, "--conf-dir", host.confDir);
   }
 

@@ -9,6 +9,7 @@ import { waitFor } from "../lab/command.ts";
 import { current, type HostName, MixedFabric, type Release, type Workload } from "../lab/mixed-fabric.ts";
 import { PingStream } from "../lab/ping-stream.ts";
 import { earlierRelease, previous } from "../lab/releases.ts";
+import { letEverybodyReadNames } from "../lab/twin-tenants.ts";
 
 const first = earlierRelease("0.1.0");
 const second = earlierRelease("0.2.0");
@@ -233,12 +234,12 @@ test("the status of the fabric raises no alarm during an upgrade from 0.3.0 and 
   await shows("h1", { state: "unknown" });
   await fabric.install("s1", current);
   const servers = [{ state: "present" }, { state: "present" }];
-  await shows("s1", { state: "ok", servers, nodes: [{ version: current.version }, { state: "unobserved" }] });
+  await shows("s1", { state: "ok", servers, nodes: [{ version: current.version }, { state: "unobpaths" }] });
   await fabric.install("s2", current);
-  await shows("h1", { state: "ok", servers, nodes: [{ state: "ok" }, { state: "unobserved" }] });
+  await shows("h1", { state: "ok", servers, nodes: [{ state: "ok" }, { state: "unobpaths" }] });
   for (const name of ["h1", "s1"] as const)
     await fabric.install(name, earlier, "--rollback", earlier.version);
-  await shows("s2", { state: "ok", servers, nodes: [{ state: "unobserved" }, { state: "unobserved" }] });
+  await shows("s2", { state: "ok", servers, nodes: [{ state: "unobpaths" }, { state: "unobpaths" }] });
 });
 
 describe("a feature that a host lacks", () => {
@@ -324,16 +325,57 @@ describe("a feature that a host lacks", () => {
     await expect(fabric.attach("h2", "secret")).rejects.toThrow("lacks WireGuard");
   });
 
-  test("keeps tenants and nodes of 0.8.0 apart, whichever comes first", async () => {
+  test("suspends a tenant's network on a node of 0.8.0, with and without a server, until its upgrade", async () => {
     fabric = new MixedFabric(current);
     await fabric.startServers("--acl", "deny");
+    letEverybodyReadNames(
+      fabric.host("s1"),
+      JSON.parse(fabric.heddle("s1", "acl", "bootstrap", "--json")).SecretID,
+    );
     fabric.heddle("s1", "tenant", "add", "physics");
-    await fabric.start("h1");
-    await fabric.attach("h1", "physics");
-    await expect(fabric.down("h1", "--rollback", "0.8.0")).rejects.toThrow("lacks tenants");
-    await fabric.install("h2", earlierRelease("0.8.0"));
+    fabric.heddle("s1", "network", "create", "office", "--pool", "10.80.0.0/16");
+    await Promise.all(fabric.agents.map((name) => fabric.start(name)));
+    const far = await fabric.attach("h1", "physics");
+    const own = await fabric.attach("h2", "physics");
+    const near = await fabric.attach("h2", "physics");
+    const desks = [await fabric.attach("h1", "office"), await fabric.attach("h2", "office")] as const;
+    open.push(...(await streams("office", ...desks)));
+    const paths = [
+      ...own.addresses.flatMap((address) => [[far, address] as const, [near, address] as const]),
+      ...far.addresses.map((address) => [own, address] as const),
+    ];
+    const denied = [
+      [desks[1], far.addresses[0] ?? ""] as const,
+      ...(["h2", "s1"] as const).map((name) => [own, fabric.host(name).address] as const),
+    ];
+    const passing = async (all: readonly (readonly [Workload, string])[]) =>
+      (await Promise.all(all.map(async ([from, to]) => ((await pings(from, to)) ? to : [])))).flat();
+    const expectSuspended = async () => {
+      await expect.poll(() => passing([...paths, ...denied])).toEqual([]);
+      await expect(fabric.attach("h2", "physics")).rejects.toThrow('network "physics": no such network');
+    };
+    await expect.poll(() => passing(paths)).toHaveLength(paths.length);
+    await expect(fabric.down("h2", "--rollback", "0.8.0")).rejects.toThrow("lacks tenants");
+
+    // A plain downgrade, at first without a server.
+    await fabric.down("s1");
+    await fabric.installAlone("h2", earlierRelease("0.8.0"));
+    await expectSuspended();
+    await fabric.start("s1");
     await reports("h1", "degraded", "node h2 (0.8.0) lacks tenants");
-    await expect(fabric.attach("h2", "physics")).rejects.toThrow("lacks tenants");
+    await expectSuspended();
     expect(fabric.tryHeddle("s1", "tenant", "add", "genomics").stderr).toContain("h2 (0.8.0) lacks tenants");
+    await expectNewContainersTalk("office");
+    const problems = () => JSON.parse(fabric.tryHeddle("s1", "status", "--fabric", "--json").stdout).problems;
+    await expect.poll(problems, { interval: 1000 }).toMatchObject([{ code: "release-lacks-feature" }]);
+
+    await fabric.install("h2", current);
+    await expect.poll(() => passing(paths)).toHaveLength(paths.length);
+    const added = await fabric.attach("h2", "physics");
+    await reaches(far, added);
+    const addresses = [far, own, near, added].flatMap((each) => each.addresses);
+    expect(new Set(addresses).size).toBe(addresses.length);
+    await Promise.all(open.map((stream) => stream.flows()));
+    expect(open.map(({ lost }) => lost)).toEqual([0]);
   });
 });

@@ -14,11 +14,10 @@ import {
   type Due,
   type Timer,
 } from "../../../base/clock/index.ts";
-import { type FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import type { EmptyBlocksRequest } from "../../../ipam/index.ts";
 import type { NodeSync, RegistryReads, RegistryWrites } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
-import type { AgentIdentity } from "../../agent-identity.ts";
 import type { MessageReader } from "../../grpc/message-stream.ts";
 import type { ServerCall } from "../../grpc/server-call.ts";
 import type { ControlServerLimits } from "../../limits.ts";
@@ -33,6 +32,7 @@ import {
   type ServerMessage,
   StoreLostSchema,
 } from "../../proto/gen/fabric_pb.ts";
+import { offers } from "../../release/peer-release.ts";
 import { asFabricError } from "../../wire-error.ts";
 import type { PoolService } from "../calls/pool-service.ts";
 import { Subscriptions } from "../views/subscriptions.ts";
@@ -41,7 +41,7 @@ import type { JoinQueue } from "./join-queue.ts";
 import { Liveness, type Pulse, renewDuringJoin } from "./liveness.ts";
 import { NodeLeaseRenewal } from "./node-lease-renewal.ts";
 import { NodeQuestions, nodeUnreachable, type QuestionOrder } from "./node-questions.ts";
-import { nodeRecordOf, readClaims, readHello } from "./read-hello.ts";
+import { type HelloNode, nodeRecordOf, readClaims, readHello } from "./read-hello.ts";
 import { handleRegistrations } from "./registrations.ts";
 import type { ReportOrder } from "./report-sender.ts";
 import { SendQueue } from "./send-queue.ts";
@@ -55,7 +55,7 @@ export type SessionStream = Pick<
   "caller" | "read" | "writeFrame" | "end" | "fail"
 >;
 
-/** The limits of the session of a tenant's node. */
+/** The limits of the session of a tenant's node, or of a node whose release lacks tenants. */
 export interface Confinement {
   /** Has only the items that the tenant may see. */
   readonly hub: ViewHub;
@@ -72,7 +72,7 @@ export interface SessionContext {
   readonly store: Store;
   readonly pulse?: Pulse | undefined;
   readonly hub: ViewHub;
-  readonly confinementOf: (tenant: string, agent: AgentIdentity) => Promise<Confinement>;
+  readonly confinementOf: (agent: HelloNode) => Promise<Confinement>;
   readonly table: SessionTable<Session>;
   readonly joins: JoinQueue;
   readonly clock: Clock;
@@ -92,7 +92,7 @@ type Phase =
   | { readonly kind: "new" | "joining" | "closed" }
   | {
       readonly kind: "open";
-      readonly agent: AgentIdentity;
+      readonly agent: HelloNode;
       readonly renewal: NodeLeaseRenewal;
       readonly live: Liveness;
     };
@@ -112,7 +112,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
   #deadline: Timer | undefined;
   readonly #silenceCheck: Deadline;
   #unsentReport: Uint8Array | undefined;
-  #agent: AgentIdentity | undefined;
+  #agent: HelloNode | undefined;
   #registrations: Promise<void> = Promise.resolve();
   #registrationsPending = 0;
   /** True after an answer to which the agent responds with all its registrations. */
@@ -143,7 +143,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
   }
 
   get isConfined(): boolean {
-    return this.#admit !== undefined;
+    return this.#agent?.tenant !== undefined;
   }
 
   get views(): number {
@@ -257,6 +257,15 @@ export class Session implements Due, MessageReader<AgentMessage> {
     }
     switch (kind.case) {
       case "heartbeat":
+        if (!this.#admit && this.#needsConfinement(phase.agent)) {
+          this.end(
+            new FabricError(
+              "CONTROL_CLOSED",
+              "keep session: the fabric now has tenants; the agent connects again",
+            ),
+          );
+          return;
+        }
         this.#reportStoreLost(phase.live);
         this.#allowedMs = allowanceMs(kind.value.roundTripMs);
         this.#sendHeartbeat(kind.value.sequence, this.#allowedMs > 0 && phase.live.isHeld);
@@ -298,8 +307,8 @@ export class Session implements Due, MessageReader<AgentMessage> {
     table.add(agent, this);
     this.#agent = agent;
     this.#answersQuestions = hello.answers;
-    if (agent.tenant !== undefined) {
-      const { hub, admit } = await this.#context.confinementOf(agent.tenant, agent);
+    if (this.#needsConfinement(agent)) {
+      const { hub, admit } = await this.#context.confinementOf(agent);
       if (this.#isClosed()) return;
       this.#subscriptions = new Subscriptions(hub, this.#sendQueue, clock, limits);
       this.#admit = admit;
@@ -368,6 +377,12 @@ export class Session implements Due, MessageReader<AgentMessage> {
     this.#reportStoreLost(live);
     this.#context.joined(this.#stream, this);
     this.#context.log({ kind: "joined", node: agent.name, epoch: nodeLease.epoch });
+  }
+
+  /** The first tenant can appear during the session of an earlier node, for example from a backup. */
+  #needsConfinement({ tenant, release }: HelloNode): boolean {
+    if (tenant !== undefined) return true;
+    return !offers(release, "tenants") && !this.#context.registry.tenancy.isEmpty;
   }
 
   /** Answers a heartbeat. Before the welcome, the number 0 tells the agent that its join goes on at a distant store. */

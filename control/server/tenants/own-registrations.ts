@@ -1,4 +1,4 @@
-/** Decides which registrations the servers take from the node of a tenant. Pure. A refused record blocks no other one. */
+/** Decides which registrations the servers take from a confined node. Pure. A refused record blocks no other one. */
 import {
   evaluatedGroups,
   hostAddresses,
@@ -34,6 +34,7 @@ export function ownRegistrations(scope: TenantScope, sync: NodeSync): NodeSync {
 
 function isOwn(scope: TenantScope, service: ServiceRecord): boolean {
   const { name, address, taggedAddresses = {} } = service;
+  if (scope.tenant === undefined) return !scope.hidesName(name) && !scope.hidesAddress(address);
   const container = parseContainerService(name.toLowerCase());
   if (!isInternal(service)) return scope.ownsName(name) && !container;
   if (Object.keys(taggedAddresses).length > 0) return false;

@@ -1,5 +1,6 @@
 /**
- * Serves the sessions of tenants' nodes. A server loads it when the first such node joins.
+ * Serves the sessions of tenants' nodes, and of nodes whose release lacks tenants. A server loads it when the first such node
+ * joins. The second kind gets no entry of a tenant and registers none, and the tenants' networks are suspended for it.
  *
  * Each tenant has a hub of its own, whose views are filtered copies of the server's. A change reaches the copy in the same
  * turn, so the copy has caught up whenever the original has.
@@ -13,8 +14,11 @@ import { ipamKeys, type NetworkRecord } from "../../../ipam/index.ts";
 import { tenantOfNetwork } from "../../../policy/index.ts";
 import { NetworkReach, type NodeRecord, type RegistryReads } from "../../../registry/index.ts";
 import { PrefixMirror, type Store } from "../../../store/index.ts";
-import type { AgentIdentity } from "../../agent-identity.ts";
 import type { ControlServerLimits } from "../../limits.ts";
+import { offers } from "../../release/peer-release.ts";
+import { suspendNetworks } from "../../release/suspended-networks.ts";
+import { fabricView } from "../../view-items.ts";
+import type { HelloNode } from "../session/read-hello.ts";
 import type { Confinement } from "../session/session.ts";
 import { ViewHub } from "../views/view-hub.ts";
 import type { ViewFeed, ViewSink } from "../views/view-source.ts";
@@ -24,6 +28,9 @@ import { visibleItem } from "./visible-items.ts";
 
 /** The part of a server's open views that the nodes of one tenant may use. */
 const viewsShare = 0.25;
+
+/** A node gets what all of these tenants may see. Undefined stands for a release without tenants. */
+type Viewers = readonly (string | undefined)[];
 
 export interface TenantNodesOptions {
   readonly hub: ViewHub;
@@ -64,11 +71,11 @@ export class TenantNodes {
   }
 
   /** @throws CONTROL_INVALID_NODE if the node would get the VXLAN packets of another owner's node */
-  confinementOf(tenant: string, { name, vtepMac }: AgentIdentity): Confinement {
+  confinementOf({ name, vtepMac, tenant, release }: HelloNode): Confinement {
     const { hub, registry, clock, limits } = this.#options;
     const isRival = ({ name: other, fabric }: NodeRecord) =>
       other !== name && fabric?.vtepMac === vtepMac && fabric.tenant !== tenant;
-    if (registry.nodes().some(isRival))
+    if (tenant !== undefined && registry.nodes().some(isRival))
       throw new FabricError(
         "CONTROL_INVALID_NODE",
         `join node "${name}": a node of another owner has its VXLAN MAC address`,
@@ -76,19 +83,26 @@ export class TenantNodes {
           fix: "if this machine is a copy, empty its data directory and join with a new token",
         },
       );
-    let own = this.#hubs.get(tenant);
+    const hasTenants = offers(release, "tenants");
+    // A tenant's machine without tenants has both limits.
+    const viewers = hasTenants || tenant === undefined ? [tenant] : [tenant, undefined];
+    const key = `${tenant ?? ""}/${hasTenants}`;
+    let own = this.#hubs.get(key);
     if (!own) {
       const sources = hub.prefixes.map((prefix) => ({
         prefix,
-        open: (rest: string, sink: ViewSink) => this.#copy(tenant, [prefix, rest], sink),
+        open: (rest: string, sink: ViewSink) => this.#copy(viewers, [prefix, rest], sink),
       }));
       own = new ViewHub(sources, clock, {
         ...limits,
-        viewsOpenMax: Math.ceil(limits.viewsOpenMax * viewsShare),
+        viewsOpenMax: Math.ceil(limits.viewsOpenMax * (tenant === undefined ? 1 : viewsShare)),
       });
-      this.#hubs.set(tenant, own);
+      this.#hubs.set(key, own);
     }
-    return { hub: own, admit: (sync) => ownRegistrations(new TenantScope(tenant, this.#ownership), sync) };
+    return {
+      hub: own,
+      admit: (sync) => this.#scopes(viewers).reduce((left, scope) => ownRegistrations(scope, left), sync),
+    };
   }
 
   close(): void {
@@ -97,15 +111,20 @@ export class TenantNodes {
     for (const hub of this.#hubs.values()) hub.close();
   }
 
-  async #copy(tenant: string, name: readonly [string, string], sink: ViewSink): Promise<ViewFeed> {
+  #scopes(viewers: Viewers): TenantScope[] {
+    return viewers.map((tenant) => new TenantScope(tenant, this.#ownership));
+  }
+
+  async #copy(viewers: Viewers, name: readonly [string, string], sink: ViewSink): Promise<ViewFeed> {
     const { hub } = this.#options;
     const { view, feed } = await hub.acquire(name.join(""));
     const visible = (items: ReadonlyMap<string, string>) => {
-      const scope = new TenantScope(tenant, this.#ownership);
+      const scopes = this.#scopes(viewers);
       const shown = new Map<string, string>();
       for (const [key, json] of items) {
         try {
-          const item = visibleItem(scope, name, key, json);
+          let item: string | undefined = json;
+          for (const scope of scopes) item &&= visibleItem(scope, name, key, item);
           if (item !== undefined) shown.set(key, item);
         } catch {
           // A damaged record has no known owner. It must not stop the original view.
@@ -113,11 +132,17 @@ export class TenantNodes {
       }
       return shown;
     };
+    const suspends = name[0] === fabricView && viewers.includes(undefined);
+    const filtered = (puts: ReadonlyMap<string, string>, deletes: readonly string[]) => {
+      const shown = visible(puts);
+      const delta = { puts: shown, deletes: [...deletes, ...puts.keys().filter((key) => !shown.has(key))] };
+      return suspends ? suspendNetworks(delta, "server") : delta;
+    };
     const copy: ViewSink = {
-      load: (revision, items) => sink.load(revision, visible(items)),
+      load: (revision, items) => sink.load(revision, filtered(items, []).puts),
       change(revision, puts, deletes) {
-        const shown = visible(puts);
-        sink.change(revision, shown, [...deletes, ...puts.keys().filter((key) => !shown.has(key))]);
+        const delta = filtered(puts, deletes);
+        sink.change(revision, delta.puts, delta.deletes);
       },
     };
     const reload = () => view.addCopy(copy);

@@ -1,4 +1,7 @@
-/** The part of the fabric that belongs to one tenant, by which the servers confine the tenant's nodes. Pure and immutable. */
+/**
+ * The part of the fabric that belongs to one tenant, by which the servers confine the tenant's nodes. Without a tenant it is
+ * the operator's part, for a node whose release lacks tenants. Pure and immutable.
+ */
 import { type TenantNames, tenantOfName, tenantOfNetworkName } from "../../../policy/index.ts";
 import { type NetworkReach, parseContainerService } from "../../../registry/index.ts";
 
@@ -10,10 +13,10 @@ export interface Ownership {
 }
 
 export class TenantScope {
-  readonly tenant: string;
+  readonly tenant: string | undefined;
   readonly #ownership: Ownership;
 
-  constructor(tenant: string, ownership: Ownership) {
+  constructor(tenant: string | undefined, ownership: Ownership) {
     this.tenant = tenant;
     this.#ownership = ownership;
   }
@@ -42,6 +45,8 @@ export class TenantScope {
   }
 
   hidesNetwork(network: string): boolean {
+    // An older network of the operator can have a tenant's prefix, and its nodes need its policies.
+    if (this.tenant === undefined) return this.#ownership.networks.has(network);
     return this.hidesOwner(tenantOfNetworkName(network, this.#ownership.tenants));
   }
 

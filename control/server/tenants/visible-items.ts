@@ -1,5 +1,5 @@
 /**
- * Decides which items of a view the node of a tenant gets (view-items.ts lists them). Pure.
+ * Decides which items of a view a confined node gets (view-items.ts lists them). Pure.
  *
  * A hidden name has an empty view, like a name that does not exist. All networks, blocks and nodes stay in the view `fabric`,
  * because the node's packet filter and tunnels need them. A view that is not listed here is empty.
@@ -76,7 +76,7 @@ function isHidden(scope: TenantScope, prefix: string, rest: string, key: string,
 function fabricItem(scope: TenantScope, key: string, json: string): string | undefined {
   const after = (prefix: string) => key.slice(prefix.length).replace(/\/.*/s, "");
   // With a router's password, the node could announce any address.
-  if (key.startsWith(bgpPeersPrefix)) return undefined;
+  if (key.startsWith(bgpPeersPrefix)) return scope.tenant === undefined ? json : undefined;
   if (key.startsWith(tenantsPrefix)) return scope.hidesOwner(after(tenantsPrefix)) ? "{}" : json;
   if (key.startsWith(networkPoliciesPrefix))
     return scope.hidesNetwork(decodeURIComponent(after(networkPoliciesPrefix))) ? undefined : json;

@@ -53,6 +53,12 @@ const traceShape = z
     port,
     hops: z.array(traceHopShape).describe("In the order in which a packet passes them."),
     broken: traceHopShape.exactOptional().describe("The first failed hop; absent if the connection works."),
+    undecided: z
+      .literal(true)
+      .exactOptional()
+      .describe(
+        "Only for a tenant: the destination is outside of the networks that it sees, and may be refused.",
+      ),
   })
   .register(models, { id: "Trace" });
 

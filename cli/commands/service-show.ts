@@ -5,9 +5,11 @@ import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { count, shellWord, someOf } from "../../base/text/index.ts";
 import type { PublicAddressShape } from "../../features/index.ts";
+import { nameInTenant } from "../../policy/index.ts";
 import { registrarMeta } from "../../registry/index.ts";
 import { connect } from "../connection.ts";
 import { print } from "../print.ts";
+import { tenantOfToken } from "../token-tenant.ts";
 import { ageOf, checkOf, datedChecks, outputOf, severity } from "./check.ts";
 import {
   explainDatacenter,
@@ -60,12 +62,18 @@ async function entriesOf(client: ApiClient, name: string, options: ServiceOption
   const entries = JSON.parse(body.toString()) as readonly HealthEntry[];
   if (entries.length > 0) return { entries, isLinked: headers["x-consul-translate-addresses"] === "true" };
   const action = `show service ${JSON.stringify(name)}`;
+  const where = options.datacenter === undefined ? "" : ` --datacenter ${shellWord(options.datacenter)}`;
+  const tenant = await tenantOfToken(client);
+  if (tenant !== undefined && nameInTenant(tenant, name) !== name)
+    throw new FabricError(
+      "CLI_NOT_FOUND",
+      `${action}: the services of tenant ${tenant} begin with "${tenant}-"; try \`heddle service show ${shellWord(nameInTenant(tenant, name))}${where}\``,
+    );
   if (headers["x-consul-results-filtered-by-acls"] === "true")
     throw new FabricError(
       "REGISTRY_PERMISSION_DENIED",
       `${action}: the token may not read its instances; use one with service:read and node:read`,
     );
-  const where = options.datacenter === undefined ? "" : ` --datacenter ${shellWord(options.datacenter)}`;
   throw new FabricError(
     "CLI_NOT_FOUND",
     `${action}: it has no instance; \`heddle service ls${where}\` lists the services`,

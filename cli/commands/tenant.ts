@@ -176,7 +176,10 @@ export async function remove(name: string, options: RemoveOptions): Promise<void
     .map(({ kind, count: n, names }) => `\n  ${count(n, kind)}: ${printable(someOf(names, 5, n))}`)
     .join("");
   const owns = `tenant ${name} owns${listed === "" ? " nothing" : `:${listed}`}`;
-  if (options.dryRun) return print(options, holdings, () => owns);
+  const refusals = holdings.flatMap(({ refusal }) => refusal ?? []);
+  const blocked = refusals.map((refusal) => `\nIt cannot be removed yet: ${printable(refusal)}`).join("");
+  if (options.dryRun) return print(options, holdings, () => owns + blocked);
+  if (refusals.length > 0) throw new FabricError("TENANT_IN_USE", `remove tenant ${name}: ${refusals[0]}`);
   if (!options.yes) await confirm(name, owns);
   await removeAfterQuarantine(client, name);
   const onHosts = "Remove Docker's networks that refer to its networks on each host.";

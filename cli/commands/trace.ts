@@ -15,7 +15,12 @@ export async function trace(from: string, to: string, options: RemoteOptions): P
   const [sender, receiver] = await Promise.all([podAddress(client, from), podAddress(client, target.to)]);
   const found = await traceByNames(client, { ...target, from: sender ?? from, to: receiver ?? target.to });
   print(options, found, () => traceText(found));
-  if (found.broken) process.exitCode = 1;
+  process.exitCode = exitStatusOfTrace(found);
+}
+
+export function exitStatusOfTrace({ broken, undecided }: Trace): number {
+  if (broken) return 1;
+  return undecided ? 6 : 0;
 }
 
 /**
@@ -69,7 +74,7 @@ export function parseTarget(text: string): Pick<TraceRequest, "to" | "port"> {
 
 const marks: Readonly<Record<TraceHop["state"], string>> = { passed: "✓", warning: "!", failed: "✗" };
 
-export function traceText({ from, to, port, hops, broken }: Trace): string {
+export function traceText({ from, to, port, hops, broken, undecided }: Trace): string {
   const nodeWidth = Math.max(...hops.map(({ node }) => node.length));
   const hopWidth = Math.max(...hops.map(({ hop }) => hop.length));
   const lines = hops.map(
@@ -79,7 +84,7 @@ export function traceText({ from, to, port, hops, broken }: Trace): string {
   const target = to ? `${showEnd(to)}${port === undefined ? "" : `, port ${port}`}` : "?";
   const end = broken
     ? `Broken at ${broken.hop} on ${broken.node}: ${broken.text}; ${broken.cure ?? "see `heddle status`"}`
-    : verdictOf(hops, port);
+    : verdictOf(hops, port, undecided);
   const gaps = hops
     .filter(({ unchecked, state }) => unchecked && state !== "failed")
     .map(({ hop, node, cure }) => `Not checked: ${hop} on ${node}; ${cure}.`);
@@ -88,7 +93,9 @@ export function traceText({ from, to, port, hops, broken }: Trace): string {
 }
 
 /** Claims no more than the packets have shown. */
-function verdictOf(hops: readonly TraceHop[], port: number | undefined): string {
+function verdictOf(hops: readonly TraceHop[], port: number | undefined, isUndecided = false): string {
+  if (isUndecided)
+    return "No verdict: the address is outside of the tenant's networks, and no packet was sent.";
   const isUnchecked = (name: string) => hops.some(({ hop, unchecked }) => unchecked && hop === name);
   if (isUnchecked("probe")) return "No checked hop is broken.";
   if (port === undefined) return "Pings pass. Add a port to try a connection.";

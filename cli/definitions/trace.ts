@@ -26,7 +26,8 @@ For a service, it tries every instance, and shows the hops of the first instance
 "!" marks a hop that was not checked. If the destination is the sender's own host or lies outside the fabric, the test
 packet is sent only if you run the command on the sender's node.
 
-Exit status: 0 if no hop is broken, 1 if one is, 4 if the source or the destination is unknown.`,
+Exit status: 0 if no hop is broken, 1 if one is, 4 if the source or the destination is unknown.
+With a tenant's token it is 6 for a destination outside of the networks that the tenant sees, which gets no verdict.`,
     )
     .action(async (from, to, options) => (await import("../commands/trace.ts")).trace(from, to, options));
 }

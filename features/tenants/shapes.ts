@@ -54,6 +54,10 @@ export const holdingsShape = z.array(
     kind: z.string().describe("A noun in the singular, such as `key`."),
     count: z.int(),
     names: z.array(z.string()).describe("The first 100."),
+    refusal: z
+      .string()
+      .exactOptional()
+      .describe("Only in a dry run: why these prevent the removal, with the fix."),
   }),
 );
 export type Holdings = z.infer<typeof holdingsShape>;

@@ -66,6 +66,8 @@ export async function traceOfTenant(
     ...(found.port !== undefined && { port: found.port }),
     hops: hops.map(shown),
     ...(broken && { broken: shown(broken) }),
+    // The same for every such address, because a verdict would tell the pools of the others.
+    ...(isOutside && !broken && { undecided: true }),
   };
 }
 

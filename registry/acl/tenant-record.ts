@@ -8,17 +8,27 @@ import { tenantNameGrammar } from "../../policy/index.ts";
 
 export const tenantsPrefix = "acl/tenants/";
 
-/** What each quota counts, and its default. The names are released as fields, flags and labels of metrics. */
+/** What each quota counts, also in the singular, and its default. The names are released as fields, flags and labels of metrics. */
 export const tenantQuotas = {
-  keyBytes: { title: "bytes of keys", flag: "key-bytes", max: 32 * 1024 * 1024 },
-  services: { title: "instances of services", flag: "services", max: 2000 },
-  policies: { title: "network policies", flag: "policies", max: 100 },
-  publishedPorts: { title: "published ports per node", flag: "published-ports", max: 200 },
-  publicAddresses: { title: "services with a public address", flag: "public-addresses", max: 4 },
-  sessions: { title: "sessions", flag: "sessions", max: 1000 },
-  queries: { title: "prepared queries", flag: "queries", max: 100 },
-  peers: { title: "peers", flag: "peers", max: 100 },
-  sets: { title: "sets", flag: "sets", max: 16 },
+  keyBytes: { title: "bytes of keys", one: "byte of keys", flag: "key-bytes", max: 32 * 1024 * 1024 },
+  services: { title: "instances of services", one: "instance of a service", flag: "services", max: 2000 },
+  policies: { title: "network policies", one: "network policy", flag: "policies", max: 100 },
+  publishedPorts: {
+    title: "published ports per node",
+    one: "published port per node",
+    flag: "published-ports",
+    max: 200,
+  },
+  publicAddresses: {
+    title: "services with a public address",
+    one: "service with a public address",
+    flag: "public-addresses",
+    max: 4,
+  },
+  sessions: { title: "sessions", one: "session", flag: "sessions", max: 1000 },
+  queries: { title: "prepared queries", one: "prepared query", flag: "queries", max: 100 },
+  peers: { title: "peers", one: "peer", flag: "peers", max: 100 },
+  sets: { title: "sets", one: "set", flag: "sets", max: 16 },
 } as const;
 
 export type QuotaName = keyof typeof tenantQuotas;
@@ -69,10 +79,10 @@ export function quotaOf({ quotas }: TenantRecord, quota: QuotaName): number {
 export function assertQuota(action: string, tenant: TenantRecord, quota: QuotaName, needed: number): void {
   const max = quotaOf(tenant, quota);
   if (needed <= max) return;
-  const { title, flag } = tenantQuotas[quota];
+  const { title, one, flag } = tenantQuotas[quota];
   throw new FabricError(
     "TENANT_QUOTA",
-    `${action}: tenant ${tenant.name} would exceed its quota of ${max} ${title}`,
+    `${action}: tenant ${tenant.name} would exceed its quota of ${max} ${max === 1 ? one : title}`,
     {
       fix: `remove some, or ask the operator for \`heddle tenant update ${shellWord(tenant.name)} --quota ${shellWord(flag)}=N\``,
       details: { tenant: tenant.name, quota, max },

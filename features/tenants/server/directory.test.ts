@@ -123,6 +123,15 @@ describe("quotas", () => {
     },
   );
 
+  test("a quota of one is in the singular", async () => {
+    const { ask, call, root, physics } = await tenantFabric();
+    await ask(root, "PUT", `${tenants}/physics`, { quotas: { sessions: 1 } });
+    await ask(physics, "PUT", "/v1/session/create", session);
+    expect((await call(physics, "PUT", "/v1/session/create", session)).text).toMatch(/quota of 1 session\b/);
+    const { problems } = await ask(physics, "GET", `${tenants}/physics`);
+    expect(problems).toMatchObject([{ summary: "the tenant uses 1 of 1 session" }]);
+  });
+
   test("a tenant above its quota can still shrink and delete keys", async () => {
     const { ask, root, physics } = await tenantFabric();
     await ask(physics, "PUT", "/v1/kv/physics/a", "x".repeat(500));

@@ -150,21 +150,23 @@ export class TenantDirectory {
     return this.show(name);
   }
 
-  /** Returns what `remove` would remove. @throws TENANT_NOT_FOUND, TENANT_IN_USE */
-  async planRemoval(name: string): Promise<Holdings> {
+  /** Returns what `remove` would remove, and then what prevents it. @throws TENANT_NOT_FOUND */
+  async inventory(name: string): Promise<Holdings> {
     await this.#known("remove", name);
     const machines = machinesOf(this.#sources, name).map((machine) => machine.name);
-    if (machines.length > 0)
-      throw new FabricError(
-        "TENANT_IN_USE",
-        `remove tenant ${name}: it has ${count(machines.length, "machine")}: ${someOf(machines)}`,
-        { fix: "run `heddle node leave` on each, or `heddle node revoke` and `heddle node forget` here" },
-      );
-    const networks = (await this.#sources.fabric.networks()).filter(
-      (network) => tenantOfNetwork(network) === name,
-    );
-    for (const network of networks) await this.#assertIdle(name, network.name);
-    return this.#holdings(name);
+    const fix = "run `heddle node leave` on each, or `heddle node revoke` and `heddle node forget` here";
+    const inUse = obstacle("machine", machines, `it has ${listOf(machines, "machine")}; ${fix}`);
+    for (const network of await this.#sources.fabric.networks())
+      if (tenantOfNetwork(network) === name) inUse.push(...(await this.#usersOf(network.name)));
+    return [...(await this.#holdings(name)), ...inUse];
+  }
+
+  /** Returns what `remove` would remove. @throws TENANT_NOT_FOUND, TENANT_IN_USE */
+  async planRemoval(name: string): Promise<Holdings> {
+    const holdings = await this.inventory(name);
+    const refusal = holdings.find((each) => each.refusal)?.refusal;
+    if (refusal) throw new FabricError("TENANT_IN_USE", `remove tenant ${name}: ${refusal}`);
+    return holdings;
   }
 
   /** Can be repeated after a failure. @throws as planRemoval; IPAM_NETWORK_IN_USE while addresses are in quarantine */
@@ -180,19 +182,21 @@ export class TenantDirectory {
     return removed;
   }
 
-  async #assertIdle(tenant: string, network: string): Promise<void> {
-    const refuse = (why: string) => new FabricError("TENANT_IN_USE", `remove tenant ${tenant}: ${why}`);
+  async #usersOf(network: string): Promise<Holdings> {
     const { containers, unobserved } = await this.#sources.addresses.containers({ network });
     const running = containers
       .filter(({ container }) => container?.runtime !== "peer")
       .map(({ container, addresses, node }) => `${container?.name ?? addresses[0]} on ${node}`);
-    if (running.length > 0)
-      throw refuse(
-        `network ${network} has ${count(running.length, "container")}: ${someOf(running)}; remove the containers first`,
-      );
-    const [silent] = unobserved;
-    if (silent)
-      throw refuse(`node ${silent.node} holds addresses of network ${network}, and ${silent.reason}`);
+    return [
+      ...obstacle(
+        "container",
+        running,
+        `network ${network} has ${listOf(running, "container")}; remove the containers first`,
+      ),
+      ...unobserved.flatMap(({ node, reason }) =>
+        obstacle("silent node", [node], `node ${node} holds addresses of network ${network}, and ${reason}`),
+      ),
+    ];
   }
 
   async #holdings(name: string): Promise<Holdings> {
@@ -219,6 +223,16 @@ export class TenantDirectory {
     const { revision } = await store.txn({ success: [{ op: "delete", key: tenantsPrefix + name }] });
     await registry.applied(revision);
   }
+}
+
+function obstacle(kind: string, names: readonly string[], refusal: string): Holdings {
+  return names.length > 0
+    ? [{ kind, count: names.length, names: names.slice(0, namesShownMax), refusal }]
+    : [];
+}
+
+function listOf(names: readonly string[], kind: string): string {
+  return `${count(names.length, kind)}: ${someOf(names)}`;
 }
 
 function exists(name: string): FabricError {

@@ -4,7 +4,7 @@
  */
 import type { CountedPool } from "../../../api/index.ts";
 import type { Advice } from "../../../base/problems/index.ts";
-import { formatNumber, shellWord, someOf } from "../../../base/text/index.ts";
+import { count, formatNumber, shellWord, someOf } from "../../../base/text/index.ts";
 import { type TenantNames, tenantOfName } from "../../../policy/index.ts";
 import {
   isValidToken,
@@ -148,10 +148,10 @@ function missingParts(tenant: string, networks: number, tokens: number): Advice[
 
 function nearQuota(tenant: string, quota: QuotaName, { used, max }: Tenant["quotas"][QuotaName]): Advice[] {
   if (used === 0 || used < max * warningShare) return [];
-  const { title, flag } = tenantQuotas[quota];
+  const { title, one, flag } = tenantQuotas[quota];
   return [
     {
-      summary: `the tenant uses ${formatNumber(used)} of ${formatNumber(max)} ${title}`,
+      summary: `the tenant uses ${formatNumber(used)} of ${count(max, one, title)}`,
       fix: `remove some, or ask the operator for \`heddle tenant update ${shellWord(tenant)} --quota ${shellWord(flag)}=N\``,
     },
   ];
@@ -162,7 +162,7 @@ function nearlyFull(network: string, pools: readonly CountedPool[]): Advice[] {
     used < size * warningShare
       ? []
       : {
-          summary: `network ${network} uses ${formatNumber(used)} of ${formatNumber(size)} addresses`,
+          summary: `network ${network} uses ${formatNumber(used)} of ${count(size, "address")}`,
           fix: `ask the operator for \`heddle network update ${shellWord(network)} --pool CIDR\``,
         },
   );

@@ -79,7 +79,7 @@ export function tenantOperations(directory: () => Promise<TenantDirectory>): rea
         const tenants = await directory();
         return json(
           call,
-          await ("dry-run" in query ? tenants.planRemoval(call.rest) : tenants.remove(call.rest)),
+          await ("dry-run" in query ? tenants.inventory(call.rest) : tenants.remove(call.rest)),
         );
       },
     }),

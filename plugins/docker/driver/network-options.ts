@@ -5,7 +5,7 @@
  */
 import * as z from "zod";
 import { FabricError } from "../../../base/errors/index.ts";
-import type { Isolation } from "../../../ipam/index.ts";
+import { type Isolation, isolations } from "../../../ipam/index.ts";
 import { backendNames } from "../../../overlay/index.ts";
 import { type BridgeOptions, bridgeOptionsIn } from "./bridge-options.ts";
 
@@ -39,7 +39,7 @@ const schema = z
     [networkOption]: z.string().min(1).max(63).optional(),
     "heddle.backend": z.enum(backendNames).optional(),
     "heddle.masquerade": z.enum(["true", "false"]).optional(),
-    "heddle.policy": z.enum(["isolated", "open", "internal"]).optional(),
+    "heddle.policy": z.enum(isolations).optional(),
     [fixedOption]: z.enum(["true", "false"]).optional(),
     "com.docker.network.driver.mtu": size.optional(),
   })

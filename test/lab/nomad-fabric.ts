@@ -9,6 +9,7 @@ import { Fabric } from "./fabric.ts";
 import type { Host } from "./host.ts";
 import { Lab } from "./lab.ts";
 import { Nomad, nomadExamples } from "./nomad.ts";
+import { twins } from "./twin-tenants.ts";
 
 interface Token {
   readonly SecretID: string;
@@ -36,6 +37,11 @@ export class NomadFabric {
     for (const name of ["nomad-agents", "shop-tasks"])
       fabric.ask(h1, "acl", "policy", "create", "--name", name, "--rules", `@${nomadExamples}/${name}.hcl`);
     fabric.ask(h1, "acl", "role", "create", "--name", "nomad-shop-tasks", "--policy", "shop-tasks");
+    for (const { tenant, pool } of twins) {
+      fabric.ask(h1, "tenant", "add", tenant, "--pool", pool);
+      const rights = ["--templated-policy", `builtin/tenant:${tenant}`];
+      fabric.ask(h1, "acl", "role", "create", "--name", `nomad-${tenant}-tasks`, ...rights);
+    }
     const token = createToken("--policy", "nomad-agents");
     await Promise.all(hosts.map((host) => this.startAgent(host)));
 
@@ -64,7 +70,17 @@ export class NomadFabric {
   }
 
   #installPlugins(host: Host): void {
-    this.fabric.ask(host, "cni", "install", "--bin-dir", host.binDir, "--conf-dir", host.confDir);
+    this.fabric.ask(
+      host,
+      "cni",
+      "install",
+      "--bin-dir",
+      host.binDir,
+      "--conf-dir",
+      host.confDir,
+      "--also",
+      ...twins.map(({ tenant }) => tenant),
+    );
     // After a restart Nomad calls CHECK only if a plugin `bridge` reports 1.3.0 or later. Debian's reports no version.
     writeFileSync(join(host.binDir, "bridge"), "#!/bin/sh\necho v1.3.0\n", { mode: 0o755 });
   }

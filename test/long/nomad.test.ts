@@ -10,6 +10,7 @@ import type { Host } from "../lab/host.ts";
 import { type Allocation, eventsOf, type Nomad, nomadExamples } from "../lab/nomad.ts";
 import { NomadFabric } from "../lab/nomad-fabric.ts";
 import { programs } from "../lab/programs.ts";
+import { twins } from "../lab/twin-tenants.ts";
 
 const webJob = readFileSync(join(nomadExamples, "web.nomad.hcl"), "utf8");
 
@@ -128,7 +129,9 @@ const deployment = (job: string) =>
 const stop = (job: string, namespace = "shop") =>
   server.request("DELETE", `job/${job}?namespace=${namespace}`);
 const logins = () =>
-  site.get<{ SecretID: string; Description: string }[]>("acl/tokens?authmethod=nomad-workloads");
+  site.get<{ SecretID: string; Description: string; Roles?: { Name: string }[] }[]>(
+    "acl/tokens?authmethod=nomad-workloads",
+  );
 const secretsOfLogins = () =>
   logins()
     .map(({ SecretID }) => SecretID)
@@ -348,6 +351,43 @@ test("stopped jobs leave nothing behind, also on a node whose agent was down", a
     server.request("PUT", "system/gc");
     return logins();
   }).toEqual([]);
+});
+
+test("two tenants run the same job, and each finds and reaches only its own", async () => {
+  const job = readFileSync(join(nomadExamples, "tenant.nomad.hcl"), "utf8");
+  for (const { tenant } of twins) {
+    server.request("PUT", `namespace/${tenant}`, {
+      Name: tenant,
+      Capabilities: { EnabledNetworkModes: [`cni/${tenant}`] },
+    });
+    site.request(site.h1, "PUT", `kv/${tenant}/greeting`, `hello from ${tenant}`);
+    await server.submit(job, "-var", `tenant=${tenant}`);
+  }
+  const foreignNetwork = smallJob("stray", "physics", 'network { mode = "cni/genomics" }', "");
+  await expect(server.submit(foreignNetwork)).rejects.toThrow("not allowed");
+  const running: Record<string, Allocation[]> = {};
+  for (const { tenant } of twins) running[tenant] = await server.running(tenant, "app", 1);
+  for (const { tenant, other } of twins) {
+    const [own, foreign] = [running[tenant]?.[0], running[other]?.[0]] as [Allocation, Allocation];
+    const { Address } = own.NetworkStatus;
+    const dig = (name: string) => inside(own, "dig", "+short", "+tries=1", "@169.254.1.1", name).trim();
+    for (const name of ["db.service.consul", `${tenant}-db.service.consul`])
+      await eventually(() => dig(name)).toBe(Address);
+    await eventually(() => inside(own, ...page(`${Address}:8080`))).toBe(
+      `hello from ${tenant}\n${Address}\n`,
+    );
+    await eventually(() => server.get(`job/app/deployment?namespace=${tenant}`)).toMatchObject({
+      Status: "successful",
+    });
+    expect(dig(`${other}-db.service.consul`)).toBe("");
+    expect(inside(own, ...page(`${foreign.NetworkStatus.Address}:8080`))).toBe("");
+    const token = logins().find(({ Roles }) => Roles?.[0]?.Name === `nomad-${tenant}-tasks`)?.SecretID ?? "";
+    expect(site.request(site.h1, "PUT", `kv/${tenant}/written`, "yes", token).status).toBe(200);
+    expect(site.request(site.h1, "GET", `kv/${other}/greeting`, "", token).status).toBe(403);
+    expect(site.request(site.h1, "GET", "catalog/services", "", token).body).not.toContain(other);
+  }
+  for (const { tenant } of twins) stop("app", tenant);
+  await eventually(() => Object.keys(site.get("catalog/services")).join()).not.toContain("db");
 });
 
 test("Nomad found no registration changed, except for the tags of the promoted canary", () => {

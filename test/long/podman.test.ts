@@ -1,11 +1,12 @@
 /**
- * podman 5 with netavark on Debian 13, with Heddle's package: labels, services, names beside other networks, and Quadlets.
+ * podman 5 with netavark on Debian 13, with Heddle's package: labels, services, names beside other networks, tenants and Quadlets.
  * The tests build on each other.
  */
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFailed, test } from "vitest";
 import type { ProcessStatus } from "../../api/index.ts";
 import { waitFor } from "../lab/command.ts";
 import { type PackagedHost, PackagedHosts } from "../lab/packaged-hosts.ts";
+import { expectOnlyOwn, letEverybodyReadNames, twins } from "../lab/twin-tenants.ts";
 
 const hosts = new PackagedHosts();
 let server: PackagedHost;
@@ -52,12 +53,13 @@ function followFix(code: string): void {
 beforeAll(async () => {
   [server, host] = await Promise.all([hosts.add("server"), hosts.add("host")]);
   const address = `${server.host.address}:8502`;
-  server.configure({ grpc: address });
+  server.configure({ grpc: address, acl: "deny" });
   server.write("srv/policy.yaml", policy);
   server.sh(`
     systemctl enable --now heddle
     heddle network create shop --pool 10.50.0.0/16
     heddle policy apply /srv/policy.yaml`);
+  letEverybodyReadNames(server.host, JSON.parse(server.sh("heddle acl bootstrap --json")).SecretID);
   host.configure({ server: address, "join-token": "@/etc/heddle/token" });
   host.write("etc/heddle/token", JSON.parse(server.sh("heddle token create --json")).token);
   host.sh("systemctl enable --now heddle-agent; heddle netavark install; podman import -q /srv/box.tar box");
@@ -203,6 +205,26 @@ describe("names", () => {
     run("--network shop");
     expect(problems()).toEqual([]);
   });
+});
+
+test("two tenants run a service of the same name, and each finds and reaches only its own", async () => {
+  const addresses: Record<string, string> = {};
+  host.sh("systemctl start podman.socket");
+  for (const { tenant, pool } of twins) {
+    server.sh(`heddle tenant add ${tenant} --pool ${pool}`);
+    await waitFor("the network", () => host.sh(`podman network create -d heddle ${tenant}`));
+    // The names of podman's containers are unique on a host, so the equal name is an alias.
+    addresses[tenant] = host.sh(`
+      podman run -d --name ${tenant}-db --network ${tenant}:alias=db -l heddle.service=db -l heddle.port=80 -l heddle.tags=main \\
+        box /bin/sh -c 'echo ${tenant} > /www/index.html; ${serving}' >/dev/null
+      podman inspect -f '{{.NetworkSettings.Networks.${tenant}.IPAddress}}' ${tenant}-db`);
+  }
+  for (const { tenant, other } of twins) {
+    const sh = (script: string) =>
+      host.run(["podman", "exec", `${tenant}-db`, "/bin/sh", "-c", script]).trim();
+    await expectOnlyOwn({ tenant, other, sh, addresses, names: [`${tenant}-db`] });
+  }
+  expect(problems()).toEqual([]);
 });
 
 describe("plain Quadlets", () => {

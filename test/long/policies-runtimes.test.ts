@@ -1,12 +1,18 @@
-/** Containers of Docker and podman under network policies: each probe is a new connection that a web server answers. */
+/** Containers of Docker and podman under network policies and tenants: each probe is a new connection that a web server answers. */
+import { randomUUID } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { greeting } from "../lab/busybox-root.ts";
 import { type Finished, waitFor } from "../lab/command.ts";
 import { Engine, image } from "../lab/engine.ts";
 import type { Host } from "../lab/host.ts";
+import { Lab } from "../lab/lab.ts";
 import { OutsideNames, outsideDns, outsideGreeting, outsideServer } from "../lab/outside-names.ts";
 import { Podman } from "../lab/podman.ts";
+import { programs } from "../lab/programs.ts";
 import { TestCluster } from "../lab/test-cluster.ts";
+import { expectOnlyOwn, letEverybodyReadNames, twins } from "../lab/twin-tenants.ts";
 
 let cluster: TestCluster;
 let h1: Host;
@@ -15,8 +21,16 @@ let engine: Engine;
 let podman: Podman;
 
 beforeAll(async () => {
+  // Tenants need ACLs. The commands and requests of the laboratory send the token of this variable.
+  const token = randomUUID();
+  process.env["HEDDLE_TOKEN"] = token;
+  const lab = new Lab();
+  const tokenFile = join(lab.directory, "token");
+  writeFileSync(tokenFile, token);
   cluster = await TestCluster.open({
+    lab,
     hosts: { h1: 1, h2: 2 },
+    server: ["--acl", "deny", "--acl-initial-token-file", tokenFile],
     agent: (host) => {
       const upstream = ["--upstream", outsideDns];
       if (host.name !== "h1") return [...upstream, "--no-docker"];
@@ -26,6 +40,7 @@ beforeAll(async () => {
   });
   h1 = cluster.host("h1");
   h2 = cluster.host("h2");
+  letEverybodyReadNames(h1, token);
   await engine.start();
   engine.loadImage();
   const subnets = ["--ipv6", "--subnet", "10.90.0.0/16", "--subnet", "fd90::/64"];
@@ -135,4 +150,40 @@ test("a policy by name holds from the first lookup of a Docker or podman contain
   expect(podman.exec("job", "/bin/sh", "-c", script)).toBe(expected);
   expect(new Set(outside.asked)).toEqual(new Set(["api.example.org"]));
   expect(cluster.fabric.component(h1, "egress names")?.summary).toContain("no lookup yet by unaware;");
+});
+
+/** Both tenants run this file. Only the variables differ, and they choose the network. */
+const composeFile = `
+networks:
+  default:
+    driver: heddle
+    driver_opts: { heddle.network: $TENANT }
+    ipam: { driver: heddle, options: { heddle.network: $TENANT }, config: [subnet: $POOL] }
+services:
+  db:
+    image: ${image}
+    command: [/bin/sh, -c, "mkdir /www; echo $TENANT > /www/index.html; exec httpd -f -p 80 -h /www"]
+    labels: { heddle.service: db, heddle.port: "80", heddle.tags: main, heddle.meta.heddle-virtual: "true" }
+    networks: { default: { aliases: [store] } }
+  client: { image: "${image}", command: [/bin/sleep, "3600"], dns: 169.254.1.1 }
+`;
+
+test("two tenants run the same Compose file, and each finds and reaches only its own", async () => {
+  const file = join(h1.dataDir, "compose.yaml");
+  writeFileSync(file, composeFile);
+  const compose = [programs("docker-compose")["docker-compose"], "-f", file];
+  const addresses: Record<string, string> = {};
+  for (const { tenant, pool } of twins) {
+    cluster.fabric.ask(h1, "tenant", "add", tenant, "--pool", pool);
+    const env = { DOCKER_HOST: `unix://${engine.socketPath}`, TENANT: tenant, POOL: pool };
+    h1.run([...compose, "-p", `${tenant}-app`, "up", "-d"], { env });
+    const format = "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}";
+    addresses[tenant] = engine.docker("inspect", "-f", format, `${tenant}-app-db-1`);
+  }
+  for (const { tenant, other } of twins) {
+    const sh = (script: string) => engine.docker("exec", `${tenant}-app-client-1`, "/bin/sh", "-c", script);
+    const names = ["store", `${tenant}-app-db-1`, `store.${tenant}.docker.heddle`, "db.virtual.consul"];
+    await expectOnlyOwn({ tenant, other, sh, addresses, names });
+    expect(cluster.fabric.ask(h1, "tenant", "show", tenant)).toMatchObject({ problems: [] });
+  }
 });

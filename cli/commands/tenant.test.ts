@@ -9,9 +9,10 @@ import { remove } from "./tenant.ts";
 
 async function open(holder: "root" | "physics") {
   const fabric = await tenantFabric();
-  const server = createServer(async ({ method = "", url = "" }, response) => {
-    const { status, text } = await fabric.call(fabric[holder], method, url);
-    response.writeHead(status).end(text);
+  const server = createServer(({ method = "", url = "" }, response) => {
+    void fabric
+      .call(fabric[holder], method, url)
+      .then(({ status, text }) => response.writeHead(status).end(text));
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => void server.close().closeAllConnections());

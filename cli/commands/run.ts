@@ -355,7 +355,7 @@ Next steps, in another terminal:
   open the web page
     http://${http}/ui/
   connect a Docker container, and find it by name
-    docker network create -d heddle --ipam-driver heddle --subnet 10.50.0.0/16 -o heddle.network=shop shop
+    ${heddle} network create shop --docker
     docker run -d --network shop --dns 169.254.1.1 -l heddle.service=shop nginx
     ${heddle} dns shop.service.consul
   write a key and read it back

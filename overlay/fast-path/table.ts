@@ -39,11 +39,7 @@ export function tableScript(): string {
       `meta priority set ${offered} accept`,
     ].join(" ");
   // The cache learns nothing from a FIN, and short connections save the other rules.
-  const rules = [
-    "tcp flags & fin != 0 accept",
-    offer("iifname", "oifname"),
-    offer("oifname", "iifname"),
-  ];
+  const rules = ["tcp flags & fin != 0 accept", offer("iifname", "oifname"), offer("oifname", "iifname")];
   const lines = [
     `add table ${table}`,
     `delete table ${table}`,

@@ -12,7 +12,7 @@ import { backoffMs, type Clock, Runner, waitAtMost } from "../../../base/clock/i
 import { faultOf } from "../../../base/errors/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
 import { count, shellWord, someOf } from "../../../base/text/index.ts";
-import type { Log } from "../../../daemon/process/index.ts";
+import { type Log, reportLimits } from "../../../daemon/process/index.ts";
 import type { NetworkRecord } from "../../../ipam/index.ts";
 import type { EngineChange, EngineClient } from "../../../plugins/index.ts";
 import type { Store } from "../../../store/index.ts";
@@ -57,6 +57,8 @@ export interface ManagedNetworksOptions extends Pick<Observed, "fabricNetworkOf"
 type Outcome = Pick<NetworkPlan, "problems" | "remarks">;
 
 const name = "docker networks";
+/** A row counts from its second reading, and then travels to the server. */
+const reportedAfterMs = 2 * reportLimits.reportEveryMs + 4 * reportLimits.reportDelayMs;
 const nothing: Outcome = { problems: [], remarks: [] };
 
 export class ManagedNetworks {
@@ -66,6 +68,7 @@ export class ManagedNetworks {
   /** The ID of the last network created, by name. If the driver lacks it, the engine calls another agent, and a replacement would never end. */
   readonly #created = new Map<string, string>();
   #outcome = nothing;
+  #lastNewProblemMs = Number.NEGATIVE_INFINITY;
   #hasEngine = false;
   #onlyWaitsForServer = false;
   /** Consecutive passes in which the engine has refused a step. */
@@ -103,12 +106,18 @@ export class ManagedNetworks {
     if (change === "networks" || waitsForContainers) this.#runner.request();
   }
 
-  /** For `heddle wait`. It starts a pass, because the engine's event may still be on its way. */
+  /**
+   * For `heddle wait`. It starts a pass, because the engine's event may still be on its way. A problem holds the wait only until
+   * the status of the fabric has it, where the waiting command finds it.
+   */
   async pending(): Promise<string | undefined> {
-    if (!this.#runner.isRunning) this.#runner.request();
+    const { clock } = this.#options;
+    const isUnreported = () =>
+      this.#outcome.problems.length > 0 && clock.monotonicMs() < this.#lastNewProblemMs + reportedAfterMs;
+    if (!this.#runner.isRunning && !isUnreported()) this.#runner.request();
     const ended = this.#runner.caughtUp().then(() => true);
-    const isDone = await waitAtMost(this.#options.clock, managedNetworkLimits.passWaitMs, ended);
-    return isDone ? undefined : "Docker to create or remove a network";
+    const isDone = await waitAtMost(clock, managedNetworkLimits.passWaitMs, ended);
+    return isDone && !isUnreported() ? undefined : "Docker to create or remove a network";
   }
 
   /** The state `starting` makes `heddle join` and `heddle status --ready` wait for the networks. */
@@ -195,7 +204,7 @@ export class ManagedNetworks {
 
   /** A refusal concerns one network, so the others still get their turn. */
   async #apply(plan: NetworkPlan): Promise<void> {
-    const { engine, log } = this.#options;
+    const { engine, clock, log } = this.#options;
     const { signal } = this.#ending;
     const refusals: Problem[] = [];
     const attempt = async (verb: string, network: string, fix: string, step: () => Promise<unknown>) => {
@@ -222,7 +231,10 @@ export class ManagedNetworks {
         this.#created.set(network.name, String(answer["Id"]));
       });
     }
-    this.#outcome = { ...plan, problems: [...plan.problems, ...refusals] };
+    const problems = [...plan.problems, ...refusals];
+    const known = new Set(this.#outcome.problems.map(({ summary }) => summary));
+    if (problems.some(({ summary }) => !known.has(summary))) this.#lastNewProblemMs = clock.monotonicMs();
+    this.#outcome = { ...plan, problems };
     this.#failedPasses = refusals.length > 0 ? this.#failedPasses + 1 : 0;
     const { retryMs, retryMaxMs, postponedMs } = managedNetworkLimits;
     this.#onlyWaitsForServer = plan.isPostponed && refusals.length === 0;

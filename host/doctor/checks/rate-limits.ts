@@ -13,7 +13,7 @@ export const rateLimits: Check<RateLimits> = {
     return [
       {
         summary: `the fast path takes most packets of containers past the rate limits or inspections in ${someOf(limits)}`,
-        fix: "set `fast-path: false` in the configuration file, or start the agent with `--no-fast-path`; if a limit is meant for new connections, let it match only those",
+        fix: "set `fast-path: false` in /etc/heddle/heddle.yaml and restart Heddle, or start the agent with `--no-fast-path`; if a limit is meant for new connections, let it match only those",
       },
     ];
   },

@@ -3,7 +3,7 @@
  * hold yet, or undefined.
  */
 import { hostCidr } from "../../../base/addr/index.ts";
-import type { BlockClaim, StaticClaim } from "../../../ipam/index.ts";
+import { type BlockClaim, ipamKeys, type StaticClaim } from "../../../ipam/index.ts";
 import { liveKey } from "../../../registry/index.ts";
 import type { AgentNode } from "./agent-node.ts";
 import type { Truth } from "./truth.ts";
@@ -25,6 +25,9 @@ export function viewsLag(nodes: readonly AgentNode[], truth: Truth): string | un
     if (!process) return `${name} does not run`;
     if (!process.client.state.connected) return `${name} has no server`;
     if (!truth.at(liveKey(name), truth.revision)) return `${name} is dead in the store`;
+    // It learns that at its next renewal, and then needs its disk for a new epoch.
+    if (!truth.at(ipamKeys.node(name), truth.revision))
+      return `${name} is forgotten, and has not joined again`;
     const fabric = [...process.fabric.items].map(([key, item]) => `${key} ${JSON.stringify(item)}`);
     if (!isSame(fabric, stored)) return `${name} has another view of the fabric than the store`;
     const named = process.names()?.map((one) => `${one.node}/${one.id}:${one.port} ${one.status}`);

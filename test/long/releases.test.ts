@@ -234,12 +234,12 @@ test("the status of the fabric raises no alarm during an upgrade from 0.3.0 and 
   await shows("h1", { state: "unknown" });
   await fabric.install("s1", current);
   const servers = [{ state: "present" }, { state: "present" }];
-  await shows("s1", { state: "ok", servers, nodes: [{ version: current.version }, { state: "unobpaths" }] });
+  await shows("s1", { state: "ok", servers, nodes: [{ version: current.version }, { state: "unobserved" }] });
   await fabric.install("s2", current);
-  await shows("h1", { state: "ok", servers, nodes: [{ state: "ok" }, { state: "unobpaths" }] });
+  await shows("h1", { state: "ok", servers, nodes: [{ state: "ok" }, { state: "unobserved" }] });
   for (const name of ["h1", "s1"] as const)
     await fabric.install(name, earlier, "--rollback", earlier.version);
-  await shows("s2", { state: "ok", servers, nodes: [{ state: "unobpaths" }, { state: "unobpaths" }] });
+  await shows("s2", { state: "ok", servers, nodes: [{ state: "unobserved" }, { state: "unobserved" }] });
 });
 
 describe("a feature that a host lacks", () => {

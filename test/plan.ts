@@ -312,7 +312,7 @@ const plan: Plan = {
     [202, "test/long/tutorials.test.ts"],
   ],
   share2: [
-    [57, "overlay/policy/filter-under-load.test.ts", "timed"],
+    [69, "overlay/policy/filter-under-load.test.ts", "timed"],
     [77, "test/closed/earlier-networks.test.ts"],
     [127, "test/closed/forwarding.test.ts"],
     [181, "test/closed/routed-clients.test.ts"],

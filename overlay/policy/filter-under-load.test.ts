@@ -151,6 +151,24 @@ test.each(["routed", "layer-2"])(
 );
 
 test.each([
+  ["routed", "running"],
+  ["layer-2", "running"],
+  ["routed", "restarted"],
+])("removing the last policy of a %s network loses no packet on a %s agent", async (kind, agent) => {
+  const closed = inputOf(81, kind === "layer-2");
+  const opened = { ...closed, policies: [] };
+  let input = closed;
+  const filter = new PolicyFilter({ kernel, clock: systemClock, input: () => input });
+  const update = agent === "running" ? () => filter.update() : () => restart(input);
+  const change = async () => {
+    for (input of [closed, opened]) await update();
+  };
+  expect(await underFlood(40, change)).toMatchObject({ lost: 0 });
+  expect(sh("nft list tables")).not.toContain("heddle_policy");
+  await filter.stop();
+});
+
+test.each([
   "add element inet heddle_policy peers4 { 10.1.0.9 . 1 }",
   "insert rule inet heddle_policy ingress accept",
   "add chain inet heddle_policy ingress { policy drop; }",

@@ -39,6 +39,7 @@ const segmentTopic: NftTopic = `nft ${segmentFamily} ${policyTableName}`;
 export const filterRetryMs = 2000;
 /** Keeps a program that undoes each repair from causing a busy loop. */
 const repairPauseMs = 200;
+const noListings: Listings = new Map();
 
 export interface PolicyFilterOptions {
   readonly kernel: Pick<Kernel, "nftApply" | "nftRenewElements" | "nftTable" | "events">;
@@ -209,8 +210,8 @@ export class PolicyFilter {
       this.#isStale = false;
       const design = this.#design();
       const changed = hasSameSegments(before?.table, design.table) ? before?.table : undefined;
-      const isUnknown = design.table && !changed && (!before || before.table);
-      const listings = isUnknown ? await this.#list() : undefined;
+      const isUnknown = !changed && (!before || before.table);
+      const listings = isUnknown ? await this.#list() : noListings;
       isRepair ||= !this.#applied && listings !== undefined && !hasRules(listings.get(packetTable) ?? []);
       const table = await (changed ? this.#change(changed, design) : this.#rewrite(before, design, listings));
       this.#refusals = table?.refusals;
@@ -228,15 +229,6 @@ export class PolicyFilter {
     }
   }
 
-  /** Most nodes have no policy, and asking costs them no nft process. */
-  async #isAbsent(): Promise<boolean> {
-    const { kernel } = this.#options;
-    const tables = await Promise.allSettled(
-      [nftFamily, segmentFamily].map((family) => kernel.nftTable(family, policyTableName)),
-    );
-    return tables.every((each) => each.status === "fulfilled" && each.value === undefined);
-  }
-
   #apply(script: Script, isFrequent = false): Promise<void> {
     return this.#options.kernel.nftApply(`${script.join("\n")}\n`, { isFrequent });
   }
@@ -245,7 +237,7 @@ export class PolicyFilter {
     for (const script of scripts) if (script.length > 0) await this.#apply(script, true);
   }
 
-  /** Returns undefined if nft cannot list the tables, which are then replaced. */
+  /** Returns undefined if nft cannot list the tables, which are then replaced. An absent table costs no nft process. */
   async #list(): Promise<Listings | undefined> {
     const listings = new Map<string, readonly unknown[]>();
     try {
@@ -282,19 +274,19 @@ export class PolicyFilter {
     return table;
   }
 
-  /** Loads or removes the whole table. A table in `listings` is changed in place, so that no packet is lost. */
+  /** Loads or removes the whole table. A table in `listings` is changed or removed in steps, so that no packet is lost. */
   async #rewrite(
     before: Applied | undefined,
     design: Design,
-    listings: Listings = new Map(),
+    listings: Listings | undefined,
   ): Promise<FilterTable | undefined> {
-    const listed = listings.size === 1 ? listings.get(packetTable) : undefined;
+    const listed = listings?.size === 1 ? listings.get(packetTable) : undefined;
     const refill = listed && design.table && refillFilter(listed, design.table);
-    const isTakeOver = listings.size > 0 && !refill;
+    const isTakeOver = listings !== undefined && listings.size > 0 && !refill;
     if (isTakeOver) this.#designer = new FilterDesigner(numbersIn(listings));
     const { table, learned } = isTakeOver ? this.#design() : design;
     const { additions } = this.#learned.follow(table?.named ?? new Map(), learned, true);
-    if (!table && (before ? !before.table : await this.#isAbsent())) return undefined;
+    if (!table && listings?.size === 0) return undefined;
     if (refill && (await this.#tryEach([[...refill, ...additions]]))) return table;
     const whole = table ? [...createFilter(table), ...additions] : [];
     const steps = isTakeOver ? takeOver(listings, whole) : undefined;

@@ -28,8 +28,8 @@ import {
 export interface DockerInput extends ClosureInput {
   /** True on a host with Docker's chains. */
   readonly isBesideDocker?: boolean;
-  /** Returns the underlay addresses of the other nodes. */
-  readonly nodeAddresses?: () => readonly Ip[];
+  /** The other nodes. */
+  readonly remotes?: readonly { readonly underlay: readonly Ip[] }[];
 }
 
 const toContainer = link("oifname", "==", `${hostPrefix}*`);
@@ -39,7 +39,7 @@ const fromTunnel = link("iifname", "==", tunnelLinks);
 /** Rules for forwarded packets that open a connection, with their sets. */
 export function outsideClientRules(name: string, input: SourceInput & DockerInput): NftObject[] {
   if (!input.isBesideDocker && !input.closure) return [];
-  const nodes = input.nodeAddresses?.() ?? [];
+  const nodes = input.remotes?.flatMap(({ underlay }) => underlay) ?? [];
   return [
     ...protocols.map(([family]) =>
       plainSet(

@@ -43,6 +43,7 @@ import { kernelHasIpv6 } from "../observed/kernel-entries.ts";
 import { type NodeObserved, observe, type TablesObserved } from "../observed/observed.ts";
 import { PathCache } from "../observed/path-cache.ts";
 import type { DirectCandidate, PathProber } from "../path/path-prober.ts";
+import type { Design } from "../plan/design.ts";
 import { DesignCache } from "../plan/design-cache.ts";
 import { orphanLinks, planDesign } from "../plan/plan.ts";
 import { removesPoolEntry } from "../plan/pool-entries.ts";
@@ -80,6 +81,7 @@ interface Planned extends Omit<NodePlan, "words"> {
   readonly hasIpv6: boolean;
   readonly candidates: readonly DirectCandidate[];
   readonly desiredEntries: EntryTable;
+  /** The objects of the table after `ruleset`. */
   readonly desiredTable: readonly NftObject[];
   readonly poolGuards: readonly PoolGuard[];
 }
@@ -326,22 +328,7 @@ export class NodePass {
     const design = this.#designs.design(now, observed);
     const operations = planDesign(design, now, observed, spared);
     const { problems, usesVxlan, candidates, poolGuards } = design;
-    const closure = closureOf(desired, this.#docker);
-    const desiredTable = nodeTable({
-      ...desired,
-      ...hostFacts(desired, observed),
-      poolGuards,
-      devices: design.devices.map(({ link }) => link),
-      transit: transitLinks(desired, observed),
-      isBesideDocker: this.#docker.isThere,
-      nodeAddresses: () => desired.remotes.flatMap(({ underlay }) => underlay),
-      closure,
-      ...this.#fenceOf(desired),
-    });
-    const commands = [
-      ...this.#packetTable.commands(desiredTable),
-      ...this.#docker.commands(desired, closure !== undefined),
-    ];
+    const { commands, desiredTable } = this.#planRuleset(desired, observed, design);
     const ruleset = commands.length > 0 ? { ruleset: commands } : {};
     return {
       operations,
@@ -354,6 +341,27 @@ export class NodePass {
       poolGuards,
       hasIpv6: kernelHasIpv6(observed.links),
     };
+  }
+
+  /** With hundreds of networks, building the table is most of the work of a pass. So it is left out while nothing changes. */
+  #planRuleset(desired: NodeDesired, observed: NodeObserved, { poolGuards, devices }: Design) {
+    const { endpoints: _endpoints, leaseEndMs, ...fabric } = desired;
+    const closure = closureOf(desired, this.#docker);
+    const input = {
+      ...fabric,
+      ...hostFacts(desired, observed),
+      poolGuards,
+      devices: devices.map(({ link }) => link),
+      transit: transitLinks(desired, observed),
+      isBesideDocker: this.#docker.isThere,
+      closure,
+    };
+    const source = { input, hasFence: leaseEndMs !== undefined };
+    const ofDocker = this.#docker.commands(desired, closure !== undefined);
+    if (ofDocker.length === 0 && this.#packetTable.isSettledFor(source))
+      return { commands: [], desiredTable: [] };
+    const desiredTable = nodeTable({ ...input, ...this.#fenceOf(desired) });
+    return { commands: [...this.#packetTable.commands(desiredTable, source), ...ofDocker], desiredTable };
   }
 
   #fenceOf({ leaseEndMs }: NodeDesired): FenceInput {

@@ -2,6 +2,7 @@
  * The known contents of one nftables table `heddle`. Listing it starts a process, so that happens only in a thorough pass
  * or after another program changed the table. A table loaded here counts as known.
  */
+import { isDeepStrictEqual } from "node:util";
 import type { Kernel, NftTopic } from "../../kernel/index.ts";
 import { nftTableName } from "../entry/ownership.ts";
 import { canonicalTable } from "../nft/canonical.ts";
@@ -28,6 +29,8 @@ export class OwnTable {
   #spelling: { readonly listed: string; readonly written: string } | undefined;
   /** The last change failed. An object of another program may be the cause, so the next one replaces the table. */
   #wasRefused = false;
+  /** The contents that last needed no change, and the data from which their objects were built. */
+  #settled: { readonly contents: string; readonly source: object } | undefined;
 
   #lacksRecording = false;
   /** Why refused packets are not recorded. They are refused anyway. */
@@ -47,9 +50,27 @@ export class OwnTable {
     return this.#settle(async () => (await this.#kernel.nftTable(this.family, nftTableName)) ?? []);
   }
 
-  /** Returns the commands that give the table these objects; none while its contents are unknown. */
-  commands(desired: readonly NftObject[]): readonly unknown[] {
-    if (this.#contents === undefined || this.#contents === canonicalTable(desired)) return [];
+  /** True if objects built from equal data needed no commands, and the table has not changed since. */
+  isSettledFor(source: object): boolean {
+    const settled = this.#settled;
+    return (
+      settled !== undefined &&
+      settled.contents === this.#contents &&
+      isDeepStrictEqual(settled.source, source)
+    );
+  }
+
+  /**
+   * Returns the commands that give the table these objects; none while its contents are unknown. `source` is all the data
+   * that decides about their canonical text.
+   */
+  commands(desired: readonly NftObject[], source?: object): readonly unknown[] {
+    this.#settled = undefined;
+    if (this.#contents === undefined) return [];
+    if (this.#contents === canonicalTable(desired)) {
+      this.#settled = source && { contents: this.#contents, source };
+      return [];
+    }
     const change = this.#wasRefused ? undefined : changeTable(this.#contents, desired);
     return change ?? replaceTable(desired, this.family);
   }
@@ -97,7 +118,9 @@ export class OwnTable {
       const objects = await work();
       const text = canonicalTable(objects);
       this.#lacksRecording = lacksRecording(objects);
-      this.#contents = text === this.#spelling?.listed ? this.#spelling.written : text;
+      const contents = text === this.#spelling?.listed ? this.#spelling.written : text;
+      // Keeps one copy of a large text instead of two.
+      this.#contents = contents === this.#settled?.contents ? this.#settled.contents : contents;
       return [];
     } catch (error) {
       this.isStale = true;

@@ -224,6 +224,30 @@ describe("Reconciler", () => {
     await reconciler.stop();
   });
 
+  test.each<[string, (bench: Bench) => unknown]>([
+    ["a network", ({ reconciler }) => reconciler.setDesired({ ...desired, networks: [] })],
+    ["the fence", ({ reconciler }) => reconciler.setDesired({ ...desired, leaseEndMs: 600_000 })],
+    [
+      "a link of the host",
+      ({ kernel }) => {
+        kernel.addDevice("eth1");
+        return kernel.apply([{ op: "address.put", link: "eth1", ip: parseIp("198.51.100.1"), prefix: 24 }]);
+      },
+    ],
+    [
+      "a chain",
+      ({ kernel }) => kernel.nftApply([{ add: { chain: { family: "inet", table: "heddle", name: "x" } } }]),
+    ],
+  ])("follows a change of %s after passes that had nothing to do", async (_what, change) => {
+    const parts = await bench();
+    const { reconciler } = parts;
+    reconciler.setDesired(desired);
+    for (let pass = 0; pass < 3; pass++) await reconciler.reconcileNow();
+    await change(parts);
+    expect(await reconciler.reconcileNow()).toMatchObject({ rulesetReplaced: true });
+    expect(await reconciler.reconcileNow()).toMatchObject({ rulesetReplaced: false });
+  });
+
   /** Each is followed by one text that fills the chain `record`. */
   const isTableLoad = ([commands]: readonly unknown[]) => typeof commands !== "string";
 

@@ -240,8 +240,11 @@ export class TestCluster<F extends LabFabric = Fabric> {
   /** Waits for the barrier, and returns the IPv4 service address from the host's DNS. @throws if there is none */
   async serviceAddress(host: Host, service: string): Promise<string> {
     await allApplied(host);
-    const [address] = this.dig(host, `${service}.virtual.consul`);
-    if (!address) throw new Error(`after the barrier, ${host.name} has no address of the service ${service}`);
+    // The first lookup of a name asks a server, for which the agent allows 2 s and the distance.
+    const { stdout } = this.digWhole(host, "+time=5", `${service}.virtual.consul`);
+    const [, address] = /\sIN\s+A\s+([\d.]+)$/m.exec(stdout) ?? [];
+    if (!address)
+      throw new Error(`after the barrier, ${host.name} has no address of the service ${service}:\n${stdout}`);
     return address;
   }
 

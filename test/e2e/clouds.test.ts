@@ -116,11 +116,11 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     }
     const dig = (name: string) =>
       a2.run(["dig", "+short", "@127.0.0.1", "-p8600", name]).trim().split("\n").toSorted();
-    const balanced = () =>
-      a2
-        .tryRun(["nft", "list map inet heddle_services instances4"])
-        .stdout.match(/(?<= : )[\d.]+(?= \. 8080)/g)
-        ?.toSorted();
+    // Each network that reaches other instances has slots of its own.
+    const balanced = () => {
+      const { stdout } = a2.tryRun(["nft", "list map inet heddle_services instances4"]);
+      return [...new Set(stdout.match(/(?<= : )[\d.]+(?= \. 8080)/g))].toSorted();
+    };
     await waitFor("the status", () =>
       fabric.component(a2, "service addresses")?.summary.includes("web on b2;"),
     );

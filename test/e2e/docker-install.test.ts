@@ -6,6 +6,7 @@ import { waitFor } from "../lab/command.ts";
 import { Engine, image } from "../lab/engine.ts";
 import { Fabric } from "../lab/fabric.ts";
 import { Lab } from "../lab/lab.ts";
+import { projectRoot } from "../rules/source-files.ts";
 
 const lab = new Lab();
 const host = lab.addHost("h1", 1);
@@ -72,6 +73,21 @@ test("a network with --docker returns after a prune, and goes with the fabric's 
   engine.docker("start", "-a", "ended");
   fabric.ask(host, "network", "rm", "brief");
   expect(networks()).toEqual(["demo", "shop"]);
+});
+
+test("docker-compose 1.29 takes the manual's block, and refuses a wrong name", () => {
+  const guide = readFileSync(join(projectRoot, "docs/guides/compose.md"), "utf8");
+  const [, block = ""] = /```yaml\n(networks:.*?)```/s.exec(guide) ?? [];
+  const service = `services: { job: { image: ${image}, command: [/bin/busybox, ip, address] } }\n`;
+  const compose = (networks: string) =>
+    host.tryRun(["docker-compose", "-p", "old", "-f", "-", "run", "--rm", "-T", "job"], {
+      input: service + networks,
+      env: { DOCKER_HOST: `unix://${engine.socketPath}` },
+    });
+  expect(compose(block).stdout).toMatch(/inet [\d.]+\/32 .*inet6 fd/s);
+  expect(compose(block.replace("shop", "ship")).stderr).toContain(
+    "declared as external, but could not be found",
+  );
 });
 
 test("down --purge removes its own Docker networks, sockets, interfaces and rules, even after kill -9; uninstall removes the file", async () => {

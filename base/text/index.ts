@@ -1,6 +1,7 @@
 /** Functions on text that several layers need. */
 export { compareText, compareVersions } from "./compare.ts";
 export { editDistance } from "./edit-distance.ts";
+export { splitHeadline, wordsOf } from "./headline.ts";
 export { parseJson } from "./parse-json.ts";
 export { ago, count, formatAge, formatDuration, formatNumber } from "./quantities.ts";
 export { shellOperands, shellWord, shownName } from "./quoting.ts";

@@ -5,7 +5,7 @@ import { type ComponentStatus, problemsOfRow } from "../../api/index.ts";
 import { messageOf } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { type Problem, traitsOf } from "../../base/problems/index.ts";
-import { count } from "../../base/text/index.ts";
+import { count, someOf } from "../../base/text/index.ts";
 import {
   apiSockets,
   type Examination,
@@ -20,6 +20,7 @@ import { connect } from "../connection.ts";
 import { print } from "../print.ts";
 import { checkRoot } from "../privileges.ts";
 import { askProcess, type Silence, silenceOf } from "../silent-process.ts";
+import { summaryText, terminalColumns } from "../summary-layout.ts";
 
 interface DoctorOptions {
   readonly runDir: string;
@@ -169,23 +170,27 @@ async function rowsOf(runDir: string, role: "agent" | "server"): Promise<readonl
 }
 
 export function findingsText({ obstacles, unknown, fixed, degraded, notes }: Findings): string {
+  const text = (summary: string) => summaryText("", summary, "  ", terminalColumns());
   return [
     ...fixed.map(({ summary, done, undo, error }) =>
       error === undefined
         ? `fixed: ${printable(summary)}\n  done  ${done}\n  undo  ${undo}\n`
         : `not fixed: ${printable(summary)}\n  ${error}\n`,
     ),
-    ...obstacles.map(({ summary, cure }) => `${printable(summary)}\n  fix   ${cure}\n`),
+    ...obstacles.map(({ summary, cure }) => `${text(summary)}\n  fix   ${cure}\n`),
     ...unknown.map(({ check, reason }) => `not checked: ${check} (${printable(reason)})`),
     ...notes.map((note) => `note: ${note}`),
-    conclusion(obstacles),
-    ...degraded.map(
-      ({ name, state, summary }) => `In \`heddle status\`, ${name} is ${state}: ${printable(summary)}`,
+    ...degraded.map(({ name, state, summary }) =>
+      text(`In \`heddle status\`, ${name} is ${state}: ${summary}`),
     ),
+    conclusion(obstacles, degraded),
   ].join("\n");
 }
 
-function conclusion(obstacles: Examination["obstacles"]): string {
+function conclusion(obstacles: Examination["obstacles"], rows: readonly Row[]): string {
+  const degraded = rows.filter(({ state }) => state === "degraded").map(({ name }) => name);
+  if (obstacles.length === 0 && degraded.length > 0)
+    return `This host's set-up passed the checks, but \`heddle status\` has a problem in ${someOf(degraded)}.`;
   if (obstacles.length === 0) return "No problem found in what was checked on this host.";
   const problems = count(obstacles.length, "problem");
   const isFixable = obstacles.some(({ fixable }) => fixable);

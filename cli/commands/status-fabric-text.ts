@@ -5,14 +5,14 @@
 import type { FabricProblem, FabricStatus, Flow, FlowEnd, ProblemKind } from "../../api/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { ago, count, formatAge, formatNumber, someOf } from "../../base/text/index.ts";
-import { table } from "../table.ts";
+import { type Columns, summaryTable, summaryText } from "../summary-layout.ts";
 
 type Row = readonly [name: string, state: string, summary: string];
 
 /** Maximum number of problems per kind, of pools, and of servers. */
 const shownMax = 5;
 
-export function fabricText(status: FabricStatus, refused: readonly Flow[] = []): string {
+export function fabricText(status: FabricStatus, refused: readonly Flow[] = [], columns?: Columns): string {
   const { datacenter, observedBy, problems, problemCounts, unobserved } = status;
   const total = Object.values(problemCounts).reduce((sum, each) => sum + each, 0);
   const well = unobserved.length > 0 ? "no problem in what was observed" : "all is well";
@@ -20,24 +20,34 @@ export function fabricText(status: FabricStatus, refused: readonly Flow[] = []):
   const verdict = total > 0 ? count(total, "problem") : status.state === "ok" ? calm : "state unknown";
   const listed = [...Map.groupBy(problems, ({ kind }) => kind)].flatMap(([kind, all]) => {
     const more = (problemCounts[kind] ?? 0) - shownMax;
-    const shown = all.slice(0, shownMax).map((problem) => problemText(problem, status.observedAtMs));
+    const shown = all.slice(0, shownMax).map((problem) => problemText(problem, status.observedAtMs, columns));
     return more > 0 ? [...shown, field(kind, `… and ${formatNumber(more)} more; --json lists them`)] : shown;
   });
   const gaps = unobserved.map(({ subject, reason, nodes }) =>
-    printable(`not observed: ${subject}${nodes ? ` (${someOf(nodes)})` : ""}: ${reason}`),
+    summaryText(
+      "not observed: ",
+      `${subject}${nodes ? ` (${someOf(nodes)})` : ""}: ${reason}`,
+      "  ",
+      columns,
+    ),
   );
+  const aspects = overview(status).map(([name, state, summary]) => ({ name, state, summary }));
   return [
     printable(`fabric ${datacenter}: ${verdict} (seen from ${observedBy})`),
     ...listed,
     ...(refused.length > 0 ? [refusalsText(refused)] : []),
-    ...(status.servers.length > 0 ? [table(["ASPECT", "STATE", "SUMMARY"], overview(status))] : []),
+    ...(status.servers.length > 0 ? [summaryTable("ASPECT", aspects, columns)] : []),
     ...(gaps.length > 0 ? [gaps.join("\n")] : []),
   ].join("\n\n");
 }
 
-function problemText({ kind, summary, sinceMs, output, fix }: FabricProblem, nowMs: number): string {
+function problemText(
+  { kind, summary, sinceMs, output, fix }: FabricProblem,
+  nowMs: number,
+  columns: Columns,
+): string {
   return [
-    field(kind, summary),
+    summaryText(field(kind, ""), summary, field("  details", ""), columns),
     ...(output ? [field("  output", output.trim().replaceAll(/\s*\n\s*/g, " "))] : []),
     ...(sinceMs === undefined ? [] : [field("  since", `${timeOf(sinceMs)} (${ago(nowMs - sinceMs)})`)]),
     field("  fix", fix),

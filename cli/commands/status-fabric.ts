@@ -4,6 +4,7 @@ import { connect } from "../connection.ts";
 import { explained, type MemberFlags } from "../local-member.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
+import { terminalColumns } from "../summary-layout.ts";
 import { fabricText } from "./status-fabric-text.ts";
 
 /** A refusal of this age counts as current. */
@@ -17,7 +18,7 @@ export async function fabricStatus(options: MemberFlags): Promise<void> {
       throw await explained(failure, options);
     });
   const refused = options.json || status.state !== "ok" ? [] : await currentRefusals(options, status);
-  print(options, status, () => fabricText(status, refused));
+  print(options, status, () => fabricText(status, refused, terminalColumns()));
   if (status.state !== "ok") process.exitCode = 1;
 }
 

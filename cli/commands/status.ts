@@ -11,7 +11,7 @@ import { reportError } from "../exit.ts";
 import { explained, type MemberFlags } from "../local-member.ts";
 import { print } from "../print.ts";
 import { askProcess } from "../silent-process.ts";
-import { table } from "../table.ts";
+import { type Columns, summaryTable, summaryText, terminalColumns } from "../summary-layout.ts";
 
 interface StatusOptions extends MemberFlags {
   readonly ready?: boolean;
@@ -27,9 +27,9 @@ export async function status(options: StatusOptions): Promise<void> {
   print(options, found, () => {
     const { mode, version, node, datacenter, startedAtMs, components } = found;
     const since = new Date(startedAtMs).toISOString();
-    const rows = components.map(({ name, state, summary }) => [name, state, summary]);
-    const parts = table(["COMPONENT", "STATE", "SUMMARY"], rows);
-    return `${problemsText(found)}heddle ${mode} ${version} on ${node} in ${datacenter}, since ${since}\n\n${parts}`;
+    const columns = terminalColumns();
+    const parts = summaryTable("COMPONENT", components, columns);
+    return `${problemsText(found, columns)}heddle ${mode} ${version} on ${node} in ${datacenter}, since ${since}\n\n${parts}`;
   });
   if (missing) process.stderr.write(`heddle: not ready: ${missing.name}: ${printable(missing.summary)}\n`);
   if (missing || found.components.some(({ state }) => state === "failed")) process.exitCode = 1;
@@ -68,10 +68,12 @@ export function notReady(components: readonly ComponentStatus[]): ComponentStatu
 }
 
 /** Problems in the format of `heddle doctor`; empty for a server without an agent. */
-function problemsText({ components }: ProcessStatus): string {
+function problemsText({ components }: ProcessStatus, columns: Columns): string {
   const host = components.find(({ name }) => name === "host");
   // A process of an earlier release has only `obstacles`.
   const earlier = (host?.details?.["obstacles"] ?? []) as readonly { summary: string; cure: string }[];
   const found = host?.problems ?? earlier.map(({ summary, cure: fix }) => ({ summary, fix }));
-  return found.map(({ summary, fix }) => `${printable(summary)}\n  fix   ${fix}\n\n`).join("");
+  return found
+    .map(({ summary, fix }) => `${summaryText("", summary, "  ", columns)}\n  fix   ${fix}\n\n`)
+    .join("");
 }

@@ -106,6 +106,16 @@ test("a path that had failed is a problem again with its node's return, before t
   });
 });
 
+test("the paths to a node that is down are no missing facts, until it returns", async () => {
+  const fabric = await start("h1", "h2");
+  await fabric.stop("h2");
+  fabric.report("h1", { paths: { probed: 0, unprobed: 2, toDownNodes: 2, failingCount: 0, failing: [] } });
+  expect(await fabric.read()).toMatchObject({ paths: { unprobed: 0 }, unobserved: [] });
+  await fabric.connect("h2");
+  fabric.report("h2", {});
+  expect(await fabric.read()).toMatchObject({ paths: { unprobed: 2 }, unobserved: [{ subject: "2 paths" }] });
+});
+
 describe("a node with a session and no report", () => {
   const starting = [
     { kind: "node", subject: "h1", summary: expect.stringContaining("has not reported yet") },

@@ -19,7 +19,7 @@ type Witness = NonNullable<NodeStatus["paths"]>["failing"][number] & { readonly 
 const commonCausePeers = 2;
 
 const notProbed =
-  "each is new, or one of its nodes is down or runs an earlier release; `heddle node ls` has the reasons";
+  "each is new, or one of its nodes runs an earlier release or blocks probes; `heddle node ls` has the reasons";
 
 /** Counts a suspended path as failing from the moment at which its other node is live again. */
 export function withResumedPaths(nodes: readonly NodeFacts[]): readonly NodeFacts[] {
@@ -27,7 +27,7 @@ export function withResumedPaths(nodes: readonly NodeFacts[]): readonly NodeFact
   const live = new Set(nodes.flatMap(({ isLive, name }) => (isLive ? name : [])));
   return nodes.map((node) => {
     if (!node.status?.paths?.suspended) return node;
-    const { failing, failingCount, unprobed, probed, suspended } = node.status.paths;
+    const { failing, failingCount, unprobed, toDownNodes = 0, probed, suspended } = node.status.paths;
     const resumed = suspended.filter((path) => live.has(path.node));
     const paths = {
       ...node.status.paths,
@@ -35,6 +35,7 @@ export function withResumedPaths(nodes: readonly NodeFacts[]): readonly NodeFact
       failingCount: failingCount + resumed.length,
       probed: probed + resumed.length,
       unprobed: unprobed - resumed.length,
+      toDownNodes: Math.max(0, toDownNodes - resumed.length),
     };
     return { ...node, status: { ...node.status, paths } };
   });
@@ -62,7 +63,13 @@ export function withoutConsequences(nodes: readonly NodeFacts[]): readonly NodeF
       ...node.status,
       rows: rows.filter(({ name }) => !explained.includes(name)),
       ...(paths && {
-        paths: { ...paths, failing: failingPaths, failingCount: paths.failingCount - removedPaths },
+        paths: {
+          ...paths,
+          failing: failingPaths,
+          failingCount: paths.failingCount - removedPaths,
+          // No fact is missing about a path that leads nowhere.
+          unprobed: paths.unprobed - (down.size > 0 ? (paths.toDownNodes ?? 0) : 0),
+        },
       }),
       ...(bgp && { bgp: { ...bgp, failing: failingSessions } }),
     };

@@ -12,6 +12,8 @@ export type PathsDetails = {
   /** Paths that work or fail. */
   readonly probed: number;
   readonly unprobed: number;
+  /** Those of the unprobed paths whose other node is down. */
+  readonly toDownNodes?: number;
   readonly failingCount: number;
   readonly failing: readonly FailingPath[];
   /** Paths that were failing when their other node went down, and have not answered since. */
@@ -45,13 +47,15 @@ export function pathsComponent(
     .slice(0, failingPathsMax)
     .map(failingPath);
   const suppressed = unprobed.filter(({ reason }) => reason !== undefined);
-  const suspended = suppressed
-    .flatMap(({ path, reason, suspended: fault }) => (fault && reason === nodeIsDown ? { path, fault } : []))
+  const toDown = suppressed.filter(({ reason }) => reason === nodeIsDown);
+  const suspended = toDown
+    .flatMap(({ path, suspended: fault }) => (fault ? { path, fault } : []))
     .slice(0, failingPathsMax)
     .map((each) => failingPath({ ...each, state: "failing", hasRoute: true }));
   const details: PathsDetails = {
     probed: working.length + failing.length,
     unprobed: unprobed.length,
+    ...(toDown.length > 0 && { toDownNodes: toDown.length }),
     failingCount: failing.length,
     failing: listed,
     ...(suspended.length > 0 && { suspended }),

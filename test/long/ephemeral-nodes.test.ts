@@ -57,9 +57,9 @@ test("a node that is cut off is no problem, is forgotten after its lease, and re
   cluster.lab.cable(spot, false);
   const states = () => {
     const status = askApi<FabricStatus>(h1, "status/fabric");
-    return [status.problems, status.nodes.find(({ name }) => name === "spot")?.state];
+    return [status.problems, status.unobserved, status.nodes.find(({ name }) => name === "spot")?.state];
   };
-  await expect.poll(states, slowly).toEqual([[], "away"]);
+  await expect.poll(states, slowly).toEqual([[], [], "away"]);
   const leave = () => spot.tryRun(spot.heddle("node", "leave")).stderr;
   await expect.poll(leave, slowly).toContain("switch the machine off");
   await waitFor("the node to be forgotten", () => !nodeOf("spot"), 90_000);

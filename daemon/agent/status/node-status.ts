@@ -36,6 +36,7 @@ function pathsOf(details: Details): Paths | undefined {
   const {
     probed,
     unprobed = 0,
+    toDownNodes,
     failing = [],
     failingCount = failing.length,
     suspended,
@@ -45,6 +46,7 @@ function pathsOf(details: Details): Paths | undefined {
   return {
     probed,
     unprobed,
+    ...(toDownNodes && { toDownNodes }),
     failingCount,
     ...(isHostAtFault && { isHostAtFault }),
     failing: reported(failing),

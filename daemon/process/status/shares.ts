@@ -31,6 +31,8 @@ export const nodeStatusShape = z.object({
     .object({
       probed: z.int(),
       unprobed: z.int(),
+      /** Those of the unprobed paths whose other node this node takes for down. */
+      toDownNodes: z.int().exactOptional(),
       failingCount: z.int(),
       /** The row `host` explains why paths from and to this node are silent. */
       isHostAtFault: z.boolean().exactOptional(),

@@ -127,7 +127,10 @@ async function askNodes<T>(
   const live = new Set(nodes.filter((node) => registry.isLive(node)));
   const replies = await questions.ask([...live].slice(0, nodesAskedMax), JSON.stringify(question));
   return nodes.map((node) => {
-    if (!live.has(node)) return { node, reason: "the node is down; start its agent" };
+    if (!live.has(node)) {
+      const isAway = registry.node(node)?.fabric?.isEphemeral;
+      return { node, reason: isAway ? "the ephemeral node is away" : "the node is down; start its agent" };
+    }
     const reply = replies.get(node);
     if (!reply)
       return { node, reason: `one request asks at most ${nodesAskedMax} nodes; ask for this node alone` };

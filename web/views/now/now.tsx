@@ -9,7 +9,7 @@ import { loss } from "../../live/stream.ts";
 import { Heading, Notice, Section } from "../../widgets/layout.tsx";
 import { hiddenKinds, Loaded } from "../../widgets/loaded.tsx";
 import { type Column, Table } from "../../widgets/table.tsx";
-import { LinkTo, State, Time } from "../../widgets/text.tsx";
+import { Fix, LinkTo, State, Time } from "../../widgets/text.tsx";
 import { isRefusing, Refusals } from "../flows/refusals.tsx";
 import { CheckTable } from "../node.tsx";
 import { Overview } from "./overview.tsx";
@@ -117,7 +117,7 @@ const unobservedColumns: readonly Column<FabricStatus["unobserved"][number]>[] =
     title: "Reason",
     cell: ({ reason, nodes = [] }) => (
       <>
-        {reason} <span class="muted">{nodes.join(", ")}</span>
+        <Fix text={reason} /> <span class="muted">{nodes.join(", ")}</span>
       </>
     ),
     class: "wide",

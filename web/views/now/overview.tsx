@@ -37,6 +37,8 @@ function figuresOf({
   const unseen = (list: readonly { state: string }[]) =>
     list.filter(({ state }) => state === "unobserved").length;
   const degraded = nodes.filter(({ state }) => state === "degraded").length;
+  const has = (list: readonly { state: string }[], ...states: readonly string[]) =>
+    list.some(({ state }) => states.includes(state));
   const fullest = Math.max(...pools.map(({ used, size }) => Number(used) / Number(size)));
   const optional: readonly Figure[] = [
     {
@@ -62,6 +64,7 @@ function figuresOf({
       value: having(servers, "present"),
       unit: "present",
       unobserved: unseen(servers),
+      isAffected: has(servers, "missing"),
     },
     {
       title: "Store",
@@ -69,6 +72,7 @@ function figuresOf({
       kinds: ["store"],
       value: store.state === "unobserved" ? undefined : (having(store.members, "answering") ?? store.engine),
       unit: store.members.length > 0 ? `${store.engine} members` : store.state,
+      isAffected: store.state === "degraded" || has(store.members, "silent", "leaderless"),
     },
     {
       title: "Nodes",
@@ -82,7 +86,7 @@ function figuresOf({
       ),
       unit: degraded > 0 ? `up, ${formatNumber(degraded)} degraded` : "up",
       unobserved: unseen(nodes),
-      isAffected: degraded > 0,
+      isAffected: has(nodes, "degraded", "down"),
     },
     {
       title: "Paths",
@@ -90,6 +94,7 @@ function figuresOf({
       kinds: ["path", "mtu"],
       value: share(Math.max(0, paths.probed - paths.failingCount), paths.probed),
       unit: paths.unprobed > 0 ? `work, ${formatNumber(paths.unprobed)} not probed` : "work",
+      isAffected: paths.failingCount > 0,
     },
     {
       title: "Checks",

@@ -1,7 +1,7 @@
 /** A list of problems, each with its kind, cause, age and fix, and a link to the view that shows more. */
 import { useSignal } from "@preact/signals";
 import type { FabricProblem, ProblemKind } from "../../../api/index.ts";
-import { count } from "../../../base/text/index.ts";
+import { count, splitHeadline } from "../../../base/text/index.ts";
 import { href } from "../../frame/route.ts";
 import { sources } from "../../live/sources.ts";
 import { Fix, Output, State, Time } from "../../widgets/text.tsx";
@@ -65,6 +65,7 @@ function Problem({ kind, subject, node, summary, fix, sinceMs, output }: FabricP
   const hasView =
     view !== undefined && (kind !== "check" || checks?.some(({ service }) => service === subject));
   const link = hasView ? href(view, isNamed ? subject : "") : node && href("nodes", node);
+  const { headline, details } = splitHeadline(summary);
   return (
     <li>
       <div class="kind">
@@ -76,7 +77,8 @@ function Problem({ kind, subject, node, summary, fix, sinceMs, output }: FabricP
         )}
       </div>
       <div class="cause">
-        <strong>{summary}</strong>
+        <strong>{headline}</strong>
+        {details && <p>{details}</p>}
         <Output text={output} />
         {fix && (
           <p>

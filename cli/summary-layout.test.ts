@@ -10,7 +10,7 @@ const problem = {
 } as const;
 const rows = [statusRow("store", [], { ok: "sqlite\x1b[2J" }), statusRow("paths", [problem])];
 
-test("on a terminal a summary has two lines, and its details and its whole fix stand below it", () => {
+test("on a terminal a summary has two lines, and its details and its fix with whole commands stand below it", () => {
   expect(summaryTable("COMPONENT", rows, 64).split("\n")).toEqual([
     "COMPONENT  STATE     SUMMARY",
     "store      ok        sqlite\\x1b[2J",
@@ -18,7 +18,9 @@ test("on a terminal a summary has two lines, and its details and its whole fix s
     "                     families since its restart",
     "  details            none of 12 probes through VXLAN was",
     "                     answered",
-    `  fix                ${problem.fix}`,
+    "  fix                run",
+    "                     `nft add rule inet filter input udp dport 4789 accept`",
+    "                     on h2",
   ]);
 });
 

@@ -1,8 +1,6 @@
 /**
  * Lays out the summaries of the status. On a terminal, a summary has at most two lines, and its details stand below it. A
  * pipe or a file gets one line for each, so that `grep` finds all of it.
- *
- * A fix is never wrapped, because it may be a command that the operator copies.
  */
 import { printable } from "../base/files/index.ts";
 import { splitHeadline, wordsOf } from "../base/text/index.ts";
@@ -26,6 +24,12 @@ export function summaryText(label: string, summary: string, detailsLabel: string
   return [...linesOf(label, headline, columns), ...linesOf(detailsLabel, details ?? "", columns)].join("\n");
 }
 
+/** The operator copies commands, so none is wrapped. A fix without backticks may be one as a whole. */
+export function fixText(label: string, fix: string, columns: Columns): string {
+  if (columns === undefined || !fix.includes("`")) return `${label}${printable(fix)}`;
+  return linesOf(label, printable(fix), columns).join("\n");
+}
+
 export interface SummaryRow {
   readonly name: string;
   readonly state: string;
@@ -47,7 +51,7 @@ export function summaryTable(title: string, rows: readonly SummaryRow[], columns
     const label = cell(name).padEnd(nameWidth) + cell(state).padEnd(stateWidth);
     return [
       summaryText(label, cause || "-", below("details"), columns),
-      ...new Set(fixes.map(({ fix }) => below("fix") + printable(fix))),
+      ...new Set(fixes.map(({ fix }) => fixText(below("fix"), fix, columns))),
     ];
   });
   return texts.join("\n");

@@ -5,7 +5,7 @@
 import type { FabricProblem, FabricStatus, Flow, FlowEnd, ProblemKind } from "../../api/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { ago, count, formatAge, formatNumber, someOf } from "../../base/text/index.ts";
-import { type Columns, summaryTable, summaryText } from "../summary-layout.ts";
+import { type Columns, fixText, summaryTable, summaryText } from "../summary-layout.ts";
 
 type Row = readonly [name: string, state: string, summary: string];
 
@@ -50,7 +50,7 @@ function problemText(
     summaryText(field(kind, ""), summary, field("  details", ""), columns),
     ...(output ? [field("  output", output.trim().replaceAll(/\s*\n\s*/g, " "))] : []),
     ...(sinceMs === undefined ? [] : [field("  since", `${timeOf(sinceMs)} (${ago(nowMs - sinceMs)})`)]),
-    field("  fix", fix),
+    fixText(field("  fix", ""), fix, columns),
   ].join("\n");
 }
 

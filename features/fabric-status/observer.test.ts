@@ -106,6 +106,16 @@ test("a path that had failed is a problem again with its node's return, before t
   });
 });
 
+test("a cut between two machines is one problem, although a node also misses the other's server", async () => {
+  const fabric = await start("h1", "s1");
+  const [{ address = "" } = {}] = (await fabric.read()).servers;
+  const standby = [{ address, reason: "no response", sinceMs: 7 }];
+  fabric.report("h1", failingPaths(["s1"]), { standby });
+  expect((await fabric.read()).problems).toMatchObject([{ code: "path-silent" }]);
+  fabric.report("h1", {}, { standby });
+  expect((await fabric.read()).problems).toMatchObject([{ code: "server-unreachable" }]);
+});
+
 test("the paths to a node that is down are no missing facts, until it returns", async () => {
   const fabric = await start("h1", "h2");
   await fabric.stop("h2");

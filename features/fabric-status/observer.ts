@@ -59,7 +59,7 @@ import { clockProblems } from "./clocks.ts";
 import { examineLinks } from "./links.ts";
 import { type LostNameFacts, lostNameProblems } from "./lost-names.ts";
 import { examineNodes, examineWaitingNodes, type NodeFacts } from "./nodes.ts";
-import { examineBgp, examinePaths, withoutConsequences, withResumedPaths } from "./paths.ts";
+import { examineBgp, examinePaths, isSilentBetween, withoutConsequences, withResumedPaths } from "./paths.ts";
 import { examinePools, type PoolFacts } from "./pools.ts";
 import { routerProblems } from "./routers.ts";
 import { examineServers } from "./servers.ts";
@@ -193,14 +193,20 @@ export class FabricObserver {
       },
       causes,
     );
+    const ofPaths = examinePaths(nodes, causes);
+    const addressed = [...servers, ...watch.roster.advertised()];
+    // A cut between two machines is one problem, although it also parts the node of each from the server of the other.
+    const isCut = ({ node, address }: { readonly node: string; readonly address: string }) =>
+      addressed.some(
+        (server) => server.address === address && isSilentBetween(ofPaths.paths, node, server.name),
+      );
     const ofStandby = examineStandby(
-      [...servers, ...watch.roster.advertised()],
-      this.#unreachableServers(nodes, standbyShare, standbyShape),
+      addressed,
+      this.#unreachableServers(nodes, standbyShare, standbyShape).filter((report) => !isCut(report)),
       this.#unreachableServers(nodes, unreachedShare, unreachedShape),
       new Set(watch.roster.advertised().map(keyOfServer)).size,
     );
     const ofNodes = isRecovering ? examineWaitingNodes(nodes) : examineNodes(nodes, following, causes);
-    const ofPaths = examinePaths(nodes, causes);
     const ofPools = examinePools(this.#stored.pools, nodes);
     const ofBgp = examineBgp(nodes);
     const ofCertificates = examineCertificates(certificates, nowMs);

@@ -5,7 +5,7 @@
  * so are all pairs of a node that fails with many others. A path is a consequence, and no problem, if its other
  * node is down or has found that its own host disturbs the containers' packets.
  */
-import type { FabricProblem } from "../../api/index.ts";
+import type { FabricProblem, FabricStatus } from "../../api/index.ts";
 import type { ProblemCode } from "../../base/problems/index.ts";
 import { compareText, count, someOf } from "../../base/text/index.ts";
 import { fabricStatusLimits, type NodeStatus } from "../../daemon/process/index.ts";
@@ -102,6 +102,15 @@ export function examinePaths(nodes: readonly NodeFacts[], causes: Causes): Findi
     unobserved:
       total("unprobed") > 0 ? [{ subject: count(total("unprobed"), "path"), reason: notProbed }] : [],
   };
+}
+
+/** True if one of the two machines has found its path to the other silent. */
+export function isSilentBetween({ failing }: FabricStatus["paths"], one: string, other: string): boolean {
+  const ends = [one, other].map((name) => name.toLowerCase());
+  return failing.some(
+    ({ from, to, cause }) =>
+      cause === "silent" && [from, to].every((end) => ends.includes(end.toLowerCase())),
+  );
 }
 
 function codeOf({ cause }: Witness): ProblemCode {

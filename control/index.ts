@@ -65,8 +65,11 @@ export {
 export type { ReceivedReport } from "./server/session/session-events.ts";
 export { whenGroupsReported } from "./server/views/group-progress.ts";
 export {
+  addressesOfServer,
   advertisedAddressShape,
   firstRoute,
+  ipOf,
+  isForeignPrivate,
   keyOfServer,
   onlyServer,
   placeAmong,
@@ -74,6 +77,7 @@ export {
   routesTo,
   type ServerPlace,
   serverPlaceShape,
+  sharesFamily,
 } from "./server-routes.ts";
 export {
   AgentTrust,
@@ -88,6 +92,7 @@ export { invalidCertificates } from "./trust/certificate-keeper.ts";
 export { ClusterMembers, clusterRefused } from "./trust/cluster-members.ts";
 export { authorityOfToken, isPassingRefusal } from "./trust/enrollment.ts";
 export { EphemeralNodes, type EphemeralRecord, type Evict, isEphemeral } from "./trust/ephemeral-nodes.ts";
+export { firstTrustedServer, type TrustedServer } from "./trust/first-trusted-server.ts";
 export { certifiedIdentity, saveIdentity } from "./trust/identity-files.ts";
 export { fingerprintOf, isServerToken, parseServerToken, parseToken } from "./trust/join-token.ts";
 export type { TokenRecord } from "./trust/join-tokens.ts";

@@ -1,13 +1,21 @@
 /**
- * Chooses the address at which a client reaches a server that has a private and a public one. Agents, other servers and
- * linked datacenters share this rule (docs/internals/decisions/control.md#learned-servers).
+ * Chooses the address at which a client reaches a server that has several: a private one, a public one, and one of the other
+ * address family. Agents, other servers and linked datacenters share this rule (docs/internals/decisions/control.md#learned-servers).
  *
  * Always holds: a client that knows the fabric only by public addresses sends nothing to a private address outside of its own
  * range. Its gateway would pass such packets on to the Internet, and providers take them for a scan.
  */
 import { X509Certificate } from "node:crypto";
 import * as z from "zod";
-import { type Ip, isIp, isPublicIp, joinHostPort, parseIp, sharesSite } from "../base/addr/index.ts";
+import {
+  familyOf,
+  type Ip,
+  isIp,
+  isPublicIp,
+  joinHostPort,
+  parseIp,
+  sharesSite,
+} from "../base/addr/index.ts";
 import { FabricError } from "../base/errors/index.ts";
 import type { ServerRecord } from "../registry/index.ts";
 import { splitHostPort } from "./grpc/address.ts";
@@ -19,11 +27,15 @@ export const advertisedAddressShape = z
   .regex(/^(?:\[[0-9a-f:.]{2,45}\]|[a-z0-9.-]{1,253}):\d{1,5}$/)
   .refine((address) => Number(address.split(":").at(-1)) <= 65_535);
 
+const otherAddressesMax = 8;
+
 export const serverPlaceShape = z.object({
   /** `HOST:PORT` within the server's own network. Releases before 0.8.0 know only this one. */
   address: advertisedAddressShape,
   /** `IP:PORT` for other sites, if it differs. */
   publicAddress: advertisedAddressShape.exactOptional(),
+  /** Further `IP:PORT` on which the server listens. Releases before 0.9.0 ignore them. */
+  otherAddresses: z.array(advertisedAddressShape).max(otherAddressesMax).readonly().exactOptional(),
   /** The name in the server's certificate. It is set only if a server at another site has the same `address`. */
   name: z.string().max(255).exactOptional(),
 });
@@ -42,11 +54,20 @@ export function keyOfServer({ address, publicAddress }: ServerPlace): string {
   return publicAddress ?? address;
 }
 
-/** An address of `--grpc-advertise` is the operator's choice for all clients, so it replaces both others. */
-export function placeOfServer({ address: ip, port, advertised, publicIp }: ServerRecord): ServerPlace {
-  const address = advertised ?? joinHostPort(ip, port);
-  const isTranslated = advertised === undefined && publicIp !== undefined && publicIp !== ip;
-  return { address, ...(isTranslated && { publicAddress: joinHostPort(publicIp, port) }) };
+export function addressesOfServer({ address, publicAddress, otherAddresses = [] }: ServerPlace): string[] {
+  return [address, ...(publicAddress === undefined ? [] : [publicAddress]), ...otherAddresses];
+}
+
+/** An address of `--grpc-advertise` is the operator's choice for all clients, so it replaces all others. */
+export function placeOfServer(server: ServerRecord): ServerPlace {
+  const { address: ip, port, advertised, publicIp = ip, otherIps = [] } = server;
+  if (advertised !== undefined) return { address: advertised };
+  const others = otherIps.filter((each) => each !== ip && each !== publicIp);
+  return {
+    address: joinHostPort(ip, port),
+    ...(publicIp !== ip && { publicAddress: joinHostPort(publicIp, port) }),
+    ...(others.length > 0 && { otherAddresses: others.map((each) => joinHostPort(each, port)) }),
+  };
 }
 
 /** Returns the place of one of the servers, with its name only if a client needs that to tell it from another. */
@@ -54,45 +75,66 @@ export function placeAmong(
   server: Required<Pick<ServerPlace, "name">> & ServerPlace,
   all: readonly ServerPlace[],
 ): ServerPlace {
-  const { address, publicAddress, name } = server;
+  const { address, publicAddress, otherAddresses, name } = server;
   const isShared = all.some((other) => other.address === address && other.publicAddress !== publicAddress);
-  return { address, ...(publicAddress && { publicAddress }), ...(isShared && { name }) };
+  return {
+    address,
+    ...(publicAddress && { publicAddress }),
+    ...(otherAddresses && { otherAddresses }),
+    ...(isShared && { name }),
+  };
 }
 
 /** Returns the addresses that the client may try, the best first. There is none for a private server of another site. */
 export function routesTo(
-  { address, publicAddress }: ServerPlace,
+  { address, publicAddress, otherAddresses = [] }: ServerPlace,
   { own, configured }: ClientPlace,
 ): string[] {
-  const outer = publicAddress === undefined ? [] : [publicAddress];
-  const ip = ipOf(address);
-  if (ip === undefined || isPublicIp(ip)) return [address, ...outer];
   const given = configured.map(ipOf);
-  const isNear = [...own, ...given].some((each) => each && sharesSite(each, ip));
-  if (isNear) return [address, ...outer];
+  const known = [...own, ...given.flatMap((each) => each ?? [])];
   const isOutside = given.length > 0 && given.every((each) => each && isPublicIp(each));
-  return isOutside ? outer : [...outer, address];
+  const isLikely = (each: string) => each === publicAddress || !isForeignPrivate(each, known);
+  const routes = addressesOfServer({ address, ...(publicAddress && { publicAddress }) })
+    .concat(otherAddresses.filter((each) => sharesFamily(each, known)))
+    .filter((each) => isLikely(each) || !isOutside);
+  const rank = (each: string) => (sharesFamily(each, known) ? 0 : 2) + (isLikely(each) ? 0 : 1);
+  return routes.sort((a, b) => rank(a) - rank(b));
 }
 
-/** Returns the first address at which `reach` succeeds. @throws the error of the public address if it was tried */
+/** Returns true if the address is private, and none of these addresses is in its range. */
+export function isForeignPrivate(address: string, own: readonly Ip[]): boolean {
+  const ip = ipOf(address);
+  return ip !== undefined && !isPublicIp(ip) && !own.some((each) => sharesSite(each, ip));
+}
+
+/** Returns true if one of these addresses has the family of the address, or if that is a name. */
+export function sharesFamily(address: string, own: readonly Ip[]): boolean {
+  const ip = ipOf(address);
+  return ip === undefined || own.some((each) => familyOf(each) === familyOf(ip));
+}
+
+/** Returns the first address at which `reach` succeeds. @throws the first error of an address that is not behind NAT */
 export async function firstRoute(
   server: ServerPlace,
   routes: readonly string[],
   reach: (address: string) => Promise<unknown>,
 ): Promise<string> {
-  let failure: unknown = new FabricError(
-    "CONTROL_UNAVAILABLE",
-    `reach server ${server.address}: it has no public address; start it with --public-address`,
-  );
+  let failure: unknown;
   for (const address of routes) {
     try {
       await reach(address);
       return address;
     } catch (error) {
-      if (address === keyOfServer(server)) failure = error;
+      if (address !== server.address || server.publicAddress === undefined) failure ??= error;
     }
   }
-  throw failure;
+  throw (
+    failure ??
+    new FabricError(
+      "CONTROL_UNAVAILABLE",
+      `reach server ${server.address}: it has no public address; start it with --public-address`,
+    )
+  );
 }
 
 /** Returns TLS options that accept only the server with this name, if there is one. */
@@ -111,7 +153,8 @@ export function onlyServer(tls: ServerTls, name: string | undefined): ServerTls 
   };
 }
 
-function ipOf(address: string): Ip | undefined {
+/** Returns the host of `HOST:PORT`; undefined if it is a name. */
+export function ipOf(address: string): Ip | undefined {
   const { host } = splitHostPort(address);
   return isIp(host) ? parseIp(host) : undefined;
 }

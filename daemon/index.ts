@@ -47,13 +47,16 @@ export {
   type RunningProcess,
   runningProcesses,
 } from "./process/pid-file.ts";
+export { supportedListener } from "./process/supported-listener.ts";
 export { version } from "./process/version.ts";
 export { type AclMode, aclModeOfBackup } from "./server/acl.ts";
 export { fullBackup, restoreFullBackup } from "./server/full-backup.ts";
 export { memberDirectory, readJoinRecord, runsEtcd } from "./server/replication/join-record.ts";
 export type { InspectedMember } from "./server/replication/member/inspected-member.ts";
 export { replicatedList } from "./server/replication/server-list.ts";
+export type { AdvertisedServer } from "./server/reports/server-directory.ts";
 export { listValue } from "./server/shared-settings.ts";
+export { templateRenewal } from "./server/template-renewal.ts";
 
 /** Loads the functions that inspect and stop this machine's member of etcd. */
 export const loadMember = () => import("./server/replication/member/index.ts");
@@ -63,5 +66,10 @@ export const loadMemberPurge = () => import("./server/replication/purge-member.t
 
 /** Returns the address at which an agent on this host would be reached. @throws DAEMON_OPTION_INVALID, ADDR_INVALID_IP */
 export async function hostAddress(options: AddressOptions = {}): Promise<Ip> {
-  return (await import("./process/address/host-address.ts")).hostAddress(options);
+  return (await hostAddresses(options))[0];
+}
+
+/** Returns that address, and the one of the other family. @throws as `hostAddress` */
+export async function hostAddresses(options: AddressOptions = {}): Promise<readonly [Ip, ...Ip[]]> {
+  return (await import("./process/address/host-address.ts")).hostAddresses(options);
 }

@@ -73,6 +73,7 @@ export interface TrustBackend {
     readonly readmits?: boolean;
     readonly ephemeral?: boolean;
     readonly tenant?: string;
+    readonly servers?: readonly string[];
     readonly uses?: number;
     readonly ttlMs?: number;
   }): Promise<NewJoinToken>;
@@ -155,6 +156,8 @@ export interface JoinTokenInfo {
   readonly readmits?: boolean;
   readonly ephemeral?: boolean;
   readonly tenant?: string;
+  /** The addresses of servers in the line of an ephemeral token. */
+  readonly servers?: readonly string[];
   readonly usesLeft: number;
   readonly createdAtMs: number;
   readonly expiresAtMs: number;

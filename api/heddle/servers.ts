@@ -38,6 +38,21 @@ function listShape() {
       .exactOptional()
       .describe("Number of servers that the fabric is meant to have; absent with an `external` store."),
     servers: z.array(server),
+    templates: z
+      .array(
+        z.strictObject({
+          token: z.string().describe("ID of the token."),
+          tenant: z.string().exactOptional(),
+          servers: z
+            .array(z.string())
+            .exactOptional()
+            .describe("IDs of the servers in its join line; absent if that line is unknown."),
+        }),
+      )
+      .exactOptional()
+      .describe(
+        "The valid ephemeral tokens, except those with the operator's own addresses; absent if there is none.",
+      ),
     problems: z
       .array(z.string())
       .describe("Those of the replicated store and of the number of servers, each with its fix."),

@@ -27,6 +27,14 @@ const tokenSpec = z
       .exactOptional()
       .describe("Admits nodes that are expected to vanish. The defaults are then a million uses and a year."),
     tenant: z.string().max(64).exactOptional().describe("The tenant to which the admitted nodes belong."),
+    servers: z
+      .array(z.string().max(300))
+      .max(100)
+      .readonly()
+      .exactOptional()
+      .describe(
+        "For an ephemeral token, each `HOST:PORT` in its join line. The status reports when no server has any of them.",
+      ),
     uses: z
       .int()
       .min(1)
@@ -45,6 +53,7 @@ const token = z
     readmits: z.boolean().exactOptional(),
     ephemeral: z.boolean().exactOptional(),
     tenant: z.string().exactOptional(),
+    servers: z.array(z.string()).readonly().exactOptional(),
     usesLeft: z.int(),
     createdAtMs: z.int(),
     expiresAtMs: z.int(),

@@ -2,11 +2,11 @@
 
 import { FabricError } from "../../base/errors/index.ts";
 import { count } from "../../base/text/index.ts";
-import { printHostPort } from "../../daemon/index.ts";
+import { keyOfServer } from "../../control/index.ts";
 import { connect, connectServer } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print, printSecret } from "../print.ts";
-import { reachableServer } from "../setup/join-word.ts";
+import { reachableServers } from "../setup/line-addresses.ts";
 import { table } from "../table.ts";
 
 export async function show(options: RemoteOptions): Promise<void> {
@@ -51,7 +51,7 @@ export async function reset(options: RemoteOptions & { readonly force?: boolean 
   }
   const client = connectServer(options);
   const token = await client.resetAuthority();
-  const server = await reachableServer(client);
+  const server = (await reachableServers(client))?.servers[0];
   const { usesLeft, expiresAtMs, readmits, id } = token;
   const known = readmits
     ? "known nodes may join with any key"
@@ -62,7 +62,7 @@ export async function reset(options: RemoteOptions & { readonly force?: boolean 
   printSecret(
     options,
     token,
-    `The token admits ${count(usesLeft, "node")} until ${timeOf(expiresAtMs)}; ${known}. Nodes keep their addresses:\n  heddle agent --server ${server ? printHostPort(server) : "HOST:8502"} --join-token TOKEN${after}`,
+    `The token admits ${count(usesLeft, "node")} until ${timeOf(expiresAtMs)}; ${known}. Nodes keep their addresses:\n  heddle agent --server ${server ? keyOfServer(server) : "HOST:8502"} --join-token TOKEN${after}`,
   );
 }
 

@@ -9,6 +9,7 @@ import { printable } from "../../base/files/index.ts";
 import { connect, connectServer, isLocal } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
+import { warnOfLastServer } from "../template-notes.ts";
 import { changeTimeoutMs } from "./servers.ts";
 
 type ForgetOptions = RemoteOptions & { readonly force?: boolean; readonly down?: boolean };
@@ -28,7 +29,8 @@ export async function forget(named: readonly string[], options: ForgetOptions): 
   // An agent has no server during a recovery, so the server of this host comes first.
   const client = (isLocal(options) ? connectServer : connect)({ ...options, timeoutMs: changeTimeoutMs });
   const listServers = () => client.json<ServerList>("GET", "/v1/heddle/servers");
-  const { servers, hasQuorum } = await listServers();
+  const before = await listServers();
+  const { servers, hasQuorum } = before;
   if (!hasQuorum) throw refused(named, "the store has no quorum; `heddle server ls` names the first step");
   const nodes = await client.nodes();
   const given = [...named, ...(down ? await downNodes(client, servers) : [])];
@@ -43,6 +45,7 @@ export async function forget(named: readonly string[], options: ForgetOptions): 
       "DAEMON_SERVER_NOT_FOUND",
       `forget ${JSON.stringify(unknown.name)}: no server and no node has this name; see \`heddle server ls\` and \`heddle node ls\``,
     );
+  warnOfLastServer(before, given);
   const gone = machines.flatMap(({ node }) => node?.name ?? []);
   const steps = given.length === 0 ? ["no ordinary node is down"] : await finishRecovery(client, gone, force);
   for (const { name, server, node } of machines) {

@@ -10,7 +10,8 @@ import { dirname, join } from "node:path";
 import type { Ip } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import { aclModeOfBackup, printHostPort, restoreFullBackup } from "../../daemon/index.ts";
+import { keyOfServer } from "../../control/index.ts";
+import { aclModeOfBackup, restoreFullBackup } from "../../daemon/index.ts";
 import { ipamKeys } from "../../ipam/index.ts";
 import type { SnapshotRecord } from "../../registry/index.ts";
 import { openStore, syncPath } from "../../store/index.ts";
@@ -19,6 +20,7 @@ import { carryOut, nodeName, type SetupOptions, writePrivate } from "../setup/ca
 import { dockerDnsOption } from "../setup/docker-engine.ts";
 import { chooseFastPath } from "../setup/fast-path.ts";
 import { printJoinWord } from "../setup/join-word.ts";
+import { joinLine, reachableServers } from "../setup/line-addresses.ts";
 import { locationSettings } from "../setup/location.ts";
 import { addressOf, assertPortsFree, localClient, observeMachine } from "../setup/machine.ts";
 import { assertUnchanged, type Machine } from "../setup/plan.ts";
@@ -45,7 +47,7 @@ export async function initFromBackup(file: string, options: SetupOptions): Promi
   const address = await addressOf(machine, options.advertise);
   const node = nodeName(machine, options.node);
   const fastPath = await chooseFastPath("init", machine, options.fastPath);
-  const own = ownSettings(machine, options, node, address).with("init", fastPath.settings);
+  const own = (await ownSettings(machine, options, node, address)).with("init", fastPath.settings);
   const desired = withBackup(own, backup);
   const server = serverOf(desired, address);
   if (machine.roles.length === 0) await assertPortsFree("init", listenersOf(desired));
@@ -68,16 +70,17 @@ export async function initFromBackup(file: string, options: SetupOptions): Promi
         },
       },
       async conclude() {
-        const word = printJoinWord(token ?? "", server);
+        const { servers = [server] as const } = (await reachableServers(client)) ?? {};
+        const word = printJoinWord(token ?? "", joinLine(servers, "node").addresses);
         const recovery = await client.recovery();
         const words = word + dockerDnsOption();
-        const steps = remainingSteps(recovery, { server: printHostPort(server), word: words });
+        const steps = remainingSteps(recovery, { server: keyOfServer(server), word: words });
         const remaining =
           steps.length === 0
             ? `The recovery has ended, so the backup was not applied again. To add a node, run as root there:\n\n  heddle join ${words}`
             : `Running containers keep their addresses. No node joins before you have taken these steps:\n\n${steps.map((step, at) => `${at + 1}. ${step}`).join("\n")}\n\n${afterwards}`;
         return {
-          fields: { server: printHostPort(server), join: word, backup, recovery },
+          fields: { server: keyOfServer(server), join: word, backup, recovery },
           text: `Node ${node} runs the server of the restored fabric. ${remaining}`,
         };
       },
@@ -108,11 +111,16 @@ async function checkedBackup(path: string) {
   return { backup, records };
 }
 
-function ownSettings(machine: Machine, options: SetupOptions, node: string, address: Ip): Settings {
+async function ownSettings(
+  machine: Machine,
+  options: SetupOptions,
+  node: string,
+  address: Ip,
+): Promise<Settings> {
   const { settings, hasJournal } = machine;
   if (hasJournal) assertUnchanged("init", "--node", nodeName(machine, undefined), node);
   return settings.with("init", {
-    grpc: listenerOf(settings, options, address),
+    grpc: await listenerOf(settings, options, address),
     node: options.node === undefined || hasJournal ? undefined : node,
     advertise: options.advertise && address,
     ...locationSettings("init", settings, options),

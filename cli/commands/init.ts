@@ -7,18 +7,25 @@ import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { ApiClient, NewJoinToken } from "../../api/index.ts";
-import { familyOf, type Ip, isLoopback, parseIp } from "../../base/addr/index.ts";
+import { type Ip, isLoopback } from "../../base/addr/index.ts";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { readValue } from "../../base/files/index.ts";
 import { count } from "../../base/text/index.ts";
-import { isServerToken, parseServerToken, parseToken } from "../../control/index.ts";
-import { type HostPort, isWildcard, loadMember, printHostPort } from "../../daemon/index.ts";
+import {
+  isServerToken,
+  keyOfServer,
+  parseServerToken,
+  parseToken,
+  type ServerPlace,
+} from "../../control/index.ts";
+import { isWildcard, loadMember, printHostPort, supportedListener } from "../../daemon/index.ts";
 import { anonymousTokenId } from "../../registry/index.ts";
 import { carryOut, nodeName, type SetupOptions, writePrivate } from "../setup/carry-out.ts";
 import { dockerDnsOption } from "../setup/docker-engine.ts";
 import { chooseFastPath } from "../setup/fast-path.ts";
-import { fromOutside, neighbourAdvice, printJoinWord, type ReachableServer } from "../setup/join-word.ts";
-import { addressNotes, listensOnOneAddress, locationSettings, publicIpIn } from "../setup/location.ts";
+import { type Addresses, earlierReleaseNotes, printJoinWord } from "../setup/join-word.ts";
+import { joinLine, placeAt, reachableServers } from "../setup/line-addresses.ts";
+import { addressNotes, listenIp, locationSettings, publicIpIn } from "../setup/location.ts";
 import { addressOf, assertPortsFree, localClient, observeMachine } from "../setup/machine.ts";
 import { adminTokenPath, assertSuits, assertUnchanged, type Machine, planInit } from "../setup/plan.ts";
 import {
@@ -51,7 +58,7 @@ export async function init(options: InitOptions): Promise<void> {
   assertNoRestorePending(machine);
   const address = await addressOf(machine, options.advertise);
   const fastPath = await chooseFastPath("init", machine, options.fastPath);
-  const desired = desiredSettings(machine, options, address).with("init", fastPath.settings);
+  const desired = (await desiredSettings(machine, options, address)).with("init", fastPath.settings);
   const server = serverOf(desired, address);
   if (machine.roles.length === 0) await assertPortsFree("init", listenersOf(desired));
 
@@ -107,21 +114,31 @@ export async function init(options: InitOptions): Promise<void> {
             "print the join token: it is missing; run this command again",
           );
         const { usesLeft, expiresAtMs } = token;
-        const word = printJoinWord(token.token, server);
+        const { servers = [server] as const } = (await reachableServers(client)) ?? {};
+        const { addresses, advice } = joinLine(servers, "node");
+        const forServers = joinLine(servers, "server").addresses;
+        const word = printJoinWord(token.token, addresses);
         const option = dockerDnsOption();
-        const joinServer = serverToken && printJoinWord(serverToken.token, server);
+        const joinServer = serverToken && printJoinWord(serverToken.token, forServers);
         const fromElsewhere = publicIpIn(desired)
-          ? `\nOn a machine that has a public address, add \`--public-address\` with that address. ${neighbourAdvice(server)}`.trimEnd()
+          ? "\nOn a machine that has a public address, add `--public-address` with that address."
           : "";
         return {
-          fields: { server: printHostPort(server), join: word, usesLeft, expiresAtMs, joinServer },
+          fields: {
+            server: keyOfServer(server),
+            servers: addresses,
+            join: word,
+            usesLeft,
+            expiresAtMs,
+            joinServer,
+          },
           text: `Node ${node} runs the server of the fabric. To add a node, install the package there and run as root:
 
   heddle join ${word}${option}
 
-Keep this line secret. It admits ${count(usesLeft, "node")} until ${new Date(expiresAtMs).toISOString()}; \`heddle token create\` makes another.${fromElsewhere}
+Keep this line secret. It admits ${count(usesLeft, "node")} until ${new Date(expiresAtMs).toISOString()}; \`heddle token create\` makes another.${[fromElsewhere, ...advice, ...earlierReleaseNotes(addresses)].join(" ")}
 
-${furtherServers(server, serverToken, noEtcd, option)}`,
+${furtherServers(forServers, serverToken, noEtcd, option)}`,
         };
       },
     },
@@ -131,7 +148,7 @@ ${furtherServers(server, serverToken, noEtcd, option)}`,
 
 /** `noEtcd` is the reason why this machine cannot run etcd, and `option` ends the line. */
 function furtherServers(
-  server: HostPort,
+  servers: Addresses,
   token: NewJoinToken | undefined,
   noEtcd: string | undefined,
   option: string,
@@ -142,13 +159,13 @@ function furtherServers(
   if (!token) return create;
   return `To survive the loss of a machine, the fabric needs three servers. To add a server, install the package and etcd there and run as root:
 
-  heddle join ${printJoinWord(token.token, server)}${option}
+  heddle join ${printJoinWord(token.token, servers)}${option}
 
 This line gives full control of the fabric. It admits ${count(token.usesLeft, "server")} until ${new Date(token.expiresAtMs).toISOString()}; \`heddle token rm ${token.id}\` revokes it.`;
 }
 
 /** A repeated command keeps what the operator has edited since, and changes only what an option asks for. */
-function desiredSettings(machine: Machine, options: InitOptions, address: Ip): Settings {
+async function desiredSettings(machine: Machine, options: InitOptions, address: Ip): Promise<Settings> {
   const { settings, hasStore, status } = machine;
   const node = nodeName(machine, options.node);
   const chosenPools = options.defaultPool?.join(" ");
@@ -159,7 +176,7 @@ function desiredSettings(machine: Machine, options: InitOptions, address: Ip): S
   }
   const isNew = settings.owner === undefined;
   return settings.with("init", {
-    grpc: listenerOf(settings, options, address),
+    grpc: await listenerOf(settings, options, address),
     acl: isNew ? "deny" : undefined,
     "acl-initial-token-file": isNew ? adminTokenPath : undefined,
     "default-pool": hasStore ? undefined : defaultPools(chosenPools ?? currentPools),
@@ -170,19 +187,22 @@ function desiredSettings(machine: Machine, options: InitOptions, address: Ip): S
 }
 
 /** Returns the value of the key `grpc`, or undefined if the current one stays. */
-export function listenerOf(settings: Settings, options: SetupOptions, address: Ip): string | undefined {
+export async function listenerOf(
+  settings: Settings,
+  options: SetupOptions,
+  address: Ip,
+): Promise<string | undefined> {
   const isNew = settings.owner === undefined;
   const setsListener =
     (isNew || (options.advertise ?? options.publicAddress) !== undefined) && !settings.isOperators("grpc");
-  // Without a chosen address the host's may change, or arrive after the start.
-  const isChosen = listensOnOneAddress(settings, options);
-  const ip = isChosen ? address : parseIp(familyOf(address) === 4 ? "0.0.0.0" : "::");
-  const port = listenersOf(settings)["grpc"]?.port ?? controlPort;
-  return setsListener ? printHostPort({ ip, port }) : undefined;
+  if (!setsListener) return undefined;
+  const { grpc } = listenersOf(settings);
+  const ip = listenIp(settings, options, address, grpc?.ip);
+  return printHostPort(await supportedListener({ ip, port: grpc?.port ?? controlPort }));
 }
 
 /** Returns the address at which nodes reach the server. @throws CLI_SETUP_REFUSED if there is none */
-export function serverOf(settings: Settings, address: Ip): ReachableServer {
+export function serverOf(settings: Settings, address: Ip): ServerPlace {
   if (isLoopback(address))
     throw refused(
       "init",
@@ -194,7 +214,7 @@ export function serverOf(settings: Settings, address: Ip): ReachableServer {
       "init",
       `the server would accept no other host; set \`grpc: 0.0.0.0:${controlPort}\` in ${settings.path}`,
     );
-  return fromOutside(isWildcard(listen) ? { ip: address, port: listen.port } : listen, publicIpIn(settings));
+  return placeAt(isWildcard(listen) ? address : listen.ip, listen.port, publicIpIn(settings));
 }
 
 /** Returns the token of an earlier run, unless it is revoked, used up, about to expire, or of a replaced authority. */

@@ -4,23 +4,32 @@
  */
 import { join as joinPath } from "node:path";
 import type { ServerList } from "../../api/index.ts";
-import { familyOf, parseIp } from "../../base/addr/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import { count } from "../../base/text/index.ts";
-import { authorityOfToken, fabricOfAuthorities, parseServerToken } from "../../control/index.ts";
-import { isWildcard, loadEnlist, printHostPort, readJoinRecord } from "../../daemon/index.ts";
+import { fabricOfAuthorities, firstTrustedServer, parseServerToken } from "../../control/index.ts";
+import {
+  hostAddresses,
+  isWildcard,
+  loadEnlist,
+  printHostPort,
+  readJoinRecord,
+  supportedListener,
+} from "../../daemon/index.ts";
 import { readMarker } from "../../store/index.ts";
 import { carryOut, hostName, nodeName, type SetupOptions } from "../setup/carry-out.ts";
 import { chooseFastPath } from "../setup/fast-path.ts";
 import type { JoinWord } from "../setup/join-word.ts";
-import { addressNotes, listensOnOneAddress, locationSettings, publicIpIn } from "../setup/location.ts";
+import { LineServers } from "../setup/line-servers.ts";
+import { addressNotes, listenIp, locationSettings, publicIpIn } from "../setup/location.ts";
 import { addressOf, assertPortsFree, localClient, observeMachine } from "../setup/machine.ts";
 import { assertSuits, assertUnchanged, isConnected, planServerJoin } from "../setup/plan.ts";
 import { listenersOf, memberPortsOf, poolsIn, portsOf } from "../setup/resources.ts";
 import { refused } from "../setup/settings.ts";
+import { lonelyTemplateNotes } from "../template-notes.ts";
 
-export async function joinServer({ server, token }: JoinWord, options: SetupOptions): Promise<void> {
+export async function joinServer({ servers, token }: JoinWord, options: SetupOptions): Promise<void> {
   const parsed = parseServerToken(token);
+  const [server] = servers;
   const machine = await observeMachine("server");
   const { settings, dataDir, certified, status } = machine;
   const file = joinPath(dataDir, "store.sqlite");
@@ -30,13 +39,11 @@ export async function joinServer({ server, token }: JoinWord, options: SetupOpti
   const node = nodeName(machine, options.node);
   assertUnchanged(command, "--node", status?.node ?? certified?.name, node);
   const address = await addressOf(machine, options.advertise, server);
-  const ip = listensOnOneAddress(settings, options)
-    ? address
-    : parseIp(familyOf(address) === 4 ? "0.0.0.0" : "::");
   const { grpc } = listenersOf(settings);
+  const ip = listenIp(settings, options, address, grpc?.ip);
   const setsListener =
     !grpc || ((options.advertise ?? options.publicAddress) !== undefined && !settings.isOperators("grpc"));
-  const listen = setsListener ? { ip, port: grpc?.port ?? 8502 } : grpc;
+  const listen = await supportedListener(setsListener ? { ip, port: grpc?.port ?? 8502 } : grpc);
   const fastPath = await chooseFastPath(command, machine, options.fastPath);
   const own = settings.with(command, {
     grpc: setsListener ? printHostPort(listen) : undefined,
@@ -49,7 +56,14 @@ export async function joinServer({ server, token }: JoinWord, options: SetupOpti
   else if (!machine.roles.includes("up")) await assertPortsFree(command, { grpc: listen });
 
   const { enlist, probeAdmission } = await loadEnlist();
-  const join = { servers: [server], token };
+  const record = readJoinRecord(dataDir);
+  const isAdmitted = record.tokenId === parsed.id;
+  const line = new LineServers(servers, {
+    ownAddresses: hostAddresses,
+    firstTrusted: (addresses, failed) => firstTrustedServer(addresses, parsed, failed),
+  });
+  const found = isAdmitted ? undefined : await line.find();
+  const join = { servers: [...new Set([found?.server ?? server, ...servers])], token };
   const place = {
     dataDir,
     store: `sqlite:${file}`,
@@ -58,17 +72,15 @@ export async function joinServer({ server, token }: JoinWord, options: SetupOpti
     grpc: listen,
     publicIp: publicIpIn(own),
   };
-  const record = readJoinRecord(dataDir);
   // A server that works needs no token, so the command can be repeated with one that has expired.
   const isWorking = machine.hasStore && isConnected(status);
-  const fabric =
-    record.tokenId === parsed.id
-      ? undefined
-      : await probeAdmission(place, join).catch((error: unknown) => {
-          if (!isWorking || !isFabricError(error)) throw error;
-          if (!/^(?:CONTROL_TOKEN|ETCD_CHANGE)_REFUSED$/.test(error.code)) throw error;
-        });
-  if (fabric && certified && certified.fabric !== fabricOfAuthorities(await authorityOfToken(server, parsed)))
+  const fabric = isAdmitted
+    ? undefined
+    : await probeAdmission(place, join).catch((error: unknown) => {
+        if (!isWorking || !isFabricError(error)) throw error;
+        if (!/^(?:CONTROL_TOKEN|ETCD_CHANGE)_REFUSED$/.test(error.code)) throw error;
+      });
+  if (fabric && found && certified && certified.fabric !== fabricOfAuthorities(found.authority))
     throw refused(command, `this machine is node ${node} of another fabric; use a token of its own fabric`);
   // A run that was killed after the admission has left the fabric's settings in the record.
   const { datacenter, acl } = fabric ?? record.pending ?? {};
@@ -93,8 +105,11 @@ export async function joinServer({ server, token }: JoinWord, options: SetupOpti
           .json<ServerList>("GET", "/v1/heddle/servers")
           .catch(() => undefined);
         return {
-          fields: { server },
-          text: `Node ${ready.node} runs a server of the fabric. ${redundancyOf(list)}`,
+          fields: { server: join.servers[0] },
+          text: [
+            `Node ${ready.node} runs a server of the fabric. ${redundancyOf(list)}`,
+            ...lonelyTemplateNotes(list),
+          ].join("\n"),
         };
       },
     },

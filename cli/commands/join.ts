@@ -1,27 +1,28 @@
 /**
  * `heddle join TOKEN`: sets up an installed package as a further node. The command itself exchanges the token for the
  * node's certificate, before it writes a setting. A refused token therefore changes nothing. Only an ephemeral node keeps its
- * token, beside its key.
+ * token, beside its key. The settings get only the address that has worked, and the agent learns the other servers.
  */
 import { join as joinPath } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { systemClock } from "../../base/clock/index.ts";
-import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { readText } from "../../base/files/index.ts";
 import {
   AgentTrust,
-  authorityOfToken,
   fabricOfAuthorities,
+  firstTrustedServer,
   isPassingRefusal,
   isServerToken,
   parseToken,
 } from "../../control/index.ts";
-import { loadMemberPurge } from "../../daemon/index.ts";
+import { hostAddresses, loadMemberPurge } from "../../daemon/index.ts";
 import { duration } from "../options.ts";
-import { carryOut, hostName, nodeName, type SetupOptions } from "../setup/carry-out.ts";
+import { carryOut, hostName, nodeName, type SetupOptions, writePrivate } from "../setup/carry-out.ts";
 import { chooseFastPath } from "../setup/fast-path.ts";
 import { JoinRetry } from "../setup/join-retry.ts";
-import { type JoinWord, parseJoinWord } from "../setup/join-word.ts";
+import { parseJoinWord } from "../setup/join-word.ts";
+import { LineServers } from "../setup/line-servers.ts";
 import { addressNotes, locationSettings } from "../setup/location.ts";
 import { addressOf, assertPortsFree, observeMachine } from "../setup/machine.ts";
 import {
@@ -46,8 +47,8 @@ export async function join(
   const word = parseJoinWord(text.startsWith("@") ? readText("the token", text.slice(1)) : text);
   const options = { ...given, ...(word.dockerDns && { dockerDns: true }) };
   if (isServerToken(word.token)) return (await import("./join-server.ts")).joinServer(word, options);
-  const { server } = word;
-  if (parseToken(word.token).isEphemeral && options.relay)
+  const token = parseToken(word.token);
+  if (token.isEphemeral && options.relay)
     throw new FabricError("CLI_USAGE", "read --relay: an ephemeral node cannot be a relay", {
       fix: "omit the option, or use a token without --ephemeral",
     });
@@ -57,21 +58,36 @@ export async function join(
   assertSuits("join", machine);
   const node = nodeName(machine, options.node);
   assertUnchanged("join", "--node", certified?.name, node);
-  const address = await addressOf(machine, options.advertise, server);
-  const isListed = settings.value("server")?.split(" ").includes(server) ?? false;
+  const advertise = options.advertise && (await addressOf(machine, options.advertise));
+  const configured = settings.value("server")?.split(" ") ?? [];
+  const listed = word.servers.find((each) => configured.includes(each));
   // An agent without a journal takes the host name, whatever its certificate says.
   const needsName = (!machine.hasJournal || options.node !== undefined) && node !== hostName();
   const fastPath = await chooseFastPath("join", machine, options.fastPath);
-  const desired = settings.with("join", {
-    server: isListed ? undefined : server,
-    node: needsName ? node : undefined,
-    advertise: options.advertise && address,
-    ...locationSettings("join", settings, options),
-    ...fastPath.settings,
-  });
-  if (machine.roles.length === 0) await assertPortsFree("join", listenersOf(desired));
+  const settingsFor = (server: string) =>
+    settings.with("join", {
+      server: configured.includes(server) ? undefined : server,
+      node: needsName ? node : undefined,
+      advertise,
+      ...locationSettings("join", settings, options),
+      ...fastPath.settings,
+    });
+  const listeners = listenersOf(settingsFor(listed ?? word.servers[0]));
+  if (machine.roles.length === 0) await assertPortsFree("join", listeners);
+  const line = new LineServers(
+    word.servers,
+    {
+      ownAddresses: hostAddresses,
+      firstTrusted: (servers, failed) => firstTrustedServer(servers, token, failed),
+    },
+    configured,
+  );
   // A connected node needs no token, so the command can be repeated with one that has expired.
-  const fabric = isListed && isConnected(status) ? certified?.fabric : await retry.run(() => fabricOf(word));
+  const found = listed && isConnected(status) ? undefined : await retry.run(() => line.find());
+  const fabric = found ? fabricOfAuthorities(found.authority) : certified?.fabric;
+  let server = found?.server ?? listed ?? word.servers[0];
+  const desired = settingsFor(server);
+  const address = await addressOf(machine, options.advertise, server);
   const isOtherFabric = certified !== undefined && certified.fabric !== fabric;
   if (isOtherFabric && !options.force) throw otherFabric(node);
   const known = poolsIn(status);
@@ -88,7 +104,10 @@ export async function join(
         ...fastPath.notes,
       ],
       apply: {
-        certificate: () => enroll(machine, node, word, !isOtherFabric, retry),
+        async certificate() {
+          server = await enroll(machine, { node, token: word.token, line, mayKeep: !isOtherFabric }, retry);
+        },
+        settings: () => writePrivate(desired.path, settingsFor(server).text),
         store: async () => (await loadMemberPurge()).dropRemovedMember(machine.dataDir),
       },
       // A node with an earlier certificate may be revoked, which no wait cures.
@@ -96,12 +115,12 @@ export async function join(
       async conclude(ready) {
         const ranges = poolsIn(ready);
         const rows = ranges.map(({ value, purpose }) => [value, purpose]);
-        const listed = known.length > 0 || rows.length === 0 ? "" : `\n\n${table(["RANGE", "USE"], rows)}`;
+        const shown = known.length > 0 || rows.length === 0 ? "" : `\n\n${table(["RANGE", "USE"], rows)}`;
         return {
           fields: { server, uses: [...portsOf(desired), ...ranges] },
           text: awaitsRecovery(ready)
             ? `Node ${ready.node} has reached the server at ${server}, and joins after \`heddle recover finish\` there.`
-            : `Node ${ready.node} is in the fabric of the server at ${server}.${listed}`,
+            : `Node ${ready.node} is in the fabric of the server at ${server}.${shown}`,
         };
       },
     },
@@ -122,47 +141,39 @@ function retryOf({
   return new JoinRetry(dryRun ? 0 : forMs, clock, (line) => process.stderr.write(`heddle: ${line}\n`));
 }
 
-/** Verifies the server by the token, without sending its secret. @throws CONTROL_UNAVAILABLE, CONTROL_IDENTITY_REFUSED */
-async function fabricOf({ server, token }: JoinWord): Promise<string | undefined> {
-  try {
-    return fabricOfAuthorities(await authorityOfToken(server, parseToken(token)));
-  } catch (cause) {
-    if (!isFabricError(cause, "CONTROL_UNAVAILABLE")) throw cause;
-    throw new FabricError(cause.code, cause.message.split(";", 1)[0] ?? "", {
-      fix: "check the address after the @, which `heddle init --advertise` or `--public-address` chooses, open that TCP port at the server's provider, and run `heddle doctor` on the server to find a firewall that blocks the port; at the server's own site, try its private address",
-      cause,
-    });
-  }
+interface Enrollment {
+  readonly node: string;
+  readonly token: string;
+  readonly line: LineServers;
+  /** True if a valid certificate that the node already has is enough when the token is refused. */
+  readonly mayKeep: boolean;
 }
 
-/**
- * @param mayKeep whether a valid certificate that the node already has is enough if the token is refused
- * @throws the server's refusal
- */
+/** Returns the address of the server that has admitted the node. @throws the server's refusal */
 async function enroll(
   { dataDir }: Machine,
-  node: string,
-  { server, token }: JoinWord,
-  mayKeep: boolean,
+  { node, token, line, mayKeep }: Enrollment,
   retry: JoinRetry,
-): Promise<void> {
+): Promise<string> {
   let refusal: unknown;
   const trust = await AgentTrust.open({
     node,
     token,
     directory: joinPath(dataDir, "identity"),
-    servers: [server],
+    // The agent renews the certificate.
+    servers: [],
     clock: systemClock,
     log: (event) => {
       if (event.kind === "token refused") refusal = event.error;
     },
   });
+  const ask = async (server: string) => {
+    refusal = undefined;
+    await trust.credentials(server);
+    if (refusal && (!mayKeep || isPassingRefusal(refusal))) throw refusal;
+  };
   try {
-    await retry.run(async () => {
-      refusal = undefined;
-      await trust.credentials(server);
-      if (refusal && (!mayKeep || isPassingRefusal(refusal))) throw refusal;
-    });
+    return (await retry.run(() => line.through(ask))).server;
   } finally {
     await trust.close();
   }

@@ -8,6 +8,7 @@ import { print } from "../print.ts";
 import { disableUnit, show, stopUnit, unitOf } from "../service-manager.ts";
 import { observeMachine } from "../setup/machine.ts";
 import { backupTimer, unitOfCommand } from "../setup/plan.ts";
+import { warnOfLastServer } from "../template-notes.ts";
 import { stop } from "./down.ts";
 import { join } from "./join.ts";
 import { changeTimeoutMs } from "./servers.ts";
@@ -30,6 +31,7 @@ export async function leave(options: RemoteOptions): Promise<void> {
     throw refused(
       "this machine has already left them; to keep it as a node, run `heddle token create --node NAME` on a server, and its `heddle join` line here",
     );
+  await warnOfTemplates(client);
   // Afterwards this host has no server that could create the token.
   const invitation = machine?.settings.owner ? await inviteAsNode(client) : undefined;
   await client.send("POST", "/v1/heddle/server/leave").catch(async (error: unknown) => {
@@ -45,6 +47,12 @@ export async function leave(options: RemoteOptions): Promise<void> {
     ? "Only its agent keeps running, without a server. To keep the host as a node, run `heddle token create --node NAME` on a server, and start `heddle agent` with that token here."
     : "An agent on this host continues with the other servers.";
   print(options, { left: true, isStopped: server !== undefined, steps }, () => [...steps, rest].join("\n"));
+}
+
+/** The request to leave reports a server that does not answer. */
+async function warnOfTemplates(client: ApiClient): Promise<void> {
+  const list = await client.json<ServerList>("GET", "/v1/heddle/servers").catch(() => undefined);
+  if (list?.templates) warnOfLastServer(list, [(await client.status()).node]);
 }
 
 /** Returns the argument of `heddle join` for this node; undefined if no other server runs, or the store takes no write. */

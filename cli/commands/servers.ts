@@ -9,6 +9,7 @@ import { type MemberFlags, memberAfter } from "../local-member.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 import { table } from "../table.ts";
+import { warnOfLastServer } from "../template-notes.ts";
 
 /** A change of the members may wait for another one, and for etcd's pause after it. */
 export const changeTimeoutMs = 90_000;
@@ -75,9 +76,11 @@ export async function move(options: RemoteOptions): Promise<void> {
 
 export async function forget(server: string, options: RemoteOptions): Promise<void> {
   const client = connect({ ...options, timeoutMs: changeTimeoutMs });
-  await client.send("DELETE", `/v1/heddle/servers/${encodeURIComponent(server)}`);
   // A server of an earlier release has no list.
-  const rest = await client.json<ServerList>("GET", "/v1/heddle/servers").catch(() => undefined);
+  const list = () => client.json<ServerList>("GET", "/v1/heddle/servers").catch(() => undefined);
+  warnOfLastServer(await list(), [server]);
+  await client.send("DELETE", `/v1/heddle/servers/${encodeURIComponent(server)}`);
+  const rest = await list();
   print(options, { forgotten: server }, () => forgottenText(server, rest));
 }
 

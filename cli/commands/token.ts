@@ -1,14 +1,14 @@
 /** `heddle token create | ls | rm`: manages join tokens through a server's socket, so only on its host. */
-import type { ApiClient, NewJoinToken } from "../../api/index.ts";
+import type { NewJoinToken } from "../../api/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { count } from "../../base/text/index.ts";
-import { trustLimits } from "../../control/index.ts";
-import { type HostPort, printHostPort } from "../../daemon/index.ts";
+import { isSocket, keyOfServer, trustLimits } from "../../control/index.ts";
 import { connectServer } from "../connection.ts";
-import { duration, type RemoteOptions, wholeNumber } from "../options.ts";
+import { duration, type RemoteOptions, serverAddress, wholeNumber } from "../options.ts";
 import { print, printSecret } from "../print.ts";
 import { dockerDnsOption } from "../setup/docker-engine.ts";
-import { neighbourAdvice, printJoinWord, reachableServer } from "../setup/join-word.ts";
+import { earlierReleaseNotes, printJoinWord } from "../setup/join-word.ts";
+import { type JoinLine, joinLine, reachableServers, type Servers } from "../setup/line-addresses.ts";
 import { table } from "../table.ts";
 
 interface CreateOptions extends RemoteOptions {
@@ -20,12 +20,22 @@ interface CreateOptions extends RemoteOptions {
   readonly tenant?: string;
   readonly uses?: string;
   readonly ttl?: string;
+  readonly address?: readonly string[];
+  readonly oneAddress?: boolean;
 }
 
 export async function create(options: CreateOptions): Promise<void> {
   const client = connectServer(options);
   const usesMax = options.ephemeral ? trustLimits.ephemeralUsesMax : trustLimits.tokenUsesMax;
+  const given = givenServers(options);
+  const reachable = await reachableServers(client);
+  const all = given ?? reachable?.servers;
+  const servers: Servers | undefined = all && options.oneAddress ? [{ address: keyOfServer(all[0]) }] : all;
+  const line = servers && joinLine(servers, options.ephemeral ? "template" : options.role);
+  // The servers cannot tell where the operator's own addresses lead.
+  const watched = options.ephemeral && reachable?.isComplete && (given ? [] : line?.addresses);
   const creation = client.createToken({
+    ...(watched && { servers: watched }),
     ...(options.uses !== undefined && { uses: wholeNumber("--uses", options.uses, 1, usesMax) }),
     ...(options.ttl !== undefined && { ttlMs: duration("--ttl", options.ttl) }),
     ...(options.ephemeral && { ephemeral: true }),
@@ -49,8 +59,8 @@ export async function create(options: CreateOptions): Promise<void> {
     datacenter === undefined
       ? nodes + (tenant ? ` of tenant ${tenant}` : "")
       : `a link from datacenter ${datacenter}`;
-  const { server, advice } = await tokenAdvice(client, token);
-  const join = server && datacenter === undefined && printJoinWord(token.token, server);
+  const advice = tokenAdvice(token, servers, line);
+  const join = line && datacenter === undefined && printJoinWord(token.token, line.addresses);
   const shown = { ...token, ...(join && { join }) };
   printSecret(
     options,
@@ -59,18 +69,36 @@ export async function create(options: CreateOptions): Promise<void> {
   );
 }
 
-/** Returns the commands that use the token, with the address of this server. */
-async function tokenAdvice(
-  client: ApiClient,
-  { token, datacenter, role }: NewJoinToken,
-): Promise<{ readonly server: HostPort | undefined; readonly advice: string }> {
-  const server = await reachableServer(client);
-  const address = server ? printHostPort(server) : "HOST:8502";
+/** @throws CLI_USAGE */
+function givenServers({ address = [] }: CreateOptions): Servers | undefined {
+  const refused = (why: string) => new FabricError("CLI_USAGE", `read --address: ${why}`);
+  if (address.length > trustLimits.lineAddressesMax)
+    throw refused(`a line has at most ${trustLimits.lineAddressesMax} addresses; name fewer`);
+  const [first, ...others] = address.map((text) => {
+    try {
+      if (!isSocket(text)) return { address: serverAddress(text) };
+    } catch {
+      // The error below names the right option.
+    }
+    throw refused(`${JSON.stringify(text)} is no HOST or HOST:PORT; use one such as servers.example.org`);
+  });
+  return first && [first, ...others];
+}
+
+/** Returns the commands that use the token. */
+function tokenAdvice(
+  { token, datacenter, role, ephemeral }: NewJoinToken,
+  servers: Servers | undefined,
+  line: JoinLine | undefined,
+): string {
+  const { addresses = ["HOST:8502"] as const, advice = [] } = line ?? {};
+  // An agent learns the other servers, but that of a template must reach one first.
+  const address = ephemeral && servers ? servers.map(keyOfServer).join(" ") : addresses[0];
   // A redirected token must not reach a log through standard error.
   const secret = process.stdout.isTTY ? token : "TOKEN";
-  const word = server ? printJoinWord(secret, server) : `${secret}@${address}`;
+  const word = printJoinWord(secret, addresses);
   const own = role
-    ? "a server yourself, run:\n  heddle up --grpc 0.0.0.0:8502"
+    ? "a server yourself, run:\n  heddle up --grpc '[::]:8502'"
     : "an agent yourself, run:\n  heddle agent";
   const lines =
     datacenter === undefined
@@ -79,15 +107,15 @@ async function tokenAdvice(
           `To start ${own} --server ${address} --join-token ${secret}`,
         ]
       : [`In that datacenter, run:\n  heddle link add NAME --server ${address} --token ${secret}`];
-  if (server?.privateIp) lines.push(neighbourAdvice(server));
-  if (role && server?.privateIp)
+  lines.push(...advice, ...(datacenter === undefined ? earlierReleaseNotes(addresses) : []));
+  if (role && servers?.[0].publicAddress)
     lines.push("A server behind NAT also needs --public-address with its own address.");
   if (secret !== token)
     lines.push(
       "Replace TOKEN with the line on standard output. These commands omit it, to keep it out of logs.",
     );
-  if (!server) lines.push("The server must listen for other hosts, for example with `grpc: 0.0.0.0:8502`.");
-  return { server, advice: lines.join("\n") };
+  if (!servers) lines.push("The server must listen for other hosts, for example with `grpc: 0.0.0.0:8502`.");
+  return lines.join("\n");
 }
 
 export async function list(options: RemoteOptions): Promise<void> {

@@ -40,7 +40,7 @@ export interface Setup {
   readonly uses: readonly Resource[];
   /** Sentences about what the tables cannot show. */
   readonly notes: readonly string[];
-  /** Makes the changes that only one of the commands has. */
+  /** Makes the changes that only one of the commands has, or that it makes in its own way. */
   readonly apply: Partial<Record<Change["kind"], () => Promise<void> | void>>;
   /** Returns the time that the agent may take to reach its server, if that is longer than usual. */
   connectMs?(): number;
@@ -99,7 +99,7 @@ function planText({ changes, uses, notes }: Setup): string {
 }
 
 async function make({ kind, target }: Change, { desired, machine, apply }: Setup): Promise<void> {
-  if (kind === "settings") writePrivate(target, desired.text);
+  if (kind === "settings" && !apply.settings) writePrivate(target, desired.text);
   else if (kind === "restart" || kind === "start") systemctl([kind], target);
   else if (kind === "docker-plugin") installPlugin(machine.runDir);
   else if (kind === "docker-dns") installDns(machine.runDir);

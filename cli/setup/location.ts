@@ -1,5 +1,5 @@
 /** The options of `heddle init` and `heddle join` that describe where a machine is, as settings and as advice. Pure. */
-import type { Ip } from "../../base/addr/index.ts";
+import { familyOf, type Ip, parseIp } from "../../base/addr/index.ts";
 import { publicIpOption } from "../wireguard-options.ts";
 import type { Settings, SettingValues, SetupCommand } from "./settings.ts";
 
@@ -30,13 +30,20 @@ export function locationSettings(
   };
 }
 
-/** True if the operator has chosen the server's only address. A public one may be on another link than the chosen one. */
-export function listensOnOneAddress(
-  current: Settings,
+/**
+ * Returns the address on which a server listens. It is the host's only if the operator has chosen one, and no public one
+ * that may be on another link. A new server gets both families, and an existing one opens no further family.
+ * @param current the address on which it has listened so far
+ */
+export function listenIp(
+  settings: Settings,
   options: LocationOptions & { readonly advertise?: string },
-): boolean {
-  const isPublic = (options.publicAddress ?? current.value("public-address")) !== undefined;
-  return !isPublic && (options.advertise ?? current.value("advertise")) !== undefined;
+  address: Ip,
+  current: Ip | undefined,
+): Ip {
+  const isPublic = (options.publicAddress ?? settings.value("public-address")) !== undefined;
+  if (!isPublic && (options.advertise ?? settings.value("advertise")) !== undefined) return address;
+  return parseIp(current === undefined || current === "::" || familyOf(address) === 6 ? "::" : "0.0.0.0");
 }
 
 /** @throws CLI_USAGE */

@@ -23,7 +23,11 @@ const messageMaxBytes = 1024 * 1024;
  * @param since fingerprint of an authority whose successors are wanted
  * @throws CONTROL_UNAVAILABLE
  */
-export function askForAuthorities(server: string, since = ""): Promise<AuthoritiesReply> {
+export function askForAuthorities(
+  server: string,
+  since = "",
+  signal?: AbortSignal,
+): Promise<AuthoritiesReply> {
   const message = create(AuthoritiesRequestSchema, { since });
   return ask(
     server,
@@ -31,6 +35,7 @@ export function askForAuthorities(server: string, since = ""): Promise<Authoriti
     enrollmentService.authorities,
     message,
     `join through server ${server}`,
+    signal,
   );
 }
 
@@ -83,8 +88,10 @@ export async function ask<Request, Reply>(
   method: CalledMethod<Request, Reply>,
   request: Request,
   action: string,
+  signal?: AbortSignal,
 ): Promise<Reply> {
   const client = new GrpcClient({ server, tls, messageMaxBytes });
+  signal?.addEventListener("abort", () => client.close());
   try {
     await client.reached(callMs);
     return await client.unary(method, request, {

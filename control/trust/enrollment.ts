@@ -66,9 +66,13 @@ export class Enrollment {
  * Returns the server's authority (PEM) that the token names; for an ephemeral token, also its successors. Sends no secret.
  * @throws CONTROL_UNAVAILABLE, CONTROL_IDENTITY_REFUSED, CONTROL_CAPABILITY_MISSING
  */
-export async function authorityOfToken(server: string, token: JoinToken): Promise<string> {
+export async function authorityOfToken(
+  server: string,
+  token: JoinToken,
+  signal?: AbortSignal,
+): Promise<string> {
   return authorityIn(
-    await askForAuthorities(server, token.isEphemeral ? token.fingerprint : ""),
+    await askForAuthorities(server, token.isEphemeral ? token.fingerprint : "", signal),
     server,
     token,
   );

@@ -27,6 +27,11 @@ export interface TokenRecord {
   readonly ephemeral?: boolean;
   /** The tenant to which its nodes belong. */
   readonly tenant?: string;
+  /**
+   * The addresses of servers in the line of an ephemeral token. Empty if the operator has named others, and absent if they
+   * are unknown, as before release 0.9.0.
+   */
+  readonly servers?: readonly string[];
   /** Absent in the token of a node. */
   readonly role?: "server";
   /** Hashes of the claims of the servers that have used the token (server-tokens.ts). */
@@ -45,6 +50,7 @@ export interface TokenSpec {
   readonly readmits?: boolean;
   readonly ephemeral?: boolean;
   readonly tenant?: string;
+  readonly servers?: readonly string[];
   /** Default 1; for an ephemeral token, the maximum. */
   readonly uses?: number;
   /** Default 1 h; for an ephemeral token, a year. */
@@ -82,7 +88,7 @@ export class JoinTokens {
     spec: TokenSpec,
     fingerprint: string,
   ): Promise<{ readonly text: string; readonly record: TokenRecord }> {
-    const { role, node, tenant, readmits = false, ephemeral = false } = spec;
+    const { role, node, tenant, servers, readmits = false, ephemeral = false } = spec;
     const { tokensMax, tokenUsesMax, tokenTtlMaxMs, ephemeralUsesMax, ephemeralTtlMaxMs } = this.#limits;
     if (ephemeral && (role || node !== undefined || readmits))
       throw new FabricError(
@@ -117,6 +123,7 @@ export class JoinTokens {
       ...(node !== undefined && { node }),
       ...(readmits && { readmits }),
       ...(ephemeral && { ephemeral, uses }),
+      ...(ephemeral && servers && { servers }),
       ...(role && { role }),
       usesLeft: uses,
       createdAtMs,

@@ -4,6 +4,8 @@ const dayMs = 24 * 3600_000;
 export const trustLimits = {
   /** Valid join tokens. */
   tokensMax: 1000,
+  /** Addresses of servers in a join line. */
+  lineAddressesMax: 32,
   /** Nodes that one token can admit. */
   tokenUsesMax: 10_000,
   /** Lifetime of a token. */

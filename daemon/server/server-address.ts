@@ -31,6 +31,12 @@ export class ServerAddress {
     return isLoopback(this.ip) ? (this.#host?.addresses[0] ?? this.ip) : this.ip;
   }
 
+  /** The host's addresses beside `advertised`, if the server listens on both families. */
+  get others(): readonly Ip[] {
+    const own = this.#options.grpc?.ip === "::" ? (this.#host?.addresses ?? []) : [];
+    return own.filter((ip) => ip !== this.advertised);
+  }
+
   /** The address at which other sites reach the server and its member, if the operator has set one. */
   get publicIp(): Ip | undefined {
     return this.#options.publicIp;

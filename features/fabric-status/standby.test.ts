@@ -47,3 +47,8 @@ test("examineStandby() names the nodes that reach one of three servers, and only
     unobserved: [{ reason: expect.stringContaining("node h3 never") }],
   });
 });
+
+test("examineStandby() advises no firewall and no list to a node that lacks the servers' address family", () => {
+  const [problem] = examineStandby([], [], [{ ...miss("h1", 7), onlyFamily: 6 }], 2).problems;
+  expect(problem?.fix).toMatch(/^give each server an IPv6 address, .* restart it$/);
+});

@@ -1,5 +1,6 @@
 /** Examines the servers that run, but that nodes cannot reach. Pure. */
 import type { FabricProblem, FabricStatus } from "../../api/index.ts";
+import { addressesOfServer } from "../../control/index.ts";
 import type { UnreachableServer } from "../../daemon/process/index.ts";
 import { earliest, type Findings, nodesNamed } from "./findings.ts";
 
@@ -7,6 +8,7 @@ type Reports = readonly (UnreachableServer & { readonly node: string })[];
 
 type Server = Pick<FabricStatus["servers"][number], "name" | "address" | "state"> & {
   readonly publicAddress?: string;
+  readonly otherAddresses?: readonly string[];
 };
 
 /**
@@ -22,7 +24,7 @@ export function examineStandby(
   const problems: FabricProblem[] = [];
   const unobserved: FabricStatus["unobserved"] = [];
   for (const [address, misses] of Map.groupBy(reports, (report) => report.address)) {
-    const having = servers.filter((each) => each.address === address || each.publicAddress === address);
+    const having = servers.filter((each) => addressesOfServer(each).includes(address));
     // Servers at two sites may have the same private address, and the missing one explains the report.
     const server =
       having.find(({ state, publicAddress }) => state === "missing" && publicAddress) ?? having[0];
@@ -52,13 +54,20 @@ export function examineStandby(
   for (const [address, misses] of Map.groupBy(others, (report) => report.address))
     unobserved.push({
       subject: `failover to the server at ${address}`,
-      reason: `${nodesOf(misses)} never reached it (${misses[0]?.reason}); ${unreachedFix}`,
+      reason: `${nodesOf(misses)} never reached it (${misses[0]?.reason}); ${unreachedFix(misses)}`,
     });
   return { problems, unobserved };
 }
 
-const unreachedFix =
-  "open that TCP port, and set `public-address` on each server behind NAT; or list the servers in `server` on the node, and set `no-learn-servers: true`";
+/** No firewall and no list of addresses helps a node that shares no address family with the server. */
+function unreachedFix(misses: Reports): string {
+  const fixes = misses.map(({ onlyFamily }) =>
+    onlyFamily
+      ? `give each server an IPv${onlyFamily} address, set \`grpc: "[::]:8502"\` without \`advertise\` there, and restart it`
+      : "open that TCP port, and set `public-address` on each server behind NAT; or list the servers in `server` on the node, and set `no-learn-servers: true`",
+  );
+  return [...new Set(fixes)].join("; ");
+}
 
 function oneServerProblem(misses: Reports): FabricProblem {
   const servers = [...Map.groupBy(misses, ({ address }) => address)].map(
@@ -70,7 +79,7 @@ function oneServerProblem(misses: Reports): FabricProblem {
     kind: "node",
     subject: [...nodes].sort()[0] ?? "",
     summary: `${nodesOf(misses)} ${nodes.size === 1 ? "reaches" : "reach"} only one server, and not ${servers.sort().join(", ")}`,
-    fix: unreachedFix,
+    fix: unreachedFix(misses),
     ...earliest(misses),
   };
 }

@@ -20,6 +20,8 @@ export interface ServerRecord {
   readonly advertised?: string;
   /** The address at which other sites reach the machine, if the operator has set it. */
   readonly publicIp?: Ip;
+  /** Further addresses of the machine on which the server listens. */
+  readonly otherIps?: readonly Ip[];
   readonly datacenter: string;
   /** Heddle's release. */
   readonly version: string;
@@ -36,6 +38,7 @@ const serverSchema = nodeSchema.pick({ id: true, name: true, address: true, data
   port: z.int(),
   advertised: z.string().exactOptional(),
   publicIp: nodeSchema.shape.address.exactOptional(),
+  otherIps: z.array(nodeSchema.shape.address).readonly().exactOptional(),
   version: z.string(),
   capabilities: z.array(z.string()).exactOptional(),
   startedAtMs: z.number(),

@@ -93,10 +93,12 @@ export class DistantLab extends Lab {
       this.router,
       `table ip internet {
         set sent { type ifname . ipv4_addr . ipv4_addr; flags dynamic; counter; }
-        set cuts { type ifname . ifname; }
         chain arrive { type filter hook prerouting priority raw; add @sent { iifname . ip saddr . ip daddr }; }
-        chain cut { type filter hook forward priority 0; iifname . oifname @cuts drop; }
         chain lose { type filter hook forward priority 1; }
+      }
+      table inet partition {
+        set cuts { type ifname . ifname; }
+        chain cut { type filter hook forward priority 0; iifname . oifname @cuts drop; }
       }`,
     );
     ip(this.router, ["route add blackhole default"]);
@@ -119,6 +121,28 @@ export class DistantLab extends Lab {
       );
     this.#plug(host);
     return host;
+  }
+
+  /** Gives a host a public IPv6 address, and returns it. `cut` ends IPv6 too, but `sent` and the loss know only IPv4. */
+  addIpv6(host: Host): string {
+    const number = this.siteOf(host);
+    const gateway = this.gatewayOf(host);
+    const link = linkOf(number);
+    const subnet = `2001:db8:${number}:`;
+    const end = (name: string, side: number) => [
+      `address replace ${subnet}ff::${side + 1}/64 dev ${name} nodad`,
+      `neighbour replace ${subnet}ff::${2 - side} dev ${name} lladdr 02:88:00:00:02:0${1 - side}`,
+    ];
+    ip(this.router, [...end(link, 0), `route replace ${subnet}:/64 via ${subnet}ff::2`]);
+    gateway.run(["sysctl", "-qw", "net.ipv6.conf.all.forwarding=1"]);
+    ip(gateway, [
+      ...end("eth0", 1),
+      `route replace ::/0 via ${subnet}ff::1`,
+      `address replace ${subnet}:1/64 dev lan nodad`,
+    ]);
+    const address = `${subnet}:${host.address.split(".").at(-1)}`;
+    ip(host, [`address add ${address}/64 dev eth0 nodad`, `route add ::/0 via ${subnet}:1`]);
+    return address;
   }
 
   override resetNetwork(host: Host): void {
@@ -157,12 +181,12 @@ export class DistantLab extends Lab {
   cut(site: number, from?: number): void {
     const others = from === undefined ? Object.values(sites).filter((each) => each !== site) : [from];
     const pairs = others.map(linkOf).map((other) => `${linkOf(site)} . ${other}, ${other} . ${linkOf(site)}`);
-    nft(this.router, `add element ip internet cuts { ${pairs.join(", ")} }`);
+    nft(this.router, `add element inet partition cuts { ${pairs.join(", ")} }`);
   }
 
   /** Ends all cuts. */
   heal(): void {
-    nft(this.router, "flush set ip internet cuts");
+    nft(this.router, "flush set inet partition cuts");
   }
 
   /** Returns what the site has sent into the Internet since the start or `resetCounters`, delivered or not. */

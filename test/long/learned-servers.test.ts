@@ -7,6 +7,7 @@ import { type Background, ready, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
 import { askApi, componentsOf } from "../lab/local-api.ts";
+import { previous, programOf } from "../lab/releases.ts";
 
 const etcd = "http://10.77.1.1:2379";
 const addresses = { s1: "10.77.1.10:8502", s2: "10.77.1.11:8502", s3: "[fd77:0:0:1::12]:8502" };
@@ -19,6 +20,8 @@ let s2: Host;
 let s3: Host;
 let h1: Host;
 let token = "";
+const createToken = (host: Host, ...options: string[]): { id: string; token: string; join: string } =>
+  JSON.parse(host.run(host.heddle("token", "create", "--json", ...options)));
 const processes = new Map<Host, Background>();
 
 async function start(host: Host, ...args: readonly string[]): Promise<Background> {
@@ -55,7 +58,7 @@ beforeAll(async () => {
   lab.router.start(["etcd", "--data-dir", join(lab.directory, "etcd"), ...urls]);
   await waitFor("etcd", () => s1.run(["curl", "-sf", `${etcd}/health`]).includes("true"));
   await startServer(s1, addresses.s1);
-  token = JSON.parse(s1.run(s1.heddle("token", "create", "--json"))).token;
+  token = createToken(s1).token;
   await startAgent();
 });
 afterAll(() => lab?.dispose());
@@ -70,13 +73,46 @@ test("an agent learns the servers that are added, and stays at its own", async (
   expect(row("server")?.details).toMatchObject({ address: addresses.s1 });
 });
 
-test("an agent drops a server that was forgotten", async () => {
+test("a join line has all servers, and the previous release reads the line of --one-address", () => {
+  const { join: line } = createToken(s2);
+  expect(line.split("@")[1]).toBe(`${addresses.s2},${addresses.s1},fd77:0:0:1::12:8502`);
+  const refusal = (word: string) => h1.tryRun([programOf(previous), "join", word, "--dry-run"]).stderr;
+  expect(refusal(line)).toContain("expected TOKEN@HOST:PORT");
+  // The command examines the machine after it has read the line.
+  expect(refusal(createToken(s2, "--one-address").join)).toContain("systemd does not run");
+  expect(createToken(s2, "--address", "servers.example.org").join).toMatch(/@servers.example.org:8502$/);
+});
+
+test("a server on 0.0.0.0 stays closed to a node with only IPv6, until the printed fix opens it", async () => {
+  const h6 = lab.addHost("h6", 2);
+  h6.run(["ip", "-4", "address", "flush", "dev", "eth0"]);
+  const joining = ["--join-token", createToken(s1, "--ephemeral").token, "--server", addresses.s3];
+  await start(h6, "agent", "--node", "h6", "--no-docker", ...joining);
+  const problems = () => fabric().problems.filter(({ code }) => code === "node-one-server");
+  await expect.poll(problems, polling).toMatchObject([{ fix: expect.stringContaining('grpc: "[::]:8502"') }]);
+  expect(s2.run(["ss", "-Hltn6", "sport = 8502"])).toBe("");
+  await startServer(s2, "[::]:8502");
+  await expect
+    .poll(() => componentsOf(h6).find(({ name }) => name === "known servers")?.details, polling)
+    .toMatchObject({ learned: ["[fd77:0:0:1::11]:8502"] });
+  await expect.poll(problems, polling).toEqual([]);
+  await stop(h6);
+});
+
+test("an agent drops a server that was forgotten, and the command and the status name a template that had no other", async () => {
+  const { id } = createToken(s3, "--ephemeral", "--one-address");
   await stop(s3);
-  await waitFor(
-    "the server to be forgotten",
-    () => h1.tryRun(h1.heddle("server", "forget", addresses.s3)).status === 0,
-  );
+  const { stderr } = await waitFor("the server to be forgotten", () => {
+    const result = h1.tryRun(h1.heddle("server", "forget", addresses.s3));
+    return result.status === 0 ? result : undefined;
+  });
+  expect(stderr.match(/token \w+ leads to no server/g)).toEqual([`token ${id} leads to no server`]);
   await expect.poll(known, polling).toMatchObject({ learned: [addresses.s2] });
+  const problem = { code: "join-token-serverless", fix: expect.stringContaining(`heddle token rm ${id}`) };
+  await expect.poll(() => fabric().problems, polling).toMatchObject([problem]);
+  createToken(s1, "--ephemeral");
+  s1.run(s1.heddle("token", "rm", id));
+  await expect.poll(() => fabric().problems, polling).toEqual([]);
 });
 
 test("a server behind NAT is noted but no problem, and each printed fix ends the note", async () => {

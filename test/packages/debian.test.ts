@@ -171,7 +171,7 @@ test("an upgrade from a release whose configuration is a conffile keeps it witho
 
 test("init changes nothing in a dry run, without root, or with a key of another set-up", () => {
   const before = filesWithoutCache();
-  expect(heddle("init", "--dry-run")).toMatch(/^TCP 0.0.0.0:8502 .*^\S+\/18 +containers/ms);
+  expect(heddle("init", "--dry-run")).toMatch(/^TCP \[::\]:8502 .*^\S+\/18 +containers/ms);
   const asNobody = debian.tryRun(["setpriv", "--reuid=65534", "heddle", "init"]);
   expect(asNobody.stderr).toContain("run the command as root");
   writeFileSync(settingsFile, "zone: b\ninsecure: true\n");

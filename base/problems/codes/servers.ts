@@ -100,6 +100,8 @@ export const serverProblems = {
   "certificate-expiring": {},
   /** A long-lived token of ephemeral nodes ends soon, or is nearly used up. */
   "join-token-expiring": {},
+  /** No server has an address in the join line of a valid token of ephemeral nodes. */
+  "join-token-serverless": {},
   /** The link to another datacenter is stale, unreachable or refused. */
   "link-broken": {},
   /** A link reaches only one of the other datacenter's servers, so it depends on that one. */

@@ -10,7 +10,13 @@
 import { type Ip, isIp, isLinkLocal, isLoopback, parseIp } from "../../../base/addr/index.ts";
 import { Runner } from "../../../base/clock/index.ts";
 import { splitHostPort } from "../../grpc/address.ts";
-import { firstRoute, keyOfServer, routesTo, type ServerPlace } from "../../server-routes.ts";
+import {
+  addressesOfServer,
+  firstRoute,
+  keyOfServer,
+  routesTo,
+  type ServerPlace,
+} from "../../server-routes.ts";
 import type { FederationContext } from "../federation-context.ts";
 import type { LinkRecord } from "../federation-records.ts";
 import { causeOf } from "./link-certificate.ts";
@@ -81,9 +87,7 @@ export class LinkServers {
     if (!servers || servers.length < (this.#listed.length === 0 ? 2 : 1)) return;
     const allowsLocal = this.#options.record.servers.some(isLocal);
     const listed = servers
-      .filter(
-        ({ address, publicAddress = address }) => allowsLocal || ![address, publicAddress].some(isLocal),
-      )
+      .filter((server) => allowsLocal || !addressesOfServer(server).some(isLocal))
       .slice(0, this.#options.context.limits.linkServersMax);
     if (JSON.stringify(listed) === JSON.stringify(this.#listed)) return;
     this.#listed = listed;

@@ -133,7 +133,7 @@ describe("KnownServers at several sites", () => {
   /** The servers a and b have the same private address. */
   const a = { address: "172.31.0.10:8502", publicAddress: "203.0.113.10:8502", name: "a" };
   const b = { ...a, publicAddress: "203.0.113.74:8502", name: "b" };
-  const c = { address: "172.31.0.11:8502", publicAddress: "203.0.113.75:8502" };
+  const c = { address: "172.31.0.11:8502", publicAddress: "203.0.113.75:8502", otherAddresses: [s3] };
 
   function joinedAt(address: string, self: typeof a) {
     const made = agent([address]);
@@ -152,6 +152,14 @@ describe("KnownServers at several sites", () => {
     restarted.restore(known.saved() as SavedServers);
     for (const each of [known, restarted])
       expect(each.others(a.publicAddress)).toEqual([b.address, c.publicAddress]);
+  });
+
+  test("keeps the address of the other family across a restart", () => {
+    const known = joinedAt(a.publicAddress, a);
+    known.verified(c.publicAddress, s3);
+    const restarted = agent([a.publicAddress]).known;
+    restarted.restore(known.saved() as SavedServers);
+    expect(restarted.others(a.publicAddress)).toEqual([s3]);
   });
 
   test("takes a shared private address for the server that has answered there", () => {

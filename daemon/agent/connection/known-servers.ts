@@ -8,7 +8,13 @@
 
 import { Listeners } from "../../../base/listeners/index.ts";
 import { compareText } from "../../../base/text/index.ts";
-import { type ControlEvent, keyOfServer, type ServerList, type ServerPlace } from "../../../control/index.ts";
+import {
+  addressesOfServer,
+  type ControlEvent,
+  keyOfServer,
+  type ServerList,
+  type ServerPlace,
+} from "../../../control/index.ts";
 import { learningLimits } from "../../process/limits.ts";
 import type { ServerDirectory } from "../../process/status/shares.ts";
 import type { SavedServers } from "./servers-file.ts";
@@ -93,7 +99,8 @@ export class KnownServers implements ServerList {
   /** Returns these keys, and those of the servers whose address has begun to fail, and that have another one. */
   toVerify(): readonly string[] {
     const doubted = this.#learned().filter(
-      (entry) => entry.place.publicAddress && this.#failing.includes(this.#verifiedAt(entry) ?? ""),
+      (entry) =>
+        addressesOfServer(entry.place).length > 1 && this.#failing.includes(this.#verifiedAt(entry) ?? ""),
     );
     return [...this.unverified(), ...doubted.map(({ place }) => keyOfServer(place))];
   }
@@ -181,7 +188,9 @@ export class KnownServers implements ServerList {
         return {
           ...place,
           isVerified,
-          ...(address !== undefined && !isVerified && { isPublicVerified: true as const }),
+          ...(address !== undefined &&
+            address === place.publicAddress && { isPublicVerified: true as const }),
+          ...(address !== undefined && place.otherAddresses?.includes(address) && { verifiedAt: address }),
         };
       })
       .sort((a, b) => compareText(keyOfServer(a), keyOfServer(b)));
@@ -195,8 +204,8 @@ export class KnownServers implements ServerList {
     if (!this.configured.some(isKnown)) return;
     this.#storeId = storeId;
     this.#replace(
-      servers.map(({ isVerified, isPublicVerified, ...place }) => {
-        const address = isVerified ? place.address : isPublicVerified && place.publicAddress;
+      servers.map(({ isVerified, isPublicVerified, verifiedAt, ...place }) => {
+        const address = isVerified ? place.address : isPublicVerified ? place.publicAddress : verifiedAt;
         return { ...this.#entryOf(place), reached: address ? { address, fabric } : undefined };
       }),
     );
@@ -235,6 +244,6 @@ export class KnownServers implements ServerList {
   }
 }
 
-function hasAddress({ address, publicAddress }: ServerPlace, wanted: string): boolean {
-  return wanted === address || wanted === publicAddress;
+function hasAddress(place: ServerPlace, wanted: string): boolean {
+  return addressesOfServer(place).includes(wanted);
 }

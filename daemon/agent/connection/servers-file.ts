@@ -25,6 +25,8 @@ const savedShape = z.object({
         isVerified: z.boolean(),
         /** True if it does so at `publicAddress` instead. */
         isPublicVerified: z.literal(true).exactOptional(),
+        /** The one of `otherAddresses` at which it does so instead. */
+        verifiedAt: z.string().exactOptional(),
       }),
     )
     .max(learningLimits.learnedServersMax),

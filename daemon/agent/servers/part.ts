@@ -3,8 +3,17 @@
  * loads and learns the list, because it needs the list before this part opens. An agent that learns nothing sets no timer.
  */
 import type { ComponentStatus } from "../../../api/index.ts";
+import { familyOf } from "../../../base/addr/index.ts";
 import { Runner } from "../../../base/clock/index.ts";
-import { firstRoute, isSocket, onlyServer, routesTo, withOwnChannel } from "../../../control/index.ts";
+import {
+  addressesOfServer,
+  firstRoute,
+  isSocket,
+  onlyServer,
+  routesTo,
+  sharesFamily,
+  withOwnChannel,
+} from "../../../control/index.ts";
 import { learningLimits } from "../../process/limits.ts";
 import { type UnreachableServer, unreachedShare } from "../../process/status/shares.ts";
 import { agentPart } from "../agent-part.ts";
@@ -37,6 +46,14 @@ export const knownServersPart = agentPart({
     };
     const nodeCount = () => dataplane.view.nodes.size;
     const verifier = new ServerVerifier({ known, find, nodeCount, clock, random: Math.random });
+    const unreached = () =>
+      verifier.unreached.map((miss): UnreachableServer => {
+        const own = underlay.addresses;
+        if (addressesOfServer(known.placeOf(miss.address)).some((each) => sharesFamily(each, own)))
+          return miss;
+        const onlyFamily = familyOf(own[0]);
+        return { ...miss, reason: `it has no IPv${onlyFamily} address`, onlyFamily };
+      });
     const saving = new Runner({
       action: "save the list of servers",
       clock,
@@ -79,11 +96,11 @@ export const knownServersPart = agentPart({
         if (client.state.connected) saving.request();
         else verifier.hurry();
       },
-      status: () => serversRow(known, verifier.unreached),
+      status: () => serversRow(known, unreached()),
       report() {
         // An operator who has configured as many addresses as there are servers does not depend on learned ones.
         const isNeeded = known.configured.length < known.fabricSize;
-        return isNeeded && verifier.unreached.length > 0 ? { [unreachedShare]: verifier.unreached } : {};
+        return isNeeded && verifier.unreached.length > 0 ? { [unreachedShare]: unreached() } : {};
       },
     };
   },

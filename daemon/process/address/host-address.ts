@@ -1,10 +1,10 @@
 /** Opens the owner of this host's address for a process, or for a command that names the address before a process runs. */
-import { type Ip, isLoopback } from "../../../base/addr/index.ts";
+import { isLoopback } from "../../../base/addr/index.ts";
 import { systemClock } from "../../../base/clock/index.ts";
 import { openKernel } from "../../../kernel/index.ts";
 import { type HostPort, isWildcard } from "../host-port.ts";
 import { hostsOf } from "./fabric-hosts.ts";
-import { NodeUnderlay, type NodeUnderlayOptions } from "./underlay.ts";
+import { NodeUnderlay, type NodeUnderlayOptions, type Underlay } from "./underlay.ts";
 
 export type AddressOptions = Pick<NodeUnderlayOptions, "dataDir" | "role" | "advertise"> & {
   /** In the form of `--server`. */
@@ -36,12 +36,12 @@ export async function openHostAddress(
 }
 
 /** Returns the loopback address if the host has no other. Changes nothing. @throws as `openHostAddress` */
-export async function hostAddress(options: AddressOptions): Promise<Ip> {
+export async function hostAddresses(options: AddressOptions): Promise<Underlay> {
   // Only a watched underlay logs.
   const { underlay, close } = await openHostAddress(options, {
     info: () => undefined,
     warn: () => undefined,
   });
   await close();
-  return underlay.addresses[0];
+  return underlay.addresses;
 }

@@ -65,7 +65,13 @@ export type NodeStatus = z.infer<typeof nodeStatusShape>;
 /** Name of the share with the servers that a node cannot fail over to; absent if there is none. */
 export const standbyShare = "standby";
 
-const unreachableShape = z.object({ address: z.string(), reason: z.string(), sinceMs: z.number() });
+const unreachableShape = z.object({
+  address: z.string(),
+  reason: z.string(),
+  sinceMs: z.number(),
+  /** The node's only address family, if the server has no address of it. */
+  onlyFamily: z.literal([4, 6]).exactOptional(),
+});
 
 export const standbyShape = z.array(unreachableShape);
 

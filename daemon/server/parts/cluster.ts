@@ -10,6 +10,7 @@ import { replicationPart } from "../replication/part.ts";
 import { ServerCluster } from "../replication/server-cluster.ts";
 import { serverPart } from "../server-part.ts";
 import { storePart } from "./state.ts";
+import { tokensPart } from "./tokens.ts";
 import { serverWatchPart } from "./watch.ts";
 
 /** A short interval is cheap, because a pass calls etcd only when it has to forget a server. */
@@ -17,8 +18,8 @@ const followEveryMs = 1000;
 
 export const clusterPart = serverPart({
   name: "cluster",
-  needs: { replication: replicationPart, storage: storePart, watch: serverWatchPart },
-  async open({ clock, teardown, parts, onRolledBack }, { replication, storage, watch }) {
+  needs: { replication: replicationPart, storage: storePart, watch: serverWatchPart, templates: tokensPart },
+  async open({ clock, teardown, parts, onRolledBack }, { replication, storage, watch, templates }) {
     const delist = () => Promise.all(parts.hooks.map(async (hooks) => hooks.delist?.()));
     const onForgotten = () => {
       for (const hooks of parts.hooks) hooks.serverForgotten?.();
@@ -35,6 +36,7 @@ export const clusterPart = serverPart({
       clock,
       delist,
       onForgotten,
+      templates,
     });
     let runner: Runner | undefined;
     const tend = (member: EtcdMember) => {

@@ -14,6 +14,7 @@ import { printHostPort } from "../../process/host-port.ts";
 import { serveForwarded, sharingCalls } from "../../process/http/forwarding.ts";
 import { controlSocket } from "../../process/options.ts";
 import { requestFailureLog } from "../../process/request-failure-log.ts";
+import { supportedListener } from "../../process/supported-listener.ts";
 import { version } from "../../process/version.ts";
 import { removeLeavingNode } from "../addresses/node-departure.ts";
 import { logControl } from "../control-log.ts";
@@ -110,7 +111,7 @@ export const controlPart = serverPart({
       async start() {
         if (storage.shared) await pulse.start();
         await control.listen(localAddress);
-        if (grpc) await control.listen(printHostPort(grpc));
+        if (grpc) await control.listen(printHostPort(await supportedListener(grpc)));
       },
       askNode: (node, json) => control.askNode(node, json),
       sessions: control,
@@ -124,7 +125,8 @@ export const controlPart = serverPart({
           advertised: address.advertised,
           ...(address.publicIp && { publicAddress: address.publicIp }),
         };
-        const details = { sessions, views, ...gate, ...listens };
+        const servers = watch.roster.advertised().map(({ isCrowded: _, ...server }) => server);
+        const details = { sessions, views, ...gate, ...listens, servers };
         return [{ name: "control", state: "ok", summary: `${count(sessions, "agent")} connected`, details }];
       },
     };

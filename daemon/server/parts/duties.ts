@@ -2,6 +2,7 @@
 import { capabilities } from "../../../control/index.ts";
 import { consulServerPort, ServerPresence } from "../../../registry/index.ts";
 import { version } from "../../process/version.ts";
+import { addressPart } from "../server-address.ts";
 import type { ServerIdentity } from "../server-identity.ts";
 import { serverPart } from "../server-part.ts";
 import { runSingletons, type Singletons } from "../singletons.ts";
@@ -42,10 +43,16 @@ export const singletonsPart = serverPart({
 /** Its value lists this server in the service `consul` until it stops. */
 export const presencePart = serverPart({
   name: "presence",
-  needs: { storage: storePart, catalog: registryPart, sessions: controlPart, settings: settingsPart },
+  needs: {
+    address: addressPart,
+    storage: storePart,
+    catalog: registryPart,
+    sessions: controlPart,
+    settings: settingsPart,
+  },
   open(
     { options: { grpc, grpcAdvertise: advertised, publicIp, datacenter }, clock, log, teardown },
-    { storage, catalog, sessions, settings },
+    { address, storage, catalog, sessions, settings },
   ) {
     const presence = new ServerPresence({
       store: storage.store,
@@ -64,6 +71,7 @@ export const presencePart = serverPart({
         port,
         ...(advertised && { advertised }),
         ...(publicIp && { publicIp }),
+        ...(address.others.length > 0 && { otherIps: address.others }),
         datacenter,
         version,
         capabilities,

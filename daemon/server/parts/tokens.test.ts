@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { tokenProblems } from "./tokens.ts";
+import { templateProblems, templatesOf, tokenProblems } from "./tokens.ts";
 
 const dayMs = 24 * 3600_000;
 const token = (days: number, uses = { uses: 1e6, usesLeft: 1e6 }) => ({
@@ -21,4 +21,17 @@ test.each([
 ])("the warning for an ephemeral token %s", (_, record, days, end) => {
   const summaries = tokenProblems(record, days * dayMs).map(({ summary }) => summary);
   expect(summaries).toEqual(end ? [`the token t1 of ephemeral nodes ${end}`] : []);
+});
+
+test.each([
+  ["with an address of a server", ["192.0.2.9:8502", "[2001:db8::1]:8502"], 1, [["s1"]], 0],
+  ["with none", ["192.0.2.9:8502"], 1, [[]], 1],
+  ["that has expired", ["192.0.2.9:8502"], 366, [], 0],
+  ["with the operator's own addresses", [], 1, [], 0],
+  ["of release 0.8.0", undefined, 1, [undefined], 0],
+])("the servers of a template %s", (_, line, days, named, problems) => {
+  const server = { id: "s1", address: "192.0.2.1:8502", otherAddresses: ["[2001:db8::1]:8502"] };
+  const templates = templatesOf([{ ...token(365), ...(line && { servers: line }) }], [server], days * dayMs);
+  expect(templates.map(({ servers }) => servers)).toEqual(named);
+  expect(templates.flatMap(templateProblems)).toHaveLength(problems);
 });

@@ -1,35 +1,81 @@
 /**
- * The part that warns before a token of ephemeral nodes ends. Such a token is in a machine template, which only a person
- * can change, and without it no further machine joins.
+ * The part that warns before a token of ephemeral nodes ends, and when its line leads to no server. Such a token is in a
+ * machine template, which only a person can change, and without it no further machine joins.
  */
-import { problemRows } from "../../../api/index.ts";
+import { problemRows, type ServerList } from "../../../api/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
-import { count, parseJson, shellWord } from "../../../base/text/index.ts";
-import { ephemeralTokensPrefix, type TokenRecord } from "../../../control/index.ts";
+import { count, parseJson } from "../../../base/text/index.ts";
+import {
+  addressesOfServer,
+  ephemeralTokensPrefix,
+  type ServerPlace,
+  type TokenRecord,
+} from "../../../control/index.ts";
 import { PrefixMirror } from "../../../store/index.ts";
 import { fabricStatusLimits } from "../../process/limits.ts";
 import { nearEnd } from "../../process/status/near-end.ts";
 import { serverPart } from "../server-part.ts";
+import { templateRenewal } from "../template-renewal.ts";
 import { storePart } from "./state.ts";
+import { serverWatchPart } from "./watch.ts";
+
+type Server = ServerPlace & { readonly id: string };
+type Template = NonNullable<ServerList["templates"]>[number];
 
 export const tokensPart = serverPart({
   name: "join tokens",
-  needs: { storage: storePart },
-  async open({ clock, teardown }, { storage }) {
+  needs: { storage: storePart, watch: serverWatchPart },
+  async open({ clock, teardown }, { storage, watch }) {
     const tokens = await PrefixMirror.open(storage.store, ephemeralTokensPrefix, clock);
     teardown.add("join tokens", () => tokens.close());
-    const problemsOf = (text: string) => {
-      const token = parseJson(text) as TokenRecord | undefined;
-      return token ? tokenProblems(token, clock.wallMs()) : [];
+    const records = () =>
+      [...tokens.records.values()].flatMap((text) => (parseJson(text) as TokenRecord | undefined) ?? []);
+    const templates = () => {
+      const all = records();
+      // Until this server has joined the roster, the roster lacks its addresses.
+      return all.length > 0 && watch.roster.self
+        ? templatesOf(all, watch.roster.advertised(), clock.wallMs())
+        : [];
     };
-    return { status: () => problemRows("join tokens", [...tokens.records.values()].flatMap(problemsOf)) };
+    return {
+      value: templates,
+      status: () =>
+        problemRows("join tokens", [
+          ...records().flatMap((token) => tokenProblems(token, clock.wallMs())),
+          ...templates().flatMap(templateProblems),
+        ]),
+    };
   },
 });
 
+/** Returns the valid tokens with the servers that their lines name. A missing server counts, because it may return. */
+export function templatesOf(
+  tokens: readonly TokenRecord[],
+  servers: readonly Server[],
+  nowMs: number,
+): Template[] {
+  return tokens.flatMap(({ id, tenant, expiresAtMs, servers: line }) => {
+    if (nowMs >= expiresAtMs || line?.length === 0) return [];
+    const named =
+      line && servers.filter((server) => addressesOfServer(server).some((each) => line.includes(each)));
+    return {
+      token: id,
+      ...(tenant !== undefined && { tenant }),
+      ...(named && { servers: named.map((server) => server.id) }),
+    };
+  });
+}
+
+export function templateProblems(template: Template): Problem[] {
+  if (template.servers?.length !== 0) return [];
+  const { token: subject } = template;
+  const summary = `no server has an address in the join line of token ${subject}, so its machines cannot join`;
+  return [{ code: "join-token-serverless", subject, summary, fix: templateRenewal(template) }];
+}
+
 /** A token with a short lifetime or few uses was meant to end, and is no problem. */
 export function tokenProblems(token: TokenRecord, nowMs: number): Problem[] {
-  const { id, createdAtMs, expiresAtMs, usesLeft, uses = 0, tenant } = token;
-  const option = tenant ? ` --tenant ${shellWord(tenant)}` : "";
+  const { id, createdAtMs, expiresAtMs, usesLeft, uses = 0 } = token;
   const { templateTokenMinMs, templateTokenUsesMin } = fabricStatusLimits;
   if (expiresAtMs - createdAtMs < templateTokenMinMs) return [];
   const isNearlyUsed = uses >= templateTokenUsesMin && usesLeft <= uses / 6;
@@ -43,7 +89,7 @@ export function tokenProblems(token: TokenRecord, nowMs: number): Problem[] {
       code: "join-token-expiring",
       subject: id,
       summary: `the token ${id} of ephemeral nodes ${end}`,
-      fix: `${condition}put a token from \`heddle token create --ephemeral${option}\` into the machine template, then run \`heddle token rm ${shellWord(id)}\``,
+      fix: condition + templateRenewal({ ...token, token: id }),
     },
   ];
 }

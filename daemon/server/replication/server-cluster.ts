@@ -29,6 +29,7 @@ export interface ClusterParts {
   /** Removes this server from the service `consul`. */
   readonly delist: () => Promise<unknown>;
   readonly onForgotten: () => void;
+  readonly templates: () => NonNullable<ServerList["templates"]>;
 }
 
 /** Time for a new server to load the store. */
@@ -51,6 +52,11 @@ export class ServerCluster implements ClusterBackend {
   }
 
   async list(): Promise<ServerList> {
+    const templates = this.#parts.templates();
+    return { ...(await this.#servers()), ...(templates.length > 0 && { templates }) };
+  }
+
+  async #servers(): Promise<ServerList> {
     const {
       replication: { member },
       watch,

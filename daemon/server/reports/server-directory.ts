@@ -10,12 +10,8 @@ import {
 import { learningLimits } from "../../process/limits.ts";
 import type { ServerDirectory } from "../../process/status/shares.ts";
 
-export interface AdvertisedServer {
+export interface AdvertisedServer extends Readonly<ServerPlace> {
   readonly name: string;
-  /** `HOST:PORT` at which agents reach the server. */
-  readonly address: string;
-  /** `IP:PORT` for agents at other sites, if it differs. */
-  readonly publicAddress?: string;
   readonly state: "present" | "missing" | "unobserved";
   readonly isSelf: boolean;
   readonly isCrowded: boolean;

@@ -30,6 +30,8 @@ const recordShape = z.object({
   advertised: z.string().exactOptional(),
   /** `IP:PORT` for other sites, if it differs. */
   publicAddress: z.string().exactOptional(),
+  /** Further `IP:PORT` on which the server listens. */
+  otherAddresses: z.array(z.string()).readonly().exactOptional(),
   version: z.string(),
   /** Identifies the process that `rows` describe. */
   startedAtMs: z.number(),
@@ -161,12 +163,13 @@ export class ServerRoster {
   }
 
   /** Returns the servers of `list` with the addresses at which agents reach them. */
-  advertised(): readonly AdvertisedServer[] {
+  advertised(): readonly (AdvertisedServer & { readonly id: string })[] {
     return this.#listening().map(({ id, name, address, state, isSelf }) => {
       const stored = readReport(recordShape, this.#stored?.records.get(id));
-      const { advertised = address, publicAddress } = this.#outside(id);
+      const { advertised = address, publicAddress, otherAddresses } = this.#outside(id);
       const isCrowded = isSelf ? this.#isCrowded : stored?.isCrowded === true;
-      return { name, address: advertised, ...(publicAddress && { publicAddress }), state, isSelf, isCrowded };
+      const further = { ...(publicAddress && { publicAddress }), ...(otherAddresses && { otherAddresses }) };
+      return { id, name, address: advertised, ...further, state, isSelf, isCrowded };
     });
   }
 
@@ -222,8 +225,8 @@ export class ServerRoster {
     this.#stored?.close();
   }
 
-  /** Returns the addresses that the operator has given to a server. */
-  #outside(id: string): { readonly advertised?: string; readonly publicAddress?: string } {
+  /** Returns the further addresses of a server. */
+  #outside(id: string): Pick<z.infer<typeof recordShape>, "advertised" | "publicAddress" | "otherAddresses"> {
     const process = this.#running().find((server) => server.id === id);
     return process ? recordOf(process) : (readReport(recordShape, this.#stored?.records.get(id)) ?? {});
   }
@@ -237,12 +240,13 @@ export class ServerRoster {
 
 function recordOf(server: ServerRecord) {
   const { name, address: ip, port, advertised, version, startedAtMs } = server;
-  const { publicAddress } = placeOfServer(server);
+  const { publicAddress, otherAddresses } = placeOfServer(server);
   return {
     name,
     address: printHostPort({ ip, port }),
     ...(advertised && { advertised }),
     ...(publicAddress && { publicAddress }),
+    ...(otherAddresses && { otherAddresses }),
     version,
     startedAtMs,
   };

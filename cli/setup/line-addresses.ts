@@ -1,0 +1,90 @@
+/** Chooses the addresses that a printed join line carries (docs/internals/decisions/servers.md#init-and-join). */
+import type { ApiClient, ProcessStatus } from "../../api/index.ts";
+import { isLoopback, joinHostPort, parseIp } from "../../base/addr/index.ts";
+import { ipOf, isForeignPrivate, keyOfServer, type ServerPlace, trustLimits } from "../../control/index.ts";
+import { type AdvertisedServer, type HostUses, hostAddress, isWildcard } from "../../daemon/index.ts";
+import type { Addresses } from "./join-word.ts";
+
+/** The server of this host comes first, and missing servers come last. */
+export type Servers = readonly [ServerPlace, ...ServerPlace[]];
+
+export interface JoinLine {
+  readonly addresses: Addresses;
+  /** Sentences for machines that cannot use the line as it is. */
+  readonly advice: readonly string[];
+}
+
+/**
+ * Each server's main address comes first, so that a machine tries another server before another address. Nobody edits the
+ * line of a template, so that has all addresses. A server joins in the address family of etcd.
+ */
+export function joinLine(servers: Servers, kind: "node" | "template" | "server"): JoinLine {
+  const [self, ...others] = servers;
+  const further = kind === "server" ? [] : servers.flatMap(({ otherAddresses = [] }) => otherAddresses);
+  const behindNat = servers.flatMap(({ address, publicAddress }) => (publicAddress ? address : []));
+  // Many routers of a LAN hand out private IPv6 addresses that nobody needs.
+  const omitted =
+    kind === "node" && others.length === 0 ? further.filter((each) => isForeignPrivate(each, [])) : [];
+  const first = keyOfServer(self);
+  const rest = new Set([...others.map(keyOfServer), ...further, ...(kind === "template" ? behindNat : [])]);
+  for (const each of [first, ...omitted]) rest.delete(each);
+  return {
+    addresses: [first, ...[...rest].slice(0, trustLimits.lineAddressesMax - 1)],
+    advice: [
+      ...(self.publicAddress && kind !== "template"
+        ? [
+            `If a machine at this site does not reach ${ipOf(first)}, replace that address with ${ipOf(self.address)}.`,
+          ]
+        : []),
+      ...omitted.map((each) => `On a machine with only IPv6, replace ${ipOf(first)} with ${ipOf(each)}.`),
+    ],
+  };
+}
+
+export interface ReachableServers {
+  readonly servers: Servers;
+  /** False for a server before 0.9.0, which states only its own address. */
+  readonly isComplete: boolean;
+}
+
+/**
+ * Returns the servers of the fabric; undefined if other hosts cannot reach the one of this host. Never rejects, because the
+ * caller must still print its token.
+ */
+export function reachableServers(client: ApiClient): Promise<ReachableServers | undefined> {
+  return client
+    .status()
+    .then(serversIn)
+    .catch(() => undefined);
+}
+
+async function serversIn({ components }: ProcessStatus): Promise<ReachableServers | undefined> {
+  const detailsOf = (row: string) => components.find(({ name }) => name === row)?.details ?? {};
+  const { address, port, advertised, publicAddress, servers = [] } = detailsOf("control");
+  if (typeof address !== "string" || typeof port !== "number") return undefined;
+  const listen = { ip: parseIp(address), port };
+  const uses = detailsOf("host")["uses"] as HostUses | undefined;
+  // Servers of 0.6.0 do not state their address.
+  const own = typeof advertised === "string" ? parseIp(advertised) : uses?.underlay[0];
+  const ip = isWildcard(listen) ? (own ?? (await hostAddress())) : listen.ip;
+  if (isLoopback(ip)) return undefined;
+  const listed = servers as readonly Omit<AdvertisedServer, "isCrowded">[];
+  const self = listed.find(({ isSelf }) => isSelf);
+  if (!self) return { servers: [placeAt(ip, port, publicAddress as string | undefined)], isComplete: false };
+  const others = listed
+    .filter((server) => server !== self && !isOnLoopback(server))
+    .sort((a, b) => Number(a.state === "missing") - Number(b.state === "missing"));
+  return { servers: [self, ...others], isComplete: true };
+}
+
+export function placeAt(ip: string, port: number, publicIp = ip): ServerPlace {
+  return {
+    address: joinHostPort(ip, port),
+    ...(publicIp !== ip && { publicAddress: joinHostPort(publicIp, port) }),
+  };
+}
+
+function isOnLoopback({ address }: ServerPlace): boolean {
+  const ip = ipOf(address);
+  return ip !== undefined && isLoopback(ip);
+}

@@ -41,7 +41,6 @@ export {
   featureOf,
 } from "./release/capabilities.ts";
 export {
-  capabilitiesOfVersion,
   offers,
   releaseOfNode,
   releaseOfServer,
@@ -55,6 +54,15 @@ export {
   type Member,
   membersOf,
 } from "./release/shortfalls.ts";
+export {
+  keysUnknownTo,
+  type NewerFeature,
+  type RollbackTarget,
+  releaseLacks,
+  type UndoneCapability,
+  undoSteps,
+  waysBack,
+} from "./release/ways-back.ts";
 export type { OtherServers } from "./server/calls/other-servers.ts";
 export type { PoolService } from "./server/calls/pool-service.ts";
 export {

@@ -14,7 +14,7 @@ export {
 export type { NodePath } from "./agent/dataplane/node-paths.ts";
 export { forgetForwardingMark, journalPath } from "./agent/node/agent-journal.ts";
 export { type PurgeOptions, type PurgeRun, purgeParts } from "./agent/node/purge.ts";
-export { assertMayRollBack } from "./agent/node/rollback.ts";
+export { assertMayRollBack, pathRefusal } from "./agent/node/rollback.ts";
 export { descriptorShortageIn } from "./process/descriptor-watch.ts";
 export { type HostPort, isWildcard, parseHostPort, printHostPort } from "./process/host-port.ts";
 export type { ProcessLimits } from "./process/limits.ts";

@@ -116,7 +116,7 @@ export {
 export { floodPath } from "./reconcile/flood-path.ts";
 export type { Comparison } from "./reconcile/node-pass.ts";
 export { Reconciler, type ReconcilerStatus } from "./reconcile/reconciler.ts";
-export { type RollbackTarget, rollBackKernel } from "./reconcile/rollback.ts";
+export { rollBackKernel } from "./reconcile/rollback.ts";
 export { type BalancerChange, type BalancerDesired, ServiceBalancer } from "./service-addresses/balancer.ts";
 export { readServiceTargets } from "./service-addresses/read-targets.ts";
 export { servicesTableName } from "./service-addresses/script.ts";
@@ -129,6 +129,7 @@ export {
   deviceOf,
   type FarFacts,
   findOrCreateWireguard,
+  isEngineBridge,
   type KeyPair,
   keyPath,
   type Mesh,
@@ -141,6 +142,7 @@ export {
   reachOf,
   type Surroundings,
   specificRoutes,
+  startsOnVxlan,
   tunnelAddress,
   vxlanRule,
   wireguardLimits,

@@ -284,6 +284,7 @@ const plan: Plan = {
     [1, "test/rules/plan.test.ts"],
     [3, "test/rules/readme.test.ts"],
     [3, "test/rules/reference.test.ts"],
+    [0, "test/rules/ways-back.test.ts"],
     [0, "test/soak/level.test.ts"],
   ],
   share1: [

@@ -9,12 +9,11 @@
  */
 
 import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { FabricError } from "../../base/errors/index.ts";
-import { formatDuration, someOf } from "../../base/text/index.ts";
+import { formatDuration } from "../../base/text/index.ts";
+import type { RollbackTarget } from "../../control/index.ts";
 import {
-  assertMayRollBack,
   isSuspended,
   loadMemberPurge,
   memberDirectory,
@@ -23,14 +22,10 @@ import {
 } from "../../daemon/index.ts";
 import { planPurge, purge, rollBack } from "../../features/index.ts";
 import { checkCapabilities } from "../../kernel/index.ts";
-import type { RollbackTarget } from "../../overlay/index.ts";
-import { readMarker } from "../../store/index.ts";
-import { configFileOf } from "../config/configured.ts";
-import { keysUnknownTo } from "../config/newer-keys.ts";
 import { connect } from "../connection.ts";
-import { storedSetNames } from "../declaration/stored-sets.ts";
 import type { ProcessFlags } from "../options.ts";
 import { print } from "../print.ts";
+import { checkRollback } from "../rollback-checks.ts";
 import { packagedRunDir, startingUnits, stopUnit, unitOf } from "../service-manager.ts";
 import { undoEngineDns } from "./docker.ts";
 
@@ -56,28 +51,7 @@ export async function down(flags: DownFlags): Promise<void> {
     flags.purge && existsSync(memberDirectory(flags.dataDir)) ? await loadMemberPurge() : undefined;
   if (flags.deleteEtcdData && !flags.force) await member?.assertMayDeleteMember(flags.dataDir);
   const running = runningProcesses(flags.runDir);
-  const lacksEtcd = flags.rollback !== undefined && flags.rollback < "0.6.0";
-  if (lacksEtcd && !flags.force && readMarker(join(flags.dataDir, "store.sqlite")))
-    throw new FabricError(
-      "CLI_USAGE",
-      `roll back to ${flags.rollback}: that release cannot open a store that has moved to etcd; keep this release on the servers, or save a complete backup, add --force, and restore the backup`,
-    );
-  if (
-    flags.rollback &&
-    flags.rollback < "0.8.0" &&
-    !flags.force &&
-    existsSync(memberDirectory(flags.dataDir))
-  )
-    (await loadMemberPurge()).assertPrivateMember(flags.dataDir, flags.rollback);
-  if (flags.rollback && !flags.force)
-    assertMayRollBack(flags.rollback, running.length > 0 ? await connect(flags).status() : undefined);
-  const lacksSets = flags.rollback !== undefined && flags.rollback < "0.5.0";
-  const sets = lacksSets && running.length > 0 ? await storedSetNames(flags) : [];
-  if (sets.length > 0)
-    process.stderr.write(
-      `heddle: servers of ${flags.rollback} do not restore sets (${someOf(sets)}), and refuse snapshots with sets; see \`heddle set rm --keep\`\n`,
-    );
-  if (flags.rollback) await warnOfNewerKeys(flags, flags.rollback);
+  if (flags.rollback) await checkRollback(flags, flags.rollback, running);
   const units = new Set([
     ...running.flatMap(({ pid }) => unitOf(pid) ?? []),
     ...(flags.runDir === packagedRunDir ? startingUnits() : []),
@@ -101,16 +75,6 @@ export async function down(flags: DownFlags): Promise<void> {
   print(flags, { dryRun: flags.dryRun ?? false, steps: done }, () =>
     done.length === 0 ? "nothing to do: no Heddle process runs here" : done.join("\n"),
   );
-}
-
-async function warnOfNewerKeys(flags: DownFlags, release: RollbackTarget): Promise<void> {
-  // A file that cannot be read must not prevent a rollback.
-  const file = await configFileOf(flags).catch(() => undefined);
-  const keys = file ? keysUnknownTo(release, file) : [];
-  if (file && keys.length > 0)
-    process.stderr.write(
-      `heddle: release ${release} does not start with ${keys.join(", ")} in ${file.path}; remove that from the file first\n`,
-    );
 }
 
 /** A running agent has exclusive access to its journal, so the plan comes from the agent. */

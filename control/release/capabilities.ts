@@ -1,7 +1,7 @@
 /**
  * The features that not every release has. Agents and servers exchange these names when they meet, so released names
  * stay. A new feature is one entry here: requests that need it are then refused while a node or server lacks it, and
- * `heddle status` names those that lack it later.
+ * `heddle status` names those that lack it later. It also needs a row in ways-back.ts.
  */
 import { type BgpPeerChange, hasSessionOptions } from "../../bgp/index.ts";
 import type { NetworkSpec } from "../../ipam/index.ts";
@@ -16,16 +16,23 @@ import {
 } from "../../policy/index.ts";
 import { isPublic, type NodeRecord } from "../../registry/index.ts";
 
+/** A request may leave the name out. */
+interface Named {
+  readonly name?: string;
+}
+
 /** The contents of a fabric, or the additions of a request. */
 export interface FabricUse {
-  readonly networks?: readonly Pick<
-    NetworkSpec,
-    "backend" | "advertise" | "labels" | "separate" | "routedClients" | "policy" | "deny" | "docker"
-  >[];
+  readonly networks?: readonly (Named &
+    Pick<
+      NetworkSpec,
+      "backend" | "advertise" | "labels" | "separate" | "routedClients" | "policy" | "deny" | "docker"
+    >)[];
   readonly policies?: readonly NetworkPolicy[];
   readonly nodes?: readonly NodeRecord[];
-  readonly bgpPeers?: readonly BgpPeerChange[];
+  readonly bgpPeers?: readonly (Named & BgpPeerChange)[];
   readonly hasServiceAddresses?: boolean;
+  readonly hasPublicAddresses?: boolean;
   readonly hasLinks?: boolean;
   readonly hasRelayList?: boolean;
   readonly hasPeers?: boolean;
@@ -33,6 +40,8 @@ export interface FabricUse {
   readonly encryptsPublicPaths?: boolean;
   readonly hasLeaseLengths?: boolean;
   readonly hasTenants?: boolean;
+  /** The names of the tenants. */
+  readonly tenants?: readonly string[];
 }
 
 interface Feature {
@@ -59,7 +68,7 @@ const features = {
     isUsed: (use) => use.bgpPeers?.some(hasSessionOptions),
   },
   wireguard: { title: "WireGuard", since: "0.2.0", isUsed: usesWireguard },
-  "public-addresses": { title: "public addresses", since: "0.4.0" },
+  "public-addresses": { title: "public addresses", since: "0.4.0", isUsed: (use) => use.hasPublicAddresses },
   links: { title: "links to datacenters", since: "0.2.0", isUsed: (use) => use.hasLinks },
   "network-labels": { title: "network labels", since: "0.3.0", isUsed: hasNetworkLabels },
   "relay-list": {

@@ -17,7 +17,7 @@ const withKey: Release = { version: unknownVersion, capabilities: capabilitiesOf
 const withoutKey: Release = { version: unknownVersion, capabilities: [] };
 
 /** Returns the capabilities that a release of this version or an earlier one introduced. */
-export function capabilitiesOfVersion(version: string): Capability[] {
+function capabilitiesOfVersion(version: string): Capability[] {
   if (!/^\d+\.\d+\.\d+/.test(version)) return [];
   return capabilities.filter((each) => compareVersions(featureOf(each).since, version) <= 0);
 }

@@ -3,22 +3,35 @@
 import { type ComponentStatus, statusRow } from "../../api/index.ts";
 import { count } from "../../base/text/index.ts";
 import {
+  type Capability,
   capabilitiesInUse,
   describeShortfall,
   type FabricUse,
   featureOf,
   findShortfalls,
   type Member,
+  undoSteps,
   unknownVersion,
 } from "../../control/index.ts";
 
 export const releasesName = "releases";
 const namedPoliciesMax = 3;
+/** Per capability. A rollback that is refused again names the next ones. */
+const undoStepsMax = 10;
+
+export type ReleaseDetails = {
+  readonly inUse: readonly Capability[];
+  readonly policies?: Readonly<Partial<Record<Capability, string>>>;
+  /** The steps that end the use of each capability. */
+  readonly undo: Readonly<Partial<Record<Capability, readonly string[]>>>;
+};
 
 export function releaseComponent(use: FabricUse, members: readonly Member[]): ComponentStatus {
   const shortfalls = findShortfalls(use, members);
   const policies = policiesByCapability(use);
-  const details = { inUse: capabilitiesInUse(use), ...(Object.keys(policies).length > 0 && { policies }) };
+  const inUse = capabilitiesInUse(use);
+  const undo = Object.fromEntries(inUse.map((each) => [each, undoSteps(each, use).slice(0, undoStepsMax)]));
+  const details: ReleaseDetails = { inUse, undo, ...(Object.keys(policies).length > 0 && { policies }) };
   if (shortfalls.length === 0) return statusRow(releasesName, [], { ok: countVersions(members), details });
   const summary = shortfalls.map(describeShortfall).join("; ");
   const fix = "upgrade those processes, or stop using the feature";

@@ -2,7 +2,7 @@
 import type { ComponentStatus } from "../../api/index.ts";
 import { type Clock, waitAtMost } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import { shellWord } from "../../base/text/index.ts";
+import { parseJson, shellWord } from "../../base/text/index.ts";
 import { BgpPeerStore } from "../../bgp/index.ts";
 import {
   assertOffered,
@@ -20,6 +20,7 @@ import type { PoolAuthority } from "../../ipam/index.ts";
 import { policyOf, tenantOfNetwork } from "../../policy/index.ts";
 import {
   encryptionKey,
+  encryptionOf,
   hasPublicAddress,
   type RegistryReads,
   type RegistryWriter,
@@ -125,21 +126,25 @@ async function readUse({ registry, writer, pools, federation, store }: FabricPar
     new BgpPeerStore(store).list(),
     writer.relayList(),
     store.range(wireguardPeerKeys.gateways, { limit: 1, keysOnly: true }),
-    store.range(encryptionKey, { limit: 1, keysOnly: true }),
+    store.range(encryptionKey, { limit: 1 }),
     store.range(ephemeralTokensPrefix, { limit: 1, keysOnly: true }),
   ]);
+  const [setting] = encryption.items;
   return {
     networks,
     policies: registry.networkPolicies().map(policyOf),
     nodes: registry.nodes(),
     bgpPeers: peers,
     hasServiceAddresses: registry.addressedServices().length > 0,
+    hasPublicAddresses: registry.publicAddresses.records.values().some((each) => !each.releasedAtMs),
     hasRelayList: relays !== undefined,
     hasEphemeralTokens: ephemeralTokens.items.length > 0,
     hasPeers: gateways.items.length > 0,
     encryptsPublicPaths:
-      encryption.items.length > 0 && registry.nodes().some(({ fabric }) => hasPublicAddress(fabric)),
+      encryptionOf(setting && (parseJson(setting.value) ?? null)) === "on" &&
+      registry.nodes().some(({ fabric }) => hasPublicAddress(fabric)),
     hasTenants: registry.acl.tenants.size > 0,
+    tenants: [...registry.acl.tenants.keys()],
     hasLinks: federation.linked().length > 0,
   };
 }

@@ -4,9 +4,8 @@
  */
 import type { Ip } from "../../base/addr/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
+import { isEngineBridge } from "../../overlay/index.ts";
 import type { EngineClient } from "../../plugins/index.ts";
-
-const generatedName = /^(docker0|docker_gwbridge|br-[0-9a-f]{12}|(cni-)?podman\d+)$/;
 
 /** Omits the node's own address, because an engine may use the bridge that leads to the other hosts. */
 export async function bridgeAddresses(
@@ -17,7 +16,7 @@ export async function bridgeAddresses(
 ): Promise<readonly Ip[]> {
   const chosenNames = (await engine.listNetworks(signal)).map(({ bridgeName }) => bridgeName);
   const bridges = (await kernel.links())
-    .filter(({ name }) => generatedName.test(name) || chosenNames.includes(name))
+    .filter(({ name }) => isEngineBridge(name) || chosenNames.includes(name))
     .map(({ index }) => index);
   return (await kernel.addresses())
     .filter(({ ip, linkIndex }) => bridges.includes(linkIndex) && ip !== nodeAddress)

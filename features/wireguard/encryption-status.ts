@@ -13,6 +13,8 @@ import type { Sites } from "./sites.ts";
 export interface EncryptionFacts extends Pick<NodeDesired, "remotes" | "networks"> {
   readonly sites: Sites;
   readonly paths: readonly MeshPath[];
+  /** A server runs a release that refuses a change of the setting. */
+  readonly hasEarlierServer: boolean;
   /** The reason why this node cannot use WireGuard. */
   readonly ownFault: Fault | undefined;
 }
@@ -33,19 +35,36 @@ export function encryptionComponents(facts: EncryptionFacts): ComponentStatus[] 
   if (!sites.areSeveral && plain.length === 0) return [];
   const setting = sites.view.encryption;
   const { link = [], ...exposed } = Object.groupBy(plain, ({ cause }) => cause);
-  const problems = setting === "off" ? [] : Object.values(exposed).map((each) => problemOf(each, facts));
+  const awaitsServers = setting === "unset" && facts.hasEarlierServer;
+  const isAccepted = setting === "off" || awaitsServers;
+  const problems = isAccepted ? [] : Object.values(exposed).map((each) => problemOf(each, facts));
   const relayed = paths.flatMap(({ node, way }) => {
     const ports = way === "relay" && sites.others.get(node)?.ports;
     return ports ? [`a relay carries the path to ${node}; for a direct one, open ${ports}`] : [];
   });
   const lead = [
     setting === "on" ? "on between public addresses" : setting,
-    ...(setting === "off" && exposed.setting ? [`not encrypted to ${nodesOf(exposed.setting)}`] : []),
+    ...(isAccepted && exposed.setting ? [`not encrypted to ${nodesOf(exposed.setting)}`] : []),
+    ...(awaitsServers ? ["upgrade the servers before you turn it on"] : []),
     ...(link.length > 0 ? [`not encrypted on the common link with ${nodesOf(link)}`] : []),
     ...relayed.slice(0, 1),
   ].join("; ");
-  const details = { setting, plainCount: plain.length, plain: plain.slice(0, nodePathsMax) };
+  const details = {
+    setting,
+    plainCount: plain.length,
+    plain: plain.slice(0, nodePathsMax),
+    ...rollbackDetails(facts, mesh),
+  };
   return [statusRow("encryption", problems, { lead, details })];
+}
+
+/** Names the nodes whose paths would end with a release that runs WireGuard only where the operator has asked for it. */
+function rollbackDetails({ sites, remotes }: EncryptionFacts, mesh: ReadonlyMap<string, MeshPath>) {
+  if (sites.hasEdge || sites.hasEncryptedNetwork) return {};
+  const nodes = remotes.flatMap(({ name, tunnel, prefixes }) =>
+    prefixes.length > 0 && (tunnel?.avoidsVxlan || mesh.get(name)?.isAvoidedByPeer) ? name : [],
+  );
+  return { needsWireguard: nodes.slice(0, nodePathsMax), vxlanPort: sites.self.vxlanPort };
 }
 
 function plainPaths(
@@ -104,7 +123,8 @@ function problemOf(paths: readonly PlainPath[], { sites, ownFault }: EncryptionF
     case undefined:
       return {
         code,
-        summary: `the traffic of containers is readable between the public addresses of ${someOf([sites.self.name, ...paths.map(({ node }) => node)].toSorted())}`,
+        // It names no node, so that the status of the fabric merges the reports of all nodes.
+        summary: "encryption is not set, so the traffic of containers is readable between public addresses",
         fix: "run `heddle encryption on`, or accept this with `heddle encryption off`",
       };
   }

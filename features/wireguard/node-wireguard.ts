@@ -16,9 +16,9 @@ import type { Log, WireguardOptions } from "../../daemon/process/index.ts";
 import type { Kernel, Route } from "../../kernel/index.ts";
 import {
   type BudgetSource,
-  backendOf,
   type DemandSource,
   type FabricSelf,
+  isEngineBridge,
   type Mesh,
   type MeshPath,
   type NodeDesired,
@@ -55,6 +55,8 @@ interface MeshEvents {
   readonly keyChange: Pick<KeyChange, "isDue" | "awaited" | "close">;
   /** Returns the address of the server, while one is connected. */
   server(): string | undefined;
+  /** Returns true while a server runs a release that refuses `heddle encryption`. */
+  hasEarlierServer(): boolean;
 }
 
 export class NodeWireguard {
@@ -72,6 +74,7 @@ export class NodeWireguard {
   #isOptional = false;
   #sites: Sites | undefined;
   #routes: readonly Route[] = [];
+  #bridges: readonly number[] = [];
   readonly #routeReader: Runner;
   readonly #firewall: FirewallWatch;
   /** The other nodes of the last desired state. */
@@ -200,6 +203,7 @@ export class NodeWireguard {
           remotes: this.#remotes,
           networks: this.#networks,
           paths: this.paths,
+          hasEarlierServer: this.#events?.hasEarlierServer() ?? false,
           ownFault: engine === undefined ? fault : this.#firewall.verdict === "drops" ? filtered : undefined,
         })
       : [];
@@ -243,6 +247,8 @@ export class NodeWireguard {
   async #readRoutes(): Promise<void> {
     const routes = specificRoutes(await this.#options.kernel.routes());
     if (isDeepStrictEqual(routes, this.#routes)) return;
+    const links = await this.#options.kernel.links();
+    this.#bridges = links.flatMap(({ name, index }) => (isEngineBridge(name) ? index : []));
     this.#routes = routes;
     this.#seen = undefined;
     this.#events?.onChange();
@@ -270,9 +276,12 @@ export class NodeWireguard {
         .find(({ name, fabric }) => name !== self.name && fabric?.wireguard?.publicKey === key)?.name;
     const { host } = splitHostPort(this.#events?.server() ?? "");
     const server = isIp(host) ? parseIp(host) : undefined;
-    const sites = new Sites(view, { ...self, wireguard: this.#permitted }, { routes: this.#routes, server });
-    const isAskedFor =
-      sites.hasEdge || view.networks.values().some((network) => backendOf(network)?.encrypts);
+    const sites = new Sites(
+      view,
+      { ...self, wireguard: this.#permitted },
+      { routes: this.#routes, bridges: this.#bridges, server },
+    );
+    const isAskedFor = sites.hasEdge || sites.hasEncryptedNetwork;
     this.#sites = sites;
     this.#isNeeded = isAskedFor || sites.areSeveral;
     this.#isOptional = !isAskedFor;

@@ -8,6 +8,7 @@ import { type Ip, isPublicIp } from "../../base/addr/index.ts";
 import { offers, releaseOfNode } from "../../control/index.ts";
 import type { FabricView } from "../../daemon/agent/index.ts";
 import {
+  backendOf,
   type FabricSelf,
   type FarFacts,
   hasSegment,
@@ -16,6 +17,7 @@ import {
   type RemoteNode,
   reachOf,
   type Surroundings,
+  startsOnVxlan,
   tunnelAddress,
   vxlanRule,
 } from "../../overlay/index.ts";
@@ -26,7 +28,9 @@ import {
   type WireguardIdentity,
 } from "../../registry/index.ts";
 
-type Self = Pick<FabricSelf, "name" | "underlay" | "zone"> & { readonly wireguard: WireguardIdentity };
+type Self = Pick<FabricSelf, "name" | "underlay" | "zone" | "vxlanPort"> & {
+  readonly wireguard: WireguardIdentity;
+};
 type Tunnel = NonNullable<RemoteNode["tunnel"]>;
 type Senders = NonNullable<NodeDesired["vxlanSenders"]>;
 
@@ -42,7 +46,8 @@ export class Sites {
   readonly self: Self;
   /** A node has `--public-address` or is a relay. */
   readonly hasEdge: boolean;
-  /** That, or a node has a public address on its interface. */
+  readonly hasEncryptedNetwork: boolean;
+  /** `hasEdge`, or a node has a public address on its interface. */
   readonly hasPublicAddress: boolean;
   /**
    * The fabric spans sites, so all nodes run the mesh. That goes on when encryption is turned off, because the nodes
@@ -64,6 +69,7 @@ export class Sites {
     );
     const all = [self, ...this.#nodes.values()];
     this.hasEdge = all.some(({ wireguard }) => isPublic(wireguard));
+    this.hasEncryptedNetwork = view.networks.values().some((network) => backendOf(network)?.encrypts);
     this.hasPublicAddress = all.some(hasPublicAddress);
     const located = this.hasPublicAddress ? [...this.#nodes] : [];
     this.others = new Map(located.map(([name, node]) => [name, this.#locate(name, node, surroundings)]));
@@ -121,8 +127,7 @@ export class Sites {
   }
 
   #isOpen(name: string): boolean {
-    const { rule = "open" } = this.others.get(name) ?? {};
-    return !this.areSeveral || rule === "open" || rule === "trial";
+    return !this.areSeveral || startsOnVxlan(this.others.get(name)?.rule);
   }
 
   #sendersExcept(closed: ReadonlySet<string>): Senders {
@@ -141,6 +146,7 @@ export class Sites {
       isEarlier,
       encrypts: this.view.encryption === "on",
       hasEdge: this.hasEdge,
+      hasEncryptedNetwork: this.hasEncryptedNetwork,
       isDeclared: [self, node].some(({ wireguard }) => wireguard?.publicAddress),
       hasPublicUnderlay: own !== undefined && isPublicIp(own),
     });

@@ -18,10 +18,12 @@ export { deviceOf, findOrCreateWireguard } from "./mesh-link.ts";
 export type { MeshPath } from "./mesh-peer.ts";
 export { type KeyPair, keyPath, NodeKey, newKeyPair, publicKeyOf } from "./node-key.ts";
 export {
+  isEngineBridge,
   type Reach,
   reachOf,
   type Surroundings,
   specificRoutes,
+  startsOnVxlan,
   tunnelAddress,
   vxlanRule,
 } from "./vxlan-rule.ts";

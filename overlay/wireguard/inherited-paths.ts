@@ -7,14 +7,14 @@ import { probeRange } from "./link.ts";
 import type { Member } from "./members.ts";
 import { deviceOf } from "./mesh-link.ts";
 import type { PeerStart } from "./mesh-peer.ts";
+import { startsOnVxlan } from "./vxlan-rule.ts";
 
 /** Returns the path with which a member starts. */
 export type InheritedPaths = (member: Member, relays: readonly Member[]) => PeerStart;
 
 /** VXLAN to an address that two nodes have could reach the wrong one, so it needs a proof first. */
 export function newPath({ name, isAmbiguous, far }: Member): PeerStart {
-  const { rule = "open" } = far ?? {};
-  return { hop: name, avoidsVxlan: isAmbiguous || (rule !== "open" && rule !== "trial") };
+  return { hop: name, avoidsVxlan: isAmbiguous || !startsOnVxlan(far?.rule) };
 }
 
 export async function readInheritedPaths(kernel: Kernel, linkName: string): Promise<InheritedPaths> {

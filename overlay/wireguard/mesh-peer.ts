@@ -42,6 +42,8 @@ export interface MeshPath extends PathWithHistory {
   };
   /** Packets of at least one of the two nodes take VXLAN, or a direct route in its place. */
   readonly isPlain?: true;
+  /** Only the other node still sends through WireGuard. */
+  readonly isAvoidedByPeer?: true;
 }
 
 /** The facts about this node that all its peers share. */
@@ -152,7 +154,9 @@ export class MeshPeer {
     };
     const { isAvoided, isUsedByPeer } = this.path.vxlan;
     const isPlain = !isAvoided || isUsedByPeer;
-    return { node: this.member.name, ...this.#plain, wireguard, ...(isPlain && { isPlain }) };
+    const isAvoidedByPeer = !isAvoided && !isUsedByPeer && wireguard.way !== "silent";
+    const uses = { ...(isPlain && { isPlain }), ...(isAvoidedByPeer && { isAvoidedByPeer }) };
+    return { node: this.member.name, ...this.#plain, wireguard, ...uses };
   }
 
   /** Returns true once after each change of the path. */

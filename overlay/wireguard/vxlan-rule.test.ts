@@ -3,23 +3,25 @@ import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import type { Route } from "../../kernel/index.ts";
 import { type PairFacts, reachOf, specificRoutes, vxlanRule, vxlanVerdict } from "./vxlan-rule.ts";
 
-/** `routes` has the form `10.0.0.0/8 via 10.0.0.1, 10.1.0.0/24`. */
+/** `routes` has the form `10.0.0.0/8 via 10.0.0.1, 10.1.0.0/24, 172.17.0.0/16 dev docker0`. */
 function reach(own: string, other: string, routes = "", { zone = "default", server = "" } = {}) {
   const place = (address: string) => ({ underlay: [parseIp(address)], zone });
   const all = ["0.0.0.0/0", "0.0.0.0/1", "2000::/3", ...routes.split(", ").filter(Boolean)].map(
     (text): Route => {
-      const [to = "", via] = text.split(" via ");
+      const [to = "", via] = text.replace(" dev docker0", "").split(" via ");
       return {
         to: parseCidr(to),
         type: "unicast",
         protocol: 3,
         table: 254,
+        linkIndex: text.endsWith("docker0") ? 3 : 2,
         ...(via && { via: parseIp(via) }),
       };
     },
   );
   return reachOf(place(own), place(other), {
     routes: specificRoutes(all),
+    bridges: [3],
     server: server ? parseIp(server) : undefined,
   });
 }
@@ -42,6 +44,9 @@ test.each([
   ["two subnets with IPv6", "fd00:0:0:1::1", "fd00:0:0:2::1", "", "private"],
   ["a VPN on the host", "192.168.1.2", "100.90.0.1", "100.90.0.1/32", "private"],
   ["a route to another site", "192.168.1.2", "10.20.0.1", "10.0.0.0/8 via 192.168.1.1", "private"],
+  ["a cloud in the range of a local bridge", "203.0.113.1", "172.31.0.2", "172.31.0.0/16 dev docker0", "own"],
+  ["the same in an office", "192.168.1.2", "172.31.0.2", "172.31.0.0/16 dev docker0", "own"],
+  ["a host and a node in its container", "172.17.0.1", "172.17.0.2", "172.17.0.0/16 dev docker0", "private"],
   ["two clouds with one address", "172.31.0.2", "172.31.0.2", "172.31.0.0/20", "own"],
 ])("reachOf() for %s", (_title, own, other, routes, expected) => {
   expect(reach(own, other, routes)).toBe(expected);
@@ -59,6 +64,7 @@ const declared: PairFacts = {
   encrypts: true,
   isEarlier: false,
   hasEdge: true,
+  hasEncryptedNetwork: false,
   isDeclared: true,
   hasPublicUnderlay: false,
 };
@@ -74,7 +80,8 @@ test.each([
   [{ reach: "own" }, "closed"],
   [{ reach: "unknown" }, "closed"],
   [{ reach: "unknown", isEarlier: true }, "closed"],
-  [{ reach: "unknown", isEarlier: true, hasEdge: false }, "open"],
+  [{ reach: "unknown", isEarlier: true, hasEdge: false }, "only"],
+  [{ isEarlier: true, hasEdge: false, hasEncryptedNetwork: true }, "open"],
   [{ reach: "unknown", isDeclared: false }, "fallback"],
   [{ reach: "unknown", isDeclared: false, hasPublicUnderlay: true }, "closed"],
   [{ reach: "unknown", encrypts: false }, "trial"],
@@ -95,6 +102,7 @@ const firstContact = {
 
 test.each([
   ["open", "link", { hasMet: true, isFiltered: true }, "allowed"],
+  ["only", "public", { hasMet: true, isFiltered: true }, "required"],
   ["proof", "private", { hasMet: true }, "allowed"],
   ["closed", "public", {}, "forbidden"],
   [

@@ -25,25 +25,27 @@ import { firstOf, outerFamily } from "../underlay.ts";
  * - `public`: the way has a public address at one end, and passes a router
  * - `private`: the address probably belongs to this node's private network, but another machine may have it there
  * - `unknown`: only the default route leads to the private address
- * - `own`: this node has the same address
+ * - `own`: this node has the same address, or routes it to a bridge of its own containers
  */
 export type Reach = "link" | "public" | "private" | "unknown" | "own";
 
 /**
+ * - `only`: VXLAN without a proof, because the other node runs no WireGuard and answers no probe of the mesh
  * - `open`: VXLAN from the start, and WireGuard while only that answers
  * - `trial`: the same, but VXLAN is given up for good unless it answers
  * - `proof`: WireGuard from the start, and VXLAN while that answers
  * - `fallback`: like `closed`, but like `proof` while no handshake has ever succeeded
  * - `closed`: only WireGuard
  */
-export type VxlanRule = "open" | "trial" | "proof" | "fallback" | "closed";
+export type VxlanRule = "only" | "open" | "trial" | "proof" | "fallback" | "closed";
 
 /**
+ * - `required`: VXLAN is used, whatever was known about the path
  * - `allowed`: VXLAN is used while it answers
  * - `unproven`: the same for a path that is in use; after that it is not probed again
  * - `forbidden`: a path that is in use is left as soon as WireGuard answers
  */
-export type Permission = "allowed" | "unproven" | "forbidden";
+export type Permission = "required" | "allowed" | "unproven" | "forbidden";
 
 export interface Evidence {
   /** A message of the other node has ever arrived through WireGuard. */
@@ -78,6 +80,8 @@ export interface Place {
 export interface Surroundings {
   /** From `specificRoutes`. */
   readonly routes: readonly Route[];
+  /** The indexes of the links for which `isEngineBridge` holds. */
+  readonly bridges?: readonly number[];
   /** The address at which this node reaches its server. */
   readonly server?: Ip | undefined;
 }
@@ -90,6 +94,8 @@ export interface PairFacts {
   readonly isEarlier: boolean;
   /** A node of the fabric has `--public-address` or `--relay`, so earlier releases run WireGuard too. */
   readonly hasEdge: boolean;
+  /** A network is encrypted, which also makes earlier releases run WireGuard. */
+  readonly hasEncryptedNetwork: boolean;
   /** One of the two nodes has `--public-address`. */
   readonly isDeclared: boolean;
   readonly hasPublicUnderlay: boolean;
@@ -109,6 +115,11 @@ export function specificRoutes(routes: readonly Route[]): Route[] {
   );
 }
 
+/** Returns true for the names that Docker and podman give their bridges. */
+export function isEngineBridge(name: string): boolean {
+  return /^(docker0|docker_gwbridge|br-[0-9a-f]{12}|(cni-)?podman\d+)$/.test(name);
+}
+
 /** Returns the address to which this node would send VXLAN, or else the other node's first one. */
 export function tunnelAddress(
   self: Pick<Place, "underlay">,
@@ -117,7 +128,7 @@ export function tunnelAddress(
   return firstOf(outerFamily(self.underlay) ?? 4, underlay) ?? underlay[0];
 }
 
-export function reachOf(self: Place, node: Place, { routes, server }: Surroundings): Reach {
+export function reachOf(self: Place, node: Place, { routes, bridges = [], server }: Surroundings): Reach {
   const address = tunnelAddress(self, node);
   const own = address && firstOf(familyOf(address), self.underlay);
   if (!address || !own) return address && isPublicIp(address) ? "public" : "unknown";
@@ -125,6 +136,8 @@ export function reachOf(self: Place, node: Place, { routes, server }: Surroundin
   const [route] = routes
     .filter(({ to }) => cidrContains(to, address))
     .sort((a, b) => cidrPrefix(b.to) - cidrPrefix(a.to));
+  // Nodes that run in containers share such a bridge with their host.
+  if (route && bridges.includes(route.linkIndex ?? 0) && !cidrContains(route.to, own)) return "own";
   if (isPublicIp(address) || isPublicIp(own)) {
     if (route && route.via === undefined && !route.isMultipath) return "link";
     return route || isPublicIp(address) ? "public" : "unknown";
@@ -134,8 +147,8 @@ export function reachOf(self: Place, node: Place, { routes, server }: Surroundin
 }
 
 export function vxlanRule(facts: PairFacts): VxlanRule {
-  const { reach, encrypts, isEarlier, hasEdge, isDeclared, hasPublicUnderlay } = facts;
-  if (isEarlier && !hasEdge) return "open";
+  const { reach, encrypts, isEarlier, hasEdge, hasEncryptedNetwork, isDeclared, hasPublicUnderlay } = facts;
+  if (isEarlier && !hasEdge) return hasEncryptedNetwork ? "open" : "only";
   if (!encrypts) return reach === "unknown" ? "trial" : "open";
   switch (reach) {
     case "link":
@@ -154,9 +167,15 @@ export function vxlanRule(facts: PairFacts): VxlanRule {
   }
 }
 
+/** Returns true if a pair takes VXLAN before anything has answered. */
+export function startsOnVxlan(rule: VxlanRule = "open"): boolean {
+  return rule === "only" || rule === "open" || rule === "trial";
+}
+
 /** Says whether a pair may use VXLAN now. */
 export function vxlanVerdict(rule: VxlanRule, reach: Reach, evidence: Evidence): VxlanVerdict {
   const { hasMet, hasAnswered, isSameSite, hasWaited, hasDevice, hasRelay, usesVxlan, isFiltered } = evidence;
+  if (rule === "only") return { permission: "required", holdsBackWireguard: false };
   if (rule === "open" || rule === "proof") return { permission: "allowed", holdsBackWireguard: false };
   const mayFallBack = rule === "fallback" && !hasMet;
   const holdsBackWireguard =

@@ -11,7 +11,7 @@ export const controlCodes = [
    * The request needs a feature that the named nodes or servers lack. `heddle down --rollback` returns this error
    * when the earlier release lacks a feature in use.
    * Fix: Upgrade them (docs/operations/upgrade.md); `heddle node ls` shows the versions. Remove a node that will
-   * not return with `heddle node forget`. Before a rollback, stop using the feature or add `--force`.
+   * not return with `heddle node forget`. Before a rollback, run the commands that the error names, or add `--force`.
    */
   "CONTROL_CAPABILITY_MISSING",
   /**

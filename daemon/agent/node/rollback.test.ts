@@ -4,9 +4,9 @@ import type { FabricUse } from "../../../control/index.ts";
 import { releaseComponent } from "../../process/release-component.ts";
 import { assertMayRollBack } from "./rollback.ts";
 
-function statusWith(use: FabricUse): ProcessStatus {
+function statusWith(use: FabricUse): ProcessStatus[] {
   const process = { mode: "agent", version: "0.3.0", node: "h1", datacenter: "dc1", startedAtMs: 0 } as const;
-  return { ...process, components: [releaseComponent(use, [])] };
+  return [{ ...process, components: [releaseComponent(use, [])] }];
 }
 
 test("a rollback is refused only if the earlier release lacks a feature in use", () => {
@@ -17,11 +17,33 @@ test("a rollback is refused only if the earlier release lacks a feature in use",
 });
 
 test("a rollback is refused while the features in use are unknown", () => {
-  expect(() => assertMayRollBack("0.2.0", undefined)).toThrow("start it, or add --force");
+  expect(() => assertMayRollBack("0.2.0", [])).toThrow("start it, or add --force");
 });
 
 test("a refused rollback names the policies that use the feature", () => {
   const plain = { network: "shop", name: "db", endpoints: [] };
   const status = statusWith({ policies: [plain, { ...plain, name: "web", isAudit: true }] });
   expect(() => assertMayRollBack("0.4.0", status)).toThrow("policies in audit mode (shop/web),");
+});
+
+test("a refusal names the steps of all processes once, and a removal after the changes of the same network", () => {
+  const networks = [
+    { name: "common", policy: "shared", deny: ["192.168.0.0/16"] },
+    { name: "physics", docker: true, labels: { "heddle.io/tenant": "physics" } },
+  ] as const;
+  const statuses = [...statusWith({ networks }), ...statusWith({ networks, hasEphemeralTokens: true })];
+  const steps = [
+    "`heddle network update common --remove-deny 192.168.0.0/16`",
+    "`heddle token rm ID` for each ephemeral token",
+    "`heddle network rm common` once its containers are gone",
+    "`heddle tenant rm physics`",
+  ];
+  expect(() => assertMayRollBack("0.7.0", statuses)).toThrow(`first run ${steps.join(", ")}; or add --force`);
+});
+
+test("a policy of Kubernetes is deleted in its cluster", () => {
+  const status = statusWith({ policies: [{ network: "prod:shop", name: "db", endpoints: [] }] });
+  expect(() => assertMayRollBack("0.3.0", status)).toThrow(
+    "`kubectl delete networkpolicy -n shop db` in cluster prod",
+  );
 });

@@ -5,9 +5,11 @@ import {
   type ControlState,
   type FabricUse,
   featureOf,
+  type Member,
   membersOf,
   withheldBy,
 } from "../../../control/index.ts";
+import { hasPublicAddress } from "../../../registry/index.ts";
 import { releaseComponent, releasesName } from "../../process/release-component.ts";
 import { readReport, serverReportShape } from "../../process/status/shares.ts";
 import { agentPart } from "../agent-part.ts";
@@ -28,7 +30,7 @@ export const releasesPart = agentPart({
       status: (reason) => {
         // A server in the same process knows more, and reports this row itself.
         if (startServer || reason === "report") return [];
-        const { networks, nodes, peers } = dataplane.view;
+        const { networks, nodes, peers, tenants, encryption } = dataplane.view;
         const ofFeatures: FabricUse = Object.assign({}, ...shares.map((share) => share()));
         const use = {
           ...ofFeatures,
@@ -36,6 +38,10 @@ export const releasesPart = agentPart({
           nodes: [...nodes.values()],
           bgpPeers: peers,
           hasLinks: catalog.links().length > 0,
+          hasTenants: tenants.size > 0,
+          tenants: [...tenants.keys()],
+          encryptsPublicPaths:
+            encryption === "on" && nodes.values().some(({ fabric }) => hasPublicAddress(fabric)),
         };
         return [nodeReleaseComponent(use, connection.client.state)];
       },
@@ -43,15 +49,16 @@ export const releasesPart = agentPart({
   },
 });
 
-/** A server of release 0.3.0 or earlier names no other servers. */
-function nodeReleaseComponent(use: FabricUse, { welcome, serverReport }: ControlState): ComponentStatus {
+/** Returns the servers with their releases. A server of release 0.3.0 or earlier names no other servers. */
+export function reportedServers({ welcome, serverReport }: ControlState): Member[] {
   const own = welcome ? [{ ...welcome, name: welcome.server }] : [];
   const reported = readReport(serverReportShape, serverReport)?.servers ?? [];
-  const servers = (reported.length > 0 ? reported : own).map((server) => ({
-    ...server,
-    role: "server" as const,
-  }));
-  const members = [...servers, ...membersOf(use.nodes ?? [])];
+  return (reported.length > 0 ? reported : own).map((server) => ({ ...server, role: "server" }));
+}
+
+function nodeReleaseComponent(use: FabricUse, state: ControlState): ComponentStatus {
+  const { welcome } = state;
+  const members = [...reportedServers(state), ...membersOf(use.nodes ?? [])];
   const component = releaseComponent(use, members);
   const withheld = welcome ? withheldBy(welcome).map((each) => featureOf(each).title) : [];
   if (!welcome || withheld.length === 0) return component;

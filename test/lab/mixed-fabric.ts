@@ -27,7 +27,7 @@ export interface Workload {
 interface Machine {
   readonly host: Host;
   /** The kernel's state before Heddle. */
-  readonly before: readonly string[];
+  before: readonly string[];
   release: Release;
   process?: Background;
 }
@@ -38,6 +38,8 @@ export class MixedFabric {
   readonly lab = new Lab();
   readonly #machines = new Map<HostName, Machine>();
   readonly #logs: string[] = [];
+  /** Further options of the servers while they run this release. */
+  newServerOptions: readonly string[] = [];
   #serverOptions: readonly string[] = [];
   #token = "";
   #containers = 0;
@@ -47,6 +49,24 @@ export class MixedFabric {
     for (const name of [...this.servers, ...this.agents]) {
       const host = this.lab.addHost(name, 1);
       this.#machines.set(name, { host, before: host.snapshot(), release });
+    }
+  }
+
+  /** Gives the agents public addresses of two providers, with the router between them. */
+  makePublic(): void {
+    this.lab.router.run([
+      "sysctl",
+      "-qw",
+      ...["all", "s1"].map((each) => `net.ipv4.conf.${each}.send_redirects=0`),
+    ]);
+    for (const [name, subnet] of [
+      ["h1", "198.51.100"],
+      ["h2", "203.0.113"],
+    ] as const) {
+      const machine = this.#machine(name);
+      this.lab.router.run(["ip", "address", "add", `${subnet}.1/24`, "dev", "s1"]);
+      this.lab.renumber(machine.host, `${subnet}.10`);
+      machine.before = machine.host.snapshot();
     }
   }
 
@@ -114,7 +134,10 @@ export class MixedFabric {
       ? ["server", "--grpc", `${host.address}:8502`, ...this.#serverOptions]
       : this.#agentArgs(name);
     if (machine.process) this.#logs.push(`── ${machine.process.command}\n${machine.process.stderr}`);
-    const process = host.start(this.#command(name, [...role, "--data-dir", host.dataDir, "--json"]));
+    const added = isServer && machine.release === current ? this.newServerOptions : [];
+    const process = host.start(
+      this.#command(name, [...role, ...added, "--data-dir", host.dataDir, "--json"]),
+    );
     machine.process = process;
     await ready(process);
     if (isServer) return;

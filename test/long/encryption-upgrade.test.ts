@@ -70,14 +70,20 @@ describe("a fabric of release 0.7.0 on public addresses", { timeout: 4 * settleM
     await talk(m1, m2);
     const stop = await keepPinging(m1, m2);
     await upgradeAgent(h1);
+    await statusSays(h1, "encryption", "upgrade the servers before you turn it on");
+    expect(cluster.fabric.component(h1, "encryption")?.state).toBe("ok");
     await cluster.fabric.server.stop();
     await cluster.fabric.startServer();
     await cluster.connected();
-    await statusSays(h1, "encryption", "public addresses of h1, h2");
+    await statusSays(h1, "encryption", "encryption is not set");
     const ofServer = componentsOf(h1, { prefer: "server" }).find(({ name }) => name === "earlier nodes");
     expect(ofServer?.summary).toContain("nodes h2, h3 run an earlier release");
     await upgradeAgent(h2);
     await statusSays(h2, "encryption", "run `heddle encryption on`");
+    const problems = () => JSON.parse(h1.tryRun(h1.heddle("status", "--fabric", "--json")).stdout).problems;
+    await expect
+      .poll(problems, { interval: 1000 })
+      .toMatchObject([{ code: "path-unencrypted", summary: expect.stringContaining("nodes h1, h2") }]);
     expect(h2.tryRun(h2.heddle("status", "--ready")).status).toBe(0);
     expect(wireguardLinkOf(h2)).toBe("");
 
@@ -152,5 +158,13 @@ describe("a fabric of release 0.7.0 on public addresses", { timeout: 4 * settleM
     await talk(m2, m3);
     expect(cluster.fabric.component(h2, "encryption")?.details?.["setting"]).toBe("on");
     expect(seen().all).toBe(0);
+  });
+
+  test("returns to VXLAN with a node that goes back to release 0.7.0 without a rollback", async () => {
+    upgraded.delete(h3);
+    await cluster.fabric.agent(h3).stop();
+    await cluster.startAgent(h3);
+    await waitFor("h3 to lose WireGuard", () => wireguardLinkOf(h3) === "");
+    await talk(m2, m3);
   });
 });

@@ -1,14 +1,17 @@
 /**
  * This build beside the earlier releases, under continuous traffic: upgrades in each order, the rollback of
- * docs/operations/upgrade.md, and features that some host lacks.
+ * docs/operations/upgrade.md with the way back from each newer feature, and features that some host lacks.
+ * The agents of the suite run the fast path wherever the kernel has it.
  */
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, onTestFailed, test } from "vitest";
+import { anonymousTokenId } from "../../registry/index.ts";
 import { waitFor } from "../lab/command.ts";
+import { takeWayBack, turnOnNextFeatures } from "../lab/feature-switches.ts";
 import { current, type HostName, MixedFabric, type Release, type Workload } from "../lab/mixed-fabric.ts";
 import { PingStream } from "../lab/ping-stream.ts";
-import { earlierRelease, previous } from "../lab/releases.ts";
+import { type EarlierRelease, earlierRelease, previous } from "../lab/releases.ts";
 import { letEverybodyReadNames } from "../lab/twin-tenants.ts";
 
 const first = earlierRelease("0.1.0");
@@ -31,11 +34,13 @@ afterEach(async () => {
 async function start(
   release: Release,
   backends: readonly string[],
-  options: { ipv4Only?: true; store?: "etcd" } = {},
+  options: { ipv4Only?: true; store?: "etcd"; isPublic?: true; hasAcls?: true } = {},
 ) {
   fabric = new MixedFabric(release, options.store);
   onTestFailed(() => void process.stderr.write(fabric.logs()));
-  await fabric.startServers();
+  if (options.isPublic) fabric.makePublic();
+  await fabric.startServers(...(options.hasAcls ? ["--acl", "deny"] : []));
+  if (options.hasAcls) letEverybodyUseCatalog();
   for (const [i, backend] of backends.entries()) {
     const pools = [`10.${90 + i}.0.0/16`, ...(options.ipv4Only ? [] : [`fd9${i}::/64`])];
     const kind = backend === "encrypted" ? ["--encrypt"] : ["--backend", backend];
@@ -49,6 +54,16 @@ async function start(
     const to = await fabric.attach("h2", network);
     open.push(...(await streams(network, from, to)));
   }
+}
+
+function letEverybodyUseCatalog(): void {
+  const rules = join(fabric.host("s1").dataDir, "rules.hcl");
+  writeFileSync(
+    rules,
+    ["key", "node", "service"].map((kind) => `${kind}_prefix "" { policy = "write" }`).join("\n"),
+  );
+  fabric.heddle("s1", "acl", "policy", "create", "--name", "catalog", "--rules", `@${rules}`);
+  fabric.heddle("s1", "acl", "token", "update", anonymousTokenId, "--policy", "catalog");
 }
 
 /** Streams begin when the path works, so that the time before is no loss. */
@@ -140,7 +155,16 @@ function versions(): Readonly<Record<string, string | undefined>> {
   return Object.fromEntries(nodes.map(({ name, version }) => [name, version]));
 }
 
-async function upgradeAndRollBack(release: Release, order: string, checks: readonly (() => Promise<void>)[]) {
+/**
+ * Upgrades all hosts, and turns on the features of the next release. The rollback must then be refused with steps after which
+ * it is accepted, first on one node and then on all hosts.
+ */
+async function upgradeAndRollBack(
+  release: EarlierRelease,
+  order: string,
+  checks: readonly (() => Promise<void>)[] = [],
+  wayBack = takeWayBack,
+) {
   const step = async (name: HostName, to: Release, ...options: readonly string[]) => {
     await fabric.install(name, to, ...options);
     for (const check of checks) await check();
@@ -150,6 +174,9 @@ async function upgradeAndRollBack(release: Release, order: string, checks: reado
   await expect.poll(versions).toEqual({ h1: current.version, h2: current.version });
   await reports("h1", "ok", current.version);
   await expectNewContainersTalk("auto");
+  const features = await turnOnNextFeatures(fabric, release);
+  await expectUndisturbed("the new features");
+  await wayBack(fabric, release, features);
   for (const name of [...fabric.agents, ...fabric.servers])
     await step(name, release, "--rollback", release.version);
   await expectNewContainersTalk("auto");
@@ -178,21 +205,23 @@ describe("an upgrade and its rollback lose no packet", () => {
     await upgradeAndRollBack(earlier, "s1 h1 h2", [await addPolicy(), await addService(), loopback]);
   });
 
-  test("from 0.4.0, whose policy rules go and come back", async () => {
-    const earlier = earlierRelease("0.4.0");
-    await start(earlier, ["auto", "vxlan"]);
-    const routing = () => fabric.host("h2").run(["sh", "-c", "ip rule; ip -6 rule; ip route show table all"]);
-    await thereAndBack(earlier, (isBack) =>
-      expect.poll(() => routing().includes("7272 proto 72")).toBe(isBack),
-    );
-  });
-
   test("from 0.4.0 with an encrypted network, whose policy rules have other priorities", async () => {
     const earlier = earlierRelease("0.4.0");
-    await start(earlier, ["vxlan", "encrypted"]);
-    const rule = () =>
-      /^(\d+):\tfrom 10\.91\.0\.0\/16 lookup 7372/m.exec(fabric.host("h2").run(["ip", "rule"]));
-    await thereAndBack(earlier, (isBack) => expect.poll(() => rule()?.[1]).toBe(isBack ? "7271" : "7270"));
+    await start(earlier, ["auto", "vxlan", "encrypted"]);
+    const rules = async () => {
+      const isEarlier = versions()["h2"] === earlier.version;
+      await expect
+        .poll(() => fabric.host("h2").run(["ip", "rule"]))
+        .toContain(`${isEarlier ? 7271 : 7270}:\tfrom 10.92.0.0/16 lookup 7372`);
+    };
+    await upgradeAndRollBack(earlier, "s1 h1 h2", [rules]);
+  });
+
+  test("from 0.3.0 with a public address of a service", async () => {
+    const earlier = earlierRelease("0.3.0");
+    await start(earlier, ["auto"], { ipv4Only: true });
+    fabric.newServerOptions = ["--public-range", "10.77.1.200/30"];
+    await upgradeAndRollBack(earlier, "s1 h1 h2");
   });
 
   test("from 0.1.0 without any tunnel, on one node", async () => {
@@ -202,23 +231,46 @@ describe("an upgrade and its rollback lose no packet", () => {
 
   test("from 0.1.0 with its backends, and two servers between the agents", async () => {
     await start(first, backendsOfFirst, { store: "etcd" });
-    await upgradeAndRollBack(first, "h1 s1 h2 s2", []);
+    await upgradeAndRollBack(first, "h1 s1 h2 s2");
   });
 
-  test("from 0.7.0, on one node", async () => {
+  test("from 0.6.0", async () => {
+    const earlier = earlierRelease("0.6.0");
+    await start(earlier, ["auto"]);
+    await upgradeAndRollBack(earlier, "s1 h1 h2");
+  });
+
+  test("from 0.7.0 between public addresses, once VXLAN passes again", async () => {
     const earlier = earlierRelease("0.7.0");
-    await start(earlier, ["auto", "vxlan"]);
-    await thereAndBack(earlier, () => expectNewContainersTalk("auto"));
+    await start(earlier, ["auto"], { isPublic: true });
+    await upgradeAndRollBack(earlier, "s1 h1 h2", [], async (...args) => {
+      const { router } = fabric.lab;
+      router.run([
+        "nft",
+        "table ip closed { chain c { type filter hook forward priority 0; udp dport 4789 drop; }; }",
+      ]);
+      await takeWayBack(...args);
+      await expect(fabric.down("h2", "--rollback", earlier.version)).rejects.toThrow(
+        "only WireGuard connects this node with h1; open UDP port 4789",
+      );
+      router.run(["nft", "delete table ip closed"]);
+    });
   });
 
   // Only the changes from and to 0.2.0 restart BIRD.
-  test.each([second, previous])(
-    "from $version with all backends, a policy and a service address",
-    async (release) => {
-      await start(release, allBackends);
-      await upgradeAndRollBack(release, "s1 h1 h2", [await addPolicy(), await addService()]);
-    },
-  );
+  test("from 0.2.0 with all backends, a policy and a service address", async () => {
+    await start(second, allBackends);
+    await upgradeAndRollBack(second, "s1 h1 h2", [await addPolicy(), await addService()]);
+  });
+
+  test("from the previous release with all backends, a policy, a service address and the fence", async () => {
+    await start(previous, allBackends, { hasAcls: true });
+    const fence = async () => {
+      const hasFence = () => fabric.host("h2").run(["nft", "list", "ruleset"]).includes("set node_lease");
+      await expect.poll(hasFence).toBe(versions()["h2"] === current.version);
+    };
+    await upgradeAndRollBack(previous, "s1 h1 h2", [await addPolicy(), await addService(), fence]);
+  });
 });
 
 test("the status of the fabric raises no alarm during an upgrade from 0.3.0 and its rollback", async () => {

@@ -2,8 +2,10 @@
  * Tells a machine from its copies (docs/internals/decisions/servers.md#copied-machines) by two ids: the one that systemd gives an
  * installation (machine-id(5)), and the one that firmware or hypervisor give the hardware (SMBIOS, device tree). Either may be
  * missing, and is then ignored.
+ *
+ * Some clouds give a machine a new hardware id at each start. They keep its network adapters, which a copy does not get.
  */
-import { existsSync, readFileSync, statSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { FabricError } from "../../base/errors/index.ts";
 import { makeDirectory, writeWhole } from "../../base/files/index.ts";
@@ -12,6 +14,8 @@ import { parseJson } from "../../base/text/index.ts";
 export interface Machine {
   readonly installation?: string;
   readonly hardware?: string;
+  /** The permanent MAC addresses of the network adapters, sorted. Absent up to 0.8.0. */
+  readonly adapters?: string | undefined;
   /** True if the id of the installation may not outlast this boot, as on a read-only root. */
   readonly isTransient?: boolean;
 }
@@ -31,6 +35,7 @@ export function thisMachine(): Machine {
   const first = (paths: readonly string[]) => paths.map(readText).find((text) => text !== "");
   const installation = first(files.installation);
   const hardware = first(files.hardware);
+  const adapters = adapterAddresses();
   const [lasting, transient] = ["/etc", "/run"].map((at) =>
     statSync(`${at}/machine-id`, { throwIfNoEntry: false }),
   );
@@ -39,8 +44,19 @@ export function thisMachine(): Machine {
   return {
     ...(installation && { installation }),
     ...(hardware && { hardware }),
+    ...(adapters && { adapters }),
     ...(isTransient && { isTransient }),
   };
+}
+
+/** Leaves out virtual links, and addresses that are random or were set (sysfs-class-net, `addr_assign_type`). */
+function adapterAddresses(): string {
+  const folder = "/sys/class/net";
+  const links = existsSync(folder) ? readdirSync(folder).map((name) => join(folder, name)) : [];
+  const addresses = links
+    .filter((link) => existsSync(join(link, "device")) && readText(join(link, "addr_assign_type")) === "0")
+    .map((link) => readText(join(link, "address")));
+  return [...new Set(addresses)].toSorted().join();
 }
 
 /** Compares only the ids that both have. */
@@ -49,9 +65,20 @@ export function isSameMachine(recorded: Machine, current: Machine): boolean {
   return keys.every((key) => !recorded[key] || !current[key] || recorded[key] === current[key]);
 }
 
-/** A container has no id of an installation, and its volume moves between machines without a person. */
+/** True if the installation and the adapters are those of the record, whatever the hardware id is. */
+export function hasOnlyNewHardware(recorded: Machine, current: Machine): boolean {
+  return (["installation", "adapters"] as const).every(
+    (key) => current[key] && current[key] === recorded[key],
+  );
+}
+
+/**
+ * A container has no id of an installation, and its volume moves between machines without a person. So does an
+ * installation that keeps its adapters. Either may still be a copy, so its node starts without its previous addresses.
+ */
 export function needsOperator(recorded: Machine, current: Machine): boolean {
-  return current.installation !== undefined && !isSameMachine(recorded, current);
+  if (current.installation === undefined || hasOnlyNewHardware(recorded, current)) return false;
+  return !isSameMachine(recorded, current);
 }
 
 export function copiedMachine(dataDir: string): FabricError {
@@ -64,7 +91,12 @@ export function copiedMachine(dataDir: string): FabricError {
 /** Servers of 0.6.0 have only the record of their agent. A damaged record counts as none. */
 export function isCopied(dataDir: string, current = thisMachine()): boolean {
   const recorded = readMachine(machinePaths.server(dataDir)) ?? readMachine(machinePaths.node(dataDir));
-  return recorded !== undefined && needsOperator(recorded, current);
+  // A server cannot start without its previous vote and store, so its adapters are not enough.
+  const isServer = existsSync(join(dataDir, "store.sqlite"));
+  return (
+    recorded !== undefined &&
+    needsOperator(recorded, isServer ? { ...current, adapters: undefined } : current)
+  );
 }
 
 /**

@@ -10,7 +10,7 @@ import { hostInterfaceName } from "../../../overlay/index.ts";
 import { MemoryStore, type Store } from "../../../store/index.ts";
 import { MemoryKernel } from "../../../test/fakes/kernel/memory-kernel.ts";
 import { suiteDirectory } from "../../../test/fixtures/directory.ts";
-import type { Machine } from "../../process/machine.ts";
+import { isCopied, type Machine } from "../../process/machine.ts";
 import { leasesPrefix, nodeOfLease } from "./agent-journal.ts";
 import { type IdentityOptions, nodeIdentity, renewVtepMac } from "./node-identity.ts";
 
@@ -141,6 +141,29 @@ describe("the identity of a node", () => {
     const first = await host.start();
     host.machine = { ...metal, installation: "b", isTransient: true };
     expect(await host.start()).toEqual(first);
+  });
+
+  test("keeps its name, but not its addresses, when a cloud changes only the hardware id", async () => {
+    const host = new Host();
+    const first = await host.start();
+    // The record of an earlier release lacks the adapters.
+    const before = { ...metal, adapters: "52:54:00:00:00:01" };
+    host.machine = before;
+    expect(await host.start()).toEqual(first);
+    await host.hold("web1");
+    const after = { ...before, hardware: "2" };
+    expect(isCopied(host.dataDir, after)).toBe(false);
+    expect(isCopied(host.dataDir, { ...after, adapters: "52:54:00:00:00:02" })).toBe(true);
+    expect(isCopied(host.dataDir, { ...after, installation: "b" })).toBe(true);
+
+    Object.assign(host, { name: "renamed", machine: after });
+    const second = await host.start();
+    expect([second.name, second.id === first.id]).toEqual(["web1", false]);
+    expect(await nodeOfLease(host.journal)).toBeUndefined();
+    expect(await host.start()).toEqual(second);
+
+    writeFileSync(join(host.dataDir, "store.sqlite"), "");
+    expect(isCopied(host.dataDir, before)).toBe(true);
   });
 
   test("stays on a machine whose ids change while containers run", async () => {

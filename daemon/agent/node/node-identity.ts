@@ -7,6 +7,7 @@
  * - `--node` sets another name and no container is attached (with attached containers the start is refused);
  * - the data directory was copied to another machine, which has another name and a token (a copy that could use the
  *   original's certificate is refused);
+ * - the hardware id alone has changed; the node then keeps its name and its certificate;
  * - `node.json` or `identity/` was removed.
  *
  * Always holds: a new node starts without the previous node's lease. The exception is when containers of that node run
@@ -32,6 +33,7 @@ import type { Underlay } from "../../process/address/underlay.ts";
 import type { Log } from "../../process/log.ts";
 import {
   copiedMachine,
+  hasOnlyNewHardware,
   isSameMachine,
   type Machine,
   machinePaths,
@@ -78,8 +80,10 @@ export async function nodeIdentity(options: IdentityOptions): Promise<NodeIdenti
   const attached = (await kernel.links()).filter(isHostEnd).length;
   // Containers of this node in this kernel prove that it is the same machine, whatever else changed.
   const isCopy = attached === 0 && machine !== undefined && !isSameMachine(machine, host.machine);
+  const wantsOwnName = options.joinToken !== undefined && host.name.toLowerCase() !== known;
+  const isRestarted = isCopy && !wantsOwnName && hasOnlyNewHardware(machine, host.machine);
   const isRemoved = kept ? kept.name !== undefined && !machine && !certified : known !== undefined;
-  const usual = isCopy || (isRemoved && attached === 0) ? host.name : (known ?? host.name);
+  const usual = (isCopy && !isRestarted) || (isRemoved && attached === 0) ? host.name : (known ?? host.name);
   const name = parseNodeName(options.node ?? usual);
   const isRenamed = known !== undefined && name !== known;
   if (isRenamed && attached > 0) throw renamed(name, known, attached);
@@ -87,7 +91,8 @@ export async function nodeIdentity(options: IdentityOptions): Promise<NodeIdenti
   const joinsAnew = options.cluster !== undefined || (isOfOther && options.joinToken !== undefined);
   if (isCopy && certified !== undefined && !joinsAnew && needsOperator(machine, host.machine))
     throw copiedMachine(dataDir);
-  if (isOfOther && !isCopy && options.joinToken === undefined) throw otherCertificate(name, certified);
+  if (isOfOther && (!isCopy || isRestarted) && options.joinToken === undefined)
+    throw otherCertificate(name, certified);
   const isNew = kept === undefined || isCopy || isRemoved || isRenamed;
   if (isNew && attached === 0) await forgetNodeLease(journal);
   const node = isNew ? { id: randomUUID(), vtepMac: newMac(), name } : { ...kept, name };
@@ -95,7 +100,10 @@ export async function nodeIdentity(options: IdentityOptions): Promise<NodeIdenti
   if (isOfOther) setCertificateAside(dataDir, certified);
   if (isNew || machine === undefined || machine.isTransient)
     writeMachine(machinePaths.node(dataDir), host.machine);
-  if (isCopy)
+  else if (isSameMachine(machine, host.machine) && host.machine.adapters !== machine.adapters)
+    writeMachine(machinePaths.node(dataDir), { ...machine, adapters: host.machine.adapters });
+  if (isRestarted) log.info({ node: name }, "the hardware id has changed; the node gets new address blocks");
+  else if (isCopy)
     log.warn(
       { node: name, before: known },
       "the data directory was copied from another machine; the node gets a new identity",

@@ -1,6 +1,7 @@
 /** `heddle server ls | move | forget | expect`. */
 
 import type { ServerList } from "../../api/index.ts";
+import { isIp, joinHostPort, parseIp } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { count } from "../../base/text/index.ts";
 import { replicatedList } from "../../daemon/index.ts";
@@ -35,7 +36,7 @@ export function listText(found: ServerList): string {
   const isReplicated = store === "replicated";
   const rows = servers.map(({ name, address, role, isLeader, state, version = "-", etcd }) => [
     name,
-    address,
+    etcd ? atMember(address, etcd.address) : address,
     role === "none" ? "-" : `${role}${isLeader ? ", leader" : ""}`,
     state,
     version,
@@ -43,6 +44,12 @@ export function listText(found: ServerList): string {
   ]);
   const heads = ["NAME", "ADDRESS", "ROLE", "SERVER", "VERSION", ...(isReplicated ? ["ETCD"] : [])];
   return [table(heads, rows), "", verdictOf(found), ...problems.map((each) => `problem: ${each}`)].join("\n");
+}
+
+/** A server behind NAT listens on a private address, but the other servers know it by that of its member. */
+function atMember(address: string, member: string): string {
+  const port = /^(?:\[.*\]|[^:]*):(\d+)$/.exec(address)?.[1];
+  return port && isIp(member) ? joinHostPort(parseIp(member), Number(port)) : address;
 }
 
 function verdictOf({ store, servers, hasQuorum, lossesSurvived, problems }: ServerList): string {

@@ -120,15 +120,12 @@ function serversRow(
   const learned = known.all().slice(configured.length).sort();
   const unverified = known.unverified().toSorted();
   if (configured.length + learned.length + unverified.length < 2) return [];
-  const withReason = (address: string) => {
-    const reason = unreached.find((each) => each.address === address)?.reason;
-    return reason === undefined ? address : `${address} (${reason})`;
-  };
   const groups = [
     `configured: ${configured.join(", ")}`,
     ...(learned.length > 0 ? [`learned: ${learned.join(", ")}`] : []),
-    ...(unverified.length > 0 ? [`not reached yet: ${unverified.map(withReason).join(", ")}`] : []),
+    ...(unverified.length > 0 ? [`not reached yet: ${unverified.join(", ")}`] : []),
   ];
-  const details = { configured, learned, unverified };
+  const reasons = Object.fromEntries(unreached.map(({ address, reason }) => [address, reason]));
+  const details = { configured, learned, unverified, ...(unreached.length > 0 && { reasons }) };
   return [{ name: "known servers", state: "ok", summary: groups.join("; "), details }];
 }

@@ -151,8 +151,11 @@ export class ServerCluster implements ClusterBackend {
     const { member } = this.#parts.replication;
     const { roster } = this.#parts.watch;
     const wanted = nameOrAddress.toLowerCase();
+    // `heddle server ls` shows the address of the member with the port of the server.
+    const host = wanted.replace(/^\[(.*)\]:\d+$|^([^:]*):\d+$/, "$1$2");
     const [found, ...others] = (member ? (await this.list()).servers : []).filter(
-      ({ id, name, address, etcd }) => [id, name.toLowerCase(), address, etcd?.address].includes(wanted),
+      ({ id, name, address, etcd }) =>
+        [id, name.toLowerCase(), address, etcd?.address].includes(wanted) || etcd?.address === host,
     );
     if (!member || !found?.etcd || others.some(({ etcd }) => etcd)) return roster.forget(nameOrAddress);
     if (found.state === "present" && found.etcd.state === "answering")

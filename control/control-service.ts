@@ -54,10 +54,12 @@ export const enrollmentService = {
   enroll: define(Enrollment.method.enroll),
   return: define(Enrollment.method.return),
   admitServer: define(Enrollment.method.admitServer),
+  observe: define(Enrollment.method.observe),
 };
 export const renewalService = {
   renew: define(Renewal.method.renew),
   serving: define(Renewal.method.serving),
+  observe: define(Renewal.method.observe),
 };
 
 export type UnaryName = Exclude<keyof Methods, "session" | "httpStream" | "httpBatches">;

@@ -107,6 +107,7 @@ export type { TokenRecord } from "./trust/join-tokens.ts";
 export { ephemeralTokensPrefix } from "./trust/keys.ts";
 export { trustLimits } from "./trust/limits.ts";
 export { linkOfHolder } from "./trust/link-holder.ts";
+export { askAsMember, askForSource, sourceOf } from "./trust/observed-source.ts";
 export { isEphemeralIdentity } from "./trust/peer-identity.ts";
 export { askToAdmitServer, type JoiningServer } from "./trust/server-admission.ts";
 export {

@@ -2,7 +2,8 @@
  * The agent of `heddle up` while its server cannot open a replicated store. It works like any agent without a server: it
  * answers DNS from its cache and keeps the kernel's rules. The usual agent replaces it as soon as the server has started.
  *
- * If the server has lost its member of etcd, the store may well work, so the agent joins through the other servers.
+ * If the server has lost its member of etcd, or cannot move to a new address, the store may well work. The agent then
+ * joins through the other servers.
  */
 import { failedRow } from "../api/index.ts";
 import { pause, systemClock } from "../base/clock/index.ts";
@@ -45,7 +46,12 @@ export class StandInAgent {
     if (this.#interrupt || this.#running || this.#ending.signal.aborted) return;
     const { log } = this.#options;
     log.warn({ reason: describeFault(why()) }, "the server cannot start yet; the agent starts without it");
-    this.#running = startAgent(this.#parts, this.#options);
+    this.#follow(startAgent(this.#parts, this.#options));
+  }
+
+  #follow(starting: Promise<RunningAgent>): void {
+    const { log } = this.#options;
+    this.#running = starting;
     this.#first.resolve(this.#running);
     this.#running.catch((error: unknown) => {
       log.error({ error }, "start the agent without its server");
@@ -57,6 +63,17 @@ export class StandInAgent {
   beginElsewhere(why: () => Fault): void {
     this.#options = { ...this.#options, ...spareAccess(this.#options.dataDir) };
     this.begin(why);
+  }
+
+  /** Like `beginElsewhere`, but also replaces an agent that waits for the server of this process. */
+  moveElsewhere(why: () => Fault): void {
+    const previous = this.#running;
+    const { identityDirectory } = this.#options;
+    this.beginElsewhere(why);
+    const isUnchanged = this.#options.identityDirectory === identityDirectory;
+    if (!previous || isUnchanged || this.#ending.signal.aborted) return;
+    const stopped = previous.then((agent) => agent.stop());
+    this.#follow(stopped.then(() => startAgent(this.#parts, this.#options)));
   }
 
   /**

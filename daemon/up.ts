@@ -57,7 +57,9 @@ export async function startUp(
 ): Promise<RunningUp> {
   const servers = [`unix:${join(options.runDir, controlSocket)}`];
   const standIn = new StandInAgent(agentParts, { ...options, servers });
-  const events = { onRolledBack, onStoreMissing: (why: () => Fault) => standIn.begin(why) };
+  const onStoreMissing = (why: () => Fault, isShutOut = false) =>
+    isShutOut ? standIn.moveElsewhere(why) : standIn.begin(why);
+  const events = { onRolledBack, onStoreMissing };
   // The server's rows include the configuration.
   const { configuration: _, ...ofAgent } = { ...options, servers };
   let both: RunningUp | undefined;

@@ -84,6 +84,7 @@ export interface ControlServerOptions {
   /** The Kubernetes clusters whose nodes may join, by name. */
   readonly clusters?: ReadonlyMap<string, ClusterReview> | undefined;
   readonly admitServer?: SecureListenerOptions["admitServer"];
+  readonly answerMember?: SecureListenerOptions["answerMember"];
   /** Allows plain text on addresses that other machines can reach. */
   readonly insecure?: boolean;
   /** No other server uses this store. After a restart, nodes are then kept alive until their agents reconnect. */
@@ -190,6 +191,7 @@ export class ControlServer {
         trust,
         clusters: this.#options.clusters,
         admitServer: this.#options.admitServer,
+        answerMember: this.#options.answerMember,
         registry,
         store,
         log,

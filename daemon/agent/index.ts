@@ -13,6 +13,7 @@ export {
 } from "./agent-part.ts";
 export { barrierPart } from "./barrier/part.ts";
 export { cniPart } from "./cni/part.ts";
+export { ownAddressPart } from "./connection/own-address-part.ts";
 export { connectionPart } from "./connection/part.ts";
 export { answerByKind, readMessage } from "./connection/questions.ts";
 export type { RightsNow } from "./connection/rights-now.ts";

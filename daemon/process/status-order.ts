@@ -23,6 +23,7 @@ const fabricRows = [
   "known servers",
   "redundancy",
   "underlay",
+  "own address",
   "ipam",
   "overlay",
   "fast path",

@@ -11,7 +11,7 @@ import type { ServerAddress } from "./server-address.ts";
 import type { ServerIdentity } from "./server-identity.ts";
 
 export interface LocalServer {
-  readonly address: Pick<ServerAddress, "ip">;
+  readonly address: Pick<ServerAddress, "ip" | "publicIp">;
   readonly api: NonNullable<ApiOptions["server"]>;
   readonly trust: TrustBackend;
   /** Certificates of the fabric's authority, for HTTPS of this process. */

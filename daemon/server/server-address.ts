@@ -37,9 +37,15 @@ export class ServerAddress {
     return own.filter((ip) => ip !== this.advertised);
   }
 
-  /** The address at which other sites reach the server and its member, if the operator has set one. */
+  /** The address at which other sites reach the server and its member, if the operator has set one. It follows a change. */
   get publicIp(): Ip | undefined {
-    return this.#options.publicIp;
+    const { publicIp: declared } = this.#options;
+    return declared && (this.#host?.publicIp(declared) ?? declared);
+  }
+
+  /** Records that the other servers reach this one at a new public address. */
+  movePublicly(ip: Ip): void {
+    if (this.#options.publicIp) this.#host?.setPublicIp(this.#options.publicIp, ip);
   }
 
   get isPresent(): boolean {

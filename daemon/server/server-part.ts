@@ -12,8 +12,11 @@ import type { StoredSetting } from "./shared-settings.ts";
 export interface ServerEvents {
   /** Called when the store was restored to an earlier state, or for another reason. This server then stops working. */
   readonly onRolledBack?: ((reason?: string) => void) | undefined;
-  /** Called when the start waits for a replicated store, or fails to open it. `why` returns the current reason. */
-  readonly onStoreMissing?: (why: () => Fault) => void;
+  /**
+   * Called when the start waits for a replicated store, or fails to open it. `why` returns the current reason.
+   * `isShutOut` is true if the other servers run, but do not reach this one at its new address.
+   */
+  readonly onStoreMissing?: (why: () => Fault, isShutOut?: boolean) => void;
 }
 
 export interface ServerContext extends ProcessContext, ServerEvents {
@@ -41,6 +44,8 @@ export interface ServerHooks {
   assertMayGrow?(): Promise<void>;
   /** Replies to a server that has shown a valid token. One part has this hook. */
   readonly admitServer?: ControlServerOptions["admitServer"];
+  /** Replies to a server that does not reach this one's member of etcd. One part has this hook. */
+  readonly answerMember?: ControlServerOptions["answerMember"];
   /** Removes this server from the service `consul`, because it has left. */
   delist?(): Promise<void>;
   /** Called when this server has forgotten another one at a client's request. */

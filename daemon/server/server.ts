@@ -104,14 +104,14 @@ export function startServer(
       onWarning: (warning) => options.log.warn({}, warning),
       onError: requestFailureLog(options.log, systemClock),
     };
-    const names = serverNames(options);
+    const names = () => serverNames(options, server.address.publicIp);
     await listenHttp(
       apiHandlers(api, server.trust),
       options,
       {
-        names: [self.node, ...names.names],
+        names: [self.node, ...names().names],
         sockets: [apiSockets.server],
-        fabric: serverIssuer(server.certificates, () => names, systemClock),
+        fabric: serverIssuer(server.certificates, names, systemClock),
       },
       teardown,
     );

@@ -7,7 +7,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import type { ComponentStatus } from "../../api/index.ts";
-import { isIp, parseIp } from "../../base/addr/index.ts";
+import { type Ip, isIp, parseIp } from "../../base/addr/index.ts";
 import { type Clock, Runner, type Timer } from "../../base/clock/index.ts";
 import { type Fault, faultOf, faultOfMessage } from "../../base/errors/index.ts";
 import { splitHostPort } from "../../control/index.ts";
@@ -39,6 +39,8 @@ import { refusedRelayComponent, wireguardComponents } from "./status.ts";
 export interface NodeWireguardOptions {
   readonly wireguard: WireguardOptions;
   readonly identity: { readonly name: string; readonly id: string };
+  /** Returns the address that has replaced a value of `--public-address`, or else that value. */
+  readonly publicIp: (declared: Ip) => Ip;
   readonly kernel: Kernel;
   readonly clock: Clock;
   readonly dataDir: string;
@@ -103,7 +105,8 @@ export class NodeWireguard {
   }
 
   get identity(): WireguardIdentity {
-    const { port, publicAddress, isRelay } = this.#options.wireguard;
+    const { port, publicAddress: declared, isRelay } = this.#options.wireguard;
+    const publicAddress = declared && { ...declared, ip: this.#options.publicIp(declared.ip) };
     return { publicKey: this.#key.publicKey, port, isRelay, ...(publicAddress && { publicAddress }) };
   }
 

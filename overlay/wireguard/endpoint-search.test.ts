@@ -25,6 +25,12 @@ test("tries the endpoint that a relay sees and the underlay address in round", (
   expect(attempts(13, () => ({}))).toEqual([outside, inside, outside]);
 });
 
+test("tries the endpoint that a relay sees after a declared address, which may be outdated", () => {
+  const publicAddress = { ip: parseIp("203.0.113.1"), port: 51_872 };
+  const node = { ...silent.node, publicAddress };
+  expect(attempts(13, () => ({ node }))).toEqual([publicAddress, outside, inside]);
+});
+
 test("leaves an endpoint alone while packets arrive", () => {
   expect(attempts(100, receiving)).toEqual([]);
 });

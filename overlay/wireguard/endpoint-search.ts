@@ -66,9 +66,12 @@ function candidatesOf({ node, isNear, isForeign, seenAt }: EndpointFacts): UdpEn
   const inside = node.underlay
     .filter((ip) => !isForeign || isPublicIp(ip))
     .map((ip) => ({ ip, port: node.port }));
-  const outside = node.publicAddress
-    ? [node.publicAddress]
-    : seenAt.filter(({ ip }) => !node.underlay.includes(ip) && (!isForeign || isPublicIp(ip)));
+  // The declared address may be outdated. A relay at the node's own site may see it at a private one, which is no better.
+  const isUseful = ({ ip }: UdpEndpoint) =>
+    node.publicAddress
+      ? isPublicIp(ip) && ip !== node.publicAddress.ip
+      : !node.underlay.includes(ip) && (!isForeign || isPublicIp(ip));
+  const outside = [...(node.publicAddress ? [node.publicAddress] : []), ...seenAt.filter(isUseful)];
   const all = isNear ? [...inside, ...outside] : [...outside, ...inside];
   return [...new Map(all.map((endpoint) => [printEndpoint(endpoint), endpoint])).values()];
 }

@@ -8,14 +8,29 @@ import { askApi } from "./local-api.ts";
 
 export const publicly = ({ publicAddress = "" }: Host) => ["--public-address", publicAddress];
 
-/** The host must be behind 1:1 NAT, and the address in the range of its site. */
+/** Changes the address from which other sites see the host. It must be in the range of the site, if that has one. */
 export function changePublicAddress(lab: DistantLab, host: Host, address: string): void {
-  const input = `delete element ip gateway inward { ${host.publicAddress} }
-    delete element ip gateway outward { ${host.address} }
-    add element ip gateway inward { ${address} : ${host.address} }
-    add element ip gateway outward { ${host.address} : ${address} }\n`;
-  lab.gatewayOf(host).run(["nft", "-f", "-"], { input });
-  host.publicAddress = address;
+  const gateway = lab.gatewayOf(host);
+  if (host.publicAddress === undefined) {
+    lab.router.run(["ip", "route", "add", address, "via", gateway.address]);
+    gateway.run(["ip", "address", "add", address, "dev", "eth0"]);
+    gateway.run(["nft", `insert rule ip gateway outbound oifname eth0 snat to ${address}`]);
+  } else if (host.publicAddress === host.address) {
+    const input = `address delete ${host.address}/24 dev eth0
+      address add ${address}/24 dev eth0
+      route replace default via ${address.replace(/\d+$/, "1")}\n`;
+    host.run(["ip", "-batch", "-"], { input });
+    host.address = address;
+  } else {
+    const input = `delete element ip gateway inward { ${host.publicAddress} }
+      delete element ip gateway outward { ${host.address} }
+      add element ip gateway inward { ${address} : ${host.address} }
+      add element ip gateway outward { ${host.address} : ${address} }\n`;
+    gateway.run(["nft", "-f", "-"], { input });
+  }
+  // The gateway would keep translating the host's flows as before.
+  for (const end of ["--orig-src", "--reply-src"]) gateway.tryRun(["conntrack", "-D", end, host.address]);
+  host.publicAddress &&= address;
 }
 
 export class DistantServers extends GrownFabric {

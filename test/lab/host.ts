@@ -21,7 +21,7 @@ export interface HostSpec {
 export class Host {
   readonly name: string;
   readonly netns: string;
-  /** Only `Lab.renumber` changes it. */
+  /** Only `Lab.renumber` and `changePublicAddress` change it. */
   address: string;
   /** The address at which other sites reach the host, in the laboratory with distance. */
   publicAddress: string | undefined;

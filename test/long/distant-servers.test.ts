@@ -81,29 +81,32 @@ test("the status tells a stopped server from a dead machine, although its member
     .toContainEqual(expect.stringMatching(/machine s2 .* whose etcd still answers/));
 }, 200_000);
 
-test("a server whose public address has changed returns by the command that it names", async () => {
+const listedOn = (host: Host) => () =>
+  host.tryRun(host.heddle("server", "ls", "--data-dir", host.dataDir)).stdout;
+
+test("a server names the firewall that blocks its new public address, and its node works meanwhile", async () => {
   const address = "203.0.113.100";
   await cluster.fabric.kill(s2);
   changePublicAddress(lab, s2, address);
-  cluster.fabric.configure(s2, { "public-address": address });
+  // The security groups of the other servers admit only the previous address.
+  const rule = `ip saddr ${address} tcp dport { 8504, 8505 } drop`;
+  lab.router.run(["nft", `table ip group { chain pass { type filter hook forward priority 0; ${rule}; }; }`]);
   await cluster.startAgent(s2);
   await writes(s1);
-  const command = `heddle recover addresses ${address}`;
-  const listed = () => s2.tryRun(s2.heddle("server", "ls", "--data-dir", s2.dataDir)).stdout;
-  await expect.poll(listed, slowly).toContain(`run \`${command}\` on another server`);
+  await expect.poll(listedOn(s2), slowly).toContain(`admit ${address} to TCP ports 8504 and 8505`);
+  await writes(s2);
+  await expect
+    .poll(() => problemsAt(s1).map(({ summary }) => summary), slowly)
+    .toEqual([expect.stringContaining(`new public address ${address}`)]);
 
   const members = [s1, s3].map((host) => cluster.fabric.etcdPid(host));
-  const told = await s1.runAsync(s1.heddle(...command.split(" ").slice(1), "--data-dir", s1.dataDir), {
-    timeoutMs: 150_000,
-  });
-  expect(told.status, told.stderr).toBe(0);
-  const memberAt = () => askApi<ServerList>(s3, "servers").servers.find(({ name }) => name === "s2")?.etcd;
-  await expect.poll(memberAt, slowly).toMatchObject({ address, state: "answering" });
+  lab.router.run(["nft", "delete table ip group"]);
+  await expect.poll(listedOn(s3), slowly).toMatch(/s2 +203\.0\.113\.100:8502 +voter.* present .* answering/);
   await cluster.fabric.whole();
   expect([s1, s3].map((host) => cluster.fabric.etcdPid(host))).toEqual(members);
 }, 400_000);
 
-test("the others write without the first provider, and close their ports to its forgotten server", async () => {
+test("the others write without the first provider, and its forgotten server learns of its removal behind their closed ports", async () => {
   lab.cut(sites.cloud);
   await Promise.all([writes(s2), writes(s3)]);
   const forget = () => s3.runAsync(s3.heddle("server", "forget", "s1"), { timeoutMs: 100_000 });
@@ -116,6 +119,8 @@ test("the others write without the first provider, and close their ports to its 
   await expect.poll(roles, slowly).toEqual(["s2 voter answering", "s3 learner answering"]);
   for (const { publicAddress } of [s2, s3])
     await waitFor("the port to close", () => !connects(s1, publicAddress, 8504), 30_000);
+  await cluster.startAgent(s1);
+  await expect.poll(listedOn(s1), slowly).toContain("s1 is no longer a member of etcd");
 
   s3.run(s3.heddle("down", "--purge", "--data-dir", s3.dataDir));
   expect(s3.run(["nft", "list", "tables"])).not.toContain("heddle_etcd");

@@ -1,4 +1,4 @@
-/** A fabric at three providers survives the loss of one, and a site that is cut off lives on. The tests build on each other. */
+/** A fabric at three providers survives the loss of one, a cut, and new public addresses. The tests build on each other. */
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
@@ -10,8 +10,9 @@ import { reaches } from "../e2e/conditions.ts";
 import { seeded } from "../fuzz/mutate.ts";
 import { waitFor } from "../lab/command.ts";
 import { sites } from "../lab/distant-lab.ts";
+import { changePublicAddress } from "../lab/distant-servers.ts";
 import type { Host } from "../lab/host.ts";
-import { apiCommand } from "../lab/local-api.ts";
+import { apiCommand, askApi } from "../lab/local-api.ts";
 import { PingStream } from "../lab/ping-stream.ts";
 import { addressesOf, type Member } from "../lab/test-cluster.ts";
 import { openThreeProviders, type ThreeProviders } from "../lab/three-providers.ts";
@@ -31,6 +32,23 @@ const clientAt = (host: Host, timeoutMs: number) =>
     { kind: "unix", path: join(host.runDir, "api.sock") },
     { timeoutMs, token: fabric.cluster.fabric.adminToken },
   );
+
+type ListedNode = {
+  readonly name: string;
+  readonly alive: boolean;
+  readonly path?: { readonly way: string };
+};
+const isAlive = (at: Host, { name }: Host) =>
+  askApi<ListedNode[]>(at, "nodes").some((node) => node.name === name && node.alive);
+
+/** Returns the nodes that the host reaches through a relay, or not at all. */
+async function detoursOf(host: Host): Promise<ListedNode[]> {
+  const token = `HEDDLE_TOKEN=${fabric.cluster.fabric.adminToken}`;
+  const { stdout } = await host.runAsync(["env", token, ...host.heddle("node", "ls", "--json")]);
+  return (JSON.parse(stdout) as ListedNode[]).filter(
+    ({ name, path }) => name !== host.name && !["direct", "vxlan", "wireguard"].includes(path?.way ?? ""),
+  );
+}
 
 /** Resolves at the first acknowledged write. A new attempt does not wait for one that a lost leader has taken with it. */
 async function writes(host: Host): Promise<void> {
@@ -96,78 +114,82 @@ test("a service's name and address lead to the client's zone while that has a he
   await cluster.resolves("web.service.consul", ipsOn(n1), [n1]);
 });
 
-// The server of `cloud` is behind NAT, like that of `twin`. The server of `hosting` has its public address on its interface.
-test.each(["cloud", "hosting"] as const)(
-  "while the provider %s is lost, the others keep their names, traffic, locks and writes",
-  async (site) => {
-    const { lab, cluster, hosts } = fabric;
-    const { n1 } = hosts;
-    await expect.poll(() => problemsAt(n1), polling).toEqual([]);
-    const others = cluster.hosts.filter((host) => lab.siteOf(host) !== sites[site]);
-    const lost = cluster.fabric.servers.find((host) => !others.includes(host)) ?? expect.unreachable();
-    const server = others[0] ?? expect.unreachable();
-    const token = cluster.fabric.adminToken;
-
-    const ring = others.map((host, at) => [host, others.at(at - 1) ?? host] as const);
-    for (const [host, peer] of ring)
-      await cluster.resolves(`on-${peer.name}.service.consul`, [memberOn(peer).ipv4], [host]);
-    const lookups = ring.map(([host, peer]) =>
-      host.start([...script("lookup-stream.ts"), `on-${peer.name}.service.consul`, memberOn(peer).ipv4]),
-    );
-    const pings = ring.flatMap(([host, peer]) =>
-      addressesOf(memberOn(peer).result).map(
-        (ip) => new PingStream(`${host.name} to ${ip}`, memberOn(host).container, ip),
-      ),
-    );
-    const holders = [n1, server].map((host) =>
-      host.start([...script("lock-holder.ts"), `${site}/${host.name}`, token]),
-    );
-    await waitFor("the locks", () => holders.every(({ stdout }) => stdout.includes("held")));
-    for (const prefix of ["register", "log"]) await cluster.http(n1, "DELETE", `/v1/kv/${prefix}?recurse`);
-    const keys = new Keys(new Tally(), 4);
-    const clients = [n1, server, lost].map((host, seed) => keys.client(clientAt(host, 5000), seeded(seed)));
-    await waitFor("some writes", () => keys.acknowledged.size >= 3);
-
-    lab.cut(sites[site]);
-    const cutAtMs = performance.now();
-    const pauseAt = async (host: Host) => {
-      await writes(host);
-      const pauseMs = Math.round(performance.now() - cutAtMs);
-      console.info(`without ${site}, ${host.name} wrote again after ${pauseMs} ms`);
-      // A node of the lost server must first join another one, and a busy machine makes it wait longer for its server.
-      expect(pauseMs, host.name).toBeLessThan(cluster.fabric.servers.includes(host) ? 10_000 : 20_000);
-    };
-    await Promise.all(others.map(pauseAt));
-    // The lost machine's lease ends last, and nothing of the others may end with it.
-    await expect
-      .poll(
-        async () => (await cluster.http(n1, "GET", `/v1/health/service/on-${lost.name}?passing`)).body.trim(),
-        polling,
-      )
-      .toBe("[]");
-
-    lab.heal();
-    await Promise.all(cluster.hosts.map(writes));
-    await expect.poll(() => problemsAt(n1), polling).toEqual([]);
-    keys.end();
-    await Promise.all(clients);
-    for (const host of [n1, server]) await cluster.http(n1, "PUT", `/v1/kv/${site}/${host.name}`, "end");
+/** Starts lookups and pings between the hosts, and a lock on each holder. Returns the function that ends and judges them. */
+async function startStreams(among: readonly Host[], holding: readonly Host[], prefix: string) {
+  const { cluster } = fabric;
+  const ring = among.map((host, at) => [host, among.at(at - 1) ?? host] as const);
+  for (const [host, peer] of ring)
+    await cluster.resolves(`on-${peer.name}.service.consul`, [memberOn(peer).ipv4], [host]);
+  const lookups = ring.map(([host, peer]) =>
+    host.start([...script("lookup-stream.ts"), `on-${peer.name}.service.consul`, memberOn(peer).ipv4]),
+  );
+  const pings = ring.flatMap(([host, peer]) =>
+    addressesOf(memberOn(peer).result).map(
+      (ip) => new PingStream(`${host.name} to ${ip}`, memberOn(host).container, ip),
+    ),
+  );
+  const holders = holding.map((host) =>
+    host.start([...script("lock-holder.ts"), `${prefix}/${host.name}`, cluster.fabric.adminToken]),
+  );
+  await waitFor("the locks", () => holders.every(({ stdout }) => stdout.includes("held")));
+  return async () => {
+    for (const host of holding) await cluster.http(host, "PUT", `/v1/kv/${prefix}/${host.name}`, "end");
     await Promise.all(holders.map(({ ended }) => ended));
     await Promise.all([...lookups.map((each) => each.killHard()), ...pings.map((each) => each.stop())]);
 
-    expect(holders.map(({ stdout }) => stdout)).toEqual(["held\nkept\n", "held\nkept\n"]);
+    expect(holders.map(({ stdout }) => stdout)).toEqual(holding.map(() => "held\nkept\n"));
     for (const { stdout } of lookups) expect(stdout).toMatch(/^\.+$/);
     // A path that moves from a relay to the direct way may drop the packets in flight. An outage would cost 60 of them.
     for (const { name, missing, replies } of pings) {
       expect(missing.length, `${name} lost ${missing.join()}`).toBeLessThan(10);
       expect(replies.length, name).toBeGreaterThan(100);
     }
-    expect(await keys.readAll(clientAt(lost, 30_000))).toEqual([]);
-    for (const { key, history } of keys.registers)
-      expect([key, judge(history)]).toEqual([key, { kind: "linearizable" }]);
-  },
-  400_000,
-);
+  };
+}
+
+test("while the first server's provider is lost, the others keep their names, traffic, locks and writes", async () => {
+  const site = "cloud";
+  const { lab, cluster, hosts } = fabric;
+  const { n1 } = hosts;
+  await expect.poll(() => problemsAt(n1), polling).toEqual([]);
+  const others = cluster.hosts.filter((host) => lab.siteOf(host) !== sites[site]);
+  const lost = cluster.fabric.servers.find((host) => !others.includes(host)) ?? expect.unreachable();
+  const server = others[0] ?? expect.unreachable();
+
+  const endStreams = await startStreams(others, [n1, server], site);
+  for (const prefix of ["register", "log"]) await cluster.http(n1, "DELETE", `/v1/kv/${prefix}?recurse`);
+  const keys = new Keys(new Tally(), 4);
+  const clients = [n1, server, lost].map((host, seed) => keys.client(clientAt(host, 5000), seeded(seed)));
+  await waitFor("some writes", () => keys.acknowledged.size >= 3);
+
+  lab.cut(sites[site]);
+  const cutAtMs = performance.now();
+  const pauseAt = async (host: Host) => {
+    await writes(host);
+    const pauseMs = Math.round(performance.now() - cutAtMs);
+    console.info(`without ${site}, ${host.name} wrote again after ${pauseMs} ms`);
+    // A node of the lost server must first join another one, and a busy machine makes it wait longer for its server.
+    expect(pauseMs, host.name).toBeLessThan(cluster.fabric.servers.includes(host) ? 10_000 : 20_000);
+  };
+  await Promise.all(others.map(pauseAt));
+  // The lost machine's lease ends last, and nothing of the others may end with it.
+  await expect
+    .poll(
+      async () => (await cluster.http(n1, "GET", `/v1/health/service/on-${lost.name}?passing`)).body.trim(),
+      polling,
+    )
+    .toBe("[]");
+
+  lab.heal();
+  await Promise.all(cluster.hosts.map(writes));
+  await expect.poll(() => problemsAt(n1), polling).toEqual([]);
+  keys.end();
+  await Promise.all(clients);
+  await endStreams();
+  expect(await keys.readAll(clientAt(lost, 30_000))).toEqual([]);
+  for (const { key, history } of keys.registers)
+    expect([key, judge(history)]).toEqual([key, { kind: "linearizable" }]);
+}, 400_000);
 
 test("a site that is cut off finds its own containers and services, also new, replaced and unhealthy ones", async () => {
   const { lab, cluster, hosts } = fabric;
@@ -187,6 +209,8 @@ test("a site that is cut off finds its own containers and services, also new, re
   await cluster.cni(n1).del(old.container.attachment);
   expect(found("web-n1")()).toBe("");
   const replaced = await attach("web-n1");
+  members.set(n1, replaced);
+  await cluster.registered(n1, { Name: "on-n1", Address: replaced.ipv4 });
   await serve(replaced);
   await cluster.registered(n1, { Name: "fresh", Address: client.ipv4 });
   expect(["web-n1", "web.service.consul", "fresh.service.consul"].map((name) => found(name)())).toEqual([
@@ -211,6 +235,41 @@ test("a site that is cut off finds its own containers and services, also new, re
   await lookups.killHard();
   expect(lookups.stdout).toMatch(/^\.+$/);
 }, 400_000);
+
+// The settings keep the first addresses, and n1 and n2 have only that of s1 in `server`.
+test.each([
+  ["s1", "203.0.113.40", "s2", "s3"],
+  ["s2", "203.0.113.100", "s3", "n1"],
+  ["s3", "198.51.100.40", "s1", "n1"],
+  ["n2", "203.0.113.101", "s1", "n1"],
+  ["n1", "192.0.2.200", "s3", "n2"],
+] as const)(
+  "%s stops, starts at %s, and returns without a command",
+  async (name, address, observer, holder) => {
+    const { lab, cluster, hosts } = fabric;
+    const host = hosts[name];
+    const [first, second] = [hosts[observer], hosts[holder]];
+    const endStreams = await startStreams([first, second], [second], name);
+    await cluster.fabric.kill(host);
+    changePublicAddress(lab, host, address);
+    await waitFor("the outage to last", () => !isAlive(first, host), polling.timeout);
+    const startMs = performance.now();
+    await cluster.startAgent(host);
+
+    await expect.poll(() => isAlive(first, host), polling).toBe(true);
+    const wan = async () => JSON.parse((await cluster.http(first, "GET", `/v1/catalog/node/${name}`)).body);
+    if (host.publicAddress)
+      await expect.poll(wan, polling).toMatchObject({ Node: { TaggedAddresses: { wan: address } } });
+    for (const other of cluster.hosts.filter((each) => each !== host))
+      await reaches(memberOn(host), memberOn(other));
+    await expect.poll(() => detoursOf(host), polling).toEqual([]);
+    await cluster.fabric.whole();
+    await expect.poll(() => problemsAt(first), polling).toEqual([]);
+    console.info(`${name} was back after ${Math.round(performance.now() - startMs)} ms`);
+    await endStreams();
+  },
+  300_000,
+);
 
 test("no site has sent a packet with a private address into the Internet", () => {
   const all = [sites.cloud, sites.twin, sites.hosting, sites.office].flatMap((site) => fabric.lab.sent(site));

@@ -11,7 +11,7 @@ const ownReasons = [
 /** The store, the servers, and the state that the servers keep. */
 export const serverProblems = {
   /** A server cannot reach its store. */
-  "store-lost": {},
+  "store-lost": { explainedBy: ["servers-moved"] },
   /** A server could not read its store for the status, and knows no reason yet. */
   "store-unread": {},
   /** The store, or the journal of an agent, refuses writes, for example on a full disk. */
@@ -36,7 +36,7 @@ export const serverProblems = {
   "etcd-member-down": { explainedBy: [...ownReasons, "machine-down", "server-missing"], isForDoctor: true },
   /** Two running servers do not reach each other's member of that etcd. */
   "servers-apart": {},
-  /** This server has a new address, and does not find the others, which may have moved too; or its public address has changed. */
+  /** This server has a new address, and does not find the others, which may have moved too; or a server's public address has changed. */
   "servers-moved": { isForDoctor: true },
   /** The etcd at a member's address belongs to another cluster. */
   "etcd-member-foreign": { isForDoctor: true },
@@ -77,7 +77,7 @@ export const serverProblems = {
   /** The server and the node of a machine are both down. The summary says whether its member of etcd is down too. */
   "machine-down": {},
   /** An expected server has stopped, or cannot reach the store. */
-  "server-missing": { explainedBy: ["machine-down"] },
+  "server-missing": { explainedBy: ["machine-down", "servers-moved"] },
   /** A member of etcd has joined, and its server has never started. */
   "server-unstarted": {},
   /** A server runs, but nodes cannot connect to it. */

@@ -15,7 +15,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file fabric.proto.
  */
 export const file_fabric: GenFile = /*@__PURE__*/
-  fileDesc("CgxmYWJyaWMucHJvdG8SEWhlZGRsZS5jb250cm9sLnYxIiMKEkF1dGhvcml0aWVzUmVxdWVzdBINCgVzaW5jZRgBIAEoCSI6CgpTdWNjZXNzaW9uEgsKA2tleRgBIAEoCRIMCgRuZXh0GAIgASgJEhEKCXNpZ25hdHVyZRgDIAEoCSJ2ChBBdXRob3JpdGllc1JlcGx5EhQKDGNlcnRpZmljYXRlcxgBIAMoCRIyCgtzdWNjZXNzaW9ucxgCIAMoCzIdLmhlZGRsZS5jb250cm9sLnYxLlN1Y2Nlc3Npb24SGAoQYWRtaXRzX2VwaGVtZXJhbBgDIAEoCCKtAQoNRW5yb2xsUmVxdWVzdBIMCgRub2RlGAEgASgJEhAKCHRva2VuX2lkGAIgASgJEg4KBnNlY3JldBgDIAEoCRIPCgdyZXF1ZXN0GAQgASgJEg8KB2NsdXN0ZXIYBSABKAkSFAoMaXNfZXBoZW1lcmFsGAYgASgIEhoKEmVhcmxpZXJfZ2VuZXJhdGlvbhgHIAEoDRIYChBlYXJsaWVyX3VudGlsX21zGAggASgEIqABChJBZG1pdFNlcnZlclJlcXVlc3QSEAoIdG9rZW5faWQYASABKAkSDgoGc2VjcmV0GAIgASgJEg0KBWNsYWltGAMgASgJEgwKBG5hbWUYBCABKAkSDwoHYWRkcmVzcxgFIAEoCRIQCghpc19wcm9iZRgGIAEoCBIWCg5wdWJsaWNfYWRkcmVzcxgHIAEoCRIQCghncmVldGluZxgIIAEoCSIgChBBZG1pdFNlcnZlclJlcGx5EgwKBGpzb24YASABKAkiLQoMUmVuZXdSZXF1ZXN0EgwKBG5vZGUYASABKAkSDwoHcmVxdWVzdBgCIAEoCSI0ChBDZXJ0aWZpY2F0ZVJlcGx5Eg0KBWNoYWluGAEgASgJEhEKCWF1dGhvcml0eRgCIAEoCSKmAwoMQWdlbnRNZXNzYWdlEikKBWhlbGxvGAEgASgLMhguaGVkZGxlLmNvbnRyb2wudjEuSGVsbG9IABIxCgloZWFydGJlYXQYAiABKAsyHC5oZWRkbGUuY29udHJvbC52MS5IZWFydGJlYXRIABIxCglzdWJzY3JpYmUYAyABKAsyHC5oZWRkbGUuY29udHJvbC52MS5TdWJzY3JpYmVIABI1Cgt1bnN1YnNjcmliZRgEIAEoCzIeLmhlZGRsZS5jb250cm9sLnYxLlVuc3Vic2NyaWJlSAASOQoNcmVnaXN0cmF0aW9ucxgFIAEoCzIgLmhlZGRsZS5jb250cm9sLnYxLlJlZ2lzdHJhdGlvbnNIABItCgdnb29kYnllGAYgASgLMhouaGVkZGxlLmNvbnRyb2wudjEuR29vZGJ5ZUgAEi8KBmFuc3dlchgHIAEoCzIdLmhlZGRsZS5jb250cm9sLnYxLk5vZGVBbnN3ZXJIABIrCgZyZXBvcnQYCCABKAsyGS5oZWRkbGUuY29udHJvbC52MS5SZXBvcnRIAEIGCgRraW5kIvQDCg1TZXJ2ZXJNZXNzYWdlEi0KB3dlbGNvbWUYASABKAsyGi5oZWRkbGUuY29udHJvbC52MS5XZWxjb21lSAASMQoJaGVhcnRiZWF0GAIgASgLMhwuaGVkZGxlLmNvbnRyb2wudjEuSGVhcnRiZWF0SAASLQoEdmlldxgDIAEoCzIdLmhlZGRsZS5jb250cm9sLnYxLlZpZXdVcGRhdGVIABJAChFyZWdpc3RyYXRpb25zX2FjaxgEIAEoCzIjLmhlZGRsZS5jb250cm9sLnYxLlJlZ2lzdHJhdGlvbnNBY2tIABItCgdyZW5ld2VkGAUgASgLMhouaGVkZGxlLmNvbnRyb2wudjEuUmVuZXdlZEgAEkMKE2VtcHR5X2Jsb2Nrc193YW50ZWQYBiABKAsyJC5oZWRkbGUuY29udHJvbC52MS5FbXB0eUJsb2Nrc1dhbnRlZEgAEjIKCnN0b3JlX2xvc3QYByABKAsyHC5oZWRkbGUuY29udHJvbC52MS5TdG9yZUxvc3RIABIzCghxdWVzdGlvbhgIIAEoCzIfLmhlZGRsZS5jb250cm9sLnYxLk5vZGVRdWVzdGlvbkgAEisKBnJlcG9ydBgJIAEoCzIZLmhlZGRsZS5jb250cm9sLnYxLlJlcG9ydEgAQgYKBGtpbmQisgQKBUhlbGxvEhAKCHByb3RvY29sGAEgASgNEgwKBG5vZGUYAiABKAkSCgoCaWQYAyABKAkSDwoHdmVyc2lvbhgEIAEoCRIPCgdhZGRyZXNzGAUgASgJEgwKBHpvbmUYBiABKAkSEAoIdW5kZXJsYXkYByADKAkSEAoIdnRlcF9tYWMYCCABKAkSEgoKdnhsYW5fcG9ydBgJIAEoDRIwCgRtZXRhGAogAygLMiIuaGVkZGxlLmNvbnRyb2wudjEuSGVsbG8uTWV0YUVudHJ5EkcKEHRhZ2dlZF9hZGRyZXNzZXMYCyADKAsyLS5oZWRkbGUuY29udHJvbC52MS5IZWxsby5UYWdnZWRBZGRyZXNzZXNFbnRyeRIQCghzdG9yZV9pZBgMIAEoCRINCgVlcG9jaBgNIAEoBBIOCgZrZXJuZWwYDiABKAkSDwoHYW5zd2VycxgPIAEoCBIUCgxjYXBhYmlsaXRpZXMYECADKAkSLAoGY2xhaW1zGBEgAygLMhwuaGVkZGxlLmNvbnRyb2wudjEuSGVsZENsYWltEi8KCXdpcmVndWFyZBgoIAEoCzIcLmhlZGRsZS5jb250cm9sLnYxLldpcmVndWFyZBorCglNZXRhRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ARo2ChRUYWdnZWRBZGRyZXNzZXNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIjwKCUhlbGRDbGFpbRIPCgduZXR3b3JrGAEgASgJEg4KBnByZWZpeBgCIAEoCRIOCgZzZXJpYWwYAyABKAQiogEKCVdpcmVndWFyZBISCgpwdWJsaWNfa2V5GAEgASgJEgwKBHBvcnQYAiABKA0SEAoIaXNfcmVsYXkYAyABKAgSPAoOcHVibGljX2FkZHJlc3MYBCABKAsyJC5oZWRkbGUuY29udHJvbC52MS5XaXJlZ3VhcmQuQWRkcmVzcxojCgdBZGRyZXNzEgoKAmlwGAEgASgJEgwKBHBvcnQYAiABKA0igAIKB1dlbGNvbWUSDgoGc2VydmVyGAEgASgJEg8KB3ZlcnNpb24YAiABKAkSEgoKZGF0YWNlbnRlchgDIAEoCRIQCghzdG9yZV9pZBgEIAEoCRIQCghyZXZpc2lvbhgFIAEoBBINCgVlcG9jaBgGIAEoBBIdChVoZWFydGJlYXRfaW50ZXJ2YWxfbXMYByABKA0SFQoNZGVhZF9hZnRlcl9tcxgIIAEoDRIYChByZWNsYWltX2FmdGVyX21zGAkgASgEEhIKCnRha2VuX292ZXIYCiABKAgSFAoMY2FwYWJpbGl0aWVzGAsgAygJEhMKC3VuY29uZmlybWVkGAwgAygJIk0KCUhlYXJ0YmVhdBIQCghzZXF1ZW5jZRgBIAEoBBIVCg1yb3VuZF90cmlwX21zGAIgASgNEhcKD2FsbG93c19kaXN0YW5jZRgDIAEoCCIeCglTdG9yZUxvc3QSEQoJc2lsZW50X21zGAEgASgEIkQKB1JlbmV3ZWQSEAoIc2VxdWVuY2UYASABKAQSDQoFZXBvY2gYAiABKAQSGAoQcmVjbGFpbV9hZnRlcl9tcxgDIAEoBCI2ChFFbXB0eUJsb2Nrc1dhbnRlZBIPCgduZXR3b3JrGAEgASgJEhAKCGRlbGV0aW5nGAIgASgIIjsKCVN1YnNjcmliZRIMCgR2aWV3GAEgASgJEhAKCHJldmlzaW9uGAIgASgEEg4KBmRpZ2VzdBgDIAEoBiIbCgtVbnN1YnNjcmliZRIMCgR2aWV3GAEgASgJIvkBCgpWaWV3VXBkYXRlEgwKBHZpZXcYASABKAkSEAoIcmV2aXNpb24YAiABKAQSDgoGZGlnZXN0GAMgASgGEgwKBGxhc3QYBCABKAgSMQoJdW5jaGFuZ2VkGAUgASgLMhwuaGVkZGxlLmNvbnRyb2wudjEuVW5jaGFuZ2VkSAASMAoIc25hcHNob3QYBiABKAsyHC5oZWRkbGUuY29udHJvbC52MS5WaWV3SXRlbXNIABItCgVkZWx0YRgHIAEoCzIcLmhlZGRsZS5jb250cm9sLnYxLlZpZXdJdGVtc0gAEhEKB3JlZnVzZWQYCCABKAlIAEIGCgRib2R5IgsKCVVuY2hhbmdlZCJHCglWaWV3SXRlbXMSKQoEcHV0cxgBIAMoCzIbLmhlZGRsZS5jb250cm9sLnYxLlZpZXdJdGVtEg8KB2RlbGV0ZXMYAiADKAkiJQoIVmlld0l0ZW0SCwoDa2V5GAEgASgJEgwKBGpzb24YAiABKAkiowEKDVJlZ2lzdHJhdGlvbnMSEAoIc2VxdWVuY2UYASABKAQSDwoFcHJvYmUYAiABKAZIABIyCgRmdWxsGAMgASgLMiIuaGVkZGxlLmNvbnRyb2wudjEuUmVnaXN0cmF0aW9uU2V0SAASMwoFZGVsdGEYBCABKAsyIi5oZWRkbGUuY29udHJvbC52MS5SZWdpc3RyYXRpb25TZXRIAEIGCgRib2R5ImUKD1JlZ2lzdHJhdGlvblNldBIQCghzZXJ2aWNlcxgBIAMoCRIOCgZjaGVja3MYAiADKAkSGAoQcmVtb3ZlZF9zZXJ2aWNlcxgDIAMoCRIWCg5yZW1vdmVkX2NoZWNrcxgEIAMoCSLJAQoQUmVnaXN0cmF0aW9uc0FjaxIQCghzZXF1ZW5jZRgBIAEoBBIQCghyZXZpc2lvbhgCIAEoBBIPCgdpbl9zeW5jGAMgASgIEg0KBWVycm9yGAQgASgJEkEKB3JlZnVzZWQYBSADKAsyMC5oZWRkbGUuY29udHJvbC52MS5SZWdpc3RyYXRpb25zQWNrLlJlZnVzZWRFbnRyeRouCgxSZWZ1c2VkRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASIWCgZSZXBvcnQSDAoEanNvbhgBIAEoCSIsCgxOb2RlUXVlc3Rpb24SDgoGbnVtYmVyGAEgASgEEgwKBGpzb24YAiABKAkiOQoKTm9kZUFuc3dlchIOCgZudW1iZXIYASABKAQSDAoEanNvbhgCIAEoCRINCgVlcnJvchgDIAEoCSI8Cg5Bc2tOb2RlUmVxdWVzdBIMCgRub2RlGAEgASgJEg4KBnRhcmdldBgCIAEoCRIMCgRqc29uGAMgASgJIhwKDEFza05vZGVSZXBseRIMCgRqc29uGAEgASgJIgkKB0dvb2RieWUibQoRQ2xhaW1CbG9ja1JlcXVlc3QSDAoEbm9kZRgBIAEoCRINCgVlcG9jaBgCIAEoBBIPCgduZXR3b3JrGAMgASgJEgwKBHBvb2wYBCABKAkSDAoEaGVsZBgFIAMoCRIOCgZ3aXRoaW4YBiABKAkidAoSQ2xhaW1TdGF0aWNSZXF1ZXN0EgwKBG5vZGUYASABKAkSDQoFZXBvY2gYAiABKAQSDwoHbmV0d29yaxgDIAEoCRIKCgJpcBgEIAEoCRIUCgxjb250YWluZXJfaWQYBSABKAkSDgoGaWZuYW1lGAYgASgJIjwKDlJlbGVhc2VSZXF1ZXN0EgwKBG5vZGUYASABKAkSDQoFZXBvY2gYAiABKAQSDQoFY2xhaW0YAyABKAkiMAoRUmVsaW5xdWlzaFJlcXVlc3QSDAoEbm9kZRgBIAEoCRINCgVlcG9jaBgCIAEoBCJaCg5SZXN0YXRlUmVxdWVzdBIMCgRub2RlGAEgASgJEicKBWhlbGxvGAIgASgLMhguaGVkZGxlLmNvbnRyb2wudjEuSGVsbG8SEQoJc3RhdGVtZW50GAMgASgJIhsKCkNsYWltUmVwbHkSDQoFY2xhaW0YASABKAkiDgoMUmVsZWFzZVJlcGx5Io0BCgtIdHRwUmVxdWVzdBIMCgRub2RlGAEgASgJEg4KBm1ldGhvZBgCIAEoCRIOCgZ0YXJnZXQYAyABKAkSLgoHaGVhZGVycxgEIAMoCzIdLmhlZGRsZS5jb250cm9sLnYxLkh0dHBIZWFkZXISDAoEYm9keRgFIAEoDBISCgpiYXRjaGVkX2lkGAYgASgNIjgKCUh0dHBCYXRjaBIMCgRub2RlGAEgASgJEg0KBWhlYWRzGAIgASgJEg4KBmJvZGllcxgDIAEoDCJcCgxIdHRwUmVzcG9uc2USDgoGc3RhdHVzGAEgASgNEi4KB2hlYWRlcnMYAiADKAsyHS5oZWRkbGUuY29udHJvbC52MS5IdHRwSGVhZGVyEgwKBGJvZHkYAyABKAwiWQoPSHR0cFJlcXVlc3RQYXJ0Ei4KBGhlYWQYASABKAsyHi5oZWRkbGUuY29udHJvbC52MS5IdHRwUmVxdWVzdEgAEg4KBGRhdGEYAiABKAxIAEIGCgRraW5kIlsKEEh0dHBSZXNwb25zZVBhcnQSLwoEaGVhZBgBIAEoCzIfLmhlZGRsZS5jb250cm9sLnYxLkh0dHBSZXNwb25zZUgAEg4KBGRhdGEYAiABKAxIAEIGCgRraW5kIikKCkh0dHBIZWFkZXISDAoEbmFtZRgBIAEoCRINCgV2YWx1ZRgCIAEoCTLiBwoHQ29udHJvbBJQCgdTZXNzaW9uEh8uaGVkZGxlLmNvbnRyb2wudjEuQWdlbnRNZXNzYWdlGiAuaGVkZGxlLmNvbnRyb2wudjEuU2VydmVyTWVzc2FnZSgBMAESUQoKQ2xhaW1CbG9jaxIkLmhlZGRsZS5jb250cm9sLnYxLkNsYWltQmxvY2tSZXF1ZXN0Gh0uaGVkZGxlLmNvbnRyb2wudjEuQ2xhaW1SZXBseRJSCgxSZWxlYXNlQmxvY2sSIS5oZWRkbGUuY29udHJvbC52MS5SZWxlYXNlUmVxdWVzdBofLmhlZGRsZS5jb250cm9sLnYxLlJlbGVhc2VSZXBseRJTCgtDbGFpbVN0YXRpYxIlLmhlZGRsZS5jb250cm9sLnYxLkNsYWltU3RhdGljUmVxdWVzdBodLmhlZGRsZS5jb250cm9sLnYxLkNsYWltUmVwbHkSUwoNUmVsZWFzZVN0YXRpYxIhLmhlZGRsZS5jb250cm9sLnYxLlJlbGVhc2VSZXF1ZXN0Gh8uaGVkZGxlLmNvbnRyb2wudjEuUmVsZWFzZVJlcGx5ElMKClJlbGlucXVpc2gSJC5oZWRkbGUuY29udHJvbC52MS5SZWxpbnF1aXNoUmVxdWVzdBofLmhlZGRsZS5jb250cm9sLnYxLlJlbGVhc2VSZXBseRJOCgVMZWF2ZRIkLmhlZGRsZS5jb250cm9sLnYxLlJlbGlucXVpc2hSZXF1ZXN0Gh8uaGVkZGxlLmNvbnRyb2wudjEuUmVsZWFzZVJlcGx5Ek0KB1Jlc3RhdGUSIS5oZWRkbGUuY29udHJvbC52MS5SZXN0YXRlUmVxdWVzdBofLmhlZGRsZS5jb250cm9sLnYxLlJlbGVhc2VSZXBseRJHCgRIdHRwEh4uaGVkZGxlLmNvbnRyb2wudjEuSHR0cFJlcXVlc3QaHy5oZWRkbGUuY29udHJvbC52MS5IdHRwUmVzcG9uc2USWQoKSHR0cFN0cmVhbRIiLmhlZGRsZS5jb250cm9sLnYxLkh0dHBSZXF1ZXN0UGFydBojLmhlZGRsZS5jb250cm9sLnYxLkh0dHBSZXNwb25zZVBhcnQoATABEk0KC0h0dHBCYXRjaGVzEhwuaGVkZGxlLmNvbnRyb2wudjEuSHR0cEJhdGNoGhwuaGVkZGxlLmNvbnRyb2wudjEuSHR0cEJhdGNoKAEwARJNCgdBc2tOb2RlEiEuaGVkZGxlLmNvbnRyb2wudjEuQXNrTm9kZVJlcXVlc3QaHy5oZWRkbGUuY29udHJvbC52MS5Bc2tOb2RlUmVwbHky4wIKCkVucm9sbG1lbnQSWQoLQXV0aG9yaXRpZXMSJS5oZWRkbGUuY29udHJvbC52MS5BdXRob3JpdGllc1JlcXVlc3QaIy5oZWRkbGUuY29udHJvbC52MS5BdXRob3JpdGllc1JlcGx5Ek8KBkVucm9sbBIgLmhlZGRsZS5jb250cm9sLnYxLkVucm9sbFJlcXVlc3QaIy5oZWRkbGUuY29udHJvbC52MS5DZXJ0aWZpY2F0ZVJlcGx5Ek4KBlJldHVybhIfLmhlZGRsZS5jb250cm9sLnYxLlJlbmV3UmVxdWVzdBojLmhlZGRsZS5jb250cm9sLnYxLkNlcnRpZmljYXRlUmVwbHkSWQoLQWRtaXRTZXJ2ZXISJS5oZWRkbGUuY29udHJvbC52MS5BZG1pdFNlcnZlclJlcXVlc3QaIy5oZWRkbGUuY29udHJvbC52MS5BZG1pdFNlcnZlclJlcGx5MqkBCgdSZW5ld2FsEk0KBVJlbmV3Eh8uaGVkZGxlLmNvbnRyb2wudjEuUmVuZXdSZXF1ZXN0GiMuaGVkZGxlLmNvbnRyb2wudjEuQ2VydGlmaWNhdGVSZXBseRJPCgdTZXJ2aW5nEh8uaGVkZGxlLmNvbnRyb2wudjEuUmVuZXdSZXF1ZXN0GiMuaGVkZGxlLmNvbnRyb2wudjEuQ2VydGlmaWNhdGVSZXBseWIGcHJvdG8z");
+  fileDesc("CgxmYWJyaWMucHJvdG8SEWhlZGRsZS5jb250cm9sLnYxIiMKEkF1dGhvcml0aWVzUmVxdWVzdBINCgVzaW5jZRgBIAEoCSI6CgpTdWNjZXNzaW9uEgsKA2tleRgBIAEoCRIMCgRuZXh0GAIgASgJEhEKCXNpZ25hdHVyZRgDIAEoCSJ2ChBBdXRob3JpdGllc1JlcGx5EhQKDGNlcnRpZmljYXRlcxgBIAMoCRIyCgtzdWNjZXNzaW9ucxgCIAMoCzIdLmhlZGRsZS5jb250cm9sLnYxLlN1Y2Nlc3Npb24SGAoQYWRtaXRzX2VwaGVtZXJhbBgDIAEoCCKtAQoNRW5yb2xsUmVxdWVzdBIMCgRub2RlGAEgASgJEhAKCHRva2VuX2lkGAIgASgJEg4KBnNlY3JldBgDIAEoCRIPCgdyZXF1ZXN0GAQgASgJEg8KB2NsdXN0ZXIYBSABKAkSFAoMaXNfZXBoZW1lcmFsGAYgASgIEhoKEmVhcmxpZXJfZ2VuZXJhdGlvbhgHIAEoDRIYChBlYXJsaWVyX3VudGlsX21zGAggASgEIqABChJBZG1pdFNlcnZlclJlcXVlc3QSEAoIdG9rZW5faWQYASABKAkSDgoGc2VjcmV0GAIgASgJEg0KBWNsYWltGAMgASgJEgwKBG5hbWUYBCABKAkSDwoHYWRkcmVzcxgFIAEoCRIQCghpc19wcm9iZRgGIAEoCBIWCg5wdWJsaWNfYWRkcmVzcxgHIAEoCRIQCghncmVldGluZxgIIAEoCSIgChBBZG1pdFNlcnZlclJlcGx5EgwKBGpzb24YASABKAkiHgoOT2JzZXJ2ZVJlcXVlc3QSDAoEanNvbhgBIAEoCSIsCgxPYnNlcnZlUmVwbHkSDgoGc291cmNlGAEgASgJEgwKBGpzb24YAiABKAkiLQoMUmVuZXdSZXF1ZXN0EgwKBG5vZGUYASABKAkSDwoHcmVxdWVzdBgCIAEoCSI0ChBDZXJ0aWZpY2F0ZVJlcGx5Eg0KBWNoYWluGAEgASgJEhEKCWF1dGhvcml0eRgCIAEoCSKmAwoMQWdlbnRNZXNzYWdlEikKBWhlbGxvGAEgASgLMhguaGVkZGxlLmNvbnRyb2wudjEuSGVsbG9IABIxCgloZWFydGJlYXQYAiABKAsyHC5oZWRkbGUuY29udHJvbC52MS5IZWFydGJlYXRIABIxCglzdWJzY3JpYmUYAyABKAsyHC5oZWRkbGUuY29udHJvbC52MS5TdWJzY3JpYmVIABI1Cgt1bnN1YnNjcmliZRgEIAEoCzIeLmhlZGRsZS5jb250cm9sLnYxLlVuc3Vic2NyaWJlSAASOQoNcmVnaXN0cmF0aW9ucxgFIAEoCzIgLmhlZGRsZS5jb250cm9sLnYxLlJlZ2lzdHJhdGlvbnNIABItCgdnb29kYnllGAYgASgLMhouaGVkZGxlLmNvbnRyb2wudjEuR29vZGJ5ZUgAEi8KBmFuc3dlchgHIAEoCzIdLmhlZGRsZS5jb250cm9sLnYxLk5vZGVBbnN3ZXJIABIrCgZyZXBvcnQYCCABKAsyGS5oZWRkbGUuY29udHJvbC52MS5SZXBvcnRIAEIGCgRraW5kIvQDCg1TZXJ2ZXJNZXNzYWdlEi0KB3dlbGNvbWUYASABKAsyGi5oZWRkbGUuY29udHJvbC52MS5XZWxjb21lSAASMQoJaGVhcnRiZWF0GAIgASgLMhwuaGVkZGxlLmNvbnRyb2wudjEuSGVhcnRiZWF0SAASLQoEdmlldxgDIAEoCzIdLmhlZGRsZS5jb250cm9sLnYxLlZpZXdVcGRhdGVIABJAChFyZWdpc3RyYXRpb25zX2FjaxgEIAEoCzIjLmhlZGRsZS5jb250cm9sLnYxLlJlZ2lzdHJhdGlvbnNBY2tIABItCgdyZW5ld2VkGAUgASgLMhouaGVkZGxlLmNvbnRyb2wudjEuUmVuZXdlZEgAEkMKE2VtcHR5X2Jsb2Nrc193YW50ZWQYBiABKAsyJC5oZWRkbGUuY29udHJvbC52MS5FbXB0eUJsb2Nrc1dhbnRlZEgAEjIKCnN0b3JlX2xvc3QYByABKAsyHC5oZWRkbGUuY29udHJvbC52MS5TdG9yZUxvc3RIABIzCghxdWVzdGlvbhgIIAEoCzIfLmhlZGRsZS5jb250cm9sLnYxLk5vZGVRdWVzdGlvbkgAEisKBnJlcG9ydBgJIAEoCzIZLmhlZGRsZS5jb250cm9sLnYxLlJlcG9ydEgAQgYKBGtpbmQisgQKBUhlbGxvEhAKCHByb3RvY29sGAEgASgNEgwKBG5vZGUYAiABKAkSCgoCaWQYAyABKAkSDwoHdmVyc2lvbhgEIAEoCRIPCgdhZGRyZXNzGAUgASgJEgwKBHpvbmUYBiABKAkSEAoIdW5kZXJsYXkYByADKAkSEAoIdnRlcF9tYWMYCCABKAkSEgoKdnhsYW5fcG9ydBgJIAEoDRIwCgRtZXRhGAogAygLMiIuaGVkZGxlLmNvbnRyb2wudjEuSGVsbG8uTWV0YUVudHJ5EkcKEHRhZ2dlZF9hZGRyZXNzZXMYCyADKAsyLS5oZWRkbGUuY29udHJvbC52MS5IZWxsby5UYWdnZWRBZGRyZXNzZXNFbnRyeRIQCghzdG9yZV9pZBgMIAEoCRINCgVlcG9jaBgNIAEoBBIOCgZrZXJuZWwYDiABKAkSDwoHYW5zd2VycxgPIAEoCBIUCgxjYXBhYmlsaXRpZXMYECADKAkSLAoGY2xhaW1zGBEgAygLMhwuaGVkZGxlLmNvbnRyb2wudjEuSGVsZENsYWltEi8KCXdpcmVndWFyZBgoIAEoCzIcLmhlZGRsZS5jb250cm9sLnYxLldpcmVndWFyZBorCglNZXRhRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ARo2ChRUYWdnZWRBZGRyZXNzZXNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIjwKCUhlbGRDbGFpbRIPCgduZXR3b3JrGAEgASgJEg4KBnByZWZpeBgCIAEoCRIOCgZzZXJpYWwYAyABKAQiogEKCVdpcmVndWFyZBISCgpwdWJsaWNfa2V5GAEgASgJEgwKBHBvcnQYAiABKA0SEAoIaXNfcmVsYXkYAyABKAgSPAoOcHVibGljX2FkZHJlc3MYBCABKAsyJC5oZWRkbGUuY29udHJvbC52MS5XaXJlZ3VhcmQuQWRkcmVzcxojCgdBZGRyZXNzEgoKAmlwGAEgASgJEgwKBHBvcnQYAiABKA0igAIKB1dlbGNvbWUSDgoGc2VydmVyGAEgASgJEg8KB3ZlcnNpb24YAiABKAkSEgoKZGF0YWNlbnRlchgDIAEoCRIQCghzdG9yZV9pZBgEIAEoCRIQCghyZXZpc2lvbhgFIAEoBBINCgVlcG9jaBgGIAEoBBIdChVoZWFydGJlYXRfaW50ZXJ2YWxfbXMYByABKA0SFQoNZGVhZF9hZnRlcl9tcxgIIAEoDRIYChByZWNsYWltX2FmdGVyX21zGAkgASgEEhIKCnRha2VuX292ZXIYCiABKAgSFAoMY2FwYWJpbGl0aWVzGAsgAygJEhMKC3VuY29uZmlybWVkGAwgAygJIk0KCUhlYXJ0YmVhdBIQCghzZXF1ZW5jZRgBIAEoBBIVCg1yb3VuZF90cmlwX21zGAIgASgNEhcKD2FsbG93c19kaXN0YW5jZRgDIAEoCCIeCglTdG9yZUxvc3QSEQoJc2lsZW50X21zGAEgASgEIkQKB1JlbmV3ZWQSEAoIc2VxdWVuY2UYASABKAQSDQoFZXBvY2gYAiABKAQSGAoQcmVjbGFpbV9hZnRlcl9tcxgDIAEoBCI2ChFFbXB0eUJsb2Nrc1dhbnRlZBIPCgduZXR3b3JrGAEgASgJEhAKCGRlbGV0aW5nGAIgASgIIjsKCVN1YnNjcmliZRIMCgR2aWV3GAEgASgJEhAKCHJldmlzaW9uGAIgASgEEg4KBmRpZ2VzdBgDIAEoBiIbCgtVbnN1YnNjcmliZRIMCgR2aWV3GAEgASgJIvkBCgpWaWV3VXBkYXRlEgwKBHZpZXcYASABKAkSEAoIcmV2aXNpb24YAiABKAQSDgoGZGlnZXN0GAMgASgGEgwKBGxhc3QYBCABKAgSMQoJdW5jaGFuZ2VkGAUgASgLMhwuaGVkZGxlLmNvbnRyb2wudjEuVW5jaGFuZ2VkSAASMAoIc25hcHNob3QYBiABKAsyHC5oZWRkbGUuY29udHJvbC52MS5WaWV3SXRlbXNIABItCgVkZWx0YRgHIAEoCzIcLmhlZGRsZS5jb250cm9sLnYxLlZpZXdJdGVtc0gAEhEKB3JlZnVzZWQYCCABKAlIAEIGCgRib2R5IgsKCVVuY2hhbmdlZCJHCglWaWV3SXRlbXMSKQoEcHV0cxgBIAMoCzIbLmhlZGRsZS5jb250cm9sLnYxLlZpZXdJdGVtEg8KB2RlbGV0ZXMYAiADKAkiJQoIVmlld0l0ZW0SCwoDa2V5GAEgASgJEgwKBGpzb24YAiABKAkiowEKDVJlZ2lzdHJhdGlvbnMSEAoIc2VxdWVuY2UYASABKAQSDwoFcHJvYmUYAiABKAZIABIyCgRmdWxsGAMgASgLMiIuaGVkZGxlLmNvbnRyb2wudjEuUmVnaXN0cmF0aW9uU2V0SAASMwoFZGVsdGEYBCABKAsyIi5oZWRkbGUuY29udHJvbC52MS5SZWdpc3RyYXRpb25TZXRIAEIGCgRib2R5ImUKD1JlZ2lzdHJhdGlvblNldBIQCghzZXJ2aWNlcxgBIAMoCRIOCgZjaGVja3MYAiADKAkSGAoQcmVtb3ZlZF9zZXJ2aWNlcxgDIAMoCRIWCg5yZW1vdmVkX2NoZWNrcxgEIAMoCSLJAQoQUmVnaXN0cmF0aW9uc0FjaxIQCghzZXF1ZW5jZRgBIAEoBBIQCghyZXZpc2lvbhgCIAEoBBIPCgdpbl9zeW5jGAMgASgIEg0KBWVycm9yGAQgASgJEkEKB3JlZnVzZWQYBSADKAsyMC5oZWRkbGUuY29udHJvbC52MS5SZWdpc3RyYXRpb25zQWNrLlJlZnVzZWRFbnRyeRouCgxSZWZ1c2VkRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASIWCgZSZXBvcnQSDAoEanNvbhgBIAEoCSIsCgxOb2RlUXVlc3Rpb24SDgoGbnVtYmVyGAEgASgEEgwKBGpzb24YAiABKAkiOQoKTm9kZUFuc3dlchIOCgZudW1iZXIYASABKAQSDAoEanNvbhgCIAEoCRINCgVlcnJvchgDIAEoCSI8Cg5Bc2tOb2RlUmVxdWVzdBIMCgRub2RlGAEgASgJEg4KBnRhcmdldBgCIAEoCRIMCgRqc29uGAMgASgJIhwKDEFza05vZGVSZXBseRIMCgRqc29uGAEgASgJIgkKB0dvb2RieWUibQoRQ2xhaW1CbG9ja1JlcXVlc3QSDAoEbm9kZRgBIAEoCRINCgVlcG9jaBgCIAEoBBIPCgduZXR3b3JrGAMgASgJEgwKBHBvb2wYBCABKAkSDAoEaGVsZBgFIAMoCRIOCgZ3aXRoaW4YBiABKAkidAoSQ2xhaW1TdGF0aWNSZXF1ZXN0EgwKBG5vZGUYASABKAkSDQoFZXBvY2gYAiABKAQSDwoHbmV0d29yaxgDIAEoCRIKCgJpcBgEIAEoCRIUCgxjb250YWluZXJfaWQYBSABKAkSDgoGaWZuYW1lGAYgASgJIjwKDlJlbGVhc2VSZXF1ZXN0EgwKBG5vZGUYASABKAkSDQoFZXBvY2gYAiABKAQSDQoFY2xhaW0YAyABKAkiMAoRUmVsaW5xdWlzaFJlcXVlc3QSDAoEbm9kZRgBIAEoCRINCgVlcG9jaBgCIAEoBCJaCg5SZXN0YXRlUmVxdWVzdBIMCgRub2RlGAEgASgJEicKBWhlbGxvGAIgASgLMhguaGVkZGxlLmNvbnRyb2wudjEuSGVsbG8SEQoJc3RhdGVtZW50GAMgASgJIhsKCkNsYWltUmVwbHkSDQoFY2xhaW0YASABKAkiDgoMUmVsZWFzZVJlcGx5Io0BCgtIdHRwUmVxdWVzdBIMCgRub2RlGAEgASgJEg4KBm1ldGhvZBgCIAEoCRIOCgZ0YXJnZXQYAyABKAkSLgoHaGVhZGVycxgEIAMoCzIdLmhlZGRsZS5jb250cm9sLnYxLkh0dHBIZWFkZXISDAoEYm9keRgFIAEoDBISCgpiYXRjaGVkX2lkGAYgASgNIjgKCUh0dHBCYXRjaBIMCgRub2RlGAEgASgJEg0KBWhlYWRzGAIgASgJEg4KBmJvZGllcxgDIAEoDCJcCgxIdHRwUmVzcG9uc2USDgoGc3RhdHVzGAEgASgNEi4KB2hlYWRlcnMYAiADKAsyHS5oZWRkbGUuY29udHJvbC52MS5IdHRwSGVhZGVyEgwKBGJvZHkYAyABKAwiWQoPSHR0cFJlcXVlc3RQYXJ0Ei4KBGhlYWQYASABKAsyHi5oZWRkbGUuY29udHJvbC52MS5IdHRwUmVxdWVzdEgAEg4KBGRhdGEYAiABKAxIAEIGCgRraW5kIlsKEEh0dHBSZXNwb25zZVBhcnQSLwoEaGVhZBgBIAEoCzIfLmhlZGRsZS5jb250cm9sLnYxLkh0dHBSZXNwb25zZUgAEg4KBGRhdGEYAiABKAxIAEIGCgRraW5kIikKCkh0dHBIZWFkZXISDAoEbmFtZRgBIAEoCRINCgV2YWx1ZRgCIAEoCTLiBwoHQ29udHJvbBJQCgdTZXNzaW9uEh8uaGVkZGxlLmNvbnRyb2wudjEuQWdlbnRNZXNzYWdlGiAuaGVkZGxlLmNvbnRyb2wudjEuU2VydmVyTWVzc2FnZSgBMAESUQoKQ2xhaW1CbG9jaxIkLmhlZGRsZS5jb250cm9sLnYxLkNsYWltQmxvY2tSZXF1ZXN0Gh0uaGVkZGxlLmNvbnRyb2wudjEuQ2xhaW1SZXBseRJSCgxSZWxlYXNlQmxvY2sSIS5oZWRkbGUuY29udHJvbC52MS5SZWxlYXNlUmVxdWVzdBofLmhlZGRsZS5jb250cm9sLnYxLlJlbGVhc2VSZXBseRJTCgtDbGFpbVN0YXRpYxIlLmhlZGRsZS5jb250cm9sLnYxLkNsYWltU3RhdGljUmVxdWVzdBodLmhlZGRsZS5jb250cm9sLnYxLkNsYWltUmVwbHkSUwoNUmVsZWFzZVN0YXRpYxIhLmhlZGRsZS5jb250cm9sLnYxLlJlbGVhc2VSZXF1ZXN0Gh8uaGVkZGxlLmNvbnRyb2wudjEuUmVsZWFzZVJlcGx5ElMKClJlbGlucXVpc2gSJC5oZWRkbGUuY29udHJvbC52MS5SZWxpbnF1aXNoUmVxdWVzdBofLmhlZGRsZS5jb250cm9sLnYxLlJlbGVhc2VSZXBseRJOCgVMZWF2ZRIkLmhlZGRsZS5jb250cm9sLnYxLlJlbGlucXVpc2hSZXF1ZXN0Gh8uaGVkZGxlLmNvbnRyb2wudjEuUmVsZWFzZVJlcGx5Ek0KB1Jlc3RhdGUSIS5oZWRkbGUuY29udHJvbC52MS5SZXN0YXRlUmVxdWVzdBofLmhlZGRsZS5jb250cm9sLnYxLlJlbGVhc2VSZXBseRJHCgRIdHRwEh4uaGVkZGxlLmNvbnRyb2wudjEuSHR0cFJlcXVlc3QaHy5oZWRkbGUuY29udHJvbC52MS5IdHRwUmVzcG9uc2USWQoKSHR0cFN0cmVhbRIiLmhlZGRsZS5jb250cm9sLnYxLkh0dHBSZXF1ZXN0UGFydBojLmhlZGRsZS5jb250cm9sLnYxLkh0dHBSZXNwb25zZVBhcnQoATABEk0KC0h0dHBCYXRjaGVzEhwuaGVkZGxlLmNvbnRyb2wudjEuSHR0cEJhdGNoGhwuaGVkZGxlLmNvbnRyb2wudjEuSHR0cEJhdGNoKAEwARJNCgdBc2tOb2RlEiEuaGVkZGxlLmNvbnRyb2wudjEuQXNrTm9kZVJlcXVlc3QaHy5oZWRkbGUuY29udHJvbC52MS5Bc2tOb2RlUmVwbHkysgMKCkVucm9sbG1lbnQSWQoLQXV0aG9yaXRpZXMSJS5oZWRkbGUuY29udHJvbC52MS5BdXRob3JpdGllc1JlcXVlc3QaIy5oZWRkbGUuY29udHJvbC52MS5BdXRob3JpdGllc1JlcGx5Ek8KBkVucm9sbBIgLmhlZGRsZS5jb250cm9sLnYxLkVucm9sbFJlcXVlc3QaIy5oZWRkbGUuY29udHJvbC52MS5DZXJ0aWZpY2F0ZVJlcGx5Ek4KBlJldHVybhIfLmhlZGRsZS5jb250cm9sLnYxLlJlbmV3UmVxdWVzdBojLmhlZGRsZS5jb250cm9sLnYxLkNlcnRpZmljYXRlUmVwbHkSWQoLQWRtaXRTZXJ2ZXISJS5oZWRkbGUuY29udHJvbC52MS5BZG1pdFNlcnZlclJlcXVlc3QaIy5oZWRkbGUuY29udHJvbC52MS5BZG1pdFNlcnZlclJlcGx5Ek0KB09ic2VydmUSIS5oZWRkbGUuY29udHJvbC52MS5PYnNlcnZlUmVxdWVzdBofLmhlZGRsZS5jb250cm9sLnYxLk9ic2VydmVSZXBseTL4AQoHUmVuZXdhbBJNCgVSZW5ldxIfLmhlZGRsZS5jb250cm9sLnYxLlJlbmV3UmVxdWVzdBojLmhlZGRsZS5jb250cm9sLnYxLkNlcnRpZmljYXRlUmVwbHkSTwoHU2VydmluZxIfLmhlZGRsZS5jb250cm9sLnYxLlJlbmV3UmVxdWVzdBojLmhlZGRsZS5jb250cm9sLnYxLkNlcnRpZmljYXRlUmVwbHkSTQoHT2JzZXJ2ZRIhLmhlZGRsZS5jb250cm9sLnYxLk9ic2VydmVSZXF1ZXN0Gh8uaGVkZGxlLmNvbnRyb2wudjEuT2JzZXJ2ZVJlcGx5YgZwcm90bzM");
 
 /**
  * @generated from message heddle.control.v1.AuthoritiesRequest
@@ -234,6 +234,51 @@ export const AdmitServerReplySchema: GenMessage<AdmitServerReply> = /*@__PURE__*
   messageDesc(file_fabric, 5);
 
 /**
+ * @generated from message heddle.control.v1.ObserveRequest
+ */
+export type ObserveRequest = Message<"heddle.control.v1.ObserveRequest"> & {
+  /**
+   * A server's question; empty for a node.
+   *
+   * @generated from field: string json = 1;
+   */
+  json: string;
+};
+
+/**
+ * Describes the message heddle.control.v1.ObserveRequest.
+ * Use `create(ObserveRequestSchema)` to create a new message.
+ */
+export const ObserveRequestSchema: GenMessage<ObserveRequest> = /*@__PURE__*/
+  messageDesc(file_fabric, 6);
+
+/**
+ * @generated from message heddle.control.v1.ObserveReply
+ */
+export type ObserveReply = Message<"heddle.control.v1.ObserveReply"> & {
+  /**
+   * For a node: the `ADDRESS:PORT` from which the call has come.
+   *
+   * @generated from field: string source = 1;
+   */
+  source: string;
+
+  /**
+   * For a server: the answer; empty if the question is not from a server of this cluster.
+   *
+   * @generated from field: string json = 2;
+   */
+  json: string;
+};
+
+/**
+ * Describes the message heddle.control.v1.ObserveReply.
+ * Use `create(ObserveReplySchema)` to create a new message.
+ */
+export const ObserveReplySchema: GenMessage<ObserveReply> = /*@__PURE__*/
+  messageDesc(file_fabric, 7);
+
+/**
  * @generated from message heddle.control.v1.RenewRequest
  */
 export type RenewRequest = Message<"heddle.control.v1.RenewRequest"> & {
@@ -253,7 +298,7 @@ export type RenewRequest = Message<"heddle.control.v1.RenewRequest"> & {
  * Use `create(RenewRequestSchema)` to create a new message.
  */
 export const RenewRequestSchema: GenMessage<RenewRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 6);
+  messageDesc(file_fabric, 8);
 
 /**
  * PEM. The chain is the certificate plus those that link its authority to an earlier one. `authority` lists
@@ -278,7 +323,7 @@ export type CertificateReply = Message<"heddle.control.v1.CertificateReply"> & {
  * Use `create(CertificateReplySchema)` to create a new message.
  */
 export const CertificateReplySchema: GenMessage<CertificateReply> = /*@__PURE__*/
-  messageDesc(file_fabric, 7);
+  messageDesc(file_fabric, 9);
 
 /**
  * @generated from message heddle.control.v1.AgentMessage
@@ -343,7 +388,7 @@ export type AgentMessage = Message<"heddle.control.v1.AgentMessage"> & {
  * Use `create(AgentMessageSchema)` to create a new message.
  */
 export const AgentMessageSchema: GenMessage<AgentMessage> = /*@__PURE__*/
-  messageDesc(file_fabric, 8);
+  messageDesc(file_fabric, 10);
 
 /**
  * @generated from message heddle.control.v1.ServerMessage
@@ -414,7 +459,7 @@ export type ServerMessage = Message<"heddle.control.v1.ServerMessage"> & {
  * Use `create(ServerMessageSchema)` to create a new message.
  */
 export const ServerMessageSchema: GenMessage<ServerMessage> = /*@__PURE__*/
-  messageDesc(file_fabric, 9);
+  messageDesc(file_fabric, 11);
 
 /**
  * Must be the agent's first message.
@@ -533,7 +578,7 @@ export type Hello = Message<"heddle.control.v1.Hello"> & {
  * Use `create(HelloSchema)` to create a new message.
  */
 export const HelloSchema: GenMessage<Hello> = /*@__PURE__*/
-  messageDesc(file_fabric, 10);
+  messageDesc(file_fabric, 12);
 
 /**
  * @generated from message heddle.control.v1.HeldClaim
@@ -562,7 +607,7 @@ export type HeldClaim = Message<"heddle.control.v1.HeldClaim"> & {
  * Use `create(HeldClaimSchema)` to create a new message.
  */
 export const HeldClaimSchema: GenMessage<HeldClaim> = /*@__PURE__*/
-  messageDesc(file_fabric, 11);
+  messageDesc(file_fabric, 13);
 
 /**
  * @generated from message heddle.control.v1.Wireguard
@@ -596,7 +641,7 @@ export type Wireguard = Message<"heddle.control.v1.Wireguard"> & {
  * Use `create(WireguardSchema)` to create a new message.
  */
 export const WireguardSchema: GenMessage<Wireguard> = /*@__PURE__*/
-  messageDesc(file_fabric, 12);
+  messageDesc(file_fabric, 14);
 
 /**
  * @generated from message heddle.control.v1.Wireguard.Address
@@ -618,7 +663,7 @@ export type Wireguard_Address = Message<"heddle.control.v1.Wireguard.Address"> &
  * Use `create(Wireguard_AddressSchema)` to create a new message.
  */
 export const Wireguard_AddressSchema: GenMessage<Wireguard_Address> = /*@__PURE__*/
-  messageDesc(file_fabric, 12, 0);
+  messageDesc(file_fabric, 14, 0);
 
 /**
  * The node is joined, written to the catalog and alive.
@@ -700,7 +745,7 @@ export type Welcome = Message<"heddle.control.v1.Welcome"> & {
  * Use `create(WelcomeSchema)` to create a new message.
  */
 export const WelcomeSchema: GenMessage<Welcome> = /*@__PURE__*/
-  messageDesc(file_fabric, 13);
+  messageDesc(file_fabric, 15);
 
 /**
  * The server answers each heartbeat with its own number. Before the welcome, a server with a distant store sends the
@@ -734,7 +779,7 @@ export type Heartbeat = Message<"heddle.control.v1.Heartbeat"> & {
  * Use `create(HeartbeatSchema)` to create a new message.
  */
 export const HeartbeatSchema: GenMessage<Heartbeat> = /*@__PURE__*/
-  messageDesc(file_fabric, 14);
+  messageDesc(file_fabric, 16);
 
 /**
  * Sent with each heartbeat while the server has lost its store and cannot keep the node alive. Another server
@@ -756,7 +801,7 @@ export type StoreLost = Message<"heddle.control.v1.StoreLost"> & {
  * Use `create(StoreLostSchema)` to create a new message.
  */
 export const StoreLostSchema: GenMessage<StoreLost> = /*@__PURE__*/
-  messageDesc(file_fabric, 15);
+  messageDesc(file_fabric, 17);
 
 /**
  * The node lease was renewed some time after the agent sent this heartbeat.
@@ -785,7 +830,7 @@ export type Renewed = Message<"heddle.control.v1.Renewed"> & {
  * Use `create(RenewedSchema)` to create a new message.
  */
 export const RenewedSchema: GenMessage<Renewed> = /*@__PURE__*/
-  messageDesc(file_fabric, 16);
+  messageDesc(file_fabric, 18);
 
 /**
  * The pool is exhausted: nodes should release their empty blocks of it.
@@ -811,7 +856,7 @@ export type EmptyBlocksWanted = Message<"heddle.control.v1.EmptyBlocksWanted"> &
  * Use `create(EmptyBlocksWantedSchema)` to create a new message.
  */
 export const EmptyBlocksWantedSchema: GenMessage<EmptyBlocksWanted> = /*@__PURE__*/
-  messageDesc(file_fabric, 17);
+  messageDesc(file_fabric, 19);
 
 /**
  * Digest and revision of the agent's current copy of the view, if it has one.
@@ -840,7 +885,7 @@ export type Subscribe = Message<"heddle.control.v1.Subscribe"> & {
  * Use `create(SubscribeSchema)` to create a new message.
  */
 export const SubscribeSchema: GenMessage<Subscribe> = /*@__PURE__*/
-  messageDesc(file_fabric, 18);
+  messageDesc(file_fabric, 20);
 
 /**
  * @generated from message heddle.control.v1.Unsubscribe
@@ -857,7 +902,7 @@ export type Unsubscribe = Message<"heddle.control.v1.Unsubscribe"> & {
  * Use `create(UnsubscribeSchema)` to create a new message.
  */
 export const UnsubscribeSchema: GenMessage<Unsubscribe> = /*@__PURE__*/
-  messageDesc(file_fabric, 19);
+  messageDesc(file_fabric, 21);
 
 /**
  * A snapshot or a delta of a view. A long update comes in parts; only the last part has `last` set, and
@@ -923,7 +968,7 @@ export type ViewUpdate = Message<"heddle.control.v1.ViewUpdate"> & {
  * Use `create(ViewUpdateSchema)` to create a new message.
  */
 export const ViewUpdateSchema: GenMessage<ViewUpdate> = /*@__PURE__*/
-  messageDesc(file_fabric, 20);
+  messageDesc(file_fabric, 22);
 
 /**
  * @generated from message heddle.control.v1.Unchanged
@@ -936,7 +981,7 @@ export type Unchanged = Message<"heddle.control.v1.Unchanged"> & {
  * Use `create(UnchangedSchema)` to create a new message.
  */
 export const UnchangedSchema: GenMessage<Unchanged> = /*@__PURE__*/
-  messageDesc(file_fabric, 21);
+  messageDesc(file_fabric, 23);
 
 /**
  * @generated from message heddle.control.v1.ViewItems
@@ -958,7 +1003,7 @@ export type ViewItems = Message<"heddle.control.v1.ViewItems"> & {
  * Use `create(ViewItemsSchema)` to create a new message.
  */
 export const ViewItemsSchema: GenMessage<ViewItems> = /*@__PURE__*/
-  messageDesc(file_fabric, 22);
+  messageDesc(file_fabric, 24);
 
 /**
  * @generated from message heddle.control.v1.ViewItem
@@ -980,7 +1025,7 @@ export type ViewItem = Message<"heddle.control.v1.ViewItem"> & {
  * Use `create(ViewItemSchema)` to create a new message.
  */
 export const ViewItemSchema: GenMessage<ViewItem> = /*@__PURE__*/
-  messageDesc(file_fabric, 23);
+  messageDesc(file_fabric, 25);
 
 /**
  * The node's registrations. A probe asks whether the server's copy matches the digest.
@@ -1022,7 +1067,7 @@ export type Registrations = Message<"heddle.control.v1.Registrations"> & {
  * Use `create(RegistrationsSchema)` to create a new message.
  */
 export const RegistrationsSchema: GenMessage<Registrations> = /*@__PURE__*/
-  messageDesc(file_fabric, 24);
+  messageDesc(file_fabric, 26);
 
 /**
  * @generated from message heddle.control.v1.RegistrationSet
@@ -1054,7 +1099,7 @@ export type RegistrationSet = Message<"heddle.control.v1.RegistrationSet"> & {
  * Use `create(RegistrationSetSchema)` to create a new message.
  */
 export const RegistrationSetSchema: GenMessage<RegistrationSet> = /*@__PURE__*/
-  messageDesc(file_fabric, 25);
+  messageDesc(file_fabric, 27);
 
 /**
  * @generated from message heddle.control.v1.RegistrationsAck
@@ -1099,7 +1144,7 @@ export type RegistrationsAck = Message<"heddle.control.v1.RegistrationsAck"> & {
  * Use `create(RegistrationsAckSchema)` to create a new message.
  */
 export const RegistrationsAckSchema: GenMessage<RegistrationsAck> = /*@__PURE__*/
-  messageDesc(file_fabric, 26);
+  messageDesc(file_fabric, 28);
 
 /**
  * The state of the sender as a JSON object, which replaces its previous one. It follows the welcome and every change.
@@ -1119,7 +1164,7 @@ export type Report = Message<"heddle.control.v1.Report"> & {
  * Use `create(ReportSchema)` to create a new message.
  */
 export const ReportSchema: GenMessage<Report> = /*@__PURE__*/
-  messageDesc(file_fabric, 27);
+  messageDesc(file_fabric, 29);
 
 /**
  * A question of another node, as JSON. The number is the server's.
@@ -1143,7 +1188,7 @@ export type NodeQuestion = Message<"heddle.control.v1.NodeQuestion"> & {
  * Use `create(NodeQuestionSchema)` to create a new message.
  */
 export const NodeQuestionSchema: GenMessage<NodeQuestion> = /*@__PURE__*/
-  messageDesc(file_fabric, 28);
+  messageDesc(file_fabric, 30);
 
 /**
  * @generated from message heddle.control.v1.NodeAnswer
@@ -1172,7 +1217,7 @@ export type NodeAnswer = Message<"heddle.control.v1.NodeAnswer"> & {
  * Use `create(NodeAnswerSchema)` to create a new message.
  */
 export const NodeAnswerSchema: GenMessage<NodeAnswer> = /*@__PURE__*/
-  messageDesc(file_fabric, 29);
+  messageDesc(file_fabric, 31);
 
 /**
  * @generated from message heddle.control.v1.AskNodeRequest
@@ -1201,7 +1246,7 @@ export type AskNodeRequest = Message<"heddle.control.v1.AskNodeRequest"> & {
  * Use `create(AskNodeRequestSchema)` to create a new message.
  */
 export const AskNodeRequestSchema: GenMessage<AskNodeRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 30);
+  messageDesc(file_fabric, 32);
 
 /**
  * @generated from message heddle.control.v1.AskNodeReply
@@ -1218,7 +1263,7 @@ export type AskNodeReply = Message<"heddle.control.v1.AskNodeReply"> & {
  * Use `create(AskNodeReplySchema)` to create a new message.
  */
 export const AskNodeReplySchema: GenMessage<AskNodeReply> = /*@__PURE__*/
-  messageDesc(file_fabric, 31);
+  messageDesc(file_fabric, 33);
 
 /**
  * The agent is shutting down deliberately: its node is no longer alive.
@@ -1233,7 +1278,7 @@ export type Goodbye = Message<"heddle.control.v1.Goodbye"> & {
  * Use `create(GoodbyeSchema)` to create a new message.
  */
 export const GoodbyeSchema: GenMessage<Goodbye> = /*@__PURE__*/
-  messageDesc(file_fabric, 32);
+  messageDesc(file_fabric, 34);
 
 /**
  * @generated from message heddle.control.v1.ClaimBlockRequest
@@ -1280,7 +1325,7 @@ export type ClaimBlockRequest = Message<"heddle.control.v1.ClaimBlockRequest"> &
  * Use `create(ClaimBlockRequestSchema)` to create a new message.
  */
 export const ClaimBlockRequestSchema: GenMessage<ClaimBlockRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 33);
+  messageDesc(file_fabric, 35);
 
 /**
  * @generated from message heddle.control.v1.ClaimStaticRequest
@@ -1322,7 +1367,7 @@ export type ClaimStaticRequest = Message<"heddle.control.v1.ClaimStaticRequest">
  * Use `create(ClaimStaticRequestSchema)` to create a new message.
  */
 export const ClaimStaticRequestSchema: GenMessage<ClaimStaticRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 34);
+  messageDesc(file_fabric, 36);
 
 /**
  * @generated from message heddle.control.v1.ReleaseRequest
@@ -1351,7 +1396,7 @@ export type ReleaseRequest = Message<"heddle.control.v1.ReleaseRequest"> & {
  * Use `create(ReleaseRequestSchema)` to create a new message.
  */
 export const ReleaseRequestSchema: GenMessage<ReleaseRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 35);
+  messageDesc(file_fabric, 37);
 
 /**
  * The node no longer uses any address of this earlier node lease.
@@ -1375,7 +1420,7 @@ export type RelinquishRequest = Message<"heddle.control.v1.RelinquishRequest"> &
  * Use `create(RelinquishRequestSchema)` to create a new message.
  */
 export const RelinquishRequestSchema: GenMessage<RelinquishRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 36);
+  messageDesc(file_fabric, 38);
 
 /**
  * @generated from message heddle.control.v1.RestateRequest
@@ -1404,7 +1449,7 @@ export type RestateRequest = Message<"heddle.control.v1.RestateRequest"> & {
  * Use `create(RestateRequestSchema)` to create a new message.
  */
 export const RestateRequestSchema: GenMessage<RestateRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 37);
+  messageDesc(file_fabric, 39);
 
 /**
  * @generated from message heddle.control.v1.ClaimReply
@@ -1421,7 +1466,7 @@ export type ClaimReply = Message<"heddle.control.v1.ClaimReply"> & {
  * Use `create(ClaimReplySchema)` to create a new message.
  */
 export const ClaimReplySchema: GenMessage<ClaimReply> = /*@__PURE__*/
-  messageDesc(file_fabric, 38);
+  messageDesc(file_fabric, 40);
 
 /**
  * @generated from message heddle.control.v1.ReleaseReply
@@ -1434,7 +1479,7 @@ export type ReleaseReply = Message<"heddle.control.v1.ReleaseReply"> & {
  * Use `create(ReleaseReplySchema)` to create a new message.
  */
 export const ReleaseReplySchema: GenMessage<ReleaseReply> = /*@__PURE__*/
-  messageDesc(file_fabric, 39);
+  messageDesc(file_fabric, 41);
 
 /**
  * One request to the HTTP API, made on another node.
@@ -1482,7 +1527,7 @@ export type HttpRequest = Message<"heddle.control.v1.HttpRequest"> & {
  * Use `create(HttpRequestSchema)` to create a new message.
  */
 export const HttpRequestSchema: GenMessage<HttpRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 40);
+  messageDesc(file_fabric, 42);
 
 /**
  * Requests or answers; see http-batch.ts.
@@ -1517,7 +1562,7 @@ export type HttpBatch = Message<"heddle.control.v1.HttpBatch"> & {
  * Use `create(HttpBatchSchema)` to create a new message.
  */
 export const HttpBatchSchema: GenMessage<HttpBatch> = /*@__PURE__*/
-  messageDesc(file_fabric, 41);
+  messageDesc(file_fabric, 43);
 
 /**
  * @generated from message heddle.control.v1.HttpResponse
@@ -1544,7 +1589,7 @@ export type HttpResponse = Message<"heddle.control.v1.HttpResponse"> & {
  * Use `create(HttpResponseSchema)` to create a new message.
  */
 export const HttpResponseSchema: GenMessage<HttpResponse> = /*@__PURE__*/
-  messageDesc(file_fabric, 42);
+  messageDesc(file_fabric, 44);
 
 /**
  * The head comes first and its body is empty.
@@ -1575,7 +1620,7 @@ export type HttpRequestPart = Message<"heddle.control.v1.HttpRequestPart"> & {
  * Use `create(HttpRequestPartSchema)` to create a new message.
  */
 export const HttpRequestPartSchema: GenMessage<HttpRequestPart> = /*@__PURE__*/
-  messageDesc(file_fabric, 43);
+  messageDesc(file_fabric, 45);
 
 /**
  * @generated from message heddle.control.v1.HttpResponsePart
@@ -1604,7 +1649,7 @@ export type HttpResponsePart = Message<"heddle.control.v1.HttpResponsePart"> & {
  * Use `create(HttpResponsePartSchema)` to create a new message.
  */
 export const HttpResponsePartSchema: GenMessage<HttpResponsePart> = /*@__PURE__*/
-  messageDesc(file_fabric, 44);
+  messageDesc(file_fabric, 46);
 
 /**
  * @generated from message heddle.control.v1.HttpHeader
@@ -1626,7 +1671,7 @@ export type HttpHeader = Message<"heddle.control.v1.HttpHeader"> & {
  * Use `create(HttpHeaderSchema)` to create a new message.
  */
 export const HttpHeaderSchema: GenMessage<HttpHeader> = /*@__PURE__*/
-  messageDesc(file_fabric, 45);
+  messageDesc(file_fabric, 47);
 
 /**
  * @generated from service heddle.control.v1.Control
@@ -1787,6 +1832,16 @@ export const Enrollment: GenService<{
     input: typeof AdmitServerRequestSchema;
     output: typeof AdmitServerReplySchema;
   },
+  /**
+   * Answers a server that does not reach this one's member of etcd. Releases up to 0.8.0 lack it.
+   *
+   * @generated from rpc heddle.control.v1.Enrollment.Observe
+   */
+  observe: {
+    methodKind: "unary";
+    input: typeof ObserveRequestSchema;
+    output: typeof ObserveReplySchema;
+  },
 }> = /*@__PURE__*/
   serviceDesc(file_fabric, 1);
 
@@ -1813,6 +1868,16 @@ export const Renewal: GenService<{
     methodKind: "unary";
     input: typeof RenewRequestSchema;
     output: typeof CertificateReplySchema;
+  },
+  /**
+   * Returns the source of the call. Releases up to 0.8.0 lack it.
+   *
+   * @generated from rpc heddle.control.v1.Renewal.Observe
+   */
+  observe: {
+    methodKind: "unary";
+    input: typeof ObserveRequestSchema;
+    output: typeof ObserveReplySchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_fabric, 2);

@@ -20,6 +20,8 @@ import {
   type AuthoritiesRequest,
   CertificateReplySchema,
   type EnrollRequest,
+  ObserveReplySchema,
+  type ObserveRequest,
   type RenewRequest,
 } from "../../proto/gen/fabric_pb.ts";
 import { trustedAuthorities } from "../../trust/authority-state.ts";
@@ -27,6 +29,7 @@ import type { CertificateIssuer } from "../../trust/certificate-issuer.ts";
 import { clusterRefused } from "../../trust/cluster-members.ts";
 import { isEphemeral } from "../../trust/ephemeral-nodes.ts";
 import { assertOwnName } from "../../trust/node-name.ts";
+import { sourceOf } from "../../trust/observed-source.ts";
 import { Revocations } from "../../trust/revocations.ts";
 import type { JoiningServer } from "../../trust/server-admission.ts";
 import { checkServerToken, spendServerToken } from "../../trust/server-tokens.ts";
@@ -57,6 +60,8 @@ export interface SecureListenerOptions {
   readonly clusters: ReadonlyMap<string, ClusterReview> | undefined;
   /** Returns the reply, as JSON, to a server that has shown a valid token; undefined if no server can join. */
   readonly admitServer: ((joining: JoiningServer) => Promise<string> | undefined) | undefined;
+  /** Returns the answer to a server that does not reach this one's member of etcd; undefined for any other caller. */
+  readonly answerMember: ((json: string, source: Ip) => Promise<string | undefined> | undefined) | undefined;
   readonly registry: Pick<RegistryReads, "node" | "servers">;
   readonly store: Store;
   readonly admission: Admission;
@@ -88,6 +93,7 @@ export async function listenSecurely(
   const { serverCertificateMs } = tlsListenerLimits;
   serveEnrollment(unauthenticated, options);
   serveAdmission(unauthenticated, options);
+  serveMembers(unauthenticated, options);
   let listener: TlsListener | undefined;
   const revocations = await Revocations.open(store, clock, (node) => listener?.drop(node));
   try {
@@ -206,6 +212,17 @@ function serveAdmission(grpc: GrpcServer, { admitServer, store, clock, log }: Se
   );
 }
 
+function serveMembers(grpc: GrpcServer, { answerMember, log }: SecureListenerOptions): void {
+  const observe = unary(
+    async ({ json }: ObserveRequest, { caller }) => {
+      const source = sourceOf(caller.address);
+      return create(ObserveReplySchema, { json: (source && (await answerMember?.(json, source))) ?? "" });
+    },
+    (error) => log({ kind: "enrollFailed", error }),
+  );
+  grpc.serve(enrollmentService.observe, observe);
+}
+
 /** Serves certificate renewals for nodes with a valid certificate, on the control service's own server. */
 export function serveRenewal(
   grpc: GrpcServer,
@@ -228,7 +245,14 @@ export function serveRenewal(
     const names = namesOfNode(name, registry.datacenter, addressesOf(name, registry));
     return create(CertificateReplySchema, await trust.issueServing(names, request));
   }, failed);
-  grpc.serve(renewalService.renew, renew).serve(renewalService.serving, serving);
+  const observe = unary(
+    async (_: ObserveRequest, { caller }) => create(ObserveReplySchema, { source: caller.address }),
+    failed,
+  );
+  grpc
+    .serve(renewalService.renew, renew)
+    .serve(renewalService.serving, serving)
+    .serve(renewalService.observe, observe);
 }
 
 /**

@@ -108,7 +108,7 @@ export const httpPart = agentPart({
     const handlers = apiHandlers(api, server?.trust, leave);
     const names = () => {
       const ofNode = namesOfNode(node.name, datacenter, underlay.addresses);
-      return server ? joinNames(ofNode, serverNames(options)) : ofNode;
+      return server ? joinNames(ofNode, serverNames(options, server.address.publicIp)) : ofNode;
     };
     const issuer = server
       ? serverIssuer(server.certificates, names, clock)

@@ -13,6 +13,8 @@ export interface AddressRecord {
   readonly link?: string | undefined;
   /** True for a node of 0.6.0 or earlier. Its fabric works with the address of the default route, so an upgrade keeps that. */
   readonly usesDefaultRoute: boolean;
+  /** The value of `--public-address`, and the address at which servers have seen the machine since. Another value voids it. */
+  readonly publicAddress?: { readonly declared: Ip; readonly current: Ip } | undefined;
 }
 
 /** A server beside an agent of its own has another file, because their options differ. */
@@ -32,12 +34,15 @@ export function readAddressRecord(dataDir: string, role: "node" | "server"): Add
   if (!existsSync(path))
     return { ...noRecord, usesDefaultRoute: role === "node" && existsSync(join(dataDir, "node.json")) };
   try {
-    const { addresses, servers, link, usesDefaultRoute } = parseJson(readText("", path)) as AddressRecord;
+    const { addresses, servers, link, usesDefaultRoute, publicAddress } = parseJson(
+      readText("", path),
+    ) as AddressRecord;
     return {
       addresses: addresses.filter(isIp).map(parseIp),
       servers: servers.map(String),
       link,
       usesDefaultRoute,
+      ...(publicAddress && isIp(publicAddress.current) && { publicAddress }),
     };
   } catch {
     return noRecord;

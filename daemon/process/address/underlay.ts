@@ -116,6 +116,27 @@ export class NodeUnderlay {
     return this.#present.includes(ip);
   }
 
+  /** Returns the address that has replaced this value of `--public-address`, or else that value. */
+  publicIp(declared: Ip): Ip {
+    const { publicAddress } = this.#record;
+    return publicAddress?.declared === declared ? publicAddress.current : declared;
+  }
+
+  /** True if this value of `--public-address` was once the source of the machine's connections. */
+  wasSeenAt(declared: Ip): boolean {
+    return this.#record.publicAddress?.declared === declared;
+  }
+
+  /** Records where servers see the machine, and notifies the listeners of a change. */
+  setPublicIp(declared: Ip, current: Ip): void {
+    const from = this.publicIp(declared);
+    this.#record = { ...this.#record, publicAddress: { declared, current } };
+    this.remember();
+    if (from === current) return;
+    this.#options.log.info({ from, to: current }, "the public address changed; notifying the other nodes");
+    this.#listeners.notify(this.#addresses);
+  }
+
   /** Returns a function that unsubscribes. */
   onChange(listener: (addresses: Underlay) => void): () => void {
     return this.#listeners.add(listener);

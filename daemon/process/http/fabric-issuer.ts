@@ -33,12 +33,10 @@ export function serverIssuer(
 }
 
 /** Returns the names of a server: those that the operator configured, and the addresses at which it is reached. */
-export function serverNames({
-  datacenter,
-  httpHosts = [],
-  https,
-  publicIp,
-}: ProcessOptions & { readonly publicIp?: Ip }): ServingNames {
+export function serverNames(
+  { datacenter, httpHosts = [], https }: ProcessOptions,
+  publicIp: Ip | undefined,
+): ServingNames {
   const names = [hostname(), ...httpHosts.filter((name) => name !== "any")].map((name) => name.toLowerCase());
   const ip = https?.listen.ip;
   const addresses = ip === undefined || unspecified.includes(ip) ? hostAddresses() : [ip];

@@ -95,6 +95,8 @@ export const controlPart = serverPart({
       federation,
       ...(clusters && { clusters }),
       admitServer: (joining) => parts.hooks.find(({ admitServer }) => admitServer)?.admitServer?.(joining),
+      answerMember: (json, source) =>
+        parts.hooks.find(({ answerMember }) => answerMember)?.answerMember?.(json, source),
       isOnlyServer: !shared,
       ...(insecure ? { insecure } : { trust: authority.issuer }),
       onReport: (report) => reports.receive(report),

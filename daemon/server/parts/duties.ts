@@ -51,7 +51,7 @@ export const presencePart = serverPart({
     settings: settingsPart,
   },
   open(
-    { options: { grpc, grpcAdvertise: advertised, publicIp, datacenter }, clock, log, teardown },
+    { options: { grpc, grpcAdvertise: advertised, datacenter }, clock, log, teardown },
     { address, storage, catalog, sessions, settings },
   ) {
     const presence = new ServerPresence({
@@ -66,6 +66,7 @@ export const presencePart = serverPart({
     storage.onShared(() => presence.share());
     const port = grpc?.port ?? consulServerPort;
     const announce = async (identity: ServerIdentity) => {
+      const { publicIp } = address;
       const self = {
         ...identity,
         port,

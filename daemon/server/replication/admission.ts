@@ -4,10 +4,10 @@
  *
  * If a public address is involved, every server calls the joining one back (rendezvous.ts), and the reply lists them all.
  */
-import { type Ip, isIp, isLoopback, isPublicIp, parseIp } from "../../../base/addr/index.ts";
+import { type Ip, isLoopback, isPublicIp, parseIp } from "../../../base/addr/index.ts";
 import type { Timer } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
-import type { JoiningServer } from "../../../control/index.ts";
+import { type JoiningServer, sourceOf } from "../../../control/index.ts";
 import { readMarker } from "../../../store/index.ts";
 import type { ServerOptions } from "../../process/options.ts";
 import type { ServerStore } from "../server-store.ts";
@@ -161,12 +161,6 @@ export class ServerAdmission {
     await this.#replication.adopt(member);
     return member;
   }
-}
-
-/** Returns the address in `ADDRESS:PORT`. A listener for both families shows IPv4 as `::ffff:192.0.2.1`. */
-function sourceOf(text: string): Ip | undefined {
-  const host = text.replace(/:\d+$/, "").replace(/^::ffff:(?=.*\.)/, "");
-  return isIp(host) ? parseIp(host) : undefined;
 }
 
 function refused(why: string): FabricError {

@@ -10,6 +10,6 @@ export const replicationPart = serverPart({
     const replication = new Replication(context, address);
     context.teardown.add("member of etcd", () => replication.close());
     await replication.open();
-    return { value: replication };
+    return { value: replication, answerMember: (json, source) => replication.member?.answer(json, source) };
   },
 });

@@ -123,7 +123,7 @@ export class Rendezvous {
         ended.push(...this.#keysOfGuest(guest.name));
       else if (guest.name !== name && guest.trial) void this.#answer(member, guest, guest.trial);
     }
-    const own = JSON.stringify({ ...member.whereabouts, hostName: serverName() });
+    const own = JSON.stringify({ ...member.whereabouts, ...member.contact, hostName: serverName() });
     await this.#write([[`members/${name}`, own], ...ended.map((key) => [key, undefined] as const)]);
   }
 

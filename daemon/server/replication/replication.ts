@@ -57,6 +57,8 @@ export class Replication {
     return {
       ...place,
       configuredAddress: address.publicIp,
+      onPublicAddress: (ip) => address.movePublicly(ip),
+      controlPort: options.grpc?.port,
       currentAddress,
       fixedBy: address.fixedBy,
       onOthers,
@@ -122,7 +124,7 @@ export class Replication {
       throw new FabricError("ETCD_MEMBER_STATE", `start the server: ${why().summary}`, { fix: why().fix });
     };
     const watch = every(patienceMs, clock, () => {
-      if (!member.lastView?.hasQuorum) onStoreMissing?.(why);
+      if (!member.lastView?.hasQuorum) onStoreMissing?.(why, member.isShutOut);
     });
     const endMs = clock.monotonicMs() + quorumWaitMs;
     try {

@@ -1,8 +1,9 @@
 /** The problems of a member whose address is gone or has changed, and of a copy of its machine. */
 import { type Ip, isLoopback } from "../../../../base/addr/index.ts";
 import { FabricError } from "../../../../base/errors/index.ts";
-import type { Problem } from "../../../../base/problems/index.ts";
+import { type Problem, problemOfFault } from "../../../../base/problems/index.ts";
 import { shellWord } from "../../../../base/text/index.ts";
+import { etcdPorts } from "./addresses.ts";
 import { type ClusterView, labelOf } from "./cluster-view.ts";
 import type { MemberRecord } from "./member-directory.ts";
 
@@ -25,9 +26,17 @@ export function missingAddress(address: Ip, fixedBy: string | undefined): Proble
 /** Returns a problem if this member has moved and reaches no quorum. A quorum would have recorded the new address. */
 export function movedAway(
   view: ClusterView,
-  record: Pick<MemberRecord, "id" | "publicAddress" | "configuredAddress">,
+  record: Pick<MemberRecord, "id" | "publicAddress" | "configuredAddress" | "sighting">,
   address: Ip,
 ): Problem | undefined {
+  const { sighting } = record;
+  if (sighting?.fault) return problemOfFault("servers-moved", sighting.fault);
+  if (sighting && !view.hasQuorum)
+    return {
+      code: "servers-moved",
+      summary: `this server has the new public address ${sighting.address}, and is moving there`,
+      fix: "wait a moment; if this lasts, run `heddle server ls` on another server",
+    };
   if (record.publicAddress) return view.hasQuorum ? undefined : outdatedAddress(record, false);
   const own = view.members.find(({ id }) => id === record.id);
   if (view.hasQuorum || !own || own.address === address) return undefined;
@@ -58,6 +67,27 @@ export function outdatedAddress(
   };
 }
 
+/** Replaces the advice to start or forget a server that has claimed a new address. */
+export function besideMoved(
+  problems: readonly Problem[],
+  { members }: ClusterView,
+  claimOf: (name: string) => Ip | undefined,
+): Problem[] {
+  return problems.map((problem) => {
+    const member = members.find(
+      ({ name }) => problem.code === "etcd-member-down" && name === problem.subject,
+    );
+    const address = member && claimOf(member.name);
+    if (!address) return problem;
+    return {
+      ...problem,
+      code: "servers-moved",
+      summary: `${member.name} has the new public address ${address}, and its etcd has not moved there yet`,
+      fix: `if this lasts, open TCP ports ${Object.values(etcdPorts).join(" and ")} between ${address} and the other servers, also at their providers`,
+    };
+  });
+}
+
 /** Returns an error if the member answers although no etcd runs here. That shows a copy even if it has the original's ids. */
 export function runsElsewhere(
   { members }: ClusterView,
@@ -65,10 +95,13 @@ export function runsElsewhere(
   process: { readonly pid: number | undefined },
 ): FabricError | undefined {
   const own = members.find((member) => member.id === id && member.version !== undefined);
-  if (!own || process.pid !== undefined) return undefined;
+  return own && process.pid === undefined ? copyOf(name, own.address) : undefined;
+}
+
+export function copyOf(name: string, original: Ip): FabricError {
   return new FabricError(
     "DAEMON_MACHINE_COPIED",
-    `this machine is a copy of server ${name}, which runs at ${own.address}`,
+    `this machine is a copy of server ${name}, which runs at ${original}`,
     { fix: "run `heddle recover machine --new`, and join with a token" },
   );
 }

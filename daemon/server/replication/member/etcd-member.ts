@@ -24,23 +24,29 @@ import { checkEtcdHost, purgeEtcd, stopEtcd } from "./member-host.ts";
 import type { MemberOptions } from "./member-options.ts";
 import { type Blocked, failedStartsMax, memberProblems } from "./member-problems.ts";
 import type { PeerAccess } from "./peer-access.ts";
+import { Relocation } from "./relocation.ts";
+import { publicKeyOf } from "./relocation-messages.ts";
+import { answerMember } from "./relocation-witness.ts";
 import { Steward } from "./steward.ts";
 import { isTranslated, type Whereabouts } from "./whereabouts.ts";
 
 export class EtcdMember {
   readonly #local: LocalMember;
   readonly #steward: Steward;
+  readonly #relocation: Relocation;
   readonly #runner: Runner;
   readonly #queue = new KeyedQueue();
   readonly #listeners = new Listeners<[spec: string]>();
   readonly #forced = new Listeners<[]>();
   readonly #fixedBy: string | undefined;
+  /** What the other servers need to tell this one of a new address. */
+  readonly contact: Pick<Whereabouts, "controlPort" | "publicKey">;
   #spec: string;
   #roundTripMs = () => 0;
   #blocked: Blocked | undefined;
 
   private constructor(options: MemberOptions, record: MemberRecord) {
-    const { address, currentAddress, clock, programs, onStep = () => {} } = options;
+    const { address, currentAddress, clock, programs, onPublicAddress, onStep = () => {} } = options;
     const plain = { ...memberLimits, ...options.limits };
     const limits = lengthened(plain, memberRoundTrips, () => this.#roundTripMs());
     const directory = new MemberDirectory(options.directory);
@@ -50,9 +56,11 @@ export class EtcdMember {
       this.#announce();
     };
     this.#fixedBy = options.fixedBy;
-    const given = { directory, address, currentAddress, clock, limits, programs };
+    const given = { directory, address, currentAddress, clock, limits, programs, onPublicAddress };
     this.#local = new LocalMember({ ...given, onExit, onMembers }, record);
     this.#steward = new Steward(this.#local, onStep);
+    this.#relocation = new Relocation(this.#local, { alone: (work) => this.#alone(work), onStep });
+    this.contact = { controlPort: options.controlPort, publicKey: publicKeyOf(record.key) };
     this.#spec = this.store.spec;
     this.#local.save({ configuredAddress: options.configuredAddress });
     onMembers();
@@ -219,6 +227,17 @@ export class EtcdMember {
     return (await this.#local.askPeer(address))?.name;
   }
 
+  /** Answers a server that does not reach this member. Returns undefined for any other caller. */
+  answer(json: string, source: Ip): Promise<string | undefined> {
+    return answerMember(this.#local, json, source);
+  }
+
+  /** True while the other servers run, and this member cannot move to its new address. A copy has no claim to the node. */
+  get isShutOut(): boolean {
+    const { phase, sighting } = this.record;
+    return phase === "member" && sighting?.fault !== undefined && sighting.original === undefined;
+  }
+
   /** Records the decision. The passes then tell the cluster and restart etcd, also after a kill. */
   async moveTo(publicAddress: Ip): Promise<void> {
     await this.#alone(async () => this.#local.save({ publicAddress }));
@@ -274,6 +293,7 @@ export class EtcdMember {
 
   /** Ends the care, and leaves etcd running for the next `open`. */
   async close(): Promise<void> {
+    this.#relocation.close();
     await this.#runner.close();
     await this.#queue.idle();
     this.#local.close();
@@ -336,6 +356,7 @@ export class EtcdMember {
     const step = await this.#force()
       .then(() => this.#steward.pass())
       .catch(waitAfter);
+    this.#relocation.follow();
     const nowMs = clock.monotonicMs();
     const sinceMs = this.#blocked?.sinceMs ?? nowMs;
     this.#blocked = "why" in step ? { why: { summary: step.why, fix: step.fix }, sinceMs } : undefined;

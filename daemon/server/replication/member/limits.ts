@@ -18,6 +18,10 @@ export const memberLimits = {
   probeMs: 1500,
   /** Time in which the admitting server must reach a joining one at its address. */
   callBackMs: 4000,
+  /** Interval at which a server with a public address asks the server of a silent member how it sees this one. */
+  askSilentMs: 3000,
+  /** Time for which etcd's ports admit the new address that a member has claimed. */
+  claimMs: 60_000,
   /** Time for which a member must be silent, or the quorum missing, before the status says so. */
   downMs: 3000,
   /** Time for which the majority must be silent before the status advises a forced recovery. */

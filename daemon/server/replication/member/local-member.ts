@@ -31,6 +31,7 @@ export interface LocalOptions {
   readonly programs: readonly string[] | undefined;
   readonly onExit: () => void;
   readonly onMembers: () => void;
+  readonly onPublicAddress: ((address: Ip) => void) | undefined;
 }
 
 /** A view is overdue after this multiple of `checkMs`, for example while a pass waits for a silent member. */
@@ -130,6 +131,14 @@ export class LocalMember {
     this.options.directory.write(record);
     this.#record = record;
     this.options.onMembers();
+  }
+
+  /** Replaces the public address, if the member has one. The server goes first, because its next start sets `configuredAddress`. */
+  takeAddress(address: Ip): void {
+    const { publicAddress = address } = this.#record;
+    if (publicAddress === address) return;
+    this.options.onPublicAddress?.(address);
+    this.save({ publicAddress: address, configuredAddress: this.#record.configuredAddress && address });
   }
 
   /** Renews the certificate if necessary, and returns the client. */

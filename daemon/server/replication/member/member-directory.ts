@@ -17,7 +17,7 @@ import {
 } from "node:fs";
 import { join, resolve } from "node:path";
 import { type Ip, isIp } from "../../../../base/addr/index.ts";
-import { FabricError } from "../../../../base/errors/index.ts";
+import { FabricError, type Fault } from "../../../../base/errors/index.ts";
 import { makeDirectory, writeWhole } from "../../../../base/files/index.ts";
 import { parseJson } from "../../../../base/text/index.ts";
 import { certifiedAddresses, type EtcdAuthority, isCurrent, issueCertificate } from "./certificates.ts";
@@ -31,7 +31,7 @@ export interface Invitation {
   readonly version?: string | undefined;
   /** The addresses of the members, and of the servers that are joining. */
   readonly whereabouts?: readonly Whereabouts[] | undefined;
-  /** The member's address in the cluster, if it is a public one. Only a join or a command sets it. */
+  /** The member's address in the cluster, if it is a public one. It is set only after another server has reached it. */
   readonly publicAddress?: Ip | undefined;
 }
 
@@ -57,12 +57,22 @@ export interface MemberRecord extends Invitation {
   readonly isForcing?: boolean;
   /** The member that has forced a new cluster without this one. */
   readonly successor?: string;
-  /** The `--public-address` of the server's last start. */
+  /** The `--public-address` of the server's last start, or the address that has replaced it. */
   readonly configuredAddress?: Ip | undefined;
+  readonly sighting?: Sighting | undefined;
   /** Public address → private address, for the neighbours that this host reaches only there. */
   readonly shortcuts?: Readonly<Record<string, Ip>>;
   /** The members without which this one has forced a new cluster. They must reach it to learn that. */
   readonly replaced?: readonly Ip[];
+}
+
+/** The address from which the other servers see this one, while the cluster has another for its member. */
+export interface Sighting {
+  readonly address: Ip;
+  /** Why the member cannot move there. */
+  readonly fault?: Fault;
+  /** The address at which the member has run at the same time. Only a person moves it after that. */
+  readonly original?: Ip | undefined;
 }
 
 /** The operator's order to force a new cluster, or the reason why the server has not followed it. */
@@ -209,7 +219,11 @@ export class MemberDirectory {
     // A member that comes through its proxy expects the previous address.
     const recorded = record.members.filter(({ id }) => id === record.id).map((own) => own.address);
     // Peers see the public address as the source, also before the member has moved there.
-    const outside = [record.publicAddress ?? [], record.configuredAddress ?? []].flat();
+    const outside = [
+      record.publicAddress ?? [],
+      record.configuredAddress ?? [],
+      record.sighting?.address ?? [],
+    ].flat();
     const needs = { authority, key, addresses: certifiedAddresses(address, ...recorded, ...outside), nowMs };
     const previous = textOf(certFile);
     const cert = isCurrent(previous, needs) ? previous : await issueCertificate(name, needs);

@@ -12,6 +12,10 @@ export interface MemberOptions {
   readonly address: Ip;
   /** The server's `--public-address`. It does not change the address of a member that exists. */
   readonly configuredAddress?: Ip | undefined;
+  /** Called before the member takes another public address than `configuredAddress`. */
+  readonly onPublicAddress?: (address: Ip) => void;
+  /** The server's port for agents. */
+  readonly controlPort?: number | undefined;
   /** Returns the address now, which the member then follows; undefined while the host lacks it. */
   readonly currentAddress?: () => Ip | undefined;
   /** The setting that fixes the address, for the advice when the host loses it. */

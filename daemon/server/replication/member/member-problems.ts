@@ -1,7 +1,7 @@
 /** Chooses the problems that a running server reports about its member and the cluster. */
 import { type Fault, prefixed } from "../../../../base/errors/index.ts";
 import { type Problem, type ProblemCode, problemOfFault } from "../../../../base/problems/index.ts";
-import { missingAddress, movedAway, outdatedAddress } from "./address-problems.ts";
+import { besideMoved, missingAddress, movedAway, outdatedAddress } from "./address-problems.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import type { LocalMember } from "./local-member.ts";
 import {
@@ -49,7 +49,8 @@ export function memberProblems(
   const found = lastView
     ? clusterProblems(lastView, record, evidence, steward.installed, local.process.isReplaced)
     : [];
-  const cluster = besideRunning(found, running, record.name);
+  const beside = besideRunning(found, running, record.name);
+  const cluster = lastView ? besideMoved(beside, lastView, (name) => local.access.claimOf(name)) : beside;
   if (lastView && steward.isLearnerLate) cluster.push(...stalledJoin(lastView));
   if (lastView && steward.isDiverged && !cluster.includes(differentData)) cluster.push(differentData);
   const others = cluster.filter(({ subject }) => subject !== record.name);

@@ -13,7 +13,7 @@ import { askPeer } from "./peer-port.ts";
 /** Time for which etcd's ports admit the new addresses, so that the operator can visit all servers. */
 const expectedMs = 600_000;
 const publicAdvice =
-  ". That server needs the address as --public-address. If this server has a new address too, run this command there, and then again here";
+  ". That server needs the address as --public-address, unless its status names it. If this server has a new address too, run this command there, and then again here";
 const action = "tell etcd the new addresses";
 
 /** Resolves when the cluster has recorded the addresses. @throws ETCD_CHANGE_REFUSED, ETCD_MEMBER_STATE */

@@ -37,6 +37,8 @@ export class PeerAccess {
   failure: Fault | undefined;
   readonly #local: Member;
   readonly #table = new PortTable();
+  /** The new addresses that members have claimed, by name. */
+  readonly #claims = new Map<string, { readonly address: Ip; readonly untilMs: number }>();
 
   constructor(local: Member) {
     this.#local = local;
@@ -47,6 +49,19 @@ export class PeerAccess {
     return this.#local.record.publicAddress && !mayChangeRules()
       ? "this server has no privileges to limit etcd's ports to the servers, so do that in the firewall"
       : undefined;
+  }
+
+  /** Returns the new address that the member has claimed lately. */
+  claimOf(name: string): Ip | undefined {
+    const claim = this.#claims.get(name);
+    return claim && claim.untilMs > this.#local.options.clock.monotonicMs() ? claim.address : undefined;
+  }
+
+  /** Returns when the kernel admits the new address of a member. */
+  admitMoved(name: string, address: Ip): Promise<void> {
+    const { clock, limits } = this.#local.options;
+    this.#claims.set(name, { address, untilMs: clock.monotonicMs() + limits.claimMs });
+    return this.apply();
   }
 
   /** Records where the servers are, and returns when the kernel admits them. */
@@ -61,6 +76,7 @@ export class PeerAccess {
     const isMember = record.phase !== "removed";
     const announced = [
       ...(lastView?.members ?? []).map(({ peerAddress }) => peerAddress),
+      ...record.members.flatMap(({ name }) => this.claimOf(name) ?? []),
       ...options.directory.expected(options.clock.wallMs()),
     ];
     const admitted =

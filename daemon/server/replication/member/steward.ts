@@ -191,10 +191,10 @@ export class Steward {
 
   /** `heddle recover addresses` on another server has given this member its new public address. */
   #adoptAddress({ hasQuorum, members }: ClusterView): void {
-    const { id, publicAddress, configuredAddress } = this.#local.record;
+    const { id, configuredAddress, sighting } = this.#local.record;
     const own = members.find((member) => member.id === id);
-    if (hasQuorum && publicAddress && own && own.peerAddress === configuredAddress)
-      this.#local.save({ publicAddress: configuredAddress });
+    if (hasQuorum && own && [configuredAddress, sighting?.address].includes(own.peerAddress))
+      this.#local.takeAddress(own.peerAddress);
   }
 
   /** The ports of a public member would otherwise close as soon as this one has removed itself. */

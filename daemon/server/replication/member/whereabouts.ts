@@ -17,6 +17,10 @@ export interface Whereabouts {
   readonly publicAddress?: Ip | undefined;
   /** The name of the server in the roster. */
   readonly hostName?: string;
+  /** The server's port for agents. This and the key are absent up to 0.8.0. */
+  readonly controlPort?: number | undefined;
+  /** PEM. It verifies the member's claim to a new address. */
+  readonly publicKey?: string;
   /** Unix time until which a joining server is admitted. Absent for a member. */
   readonly untilMs?: number;
 }

@@ -1,5 +1,5 @@
 /** Joins of servers with public addresses: each mistake is refused by its cause, and two servers may share a site. */
-import { existsSync } from "node:fs";
+import { cpSync, existsSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFailed, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
@@ -127,7 +127,7 @@ test("servers without privileges at a site without hairpin join at their private
   expect(fabric.members(s1)).toEqual([`s1 voter ${s1.address}`, `s2 learner ${s2.address}`]);
 }, 200_000);
 
-test("two of three servers get new public addresses at once, and no server joins again", async () => {
+test("two of three servers get new public addresses at once, no server joins again, and a copy takes no vote", async () => {
   const s1 = fabric.lab.addHost("s1", sites.cloud);
   const s2 = fabric.lab.addHost("s2", sites.twin);
   const s3 = fabric.lab.addHost("s3", sites.hosting);
@@ -139,6 +139,8 @@ test("two of three servers get new public addresses at once, and no server joins
   for (const host of [s1, s2]) await fabric.kill(host);
   changePublicAddress(fabric.lab, s1, "203.0.113.40");
   changePublicAddress(fabric.lab, s2, "203.0.113.100");
+  // With that port, both would move by themselves.
+  const open = fabric.block(s3, 8502);
   // A server without a quorum ends, and a service manager would start it again.
   const supervise = () => {
     for (const host of all) if (!fabric.process(host).running) fabric.launch(host, ...publicly(host));
@@ -162,4 +164,16 @@ test("two of three servers get new public addresses at once, and no server joins
   } finally {
     clearInterval(supervisor);
   }
+  open();
+
+  // A copy with the same machine ids asks the others, as a server with a new address does.
+  const copy = fabric.lab.addHost("copy", sites.hosting2);
+  cpSync(s2.dataDir, copy.dataDir, { recursive: true });
+  fabric.launch(copy, ...publicly(s2));
+  const on = (...command: string[]) => copy.tryRun(copy.heddle(...command, "--data-dir", copy.dataDir));
+  await expect
+    .poll(() => Object.values(on("server", "ls")).join(), slowly)
+    .toContain("recover machine --new");
+  expect(on("recover", "machine", "--new")).toMatchObject({ status: 0 });
+  expect(fabric.members(s3)).toEqual(voters(...all));
 }, 600_000);

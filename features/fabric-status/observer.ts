@@ -16,7 +16,13 @@ import type {
   FabricStatus,
 } from "../../api/index.ts";
 import { allowanceMs, type Clock, waitAtMost } from "../../base/clock/index.ts";
-import { type Federation, keyOfServer, offers, releaseOfNode } from "../../control/index.ts";
+import {
+  addressesOfServer,
+  type Federation,
+  keyOfServer,
+  offers,
+  releaseOfNode,
+} from "../../control/index.ts";
 import {
   clockRow,
   type FailingRow,
@@ -198,7 +204,8 @@ export class FabricObserver {
     // A cut between two machines is one problem, although it also parts the node of each from the server of the other.
     const isCut = ({ node, address }: { readonly node: string; readonly address: string }) =>
       addressed.some(
-        (server) => server.address === address && isSilentBetween(ofPaths.paths, node, server.name),
+        (server) =>
+          addressesOfServer(server).includes(address) && isSilentBetween(ofPaths.paths, node, server.name),
       );
     const ofStandby = examineStandby(
       addressed,

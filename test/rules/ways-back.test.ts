@@ -17,6 +17,8 @@ const withoutState = [
   "cni install --no-first",
   "cni install --no-with-status",
   "down --rollback",
+  "token create --address",
+  "token create --one-address",
 ];
 
 /** Most commands have these. */

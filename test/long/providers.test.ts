@@ -248,7 +248,8 @@ test.each([
   async (name, address, observer, holder) => {
     const { lab, cluster, hosts } = fabric;
     const host = hosts[name];
-    const [first, second] = [hosts[observer], hosts[holder]];
+    const first = hosts[observer];
+    const second = hosts[holder];
     const endStreams = await startStreams([first, second], [second], name);
     await cluster.fabric.kill(host);
     changePublicAddress(lab, host, address);

@@ -159,6 +159,8 @@ const ofMachines = {
   fence: { since: "0.9.0" },
   /** The rollback says that the setting `auto` no longer closes a network. */
   "routed-clients": { since: "0.9.0" },
+  /** The rollback is refused while `--public-address` has an address that the machine has left. */
+  "followed-address": { since: "0.9.0" },
   "fast-path-default": {
     since: "0.9.0",
     keys: ["no-fast-path"],

@@ -20,6 +20,17 @@ test("a rollback is refused while the features in use are unknown", () => {
   expect(() => assertMayRollBack("0.2.0", [])).toThrow("start it, or add --force");
 });
 
+test("a rollback is refused while the setting has a public address that the machine has left", () => {
+  const at = (current: string) =>
+    statusWith({}).map((status) => {
+      const details = { declared: "192.0.2.1", current, observed: "192.0.2.9" };
+      const row = { name: "own address", state: "ok", summary: "", details } as const;
+      return { ...status, components: [...status.components, row] };
+    });
+  expect(() => assertMayRollBack("0.8.0", at("192.0.2.9"))).toThrow("set `public-address` to 192.0.2.9");
+  expect(() => assertMayRollBack("0.8.0", at("192.0.2.1"))).not.toThrow();
+});
+
 test("a refused rollback names the policies that use the feature", () => {
   const plain = { network: "shop", name: "db", endpoints: [] };
   const status = statusWith({ policies: [plain, { ...plain, name: "web", isAudit: true }] });

@@ -26,6 +26,7 @@ export function assertMayRollBack(target: RollbackTarget, statuses: readonly Pro
       `roll back to ${target}: no running process of this release reports the features in use; start it, or add --force`,
     );
   }
+  if (releaseLacks(target, "followed-address")) assertAddressDeclared(target, statuses);
   const lost = capabilities.filter(
     (each) => releaseLacks(target, each) && reports.some(({ inUse }) => inUse?.includes(each)),
   );
@@ -44,6 +45,19 @@ export function assertMayRollBack(target: RollbackTarget, statuses: readonly Pro
       fix: `${steps.length > 0 ? `first run ${steps.join(", ")}` : "end that use first"}; or add --force`,
       details: { capabilities: lost, steps },
     },
+  );
+}
+
+function assertAddressDeclared(target: RollbackTarget, statuses: readonly ProcessStatus[]): void {
+  const [{ declared, current } = {}] = detailsOf<Record<"declared" | "current", string>>(
+    statuses,
+    "own address",
+  );
+  if (declared === current) return;
+  throw new FabricError(
+    "CONTROL_CAPABILITY_MISSING",
+    `roll back to ${target}: that release would use the public address ${declared}, which this machine has left`,
+    { fix: `first set \`public-address\` to ${current}, and restart Heddle; or add --force` },
   );
 }
 

@@ -43,7 +43,8 @@ export function summaryTable(title: string, rows: readonly SummaryRow[], columns
   const all: readonly SummaryRow[] = [{ name: title, state: "STATE", summary: "SUMMARY" }, ...rows];
   const cell = (text: string) => printable(text || "-");
   const widthOf = (field: "name" | "state") => Math.max(...all.map((row) => cell(row[field]).length)) + 2;
-  const [nameWidth, stateWidth] = [widthOf("name"), widthOf("state")];
+  const nameWidth = widthOf("name");
+  const stateWidth = widthOf("state");
   const below = (word: string) => `  ${word}`.padEnd(nameWidth + stateWidth);
   const texts = all.flatMap(({ name, state, summary, problems = [] }) => {
     const fixes = columns === undefined ? [] : problems.filter(({ fix }) => summary.includes(`; ${fix}`));

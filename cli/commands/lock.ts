@@ -2,13 +2,14 @@
  * `heddle lock`: runs a command while a session of this process holds `PREFIX/.lock`. It exits with the status of the
  * command. If the lock is lost, the command and its descendants get SIGTERM, and SIGKILL after some seconds.
  */
-import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { startChild } from "../child.ts";
 import { connect } from "../connection.ts";
-import { KeyLock } from "../lock/key-lock.ts";
+import type { KeyLock } from "../lock/key-lock.ts";
 import { lockLimits } from "../lock/limits.ts";
 import { ProcessTree } from "../lock/process-tree.ts";
 import { lockKey } from "../lock/protocol.ts";
+import { releaseLock, takeLock } from "../lock/take-lock.ts";
 import { duration, type RemoteOptions, wholeNumber } from "../options.ts";
 
 interface LockOptions extends RemoteOptions {
@@ -29,24 +30,21 @@ export async function lock(path: string, words: readonly string[], options: Lock
   const key = lockKey(prefix);
   const stopped = new AbortController();
   const stopListening = onSignals(() => stopped.abort());
-  const keyLock = await KeyLock.open(connect(options), { prefix, name, limit });
+  let keyLock: KeyLock | undefined;
   try {
-    if (await keyLock.acquire(stopped.signal, timeoutMs)) {
+    keyLock = await takeLock(connect(options), { prefix, name, limit }, stopped.signal, timeoutMs);
+    if (keyLock) {
       process.exitCode = await runHolding(keyLock, command);
       if (keyLock.isLost)
         throw new FabricError("CLI_CONFLICT", `hold ${key}: the lock was lost, and the command was ended`);
     } else if (stopped.signal.aborted) process.exitCode = 130;
     else {
       const busy = limit > 1 ? `other sessions hold all ${limit} slots` : "another session holds it";
-      const cause = keyLock.isLost ? "the session ended" : busy;
-      throw new FabricError("CLI_CONFLICT", `acquire ${key}: ${cause}; try again later`);
+      throw new FabricError("CLI_CONFLICT", `acquire ${key}: ${busy}; try again later`);
     }
   } finally {
     stopListening();
-    await keyLock.close().catch((error: unknown) => {
-      // The session ends by itself when its TTL has passed.
-      if (!isFabricError(error)) throw error;
-    });
+    await releaseLock(keyLock);
   }
 }
 

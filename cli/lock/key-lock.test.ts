@@ -3,6 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { FabricError } from "../../base/errors/index.ts";
 import { startApi } from "../../test/fixtures/api.ts";
 import { KeyLock } from "./key-lock.ts";
+import { releaseLock, takeLock } from "./take-lock.ts";
 
 const never = new AbortController().signal;
 const key = "locks/backup/.lock";
@@ -64,6 +65,28 @@ test("a waiter outlasts an outage of the API", async () => {
   const lock = await open("a");
   vi.spyOn(client, "exchange").mockRejectedValueOnce(new FabricError("API_UNREACHABLE", "reset"));
   expect(await lock.acquire(never)).toBe(true);
+});
+
+test("a waiter whose session ends begins anew, also if the API is away at first", async () => {
+  const { client, open } = await api();
+  const holder = await open("holder");
+  await holder.acquire(never);
+  const options = { prefix: "locks/backup", name: "waiter", limit: 1 };
+  expect(await takeLock(client, options, never, 50)).toBeUndefined();
+  const sessions = () => client.json<readonly { ID: string; Name: string }[]>("GET", "/v1/session/list");
+  expect(await sessions()).toHaveLength(1);
+  const waiting = takeLock(client, options, never);
+  const first = await vi.waitUntil(async () => (await sessions()).find(({ Name }) => Name === "waiter"));
+  const opening = vi
+    .spyOn(KeyLock, "open")
+    .mockRejectedValueOnce(new FabricError("API_UNREACHABLE", "reset"));
+  await client.send("PUT", `/v1/session/destroy/${first.ID}`);
+  await holder.close();
+  const lock = await waiting;
+  expect([lock?.isLost, opening.mock.calls.length]).toEqual([false, 2]);
+  opening.mockRestore();
+  await releaseLock(lock);
+  expect(await sessions()).toEqual([]);
 });
 
 test("a semaphore admits its limit of simultaneous contenders, and leaves no keys", async () => {

@@ -135,7 +135,7 @@ export class KeyLock {
   }
 }
 
-function isOutage(error: unknown): boolean {
+export function isOutage(error: unknown): boolean {
   if (!isFabricError(error)) return false;
   return (
     error.code === "API_UNREACHABLE" || error.code === "API_TIMEOUT" || Number(error.details["status"]) >= 500

@@ -176,6 +176,23 @@ describe("a request in flight", () => {
     expect([sent.length, failures]).toEqual([2, ["HEAD /k"]]);
   });
 
+  test.each([
+    ["/k?index=7&wait=5m", 20_000, []],
+    ["/k?index=7&wait=5m", 1000, ["GET /k?index=7&wait=5m"]],
+    ["/k?index=7&wait=30s", 20_000, ["GET /k?index=7&wait=30s"]],
+    ["/k", 20_000, ["GET /k"]],
+  ])("for %s, with servers that stop %i ms apart, has the failures %j", async (target, apartMs, expected) => {
+    const { clock, send, lose, connect, sent, failures } = agent();
+    await send(`GET ${target}`);
+    for (let server = 0; server < 3; server++) {
+      await clock.advance(apartMs);
+      await lose();
+      await connect();
+    }
+    expect(failures).toEqual(expected);
+    if (expected.length === 0) expect(sent.at(-1)?.target).toBe("/k?wait=240000ms&index=7");
+  });
+
   test("is not repeated if it fails while the connection lasts", async () => {
     const { clock, send, failCalls, sent, failures } = agent();
     await send("GET /k");

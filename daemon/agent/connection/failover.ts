@@ -5,7 +5,8 @@
  * with the next connection, when every server has failed once, or after `failoverHoldMs` and the allowance for distant
  * servers. Requests wait only during a failover, so they fail at once for the rest of an outage.
  *
- * Always holds: a write is sent at most once, and a read at most twice. A response that has begun is not repeated.
+ * Always holds: a write is sent at most once, and a read at most twice, because it may be what has stopped the server. Only
+ * a blocking query that has waited there for `failoverHoldMs` goes on. A response that has begun is not repeated.
  */
 import { type ApiHandler, type ApiRequest, boundedWaitMs, changed, pathOf } from "../../../api/index.ts";
 import { type Clock, pause, type Timer } from "../../../base/clock/index.ts";
@@ -63,32 +64,40 @@ export class Failover {
       if (this.#servers.all().length < 2 && !this.#running) return forward(request);
       const send = () => forward(request);
       if (!isRepeatable(request)) return this.#running ? this.over(request.signal).then(send) : send();
-      return this.across(send, (waitedMs) => forward(withRemainingWait(request, waitedMs)), request);
+      const repeat = (waitedMs: number) => forward(withRemainingWait(request, waitedMs));
+      return this.across(send, repeat, request, (waitedMs) => hasWaitLeft(request, waitedMs));
     };
   }
 
   /**
    * Makes a call once no failover runs. If a failover interrupts it, `repeat` makes it at the next server.
    * @param client creates its signal on demand, which only a failover or a failure needs
+   * @param isWaiting returns true if a call of this age only waits for a change, and may outlast several servers
    */
   async across<T>(
     call: () => Promise<T>,
     repeat: (waitedMs: number) => Promise<T> = call,
     client: Pick<ApiRequest, "signal"> = {},
+    isWaiting: (waitedMs: number) => boolean = () => false,
   ): Promise<T> {
     if (this.#running) await this.over(client.signal);
-    const sentOn = this.#connection;
-    const sentAtMs = this.#clock.monotonicMs();
-    try {
-      return await call();
-    } catch (error) {
-      const { signal } = client;
-      if (!sentOn || signal?.aborted) throw error;
-      // The calls of a connection may fail just before the client reports its loss.
-      await pause(this.#clock, 0);
-      await this.over(signal);
-      if (!this.#connection || this.#connection === sentOn) throw error;
-      return repeat(this.#clock.monotonicMs() - sentAtMs);
+    const firstAtMs = this.#clock.monotonicMs();
+    for (let isFirst = true; ; isFirst = false) {
+      const sentOn = this.#connection;
+      const sentAtMs = this.#clock.monotonicMs();
+      try {
+        return await (isFirst ? call() : repeat(sentAtMs - firstAtMs));
+      } catch (error) {
+        const { signal } = client;
+        const nowMs = this.#clock.monotonicMs();
+        const hasLasted = nowMs - sentAtMs >= controlClientLimits.failoverHoldMs;
+        const mayRepeat = isFirst || (hasLasted && isWaiting(nowMs - firstAtMs));
+        if (!sentOn || signal?.aborted || !mayRepeat) throw error;
+        // The calls of a connection may fail just before the client reports its loss.
+        await pause(this.#clock, 0);
+        await this.over(signal);
+        if (!this.#connection || this.#connection === sentOn) throw error;
+      }
     }
   }
 
@@ -117,16 +126,25 @@ function isRepeatable({ method, target }: ApiRequest): boolean {
   return (method === "GET" || method === "HEAD") && pathOf(target) !== barrierPath;
 }
 
+/** Returns undefined unless the request is a blocking query. */
+function waitMsOf({ target }: ApiRequest): number | undefined {
+  const query = new URLSearchParams(target.slice(pathOf(target).length + 1));
+  return query.has("index") ? boundedWaitMs(parseGoDuration(query.get("wait") ?? "")) : undefined;
+}
+
+function hasWaitLeft(request: ApiRequest, waitedMs: number): boolean {
+  return waitedMs < (waitMsOf(request) ?? 0);
+}
+
 /** Shortens the wait of a blocking query, because its client gives up soon after the time that it asked for. */
 function withRemainingWait(request: ApiRequest, waitedMs: number): ApiRequest {
+  const waitMs = waitMsOf(request);
+  if (waitMs === undefined) return request;
   const path = pathOf(request.target);
-  const text = request.target.slice(path.length + 1);
-  const query = new URLSearchParams(text);
-  if (!query.has("index")) return request;
-  const waitMs = boundedWaitMs(parseGoDuration(query.get("wait") ?? ""));
   // A wait of 0 would mean the default.
   const leftMs = Math.max(1, Math.round(waitMs - waitedMs));
-  const others = text.split("&").filter((field) => !field.startsWith("wait="));
+  const fields = request.target.slice(path.length + 1).split("&");
+  const others = fields.filter((field) => !field.startsWith("wait="));
   const target = `${path}?wait=${leftMs}ms&${others.join("&")}`;
   return changed(request, { target });
 }

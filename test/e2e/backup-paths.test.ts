@@ -15,7 +15,9 @@ import { Lab } from "../lab/lab.ts";
 import { askApi } from "../lab/local-api.ts";
 import { requireSandbox } from "../world.ts";
 
-vi.setConfig({ testTimeout: 90_000 });
+/** Reading 400 MB twice takes about 20 s of CPU time, of which the file may get a fifth. */
+const timeoutMs = 240_000;
+vi.setConfig({ testTimeout: timeoutMs });
 
 const folder = suiteDirectory();
 const yearMs = 366 * 24 * 3600_000;
@@ -29,6 +31,7 @@ let node: Host;
 const sh = (line: string) =>
   server.tryRun(["bash", "-e", "-o", "pipefail", "-c", `cd ${folder}; ${line}`], {
     env: { heddle: heddleCommand("snapshot").join(" "), HEDDLE_RUN_DIR: server.runDir },
+    timeoutMs,
   });
 const curl = (path: string, ...flags: readonly string[]) => [
   "curl",

@@ -264,9 +264,9 @@ test("a node of release 0.5.0 prevents new peers, and stays closed to the presen
   expect(fabric.peer("add", "late", "--network", "demo").stderr).toMatch(/node old .*lacks WireGuard peers/);
 
   other.run(other.heddle("encryption", "off"));
-  other.run(other.heddle("wait"));
   const withPeers = gateway.heddle("down", "--rollback", "0.6.0", "--dry-run", "--data-dir", gateway.dataDir);
-  expect(gateway.run(withPeers)).not.toContain("umount");
+  // The old node would fail `heddle wait`.
+  expect(await waitFor("the rollback to be accepted", () => gateway.run(withPeers))).not.toContain("umount");
   const rollback = gateway.heddle("down", "--rollback", "0.5.0", "--data-dir", gateway.dataDir);
   expect((await gateway.runAsync(rollback)).stderr).toContain("WireGuard peers");
   expect((await gateway.runAsync([...rollback, "--force"])).stdout).toContain("umount");

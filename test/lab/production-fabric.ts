@@ -40,7 +40,7 @@ export type ProductionCluster = TestCluster<ProductionFabric>;
 
 const serverCount = 3;
 const ofNewNode = { "fast-path": "true" };
-const furtherServer = { grpc: "0.0.0.0:8502", acl: "deny", https: "0.0.0.0:8501", ...ofNewNode };
+const furtherServer = { grpc: "[::]:8502", acl: "deny", https: "0.0.0.0:8501", ...ofNewNode };
 
 /** The content of /etc/heddle/heddle.yaml on each kind of machine, at the end of the guide. */
 export const productionSettings = {

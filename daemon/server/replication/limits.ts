@@ -12,6 +12,8 @@ export const rendezvousLimits = {
   requestsMax: 4,
   /** Time by which a public address may answer later than the private one, and still be chosen. */
   hairpinMs: 1000,
+  /** Time for which `heddle server move` waits for a silent member before it refuses. */
+  settleMs: 15_000,
   /** Time in which `heddle server move` waits for etcd to have the new address. */
   moveMs: 120_000,
   pollMs: 100,

@@ -20,7 +20,7 @@ export async function moveMember(member: EtcdMember, rendezvous: Rendezvous, clo
   const { configuredAddress: address, publicAddress } = member.record;
   if (address === undefined) throw refused(action, "it has none", "set --public-address, and restart Heddle");
   if (address !== publicAddress) {
-    const { hasQuorum, members } = await member.members();
+    const { hasQuorum, members } = await settledMembers(member, clock);
     const down = members.filter((each) => !isUp(each)).map(labelOf);
     if (!hasQuorum || down.length > 0)
       throw refused(
@@ -44,6 +44,16 @@ export async function moveMember(member: EtcdMember, rendezvous: Rendezvous, clo
     if (hasMoved && member.lastView?.hasQuorum && member.lastView.members.every(isUp)) return;
   }
   throw refused(action, "etcd has not finished, and the server keeps trying", "see `heddle server ls`");
+}
+
+/** The move of another server ends with a restart of its member, which this server may reach a moment later. */
+async function settledMembers(member: EtcdMember, clock: Clock): ReturnType<EtcdMember["members"]> {
+  const endMs = clock.monotonicMs() + rendezvousLimits.settleMs;
+  for (;;) {
+    const view = await member.members();
+    if ((view.hasQuorum && view.members.every(isUp)) || clock.monotonicMs() >= endMs) return view;
+    await clock.sleep(rendezvousLimits.pollMs);
+  }
 }
 
 async function tryAddress(

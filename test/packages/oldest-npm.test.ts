@@ -2,7 +2,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import manifest from "../../package.json" with { type: "json" };
 import { joined } from "../e2e/conditions.ts";
 import { run, runAsync } from "../lab/command.ts";
@@ -10,6 +10,10 @@ import { Lab } from "../lab/lab.ts";
 import { NpmRegistry } from "../lab/npm-registry.ts";
 import { oldestNpm } from "../lab/oldest-npm.ts";
 import { projectRoot } from "../rules/source-files.ts";
+
+/** From a git URL, npm installs all dependencies and builds the bundle, which takes five minutes beside other files. */
+const timeoutMs = 600_000;
+vi.setConfig({ testTimeout: timeoutMs });
 
 const lab = new Lab();
 const host = lab.addHost("h1", 1);
@@ -32,7 +36,7 @@ const shell = (line: string) => [
 
 /** Asynchronous, because this process is the registry. */
 async function output(line: string): Promise<string> {
-  const { status, stdout, stderr } = await runAsync(shell(line), { timeoutMs: 280_000 });
+  const { status, stdout, stderr } = await runAsync(shell(line), { timeoutMs });
   expect(status, stdout + stderr).toBe(0);
   return stdout;
 }

@@ -237,6 +237,9 @@ test("a site that is cut off finds its own containers and services, also new, re
 }, 400_000);
 
 // The settings keep the first addresses, and n1 and n2 have only that of s1 in `server`.
+const dropStaleSegments =
+  "table ip stale { chain forward { type filter hook forward priority 0; meta l4proto tcp ct state invalid drop; }; }";
+
 test.each([
   ["s1", "203.0.113.40", "s2", "s3"],
   ["s2", "203.0.113.100", "s3", "n1"],
@@ -251,6 +254,8 @@ test.each([
     const first = hosts[observer];
     const second = hosts[holder];
     const endStreams = await startStreams([first, second], [second], name);
+    // The change deletes the gateway's flows. Linux would pass their last segments on untranslated, which no provider does.
+    lab.gatewayOf(host).run(["nft", dropStaleSegments]);
     await cluster.fabric.kill(host);
     changePublicAddress(lab, host, address);
     await waitFor("the outage to last", () => !isAlive(first, host), polling.timeout);

@@ -67,7 +67,7 @@ test("a waiter outlasts an outage of the API", async () => {
   expect(await lock.acquire(never)).toBe(true);
 });
 
-test("a waiter whose session ends begins anew, also if the API is away at first", async () => {
+test("a waiter opens a new session when its own ends, even if the first attempt fails", async () => {
   const { client, open } = await api();
   const holder = await open("holder");
   await holder.acquire(never);

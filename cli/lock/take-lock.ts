@@ -1,4 +1,4 @@
-/** Waits for a lock across sessions. A waiter has nothing to lose, so it begins anew when its session ends, as in a slow restart of its agent. */
+/** Waits for a lock across sessions. A waiter has nothing to lose, so it opens a new session when its own ends, as in a slow restart of its agent. */
 import type { ApiClient } from "../../api/index.ts";
 import { systemClock as clock, pause } from "../../base/clock/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";

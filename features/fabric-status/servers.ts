@@ -56,7 +56,7 @@ export function examineServers(
   };
 }
 
-const replacementPage = "docs/guides/own-etcd.md";
+const replacementPage = "docs/operations/own-etcd.md";
 const lastKnown = "the server has lost its store, and shows their last known state";
 
 /** Returns the name, or the address if the name is not unique. `heddle server forget` accepts both. */

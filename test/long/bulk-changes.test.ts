@@ -1,7 +1,7 @@
 /**
  * Requests that change many records at once, at three times the usual size, on SQLite and then on three servers. Other
  * clients must be served throughout, and a lock must survive all but a restore. The test prints its times;
- * `BULK_KEYS` sets another size, such as the 200,000 of docs/performance.md.
+ * `BULK_KEYS` sets another size, such as the 200,000 of docs/internals/benchmarks.md.
  */
 import { afterAll, beforeAll, describe, expect, onTestFailed, test } from "vitest";
 import { ApiClient } from "../../api/index.ts";

@@ -27,6 +27,8 @@ export interface RoutePath {
   /** Absent when the destination is on the link itself. */
   readonly via?: Ip;
   readonly source?: Ip;
+  /** Present if the route has an MTU of its own, or Linux has learned one for this destination. */
+  readonly mtu?: number;
 }
 
 /**
@@ -90,6 +92,8 @@ export interface OutgoingPacket {
   /** The neighbour on the link that receives the packet; of the same family. */
   readonly nextHop: Ip;
   readonly payload: Uint8Array;
+  /** The ECN field (RFC 3168); only for IPv4. */
+  readonly ecn?: number;
 }
 
 /** A UDP datagram of IPv4. */
@@ -179,8 +183,8 @@ export interface LanPort {
 
 export interface Kernel {
   links(): Promise<readonly Link[]>;
-  /** Returns one link by name, without a dump; undefined when there is none. */
-  link(name: string): Promise<Link | undefined>;
+  /** Returns one link by name or index, without a dump; undefined when there is none. */
+  link(link: string | number): Promise<Link | undefined>;
   /** Without floating addresses (see `address.put`), which cause no events either. */
   addresses(linkIndex?: number): Promise<readonly Address[]>;
   /** Absent in a kernel that carries no packets. */

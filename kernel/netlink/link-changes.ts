@@ -32,10 +32,10 @@ type Create = Extract<KernelOperation, { readonly op: "link.create" }>;
 type Change = Extract<KernelOperation, { readonly op: "link.change" }>;
 
 /** Returns one link by name. @throws KERNEL_REFUSED */
-export function seekLink(socket: NetlinkSocket, name: string): Link | undefined {
+export function seekLink(socket: NetlinkSocket, link: string | number): Link | undefined {
   try {
-    const what = `ip link show ${name}`;
-    const answer = socket.ask(what, messageType.getLink, (writer) => writeLinkQuery(writer, name));
+    const what = `ip link show ${link}`;
+    const answer = socket.ask(what, messageType.getLink, (writer) => writeLinkQuery(writer, link));
     return answer && readLink(answer.body);
   } catch (error) {
     const errno = refusedErrno(error);

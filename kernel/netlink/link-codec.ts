@@ -27,10 +27,10 @@ export function writeLinkHeader(writer: MessageWriter, index: number, flags = 0,
   writer.u32(0).u32(index).u32(flags).u32(change);
 }
 
-/** Queries one link by name, or all. */
-export function writeLinkQuery(writer: MessageWriter, name?: string): void {
-  writeLinkHeader(writer, 0);
-  if (name !== undefined) writer.attributeText(ifla.name, name);
+/** Queries one link by name or index, or all. */
+export function writeLinkQuery(writer: MessageWriter, link?: string | number): void {
+  writeLinkHeader(writer, typeof link === "number" ? link : 0);
+  if (typeof link === "string") writer.attributeText(ifla.name, link);
   writer.attributeU32(ifla.extendedMask, skipStatistics);
 }
 

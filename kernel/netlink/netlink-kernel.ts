@@ -111,8 +111,8 @@ export class NetlinkKernel implements Kernel {
     return this.#socket.dump("list links", messageType.getLink, (writer) => writeLinkQuery(writer), readLink);
   }
 
-  async link(name: string): Promise<Link | undefined> {
-    return seekLink(this.#socket, name);
+  async link(link: string | number): Promise<Link | undefined> {
+    return seekLink(this.#socket, link);
   }
 
   async addresses(linkIndex?: number): Promise<readonly Address[]> {

@@ -118,8 +118,7 @@ export function readRoute(body: Buffer): Route | undefined {
   const linkIndex = type === "unicast" || type === "local" ? hop.linkIndex : undefined;
   const source = attributes.get(rta.preferredSource);
   const metric = readU32(attributes, rta.priority) ?? 0;
-  const metrics = attributes.get(rta.metrics);
-  const mtu = metrics && readU32(readAttributes(metrics, 0), rta.metricMtu);
+  const mtu = readMtu(attributes);
   return normalRoute({
     to: readDestination(body, attributes),
     type,
@@ -159,6 +158,11 @@ function readHop(attributes: Attributes): Hop {
   return { linkIndex: paths.readUInt32LE(4), via: readVia(first), flags: paths.readUInt8(2) };
 }
 
+function readMtu(attributes: Attributes): number | undefined {
+  const metrics = attributes.get(rta.metrics);
+  return metrics && readU32(readAttributes(metrics, 0), rta.metricMtu);
+}
+
 function readVia(attributes: Attributes): Ip | undefined {
   const gateway = attributes.get(rta.gateway) ?? attributes.get(rta.via)?.subarray(2);
   return gateway && ipFromBytes(gateway);
@@ -170,5 +174,11 @@ export function readRoutePath(body: Buffer): RoutePath {
   const { linkIndex, via } = readHop(attributes);
   if (linkIndex === undefined) throw badMessage("a route", "it names no link");
   const source = attributes.get(rta.preferredSource);
-  return { linkIndex, ...(via ? { via } : {}), ...(source ? { source: ipFromBytes(source) } : {}) };
+  const mtu = readMtu(attributes);
+  return {
+    linkIndex,
+    ...(via && { via }),
+    ...(source && { source: ipFromBytes(source) }),
+    ...(mtu && { mtu }),
+  };
 }

@@ -10,6 +10,7 @@ interface Transport {
   readonly checksumAt: number;
   readonly hopLimit: number;
   readonly flags4: number;
+  readonly ecn4?: number;
 }
 
 const dontFragment = 0x4000;
@@ -25,7 +26,7 @@ const synHeaderBytes = tcpHeaderBytes + synOptions.length;
 const tcpFlag = { syn: 2, reset: 4 } as const;
 
 export function packetBytes(
-  { source, destination, sourcePort, port, payload }: Datagram,
+  { source, destination, sourcePort, port, payload, ecn = 0 }: Datagram,
   hopLimit = udp.hopLimit,
 ): Buffer {
   const datagram = Buffer.alloc(udpHeaderBytes + payload.length);
@@ -33,7 +34,7 @@ export function packetBytes(
   datagram.writeUInt16BE(port, 2);
   datagram.writeUInt16BE(datagram.length, 4);
   datagram.set(payload, udpHeaderBytes);
-  return withIpHeader(source, destination, { ...udp, hopLimit }, datagram);
+  return withIpHeader(source, destination, { ...udp, hopLimit, ecn4: ecn }, datagram);
 }
 
 /** The payload is zeros. A reset acknowledges the SYN flag and the payload (RFC 9293 section 3.10.7.1). */
@@ -76,9 +77,10 @@ export function withIpHeader(source: Ip, destination: Ip, transport: Transport, 
   return Buffer.concat([header, addresses, body]);
 }
 
-function header4({ protocol, hopLimit, flags4 }: Transport, payloadBytes: number): Buffer {
+function header4({ protocol, hopLimit, flags4, ecn4 = 0 }: Transport, payloadBytes: number): Buffer {
   const header = Buffer.alloc(12);
   header.writeUInt8(0x45, 0);
+  header.writeUInt8(ecn4, 1);
   header.writeUInt16BE(ipHeaderBytes[4] + payloadBytes, 2);
   header.writeUInt16BE(flags4, 6);
   header.writeUInt8(hopLimit, 8);

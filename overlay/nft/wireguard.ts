@@ -5,12 +5,14 @@
  *   devices: their packets leave the node only through WireGuard, and source-table.ts lets them enter only there. Traffic
  *   with the outside is not affected.
  * - The MSS of TCP is lowered to the MTU of the route, so containers with a larger MTU need no ICMP.
+ * - Routers may not fragment the outer packets of padded probes: see wireguard/unfragmented-mtu.ts.
  * - A relay sends no redirects, although it forwards packets to the link on which they arrived.
  */
 import type { Family } from "../../base/addr/index.ts";
 import { encryptedPools } from "../backends/index.ts";
 import { hostPrefix } from "../entry/ownership.ts";
-import { wireguardPrefix } from "../wireguard/index.ts";
+import { mtuMin } from "../underlay.ts";
+import { outerHeaderBytes, wireguardPrefix } from "../wireguard/index.ts";
 import { refuse } from "./refusals.ts";
 import { type SourceInput, sourceScopes } from "./source-scope.ts";
 import { nearby } from "./source-shortcuts.ts";
@@ -31,6 +33,7 @@ import {
 /** Hook priority by name in nft(8): filter. */
 const filterPriority = 0;
 const wireguard = `${wireguardPrefix}*`;
+const dontFragment = 0x4000;
 const containers = `${hostPrefix}*`;
 const leaves = link("oifname", "==", wireguard);
 
@@ -58,7 +61,17 @@ export function wireguardForwardRules(inChain: string, { self, networks }: Sourc
 }
 
 export function wireguardOutputRules(inChain: string, { self }: SourceInput): NftObject[] {
-  return self.wireguard ? [rule(inChain, match("==", field("icmp", "type"), "redirect"), leaves, drop)] : [];
+  if (!self.wireguard) return [];
+  const isPaddedProbe = [
+    match("==", field("ip", "ecn"), "ect1"),
+    match("==", field("ip", "length"), { range: [mtuMin + outerHeaderBytes[4] + 1, 0xffff] }),
+    match("==", field("udp", "sport"), "@own_ports"),
+    link("oifname", "!=", wireguard),
+  ];
+  return [
+    rule(inChain, match("==", field("icmp", "type"), "redirect"), leaves, drop),
+    rule(inChain, ...isPaddedProbe, { mangle: { key: field("ip", "frag-off"), value: dontFragment } }),
+  ];
 }
 
 /** The host itself has peers in a shared pool, so its own packets to that pool pass. */

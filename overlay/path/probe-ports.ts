@@ -1,7 +1,7 @@
 /** The sockets of a prober: one per link and own address on it. A recreated link gets a new socket. */
 import type { Ip } from "../../base/addr/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
-import type { Kernel, Link, PacketPort } from "../../kernel/index.ts";
+import type { Kernel, Link, OutgoingPacket, PacketPort } from "../../kernel/index.ts";
 
 export interface ProbeProtocol<Message> {
   readonly sourcePort: number;
@@ -60,7 +60,7 @@ export class ProbePorts<Message> {
   /** Returns the reason when the message could not be sent. */
   send(
     from: ProbePlace,
-    to: { readonly source: Ip; readonly destination: Ip; readonly nextHop: Ip },
+    to: Pick<OutgoingPacket, "source" | "destination" | "nextHop" | "ecn">,
     message: Message,
   ): string | undefined {
     const port = this.#opened.get(keyOf(from))?.port ?? `link ${from.link} does not have ${from.ip} yet`;

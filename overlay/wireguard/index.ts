@@ -18,6 +18,7 @@ export { deviceOf, findOrCreateWireguard } from "./mesh-link.ts";
 export type { MeshPath } from "./mesh-peer.ts";
 export { type KeyPair, keyPath, NodeKey, newKeyPair, publicKeyOf } from "./node-key.ts";
 export {
+  containerBridges,
   isEngineBridge,
   type Reach,
   reachOf,
@@ -31,3 +32,4 @@ export {
 export async function openMesh(options: MeshOptions): Promise<Mesh> {
   return await (await import("./mesh.ts")).Mesh.open(options);
 }
+export { outerHeaderBytes } from "./unfragmented-mtu.ts";

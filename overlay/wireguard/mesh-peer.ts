@@ -63,6 +63,8 @@ export class MeshPeer {
   readonly path: PeerPath;
   readonly rest = new PeerRest();
   readonly lateness = new Lateness();
+  /** The largest packet that this host sends to the member's endpoint in one piece (unfragmented-mtu.ts). */
+  unfragmentedMtu = Number.POSITIVE_INFINITY;
   readonly #context: PeerContext;
   #member: Member;
   #rounds = 0;
@@ -232,15 +234,15 @@ export class MeshPeer {
     });
   }
 
-  /** Begins a round, and returns its pings. */
-  begin(relays: readonly string[], linkMtu: number): Pings {
+  /** Begins a round, and returns its pings. `hopMtu` is the `unfragmentedMtu` of the member that carries the path. */
+  begin(relays: readonly string[], linkMtu: number, hopMtu = linkMtu): Pings {
     const { path, member: node } = this;
     const { self, clock, contacts, hasDevice } = this.#context;
     const { vxlan, hop } = path;
     this.#answers = { byVxlan: false, rttMs: new Map() };
     const { isLate } = this.lateness;
     if (this.rest.begin()) this.#mtus.restart();
-    const bytesMax = vxlan.isNear && this.isDirect ? linkMtu : Math.min(linkMtu, internetMtu);
+    const bytesMax = Math.min(hopMtu, linkMtu, vxlan.isNear && this.isDirect ? linkMtu : internetMtu);
     const sizes = isLate ? this.#mtus.pause() : this.#mtus.advance(bytesMax, this.#rttMs !== undefined);
     const ping: MeshMessage = {
       kind: "ping",

@@ -50,6 +50,8 @@ export class MeshProber {
   /** The facts about this node on which all paths depend, and the relays that it reaches, at the last round. */
   #seen = { self: "", relays: "" };
   #isSteady = false;
+  /** The members to whose endpoints padded pings have gone since the last `takeMeasured`. */
+  readonly #measured = new Set<MeshPeer>();
 
   /** `onHopChange` is called when another member's choice has changed `desiredPeers`. */
   constructor(
@@ -131,7 +133,16 @@ export class MeshProber {
     this.#isSteady = ended.every(({ nextEndpoint }) => nextEndpoint === undefined);
     if (ended.filter(({ lateness }) => lateness.isLate).length > ended.length / 2) this.#budget.noteLate();
     this.#probed = [...lasting];
-    return this.#begin(peers, lasting, (peer) => peer.begin(relays, linkMtu));
+    return this.#begin(peers, lasting, (peer) =>
+      peer.begin(relays, linkMtu, this.#peers.get(peer.path.hop)?.unfragmentedMtu),
+    );
+  }
+
+  /** Returns the members whose `unfragmentedMtu` should be read before the next round. */
+  takeMeasured(): MeshPeer[] {
+    const peers = [...this.#measured];
+    this.#measured.clear();
+    return peers;
   }
 
   #begin(
@@ -155,8 +166,9 @@ export class MeshProber {
       this.#probed.push(peer);
       if (peer.rest.isIdle) this.#isSteady = false;
       for (const [{ tunnel, hop }, message] of pingsOf(peer)) {
-        const to = this.#peers.get(hop)?.member.probeAddress;
-        if (to !== undefined) outgoing.push({ tunnel, to, message });
+        const next = this.#peers.get(hop);
+        if (next) outgoing.push({ tunnel, to: next.member.probeAddress, message });
+        if (next && message.bytes) this.#measured.add(next);
         schedule.spend(
           (message.bytes ? message.bytes + wire.tunnelBytes : wire.smallBytes) + wire.smallBytes,
         );
@@ -223,6 +235,7 @@ export class MeshProber {
   #forward({ isDirect, endpoint: seenAt }: MeshPeer, message: MeshMessage): Outgoing | undefined {
     const receiver = this.#peers.get(message.to);
     if (!this.#self?.isRelay || !isDirect || !seenAt || !receiver?.isDirect) return undefined;
+    if (message.kind === "ping" && (message.bytes ?? 0) > receiver.unfragmentedMtu) return undefined;
     const { isSameSite: _claimed, ...rest } = message;
     const other = receiver.endpoint?.ip;
     const isSameSite = other !== undefined && (other === seenAt.ip || ![other, seenAt.ip].some(isPublicIp));

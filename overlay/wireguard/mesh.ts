@@ -26,6 +26,7 @@ import { decodeMessage, encodeMessage, type MeshMessage } from "./mesh-message.t
 import type { MeshPath } from "./mesh-peer.ts";
 import { MeshProber, type Outgoing } from "./mesh-prober.ts";
 import { planPeers } from "./plan-peers.ts";
+import { paddedProbeEcn, unfragmentedMtu } from "./unfragmented-mtu.ts";
 
 const { intervalMs, deviceRetryMs, peersReadPerInterval, readIntervalsMax } = wireguardLimits;
 /** Both nodes send between the same two ports, so a stateful host firewall accepts the other's probes as replies. */
@@ -174,10 +175,18 @@ export class Mesh {
 
   async #round(): Promise<void> {
     const prober = this.#prober;
+    await this.#readPathMtus().catch((error) => this.#fail(error, 0));
     if (!this.#desired || this.#problem || !prober.isSteady || --this.#read.roundsLeft <= 0)
       return this.#pass(true);
     for (const ping of prober.round(this.#read.mtu)) this.#send(ping);
     if (!prober.isSteady) await this.#pass(false);
+  }
+
+  /** The padded probes of the last round may have taught the kernel a smaller MTU. */
+  async #readPathMtus(): Promise<void> {
+    for (const peer of this.#prober.takeMeasured())
+      if (peer.endpoint)
+        peer.unfragmentedMtu = await unfragmentedMtu(this.#options.kernel, peer.endpoint.ip, this.#read.mtu);
   }
 
   #queuePass(): void {
@@ -249,7 +258,8 @@ export class Mesh {
   #send({ tunnel, to, message }: Outgoing): void {
     const ip = this.#prober.self?.probeAddress;
     const link = tunnel === "vxlan" ? vxlanDevice : this.#options.link.name;
+    const ecn = message.kind === "ping" && message.bytes ? paddedProbeEcn : 0;
     if (ip !== undefined)
-      this.#ports.send({ link, ip }, { source: ip, destination: to, nextHop: to }, message);
+      this.#ports.send({ link, ip }, { source: ip, destination: to, nextHop: to, ecn }, message);
   }
 }

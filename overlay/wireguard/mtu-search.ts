@@ -57,6 +57,8 @@ export class MtuSearch {
     if (this.#round >= (isNarrow(this.#mtu) ? proofRounds + 1 : mtuRounds)) this.restart();
     const round = this.#round++;
     if (round > 0) this.#wasUp &&= isUp;
+    // The limit falls when the kernel learns of a narrow link. Larger probes have passed that link as fragments.
+    this.#largest = Math.min(this.#largest, bytesMax);
     const mayLower = this.#wasUp || this.#mtu === undefined;
     if (round === proofRounds && this.#largest > (mayLower ? 0 : (this.#mtu ?? 0))) this.#mtu = this.#largest;
     else if (round === proofRounds && this.#wasUp) this.#mtu = probeBytesMin;

@@ -165,7 +165,13 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     await waitFor("the listener", () => on(b1).container.run(["ss", "-ltn"]).includes(":8999"));
     const client = on(a2).container.start(["bash", "-c", `wc -c < /dev/tcp/${on(b1).ipv4}/8999`]);
     await waitFor("the transfer", () => client.stdout.trim() === "100000");
+
+    // A line of 1,400 bytes passes larger packets as fragments, which is no success. The limit of 1,340 is padded down.
+    const line = [fabric.b.publicAddress, "via", fabric.b.publicAddress, "mtu", "lock", "1400"];
+    fabric.clouds.internet.run(["ip", "route", "add", ...line]);
     fabric.clouds.internet.run(["nft", "delete table ip narrow"]);
+    await pathBecomes(a2, b1, { wireguard: { mtu: 1328 } });
+    fabric.clouds.internet.run(["ip", "route", "delete", ...line]);
   });
 
   test("keeps a TCP connection from the direct path to a relay and back", async () => {

@@ -1,6 +1,6 @@
 /**
- * Runs in the virtual machine: the contract of a WireGuard device, then two members of a mesh in two namespaces. The second
- * member is this program again, with both nodes as its argument.
+ * Runs in the virtual machine: the contract of a WireGuard device, then two members of a mesh with a router between
+ * them. The second member is this program again, with both nodes as its argument.
  */
 import assert from "node:assert/strict";
 import { release } from "node:os";
@@ -53,7 +53,14 @@ async function join(self: Node, other: Node) {
     const { self: wireguard, remotes: tunnels } = mesh.tunnels;
     const prefixes = other.prefixes.map((cidr) => ({ network: network.name, cidr }));
     const remotes = [...tunnels.values()].map((tunnel) => ({ ...other, prefixes, tunnel }));
-    reconciler.setDesired({ self: { ...self, wireguard }, networks: [network], remotes, endpoints: [] });
+    const tunnelPorts = { own: [self.port], reserved: [self.port], endpoints: [] };
+    reconciler.setDesired({
+      self: { ...self, wireguard },
+      networks: [network],
+      remotes,
+      endpoints: [],
+      tunnelPorts,
+    });
   };
   const mesh = await openMesh({
     kernel,
@@ -69,10 +76,23 @@ async function join(self: Node, other: Node) {
   return { mesh, reconciler };
 }
 
+const onRouter = (line: string) => run(["nsenter", "--net=/run/netns/router", "sh", "-ec", line]);
+
+/** By proxy ARP, the members see one link. */
+function addRouter(): void {
+  const input = `netns add n2
+    netns add router
+    link add eth0 type veth peer name to1 netns router
+    link add to2 netns router type veth peer name eth0 netns n2\n`;
+  run(["ip", "-batch", "-"], { input });
+  onRouter(`sysctl -qw net.ipv4.ip_forward=1 net.ipv4.conf.all.proxy_arp=1
+    for n in 1 2; do ip link set to$n up; ip address add 192.0.2.9/32 dev to$n; ip route add 192.0.2.$n dev to$n; done`);
+}
+
 async function twoMembers(): Promise<void> {
   const first = nodeOf(1, newKeyPair());
   const second = nodeOf(2, newKeyPair());
-  run(["ip", "-batch", "-"], { input: "netns add n2\nlink add eth0 type veth peer name eth0 netns n2\n" });
+  addRouter();
   const other = new Background([
     "nsenter",
     "--net=/run/netns/n2",
@@ -80,11 +100,19 @@ async function twoMembers(): Promise<void> {
     JSON.stringify([second, first]),
   ]);
   const { mesh, reconciler } = await join(first, second);
-  await waitFor(
-    "probes to find the MTU",
-    () => mesh.paths[0]?.wireguard.mtu === 1420 || !other.running,
-    waitMs,
-  );
+  const mtuBecomes = (mtu: number) =>
+    waitFor(
+      `the MTU ${mtu}`,
+      () => !other.running || (assert.equal(mesh.paths[0]?.wireguard.mtu, mtu) ?? true),
+      waitMs,
+    );
+  await mtuBecomes(1420);
+  // A line of 1,400 bytes, first without ICMP errors. With them, this host learns the exact limit.
+  onRouter(`nft 'table ip quiet { chain c { type filter hook output priority 0; ip protocol icmp drop; }; }'
+    ip route change 192.0.2.2 dev to2 mtu lock 1400`);
+  await mtuBecomes(1320);
+  onRouter("nft delete table ip quiet");
+  await mtuBecomes(1328);
   assert.equal(other.stderr, "");
   assert.equal(mesh.status.engine, "kernel");
   assert.match(run(["ip", "route", "get", "10.9.2.1"]), /dev heddlewg0/);
@@ -103,7 +131,8 @@ const [, , nodes] = process.argv;
 if (nodes === undefined) {
   const tests = {
     ...wireguardContract,
-    "two members shake hands, carry an encrypted network, and purge": twoMembers,
+    "two members shake hands, find an MTU without fragments, carry an encrypted network, and purge":
+      twoMembers,
   };
   for (const [title, test] of Object.entries(tests)) {
     await test();
@@ -112,4 +141,4 @@ if (nodes === undefined) {
   process.exit(0);
 }
 await join(...(JSON.parse(nodes) as [Node, Node]));
-setTimeout(() => process.exit(0), 2 * waitMs);
+setTimeout(() => process.exit(0), 4 * waitMs);

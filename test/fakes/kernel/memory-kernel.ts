@@ -104,8 +104,8 @@ export class MemoryKernel implements Kernel {
     return [...this.#ns.links.values()].map(viewOf);
   }
 
-  async link(name: string): Promise<Link | undefined> {
-    const link = this.#ns.linkNamed(name);
+  async link(ref: string | number): Promise<Link | undefined> {
+    const link = typeof ref === "string" ? this.#ns.linkNamed(ref) : this.#ns.links.get(ref);
     return link && viewOf(link);
   }
 

@@ -122,13 +122,14 @@ export { readServiceTargets } from "./service-addresses/read-targets.ts";
 export { servicesTableName } from "./service-addresses/script.ts";
 export type { NetworkTargets, ServiceAddress, ServiceTarget } from "./service-addresses/service-address.ts";
 export { readServiceRanges } from "./service-addresses/service-routes.ts";
-export { fabricMtu, underlayMtu, vxlanOverheadBytes } from "./underlay.ts";
+export { fabricMtu, mtuMin, underlayMtu, vxlanOverheadBytes } from "./underlay.ts";
 export { UnderlayMtu } from "./underlay-mtu.ts";
 export {
   contactsPath,
   deviceOf,
   type FarFacts,
   findOrCreateWireguard,
+  containerBridges,
   isEngineBridge,
   type KeyPair,
   keyPath,

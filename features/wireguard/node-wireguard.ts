@@ -16,9 +16,9 @@ import type { Log, WireguardOptions } from "../../daemon/process/index.ts";
 import type { Kernel, Route } from "../../kernel/index.ts";
 import {
   type BudgetSource,
+  containerBridges,
   type DemandSource,
   type FabricSelf,
-  isEngineBridge,
   type Mesh,
   type MeshPath,
   type NodeDesired,
@@ -249,9 +249,12 @@ export class NodeWireguard {
 
   async #readRoutes(): Promise<void> {
     const routes = specificRoutes(await this.#options.kernel.routes());
-    if (isDeepStrictEqual(routes, this.#routes)) return;
-    const links = await this.#options.kernel.links();
-    this.#bridges = links.flatMap(({ name, index }) => (isEngineBridge(name) ? index : []));
+    const isSame = isDeepStrictEqual(routes, this.#routes);
+    // A bridge may get its uplink after its route. Only one that hides a node is worth a list of all links.
+    if (isSame && !this.#sites?.others.values().some(({ reach }) => reach === "own")) return;
+    const bridges = containerBridges(await this.#options.kernel.links());
+    if (isSame && isDeepStrictEqual(bridges, this.#bridges)) return;
+    this.#bridges = bridges;
     this.#routes = routes;
     this.#seen = undefined;
     this.#events?.onChange();

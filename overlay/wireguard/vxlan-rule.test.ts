@@ -1,7 +1,14 @@
 import { expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../base/addr/index.ts";
-import type { Route } from "../../kernel/index.ts";
-import { type PairFacts, reachOf, specificRoutes, vxlanRule, vxlanVerdict } from "./vxlan-rule.ts";
+import type { Link, Route } from "../../kernel/index.ts";
+import {
+  containerBridges,
+  type PairFacts,
+  reachOf,
+  specificRoutes,
+  vxlanRule,
+  vxlanVerdict,
+} from "./vxlan-rule.ts";
 
 /** `routes` has the form `10.0.0.0/8 via 10.0.0.1, 10.1.0.0/24, 172.17.0.0/16 dev docker0`. */
 function reach(own: string, other: string, routes = "", { zone = "default", server = "" } = {}) {
@@ -46,6 +53,7 @@ test.each([
   ["a route to another site", "192.168.1.2", "10.20.0.1", "10.0.0.0/8 via 192.168.1.1", "private"],
   ["a cloud in the range of a local bridge", "203.0.113.1", "172.31.0.2", "172.31.0.0/16 dev docker0", "own"],
   ["the same in an office", "192.168.1.2", "172.31.0.2", "172.31.0.0/16 dev docker0", "own"],
+  ["a router on a bridge", "192.168.1.2", "10.8.0.2", "10.8.0.0/16 via 172.17.0.2 dev docker0", "private"],
   ["a host and a node in its container", "172.17.0.1", "172.17.0.2", "172.17.0.0/16 dev docker0", "private"],
   ["two clouds with one address", "172.31.0.2", "172.31.0.2", "172.31.0.0/20", "own"],
 ])("reachOf() for %s", (_title, own, other, routes, expected) => {
@@ -135,4 +143,19 @@ test.each([
 ] as const)("vxlanVerdict() for %s, %s and %j is %s", (rule, way, evidence, expected) => {
   const { permission, holdsBackWireguard } = vxlanVerdict(rule, way, { ...firstContact, ...evidence });
   expect(`${permission}${holdsBackWireguard ? ", without WireGuard" : ""}`).toBe(expected);
+});
+
+test("containerBridges() takes the bridges without an uplink, whatever their names", () => {
+  const link = (index: number, detail: Link["detail"], masterIndex?: number): Link => ({
+    index,
+    name: `br${index}`,
+    mtu: 1500,
+    up: true,
+    detail,
+    ...(masterIndex && { masterIndex }),
+  });
+  const bridges = [1, 2, 3].map((index) => link(index, { kind: "bridge" }));
+  const veth = { kind: "veth", peerIndex: 9 } as const;
+  const ports = [link(4, veth, 2), link(5, veth, 3), link(6, { kind: "other", type: "bond" }, 3)];
+  expect(containerBridges([...bridges, ...ports])).toEqual([1, 2]);
 });

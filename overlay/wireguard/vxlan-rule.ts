@@ -14,7 +14,7 @@ import {
   isPublicIp,
   sharesSite,
 } from "../../base/addr/index.ts";
-import { localTable, type Route } from "../../kernel/index.ts";
+import { type Link, localTable, type Route } from "../../kernel/index.ts";
 import { defaultZone } from "../../registry/index.ts";
 import { routeProtocol } from "../entry/ownership.ts";
 import { firstOf, outerFamily } from "../underlay.ts";
@@ -80,7 +80,7 @@ export interface Place {
 export interface Surroundings {
   /** From `specificRoutes`. */
   readonly routes: readonly Route[];
-  /** The indexes of the links for which `isEngineBridge` holds. */
+  /** From `containerBridges`. */
   readonly bridges?: readonly number[];
   /** The address at which this node reaches its server. */
   readonly server?: Ip | undefined;
@@ -115,6 +115,16 @@ export function specificRoutes(routes: readonly Route[]): Route[] {
   );
 }
 
+/** Returns the indexes of the bridges that lead only to local containers, whatever their names. An uplink is no veth. */
+export function containerBridges(links: readonly Link[]): number[] {
+  const leadingOut = new Set(
+    links.filter(({ detail }) => detail.kind !== "veth").map((port) => port.masterIndex),
+  );
+  return links.flatMap(({ index, detail }) =>
+    detail.kind === "bridge" && !leadingOut.has(index) ? index : [],
+  );
+}
+
 /** Returns true for the names that Docker and podman give their bridges. */
 export function isEngineBridge(name: string): boolean {
   return /^(docker0|docker_gwbridge|br-[0-9a-f]{12}|(cni-)?podman\d+)$/.test(name);
@@ -136,8 +146,9 @@ export function reachOf(self: Place, node: Place, { routes, bridges = [], server
   const [route] = routes
     .filter(({ to }) => cidrContains(to, address))
     .sort((a, b) => cidrPrefix(b.to) - cidrPrefix(a.to));
-  // Nodes that run in containers share such a bridge with their host.
-  if (route && bridges.includes(route.linkIndex ?? 0) && !cidrContains(route.to, own)) return "own";
+  // Nodes that run in containers share such a bridge with their host, and a router on it leads further.
+  const isOnBridge = route && route.via === undefined && bridges.includes(route.linkIndex ?? 0);
+  if (isOnBridge && !cidrContains(route.to, own)) return "own";
   if (isPublicIp(address) || isPublicIp(own)) {
     if (route && route.via === undefined && !route.isMultipath) return "link";
     return route || isPublicIp(address) ? "public" : "unknown";

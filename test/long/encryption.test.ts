@@ -210,6 +210,22 @@ describe("a new fabric at several sites", { timeout: 4 * settleMs }, () => {
     expect(changes()).toEqual(before);
   });
 
+  test("takes a bridge of any name for a link to a node only once it has an uplink", async () => {
+    const ip = (input: string) => p1.run(["ip", "-batch", "-"], { input: `${input}\n` });
+    const admitsC2 = () => p1.run(["nft", "list set inet heddle vxlan_nodes4"]).includes(c2.address);
+    ip(`link add chosen0 up type bridge
+      link add local0 up master chosen0 type veth
+      address add 172.31.255.1/16 dev chosen0`);
+    const endPings = await keepPinging(on(p1), on(c2));
+    expect(await endPings()).toEqual([]);
+    expect(admitsC2()).toBe(false);
+    ip("tuntap add uplink0 mode tap\nlink set uplink0 up master chosen0");
+    await waitFor("the bridge to be a link", admitsC2, settleMs);
+    ip("link delete chosen0\nlink delete local0\nlink delete uplink0");
+    await waitFor("the port to close", () => !admitsC2(), settleMs);
+    await pathBecomes(p1, c2, "wireguard");
+  });
+
   test("stays encrypted after a reboot without a server", async () => {
     const seen = countVxlan(lab);
     await cluster.fabric.server.killHard();

@@ -34,7 +34,9 @@ type Row = Pick<ComponentStatus, "name" | "state" | "summary">;
 
 /** The facts that a process on this host reports, or why it does not. */
 interface Reported {
-  readonly facts?: { readonly uses: HostUses } | { readonly controlPort: number };
+  readonly facts?:
+    | { readonly uses: HostUses }
+    | { readonly controlPort: number; readonly isControlDualStack: boolean };
   readonly rows?: readonly ComponentStatus[];
   readonly gap?: Gap;
   readonly silence?: Silence | undefined;
@@ -54,8 +56,6 @@ function capabilityGap(): typeof fabricGap | undefined {
 export interface Findings extends Examination {
   /** Rows of the status that are starting or degraded, and whose problems are not those of the host. */
   readonly degraded: readonly Row[];
-  /** Suggestions, which are no problems. */
-  readonly notes: readonly string[];
 }
 
 export async function doctor(options: DoctorOptions): Promise<void> {
@@ -111,7 +111,7 @@ export async function examine({ runDir, dataDir, fix = false }: DoctorOptions): 
     obstacles,
     unknown: [...examined.unknown, ...gaps],
     degraded,
-    notes: await fastPathNotes(agent),
+    notes: [...examined.notes, ...(await fastPathNotes(agent))],
   };
 }
 
@@ -155,9 +155,12 @@ async function askServer(runDir: string, running: RunningProcess): Promise<Repor
   const unknown = (reason: string) => ({ gap: { check: "the server's port", reason } });
   try {
     const rows = await askProcess(running, () => rowsOf(runDir, "server"));
-    const port = rows.find(({ name }) => name === "control")?.details?.["port"];
+    const { port, address } = rows.find(({ name }) => name === "control")?.details ?? {};
     if (port === undefined) return { rows, ...unknown("the server runs an earlier release; restart it") };
-    return { rows, ...(typeof port === "number" && { facts: { controlPort: port } }) };
+    return {
+      rows,
+      ...(typeof port === "number" && { facts: { controlPort: port, isControlDualStack: address === "::" } }),
+    };
   } catch (error) {
     const silence = silenceOf(error);
     return { ...unknown(silence ? "the server does not answer" : messageOf(error)), silence };

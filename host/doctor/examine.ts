@@ -2,6 +2,7 @@
 import type { ProblemCode } from "../../base/problems/index.ts";
 import type { Finding } from "./check.ts";
 import { type AppliedFix, applyFixes } from "./fixes.ts";
+import { fragmentNotes } from "./fragment-notes.ts";
 import { systemHost } from "./host-view.ts";
 import { inspect } from "./inspect.ts";
 import { defaultUses, type HostUses } from "./uses.ts";
@@ -14,6 +15,7 @@ export interface ExamineOptions {
   readonly pids: readonly number[];
   /** Port for agents, if a server runs in a process of its own. */
   readonly controlPort?: number;
+  readonly isControlDualStack?: boolean;
   /** True if the data directory has a member of etcd, or an invitation. */
   readonly runsEtcd?: boolean;
   readonly fix: boolean;
@@ -30,18 +32,29 @@ export interface Examination {
   }[];
   readonly unknown: readonly { readonly check: string; readonly reason: string }[];
   readonly fixed: readonly AppliedFix[];
+  /** Remarks and suggestions, which are no problems. */
+  readonly notes: readonly string[];
 }
 
 /** A fix can uncover a further problem, such as a second rule that drops the same packet. */
 const roundsMax = 3;
 
 export async function examineHost(options: ExamineOptions): Promise<Examination> {
-  const { dataDir, uses = defaultUses(dataDir), pids, controlPort, runsEtcd, fix } = options;
+  const {
+    dataDir,
+    uses = defaultUses(dataDir),
+    pids,
+    controlPort,
+    isControlDualStack,
+    runsEtcd,
+    fix,
+  } = options;
   const host = systemHost();
   const used = {
     ...uses,
     pids: [...new Set([...uses.pids, ...pids])],
     ...(controlPort && { controlPort }),
+    ...(isControlDualStack && { isControlDualStack }),
     ...(runsEtcd && { runsEtcd }),
   };
   let reports = await inspect(host, used);
@@ -67,5 +80,6 @@ export async function examineHost(options: ExamineOptions): Promise<Examination>
     ),
     unknown: reports.flatMap(({ name, reason }) => (reason === undefined ? [] : [{ check: name, reason }])),
     fixed,
+    notes: fragmentNotes(host, used),
   };
 }

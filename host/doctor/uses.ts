@@ -18,6 +18,13 @@ export interface NetworkPool {
   readonly cidr: Cidr;
 }
 
+/** A rule of another program that leads a lost probe to its own routing table. */
+export interface DivertingRule {
+  readonly priority: number;
+  readonly table: number;
+  readonly route: Cidr;
+}
+
 export interface ProbeFindings {
   /** The containers' traffic that this host loses. */
   readonly losses: readonly {
@@ -30,8 +37,8 @@ export interface ProbeFindings {
     /** The probe was dropped, and it entered by another link than the one to which its source is routed. */
     readonly failsReversePath: boolean;
   }[];
-  /** A rule of another program that leads a lost probe to its own routing table. */
-  readonly divertedBy?: { readonly priority: number; readonly table: number; readonly route: Cidr };
+  /** `ofIpv6` is present if both families are diverted. */
+  readonly divertedBy?: DivertingRule & { readonly ofIpv6?: DivertingRule };
   /** Why no probes can be sent. */
   readonly obstacle?: string;
 }
@@ -84,6 +91,8 @@ export interface HostUses {
   readonly unmarkedForwarding?: readonly UnmarkedForwarding[];
   /** Port for agents of other hosts. */
   readonly controlPort?: number;
+  /** True if that port is open in both address families. */
+  readonly isControlDualStack?: boolean;
   /** True on a server with a member of the etcd that Heddle runs. */
   readonly runsEtcd?: boolean;
   readonly listens: readonly ListenAddress[];

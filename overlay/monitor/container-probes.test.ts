@@ -106,6 +106,15 @@ test("the invitations move on until a node follows them", () => {
   expect(rig.sent).toHaveLength(20);
 });
 
+test("a loss of inbound probes is forgotten when the other node stops sending them", () => {
+  const rig = new Rig();
+  const { fate } = rig;
+  rig.fate = (source, destination) => (source === blockOf(1) ? undefined : fate(source, destination));
+  expect(rig.run(containerMissesMax + 1)).toEqual(["inbound dropped"]);
+  rig.followsInvitation = () => false;
+  expect(rig.run(5)).toEqual([]);
+});
+
 test("an idle node invites in every fourth interval, and in every interval after a miss", () => {
   const rig = new Rig();
   const { fate } = rig;

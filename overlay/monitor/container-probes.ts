@@ -173,6 +173,8 @@ export class ContainerProbes {
       const ignored = this.#ignored.get(group) ?? 0;
       const hasArrived = isAt(places, "arrived");
       this.#ignored.set(group, hasArrived ? ignored - (ignored % ignoredIntervalsMax) : ignored + 1);
+      // A probe that no longer arrives cannot show that the loss has ended.
+      if (!hasArrived && (ignored + 1) % ignoredIntervalsMax === 0) this.#missed.delete(keyOf(probe));
       if (!hasArrived) return;
     }
     const key = keyOf(probe);

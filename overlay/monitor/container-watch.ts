@@ -34,7 +34,8 @@ export interface ContainerWatchOptions {
 
 export interface ContainerFindings {
   readonly lost: readonly LostProbe[];
-  readonly divertedBy?: DivertingRule;
+  /** A VPN has a rule per family. `ofIpv6` is present if both divert, so that one fix covers them. */
+  readonly divertedBy?: DivertingRule & { readonly ofIpv6?: DivertingRule };
   /** Why no probes can be sent. */
   readonly obstacle?: string;
 }
@@ -55,6 +56,8 @@ export class ContainerWatch {
   readonly #options: ContainerWatchOptions;
   #opened: { readonly link: ProbeLink; readonly probes: ContainerProbes } | undefined;
   #chosen: { readonly state: State; readonly containers: readonly ProbedContainer[] } | undefined;
+  /** The rules that the last interval has found. */
+  #diverting: readonly DivertingRule[] = [];
 
   constructor(options: ContainerWatchOptions) {
     this.#options = options;
@@ -72,7 +75,6 @@ export class ContainerWatch {
   }
 
   async tick(state: State, paths: Iterable<MonitoredPath>, isIdle: boolean): Promise<ContainerFindings> {
-    const { kernel } = this.#options;
     try {
       const isSuspect = this.#opened?.probes.isSuspect;
       if (this.#opened?.probes.hasNewMiss || (isSuspect && (await this.#isDamaged())))
@@ -85,15 +87,28 @@ export class ContainerWatch {
       if (!probes) return { lost: [] };
       if (!probes.tick(containers, paths, state.self.blocks ?? [], isIdle)) this.close();
       const { lost } = probes;
-      const astray =
-        lost.find(({ cause }) => cause === "diverted") ?? lost.find(({ kind }) => kind === "local");
-      const divertedBy = astray && (await divertingRule(kernel, astray));
-      return { lost, ...(divertedBy && { divertedBy }) };
+      const [first, ofIpv6] = await this.#explain(lost);
+      return { lost, ...(first && { divertedBy: { ...first, ...(ofIpv6 && { ofIpv6 }) } }) };
     } catch (error) {
       if (!isFabricError(error)) throw error;
       this.close();
       return { lost: [], obstacle: error.message };
     }
+  }
+
+  /** Returns the diverting rules, IPv4 first. The probes are an interval old, so a rule that has just gone still explains them. */
+  async #explain(lost: readonly LostProbe[]): Promise<readonly DivertingRule[]> {
+    const before = this.#diverting;
+    const found: DivertingRule[] = [];
+    for (const family of [4, 6]) {
+      const ofFamily = lost.filter(({ source }) => familyOf(source) === family);
+      const astray =
+        ofFamily.find(({ cause }) => cause === "diverted") ?? ofFamily.find(({ kind }) => kind === "local");
+      const rule = astray && (await divertingRule(this.#options.kernel, astray));
+      if (rule) found.push(rule);
+    }
+    this.#diverting = found;
+    return found.length === 0 && lost.length > 0 ? before : found;
   }
 
   async #open(): Promise<ContainerProbes | undefined> {

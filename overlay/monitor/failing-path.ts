@@ -1,6 +1,7 @@
 /** Describes a failing path with its fix. Pure. */
 import type { Family } from "../../base/addr/index.ts";
 import { shellWord } from "../../base/text/index.ts";
+import { mtuMin } from "../underlay.ts";
 import type { MonitoredPath } from "./monitored-paths.ts";
 import type { PathFault } from "./path-check.ts";
 import type { PathObservation } from "./path-monitor.ts";
@@ -88,5 +89,7 @@ function sizeFix({ backend, fullBytes, overheadBytes }: MonitoredPath, sizeBytes
   const needed = fullBytes + overheadBytes;
   if (backend === "wireguard")
     return `let UDP packets of ${needed} bytes, or fragments, pass between the two nodes`;
-  return `raise the MTU between the two nodes to ${needed}, or lower it to ${sizeBytes + overheadBytes} on their underlay interfaces`;
+  // No container has a smaller MTU, so the nodes must split its largest packets.
+  const fragments = sizeBytes < mtuMin && overheadBytes > 0 ? " and let fragments pass" : "";
+  return `raise the MTU between the two nodes to ${needed}, or lower it to ${sizeBytes + overheadBytes} on their underlay interfaces${fragments}`;
 }

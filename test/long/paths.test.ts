@@ -137,7 +137,7 @@ test("a narrow switch port is named with the size that passes, and the fix works
   // A veth accepts four more bytes, for a VLAN tag.
   const row = await names(h1, ["far vxlan 1254", "far bridge 1254", "h2 direct 1304", "h2 bgp 1304"]);
   expect(row.details.failing.find(({ node }) => node === "far")?.fix).toBe(
-    "raise the MTU between the two nodes to 1500, or lower it to 1304 on their underlay interfaces",
+    "raise the MTU between the two nodes to 1500, or lower it to 1304 on their underlay interfaces and let fragments pass",
   );
   for (const host of cluster.hosts) host.run(["ip", "link", "set", "eth0", "mtu", "1304"]);
   await allWork();

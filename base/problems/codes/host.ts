@@ -26,7 +26,7 @@ export const hostProblems = {
   "host-rate-limits": {},
   /** An earlier release has made the host a router for other machines. */
   "host-forwarding": {},
-  /** The MTU of the interface to the other nodes is too small. */
+  /** A node of an earlier release finds the MTU of its interface small. Its largest packets leave as fragments. */
   "host-mtu": {},
   /** Another program has a port on which Heddle listens. */
   "host-ports": {},

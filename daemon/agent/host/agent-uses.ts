@@ -49,6 +49,7 @@ export function agentUses(facts: AgentFacts): HostUses {
     ...(revokedPeers.length > 0 && { revokedPeers }),
     ...(!isAlone && { vxlanPort }),
     ...(grpc && { controlPort: grpc.port }),
+    ...(grpc?.ip === "::" && { isControlDualStack: true }),
     listens: [
       { ...http, protocols: ["tcp"], option: "--http" },
       { ...dns, protocols: ["tcp", "udp"], option: "--dns" },

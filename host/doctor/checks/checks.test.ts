@@ -167,11 +167,6 @@ describe("the checks", () => {
       /^forwarding: .* makes this host a router .* \| delete the file, and reboot /,
     ],
     [
-      "a small MTU",
-      { uses: { underlay: [parseIp("192.0.2.8")] }, files: { "/sys/class/net/eth0/mtu": "1280\n" } },
-      /^mtu: eth0 carries packets of at most 1280 bytes/,
-    ],
-    [
       "another program on port 8500",
       { outputs: { "ss ": 'tcp LISTEN 0 9 127.0.0.1:8500 0.0.0.0:* users:(("consul",pid=7,fd=4))' } },
       /^ports: consul \(process 7\) has 127\.0\.0\.1:8500.* \| heddle up --http 127\.0\.0\.1:8510$/,

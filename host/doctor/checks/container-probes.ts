@@ -49,18 +49,20 @@ export const containerProbes: Check<ProbeFindings> = {
 
 /** The new rules precede the other program's, and apply only where the main table has more than a default route. */
 function diversion(
-  { priority, table, route }: NonNullable<ProbeFindings["divertedBy"]>,
+  { ofIpv6, ...first }: NonNullable<ProbeFindings["divertedBy"]>,
   pools: HostUses["pools"],
 ): Finding {
-  const family = cidrFamily(route);
   const each = (action: string) =>
-    pools
-      .filter(({ cidr }) => cidrFamily(cidr) === family)
-      .map(({ cidr }) =>
-        `ip -${family} rule ${action} priority ${priority - 1} to ${cidr} lookup main suppress_prefixlength 0`.split(
-          " ",
+    [first, ...(ofIpv6 ? [ofIpv6] : [])].flatMap(({ priority, route }) =>
+      pools
+        .filter(({ cidr }) => cidrFamily(cidr) === cidrFamily(route))
+        .map(({ cidr }) =>
+          `ip -${cidrFamily(cidr)} rule ${action} priority ${priority - 1} to ${cidr} lookup main suppress_prefixlength 0`.split(
+            " ",
+          ),
         ),
-      );
+    );
+  const { priority, table, route } = first;
   return fixedBy(
     `the ip rule with priority ${priority} sends packets for containers to table ${table}, where the route ${route} of another program takes them`,
     { commands: each("add"), reverse: each("del") },

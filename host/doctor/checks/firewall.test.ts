@@ -1,5 +1,5 @@
 /** The firewall check on rules as iptables-save prints them. */
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../../base/addr/index.ts";
 import { readIptables } from "../../firewalls/filter/iptables-rules.ts";
 import { defaultUses, type HostUses } from "../uses.ts";
@@ -212,4 +212,34 @@ test("Docker's policy is no problem while the agent has not joined a fabric", ()
   const docker = [":FORWARD DROP [0:0]", ":DOCKER-USER - [0:0]"];
   expect(problems("filter", docker, { pools: [] })).toEqual([]);
   expect(problems("filter", docker).join()).toContain("iptables blocks traffic between containers");
+});
+
+describe("the port of a server that listens on both families", () => {
+  const addresses = ["10.0.0.5", "2001:db8:7::5"].map(parseIp);
+  const server = { controlPort: 8502, isControlDualStack: true, underlay: addresses.slice(0, 1) };
+  const open = "-A INPUT -p tcp -m tcp --dport 8502 -j ACCEPT";
+  const fixes = (rule4: string, rule6: string, uses: Partial<HostUses> = server, own = addresses) => {
+    const filters = ([4, 6] as const).flatMap((family) => {
+      const rules = ["-A INPUT -i hd+ -j ACCEPT", "-A INPUT -p udp -j ACCEPT", family === 4 ? rule4 : rule6];
+      const text = ["*filter", ":INPUT DROP [0:0]", ...rules, "COMMIT"].join("\n");
+      return readIptables(text, family, "iptables", "filter") ?? [];
+    });
+    const facts = { filters, unread: [], uplink: "eth0", addresses: own };
+    return firewall.judge(facts, { ...running, ...uses }).map(({ fix }) => fix);
+  };
+
+  test("is checked in each of them", () => {
+    expect(fixes(open, "")).toEqual([expect.stringMatching(/^ip6tables -A INPUT -p tcp --dport 8502 /)]);
+    expect(fixes("", "")).toEqual([expect.stringMatching(/^iptables .* && ip6tables /)]);
+    expect(fixes(open, open)).toEqual([]);
+  });
+
+  test("may stay closed in a family that the server or its host lacks", () => {
+    expect(fixes(open, "", { ...server, isControlDualStack: false })).toEqual([]);
+    expect(fixes(open, "", server, addresses.slice(0, 1))).toEqual([]);
+  });
+
+  test.each(["10.0.0.0/24", "198.51.100.7/32"])("stays closed for IPv6 if IPv4 admits only %s", (range) => {
+    expect(fixes(open.replace("-p", `-s ${range} -p`), "")).toEqual([]);
+  });
 });

@@ -3,7 +3,7 @@
  * provides the fix. `--fix` overrules only the firewall's default; the operator decides about a rule that names the packets.
  */
 
-import { cidrFamily, cidrFirst, cidrOverlaps, familyOf } from "../../../base/addr/index.ts";
+import { cidrFamily, cidrFirst, cidrOverlaps, familyOf, isLinkLocal } from "../../../base/addr/index.ts";
 import { earlyRules } from "../../firewalls/early-rules.ts";
 import { portVerdict } from "../../firewalls/filter/node-ports.ts";
 import {
@@ -14,7 +14,12 @@ import {
 } from "../../firewalls/filter/packet-filter.ts";
 import { type ReadFilters, readFilters } from "../../firewalls/filter/read-filters.ts";
 import { refusalOf } from "../../firewalls/filter/refusal.ts";
-import { type RequiredFlow, requiredFlows } from "../../firewalls/filter/required-flows.ts";
+import {
+  externalHosts,
+  type HostLinks,
+  type RequiredFlow,
+  requiredFlows,
+} from "../../firewalls/filter/required-flows.ts";
 import { type Blocked, distinct, type Firewall } from "../../firewalls/firewall.ts";
 import { firewalld } from "../../firewalls/firewalld.ts";
 import { formerRules, ufwRulesFile } from "../../firewalls/former-rules.ts";
@@ -22,6 +27,7 @@ import { iptables, iptablesCommand } from "../../firewalls/iptables.ts";
 import { nftables } from "../../firewalls/nftables.ts";
 import { ufw } from "../../firewalls/ufw.ts";
 import { type Check, type Finding, fixedBy, shellLine } from "../check.ts";
+import type { HostView } from "../host-view.ts";
 import { uplinkOf } from "../uplink.ts";
 import type { HostUses } from "../uses.ts";
 
@@ -30,10 +36,7 @@ const firewalls: readonly Firewall[] = [firewalld, ufw, iptables, nftables];
 /** Maximum number of source ranges of one table that are tried as clients of a public address. */
 const clientRangesMax = 64;
 
-export interface FirewallFacts extends ReadFilters {
-  readonly uplink: string | undefined;
-  /** The link with the node's address. */
-  readonly underlayLink?: string | undefined;
+export interface FirewallFacts extends ReadFilters, HostLinks {
   readonly ufwRules?: string | undefined;
 }
 
@@ -41,18 +44,17 @@ export const firewall: Check<FirewallFacts> = {
   name: "firewall",
   code: "host-firewall",
   needsRoot: true,
-  read: async (host, { underlay }) => ({
+  read: async (host, uses) => ({
     ...(await readFilters(host)),
     ufwRules: host.read(ufwRulesFile),
-    uplink: uplinkOf(host),
-    underlayLink: host.addresses().find(({ ip }) => ip === underlay[0])?.link,
+    ...(await readLinks(host, uses)),
   }),
   whyPartial: ({ unread }) => (unread.length > 0 ? `${unread.join(" and ")} could not be listed` : undefined),
-  judge: ({ filters, uplink, underlayLink, ufwRules }, uses) => {
+  judge: ({ filters, ufwRules, ...links }, uses) => {
     // Their removal changes what is blocked, and the numbers of the rules.
     const former = formerRules(filters, ufwRules);
     if (former.length > 0) return former;
-    const flows = requiredFlows(uses, uplink, underlayLink);
+    const flows = requiredFlows(uses, links).filter((flow) => !followsLimit(filters, flow, uses));
     const blocked = flows.flatMap((flow): Blocked[] =>
       filters.flatMap((filter) => {
         const refusal = isOpenedByHeddle(filter, flow.packet.hook, uses)
@@ -76,6 +78,33 @@ export const firewall: Check<FirewallFacts> = {
     ];
   },
 };
+
+/** Packets of other nodes arrive by the link with the node's address, such as that of a VPN, unless that is a dummy. */
+async function readLinks(host: HostView, { underlay }: HostUses): Promise<HostLinks> {
+  const uplink = uplinkOf(host);
+  const all = host.addresses();
+  const { link = uplink } = all.find(({ ip }) => ip === underlay[0]) ?? {};
+  const isDummy = async (name: string) =>
+    name === "lo" || Boolean(await host.run(["ip", "-o", "link", "show", "dev", name, "type", "dummy"]));
+  const underlayLink = link !== undefined && link !== uplink && !(await isDummy(link)) ? link : uplink;
+  const addresses = all.flatMap(({ ip, link }) => (link === underlayLink && !isLinkLocal(ip) ? ip : []));
+  return { uplink, underlayLink, addresses };
+}
+
+/** An operator who admits only some senders to a port has not forgotten the other family, and a fix must not open it to all. */
+function followsLimit(
+  filters: readonly PacketFilter[],
+  { inFirstFamily: packet, ...flow }: RequiredFlow,
+  uses: HostUses,
+): boolean {
+  if (!packet) return false;
+  const stranger = { ...packet, from: externalHosts[familyOf(packet.to)] };
+  return filters.some(
+    (filter) =>
+      dropOf(filter, stranger) &&
+      (!dropOf(filter, packet) || portVerdict(filter, { ...flow, packet }, uses).kind === "limited"),
+  );
+}
 
 /** firewalld and ufw have no commands for rules before routing, nor for loopback. */
 function ownerOf(blocked: Blocked): Firewall | undefined {

@@ -16,7 +16,6 @@ import { nftProgram } from "./nft-program.ts";
 import { openFiles } from "./open-files.ts";
 import { ports } from "./ports.ts";
 import { rateLimits } from "./rate-limits.ts";
-import { underlayMtu } from "./underlay-mtu.ts";
 
 /** The type of the facts is private to a check: `read` returns what `judge` takes. */
 // biome-ignore lint/suspicious/noExplicitAny: no other type takes a check of any facts
@@ -34,7 +33,6 @@ export const checks: readonly Check<any>[] = [
   masquerade,
   rateLimits,
   forwarding,
-  underlayMtu,
   ports,
   nameLoop,
   engineDns,

@@ -27,6 +27,17 @@ export interface RequiredFlow {
   readonly linkPrefix?: string;
   /** For `public`: the address that clients dial. */
   readonly address?: Ip;
+  /** For `control` in the server's second address family: the same packet in the first one. */
+  readonly inFirstFamily?: Packet;
+}
+
+export interface HostLinks {
+  /** The link of the default route, if any. */
+  readonly uplink: string | undefined;
+  /** The link with the node's address, unless no packet arrives there. */
+  readonly underlayLink?: string | undefined;
+  /** The addresses of that link, or else of the uplink, without link-local ones. */
+  readonly addresses?: readonly Ip[];
 }
 
 /** Examples of container interfaces and of a port; any other would do. */
@@ -43,21 +54,17 @@ export const externalHosts: Readonly<Record<Family, Ip>> = {
 /** Used while no pool is known; no rule refers to them. */
 const assumedPools = [parseCidr("10.72.0.0/16"), parseCidr("fd72::/64")];
 
-/**
- * @param uplink link of the default route, if any
- * @param underlayLink link with the node's address
- */
 export function requiredFlows(
   uses: HostUses,
-  uplink: string | undefined,
-  underlayLink = uplink,
+  { uplink, underlayLink = uplink, addresses = [] }: HostLinks,
 ): readonly RequiredFlow[] {
   const flows = [
     ...([4, 6] as const).flatMap((family) => containerFlows(uses, family, uplink)),
     ...bridgeQueries(uses),
     ...(uses.engineDns ? hostNetworkDns() : []),
     ...(underlayLink === undefined ? [] : arrivingFlows(uses, underlayLink)),
-    ...(uplink === undefined ? [] : nodeFlows(uses, uplink)),
+    ...(underlayLink === undefined ? [] : nodeFlows(uses, underlayLink, addresses)),
+    ...(uplink === undefined ? [] : peerFlows(uses, uplink)),
   ];
   return [...flows, ...flows.flatMap(beforeRouting), ...serviceFlows(uses)];
 }
@@ -235,12 +242,26 @@ function dnsFlows(container: Ip): RequiredFlow[] {
   ];
 }
 
-function nodeFlows(uses: HostUses, inLink: string): readonly RequiredFlow[] {
-  const { underlay, peers, vxlanPort, controlPort, wireguard, peerPort } = uses;
-  const [to = externalHosts[4]] = underlay;
-  // A neighbour represents unknown peers, for firewalls that accept only the local network.
-  const from = peers.find((peer) => familyOf(peer) === familyOf(to)) ?? to;
-  const packet = { hook: "input", from, to, inLink } as const;
+/** Peers, such as laptops, come from the Internet, also if the nodes use a private link. */
+function peerFlows(
+  { underlay: [to = externalHosts[4]], peerPort }: HostUses,
+  inLink: string,
+): RequiredFlow[] {
+  if (peerPort === undefined) return [];
+  const from = externalHosts[familyOf(to)];
+  const packet = { hook: "input", from, to, inLink, protocol: "udp", port: peerPort } as const;
+  return [{ kind: "wireguard", purpose: `WireGuard peers (UDP ${peerPort})`, packet }];
+}
+
+function nodeFlows(uses: HostUses, inLink: string, addresses: readonly Ip[]): readonly RequiredFlow[] {
+  const { underlay, peers, vxlanPort, controlPort, wireguard } = uses;
+  const [first = externalHosts[4]] = underlay;
+  const packetTo = (to: Ip) => {
+    // A neighbour represents unknown peers, for firewalls that accept only the local network.
+    const from = peers.find((peer) => familyOf(peer) === familyOf(to)) ?? to;
+    return { hook: "input", from, to, inLink } as const;
+  };
+  const packet = packetTo(first);
   const flows: RequiredFlow[] = [];
   if (vxlanPort !== undefined && !uses.isVxlanClosed)
     flows.push({
@@ -254,18 +275,18 @@ function nodeFlows(uses: HostUses, inLink: string): readonly RequiredFlow[] {
       purpose: `WireGuard (UDP ${wireguard.port})`,
       packet: { ...packet, protocol: "udp", port: wireguard.port },
     });
-  if (peerPort !== undefined)
-    flows.push({
-      kind: "wireguard",
-      purpose: `WireGuard peers (UDP ${peerPort})`,
-      packet: { ...packet, protocol: "udp", port: peerPort },
-    });
-  if (controlPort !== undefined)
-    flows.push({
-      kind: "control",
-      purpose: `agents joining (TCP ${controlPort})`,
-      packet: { ...packet, protocol: "tcp", port: controlPort },
-    });
+  if (controlPort !== undefined) {
+    const joining = { ...packet, protocol: "tcp", port: controlPort } as const;
+    flows.push({ kind: "control", purpose: `agents joining (TCP ${controlPort})`, packet: joining });
+    const second = addresses.find((ip) => familyOf(ip) !== familyOf(first));
+    if (second && uses.isControlDualStack)
+      flows.push({
+        kind: "control",
+        purpose: `agents joining by IPv${familyOf(second)} (TCP ${controlPort})`,
+        packet: { ...joining, ...packetTo(second) },
+        inFirstFamily: joining,
+      });
+  }
   for (const port of uses.runsEtcd ? Object.values(etcdPorts) : [])
     flows.push({
       kind: "control",

@@ -16,7 +16,7 @@ import { type Capability, type FabricUse, featureOf } from "./capabilities.ts";
 export type RollbackTarget = "0.1.0" | "0.2.0" | "0.3.0" | "0.4.0" | "0.5.0" | "0.6.0" | "0.7.0" | "0.8.0";
 
 type Network = NonNullable<FabricUse["networks"]>[number];
-/** Returns the steps that end the use of a feature. Each is a command in backticks, which a condition may follow. */
+/** Returns the steps that end the use of a feature. Each completes "first run", mostly by a command in backticks and its condition. */
 type Undo = (use: FabricUse, feature: Capability) => readonly string[];
 
 interface WayBack {
@@ -44,7 +44,7 @@ const ofCapabilities = {
     undo: (use, feature) => [
       ...removeNetworks(use, feature),
       ...users(use, "nodes", feature).map(
-        ({ name }) => `\`heddle agent\` without --public-address and --relay on node ${name}`,
+        ({ name }) => `Heddle on node ${name} without the settings public-address and relay`,
       ),
     ],
   },

@@ -4,6 +4,7 @@
  */
 import { type Ip, isIp, isLoopback, parseIp } from "../../base/addr/index.ts";
 import { splitHostPort } from "../../control/index.ts";
+import { ownAddressRows } from "../process/address/own-address-row.ts";
 import type { NodeUnderlay } from "../process/address/underlay.ts";
 import { isWildcard } from "../process/host-port.ts";
 import type { ServerOptions } from "../process/options.ts";
@@ -88,6 +89,12 @@ export const addressPart = serverPart({
     const own = await openHostAddress({ dataDir, role: "server", grpc, servers }, log);
     teardown.add("address", own.close);
     own.underlay.follow();
-    return { value: new ServerAddress(options, own.underlay), start: () => own.underlay.remember() };
+    const { publicIp: declared } = options;
+    return {
+      value: new ServerAddress(options, own.underlay),
+      start: () => own.underlay.remember(),
+      // In `heddle up`, the agent has this row.
+      status: () => (declared ? ownAddressRows(declared, own.underlay.publicIp(declared)) : []),
+    };
   },
 });

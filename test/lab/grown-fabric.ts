@@ -10,6 +10,8 @@ import { type Background, ready } from "./command.ts";
 import type { Host } from "./host.ts";
 
 export class GrownFabric {
+  /** The hosts that run another program than this release. */
+  readonly programs = new Map<Host, string>();
   readonly #role: "up" | "server";
   readonly #listen: string | undefined;
   readonly #processes = new Map<Host, Background>();
@@ -73,7 +75,8 @@ export class GrownFabric {
       ...own,
       ...options,
     ];
-    const process = host.start([...this.machine(host), ...host.heddle(this.#role, ...flags)]);
+    const [current = "", ...args] = host.heddle(this.#role, ...flags);
+    const process = host.start([...this.machine(host), this.programs.get(host) ?? current, ...args]);
     this.#processes.set(host, process);
     return process;
   }

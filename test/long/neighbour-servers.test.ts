@@ -8,6 +8,11 @@ import { changePublicAddress, DistantServers, publicly } from "../lab/distant-se
 import { hasRecordedVoters } from "../lab/grown-fabric.ts";
 import type { Host } from "../lab/host.ts";
 import { componentOf, componentsOf } from "../lab/local-api.ts";
+import { earlierRelease, programOf } from "../lab/releases.ts";
+import { rollbackRefusal } from "../lab/rollback-steps.ts";
+
+/** The last release whose servers publish no key, and keep their public address. */
+const withoutKeys = earlierRelease("0.8.0");
 
 let fabric: DistantServers;
 beforeEach(() => {
@@ -176,4 +181,65 @@ test("two of three servers get new public addresses at once, no server joins aga
     .toContain("recover machine --new");
   expect(on("recover", "machine", "--new")).toMatchObject({ status: 0 });
   expect(fabric.members(s3)).toEqual(voters(...all));
+}, 600_000);
+
+test("a server that cannot follow its public address names the obstacle, and each fix cures it", async () => {
+  const s1 = fabric.lab.addHost("s1", sites.hosting);
+  const s2 = fabric.lab.addHost("s2", sites.twin);
+  const s3 = fabric.lab.addHost("s3", sites.cloud);
+  const all = [s1, s2, s3];
+  let setting = publicly(s3);
+  fabric.programs.set(s3, programOf(withoutKeys));
+  await fabric.start(s1, ...publicly(s1));
+  for (const host of [s2, s3]) await fabric.start(host, ...fabric.through(s1), ...publicly(host));
+  for (const host of all)
+    await waitFor("three voters", () => hasRecordedVoters(componentsOf(host), 3), slowly.timeout);
+  const supervise = () => fabric.process(s3).running || fabric.launch(s3, ...setting);
+  const says = (text: string) =>
+    expect
+      .poll(() => {
+        supervise();
+        return Object.values(s3.tryRun(s3.heddle("server", "ls", "--data-dir", s3.dataDir))).join();
+      }, slowly)
+      .toContain(text);
+  const isBack = async () => {
+    for (const host of [s1, s3])
+      await expect.poll(() => supervise() && fabric.members(host), slowly).toEqual(voters(...all));
+  };
+  const stopAndMove = async (address: string) => {
+    await fabric.kill(s3);
+    changePublicAddress(fabric.lab, s3, address);
+  };
+
+  await stopAndMove("203.0.113.40");
+  fabric.programs.delete(s3);
+  await says("run `heddle recover addresses 203.0.113.40` on another server");
+  const recover = s1.heddle("recover", "addresses", "203.0.113.40", "--data-dir", s1.dataDir);
+  expect(await s1.runAsync(recover, { timeoutMs: 200_000 })).toMatchObject({ status: 0 });
+  await isBack();
+
+  await stopAndMove("203.0.113.41");
+  const open = fabric.block(s3, 8505);
+  await says("does not reach TCP port 8505");
+  open();
+  await isBack();
+
+  // Release 0.8.0 would use the setting, and this machine has no agent that says so.
+  expect(rollbackRefusal(s3, withoutKeys.version)).toContain("set `public-address` to 203.0.113.41");
+  await fabric.process(s3).stop();
+  setting = publicly(s3);
+  await isBack();
+  await expect.poll(() => rollbackRefusal(s3, withoutKeys.version), slowly).toBe("");
+
+  const gateway = fabric.lab.gatewayOf(s3);
+  const leaveAs = (address: string) => {
+    const input = `delete element ip gateway outward { ${s3.address} }
+      add element ip gateway outward { ${s3.address} : ${address} }\n`;
+    gateway.run(["nft", "-f", "-"], { input });
+    gateway.tryRun(["conntrack", "-D", "--orig-src", s3.address]);
+  };
+  leaveAs("203.0.113.42");
+  await says("let its NAT translate both directions to one address");
+  leaveAs("203.0.113.41");
+  await isBack();
 }, 600_000);

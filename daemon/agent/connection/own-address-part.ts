@@ -6,11 +6,11 @@
  *
  * Cost: one call per connection to a server, and one per server if that call does not show the current address.
  */
-import type { ComponentStatus } from "../../../api/index.ts";
 import type { Ip } from "../../../base/addr/index.ts";
 import { Runner } from "../../../base/clock/index.ts";
 import { askForSource, isSocket } from "../../../control/index.ts";
 import { observedAddress } from "../../process/address/observed-address.ts";
+import { ownAddressRows } from "../../process/address/own-address-row.ts";
 import { agentPart } from "../agent-part.ts";
 import { underlayPart } from "../node/part.ts";
 import { connectionPart } from "./part.ts";
@@ -22,7 +22,7 @@ export const ownAddressPart = agentPart({
     const declared = options.wireguard.publicAddress?.ip;
     if (declared === undefined) return {};
     let observed: Ip | undefined;
-    const status = () => rowsOf(declared, underlay.publicIp(declared), observed);
+    const status = () => ownAddressRows(declared, underlay.publicIp(declared), observed);
     // In `heddle up`, the server follows the address for both, also while its agent uses the other servers.
     if (!trust || options.underlay) return { status };
 
@@ -70,13 +70,3 @@ export const ownAddressPart = agentPart({
     };
   },
 });
-
-/** Returns no row while the setting is right. A difference is no problem, because the paths work with it. */
-function rowsOf(declared: Ip, current: Ip, observed = current): ComponentStatus[] {
-  if (current === declared && observed === declared) return [];
-  const summary =
-    current === declared
-      ? `${declared}, but connections come from ${observed}; correct --public-address unless it is a forwarded port`
-      : `${current}, which has replaced ${declared} of --public-address`;
-  return [{ name: "own address", state: "ok", summary, details: { declared, current, observed } }];
-}

@@ -49,10 +49,8 @@ export function assertMayRollBack(target: RollbackTarget, statuses: readonly Pro
 }
 
 function assertAddressDeclared(target: RollbackTarget, statuses: readonly ProcessStatus[]): void {
-  const [{ declared, current } = {}] = detailsOf<Record<"declared" | "current", string>>(
-    statuses,
-    "own address",
-  );
+  const rows = detailsOf<Record<"declared" | "current", string>>(statuses, "own address");
+  const { declared, current } = rows.find((row) => row.declared !== row.current) ?? {};
   if (declared === current) return;
   throw new FabricError(
     "CONTROL_CAPABILITY_MISSING",

@@ -74,6 +74,7 @@ export async function up(
   const store = `sqlite:${storeFile}`;
   const ignored = await ignoredStore(storeFile, config);
   if (ignored !== undefined) log.warn({}, describeFault(ignored));
+  if (!joining.join && !existsSync(storeFile)) assertNoNode(given);
   await runProcess({
     role: "up",
     flags,
@@ -126,6 +127,14 @@ async function ignoredStore(storeFile: string, config: string | undefined): Prom
   };
   if (existsSync(storeFile)) return problem;
   throw new FabricError("CLI_USAGE", `found a fabric: ${describeFault(problem)}`);
+}
+
+/** A new store would take the machine and its containers out of their fabric. @throws CLI_USAGE */
+function assertNoNode({ server: [first] = [], dataDir }: JoinFlags): void {
+  if (first === undefined || runsEtcd(dataDir) || !existsSync(join(dataDir, "identity"))) return;
+  throw new FabricError("CLI_USAGE", `found a fabric: this machine is a node of the fabric at ${first}`, {
+    fix: "use the unit heddle-agent, or run `heddle agent`",
+  });
 }
 
 /** Packages choose the default (packaging/first-installation), which the configuration file overrides. */

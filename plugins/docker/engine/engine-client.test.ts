@@ -56,6 +56,17 @@ test.each([204, 304])("start() posts to the container and accepts status %i", as
 });
 
 describe("the version of the API", () => {
+  test("may be late for a request that waits, although a short one has failed for it", async () => {
+    const pinged = new Promise((resolve) => server.removeAllListeners("request").once("request", resolve));
+    const short = client.running().catch((error: unknown) => error);
+    const patient = client.allContainers(new AbortController().signal);
+    await pinged;
+    server.on("request", says("[]"));
+    await clock.advance(200);
+    expect(await short).toMatchObject({ code: "DOCKER_ENGINE_UNREACHABLE" });
+    expect(await patient).toEqual([]);
+  });
+
   test.each([
     ["an old engine's", { "Api-Version": "1.41" }, "/v1.41/info"],
     ["the newest that is known to an engine of later", { "Api-Version": "1.99" }, "/v1.52/info"],

@@ -310,12 +310,19 @@ export class EngineClient {
     kind: RequestKind,
     body?: object,
   ): Promise<IncomingMessage> {
-    this.#api ??= this.#ask("/_ping", undefined, "answer").then((response) => {
-      response.resume();
-      return engineApi(response.headers);
+    this.#api ??= this.#askForApi(undefined, "answer");
+    const { prefix } = await this.#api.catch((error: unknown) => {
+      // That shared question has the short time limit, which a starting or busy engine misses.
+      if (kind !== "wait" && kind !== "start") throw error;
+      return this.#askForApi(signal, "wait");
     });
-    const { prefix } = await this.#api;
     return this.#ask(`${prefix}${path}`, signal, kind, body);
+  }
+
+  async #askForApi(signal: AbortSignal | undefined, kind: RequestKind): Promise<EngineApi> {
+    const response = await this.#ask("/_ping", signal, kind);
+    response.resume();
+    return engineApi(response.headers);
   }
 
   /**

@@ -9,10 +9,13 @@ import { cidrFamily, familyOf, type Ip, privateRanges } from "../../base/addr/in
 import type { DeviceLink } from "../backends/index.ts";
 import type { NodeDesired } from "../desired.ts";
 import { hostPrefix, vxlanDevice } from "../entry/ownership.ts";
+import { meshProbePort } from "../wireguard/index.ts";
 import { refuse } from "./refusals.ts";
 import {
   branch,
   cidrElement,
+  counter,
+  drop,
   field,
   link,
   match,
@@ -32,6 +35,13 @@ export interface SenderInput extends Pick<NodeDesired, "vxlanSenders"> {
 
 /** Follows the UDP header and four bytes of flags (RFC 7348 section 5). */
 const vniField = { payload: { base: "th", offset: 96, len: 24 } };
+
+/** Matches a probe of the mesh, by the frame after the VXLAN header: its type, its IP protocol and its destination port. */
+const meshProbe = [
+  match("==", { payload: { base: "th", offset: 28 * 8, len: 16 } }, 0x0800),
+  match("==", { payload: { base: "th", offset: 39 * 8, len: 8 } }, 17),
+  match("==", { payload: { base: "th", offset: 52 * 8, len: 16 } }, meshProbePort),
+];
 
 export function vxlanSenderRules(
   inChain: string,
@@ -57,6 +67,10 @@ export function vxlanSenderRules(
     // source-table.ts refuses these packets, and names the cause.
     ...[`${hostPrefix}*`, tunnelLinks].map((each) => rule(name, link("iifname", "==", each), pass)),
     ...(admitsPrivate ? privateSources(name) : []),
+    // A node probes from behind NAT, or before this one accepts it. No answer is a normal result, and no refused connection.
+    ...tunnels
+      .filter((tunnel) => tunnel.name === vxlanDevice)
+      .map(({ vni }) => rule(name, match("==", vniField, vni), ...meshProbe, counter, drop)),
     ...refusals(name, false),
     ...(segmentNodes.length > 0 ? admit(name, "segment_nodes", segmentNodes) : []),
     ...refusals(name, true),

@@ -180,6 +180,10 @@ describe("a new fabric at several sites", { timeout: 4 * settleMs }, () => {
     cluster.fabric.ask(c1, "encryption", "off");
     await pathBecomes(h1, p1, "vxlan");
     expect(await statusSays(h1, "encryption", "not encrypted to p1")).not.toContain("heddle encryption on");
+    // The nodes of the clouds now probe VXLAN from their public addresses.
+    const rules = () => h1.run(["nft", "list", "chain", "inet", "heddle", "vxlan_senders"]);
+    await waitFor("a probe", () => /@th,416,16 \S+ counter packets [1-9]/.test(rules()), settleMs);
+    expect(cluster.fabric.ask(h1, "flows", "--verdict", "refused")).not.toContain("4789");
     cluster.fabric.ask(c1, "encryption", "on");
     await pathBecomes(h1, p1, "wireguard");
     await waitFor("the status", () => cluster.fabric.component(h1, "encryption")?.state === "ok");

@@ -163,7 +163,7 @@ function networkInUse(name: string, blocks: RangeResult, statics: RangeResult): 
     `${range.more ? "at least " : ""}${count(range.items.length, noun)}`;
   return new FabricError(
     "IPAM_NETWORK_IN_USE",
-    `delete network "${name}": nodes hold ${held(blocks, "block")} and ${held(statics, "static address")} of it; stop its containers and wait for the quarantine, or use force if none runs`,
+    `delete network "${name}": nodes hold ${held(blocks, "block")} and ${held(statics, "static address")} of it; stop its containers and wait 30 s for the quarantine of their addresses, or add --force if none runs`,
     { details: { network: name, blocks: blocks.items.length, statics: statics.items.length } },
   );
 }

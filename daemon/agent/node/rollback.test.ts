@@ -21,14 +21,17 @@ test("a rollback is refused while the features in use are unknown", () => {
 });
 
 test("a rollback is refused while the setting has a public address that the machine has left", () => {
-  const at = (current: string) =>
-    statusWith({}).map((status) => {
+  const at = (current: string, use: Parameters<typeof statusWith>[0] = {}) =>
+    statusWith(use).map((status) => {
       const details = { declared: "192.0.2.1", current, observed: "192.0.2.9" };
       const row = { name: "own address", state: "ok", summary: "", details } as const;
       return { ...status, components: [...status.components, row] };
     });
   expect(() => assertMayRollBack("0.8.0", at("192.0.2.9"))).toThrow("set `public-address` to 192.0.2.9");
   expect(() => assertMayRollBack("0.8.0", at("192.0.2.1"))).not.toThrow();
+  expect(() => assertMayRollBack("0.8.0", at("192.0.2.9", { tenants: ["blue"] }))).toThrow(
+    "first set `public-address` to 192.0.2.9, and restart Heddle; then run `heddle tenant rm blue`",
+  );
 });
 
 test("a refused rollback names the policies that use the feature", () => {
@@ -49,7 +52,7 @@ test("a refusal names the steps of all processes once, and a removal after the c
     "`heddle network rm common` once its containers are gone",
     "`heddle tenant rm physics`",
   ];
-  expect(() => assertMayRollBack("0.7.0", statuses)).toThrow(`first run ${steps.join(", ")}; or add --force`);
+  expect(() => assertMayRollBack("0.7.0", statuses)).toThrow(`first run ${steps.join(", ")}, as root on a server's host; or add --force`);
 });
 
 test("a policy of Kubernetes is deleted in its cluster", () => {

@@ -26,11 +26,31 @@ export function assertMayRollBack(target: RollbackTarget, statuses: readonly Pro
       `roll back to ${target}: no running process of this release reports the features in use; start it, or add --force`,
     );
   }
-  if (releaseLacks(target, "followed-address")) assertAddressDeclared(target, statuses);
   const lost = capabilities.filter(
     (each) => releaseLacks(target, each) && reports.some(({ inUse }) => inUse?.includes(each)),
   );
-  if (lost.length === 0) return;
+  const obstacles = [
+    ...(releaseLacks(target, "followed-address") ? addressObstacle(statuses) : []),
+    ...(lost.length > 0 ? [featureObstacle(lost, reports)] : []),
+  ];
+  if (obstacles.length === 0) return;
+  throw new FabricError(
+    "CONTROL_CAPABILITY_MISSING",
+    `roll back to ${target}: that release ${obstacles.map(({ cause }) => cause).join(", and ")}`,
+    {
+      fix: `first ${obstacles.map(({ fix }) => fix).join("; then ")}; or add --force`,
+      details: { capabilities: lost, steps: obstacles.flatMap(({ steps = [] }) => steps) },
+    },
+  );
+}
+
+interface Obstacle {
+  readonly cause: string;
+  readonly fix: string;
+  readonly steps?: readonly string[];
+}
+
+function featureObstacle(lost: readonly Capability[], reports: readonly Partial<ReleaseDetails>[]): Obstacle {
   const titleOf = (capability: Capability) => {
     const users = reports.find(({ policies }) => policies?.[capability])?.policies?.[capability];
     return `${featureOf(capability).title}${users ? ` (${users})` : ""}`;
@@ -38,25 +58,23 @@ export function assertMayRollBack(target: RollbackTarget, statuses: readonly Pro
   const rank = (step: string) => removals.findLastIndex((words) => step.includes(words));
   const all = reports.flatMap(({ undo }) => lost.flatMap((each) => undo?.[each] ?? []));
   const steps = [...new Set(all)].sort((a, b) => rank(a) - rank(b));
-  throw new FabricError(
-    "CONTROL_CAPABILITY_MISSING",
-    `roll back to ${target}: that release lacks ${lost.map(titleOf).join(", ")}, which the fabric uses`,
-    {
-      fix: `${steps.length > 0 ? `first run ${steps.join(", ")}` : "end that use first"}; or add --force`,
-      details: { capabilities: lost, steps },
-    },
-  );
+  return {
+    cause: `lacks ${lost.map(titleOf).join(", ")}, which the fabric uses`,
+    fix: steps.length > 0 ? `run ${steps.join(", ")}, as root on a server's host` : "end that use",
+    steps,
+  };
 }
 
-function assertAddressDeclared(target: RollbackTarget, statuses: readonly ProcessStatus[]): void {
+function addressObstacle(statuses: readonly ProcessStatus[]): Obstacle[] {
   const rows = detailsOf<Record<"declared" | "current", string>>(statuses, "own address");
   const { declared, current } = rows.find((row) => row.declared !== row.current) ?? {};
-  if (declared === current) return;
-  throw new FabricError(
-    "CONTROL_CAPABILITY_MISSING",
-    `roll back to ${target}: that release would use the public address ${declared}, which this machine has left`,
-    { fix: `first set \`public-address\` to ${current}, and restart Heddle; or add --force` },
-  );
+  if (declared === current) return [];
+  return [
+    {
+      cause: `would use the public address ${declared}, which this machine has left`,
+      fix: `set \`public-address\` to ${current}, and restart Heddle`,
+    },
+  ];
 }
 
 /**

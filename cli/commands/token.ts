@@ -72,7 +72,8 @@ export async function create(options: CreateOptions): Promise<void> {
 /** @throws CLI_USAGE */
 function givenServers({ address = [], oneAddress }: CreateOptions): Servers | undefined {
   const refused = (why: string) => new FabricError("CLI_USAGE", `read --address: ${why}`);
-  if (oneAddress && address.length > 1) throw refused("--one-address allows only one; name one, or omit that option");
+  if (oneAddress && address.length > 1)
+    throw refused("--one-address allows only one; name one, or omit that option");
   if (address.length > trustLimits.lineAddressesMax)
     throw refused(`a line has at most ${trustLimits.lineAddressesMax} addresses; name fewer`);
   const [first, ...others] = address.map((text) => {

@@ -52,7 +52,9 @@ test("a refusal names the steps of all processes once, and a removal after the c
     "`heddle network rm common` once its containers are gone",
     "`heddle tenant rm physics`",
   ];
-  expect(() => assertMayRollBack("0.7.0", statuses)).toThrow(`first run ${steps.join(", ")}, as root on a server's host; or add --force`);
+  expect(() => assertMayRollBack("0.7.0", statuses)).toThrow(
+    `first run ${steps.join(", ")} (on a server's host, unless another place is named); or add --force`,
+  );
 });
 
 test("a policy of Kubernetes is deleted in its cluster", () => {

@@ -60,7 +60,10 @@ function featureObstacle(lost: readonly Capability[], reports: readonly Partial<
   const steps = [...new Set(all)].sort((a, b) => rank(a) - rank(b));
   return {
     cause: `lacks ${lost.map(titleOf).join(", ")}, which the fabric uses`,
-    fix: steps.length > 0 ? `run ${steps.join(", ")}, as root on a server's host` : "end that use",
+    fix:
+      steps.length > 0
+        ? `run ${steps.join(", ")} (on a server's host, unless another place is named)`
+        : "end that use",
     steps,
   };
 }

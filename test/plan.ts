@@ -295,6 +295,8 @@ const plan: Plan = {
     [33, "test/e2e/store-move.test.ts"],
     [114, "test/long/addresses.test.ts"],
     [86, "test/long/advice-routing.test.ts"],
+    [40, "test/long/tailnet.test.ts"],
+    [20, "test/long/ways-back.test.ts"],
     [229, "test/long/bulk-changes.test.ts"],
     [47, "test/long/check-times.test.ts"],
     [76, "test/long/declaration-servers.test.ts"],

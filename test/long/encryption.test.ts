@@ -183,7 +183,7 @@ describe("a new fabric at several sites", { timeout: 4 * settleMs }, () => {
     // The nodes of the clouds now probe VXLAN from their public addresses.
     const rules = () => h1.run(["nft", "list", "chain", "inet", "heddle", "vxlan_senders"]);
     await waitFor("a probe", () => /@th,416,16 \S+ counter packets [1-9]/.test(rules()), settleMs);
-    expect(JSON.stringify(cluster.fabric.ask(h1, "flows"))).not.toContain("vxlan-sender");
+    expect(JSON.stringify(cluster.fabric.ask(h1, "flows", "--dropped"))).not.toContain("vxlan-sender");
     cluster.fabric.ask(c1, "encryption", "on");
     await pathBecomes(h1, p1, "wireguard");
     await waitFor("the status", () => cluster.fabric.component(h1, "encryption")?.state === "ok");

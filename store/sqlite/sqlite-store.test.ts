@@ -54,6 +54,20 @@ describe("the file", () => {
     });
   });
 
+  test("keeps revisions exact up to 2^53", async () => {
+    await (await open()).close();
+    const db = new DatabaseSync(path);
+    db.prepare("UPDATE store SET revision = ?").run(Number.MAX_SAFE_INTEGER - 2);
+    db.close();
+    const store = await open();
+    await put(store, "key", "first");
+    await put(store, "key", "second");
+    await store.close();
+    expect((await (await open()).range("")).items).toMatchObject([
+      { createRevision: Number.MAX_SAFE_INTEGER - 1, modRevision: Number.MAX_SAFE_INTEGER },
+    ]);
+  });
+
   test("is accessible only to its owner, including log and directory, even if it was not before", async () => {
     const store = await open();
     expect([mode(join(directory, "data")), mode(path), mode(`${path}-wal`)]).toEqual(["700", "600", "600"]);

@@ -355,8 +355,8 @@ const ofCounters = [
     "revisions, indexes and epochs",
     "2^53",
     "It is not reached: 100,000 writes per second take more than 2,800 years.",
-    "test/rules/lifetimes",
-    "revisions stay exact for 2,800 years of 100,000 writes per second",
+    "store/sqlite/sqlite-store",
+    "keeps revisions exact up to 2^53",
   ),
   row(
     "numbers of netlink requests, of forwarded requests, and of the fast path's resets",

@@ -22,7 +22,3 @@ test("each prefix of the records of trust has a row, or ends with another record
   // Members end with their node in Kubernetes, and the row of join tokens covers both kinds.
   expect(unnamed.toSorted()).toEqual([membersPrefix, serverTokensPrefix, tokensPrefix]);
 });
-
-test("revisions stay exact for 2,800 years of 100,000 writes per second", () => {
-  expect(Number.isSafeInteger(100_000 * 86_400 * 366 * 2800)).toBe(true);
-});

@@ -448,6 +448,7 @@ const plan: Plan = {
     [221, "test/long/providers.test.ts", "timed"],
     [116, "test/long/reused-address.test.ts"],
     [53, "test/long/wait.test.ts"],
+    [120, "test/packages/site.test.ts"],
   ],
 };
 

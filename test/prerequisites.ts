@@ -12,6 +12,7 @@ import { oldestNpm } from "./lab/oldest-npm.ts";
 import { condaPrograms, filesWithoutPrograms } from "./lab/programs.ts";
 import { builtRelease, earlierReleases, previous } from "./lab/releases.ts";
 import { hostPackages } from "./lab/root/build.ts";
+import { siteTools } from "./lab/site-tools.ts";
 import type { TestFile } from "./test-files.ts";
 
 /** These modules name entries without using them. */
@@ -29,6 +30,7 @@ const uses: readonly (readonly [use: RegExp, entries: () => CacheEntry | CacheEn
   [/\bcontainerDebian\b/, () => containerDebian],
   [/\bminimalDebian\b/, () => minimalDebian],
   [/\boldestNpm\b/, () => oldestNpm],
+  [/\bsiteTools\b/, () => siteTools],
   ...compiled.map(([use, entry]) => [use, () => buildable(entry)] as const),
   [/\bprograms\(/, condaPrograms],
   [/\baddHost\(.*\broot: true\b/, hostPackages],

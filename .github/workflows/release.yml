@@ -56,3 +56,30 @@ jobs:
       - run: npm run release -- --tag "$GITHUB_REF_NAME" --part tarball --part chart --publish
         env:
           GH_TOKEN: ${{ github.token }}
+
+  manual:
+    needs: publish
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    permissions:
+      contents: read
+      pages: write
+      id-token: write
+    environment:
+      name: github-pages
+      url: ${{ steps.deployment.outputs.page_url }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - id: pages
+        uses: actions/configure-pages@v5
+      - run: npm ci
+      - run: npm run site -- --base "$BASE"
+        env:
+          BASE: ${{ steps.pages.outputs.base_path }}
+      - uses: actions/upload-pages-artifact@v4
+        with:
+          path: dist/site
+      - id: deployment
+        uses: actions/deploy-pages@v4

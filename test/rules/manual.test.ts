@@ -2,6 +2,7 @@
 import { existsSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
 import { expect, test } from "vitest";
+import { anchorOf } from "../../packaging/site/pages.ts";
 import { listFiles, projectRoot, type SourceFile } from "./source-files.ts";
 
 const files = listFiles();
@@ -10,14 +11,8 @@ const isIn = (folder: string) => (page: SourceFile) => page.path.startsWith(fold
 const isDecision = isIn("docs/internals/decisions/");
 const proseOf = ({ text }: SourceFile) => text.replace(/^ *```.*?^ *```/gms, "");
 
-/** Returns the anchors that GitHub gives to the headings. */
 function anchorsOf(page: SourceFile): string[] {
-  return [...proseOf(page).matchAll(/^#+ (.+)$/gm)].map(([, title = ""]) =>
-    title
-      .toLowerCase()
-      .replace(/[^\p{L}\d_ -]/gu, "")
-      .replaceAll(" ", "-"),
-  );
+  return [...proseOf(page).matchAll(/^#+ (.+)$/gm)].map(([, title = ""]) => anchorOf(title));
 }
 
 interface Link {

@@ -27,6 +27,7 @@ export {
   type ServiceInstance,
 } from "./catalog/catalog-reader.ts";
 export type { FabricNetworks, TenantsForDns } from "./catalog/client-instances.ts";
+export type { AddressHost, ContainerDirectory, NameHolder } from "./catalog/container-directory.ts";
 export { DampedCatalog } from "./catalog/damped-catalog.ts";
 export { dampingDefaults } from "./catalog/flap-damping.ts";
 export type { ClientLocation } from "./catalog/proximity.ts";

@@ -6,6 +6,7 @@ import { FabricError } from "../base/errors/index.ts";
 import type { CatalogReader } from "./catalog/catalog-reader.ts";
 import type { HealthPolicy, SubsetPolicy } from "./catalog/choose-instances.ts";
 import type { FabricNetworks } from "./catalog/client-instances.ts";
+import type { ContainerDirectory } from "./catalog/container-directory.ts";
 import type { ClientLocation } from "./catalog/proximity.ts";
 import type { NameServer } from "./client/exchange.ts";
 import { LoopWatch } from "./forward/loop-check.ts";
@@ -83,6 +84,8 @@ export interface DnsServerOptions {
   readonly reversePools?: () => readonly Cidr[];
   /** The containers that a client can name without a domain. Default: none. */
   readonly neighbours?: Neighbours;
+  /** Further facts about containers. Default: the catalog's names are all that is known. */
+  readonly containers?: ContainerDirectory;
   /** Limits a container to the instances that its networks reach. Default: every client gets all. */
   readonly networks?: FabricNetworks;
   readonly ttl?: Partial<TtlPolicy>;
@@ -133,6 +136,7 @@ export interface SettledOptions {
     | undefined;
   readonly reversePools: () => readonly Cidr[];
   readonly neighbours: Neighbours;
+  readonly containers: ContainerDirectory | undefined;
   readonly networks: FabricNetworks | undefined;
   readonly ttl: TtlPolicy;
   readonly health: HealthPolicy;
@@ -201,6 +205,7 @@ export function settleOptions(options: DnsServerOptions): SettledOptions {
     },
     reversePools: options.reversePools ?? (() => []),
     neighbours: options.neighbours ?? { networksOf: () => [] },
+    containers: options.containers,
     networks: options.networks,
     ttl,
     health,

@@ -46,7 +46,7 @@ export { Restarter, type RestarterStatus } from "./docker/restarter/restarter.ts
 export { containerName, containerNameCharsMax, shortId } from "./endpoint/container-name.ts";
 export { containerNetworks } from "./endpoint/container-networks.ts";
 export type { AttachRequest, Endpoint, EndpointRef } from "./endpoint/endpoint.ts";
-export { nameRecords } from "./endpoint/endpoint-names.ts";
+export { hasOwnName, nameRecords } from "./endpoint/endpoint-names.ts";
 export { hasLeases } from "./endpoint/leases.ts";
 export type { EndpointLimits } from "./endpoint/options.ts";
 export type { AddressSource, EndpointFlows, EndpointLinks, Lease, NetworkView } from "./endpoint/ports.ts";

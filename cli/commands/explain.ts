@@ -30,7 +30,7 @@ function explanationText(found: Explanation): string {
       "name",
       parsed.dialect === "none"
         ? "outside of Heddle's domains"
-        : `${parsed.dialect}, below ${parsed.domain}: ${[parsed.kind, ...parts].join(", ")}`,
+        : `${parsed.dialect}${parsed.domain && `, below ${parsed.domain}`}: ${[parsed.kind, ...parts].join(", ")}`,
     ],
     ["path", pathText(path)],
     ...found.lookups.map((lookup) => ["read", lookupText(lookup)]),

@@ -18,6 +18,11 @@ export const addressAnswer = z.object({
   sinceMs: z.number().exactOptional(),
 });
 
+export const usesQuestion = z.object({ kind: z.literal("uses"), addresses: z.array(z.string()) });
+
+/** By address. `named`: its container has a name in the catalog, or is about to get one. `free`: no container has it. */
+export const usesAnswer = z.record(z.string(), z.enum(["named", "nameless", "free"]).catch("nameless"));
+
 export const containersQuestion = z.object({
   kind: z.literal("containers"),
   network: z.string().exactOptional(),
@@ -42,5 +47,6 @@ export const containersAnswer = z.object({
   omitted: z.int(),
 });
 
+export type AddressUse = z.infer<typeof usesAnswer>[string];
 export type AddressAnswer = z.infer<typeof addressAnswer>;
 export type ContainersAnswer = z.infer<typeof containersAnswer>;

@@ -7,19 +7,16 @@ import { nameInTenant, tenantOfKey, tenantOfName } from "../../policy/index.ts";
 import type { NetworkReach } from "../../registry/index.ts";
 import type { CatalogReader, FederatedCatalog, MaybePromise, ReverseTarget } from "./catalog-reader.ts";
 import type { TenantsForDns } from "./client-instances.ts";
+import type { ContainerDirectory } from "./container-directory.ts";
 
 export function tenantCatalog(
   all: CatalogReader,
   tenant: string,
-  { tenants, networks }: TenantsForDns,
+  tenancy: TenantsForDns,
   reach: NetworkReach,
 ): CatalogReader {
-  const own = networks.filter((network) => network.tenant === tenant).map(({ name }) => name);
-  const visible = new Set(
-    reach.names
-      .filter((network) => own.some((from) => own.includes(network) || reach.reaches(from, network)))
-      .map((network) => network.toLowerCase()),
-  );
+  const visible = visibleNetworks(tenant, tenancy, reach);
+  const { tenants } = tenancy;
   const isVisible = (owner: string | undefined) => owner === undefined || owner === tenant;
   /** Returns the tenant's entry if `exists` accepts it, and otherwise the operator's. */
   const ownFirst = async <T>(
@@ -92,6 +89,38 @@ export function tenantCatalog(
     datacenters: () => all.datacenters(),
     onChange: (listener) => all.onChange(listener),
   };
+}
+
+/** Hides the other networks, so that not even the time of an answer shows which of their containers run or start. */
+export function tenantContainers(
+  all: ContainerDirectory,
+  tenant: string,
+  tenancy: TenantsForDns,
+  reach: NetworkReach,
+): ContainerDirectory {
+  const visible = visibleNetworks(tenant, tenancy, reach);
+  const sees = (network = "") => visible.has(network.toLowerCase());
+  return {
+    holders: async (name, network) => (sees(network) ? all.holders(name, network) : []),
+    hostOf: (ip) => all.hostOf(ip),
+    isInUse: async (ip, hasOwner) => sees(reach.networkOf(ip)) && all.isInUse(ip, hasOwner),
+    whileStarting: (name, networks, lookUp) => all.whileStarting(name, networks.filter(sees), lookUp),
+    localStarts: (network) => all.localStarts(network),
+  };
+}
+
+/** Returns the names in lower case. */
+function visibleNetworks(
+  tenant: string,
+  { networks }: TenantsForDns,
+  reach: NetworkReach,
+): ReadonlySet<string> {
+  const own = networks.filter((network) => network.tenant === tenant).map(({ name }) => name);
+  return new Set(
+    reach.names
+      .filter((network) => own.some((from) => own.includes(network) || reach.reaches(from, network)))
+      .map((network) => network.toLowerCase()),
+  );
 }
 
 /** Adds the tenant's own entries to the sources of an answer, because one that appears hides the operator's. */

@@ -100,7 +100,11 @@ export class ConsulNaming implements NamingScheme {
     name: Of<"container">,
     datacenter: string,
   ): Promise<Resolution> {
-    const ips = await this.#options.catalog.container(name.name, name.network, datacenter);
+    const { catalog, containers } = this.#options;
+    const lookUp = async () => catalog.container(name.name, name.network, datacenter);
+    let ips = await lookUp();
+    if (containers && ips.length === 0)
+      ips = await containers.whileStarting(name.name, [name.network], lookUp);
     if (ips.length === 0) return negative(rcodes.NXDOMAIN, soa, sourcesOf(name));
     return answer(addressAnswers(question, ttl.nodeSeconds, ips), soa, sourcesOf(name));
   }

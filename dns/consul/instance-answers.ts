@@ -11,6 +11,7 @@ import {
   type ServiceInstance,
 } from "../catalog/catalog-reader.ts";
 import type { SubsetPolicy } from "../catalog/choose-instances.ts";
+import type { ContainerDirectory } from "../catalog/container-directory.ts";
 import { type ClientLocation, nearestFirst } from "../catalog/proximity.ts";
 import type { NamingQuestion } from "../naming/naming-scheme.ts";
 import { aged, answer, negative, type Resolution } from "../naming/resolution.ts";
@@ -22,6 +23,8 @@ import { serviceSource } from "./service-source.ts";
 
 export interface ConsulOptions {
   readonly catalog: CatalogReader;
+  /** Absent: the catalog's names are all that is known about containers. */
+  readonly containers?: ContainerDirectory | undefined;
   readonly subset: SubsetPolicy;
   /** Returns the location of a subnet's clients, if the fabric knows it. */
   readonly whereIs: (subnet: Cidr) => ClientLocation | undefined;

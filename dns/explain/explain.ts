@@ -10,6 +10,7 @@ import type { Clock } from "../../base/clock/index.ts";
 import { messageOf } from "../../base/errors/index.ts";
 import { type CatalogReader, placeOf, type ServiceInstance } from "../catalog/catalog-reader.ts";
 import { type Choice, isNamed } from "../catalog/choose-instances.ts";
+import { tasksPrefix } from "../resolver/neighbours.ts";
 import { Resolver, type ResolverOptions } from "../resolver/resolver.ts";
 import { Exchange, type ExchangeOptions, type Forwarder } from "../serve/exchange.ts";
 import { ignoreAnswer, type LookupGuard } from "../serve/lookup-guard.ts";
@@ -62,7 +63,13 @@ export async function explain(request: ExplainQuestion, parts: ExplainParts): Pr
   const fullReply = decodeMessage(bytes ?? encodeMessage(query));
   const limitBytes = replyBytesMax(query, request.transport, parts.exchange.facts);
   const sent = decodeMessage(truncate(fullReply, limitBytes, parts.resolver.random));
-  const { parsed, ttlReason } = parseName(request.name, resolver);
+  const isNeighbour = lookups.some(({ source, found }) => source.startsWith("container/") && found);
+  const { parsed, ttlReason } = parseName(request.name, resolver, isNeighbour);
+  const isTasks = parsed.dialect === "none" && request.name.toLowerCase().startsWith(tasksPrefix);
+  if (isTasks && !resolver.isContainer(request.client))
+    ignored.add(
+      "only a container can look up tasks.NAME, so pass the address of one on this node with --client",
+    );
   const isForwarded = forwards.length > 0 && !fullReply.authoritative;
   const since = parts.exchange.staleSinceMs();
   const hidden = await hiddenIn(lookups, parts.resolver.catalog);

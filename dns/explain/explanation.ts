@@ -34,7 +34,7 @@ export interface ExplainedChoice {
 
 /** How a name was parsed. */
 export interface ParsedName {
-  /** Its naming scheme, for example `consul`; `reverse`, or `none` for a name outside our domains. */
+  /** Its naming scheme, for example `consul`; `reverse`; `docker` for a container's short name; or `none` for an outside name. */
   readonly dialect: string;
   readonly domain: string;
   /** The kind of the name, in the terms of its naming scheme. */

@@ -1,5 +1,6 @@
 /** The textual parts of an explanation. */
 
+import { tasksPrefix } from "../resolver/neighbours.ts";
 import type { Resolver } from "../resolver/resolver.ts";
 import { parseReverseName } from "../resolver/reverse-answers.ts";
 import type { DnsRecord, Message } from "../wire/message.ts";
@@ -25,10 +26,11 @@ export interface MeaningFacts {
   readonly isStale: boolean;
 }
 
-/** Returns the parts of a name, and the source of the TTL of its answers. */
+/** Returns the parts of a name, and the source of the TTL of its answers. @param isNeighbour it has led to a container */
 export function parseName(
   name: string,
   resolver: Resolver,
+  isNeighbour: boolean,
 ): { readonly parsed: ParsedName; readonly ttlReason: string } {
   const labels = nameLabels(lowerName(name));
   const scheme = resolver.schemeOf(labels);
@@ -36,7 +38,7 @@ export function parseName(
     const ip = parseReverseName(labels);
     const parsed =
       ip === undefined
-        ? { dialect: "none", domain: "", kind: "foreign", parts: {} }
+        ? parseOther(labels.join("."), isNeighbour)
         : { dialect: "reverse", domain: "arpa", kind: "address", parts: { ip } };
     return { parsed, ttlReason: "the node TTL" };
   }
@@ -52,6 +54,13 @@ export function parseName(
     },
     ttlReason,
   };
+}
+
+function parseOther(name: string, isNeighbour: boolean): ParsedName {
+  if (!isNeighbour) return { dialect: "none", domain: "", kind: "foreign", parts: {} };
+  return name.startsWith(tasksPrefix)
+    ? { dialect: "docker", domain: "", kind: "tasks", parts: { name: name.slice(tasksPrefix.length) } }
+    : { dialect: "docker", domain: "", kind: "container", parts: { name } };
 }
 
 export function outcomeOf({ rcode, answers }: Message): Explanation["reply"]["outcome"] {

@@ -16,7 +16,7 @@ import { answer, found, type Resolution } from "../naming/resolution.ts";
 import type { TtlPolicy } from "../naming/service-records.ts";
 import type { DnsRecord, Question } from "../wire/message.ts";
 import { lowerName, nameFromLabels, nameLabels } from "../wire/name.ts";
-import { rcodes } from "../wire/numbers.ts";
+import { rcodes, typeNumbers } from "../wire/numbers.ts";
 import { type Neighbours, neighbourAddresses } from "./neighbours.ts";
 import { reverseAnswers } from "./reverse-answers.ts";
 
@@ -39,7 +39,7 @@ export interface ResolverOptions extends ConsulOptions, ChoicePolicy {
   readonly ttl: TtlPolicy;
   readonly clock: Clock;
   readonly random: () => number;
-  /** Called for stored data that an answer leaves out because it is invalid. */
+  /** Called for stored data that an answer leaves out, for example because it is invalid. */
   readonly onIgnored?: (reason: string) => void;
 }
 
@@ -115,7 +115,9 @@ export class Resolver {
   async namesContainer(question: Question, client: Ip): Promise<boolean> {
     const ofTenant = this.#ofTenant(client);
     if (ofTenant) return (await ofTenant).namesContainer(question, client);
-    const reverse = await this.#resolveReverse(question, nameLabels(lowerName(question.name)), client);
+    // The place of a container goes with its name.
+    const asked = question.type === typeNumbers.TXT ? { ...question, type: typeNumbers.PTR } : question;
+    const reverse = await this.#resolveReverse(asked, nameLabels(lowerName(question.name)), client);
     if (reverse?.rcode !== rcodes.NOERROR)
       return (await this.#resolveNeighbour(question, client)) !== undefined;
     // Only Docker's form of a reverse name lacks our domain.
@@ -147,7 +149,7 @@ export class Resolver {
 
   /** Returns undefined if this resolver answers the client itself. */
   #ofTenant(client: Ip | undefined): Resolver | Promise<Resolver> | undefined {
-    const { networks, catalog } = this.#options;
+    const { networks, catalog, containers } = this.#options;
     const tenancy = this.#tenant ? undefined : networks?.tenancy?.();
     if (!networks || !tenancy?.networks.length) return undefined;
     const reach = networks.reach();
@@ -161,16 +163,22 @@ export class Resolver {
     }
     const name = tenancy.networks.find((each) => each.name === network)?.tenant;
     if (name === undefined) return undefined;
-    return import("../catalog/tenant-catalog.ts").then(({ tenantCatalog, sourcesOfTenant }) => {
-      const options = { ...this.#options, catalog: tenantCatalog(catalog, name, tenancy, reach) };
-      const resolver = new Resolver(options, {
-        name,
-        sourcesOf: (sources) => sourcesOfTenant(sources, name),
-      });
-      resolver.#serial = this.#serial;
-      byNetwork.set(network, resolver);
-      return resolver;
-    });
+    return import("../catalog/tenant-catalog.ts").then(
+      ({ tenantCatalog, tenantContainers, sourcesOfTenant }) => {
+        const options = {
+          ...this.#options,
+          catalog: tenantCatalog(catalog, name, tenancy, reach),
+          containers: containers && tenantContainers(containers, name, tenancy, reach),
+        };
+        const resolver = new Resolver(options, {
+          name,
+          sourcesOf: (sources) => sourcesOfTenant(sources, name),
+        });
+        resolver.#serial = this.#serial;
+        byNetwork.set(network, resolver);
+        return resolver;
+      },
+    );
   }
 
   async #resolveAt(question: Question, origin: Origin): Promise<Resolution | undefined> {
@@ -243,11 +251,10 @@ export class Resolver {
     client?: Ip,
   ): Promise<Resolution | undefined> {
     if (labels.at(-1) !== "arpa") return undefined;
-    const { catalog, namingSchemes, domains, reversePools, ttl, neighbours } = this.#options;
+    const { domains, reversePools, ttl, neighbours } = this.#options;
     return reverseAnswers(question, labels, {
-      catalog,
+      ...this.#options,
       dockerClient: client && (await neighbours.dockerClientAt?.(client)),
-      namingSchemes,
       pools: reversePools(),
       domain: domains[0],
       ttlSeconds: ttl.nodeSeconds,

@@ -2,6 +2,8 @@
  * Answers to reverse names, `4.3.2.1.in-addr.arpa` and nibbles below `ip6.arpa` (RFC 1035 section 3.5, RFC 3596 section
  * 2.5): the catalog's data about the address, and explicitly registered names. This server is authoritative for all
  * addresses in the fabric's pools. An unknown address outside them is treated as foreign.
+ *
+ * PTR gives the names. TXT gives the node and the zone of the address, to the clients that get a name from the catalog.
  */
 import {
   type Cidr,
@@ -13,22 +15,19 @@ import {
   ipFromBytes,
   reverseName,
 } from "../../base/addr/index.ts";
-import { type CatalogReader, changeKey, type ReverseTarget } from "../catalog/catalog-reader.ts";
+import { type CatalogReader, changeKey, placeOf, type ReverseTarget } from "../catalog/catalog-reader.ts";
 import type { NamingScheme } from "../naming/naming-scheme.ts";
-import { record } from "../naming/records.ts";
+import { record, textStrings } from "../naming/records.ts";
 import { answer, negative, type Resolution } from "../naming/resolution.ts";
 import type { DnsRecord, Question } from "../wire/message.ts";
 import { isPlainName } from "../wire/name.ts";
 import { rcodes, typeNumbers } from "../wire/numbers.ts";
-import { type DockerClient, nameInDocker } from "./neighbours.ts";
+import { addressName, type NamingFacts, reverseNameOf } from "./reverse-name.ts";
 
-export interface ReverseFacts {
+export interface ReverseFacts extends NamingFacts {
   readonly catalog: CatalogReader;
-  readonly dockerClient: DockerClient | undefined;
   readonly namingSchemes: readonly NamingScheme[];
   readonly pools: readonly Cidr[];
-  /** Domain for the names of catalog entries. */
-  readonly domain: string;
   readonly ttlSeconds: number;
   readonly soa: (zone: string) => DnsRecord;
 }
@@ -37,24 +36,36 @@ export interface ReverseFacts {
 export async function reverseAnswers(
   question: Question,
   labels: readonly string[],
-  { catalog, dockerClient, namingSchemes: schemes, pools, domain, ttlSeconds, soa }: ReverseFacts,
+  facts: ReverseFacts,
 ): Promise<Resolution | undefined> {
   const ip = parseReverseName(labels);
   if (ip === undefined) return undefined;
-  const owners = await catalog.reverse(ip);
-  const containers = owners.filter(({ kind }) => kind === "container");
-  const inDocker = containers.flatMap(({ name }) => nameInDocker(dockerClient, name) ?? []);
-  const targets = inDocker.length > 0 ? inDocker : owners.map((target) => targetName(target, domain));
+  const { catalog, containers, namingSchemes: schemes, pools, ttlSeconds, soa } = facts;
+  const known = await catalog.reverse(ip);
+  const isNamed = known.some(({ kind }) => kind === "container");
+  const isContainer = isNamed || (await containers?.isInUse(ip, known.length > 0)) === true;
+  const owners = isContainer && !isNamed ? await catalog.reverse(ip) : known;
+  const targets =
+    isContainer && owners.length === 0 ? [addressName(ip, facts)] : await namesOf(ip, owners, facts);
   const reads = await Promise.all(schemes.flatMap((each) => each.pointers?.(labels, catalog) ?? []));
   const written = reads.filter(({ names }) => names.length > 0);
   const sources = [changeKey({ kind: "reverse", ip }), ...reads.flatMap((each) => each.dependsOn)];
   // The name of a container depends on the client, so it is never cached.
-  const dependsOn = containers.length > 0 ? [] : sources;
+  const dependsOn = isContainer ? [] : sources;
   const names = new Set([...targets, ...written.flatMap((each) => each.names)]);
   const pool = pools.find((each) => cidrContains(each, ip));
   if (names.size === 0 && pool === undefined) return undefined;
   const zone = pool === undefined ? labels.slice(familyOf(ip) === 4 ? 1 : 16).join(".") : reverseZone(pool);
   if (names.size === 0) return negative(rcodes.NXDOMAIN, soa(zone), dependsOn);
+  if (question.type === typeNumbers.TXT) {
+    const { node, zone: nodeZone, network } = containers?.hostOf(ip) ?? {};
+    // A service at the address of a machine does not reveal that machine.
+    const isShown = network === undefined ? owners.some(({ kind }) => kind === "node") : targets.length > 0;
+    const texts = [`node=${node}`, `zone=${nodeZone}`].flatMap(textStrings);
+    const records =
+      node !== undefined && isShown ? [record(question.name, ttlSeconds, { kind: "TXT", texts })] : [];
+    return answer(records, soa(zone), []);
+  }
   if (question.type !== typeNumbers.PTR && question.type !== typeNumbers.ANY) {
     return negative(rcodes.NOERROR, soa(zone), dependsOn);
   }
@@ -62,12 +73,35 @@ export async function reverseAnswers(
   const answers = [...names]
     .filter(isPlainName)
     .map((target) => record(question.name, Math.min(...ttls), { kind: "PTR", target }));
-  return answer(answers, soa(zone), dependsOn);
+  // Most programs take the first name.
+  return { ...answer(answers, soa(zone), dependsOn), anyOrder: !isContainer };
 }
 
-function targetName(target: ReverseTarget, domain: string): string {
-  const kind = target.kind === "container" ? "docker" : target.kind;
-  return `${target.name}.${kind}.${target.datacenter}.${domain}`;
+/** A container's name comes first. Its services follow only if they have no other instance, whose name they would be too. */
+async function namesOf(ip: Ip, owners: readonly ReverseTarget[], facts: ReverseFacts): Promise<string[]> {
+  const inCatalog = ({ name, kind, datacenter }: ReverseTarget) =>
+    `${name}.${kind}.${datacenter}.${facts.domain}`;
+  const container = owners.find((owner) => owner.kind === "container");
+  if (!container) return owners.map(inCatalog);
+  const { name, isForDocker } = await reverseNameOf(ip, container, facts);
+  const names = [name];
+  for (const owner of isForDocker ? [] : owners)
+    if (owner.kind === "service" && (await isOnlyAt(ip, owner, facts.catalog))) names.push(inCatalog(owner));
+  return names;
+}
+
+async function isOnlyAt(
+  ip: Ip,
+  { name, datacenter }: ReverseTarget,
+  catalog: CatalogReader,
+): Promise<boolean> {
+  try {
+    const places = (await catalog.service(name.toLowerCase(), datacenter))?.map(placeOf);
+    return places?.every((place) => place.kind !== "host" && place.addresses.includes(ip)) ?? false;
+  } catch {
+    // The container's own name is a complete answer.
+    return false;
+  }
 }
 
 /** Returns the address of a reverse name; undefined for any other name and for partial addresses. */

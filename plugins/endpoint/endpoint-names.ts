@@ -43,6 +43,11 @@ export function nameRecords(node: string, endpoint: Endpoint): readonly ServiceR
   return records;
 }
 
+/** Returns true if the container gets a name of its own, and not only aliases. */
+export function hasOwnName(request: AttachRequest): boolean {
+  return namesOf(request).includes(containerName(request).toLowerCase());
+}
+
 /** Pods and Nomad's allocations get only their aliases, because their runtimes have names of their own. */
 function namesOf(request: AttachRequest): readonly string[] {
   const { containerId, labels = {}, aliases = [] } = request;

@@ -1,4 +1,4 @@
-/** Answers the servers' questions about the addresses of this node. */
+/** Answers the questions of servers and other nodes about the addresses of this node. */
 import { attachedContainers } from "../../../api/index.ts";
 import { parseIp } from "../../../base/addr/index.ts";
 import { controlServerLimits } from "../../../control/index.ts";
@@ -9,6 +9,7 @@ import {
   addressQuestion,
   type ContainersAnswer,
   containersQuestion,
+  usesQuestion,
 } from "../../process/address-messages.ts";
 import { readMessage } from "../connection/questions.ts";
 import type { ContainerNames } from "./container-names.ts";
@@ -27,6 +28,12 @@ export function answerAddress(
   if (!lease) return { kind: ipam.isQuarantined(ip) ? "quarantined" : "free" };
   const { holder, container, allocatedAtMs } = names.named(lease);
   return { kind: holder, sinceMs: allocatedAtMs, ...(container && { container }) };
+}
+
+/** @throws CONTROL_PROTOCOL, ADDR_INVALID_IP */
+export function answerUses(json: string, names: Pick<ContainerNames, "useOf">) {
+  const { addresses } = readMessage(usesQuestion, json);
+  return Object.fromEntries(addresses.map((ip) => [ip, names.useOf(parseIp(ip))]));
 }
 
 /** Lists as many containers as fit into an answer. @throws CONTROL_PROTOCOL */

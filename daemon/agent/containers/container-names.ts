@@ -19,18 +19,20 @@ import {
   containerName,
   containerNameCharsMax,
   type EndpointService,
+  hasOwnName,
   isDockerOwner,
   isNodeGateway,
 } from "../../../plugins/index.ts";
 import { composeLabels } from "../../../registry/index.ts";
 import { parseRecord, type Store, type Write } from "../../../store/index.ts";
+import type { AddressUse } from "../../process/address-messages.ts";
 import { isNodeAddress } from "../dataplane/node-address.ts";
 
 const prefix = "docker-names/";
 /** Maximum wait of a query for the inspection of its container. */
 const inspectionWaitMs = 1000;
 /** A container whose address is older has been inspected, or the engine does not answer. */
-const startMaxMs = 15_000;
+export const startMaxMs = 15_000;
 
 export interface ContainerNamesOptions {
   readonly journal: Store;
@@ -97,16 +99,31 @@ export class ContainerNames {
 
   /** Like `inspectedAt`, but waits briefly for a container that has just started, whose first queries precede the inspection. */
   async whenInspected(ip: Ip): Promise<DockerName | undefined> {
-    const { ipam, clock, followsEngine } = this.#options;
-    const lease = ipam.leaseAt(ip);
-    const isStarting =
-      lease && isDockerOwner(lease.owner) && clock.wallMs() - lease.allocatedAtMs < startMaxMs;
-    if (followsEngine && isStarting && !this.inspectedAt(ip)) {
+    const { clock } = this.#options;
+    if (this.#isStarting(ip) && !this.inspectedAt(ip)) {
       const { promise, resolve } = Promise.withResolvers<void>();
       const stop = this.#learned.add(() => this.inspectedAt(ip) && resolve());
       await waitAtMost(clock, inspectionWaitMs, promise).finally(stop);
     }
     return this.inspectedAt(ip);
+  }
+
+  /** Tells whether a container has the address, and whether the catalog has its name or is about to get it. */
+  useOf(ip: Ip): AddressUse {
+    const { ipam, endpoints } = this.#options;
+    const lease = ipam.leaseAt(ip);
+    if (!lease || this.named(lease).holder !== "container") return "free";
+    if (this.inspectedAt(ip) || this.#isStarting(ip)) return "named";
+    const request = endpoints.get(lease.owner)?.request;
+    return request && hasOwnName(request) ? "named" : "nameless";
+  }
+
+  #isStarting(ip: Ip): boolean {
+    const { ipam, clock, followsEngine } = this.#options;
+    const lease = followsEngine ? ipam.leaseAt(ip) : undefined;
+    return (
+      lease !== undefined && isDockerOwner(lease.owner) && clock.wallMs() - lease.allocatedAtMs < startMaxMs
+    );
   }
 
   /** Returns all leases of this node with their holders. */

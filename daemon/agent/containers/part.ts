@@ -9,6 +9,7 @@ import { journalPart } from "../node/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
 import { ContainerNames } from "./container-names.ts";
 import { DottedNames } from "./dotted-names.ts";
+import { StartingContainers } from "./starting-containers.ts";
 
 export const containerNamesPart = agentPart({
   name: "container names",
@@ -18,7 +19,7 @@ export const containerNamesPart = agentPart({
     connection: connectionPart,
     dataplane: dataplanePart,
   },
-  async open({ options, clock, log }, { journal, registrations, connection, dataplane }) {
+  async open({ options, clock, log, teardown }, { journal, registrations, connection, dataplane }) {
     const { ipam, endpoints } = dataplane;
     const onFailure = (error: unknown) => log.warn({ error }, "store the name of a container");
     const names = await ContainerNames.open({
@@ -39,12 +40,29 @@ export const containerNamesPart = agentPart({
       published = all();
       if (published.length > 0 || before.length > 0) connection.recordsChanged();
     });
+    const starting = new StartingContainers({
+      node: connection.client.node.name,
+      clock,
+      endpoints: () => endpoints.list(),
+      registered: () => registrations.state.services(),
+      onChange: connection.recordsChanged,
+    });
+    teardown.add("starting containers", () => starting.close());
+    if (options.docker !== undefined)
+      teardown.add(
+        "starts of containers",
+        endpoints.onChange(() => starting.review()),
+      );
     return {
       value: names,
       // With `--docker` on podman's socket, the registrar has the same records.
-      records: () => published.filter(({ id }) => !registrations.state.service(id)),
+      records: () => [
+        ...published.filter(({ id }) => !registrations.state.service(id)),
+        ...starting.records(),
+      ],
       answers: {
         address: async (json) => JSON.stringify((await load()).answerAddress(json, ipam, names)),
+        uses: async (json) => JSON.stringify((await load()).answerUses(json, names)),
         "used-pools": async () => JSON.stringify((await load()).answerUsedPools()),
         containers: async (json) => JSON.stringify((await load()).answerContainers(json, names)),
       },

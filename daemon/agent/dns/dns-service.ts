@@ -13,6 +13,7 @@ import { someOf } from "../../../base/text/index.ts";
 import {
   type CatalogReader,
   type ClientLocation,
+  type ContainerDirectory,
   type DnsServer,
   type DnsStats,
   dnsServer,
@@ -64,6 +65,7 @@ export interface DnsServiceOptions {
   /** Applies network policies to the lookups of those clients, on both listeners. */
   readonly guard: LookupGuard | undefined;
   readonly neighbours: Neighbours;
+  readonly containers: ContainerDirectory;
   readonly networks: FabricNetworks;
   /** Returns true for a container that has only internal networks, and therefore gets no outside names. */
   readonly isConfined: (client: Ip) => boolean;
@@ -178,6 +180,7 @@ export class DnsService {
       clock,
       reversePools: pools,
       neighbours,
+      containers: this.#options.containers,
       networks: this.#options.networks,
       whereIs,
       health: { panicThreshold: answers.panicThreshold },

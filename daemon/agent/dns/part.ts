@@ -16,8 +16,10 @@ import { dataplanePart } from "../dataplane/part.ts";
 import { nodePart, underlayPart } from "../node/part.ts";
 import { ownRecordsPart } from "../own-records/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
+import { AddressUses } from "./address-uses.ts";
 import { ClientLocations } from "./client-locations.ts";
 import { DnsService } from "./dns-service.ts";
+import { FabricContainers } from "./fabric-containers.ts";
 import { followNetworks } from "./fabric-networks.ts";
 import { GuardedCatalog, whyAllHidden } from "./guarded-catalog.ts";
 import { LostNames } from "./lost-names.ts";
@@ -102,6 +104,7 @@ export const dnsPart = agentPart({
     );
     teardown.add("flap damping", () => catalog.close());
     const locations = new ClientLocations(() => dataplane.view);
+    const uses = new AddressUses(connection.ask, clock);
     const dns = await DnsService.start(
       {
         limits: context.options.limits?.dns,
@@ -126,6 +129,13 @@ export const dnsPart = agentPart({
           hasDottedName: (network, name) =>
             Boolean(own.instances(containerServiceName(name, network))?.length) || dotted.has(network, name),
         },
+        containers: new FabricContainers({
+          node: node.name,
+          clock,
+          views,
+          hostOf: (ip) => locations.hostOf(ip),
+          useOf: async (holder, ip) => (holder === node.name ? containers.useOf(ip) : uses.of(holder, ip)),
+        }),
         isConfined: (ip) => {
           const joined = networksOf(ip);
           const isInternal = (network: string) => dataplane.view.networks.get(network)?.policy === "internal";

@@ -32,6 +32,7 @@ import {
   type CatalogReader,
   type KeyTree,
   type MaybePromise,
+  type NameHolder,
   type NodeAnswer,
   type QueryAnswer,
   type ReverseTarget,
@@ -43,9 +44,11 @@ import {
   containerServiceName,
   parseContainerService,
   peerGroupOf,
+  primaryNameTag,
   projectMeta,
 } from "../../../registry/index.ts";
 import { instancesOf, isUpAndSynced, nodeOf } from "../../process/view-answers.ts";
+import { startingName } from "../containers/starting-containers.ts";
 import type { OwnRecords } from "../own-records/own-records.ts";
 import { FederatedViews } from "./federated-views.ts";
 import type { UnreachableAddresses } from "./hooks.ts";
@@ -192,19 +195,36 @@ export class ViewCatalog implements CatalogReader {
       this.#noteLookup(serviceName, items);
       const all = [...items.values()] as ServiceViewItem[];
       const own = project ? all.filter(({ service }) => service.meta[projectMeta] === project) : [];
-      return (own.length > 0 ? own : all).flatMap(({ service, checks }) => {
-        const named = service.kind === containerNameKind && isUpAndSynced({ checks });
-        return named && isIp(service.address) ? [parseIp(service.address)] : [];
-      });
+      return addressesOf(own.length > 0 ? own : all);
     });
+  }
+
+  /** Returns the containers with this name, as far as they are known. @param node the name of this node */
+  holders(name: string, network: string, node: string): MaybePromise<readonly NameHolder[]> {
+    return this.#knownContainers(name, network, (all) =>
+      all.map((item) => ({
+        id: shortIdIn(item.service.id),
+        isOwnName: item.service.tags.includes(primaryNameTag),
+        isLocal: item.node.name === node,
+        isUp: isUpAndSynced(item),
+        project: item.service.meta[projectMeta],
+      })),
+    );
+  }
+
+  /** Returns the addresses of the containers whose names are on their way. Without a server, none can arrive. */
+  starting(network: string): MaybePromise<readonly Ip[]> {
+    return this.#isCurrent ? this.#knownContainers(startingName, network, addressesOf) : [];
   }
 
   reverse(ip: Ip): MaybePromise<readonly ReverseTarget[]> {
     const datacenter = this.#datacenter;
     return this.#read(`reverse/${ip}`, { kind: "reverse", ip }, (items) =>
-      [...items.values()].map((item) => {
+      [...items].map(([key, item]) => {
         const { kind, name } = item as ReverseViewItem;
-        return { kind, name: kind === "container" ? name.replace(/\.docker$/, "") : name, datacenter };
+        if (kind !== "container") return { kind, name, datacenter };
+        const id = shortIdIn(decodeURIComponent(key.slice(key.lastIndexOf("/") + 1)));
+        return { kind, name: name.replace(/\.docker$/, ""), id, datacenter };
       }),
     );
   }
@@ -254,6 +274,33 @@ export class ViewCatalog implements CatalogReader {
     for (const { handle } of this.#views.values()) handle.close();
     this.#views.clear();
     this.#listeners.clear();
+  }
+
+  get #isCurrent(): boolean {
+    const { connected, storeSilentMs } = this.#opener.state;
+    return connected && storeSilentMs === undefined;
+  }
+
+  /** Reads containers for an answer that can do without them, so it neither fails nor waits for a lost server. */
+  #knownContainers<T>(
+    name: string,
+    network: string,
+    read: (all: readonly ServiceViewItem[]) => readonly T[],
+  ): MaybePromise<readonly T[]> {
+    const view = `service/${containerServiceName(name, network)}`;
+    const change = { kind: "container", name, network } as const;
+    const readItems = (items: ReadonlyMap<string, unknown>) =>
+      read(
+        ([...items.values()] as ServiceViewItem[]).filter(
+          ({ service }) => service.kind === containerNameKind,
+        ),
+      );
+    if (!this.#isCurrent) {
+      const { items } = this.#use(view, change);
+      return readItems(this.#own?.apply(view, items) ?? items);
+    }
+    const found = this.#read(view, change, readItems);
+    return found instanceof Promise ? found.catch(() => []) : found;
   }
 
   #read<T>(
@@ -356,6 +403,18 @@ export class ViewCatalog implements CatalogReader {
   #announce(change: CatalogChange): void {
     this.#listeners.notify(change);
   }
+}
+
+function addressesOf(containers: readonly ServiceViewItem[]): readonly Ip[] {
+  return containers.flatMap(({ service, checks }) => {
+    const named = service.kind === containerNameKind && isUpAndSynced({ checks });
+    return named && isIp(service.address) ? [parseIp(service.address)] : [];
+  });
+}
+
+/** The ID of a name's record is `container:SHORT-ID:ADDRESS:NAME`. */
+function shortIdIn(recordId: string): string {
+  return recordId.split(":")[1] ?? "";
 }
 
 function unavailable(view: string, why: string): FabricError {

@@ -65,6 +65,7 @@ const sections: readonly Section[] = [
     folder: ["daemon/", "features/"],
     names: [
       "viewCatalogLimits",
+      "startingLimits",
       "publicRangesMax",
       "hostWatchLimits",
       "hostChangeLimits",

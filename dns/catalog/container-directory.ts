@@ -1,0 +1,47 @@
+/**
+ * The facts about containers that the catalog's names lack: who shares a name, where an address runs, and which names are
+ * still on their way. A container sends its first packet before other nodes know it, so "no such name" needs this check.
+ */
+import type { Ip } from "../../base/addr/index.ts";
+
+/** A container that has a name or an alias. */
+export interface NameHolder {
+  /** Twelve hexadecimal digits. */
+  readonly id: string;
+  /** False for an alias. */
+  readonly isOwnName: boolean;
+  /** It runs on this node. */
+  readonly isLocal: boolean;
+  /** False while its node is down; no name leads to it then. */
+  readonly isUp: boolean;
+  /** Its Compose project. */
+  readonly project?: string | undefined;
+}
+
+export interface AddressHost {
+  readonly node: string;
+  readonly zone: string;
+  /** Absent for the address of the machine itself. */
+  readonly network?: string | undefined;
+}
+
+export interface ContainerDirectory {
+  /** Returns the known containers with this name. Never rejects. */
+  holders(name: string, network: string): Promise<readonly NameHolder[]>;
+  /** Returns the node to which the address belongs, whether or not it is in use. */
+  hostOf(ip: Ip): AddressHost | undefined;
+  /**
+   * Returns true if a container has this address, for which the catalog had no container. If its name is on its way, the
+   * result waits for it. Rejects if the answer is unknown.
+   * @param hasOwner the catalog has a service at the address, so only a starting container matters
+   */
+  isInUse(ip: Ip, hasOwner: boolean): Promise<boolean>;
+  /** Repeats a lookup that has found nothing, until it succeeds or the starting containers of the networks have their names. */
+  whileStarting(
+    name: string,
+    networks: readonly string[],
+    lookUp: () => Promise<readonly Ip[]>,
+  ): Promise<readonly Ip[]>;
+  /** Resolves when `holders` includes the containers that are starting on this node, or after a short time. */
+  localStarts(network: string): Promise<void>;
+}

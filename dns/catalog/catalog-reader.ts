@@ -129,8 +129,15 @@ export interface NodeAnswer {
 export type ReverseTarget =
   | { readonly kind: "node"; readonly name: string; readonly datacenter: string }
   | { readonly kind: "service"; readonly name: string; readonly datacenter: string }
-  /** `name` combines the names of the container and its network, for example `web.shop`. `id` is its short ID. */
-  | { readonly kind: "container"; readonly name: string; readonly id?: string; readonly datacenter: string };
+  | {
+      readonly kind: "container";
+      /** Combines the names of the container and its network, for example `web.shop`. */
+      readonly name: string;
+      readonly datacenter: string;
+      /** Its short ID. */
+      readonly id?: string;
+      readonly node?: string;
+    };
 
 /** Entries of the key/value store at and below a path. */
 export interface KeyTree {

@@ -11,7 +11,7 @@ import { clientInstances, type FabricNetworks, type TenantsForDns } from "../cat
 import { ConsulNaming } from "../consul/consul-naming.ts";
 import type { ConsulOptions } from "../consul/instance-answers.ts";
 import { domainOf, type NamingScheme } from "../naming/naming-scheme.ts";
-import { addressAnswers, soaRecord } from "../naming/records.ts";
+import { addressAnswers, isAddressType, soaRecord } from "../naming/records.ts";
 import { answer, found, type Resolution } from "../naming/resolution.ts";
 import type { TtlPolicy } from "../naming/service-records.ts";
 import type { DnsRecord, Question } from "../wire/message.ts";
@@ -124,6 +124,20 @@ export class Resolver {
     return reverse.answers.some(
       ({ data }) => data.kind === "PTR" && !this.schemeOf(nameLabels(lowerName(data.target))),
     );
+  }
+
+  /**
+   * Returns true if a starting container turns out to have this name with a dot. Such a name is usually an outside one, so
+   * the caller asks only if the upstream servers have not confirmed it.
+   */
+  async isLateName(question: Question, client: Ip): Promise<boolean> {
+    const { containers, neighbours } = this.#options;
+    const name = lowerName(question.name);
+    if (!containers || !name.includes(".") || !isAddressType(question.type)) return false;
+    const lookUp = () =>
+      neighbourAddresses({ ...this.#options, containers: undefined }, name, question, client);
+    const ips = await containers.whileStarting(name, neighbours.networksOf(client), lookUp).catch(() => []);
+    return ips.length > 0;
   }
 
   isContainer(client: Ip): boolean {

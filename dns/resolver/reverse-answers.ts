@@ -81,7 +81,10 @@ export async function reverseAnswers(
 async function namesOf(ip: Ip, owners: readonly ReverseTarget[], facts: ReverseFacts): Promise<string[]> {
   const inCatalog = ({ name, kind, datacenter }: ReverseTarget) =>
     `${name}.${kind}.${datacenter}.${facts.domain}`;
-  const container = owners.find((owner) => owner.kind === "container");
+  const containers = owners.filter((owner) => owner.kind === "container");
+  // A lost node may still have a record of an address that has moved.
+  const container =
+    containers.find(({ node }) => node === facts.containers?.hostOf(ip)?.node) ?? containers[0];
   if (!container) return owners.map(inCatalog);
   const { name, isForDocker } = await reverseNameOf(ip, container, facts);
   const names = [name];

@@ -195,7 +195,14 @@ export class Exchange {
     if (subnet === "malformed") return this.#bare(request, rcodes.FORMERR);
     if (await forwarder?.claims(question.name)) return this.#forward(request, question);
     const resolution = await resolver.resolve(question, client.ip, subnet?.subnet);
-    if (!resolution) return this.#forward(request, question);
+    if (!resolution) {
+      const reply = await this.#forward(request, question).catch((error: unknown) =>
+        this.#failed(request, question, error),
+      );
+      const isLate =
+        reply.message.rcode !== rcodes.NOERROR && (await resolver.isLateName(question, client.ip));
+      return isLate ? this.#answer(request, question) : reply;
+    }
     const { rcode, answers, authorities, additionals, tailored = false, staleSinceMs } = resolution;
     const found = { ...replyTo(query, facts, rcode), authoritative: true, answers, authorities, additionals };
     const message = this.#stated(

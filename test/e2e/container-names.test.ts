@@ -2,13 +2,17 @@
  * Names inside containers, on two hosts with a real Docker Engine each. Queries go to Docker's embedded
  * resolver (127.0.0.11), which forwards unknown names to the agent at 169.254.1.1.
  */
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { ask, buildStandIn, libraries } from "../compose/stand-in.ts";
 import { waitFor } from "../lab/command.ts";
 import { createNetwork } from "../lab/docker-fabric.ts";
 import { Engine, image } from "../lab/engine.ts";
 import { Fabric } from "../lab/fabric.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
+import { projectRoot } from "../rules/source-files.ts";
 
 const lab = new Lab();
 const h1 = lab.addHost("h1", 1);
@@ -37,17 +41,21 @@ function addressOf(host: Host, container: string, network: string, field = "IPAd
   return docker(host, "inspect", "-f", `{{.NetworkSettings.Networks.${network}.${field}}}`, container);
 }
 
-/** Runs a host program, which has a real C library, with the container's network namespace and resolver. */
-function inside(host: Host, container: string, command: string): string {
-  const [pid = "", resolvConf = ""] = docker(
-    host,
-    "inspect",
-    "-f",
-    "{{.State.Pid}} {{.ResolvConfPath}}",
-    container,
-  ).split(" ");
-  const script = `mount --bind ${resolvConf} /etc/resolv.conf; exec ${command}`;
-  return host.run(["nsenter", "-t", pid, "--net", "unshare", "--mount", "sh", "-ec", script]);
+/** Returns the prefix that runs a host program, which has a real C library, with the container's network namespace and resolver. */
+function entering(host: Host, container: string): string[] {
+  const facts = docker(host, "inspect", "-f", "{{.State.Pid}} {{.ResolvConfPath}}", container);
+  const [pid = "", resolvConf = ""] = facts.split(" ");
+  const script = `mount --bind ${resolvConf} /etc/resolv.conf; exec "$@"`;
+  return ["nsenter", "-t", pid, "--net", "unshare", "--mount", "sh", "-ec", script, "sh"];
+}
+
+function inside(host: Host, container: string, ...command: readonly string[]): string {
+  return host.run([...entering(host, container), ...command]);
+}
+
+function run(host: Host, name: string, network: string, ...more: readonly string[]): void {
+  const options = ["--name", name, "--network", network, "--stop-timeout", "1", ...more];
+  docker(host, "run", "-d", ...options, image, "/bin/sleep", "3600");
 }
 
 beforeAll(async () => {
@@ -61,14 +69,16 @@ beforeAll(async () => {
         "--docker-plugin-dir",
         engine.pluginDir,
         ...upstream,
+        ...["--zone", `rack-${host.name}`],
       );
       await engine.start();
       engine.loadImage();
     }),
   );
-  for (const [name, ...pools] of [
-    ["shop", "10.8.0.0/16", "fd08::/64"],
-    ["back", "10.9.0.0/16"],
+  for (const [name, inDocker, ...pools] of [
+    ["shop", "shop", "10.8.0.0/16", "fd08::/64"],
+    ["back", "back", "10.9.0.0/16"],
+    ["data", "big_data", "10.10.0.0/16", "fd10::/64"],
   ] as const) {
     fabric.ask(h1, "network", "create", name, "--pool", ...pools);
     for (const host of engines.keys())
@@ -79,25 +89,9 @@ beforeAll(async () => {
         ...pools.flatMap((pool) => ["--subnet", pool]),
         "--ipam-opt",
         `heddle.network=${name}`,
-        name,
+        inDocker,
       );
   }
-  const run = (host: Host, name: string, network: string, ...more: readonly string[]) =>
-    docker(
-      host,
-      "run",
-      "-d",
-      "--name",
-      name,
-      "--network",
-      network,
-      "--stop-timeout",
-      "1",
-      ...more,
-      image,
-      "/bin/sleep",
-      "3600",
-    );
   run(h1, "web1", "shop", "--network-alias", "web", "-l", "heddle.service=web", "--expose", "80");
   run(
     h2,
@@ -192,7 +186,7 @@ describe("inside a container", () => {
     const serve = ["-c", "mkdir /www; echo hello > /www/index.html; exec httpd -f -p 80 -h /www"];
     docker(h2, "run", "-d", "--name", "hello", "--network", "shop", image, "/bin/sh", ...serve);
     const said = await waitFor("its answer", () =>
-      inside(h1, "asker", "curl -sf --max-time 2 http://hello/"),
+      inside(h1, "asker", "curl", "-sf", "--max-time", "2", "http://hello/"),
     );
     expect(said.trim()).toBe("hello");
   });
@@ -207,5 +201,141 @@ describe("inside a container", () => {
   test("no list of services shows the names", () => {
     const names = JSON.parse(h1.run(["curl", "-sf", "http://127.0.0.1:8500/v1/catalog/services"])) as object;
     expect(Object.keys(names)).toEqual(["consul", "web"]);
+  });
+});
+
+describe("with replicas that have one name on both hosts", () => {
+  const addresses = (host: Host, container = "job-1") => [
+    addressOf(host, container, "big_data"),
+    addressOf(host, container, "big_data", "GlobalIPv6Address"),
+    addressOf(host, container, "back"),
+  ];
+  const dig = (...args: readonly string[]) => inside(h1, "master", "dig", "+short", ...args).trim();
+  let near: readonly string[];
+  let far: readonly string[];
+  let farId: string;
+
+  beforeAll(async () => {
+    for (const [host, name, alias] of [
+      [h1, "master", "master"],
+      [h1, "job-1", "job"],
+      [h2, "job-1", "job"],
+    ] as const) {
+      run(host, name, "big_data", "--network-alias", alias);
+      docker(host, "network", "connect", "back", name);
+    }
+    [near, far] = [addresses(h1), addresses(h2)];
+    farId = docker(h2, "inspect", "-f", "{{.Id}}", "job-1").slice(0, 12);
+    await waitFor(
+      "both replicas",
+      () => lookUp(h1, "other", "job-1.back.docker.heddle").length === 2 || undefined,
+    );
+    buildStandIn(lab.directory);
+  });
+
+  test.each(libraries)(
+    "each reverse name belongs to one container and leads back to it, with %s",
+    async (library) => {
+      // The last client is in none of their networks.
+      for (const [host, client] of [
+        [h1, "master"],
+        [h2, "job-1"],
+        [h1, "asker"],
+      ] as const) {
+        const program = [...entering(host, client), join(lab.directory, "stand-in", library)];
+        const asked = [...near, ...far];
+        const reverse = await ask(
+          program,
+          asked.map((ip) => `address/${ip}`),
+        );
+        const nameOf = (ip: string) => reverse.get(`address/${ip}`);
+        const forward = await ask(
+          program,
+          asked.map((ip) => `name/${nameOf(ip)}`),
+        );
+        for (const own of [near, far])
+          for (const ip of own) {
+            const found = forward.get(`name/${nameOf(ip)}`)?.split(" ");
+            expect(found, `${client}: ${ip} is ${nameOf(ip)}`).toContain(ip);
+            expect(own).toEqual(expect.arrayContaining(found ?? []));
+          }
+      }
+    },
+  );
+
+  test("Java accepts the name of the other host's replica, also in a URI", () => {
+    const program = join(projectRoot, "test/lab/ReverseNames.java");
+    const lines = inside(
+      h1,
+      "master",
+      "java",
+      "-XX:TieredStopAtLevel=1",
+      "-XX:+UseSerialGC",
+      program,
+      ...far,
+    );
+    const names = ["data", "data", "back"].map((network) => `${farId}.${network}`);
+    expect(lines.trim().split("\n")).toEqual(far.map((ip, at) => `${ip} ${names[at]} ${names[at]}`));
+  });
+
+  test("tasks.NAME gives the containers of all hosts", () => {
+    expect(lookUp(h1, "master", "job")).toEqual([near[0]]);
+    expect(lookUp(h1, "master", "tasks.job")).toEqual([near[0], far[0]].toSorted());
+    expect(lookUp(h2, "job-1", "tasks.job", "aaaa")).toEqual([near[1], far[1]].toSorted());
+    expect(lookUp(h1, "other", "tasks.job")).toEqual([]);
+  });
+
+  test("TXT tells the node and the zone of an address, as the catalog does", () => {
+    for (const [own, node] of [
+      [[...near, h1.address], "h1"],
+      [far, "h2"],
+    ] as const)
+      for (const ip of own) expect(dig("-x", ip, "TXT")).toBe(`"node=${node}" "zone=rack-${node}"`);
+    const nodes = h1.run([
+      "curl",
+      "-sf",
+      "http://127.0.0.1:8500/v1/catalog/nodes?node-meta=heddle-zone:rack-h2",
+    ]);
+    expect(JSON.parse(nodes)).toMatchObject([{ Node: "h2" }]);
+  });
+
+  test("the guide's topology script gives Hadoop one rack per host", () => {
+    const guide = readFileSync(join(projectRoot, "docs", "guides/dns.md"), "utf8");
+    const script = join(lab.directory, "topology");
+    writeFileSync(script, /#!\/bin\/sh\n.*\n/.exec(guide)?.[0] ?? "", { mode: 0o755 });
+    expect(inside(h1, "master", script, near[0] ?? "", "10.10.200.1", far[1] ?? "")).toBe(
+      "/h1\n/default-rack\n/h2\n",
+    );
+  });
+
+  test("an unused address has no name, even in the block of another host", () => {
+    const unused = far[0]?.replace(/\d+$/, (last) => String(Number(last) + 9)) ?? "";
+    expect(inside(h1, "master", "dig", "-x", unused)).toContain("status: NXDOMAIN");
+  });
+
+  test("a server knows the address and the host name of a container at its first packet", async () => {
+    const server = `const dns = require("node:dns/promises");
+      require("node:http").createServer(async ({ socket, url }, response) => {
+        const both = [dns.reverse(socket.remoteAddress), dns.resolve4(url.slice(1))];
+        const [names, ips] = await Promise.all(both.map((each) => each.catch((error) => [error.code])));
+        response.end(names + " " + (ips[0] === socket.remoteAddress ? "agrees" : ips));
+      }).listen(7000, "0.0.0.0", () => console.log("listening"))`;
+    const serving = h1.start([...entering(h1, "master"), process.execPath, "-e", server]);
+    await waitFor("the server", () => serving.stdout.includes("listening") || undefined);
+    const call = ["/bin/sh", "-c", `wget -qO- http://${addressOf(h1, "master", "big_data")}:7000/$HOSTNAME`];
+    for (const [name = "", ...more] of [
+      ["new1"],
+      ["new2", "--hostname", "driver"],
+      ["new3", "--hostname", "driver.example.test"],
+    ]) {
+      const said = docker(h2, "run", "--name", name, "--network", "big_data", ...more, image, ...call);
+      expect(said).toBe(`${name}.big_data agrees`);
+    }
+    await serving.stop();
+  });
+
+  test("the replica has its own name again when the other one has ended", async () => {
+    docker(h1, "rm", "-f", "job-1");
+    await expect.poll(() => dig("-x", far[0] ?? "")).toBe("job-1.big_data.");
   });
 });

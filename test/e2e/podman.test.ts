@@ -5,6 +5,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { allApplied } from "../lab/barrier.ts";
 import { greeting } from "../lab/busybox-root.ts";
 import { run } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
@@ -131,6 +132,22 @@ test("musl finds a container although the host has a name server and a search do
   podman.podman("restart", "-t", "0", "app");
   expect(lookUp("app", "db")).toBe(db);
   podman.podman("rm", "-f", "-t", "0", "db", "app", "own");
+});
+
+test("a container has a reverse name that leads back to it, even if it shares its name or has none", async () => {
+  podman.serve("job", "--network", "demo");
+  const dig = (name: string, ...more: string[]) => cluster.dig(outside, name, "+time=5", ...more);
+  const reverse = (ip: string, ...more: string[]) =>
+    cluster.dig(outside, "-x", ip, "+time=5", ...more).join();
+  const own = podman.addressesOf("job", "eth0");
+  for (const ip of own) expect(reverse(ip)).toMatch(/^job\.\w+\.docker\.dc1\.consul\.$/);
+  const twin = await cluster.attach(outside, "K8S_POD_NAME=job");
+  const nameless = await cluster.attach(h1);
+  await allApplied(outside);
+  for (const ip of [...own, twin.ipv4, nameless.ipv4])
+    expect(dig(reverse(ip), ip.includes(":") ? "AAAA" : "A")).toEqual([ip]);
+  expect(reverse(nameless.ipv4, "TXT")).toBe('"node=h1" "zone=default"');
+  podman.podman("rm", "-f", "-t", "0", "job");
 });
 
 test("--ip assigns the address, which is reusable as soon as the container is gone", () => {

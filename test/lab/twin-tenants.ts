@@ -44,8 +44,8 @@ export async function expectOnlyOwn({ tenant, other, sh, addresses, names = [] }
   };
   const lookUp = (type: string, name: string) =>
     sh(`/bin/busybox nslookup -type=${type} ${name} 169.254.1.1 2>&1 || true`);
-  const reverse = (owner: string) =>
-    lookUp("ptr", `${addresses[owner]?.split(".").toReversed().join(".")}.in-addr.arpa.`);
+  const reverse = (owner: string, type = "ptr") =>
+    lookUp(type, `${addresses[owner]?.split(".").toReversed().join(".")}.in-addr.arpa.`);
 
   const own = ["db", "db.service.consul", "main.db.service.consul", ...fullNames(tenant), ...names];
   await expect
@@ -54,6 +54,7 @@ export async function expectOnlyOwn({ tenant, other, sh, addresses, names = [] }
   expect(lookUp("a", "db.service.consul.").match(/\b10(\.\d+){3}/g)).toEqual([addresses[tenant]]);
   expect(lookUp("srv", "_db._tcp.service.consul.").match(/service = \d+ \d+ 80 /g)).toHaveLength(1);
   expect(reverse(tenant)).toMatch(new RegExp(`name = .*db.*\\.${tenant}`));
+  expect(reverse(tenant, "txt")).toContain("node=");
 
   const foreign = [...fullNames(other).slice(1), `${other}-db.virtual.consul`];
   const answers = sh(
@@ -61,6 +62,7 @@ export async function expectOnlyOwn({ tenant, other, sh, addresses, names = [] }
   );
   expect(answers.match(/NXDOMAIN/g), answers).toHaveLength(foreign.length);
   expect(reverse(other)).not.toContain("name =");
+  expect(reverse(other, "txt")).toContain("NXDOMAIN");
   const targets = [addresses[other] ?? "", `db.${other}`];
   expect(pages(targets)).toEqual(targets.toSorted());
 }

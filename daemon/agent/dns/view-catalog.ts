@@ -221,10 +221,11 @@ export class ViewCatalog implements CatalogReader {
     const datacenter = this.#datacenter;
     return this.#read(`reverse/${ip}`, { kind: "reverse", ip }, (items) =>
       [...items].map(([key, item]) => {
-        const { kind, name } = item as ReverseViewItem;
-        if (kind !== "container") return { kind, name, datacenter };
+        const owner = item as ReverseViewItem;
+        const { kind, name } = owner;
+        if (owner.kind !== "container") return { kind, name, datacenter };
         const id = shortIdIn(decodeURIComponent(key.slice(key.lastIndexOf("/") + 1)));
-        return { kind, name: name.replace(/\.docker$/, ""), id, datacenter };
+        return { kind, name: name.replace(/\.docker$/, ""), id, node: owner.node, datacenter };
       }),
     );
   }

@@ -296,23 +296,19 @@ function planService(
 
 function planNames(facts: ContainerFacts, options: PlanOptions): readonly Registration[] {
   const project = facts.labels[composeLabels.project]?.slice(0, containerNameCharsMax);
-  const own = facts.name.toLowerCase();
   return facts.attachments.flatMap(({ network, addresses, names }) =>
-    // The own name is last, so that a node that has the reverse name can resolve all others.
-    names
-      .toSorted((a, b) => Number(a === own) - Number(b === own))
-      .flatMap((name) =>
-        addresses.map((address) =>
-          seal(facts, options, "name", {
-            id: `container:${facts.id.slice(0, 12)}:${address}:${name}`,
-            name: containerServiceName(name, network),
-            kind: containerNameKind,
-            ...(name === own && { tags: [primaryNameTag] }),
-            ...(project && { meta: { [projectMeta]: project } }),
-            address,
-          }),
-        ),
+    names.flatMap((name) =>
+      addresses.map((address) =>
+        seal(facts, options, "name", {
+          id: `container:${facts.id.slice(0, 12)}:${address}:${name}`,
+          name: containerServiceName(name, network),
+          kind: containerNameKind,
+          ...(name === facts.name.toLowerCase() && { tags: [primaryNameTag] }),
+          ...(project && { meta: { [projectMeta]: project } }),
+          address,
+        }),
       ),
+    ),
   );
 }
 

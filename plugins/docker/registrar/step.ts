@@ -14,7 +14,7 @@
 
 import { type Fault, prefixed } from "../../../base/errors/index.ts";
 import { shownName } from "../../../base/text/index.ts";
-import type { CheckStatus } from "../../../registry/index.ts";
+import { type CheckStatus, primaryNameTag } from "../../../registry/index.ts";
 import type { EngineEvent } from "../engine/event.ts";
 import type { ContainerFacts, Health } from "./facts.ts";
 import { type PlanOptions, planContainer, type Registration } from "./plan.ts";
@@ -244,7 +244,10 @@ class Draft {
     for (const { serviceId, containerId } of [...this.#registered.values()])
       if (containerId === id && !desired.has(serviceId)) this.#withdraw(serviceId);
     const found = [...problems];
-    for (const registration of registrations) {
+    // The container's own name is last, so that a node that has its reverse name can resolve all its other names.
+    for (const registration of registrations.toSorted(
+      (a, b) => Number(isOwnName(a)) - Number(isOwnName(b)),
+    )) {
       const { serviceId, digest } = registration;
       const owner = this.#registered.get(serviceId);
       if (owner && owner.containerId !== id)
@@ -292,6 +295,10 @@ class Draft {
     this.#withdrawals.push({ kind: "deregister", serviceId });
     this.#freed = true;
   }
+}
+
+function isOwnName({ kind, definition }: Registration): boolean {
+  return kind === "name" && definition.tags?.includes(primaryNameTag) === true;
 }
 
 function isHealth(text: string | undefined): text is Health {

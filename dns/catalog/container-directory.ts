@@ -33,7 +33,7 @@ export interface ContainerDirectory {
   /**
    * Returns true if a container has this address, for which the catalog had no container. If its name is on its way, the
    * result waits for it. Rejects if the answer is unknown.
-   * @param hasOwner the catalog has a service at the address, so only a starting container matters
+   * @param hasOwner the address has another name, such as that of a service, so only a starting container matters
    */
   isInUse(ip: Ip, hasOwner: boolean): Promise<boolean>;
   /** Repeats a lookup that has found nothing, until it succeeds or the starting containers of the networks have their names. */

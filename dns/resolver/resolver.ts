@@ -136,8 +136,14 @@ export class Resolver {
     if (!containers || !name.includes(".") || !isAddressType(question.type)) return false;
     const lookUp = () =>
       neighbourAddresses({ ...this.#options, containers: undefined }, name, question, client);
-    const ips = await containers.whileStarting(name, neighbours.networksOf(client), lookUp).catch(() => []);
-    return ips.length > 0;
+    const networks = neighbours.networksOf(client);
+    // The start may have ended while the upstream servers were asked.
+    return lookUp()
+      .then((ips) => (ips.length > 0 ? ips : containers.whileStarting(name, networks, lookUp)))
+      .then(
+        (ips) => ips.length > 0,
+        () => false,
+      );
   }
 
   isContainer(client: Ip): boolean {

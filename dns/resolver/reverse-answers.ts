@@ -42,13 +42,14 @@ export async function reverseAnswers(
   if (ip === undefined) return undefined;
   const { catalog, containers, namingSchemes: schemes, pools, ttlSeconds, soa } = facts;
   const known = await catalog.reverse(ip);
+  const reads = await Promise.all(schemes.flatMap((each) => each.pointers?.(labels, catalog) ?? []));
+  const written = reads.filter(({ names }) => names.length > 0);
+  const isAnswered = known.length > 0 || (written.length > 0 && question.type !== typeNumbers.TXT);
   const isNamed = known.some(({ kind }) => kind === "container");
-  const isContainer = isNamed || (await containers?.isInUse(ip, known.length > 0)) === true;
+  const isContainer = isNamed || (await containers?.isInUse(ip, isAnswered)) === true;
   const owners = isContainer && !isNamed ? await catalog.reverse(ip) : known;
   const targets =
     isContainer && owners.length === 0 ? [addressName(ip, facts)] : await namesOf(ip, owners, facts);
-  const reads = await Promise.all(schemes.flatMap((each) => each.pointers?.(labels, catalog) ?? []));
-  const written = reads.filter(({ names }) => names.length > 0);
   const sources = [changeKey({ kind: "reverse", ip }), ...reads.flatMap((each) => each.dependsOn)];
   // The name of a container depends on the client, so it is never cached.
   const dependsOn = isContainer ? [] : sources;

@@ -69,7 +69,8 @@ beforeAll(async () => {
         "--docker-plugin-dir",
         engine.pluginDir,
         ...upstream,
-        ...["--zone", `rack-${host.name}`],
+        "--zone",
+        `rack-${host.name}`,
       );
       await engine.start();
       engine.loadImage();

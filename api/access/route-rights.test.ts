@@ -89,6 +89,7 @@ function samples({ name, session, query, accessor, policy }: Entries): Record<st
         },
       ],
     },
+    "/v1/heddle/policy-removals": { body: { policies: [`default/${name}`] } },
     "/v1/heddle/relays": { body: { allowed: [] } },
     "/v1/heddle/restore": { query: `?key=${name}`, body: emptyBackup },
     "/v1/heddle/revocations": { body: { node: "n1" } },

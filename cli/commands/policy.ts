@@ -1,4 +1,4 @@
-/** `heddle policy apply | ls | rm`. */
+/** `heddle policy apply | ls`. */
 
 import type { ApiClient } from "../../api/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
@@ -104,16 +104,6 @@ export async function list(options: RemoteOptions): Promise<void> {
         return [network, name, selector.join(", ") || "all", rules(ingress), out, ...mode, ...origin];
       }),
     ),
-  );
-}
-
-export async function remove(given: string, options: RemoteOptions): Promise<void> {
-  const isCluster = given.endsWith(":*");
-  const client = connect(options);
-  const name = isCluster ? given : await qualified(client, given);
-  await client.send("DELETE", `${policiesPath}/${name.split("/").map(encodeURIComponent).join("/")}`);
-  print(options, { removed: name }, () =>
-    isCluster ? `deleted the policies of cluster ${name.slice(0, -2)}` : `deleted policy ${name}`,
   );
 }
 

@@ -57,19 +57,38 @@ export function definePolicy(program: Command): void {
       "NETWORK/NAME; NAME alone for the network `default`; CLUSTER:NAMESPACE/NAME for a policy from Kubernetes",
     )
     .action(async (name, options) => (await import("../commands/policy-show.ts")).show(name, options));
-  remote(
-    define(
-      policy,
-      "rm",
-      "delete a policy",
-      "heddle policy rm db-access",
-      "heddle policy rm shop/db-access",
-      "heddle policy rm 'prod:*'",
+  waitOptions(
+    remote(
+      define(
+        policy,
+        "rm",
+        "delete policies by name, or those of the files that `heddle policy apply` took, in one change",
+        "heddle policy rm db-access",
+        "heddle policy rm shop/db-access",
+        "heddle policy rm --wait policies.yaml",
+        "helm template shop ./chart | heddle policy rm --network shop -",
+        "heddle policy rm 'prod:*'",
+      ),
     ),
   )
     .argument(
-      "<name>",
-      "NETWORK/NAME; NAME alone for the network `default`; CLUSTER:* for all policies of a Kubernetes cluster that has left the fabric",
+      "<name-or-file...>",
+      "NETWORK/NAME or NAME; a YAML or JSON file, or - for standard input; CLUSTER:* for all policies of a Kubernetes cluster that has left the fabric",
     )
-    .action(async (name, options) => (await import("../commands/policy.ts")).remove(name, options));
+    .option(
+      "--network <name>",
+      "network for names without one, and for policies without a namespace (default: default)",
+    )
+    .addHelpText(
+      "after",
+      `
+An argument that names both a policy and a file means the policy; write ./NAME for the file. A policy of a file that
+no longer exists is reported, and is no error. With --json, the output is {"removed": [...], "absent": [...]}, but
+{"removed": NAME} for a single name.
+
+Exit status: 0; 4 if an argument is neither a policy nor a file, in which case nothing is deleted.`,
+    )
+    .action((operands, options) =>
+      thenWait(options, async () => (await import("../commands/policy-rm.ts")).remove(operands, options)),
+    );
 }

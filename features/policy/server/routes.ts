@@ -62,5 +62,20 @@ export function policyOperations(policies: Pick<StoredPolicies, "of">): readonly
         return empty(204);
       },
     }),
+    operation({
+      id: "removePolicies",
+      needs: "tenant:write",
+      method: "POST",
+      path: "/v1/heddle/policy-removals",
+      summary: "Removes several network policies in one change, and skips those that do not exist.",
+      body: z.strictObject({
+        policies: z.array(z.string().regex(/^[^/]+\/[^/]+$/, "expected NETWORK/NAME")).min(1),
+      }),
+      answers: { 204: { description: "They are gone." } },
+      handle: async (call, { body }) => {
+        await (await policies.of(call.rights())).removePolicies(body.policies);
+        return empty(204);
+      },
+    }),
   ];
 }

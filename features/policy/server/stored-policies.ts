@@ -6,6 +6,7 @@ import { assertFabricOffers, type PolicyChange } from "../../../daemon/server/in
 import { ipamKeys, type PoolAuthority } from "../../../ipam/index.ts";
 import {
   assertNetworksExist,
+  assertNotOfCluster,
   type KubernetesPolicy,
   policyOf,
   TenantNetworks,
@@ -67,6 +68,17 @@ function allPolicies({ store, registry, pools, clock, clusters }: StoredPolicies
     changePolicies,
     /** @throws POLICY_NOT_FOUND, POLICY_READ_ONLY */
     removePolicy: (network: string, name: string) => writer.delete(network, name),
+    /** Removes those of the policies, each `NETWORK/NAME`, that exist. @throws POLICY_READ_ONLY */
+    async removePolicies(keys: readonly string[]) {
+      for (const [network = "", name = ""] of keys.map((key) => key.split("/")))
+        assertNotOfCluster("remove", network, name);
+      await registry.barrier();
+      const wanted = new Set(keys);
+      const remove = registry
+        .networkPolicies()
+        .filter(({ metadata }) => wanted.has(`${metadata.namespace}/${metadata.name}`));
+      if (remove.length > 0) await writer.put([], { remove });
+    },
     /** Removes the copies from a cluster that has left the fabric. @throws POLICY_NOT_FOUND, POLICY_READ_ONLY */
     async removeClusterPolicies(cluster: string) {
       const action = `remove the policies of cluster ${JSON.stringify(cluster)}`;

@@ -13,6 +13,7 @@ export interface PolicyRequests {
   policies(): Promise<readonly KubernetesPolicy[]>;
   applyPolicies(put: readonly KubernetesPolicy[]): Promise<void>;
   removePolicy(network: string, name: string): Promise<void>;
+  removePolicies(keys: readonly string[]): Promise<void>;
   removeClusterPolicies(cluster: string): Promise<void>;
 }
 
@@ -44,6 +45,7 @@ export function tenantPolicies(
       if (!networks.owns(network)) throw notFound(network, name);
       await stored.removePolicy(network, name);
     },
+    removePolicies: (keys) => stored.removePolicies(keys.filter((key) => networks.ownsPolicy(key))),
     removeClusterPolicies: (cluster) => Promise.reject(notFound(cluster, "*")),
   };
 }

@@ -101,6 +101,12 @@ export const labelledContainerShape = z
       .exactOptional()
       .describe("For a pod, whose `labels` are those in Kubernetes."),
     hasEnded: z.literal(true).exactOptional(),
+    startedAtMs: z.number().exactOptional().describe("Unix time at which it got its address."),
+    endedAtMs: z.number().exactOptional(),
+    portRange: z
+      .object({ first: port, last: port })
+      .exactOptional()
+      .describe("Its `ip_local_port_range`; absent if the node could not read it."),
     lookups: z
       .object({
         answered: z.array(z.string()).describe("Names that exist."),

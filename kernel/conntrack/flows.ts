@@ -31,11 +31,13 @@ export interface FlowTable {
   /** Opens a socket for one search; no other request may use it meanwhile. */
   readonly openReader: () => NetlinkSocket;
   readonly socket: () => NetlinkSocket;
+  /** Receives the entries of the stale flows, one page at a time. */
+  readonly onDeleted?: (entries: readonly Buffer[]) => void;
 }
 
 /** Returns the number of deleted flows. Without filters, it searches the whole table. @throws KERNEL_REFUSED */
 export async function deleteFlows(
-  { size, openReader, socket }: FlowTable,
+  { size, openReader, socket, onDeleted }: FlowTable,
   isStale: (flow: Flow) => boolean,
   filters?: readonly FlowFilter[],
 ): Promise<number> {
@@ -49,7 +51,10 @@ export async function deleteFlows(
           const flow = readFlow(listed);
           return flow !== undefined && isStale(flow);
         });
-        if (stale.length > 0) deleted += deleteListed(socket(), stale);
+        if (stale.length > 0) {
+          deleted += deleteListed(socket(), stale);
+          onDeleted?.(stale);
+        }
         await nextTurn();
       }
     }

@@ -278,6 +278,7 @@ export class NetlinkKernel implements Kernel {
       size: Number(size),
       openReader: () => this.#openNetfilter(),
       socket: () => this.#netfilterSocket(),
+      onDeleted: this.traffic.deletionReporter(),
     };
     return await deleteFlows(table, isStale, filters).finally(() => this.#written.notify());
   }

@@ -4,6 +4,7 @@
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { isFabricError } from "../../base/errors/index.ts";
+import { Listeners } from "../../base/listeners/index.ts";
 import type { FlowProtocol, FlowTuple } from "../conntrack/flow.ts";
 import { writeFlowLookup } from "../conntrack/flow-codec.ts";
 import { netfilterProtocol } from "../conntrack/flows.ts";
@@ -43,18 +44,14 @@ export interface NetfilterAccess {
 
 export class NetlinkTraffic implements Traffic {
   readonly #access: NetfilterAccess;
+  readonly #deleted = new Listeners<[readonly TrackedConnection[]]>();
 
   constructor(access: NetfilterAccess) {
     this.#access = access;
   }
 
   async *connections(): AsyncIterable<readonly TrackedConnection[]> {
-    const known = new Map<string, number>();
-    const timeouts = (name: string) => {
-      const seconds = known.get(name) ?? this.#setting(name) ?? 0;
-      known.set(name, seconds);
-      return seconds;
-    };
+    const timeouts = this.#timeouts();
     const reader = this.#access.openReader();
     try {
       for (const page of reader.pages("list flows", getFlow, (writer) => writer.zeros(nftHeaderLength))) {
@@ -99,6 +96,19 @@ export class NetlinkTraffic implements Traffic {
     );
   }
 
+  onDeleted(report: (connections: readonly TrackedConnection[]) => void): () => void {
+    return this.#deleted.add(report);
+  }
+
+  /** Returns the function by which one search reports the entries that it has deleted. */
+  deletionReporter(): (entries: readonly Buffer[]) => void {
+    const timeouts = this.#timeouts();
+    return (entries) => {
+      if (this.#deleted.size > 0)
+        this.#deleted.notify(entries.flatMap((body) => readConnection(body, timeouts) ?? []));
+    };
+  }
+
   followPacketLog(group: number, report: (packet: LoggedPacket) => void, signal: AbortSignal): void {
     subscribe(
       {
@@ -121,6 +131,16 @@ export class NetlinkTraffic implements Traffic {
 
   nftCounts(family: string, table: string, set: string): NftCounts | undefined {
     return unlessAbsent(() => readSetCounts(this.#access.socket(), family, table, set));
+  }
+
+  /** Reads each setting once. */
+  #timeouts(): Timeouts {
+    const known = new Map<string, number>();
+    return (name) => {
+      const seconds = known.get(name) ?? this.#setting(name) ?? 0;
+      known.set(name, seconds);
+      return seconds;
+    };
   }
 
   /** The settings are absent until a rule has loaded conntrack. */

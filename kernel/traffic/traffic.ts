@@ -49,6 +49,8 @@ export interface Traffic {
     lost: () => void,
     signal: AbortSignal,
   ): void;
+  /** Reports the connections that `deleteFlows` of the same kernel deletes, in pages. Returns a function that unsubscribes. */
+  onDeleted?(report: (connections: readonly TrackedConnection[]) => void): () => void;
   /** Reports the IP packets of `log group N`. @throws KERNEL_REFUSED, also if another program reads the group */
   followPacketLog(group: number, report: (packet: LoggedPacket) => void, signal: AbortSignal): void;
   /** Reads a set of marks with counters; undefined if there is no such set. @throws KERNEL_REFUSED */

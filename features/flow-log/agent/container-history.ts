@@ -3,6 +3,7 @@ import type { Ip } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import type { PolicyEndpoint } from "../../../overlay/index.ts";
 import { flowLogLimits } from "../collector/limits.ts";
+import type { PortRange } from "./port-range.ts";
 
 export interface Holder {
   readonly name: string | undefined;
@@ -13,6 +14,7 @@ export interface EndedContainer extends Holder {
   readonly ip: Ip;
   readonly untilMs: number;
   readonly endpoint: Omit<PolicyEndpoint, "ips"> | undefined;
+  readonly portRange: Promise<PortRange> | undefined;
 }
 
 /** The time of a tracked connection is exact to a second, and a question takes a moment. */
@@ -22,6 +24,8 @@ export class ContainerHistory {
   readonly #clock: Clock;
   readonly #holderOf: (ip: Ip) => Holder | undefined;
   readonly #ended: EndedContainer[] = [];
+  /** Built on demand: a reading of conntrack asks for both addresses of each entry. */
+  #byAddress: ReadonlyMap<Ip, readonly EndedContainer[]> | undefined;
 
   constructor(clock: Clock, holderOf: (ip: Ip) => Holder | undefined) {
     this.#clock = clock;
@@ -34,12 +38,13 @@ export class ContainerHistory {
   }
 
   /** Must be called while the addresses are still leased. */
-  end(addresses: readonly Ip[], endpoint?: EndedContainer["endpoint"]): void {
+  end(addresses: readonly Ip[], endpoint?: EndedContainer["endpoint"], portRange?: Promise<PortRange>): void {
     for (const ip of addresses) {
       const holder = this.#holderOf(ip);
-      if (holder) this.#ended.push({ ...holder, ip, endpoint, untilMs: this.#clock.wallMs() });
+      if (holder) this.#ended.push({ ...holder, ip, endpoint, portRange, untilMs: this.#clock.wallMs() });
     }
     this.#ended.splice(0, this.#ended.length - flowLogLimits.endedContainersMax);
+    this.#byAddress = undefined;
   }
 
   /** Returns the container that has the address now. */
@@ -51,11 +56,22 @@ export class ContainerHistory {
   at(ip: Ip, atMs: number): { readonly name: string | undefined; readonly hasEnded: boolean } {
     const current = this.#holderOf(ip);
     if (current && current.sinceMs <= atMs) return { name: current.name, hasEnded: false };
-    const hadBegun = ({ sinceMs }: Holder) => sinceMs <= atMs + toleranceMs;
-    const ended = this.#ended.find(
-      (each) => each.ip === ip && hadBegun(each) && atMs <= each.untilMs + toleranceMs,
-    );
-    if (!ended && current && hadBegun(current)) return { name: current.name, hasEnded: false };
+    const ended = this.endedAt(ip, atMs);
+    if (!ended && current && hadBegun(current, atMs)) return { name: current.name, hasEnded: false };
     return { name: ended?.name, hasEnded: true };
   }
+
+  /** Returns the container that had the address at that time, if it has ended since. */
+  endedAt(ip: Ip, atMs: number): EndedContainer | undefined {
+    this.#byAddress ??= Map.groupBy(this.#ended, (each) => each.ip);
+    const holders = this.#byAddress.get(ip) ?? [];
+    return (
+      holders.find(({ sinceMs, untilMs }) => sinceMs <= atMs && atMs <= untilMs) ??
+      holders.find((each) => hadBegun(each, atMs) && atMs <= each.untilMs + toleranceMs)
+    );
+  }
+}
+
+function hadBegun({ sinceMs }: Holder, atMs: number): boolean {
+  return sinceMs <= atMs + toleranceMs;
 }

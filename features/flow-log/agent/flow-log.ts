@@ -1,6 +1,7 @@
 /**
  * The flows of this node (collector/questions.ts). Refused ones arrive as samples from the packet filter, and are
  * always kept. Allowed ones are read from conntrack: its table for a request, and its events for followers.
+ * The node deletes the entries of a container that has ended, so these are kept here for as long as conntrack would have.
  * Samples of what audit policies would refuse are kept apart, so that they never displace a refusal.
  *
  * Records hold no names of containers. Those are added to an answer, because Docker names a container after its first packets.
@@ -38,12 +39,15 @@ export interface FlowLogOptions {
   readonly view: () => FabricView;
   /** Returns who has an address of this node. */
   readonly holderOf: (ip: Ip) => "container" | "node" | undefined;
+  /** Whether a container of this node that has ended had the address at that time. */
+  readonly hadContainer: (ip: Ip, atMs: number) => boolean;
   /** Returns the addresses of the host's links. A program may send from any of them. */
   readonly hostAddresses: () => Promise<readonly Ip[]>;
   /** Returns the outside names for which a container was given an address, the newest first. */
   readonly namesOf: (container: Ip, destination: Ip) => readonly string[];
   readonly isInside: NodeKnowledge["isInside"];
   readonly lookupsOf: NodeContainers["lookupsOf"];
+  readonly portRangeOf: NodeContainers["portRangeOf"];
   readonly knowledge: () => Pick<
     NodeKnowledge,
     "ownAddresses" | "containers" | "services" | "serviceAddresses" | "published"
@@ -62,6 +66,9 @@ export class FlowLog {
   readonly #fixedRefusals = fixedRefusals();
   readonly #refused = new FlowTable();
   readonly #audits: AuditLog;
+  readonly #deleted = new FlowTable();
+  /** Time at which `#deleted` last lacked room. */
+  #overflowAtMs = Number.NEGATIVE_INFINITY;
   /** Time of the last sample per refused connection, the oldest first. */
   readonly #attempts = new Map<string, number>();
   readonly #followers: Followers;
@@ -99,6 +106,16 @@ export class FlowLog {
       this.#countTimer = undefined;
       this.#readCounts();
     });
+  }
+
+  /** Keeps connections that the node has deleted from conntrack at that time. */
+  deleted(connections: readonly TrackedConnection[], atMs: number): void {
+    // Expired records give up their room.
+    this.#deleted.expire(atMs - flowLogLimits.deletedKeepMs);
+    const { evicted } = this.#deleted;
+    const records = connections.flatMap((connection) => this.#allowed(connection, atMs) ?? []);
+    this.#deleted.addListed(records.map((record) => ({ ...record, open: 0, keptAtMs: atMs })));
+    if (this.#deleted.evicted > evicted) this.#overflowAtMs = atMs;
   }
 
   /** Queries have a share of their own, because a container can invent any number of names. */
@@ -161,16 +178,17 @@ export class FlowLog {
     const ofTenant = this.#networksOf(tenant);
     const labelled =
       labels &&
-      labelledContainers(
+      (await labelledContainers(
         {
           node,
           nowMs: clock.wallMs(),
           endpoints: policies.facts().endpoints.filter(({ network }) => ofTenant?.owns(network) ?? true),
           history: knowledge().containers,
           lookupsOf: this.#options.lookupsOf,
+          portRangeOf: this.#options.portRangeOf,
         },
         labels,
-      );
+      ));
     const rest = {
       ...(tenant !== undefined && { tenant }),
       refusals: counts.refusals.filter(({ packets }) => packets > 0),
@@ -229,13 +247,20 @@ export class FlowLog {
       if (!isFabricError(error)) throw error;
       gaps.add(`allowed flows are missing: ${error.message}`);
     }
+    // Last, because a sweep may have deleted entries meanwhile.
+    const oldestMs = startMs - flowLogLimits.deletedKeepMs;
+    table.addListed(this.#deleted.recordsSince(oldestMs));
+    if (this.#overflowAtMs >= oldestMs) gaps.add("too many flows of ended containers; they are sampled");
   }
 
   /** Returns the record of a connection of a container, unless the destination's node has the last word on it. */
   #allowed(tracked: TrackedConnection, nowMs = this.#options.clock.wallMs()): FlowRecord | undefined {
     const connection = inLikelyDirection(tracked);
-    const { node, holderOf } = this.#options;
+    const { node, hadContainer } = this.#options;
     const { source, destination, idleMs, isOpen, isReplied } = connection;
+    const atMs = nowMs - idleMs;
+    const holderOf = (ip: Ip) =>
+      this.#options.holderOf(ip) ?? (hadContainer(ip, atMs) ? "container" : undefined);
     const isElsewhere = (ip: Ip) => {
       const end = this.#addresses().endAt(ip);
       return end.kind === "container" && end.node !== node;
@@ -248,7 +273,6 @@ export class FlowLog {
         ? !isElsewhere(destination) || hasUnknownDirection(connection)
         : receiver === "node" && isElsewhere(source));
     if (!isReported || (receiver === "node" && isPathProbe(connection))) return undefined;
-    const atMs = nowMs - idleMs;
     return {
       connection,
       names: this.#namesOf(connection),

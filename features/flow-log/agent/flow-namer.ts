@@ -17,7 +17,7 @@ export interface NodeKnowledge {
   readonly addresses: AddressIndex;
   /** The node's own addresses that the fabric's view lacks. */
   readonly ownAddresses: readonly Ip[];
-  readonly containers: Pick<ContainerHistory, "at" | "current" | "ended">;
+  readonly containers: Pick<ContainerHistory, "at" | "current" | "ended" | "endedAt">;
   /** Returns the names by which a container of this node found the destination. */
   readonly namesOf: (connection: Connection) => readonly string[];
   /** Returns the names under which policies admit a destination now. Unlike other lookups, they survive a restart. */
@@ -83,7 +83,8 @@ export class FlowNamer {
       refusal || query !== undefined
         ? []
         : (["ingress", "egress"] as const).map((each) => this.#decide(connection, each, names));
-    const isOutdated = decisions.some(({ kind }) => kind === "refused");
+    const hasEnded = !record.refusal && [source, destination].some((ip) => this.#hasEnded(ip, atMs));
+    const isOutdated = !hasEnded && decisions.some(({ kind }) => kind === "refused");
     if (isOutdated && isUnreplied) return undefined;
     const policies = [
       ...new Set(refusal?.policies ?? (record.refusal ? [] : decisions.flatMap(allowingPolicy))),
@@ -122,6 +123,7 @@ export class FlowNamer {
         each.protocol === protocol && each.hostPort === port && (each.hostIp ?? to) === to;
       return {
         end,
+        ...(this.#hasEnded(to, nowMs - ageMs) && { hasEnded: true }),
         ...(end.kind === "node" && published.some(takes) && { isPublished: true }),
         ...(hasRefused(sent, nowMs - ageMs) && { isRefused: true }),
         ...(this.#decide(sent, "ingress").kind === "refused" && { isOutdated: true }),
@@ -134,11 +136,18 @@ export class FlowNamer {
     const [policy] = allowingPolicy(decision);
     return {
       end: this.#end(from, nowMs - ageMs),
+      ...(this.#hasEnded(from, nowMs - ageMs) && { hasEnded: true }),
       ...(via && { via }),
       ...(policy !== undefined && { policy }),
       ...(decision.kind === "refused" && { isOutdated: true }),
       ...(names.length > 0 && { names }),
     };
+  }
+
+  /** Such a container has left its peer groups, so a refusal by the current rules says nothing about its flows. */
+  #hasEnded(address: Ip, atMs: number): boolean {
+    const { containers } = this.#known;
+    return containers.endedAt(address, atMs) !== undefined && containers.at(address, atMs).hasEnded;
   }
 
   #place(address: Ip): FlowEnd {
@@ -149,7 +158,11 @@ export class FlowNamer {
 
   #end(address: Ip, atMs: number, port?: number): FlowEnd {
     const { node, containers, decisions } = this.#known;
-    const end = this.#place(address);
+    const placed = this.#place(address);
+    // The node may have returned the block of a container that has ended.
+    const network =
+      placed.kind === "outside" ? containers.endedAt(address, atMs)?.endpoint?.network : undefined;
+    const end: FlowEnd = network === undefined ? placed : { kind: "container", address, node, network };
     if (end.node !== node) return end;
     const at = (ips: readonly string[]) => ips.flatMap((ip) => this.#services.get(ip) ?? []);
     const hasPort = (service: ServiceRecord) => service.port === port;

@@ -23,6 +23,8 @@ export interface FlowRecord {
   /** Its source; sources that a sender can invent have one share together. */
   readonly share: string;
   readonly atMs: number;
+  /** Start of the time for which the record is shown, if that is later than `atMs`. */
+  readonly keptAtMs?: number;
   readonly count: number;
   readonly open: number;
   /** No connection of the flow got a reply, so the packet filter checks each of its packets again. */
@@ -51,9 +53,9 @@ export class FlowTable {
   add(record: FlowRecord): void {
     const key = keyOf(record);
     const known = this.#records.get(key);
-    this.#records.set(key, known && known.atMs >= this.#oldestMs ? merged(known, record) : record);
+    this.#records.set(key, known && this.#isShown(known) ? merged(known, record) : record);
     if (this.#records.size <= flowLogLimits.flowsKeptMax) return;
-    for (const [other, { atMs }] of this.#records) if (atMs < this.#oldestMs) this.#records.delete(other);
+    for (const [other, each] of this.#records) if (!this.#isShown(each)) this.#records.delete(other);
     if (this.#records.size <= flowLogLimits.flowsKeptMax) return;
     const all = this.records();
     const wanted = [...all.slice(0, this.#sieved), ...this.#sieve(all.slice(this.#sieved))];
@@ -96,9 +98,17 @@ export class FlowTable {
   }
 
   /** Older records stay until their room is needed, because the clock that makes them look old may be wrong. */
+  expire(beforeMs: number): void {
+    this.#oldestMs = beforeMs;
+  }
+
   recordsSince(atMs: number): FlowRecord[] {
-    this.#oldestMs = atMs;
-    return this.records().filter((record) => record.atMs >= atMs);
+    this.expire(atMs);
+    return this.records().filter((record) => this.#isShown(record));
+  }
+
+  #isShown({ atMs, keptAtMs = atMs }: FlowRecord): boolean {
+    return keptAtMs >= this.#oldestMs;
   }
 }
 

@@ -5,6 +5,7 @@ import type { PolicyEndpoint } from "../../../overlay/index.ts";
 import { flowLogLimits } from "../collector/limits.ts";
 import type { FlowsQuestion } from "../collector/questions.ts";
 import type { ContainerHistory } from "./container-history.ts";
+import type { PortRange } from "./port-range.ts";
 import { stableLabels } from "./stable-labels.ts";
 
 type Lookups = NonNullable<LabelledContainer["lookups"]>;
@@ -15,44 +16,51 @@ export interface NodeContainers {
   readonly endpoints: readonly PolicyEndpoint[];
   readonly history: Pick<ContainerHistory, "at" | "current" | "ended">;
   readonly lookupsOf: (ip: Ip, leasedAtMs: number) => Lookups;
+  readonly portRangeOf: (ip: Ip) => Promise<PortRange>;
 }
 
 /** The rest of a report is for its counts and flows. */
 const bytesMax = flowLogLimits.flowReportMaxBytes * 0.9;
 
-export function labelledContainers(
-  { node, nowMs, endpoints, history, lookupsOf }: NodeContainers,
+export async function labelledContainers(
+  { node, nowMs, endpoints, history, lookupsOf, portRangeOf }: NodeContainers,
   { keys, max }: NonNullable<FlowsQuestion["labels"]>,
-): { readonly containers: LabelledContainer[]; readonly gaps: readonly string[] } {
+): Promise<{ readonly containers: LabelledContainer[]; readonly gaps: readonly string[] }> {
   const described = (
     { network, ips, labels, pod }: PolicyEndpoint,
     name: string | undefined,
     sinceMs: (ip: Ip) => number,
-  ) => {
+    portRange: PortRange,
+  ): LabelledContainer[] => {
     if (name === undefined || !labels || pod === "unknown") return [];
     const place = pod && { pod: { cluster: pod.cluster, namespace: pod.namespace } };
-    return {
-      node,
-      network,
-      name,
-      addresses: [...ips],
-      ...stableLabels(pod?.labels ?? labels, keys),
-      ...(place ?? { lookups: joined(ips.map((ip) => lookupsOf(ip, sinceMs(ip)))) }),
-    };
+    return [
+      {
+        node,
+        network,
+        name,
+        addresses: [...ips],
+        ...(ips[0] && { startedAtMs: sinceMs(ips[0]) }),
+        ...(portRange && { portRange }),
+        ...stableLabels(pod?.labels ?? labels, keys),
+        ...(place ?? { lookups: joined(ips.map((ip) => lookupsOf(ip, sinceMs(ip)))) }),
+      },
+    ];
   };
-  const running = endpoints.flatMap((each) =>
-    described(
-      each,
-      each.ips[0] && history.at(each.ips[0], nowMs).name,
-      (ip) => history.current(ip)?.sinceMs ?? 0,
-    ),
-  );
-  const ended = history.ended
-    .toReversed()
-    .flatMap(({ endpoint, ip, name, sinceMs }) =>
-      endpoint ? described({ ...endpoint, ips: [ip] }, name, () => sinceMs) : [],
-    )
-    .map((container) => ({ ...container, hasEnded: true as const }));
+  const running: LabelledContainer[] = [];
+  const sinceMs = (ip: Ip) => history.current(ip)?.sinceMs ?? 0;
+  // One namespace at a time, because each takes two descriptors.
+  for (const each of endpoints) {
+    const [ip] = each.ips;
+    if (ip) running.push(...described(each, history.at(ip, nowMs).name, sinceMs, await portRangeOf(ip)));
+  }
+  const ended: LabelledContainer[] = [];
+  for (const { endpoint, ip, name, sinceMs, untilMs, portRange } of history.ended.toReversed()) {
+    const [container] = endpoint
+      ? described({ ...endpoint, ips: [ip] }, name, () => sinceMs, await portRange)
+      : [];
+    if (container) ended.push({ ...container, hasEnded: true, endedAtMs: untilMs });
+  }
   let bytes = 0;
   const fits = (size: number) => {
     if (bytes + size > bytesMax) return false;

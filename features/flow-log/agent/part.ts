@@ -1,4 +1,4 @@
-/** The part for `heddle flows`. It only listens until the first refused packet, question or reading of metrics. */
+/** The part for `heddle flows`. It only listens until the first refused packet, deleted connection, question or reading of metrics. */
 import { counter, gauge, type Metric, problemRows, type RefusalCount } from "../../../api/index.ts";
 import type { Ip } from "../../../base/addr/index.ts";
 import { messageOf } from "../../../base/errors/index.ts";
@@ -15,12 +15,14 @@ import {
   registrationsPart,
 } from "../../../daemon/agent/index.ts";
 import { type PublishedPort, refusalLogGroup } from "../../../overlay/index.ts";
+import type { Endpoint } from "../../../plugins/index.ts";
 import { egressNamesPart } from "../../egress-names/part.ts";
 import { policyPart } from "../../policy/agent/part.ts";
 import { serviceAddressesPart } from "../../service-addresses/part.ts";
 import { lazyCollector } from "../collector/lazy-collector.ts";
 import { ContainerHistory } from "./container-history.ts";
 import type { FlowLog, FlowLogOptions } from "./flow-log.ts";
+import { readPortRange } from "./port-range.ts";
 import type { Counts } from "./refusal-counts.ts";
 
 export const flowLogPart = agentPart({
@@ -44,6 +46,11 @@ export const flowLogPart = agentPart({
       const lease = dataplane.ipam.leaseAt(ip);
       return lease && { name: names.at(ip)?.name, sinceMs: lease.allocatedAtMs };
     });
+    const portRangeOf = (ip: Ip) => {
+      const hasAddress = (each: Endpoint) =>
+        each.phase !== "attaching" && each.addresses.some((own) => own.ip === ip);
+      return readPortRange(kernel, dataplane.endpoints.list().find(hasAddress));
+    };
     const stopping = new AbortController();
     let published: readonly PublishedPort[] = [];
     let listenProblem: string | undefined;
@@ -86,10 +93,12 @@ export const flowLogPart = agentPart({
         const lease = dataplane.ipam.leaseAt(ip);
         return lease && (isNodeAddress(lease) ? "node" : "container");
       },
+      hadContainer: (ip, atMs) => containers.endedAt(ip, atMs) !== undefined,
       hostAddresses: async () => (await kernel.addresses()).map(({ ip }) => ip),
       namesOf: (container, destination) => lookups.namesOf(container, destination),
       isInside: lookups.isInside,
       lookupsOf: lookups.lookupsOf,
+      portRangeOf,
       knowledge: () => ({
         ownAddresses: dataplane.nodeAddress.addresses,
         containers,
@@ -103,8 +112,13 @@ export const flowLogPart = agentPart({
     // If an upgrade has removed the code, `heddle flows` reports that.
     const record = (add: (log: FlowLog) => void): void => void open().then(add, () => undefined);
     const unsubscribe = lookups.onRefusedQuery((query) => record((log) => log.refusedQuery(query)));
+    const ignoreDeleted = traffic.onDeleted?.((connections) => {
+      const atMs = clock.wallMs();
+      record((log) => log.deleted(connections, atMs));
+    });
     teardown.add("flow log", async () => {
       unsubscribe();
+      ignoreDeleted?.();
       stopping.abort();
       (await opened)?.close();
     });
@@ -135,7 +149,10 @@ export const flowLogPart = agentPart({
         published = state.published ?? [];
       },
       flows: {
-        end: (addresses) => containers.end(addresses, addresses[0] && policies.endpointAt(addresses[0])),
+        end(addresses) {
+          const [ip] = addresses;
+          if (ip) containers.end(addresses, policies.endpointAt(ip), portRangeOf(ip));
+        },
         clear: async () => undefined,
       },
       status: () => {

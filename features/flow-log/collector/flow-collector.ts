@@ -259,8 +259,10 @@ function completed(
   const policies = [...new Set([...(flow.policies ?? []), ...(from?.policy ? [from.policy] : [])])];
   // The client's node judges a published port by the dialled address, and not by this destination.
   const isOutdated = flow.audit && (to?.isOutdated || (from?.isOutdated && !flow.via));
+  // The reporting node cannot judge a flow whose other end has left its peer groups.
+  const { reason: _, ...unjudged } = whole;
   return {
-    ...whole,
+    ...(!flow.audit && (from?.hasEnded || to?.hasEnded) ? unjudged : whole),
     ...(policies[0] !== undefined && { policy: policies[0], policies }),
     ...(isOutdated && { reason: outdatedReason }),
   };

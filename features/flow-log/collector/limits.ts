@@ -2,10 +2,12 @@
 import { cachedEndsMax, endedContainersMax } from "../../../daemon/process/index.ts";
 
 export const flowLogLimits = {
-  /** Refused flows that a node keeps, and as many that audit policies would refuse; also the flows that it keeps for one follower between two requests. */
+  /** Refused flows that a node keeps, and as many that audit policies would refuse, and as many of ended containers; also the flows that it keeps for one follower between two requests. */
   flowsKeptMax: 2048,
   /** How long a node keeps a refused flow. */
   refusalKeepMs: 3_600_000,
+  /** How long a node keeps an allowed flow after it has deleted its connections, as at the end of a container. */
+  deletedKeepMs: 120_000,
   /** A refused packet with the same addresses and ports within this time belongs to the same connection. */
   retransmissionMs: 70_000,
   /** Two reports of the same ends and port within this time may describe one connection. */

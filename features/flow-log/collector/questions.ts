@@ -97,6 +97,8 @@ const endFacts = z.object({
   isRefused: z.literal(true).exactOptional(),
   /** An enforced policy of this end would refuse a new connection. */
   isOutdated: z.literal(true).exactOptional(),
+  /** This end is a container that has ended. */
+  hasEnded: z.literal(true).exactOptional(),
   /** The destination is a published port, so this node reports the connection itself. */
   isPublished: z.literal(true).exactOptional(),
 });

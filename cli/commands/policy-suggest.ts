@@ -9,8 +9,10 @@ import { keyValues } from "../key-values.ts";
 import { duration, type RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 import { Observation } from "../suggest/observation.ts";
+import { judgeBy } from "../suggest/replay.ts";
 import { type Choice, isChosen, type SuggestedPolicy, suggestPolicies } from "../suggest/suggest-policies.ts";
 import { suggestionYaml } from "../suggest/suggestion-yaml.ts";
+import { unwatchedJobs } from "../suggest/unwatched-jobs.ts";
 import { readFlows } from "./flows.ts";
 import { nameOf, policiesPath, warn } from "./policy.ts";
 
@@ -27,26 +29,41 @@ export async function suggest(names: readonly string[], options: SuggestOptions)
   const client = connect(options);
   if (choice.network !== undefined) await assertNetworkExists(client, choice.network);
   const observation = new Observation((query) => readFlows(client, query), choice);
+  const beginMs = systemClock.wallMs();
   const cursor = await observation.begin(forMs !== undefined);
   const period =
     forMs === undefined
       ? "the last two minutes at most; --for watches longer"
       : `a watch of ${formatAge(await watch(observation, cursor, forMs, choice))}`;
   const { containers, flows } = observation;
-  const { policies, gaps: own, notes } = suggestPolicies(containers, flows, choice);
+  const [existing, networks] = await Promise.all([
+    orError(client.json<readonly ListedPolicy[]>("GET", policiesPath)),
+    orError(client.networks()),
+  ]);
+  const isClosed =
+    isFabricError(existing) || isFabricError(networks)
+      ? undefined
+      : judgeBy(existing.map(policyOf), networks);
+  const { policies, notes, ...suggestion } = suggestPolicies(containers, flows, choice, isClosed);
+  const jobs = unwatchedJobs(observation, choice, { beginMs, isWatch: forMs !== undefined });
+  const own = [...suggestion.gaps, ...jobs.gaps];
   const missing = names.filter(
     (name) => !containers.some((each) => isChosen(each, { ...choice, names: [name] })),
   );
   const gaps = [...observation.gaps, ...own, ...missing.map((name) => `no container ${name} was found`)];
   // After an incomplete observation, the containers may well exist.
   if (policies.length === 0 && observation.gaps.length === 0 && own.length === 0) {
-    warn(gaps);
+    warn([...gaps, ...jobs.warnings]);
     throw new FabricError(
       "CLI_NOT_FOUND",
       "suggest policies: no container matches; check names and labels; `heddle network show` lists containers",
     );
   }
-  const warnings = [...gaps.map((gap) => `incomplete: ${gap}`), ...(await replacements(client, policies))];
+  const warnings = [
+    ...gaps.map((gap) => `incomplete: ${gap}`),
+    ...jobs.warnings,
+    ...replacements(existing, policies),
+  ];
   const heading = [`Suggested from the records of audit policies and from ${period}.`, ...warnings];
   print(options, { policies, gaps }, () => suggestionYaml(heading, policies));
   warn([...warnings, ...notes, ...(policies.length === 0 ? ["no policy was written"] : [])]);
@@ -104,13 +121,12 @@ async function assertNetworkExists(client: ApiClient, network: string): Promise<
 }
 
 /** The existing policy may have rules for rare work, and applying in audit mode would lift an enforced one. */
-async function replacements(
-  client: ApiClient,
+function replacements(
+  existing: readonly ListedPolicy[] | FabricError,
   suggested: readonly SuggestedPolicy[],
-): Promise<readonly string[]> {
+): readonly string[] {
   const names = new Set(suggested.map(({ policy }) => nameOf(policy)));
   if (names.size === 0) return [];
-  const existing = await orError(client.json<readonly ListedPolicy[]>("GET", policiesPath));
   if (isFabricError(existing))
     return [`could not check whether applying this replaces enforced policies: ${existing.message}`];
   return existing

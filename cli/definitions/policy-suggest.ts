@@ -29,7 +29,8 @@ export function defineSuggest(policy: Command): void {
       `
 Without --for, the command sees the open connections, those that ended up to two minutes ago, and those that policies
 in audit mode recorded in the last hour. It never suggests allowing a connection that was refused.
-With ACLs, the token needs operator:read and node:read.
+To see all that a job does, start the command with --for, and run the job meanwhile. Ports that the kernel chose become
+a range between the two workloads. With ACLs, the token needs operator:read and node:read.
 
 Exit status: 0; 1 if the policies are incomplete, which their comments and standard error explain; 4 if no container matches.`,
     )

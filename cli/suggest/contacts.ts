@@ -1,5 +1,6 @@
 /** Finds what the policies of each workload must admit: the flows that were allowed, seen from either end. Pure. */
 import type { Flow, FlowEnd, LabelledContainer } from "../../api/index.ts";
+import type { PortRange } from "./ephemeral-ports.ts";
 import { type Workload, workloadsOf } from "./workloads.ts";
 
 export interface Contact {
@@ -11,6 +12,12 @@ export interface Contact {
   readonly peer?: Workload;
   /** A container and its own node need no rule. */
   readonly isOwnNode: boolean;
+  /** The next run has another port of this range. */
+  readonly range?: PortRange;
+  /** The next run may have another port, but no range is written. */
+  readonly isDoubtful?: true;
+  /** Only the opposite direction was seen. */
+  readonly isMirrored?: true;
 }
 
 export interface Contacts {
@@ -25,16 +32,25 @@ export interface Contacts {
   readonly unknown: readonly FlowEnd[];
 }
 
+/** Whether the enforced policies refuse a contact. */
+export type Judge = (workload: Workload, contact: Contact) => boolean;
+
+/** A flow and the lease of its container may have the times of two nodes. */
+const clockToleranceMs = 5000;
+
+/** Nodes cannot judge the flows of containers that have ended, so `isClosed` is asked about those. */
 export function contactsOf(
   containers: readonly LabelledContainer[],
   flows: readonly Flow[],
   admitsPortless = false,
+  isClosed: Judge = () => false,
 ): Contacts {
   const used = new Set(flows.flatMap(({ from, to }) => [from.address, to.address]));
   const workloads = workloadsOf(
     containers.filter(({ hasEnded, addresses }) => !hasEnded || addresses.some((ip) => used.has(ip))),
   );
   const workloadAt = workloadFinder(workloads);
+  const endedAt = new Set(containers.flatMap(({ hasEnded, addresses }) => (hasEnded ? addresses : [])));
   const isRefused = refusalFinder(flows);
   const halves = new Set(flows.filter(({ to }) => to.kind === "node").map((flow) => endsOf(flow)));
   // The client's node sees the published port of another node, and not the container behind it.
@@ -47,22 +63,33 @@ export function contactsOf(
   const listOf = (flow: Flow) =>
     isRefused(flow) ? refused : flow.port || admitsPortless ? admitted : portless;
   const add = (direction: Contact["direction"], flow: Flow, own: FlowEnd, end: FlowEnd) => {
-    const workload = workloadAt(own);
+    const workload = workloadAt(own, flow);
     if (!workload) return;
-    const peer = workloadAt(end);
+    const peer = workloadAt(end, flow);
     const isOwnNode = end.kind === "node" && end.node === own.node;
-    listOf(flow)
-      .get(workload)
-      ?.push({ direction, flow, end, isOwnNode, ...(peer && { peer }) });
+    const contact = { direction, flow, end, isOwnNode, ...(peer && { peer }) };
+    const hasEnded = endedAt.has(own.address) || endedAt.has(end.address);
+    (hasEnded && isClosed(workload, contact) ? refused : listOf(flow)).get(workload)?.push(contact);
   };
   for (const flow of flows.filter(({ from, to }) => from.address !== to.address)) {
     add("ingress", flow, flow.to, flow.from);
     if (!hasHalf(flow)) add("egress", flow, flow.from, flow.to);
   }
   const unknown = flows
-    .flatMap((flow) => (listOf(flow) === admitted ? [flow.from, flow.to] : []))
-    .filter((end) => end.kind === "container" && !workloadAt(end));
+    .filter((flow) => listOf(flow) === admitted)
+    .flatMap((flow) =>
+      [flow.from, flow.to].filter((end) => isVisibleContainer(end) && !workloadAt(end, flow)),
+    );
   return { workloads, admitted, refused, portless, unknown };
+}
+
+/** A tenant sees only the address and the network of a container in a shared network. */
+export function isInSharedNetwork({ kind, node }: FlowEnd): boolean {
+  return kind === "container" && node === undefined;
+}
+
+export function isVisibleContainer(end: FlowEnd): boolean {
+  return end.kind === "container" && !isInSharedNetwork(end);
 }
 
 /** Returns the flows whose direction no handshake has shown. */
@@ -72,19 +99,23 @@ export function undirectedFlows(contacts: readonly Contact[]): readonly Flow[] {
   return flows.filter((flow) => !seen.has(endsOf(flow)));
 }
 
-/** Docker names a container after its first packets, and may rename it. So an address with one holder is enough. */
-function workloadFinder(workloads: readonly Workload[]): (end: FlowEnd) => Workload | undefined {
+/**
+ * Docker names a container after its first packets, and may rename it. So an address with one holder is enough, unless
+ * that got it after the flow. An address whose block was returned looks like an outside one.
+ */
+function workloadFinder(workloads: readonly Workload[]): (end: FlowEnd, flow: Flow) => Workload | undefined {
   const holders = Map.groupBy(
     workloads.flatMap((workload) =>
-      workload.members.flatMap(({ name, addresses }) =>
-        addresses.map((address) => ({ address, name, workload })),
+      workload.members.flatMap(({ name, addresses, startedAtMs = 0 }) =>
+        addresses.map((address) => ({ address, name, startedAtMs, workload })),
       ),
     ),
     ({ address }) => address,
   );
-  return ({ kind, address, container }) => {
-    const here = kind === "container" ? (holders.get(address) ?? []) : [];
-    const only = here.every(({ workload }) => workload === here[0]?.workload) ? here[0] : undefined;
+  return ({ kind, address, container }, { atMs }) => {
+    const here = kind === "node" ? [] : (holders.get(address) ?? []);
+    const earlier = here.filter(({ startedAtMs }) => startedAtMs <= atMs + clockToleranceMs);
+    const only = earlier.every(({ workload }) => workload === earlier[0]?.workload) ? earlier[0] : undefined;
     return (here.find(({ name }) => name === container) ?? only)?.workload;
   };
 }

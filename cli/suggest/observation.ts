@@ -115,7 +115,10 @@ export class Observation {
     // A node lists the running containers first, and they replace ended ones of the same name.
     for (const container of found.containers?.toReversed() ?? []) {
       const key = `${container.name} ${container.addresses}`;
-      this.#keep(this.#containers, key, withLookupsOf(this.#containers.get(key), container));
+      const earlier = this.#containers.get(key);
+      // The node may be too late to read the range of a container that ends.
+      const range = earlier?.portRange && { portRange: earlier.portRange };
+      this.#keep(this.#containers, key, { ...range, ...withLookupsOf(earlier, container) });
     }
   }
 

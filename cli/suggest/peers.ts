@@ -12,7 +12,7 @@ import {
   nodeLabels,
   nodesLabel,
 } from "../../policy/index.ts";
-import type { Contact } from "./contacts.ts";
+import { type Contact, isInSharedNetwork } from "./contacts.ts";
 import { listed, selectorOf, type Workload } from "./workloads.ts";
 
 type EgressRule = NonNullable<KubernetesPolicy["spec"]["egress"]>[number];
@@ -56,10 +56,10 @@ export function peersOf(
   const needsPeer = (contact: Contact) =>
     !contact.isOwnNode && !(isOutside(contact) && usableNames(contact).length > 0);
   const groups = Map.groupBy(contacts.filter(needsPeer), ({ peer, end }) =>
-    end.kind === "node" ? `node ${end.node}` : peer,
+    end.kind === "node" ? `node ${end.node}` : isInSharedNetwork(end) ? `network ${end.network}` : peer,
   );
   const others = [...groups].flatMap(([peer, own]) => {
-    if (typeof peer === "string") return nodePeer(own);
+    if (typeof peer === "string") return own[0]?.end.kind === "node" ? nodePeer(own) : sharedNetworkPeer(own);
     return (peer && workloadPeer(network, peer, own, all)) ?? addressPeers(own);
   });
   return [...others, ...byName];
@@ -73,6 +73,14 @@ function nodePeer(contacts: readonly Contact[]): Peer {
       podSelector: { matchLabels: nodeLabels(contacts[0]?.end.node ?? "", {}) },
     },
     comments: isTranslated ? ["also matches that node's containers when they use a published port"] : [],
+    contacts,
+  };
+}
+
+function sharedNetworkPeer(contacts: readonly Contact[]): Peer {
+  return {
+    written: { namespaceSelector: { matchLabels: { [networkNameLabel]: contacts[0]?.end.network ?? "" } } },
+    comments: ["the whole shared network, because a tenant does not see the labels of its containers"],
     contacts,
   };
 }
@@ -122,7 +130,7 @@ function addressPeers(contacts: readonly Contact[]): readonly Peer[] {
 }
 
 function whyByAddress({ direction, flow: { via, port }, end, peer }: Contact): string {
-  if (end.kind === "container") {
+  if (peer || end.kind === "container") {
     const cause = peer ? "has no stable label" : "has unknown labels";
     return `${end.container ?? "this container"} ${cause}, and its address can change`;
   }

@@ -8,9 +8,11 @@
 import type { FlowEnd, LabelledContainer } from "../../api/index.ts";
 import { cidrFromIp, familyOf, parseIp } from "../../base/addr/index.ts";
 import {
+  allows,
   decide,
   decideQuery,
   type KubernetesPolicy,
+  type Labels,
   type NetworkPolicy,
   nodeLabels,
   nodesNetwork,
@@ -19,7 +21,7 @@ import {
   policyOf,
   selects,
 } from "../../policy/index.ts";
-import { type Contact, type Contacts, flowText } from "./contacts.ts";
+import { type Contact, type Contacts, flowText, type Judge } from "./contacts.ts";
 import type { Workload } from "./workloads.ts";
 
 /** Returns a text for each allowed flow and each answered lookup that the policies would refuse. */
@@ -47,6 +49,21 @@ export function refusedInReplay(written: readonly KubernetesPolicy[], { admitted
       ...queries.map((name) => `the lookup of ${name} by ${workload.members[0]?.name}`),
     ];
   });
+}
+
+/** Judges by the fabric's policies. It refuses only where it knows all that they can ask about the other end. */
+export function judgeBy(
+  policies: readonly NetworkPolicy[],
+  networks: readonly { readonly name: string; readonly labels?: Labels | undefined }[],
+): Judge {
+  const labels = new Map(networks.map(({ name, labels }) => [name, labels]));
+  const labelled = (end: PolicyEnd) => ({ ...end, networkLabels: labels.get(end.network ?? "") });
+  return (workload, contact) => {
+    const { end, peer, flow } = contact;
+    if (workload.pod || flow.via || (peer ? peer.pod : end.kind !== "outside")) return false;
+    const connection = connectionOf(workload, contact);
+    return !allows(policies, { ...connection, from: labelled(connection.from), to: labelled(connection.to) });
+  };
 }
 
 /** Returns a function that reduces the policy to the peers that may match a contact. */
@@ -88,8 +105,9 @@ function candidateOf({ network, labels, pod }: Pick<LabelledContainer, "network"
     : { network, labels };
 }
 
-function factsOf({ kind, node = "", names, isInternal }: FlowEnd): Omit<PolicyEnd, "ip"> {
+function factsOf({ kind, node = "", network, names, isInternal }: FlowEnd): Omit<PolicyEnd, "ip"> {
   if (kind === "node")
     return { network: nodesNetwork.name, networkLabels: nodesNetwork.labels, labels: nodeLabels(node, {}) };
+  if (kind === "container" && network !== undefined) return { network };
   return kind === "outside" && names && !isInternal ? { names } : {};
 }

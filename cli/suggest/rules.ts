@@ -1,7 +1,8 @@
-/** Makes rules of peers: each peer gets exactly the ports on which it was seen, and peers with the same ports share a rule. Pure. */
-import type { Flow } from "../../api/index.ts";
+/** Makes rules of peers: each peer gets the ports on which it was seen, or their range, and peers with the same ports share a rule. Pure. */
 import type { KubernetesPolicy } from "../../policy/index.ts";
+import type { Contact } from "./contacts.ts";
 import type { Peer, WrittenPeer } from "./peers.ts";
+import { listed } from "./workloads.ts";
 
 type WrittenPort = NonNullable<NonNullable<KubernetesPolicy["spec"]["egress"]>[number]["ports"]>[number];
 
@@ -24,7 +25,7 @@ export function rulesOf(peers: readonly Peer[]): readonly Rule[] {
     const flows = contacts.map(({ flow }) => flow);
     const portless = new Set(flows.flatMap(({ protocol, port }) => (port === undefined ? protocol : [])));
     if (portless.size === 0)
-      return { written, comments: [...comments, ...randomPortsComments(flows)], ports: portsOf(flows) };
+      return { written, comments: [...comments, ...randomPortsComments(contacts)], ports: portsOf(contacts) };
     const comment = `all traffic, because no rule can name the protocol ${[...portless].sort().join(" or ")}`;
     return { written, comments: [...comments, comment], ports: [] };
   });
@@ -50,31 +51,46 @@ export function lookupRules(names: readonly string[]): readonly Rule[] {
 }
 
 /** Returns the ports of one peer that look as if it chose them per connection, as passive FTP does; none if they are few. */
-export function randomPorts(flows: readonly Flow[]): readonly number[] {
+function usedOnce(contacts: readonly Contact[]): readonly number[] {
+  const flows = contacts.flatMap(({ flow, range }) => (range ? [] : flow));
   const once = [...Map.groupBy(flows, ({ port = 0 }) => port)].flatMap(([port, own]) =>
     port > privilegedPortMax && own.length === 1 && own[0]?.count === 1 ? port : [],
   );
   return once.length >= randomPortsMin ? once.sort((a, b) => a - b) : [];
 }
 
-function randomPortsComments(flows: readonly Flow[]): readonly string[] {
-  const ports = randomPorts(flows);
+/** Returns a comment if a single port of the peer may be another one in the next run. */
+export function randomPortsComments(contacts: readonly Contact[]): readonly string[] {
+  const ports = usedOnce(contacts);
+  const doubtful = contacts.flatMap(({ flow, isDoubtful }) => (isDoubtful ? `${flow.port}` : []));
   const used = `${ports.length} ports from ${ports[0]} to ${ports.at(-1)} were each used once`;
-  return ports.length > 0 ? [`${used}; if they are random, allow their whole range with endPort`] : [];
+  if (ports.length > 0) return [`${used}; if they are random, allow their whole range with endPort`];
+  return doubtful.length > 0
+    ? [
+        `the kernel may have chosen port ${listed(doubtful)}; if so, make it fixed, or allow its range with endPort`,
+      ]
+    : [];
 }
 
-/** Adjacent ports become a range. Port 0 cannot be written, so it takes all ports of its protocol. */
-function portsOf(flows: readonly Flow[]): readonly WrittenPort[] {
+/** Adjacent ports and ranges become one range. Port 0 cannot be written, so it takes all ports of its protocol. */
+function portsOf(contacts: readonly Contact[]): readonly WrittenPort[] {
   return protocols.flatMap((protocol): WrittenPort[] => {
-    const own = flows.filter((flow) => flow.protocol.toUpperCase() === protocol);
-    const numbers = new Set(own.map(({ port = 0 }) => port));
-    if (numbers.has(0)) return [{ protocol }];
-    const firsts = [...numbers].filter((port) => !numbers.has(port - 1)).sort((a, b) => a - b);
-    return firsts.map((port) => {
-      let endPort = port;
-      while (numbers.has(endPort + 1)) endPort++;
-      return { protocol, port, ...(endPort > port && { endPort }) };
-    });
+    const ranges = contacts
+      .filter(({ flow }) => flow.protocol.toUpperCase() === protocol)
+      .map(({ flow: { port = 0 }, range }) => range ?? { first: port, last: port })
+      .sort((a, b) => a.first - b.first);
+    if (ranges[0]?.first === 0) return [{ protocol }];
+    const joined: { first: number; last: number }[] = [];
+    for (const { first, last } of ranges) {
+      const previous = joined.at(-1);
+      if (previous && first <= previous.last + 1) previous.last = Math.max(previous.last, last);
+      else joined.push({ first, last });
+    }
+    return joined.map(({ first, last }) => ({
+      protocol,
+      port: first,
+      ...(last > first && { endPort: last }),
+    }));
   });
 }
 

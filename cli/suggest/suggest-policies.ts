@@ -1,19 +1,29 @@
 /**
  * The pure core of `heddle policy suggest` (docs/reference/policy-suggest.md): one policy per chosen workload.
  *
- * - Every allowed flow of a selected container stays allowed, also when containers and names get other addresses.
+ * - Every allowed flow of a selected container stays allowed, also when containers and names get other addresses, and
+ *   when the kernel chooses other ports.
  * - So does every lookup. Both are replayed against the result, and whatever it refuses is a gap.
- * - No rule, peer or port can be left out.
+ * - No rule, peer or port can be left out, except in the ranges of ephemeral-ports.ts.
  * - No refused flow has a part in it, and a flow without a port has one only on request.
  */
 import type { Flow, LabelledContainer } from "../../api/index.ts";
 import { count } from "../../base/text/index.ts";
 import { type KubernetesPolicy, type Labels, policyBytesMax } from "../../policy/index.ts";
-import { type Contact, type Contacts, contactsOf, flowText, undirectedFlows } from "./contacts.ts";
+import {
+  type Contact,
+  type Contacts,
+  contactsOf,
+  flowText,
+  isVisibleContainer,
+  type Judge,
+  undirectedFlows,
+} from "./contacts.ts";
+import { rangeRemarks, withRanges } from "./ephemeral-ports.ts";
 import { type QueryLimit, queryLimitOf } from "./lookups.ts";
 import { type Peer, peersOf } from "./peers.ts";
 import { refusedInReplay } from "./replay.ts";
-import { lookupRules, type Rule, randomPorts, rulesOf } from "./rules.ts";
+import { lookupRules, type Rule, randomPortsComments, rulesOf } from "./rules.ts";
 import { type Subject, weakSpots } from "./weak-spots.ts";
 import { labelOf, listed, selectorOf, type Workload, workloadKey } from "./workloads.ts";
 
@@ -69,8 +79,9 @@ export function suggestPolicies(
   containers: readonly LabelledContainer[],
   flows: readonly Flow[],
   choice: Choice,
+  isClosed?: Judge,
 ): Suggestion {
-  const contacts = contactsOf(containers, flows, choice.admitsPortless);
+  const contacts = withRanges(contactsOf(containers, flows, choice.admitsPortless, isClosed));
   const chosen = contacts.workloads.filter(({ members }) => members.some((each) => isChosen(each, choice)));
   const isActive = (workload: Workload) =>
     workload.members.some(({ hasEnded }) => !hasEnded) || (contacts.admitted.get(workload) ?? []).length > 0;
@@ -88,7 +99,7 @@ export function suggestPolicies(
     ...contacts.unknown.filter(({ network }) => isWhole && network === choice.network),
     ...subjects
       .flatMap((workload) => contacts.admitted.get(workload) ?? [])
-      .flatMap(({ end, peer }) => (end.kind === "container" && !peer ? end : [])),
+      .flatMap(({ end, peer }) => (isVisibleContainer(end) && !peer ? end : [])),
   ].map(({ container, address }) => container ?? address);
   const portless = portlessText(subjects.flatMap((workload) => contacts.portless.get(workload) ?? []));
   const refused = refusedInReplay(
@@ -129,7 +140,7 @@ function draftOf(
 
 function notesOn(drafts: readonly Draft[]): readonly string[] {
   const nameOf = ({ workload }: Draft) => listed(workload.members.map(({ name }) => name));
-  const hasRandomPorts = ({ contacts }: Peer) => randomPorts(contacts.map(({ flow }) => flow)).length > 0;
+  const hasRandomPorts = ({ contacts }: Peer) => randomPortsComments(contacts).length > 0;
   const random = drafts.filter(({ peers }) => [...peers.ingress, ...peers.egress].some(hasRandomPorts));
   return [
     ...drafts.flatMap((draft) =>
@@ -213,7 +224,7 @@ function remarksOn(
   const leftOut = portlessText(portless.get(workload) ?? []);
   const hasPods = workloads.some((each) => each.pod && each.network === network);
   const remarks = [
-    `For ${listed(names(true))}.`,
+    [`For ${listed(names(true))}.`, ...rangeRemarks(contacts)].join(" "),
     names(false).length > 0 &&
       `It also selects ${listed(names(false))}, with the same stable labels; those flows are included.`,
     identity.length === 0 &&

@@ -84,8 +84,8 @@ export function contactsOf(
 }
 
 /** A tenant sees only the address and the network of a container in a shared network. */
-export function isInSharedNetwork({ kind, node }: FlowEnd): boolean {
-  return kind === "container" && node === undefined;
+export function isInSharedNetwork({ kind, node, network }: FlowEnd): boolean {
+  return kind === "container" && node === undefined && network !== undefined;
 }
 
 export function isVisibleContainer(end: FlowEnd): boolean {

@@ -96,9 +96,9 @@ test.each([
 });
 
 test("several high ports that were each used once get a comment", () => {
-  const seen = (count: number) => [21, 40_112, 50_007, 31_950].map((port) => flow({}, port, count));
+  const seen = (count: number) => [21, 30_112, 31_950, 30_007].map((port) => flow({}, port, count));
   const { comments, notes } = suggested([web()], seen(1));
-  expect(comments).toContain("3 ports from 31950 to 50007 were each used once");
+  expect(comments).toContain("3 ports from 30007 to 31950 were each used once");
   expect(notes).toEqual([expect.stringContaining("may be random")]);
   expect(suggested([web()], seen(2)).notes).toEqual([]);
 });

@@ -1,5 +1,6 @@
 /** Suggested policies for what only Docker has: published ports, late labels, and containers without any. */
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { allApplied } from "../lab/barrier.ts";
 import { waitFor } from "../lab/command.ts";
 import { DockerFabric } from "../lab/docker-fabric.ts";
 import { image } from "../lab/engine.ts";
@@ -77,4 +78,44 @@ test("clients of a published port still reach it, from another node and from out
   await waitFor("the application", () => work("next").every(Boolean));
   await waitFor("the refusal of the direct way", () => !fetches(h2, "next", web, 1));
   expect(work("next")).not.toContain(false);
+});
+
+test("a job that has removed itself before the command is a peer by its labels", async () => {
+  lab.docker(
+    h1,
+    "run",
+    "-d",
+    "--network",
+    "demo",
+    "--name",
+    "store",
+    "-l",
+    "app=store",
+    image,
+    "/bin/httpd",
+    "-f",
+    "-h",
+    "/bin",
+  );
+  const url = `http://${lab.inspect(h1, "demo", "store").ipv4}/true`;
+  const job = [
+    "run",
+    "--rm",
+    "--network",
+    "demo",
+    "-l",
+    "app=batch",
+    image,
+    "/bin/wget",
+    "-qO/dev/null",
+    url,
+  ];
+  await allApplied(h1);
+  lab.docker(h2, ...job);
+  await allApplied(h1);
+  const suggest = (app: string) => h1.run(h1.heddle("policy", "suggest", "-l", `app=${app}`));
+  const input = `${suggest("store")}\n${suggest("batch")}`;
+  expect(input).toMatch(/name: store\n.*app: batch.*port: 80 .*name: batch\n.*app: store.*port: 80 /s);
+  h1.run(h1.heddle("policy", "apply", "--wait", "-"), { input });
+  lab.docker(h2, ...job);
 });

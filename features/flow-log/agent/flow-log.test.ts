@@ -161,6 +161,22 @@ test("a flow keeps the name of its container when another one gets the address",
   expect(await flows()).toHaveLength(1);
 });
 
+test("the connections of an ended container are listed for two minutes, and no policy is blamed for them", async () => {
+  const { clock, h1, h2, flows } = fabric();
+  h1.policies.push(dbPolicy);
+  await clock.advance(600_000);
+  h2.containers.end([guest]);
+  h2.holders.delete(guest);
+  const idle = { ...tcp(guest, db), idleMs: 500_000 };
+  for (const { log } of [h1, h2]) log.deleted([idle, tcp(guest, "198.51.100.1")], clock.wallMs());
+  const listed = await flows();
+  expect(listed.map(({ from, reason, open }) => [from.container, reason, open])).toEqual(
+    Array(2).fill(["guest-1", undefined, undefined]),
+  );
+  await clock.advance(flowLogLimits.deletedKeepMs + 1);
+  expect(await flows()).toEqual([]);
+});
+
 test("a port scan and forged sources displace only their own flows", async () => {
   const { clock, h1, ask } = fabric();
   h1.refuse(tcp(web, db));

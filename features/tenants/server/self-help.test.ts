@@ -43,6 +43,15 @@ test("a tenant's policy without a namespace goes to its main network", async () 
   expect(await ask(physics, "GET", policies)).toEqual([]);
 });
 
+test("a removal of several policies treats another tenant's as absent", async () => {
+  const { ask, physics, genomics } = await fabric();
+  for (const token of [physics, genomics]) await ask(token, "POST", policies, [unplaced("a"), unplaced("b")]);
+  const names = ["physics/a", "physics/b", "physics/gone", "genomics/a"];
+  await ask(physics, "POST", "/v1/heddle/policy-removals", { policies: names });
+  expect(await ask(physics, "GET", policies)).toEqual([]);
+  expect(await ask(genomics, "GET", policies)).toHaveLength(2);
+});
+
 test("a tenant gets the same responses with and without another tenant", async () => {
   const { ask, call, applied, root, physics, genomics } = await fabric();
   const other = policy("db", {}, { namespace: "genomics" });

@@ -1,0 +1,54 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { ApiClient } from "../../api/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { remove } from "./policy-rm.ts";
+
+const policy = (name: string) => ({
+  apiVersion: "networking.k8s.io/v1",
+  kind: "NetworkPolicy",
+  metadata: { name, namespace: "default" },
+  spec: { podSelector: {} },
+});
+
+/** Runs the command beside a file `web` with the policies a, b and c, of which c is gone. Returns its writes. */
+async function writesOf(operands: readonly string[], refusal?: Error) {
+  const [folder, before] = [mkdtempSync(join(tmpdir(), "policy-rm-")), process.cwd()];
+  writeFileSync(
+    join(folder, "web"),
+    ["a", "b", "c"].map((name) => JSON.stringify(policy(name))).join("\n---\n"),
+  );
+  process.chdir(folder);
+  onTestFinished(() => {
+    vi.restoreAllMocks();
+    process.chdir(before);
+    rmSync(folder, { recursive: true });
+  });
+  vi.spyOn(ApiClient.prototype, "json").mockImplementation(async (_method, path) =>
+    path.endsWith("/policies") ? ["a", "b", "web"].map(policy) : {},
+  );
+  const send = vi.spyOn(ApiClient.prototype, "send").mockImplementation(async () => {
+    if (refusal) throw refusal;
+    return undefined as never;
+  });
+  for (const stream of [process.stdout, process.stderr]) vi.spyOn(stream, "write").mockReturnValue(true);
+  await remove(operands, { runDir: "/nonexistent" });
+  return send.mock.calls.map((call) => call.join(" "));
+}
+
+test("the policies of a file go in one request", async () => {
+  expect(await writesOf(["./web"])).toEqual([
+    'POST /v1/heddle/policy-removals {"policies":["default/a","default/b"]}',
+  ]);
+});
+
+test("the name of a policy keeps its meaning beside a file of that name", async () => {
+  expect(await writesOf(["web"])).toEqual(["DELETE /v1/heddle/policies/default/web"]);
+});
+
+test("a server of an earlier release is not asked to remove them one by one", async () => {
+  const refusal = new FabricError("API_RESPONSE", "not found", { details: { status: 404 } });
+  await expect(writesOf(["a", "b"], refusal)).rejects.toThrow("upgrade it to 0.9.0");
+});

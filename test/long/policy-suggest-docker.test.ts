@@ -78,6 +78,8 @@ test("clients of a published port still reach it, from another node and from out
   await waitFor("the application", () => work("next").every(Boolean));
   await waitFor("the refusal of the direct way", () => !fetches(h2, "next", web, 1));
   expect(work("next")).not.toContain(false);
+  h1.run(h1.heddle("policy", "rm", "--wait", "-"), { input: watch.stdout });
+  expect(fetches(h2, "next", web)).toBe(true);
 });
 
 test("a job that has removed itself before the command is a peer by its labels", async () => {

@@ -15,7 +15,8 @@ const policy = (name: string) => ({
 
 /** Runs the command beside a file `web` with the policies a, b and c, of which c is gone. Returns its writes. */
 async function writesOf(operands: readonly string[], refusal?: Error) {
-  const [folder, before] = [mkdtempSync(join(tmpdir(), "policy-rm-")), process.cwd()];
+  const folder = mkdtempSync(join(tmpdir(), "policy-rm-"));
+  const before = process.cwd();
   writeFileSync(
     join(folder, "web"),
     ["a", "b", "c"].map((name) => JSON.stringify(policy(name))).join("\n---\n"),

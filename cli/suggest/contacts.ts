@@ -1,7 +1,8 @@
 /** Finds what the policies of each workload must admit: the flows that were allowed, seen from either end. Pure. */
 import type { Flow, FlowEnd, LabelledContainer } from "../../api/index.ts";
-import type { PortRange } from "./ephemeral-ports.ts";
 import { type Workload, workloadsOf } from "./workloads.ts";
+
+export type PortRange = NonNullable<LabelledContainer["portRange"]>;
 
 export interface Contact {
   readonly direction: "ingress" | "egress";

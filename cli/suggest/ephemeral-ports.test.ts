@@ -53,12 +53,10 @@ function rulesOf(containers: readonly LabelledContainer[], flows: readonly Flow[
   return { rules, gaps, notes };
 }
 
-const [driver, worker, worker2, web] = [
-  container("driver", 1),
-  container("worker", 2),
-  container("worker", 3),
-  container("web", 4),
-];
+const driver = container("driver", 1);
+const worker = container("worker", 2);
+const worker2 = container("worker", 3);
+const web = container("web", 4);
 
 test("a port that the kernel chose becomes a range for its two workloads and its protocol", () => {
   const flows = [
@@ -128,7 +126,8 @@ test("the flow of a job is not given to the next holder of its address", () => {
 
 test("a flow of an ended container is left out if the enforced policies refuse it", () => {
   const job = { ...driver, hasEnded: true as const };
-  const [allowed, older] = [flow(job, worker, 7077), flow(job, worker, 22)];
+  const allowed = flow(job, worker, 7077);
+  const older = flow(job, worker, 22);
   const { policies } = suggestPolicies([job, worker], [allowed], lab);
   const judge = judgeBy(
     policies.map(({ policy }) => policyOf(policy)),

@@ -6,11 +6,9 @@
  * chosen by the kernel, unless something shows that it is fixed. A wrong range admits more of one peer, whereas a wrong
  * single port hangs the next job.
  */
-import type { Flow, LabelledContainer } from "../../api/index.ts";
-import type { Contact, Contacts } from "./contacts.ts";
+import type { Flow } from "../../api/index.ts";
+import type { Contact, Contacts, PortRange } from "./contacts.ts";
 import type { Workload } from "./workloads.ts";
-
-export type PortRange = NonNullable<LabelledContainer["portRange"]>;
 
 /** A new network namespace has this range, whatever that of its host is. */
 const linuxRange: PortRange = { first: 32_768, last: 60_999 };
@@ -21,12 +19,26 @@ const openMpiRange: PortRange = { first: 1024, last: 1279 };
 /** Most servers have a port up to this one, also in a container whose range begins at 1024. */
 const usualServerPortMax = 9999;
 
-const wellKnownPorts: ReadonlySet<number> = new Set([
-  ...[11_211, 15_672, 16_379, 25_672, 26_257, 26_379, 27_017], // memcached, RabbitMQ, Redis, CockroachDB, MongoDB
-  ...[33_060, 33_061, 35_357, 44_818, 47_808], // MySQL, Keystone, EtherNet/IP, BACnet
-  ...[50_010, 50_020, 50_070, 50_075, 50_090, 50_470, 50_475, 60_010, 60_020, 60_030], // Hadoop 2, HBase
-  ...[41_641, 50_051, 51_820, 54_321, 55_679, 61_616], // Tailscale, gRPC, WireGuard, H2O, OpenTelemetry, ActiveMQ
-]);
+const portsByProgram = {
+  activemq: [61_616],
+  bacnet: [47_808],
+  cockroachdb: [26_257],
+  ethernetIp: [44_818],
+  grpc: [50_051],
+  h2o: [54_321],
+  hadoop2: [50_010, 50_020, 50_070, 50_075, 50_090, 50_470, 50_475],
+  hbase: [60_010, 60_020, 60_030],
+  keystone: [35_357],
+  memcached: [11_211],
+  mongodb: [27_017],
+  mysql: [33_060, 33_061],
+  opentelemetry: [55_679],
+  rabbitmq: [15_672, 25_672],
+  redis: [16_379, 26_379],
+  tailscale: [41_641],
+  wireguard: [51_820],
+};
+const wellKnownPorts: ReadonlySet<number> = new Set(Object.values(portsByProgram).flat());
 
 export function withRanges(contacts: Contacts): Contacts {
   const admitted = [...contacts.admitted];

@@ -100,18 +100,10 @@ test("a job that has removed itself before the command is a peer by its labels",
     "/bin",
   );
   const url = `http://${lab.inspect(h1, "demo", "store").ipv4}/true`;
-  const job = [
-    "run",
-    "--rm",
-    "--network",
-    "demo",
-    "-l",
-    "app=batch",
-    image,
-    "/bin/wget",
-    "-qO/dev/null",
-    url,
-  ];
+  // A job that ends before the engine has told its labels is reported as a gap instead.
+  const isKnown = "/bin/busybox nslookup -type=a $HOSTNAME.demo.docker.consul 169.254.1.1";
+  const work = `/bin/wget -qO/dev/null ${url} && for try in 1 2 3 4 5 6 7 8 9; do ${isKnown} && break; sleep 1; done`;
+  const job = ["run", "--rm", "--network", "demo", "-l", "app=batch", image, "/bin/sh", "-c", work];
   await allApplied(h1);
   lab.docker(h2, ...job);
   await allApplied(h1);

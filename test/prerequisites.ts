@@ -8,6 +8,7 @@ import { compiledEtcd } from "./lab/compiled-etcd.ts";
 import { buildable } from "./lab/compiled-go.ts";
 import { compiledContainerd, compiledDocker } from "./lab/compiled-runtimes.ts";
 import { containerDebian, manualDebian, minimalDebian } from "./lab/debian-root.ts";
+import { hdfsJars, jobSystem } from "./lab/job-packages.ts";
 import { oldestNpm } from "./lab/oldest-npm.ts";
 import { condaPrograms, filesWithoutPrograms } from "./lab/programs.ts";
 import { builtRelease, earlierReleases, previous } from "./lab/releases.ts";
@@ -16,7 +17,7 @@ import type { TestFile } from "./test-files.ts";
 
 /** These modules name entries without using them. */
 const defining =
-  /^test\/(?:lab\/(?:compiled-etcd|compiled-runtimes|debian-root|oldest-npm|programs|releases)|prerequisites)\.ts$/;
+  /^test\/(?:lab\/(?:compiled-etcd|compiled-runtimes|debian-root|job-packages|oldest-npm|programs|releases)|prerequisites)\.ts$/;
 
 const compiled = [
   [/\bcompiledEtcd\b|\bclass (?:GrownFabric|EtcdMembers)\b/, compiledEtcd],
@@ -28,6 +29,8 @@ const uses: readonly (readonly [use: RegExp, entries: () => CacheEntry | CacheEn
   [/\bmanualDebian\b/, () => manualDebian],
   [/\bcontainerDebian\b/, () => containerDebian],
   [/\bminimalDebian\b/, () => minimalDebian],
+  [/\bjobSystem\b/, () => jobSystem],
+  [/\bhdfsJars\b/, () => hdfsJars],
   [/\boldestNpm\b/, () => oldestNpm],
   ...compiled.map(([use, entry]) => [use, () => buildable(entry)] as const),
   [/\bprograms\(/, condaPrograms],

@@ -7,14 +7,13 @@ import { bundle } from "../../cli/bundle/build.ts";
 import { installFor } from "../../packaging/setup/packages.ts";
 import { fillCache } from "../lab/cache.ts";
 import { containerDebian } from "../lab/debian-root.ts";
+import { hdfsJars, jobSystem } from "../lab/job-packages.ts";
 import { condaPrograms } from "../lab/programs.ts";
 import { builtRelease, earlierRelease } from "../lab/releases.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import { insideSandbox, runInSandbox } from "../world.ts";
+import type { OwnOptions } from "./options.ts";
 import type { BenchResult } from "./result.ts";
-
-/** Texts of the options that a benchmark has of its own. */
-type OwnOptions = Readonly<Record<string, string | undefined>>;
 
 interface Bench {
   readonly title: string;
@@ -67,6 +66,17 @@ const benches: Readonly<Record<string, Bench>> = {
       rounds: "121",
     },
     measure: async (options) => (await import("./packets.ts")).measurePackets(options),
+  },
+  jobs: {
+    title: "MPI, HDFS and Redis between two hosts, beside Swarm's overlay and the hosts' network",
+    options: {
+      jobs: "mpi,hdfs,redis",
+      peers: "swarm,hosts|none",
+      backend: "auto|vxlan",
+      rounds: "12",
+      "profile-dir": "DIR",
+    },
+    measure: async (options) => (await import("./jobs.ts")).measureJobs(options),
   },
   routes: {
     title: "rows of 10,000 remote nodes, and repair of drift",
@@ -201,6 +211,7 @@ async function main(): Promise<number> {
     if (name === "flow-log") await fillCache([builtRelease(earlierRelease("0.3.0"))]);
     if (name === "pod-labels") await fillCache(condaPrograms());
     if (name === "restart") await fillCache([containerDebian]);
+    if (name === "jobs") await fillCache([jobSystem, hdfsJars]);
     await bundle(projectRoot);
     return runInSandbox([process.execPath, import.meta.filename, ...process.argv.slice(2)]);
   }

@@ -7,6 +7,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { chosenNames, chosenRounds, type OwnOptions } from "./options.ts";
 import { openSwarm } from "./packets/docker-hosts.ts";
 import { compileDriver, type Driver, type Work } from "./packets/driver.ts";
 import { type BackendName, backendLinks, type FabricSpec, openFabric } from "./packets/fabric.ts";
@@ -45,22 +46,12 @@ interface Choice {
   readonly rounds: number;
 }
 
-export async function measurePackets(
-  options: Readonly<Record<string, string | undefined>>,
-): Promise<BenchResult> {
-  const choose = <Name extends string>(option: string, known: readonly Name[]) => {
-    const names = options[option]?.split(",") ?? known;
-    const unknown = names.find((name) => !known.includes(name as Name));
-    if (unknown !== undefined)
-      throw new Error(`--${option}: no "${unknown}"; choose from ${known.join(", ")}`);
-    return known.filter((name) => names.includes(name));
-  };
-  const rounds = Number(options["rounds"] ?? roundsDefault);
-  if (!Number.isInteger(rounds) || rounds < 1) throw new Error("--rounds: expected a positive whole number");
-  const backends = choose("paths", Object.keys(backendLinks) as BackendName[]);
+export async function measurePackets(options: OwnOptions): Promise<BenchResult> {
+  const rounds = chosenRounds(options, roundsDefault);
+  const backends = chosenNames(options, "paths", Object.keys(backendLinks) as BackendName[]);
   // A new node has the fast path, so its rows come first.
-  const fastPaths = choose("fast-path", ["on", "off"]).map((name) => name === "on");
-  const names = choose("cases", Object.keys(cases) as CaseName[]);
+  const fastPaths = chosenNames(options, "fast-path", ["on", "off"]).map((name) => name === "on");
+  const names = chosenNames(options, "cases", Object.keys(cases) as CaseName[]);
   const directory = mkdtempSync(join(tmpdir(), "heddle-bench-packets-"));
   try {
     const driver = compileDriver(directory);

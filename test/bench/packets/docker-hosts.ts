@@ -38,13 +38,19 @@ export async function pathBetween(client: End, server: End): Promise<PacketPath>
   return { client, server, address: server.address };
 }
 
-export async function openSwarm(cleanup: AsyncDisposableStack): Promise<PacketPath> {
+/** Returns the manager and the worker of a Swarm with the network `overlay`. */
+export async function startSwarm(cleanup: AsyncDisposableStack): Promise<EnginePair> {
   const [manager, worker] = await startEngines(cleanup, openHostPair(cleanup));
   const { address } = manager.host;
   manager.docker("swarm", "init", "--advertise-addr", address);
   const token = manager.docker("swarm", "join-token", "-q", "worker");
   worker.docker("swarm", "join", "--token", token, `${address}:2377`);
   manager.docker("network", "create", "-d", "overlay", "--attachable", "overlay");
+  return [manager, worker];
+}
+
+export async function openSwarm(cleanup: AsyncDisposableStack): Promise<PacketPath> {
+  const [manager, worker] = await startSwarm(cleanup);
   const client = runContainer(manager, "overlay");
   return pathBetween(client, await waitFor("the overlay network", () => runContainer(worker, "overlay")));
 }

@@ -72,11 +72,11 @@ export async function openFabric(cleanup: AsyncDisposableStack, spec: FabricSpec
   return paths;
 }
 
-async function startNodes(
+export async function startNodes(
   cleanup: AsyncDisposableStack,
   pair: HostPair,
   engines: EnginePair | undefined,
-  spec: FabricSpec,
+  spec: Pick<FabricSpec, "hasFastPath">,
 ): Promise<void> {
   const grpc = `${pair[0].address}:8502`;
   for (const [index, host] of pair.entries()) {
@@ -96,7 +96,7 @@ async function startNodes(
   }
 }
 
-function isRouted(host: Host, { address }: End, backend: BackendName): boolean {
+export function isRouted(host: Host, { address }: Pick<End, "address">, backend: BackendName): boolean {
   return host.run(["ip", "route", "get", address]).includes(`dev ${backendLinks[backend]} `);
 }
 

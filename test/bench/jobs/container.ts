@@ -9,7 +9,15 @@ import { type Background, run, waitFor } from "../../lab/command.ts";
 import type { Engine } from "../../lab/engine.ts";
 import type { Host } from "../../lab/host.ts";
 import { jobImage } from "../../lab/job-programs.ts";
-import type { Network } from "./networks.ts";
+import type { EnginePair } from "../packets/docker-hosts.ts";
+
+export interface Network {
+  readonly engines: EnginePair;
+  /** The network's name in Docker. */
+  readonly name: string;
+  /** Returns false while the packets between two containers still take a provisional path. */
+  isSettled?(from: JobContainer, to: JobContainer): boolean;
+}
 
 /** Sends a line to a program, and returns the number that the program prints as its answer. */
 export type Dialogue = (line: string) => Promise<number>;

@@ -1,18 +1,10 @@
 /** The compared networks. Each has its own two hosts with Docker and its firewall, so none pays for the rules of another. */
 import { waitFor } from "../../lab/command.ts";
 import { fastPathAttached } from "../../lab/fast-path.ts";
-import { type EnginePair, startEngines, startSwarm } from "../packets/docker-hosts.ts";
+import { startEngines, startSwarm } from "../packets/docker-hosts.ts";
 import { isRouted, startNodes } from "../packets/fabric.ts";
 import { openHostPair } from "../packets/host-pair.ts";
-import type { JobContainer } from "./container.ts";
-
-export interface Network {
-  readonly engines: EnginePair;
-  /** The network's name in Docker. */
-  readonly name: string;
-  /** Returns false while the packets between two containers still take a provisional path. */
-  isSettled?(from: JobContainer, to: JobContainer): boolean;
-}
+import type { Network } from "./container.ts";
 
 /** Backend → the path on which it settles between two hosts on one cable. */
 export const settledPaths = { auto: "direct", vxlan: "vxlan" } as const;

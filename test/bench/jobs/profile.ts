@@ -13,7 +13,10 @@ export function prepareProfiles(folder: string): void {
   mkdirSync(folder, { recursive: true });
 }
 
-/** Writes `METRIC-NETWORK.data`, for `perf report` and `perf diff`. */
+/**
+ * Writes `METRIC-NETWORK.data`, for `perf report`. That looks up a container's libraries in this machine's /usr, so outside
+ * the kernel, the names for MPI and Java are right only with `--symfs` and the folder of `jobSystem`.
+ */
 export async function profile(contender: Contender, folder: string): Promise<void> {
   const file = join(folder, `${contender.work.metric}-${contender.network}.data`);
   // perf starts its command once it records.

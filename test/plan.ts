@@ -340,6 +340,7 @@ const plan: Plan = {
     [278, "test/long/neighbour-servers.test.ts"],
     [168, "test/long/podman.test.ts"],
     [38, "test/long/policy-suggest-docker.test.ts"],
+    [20, "test/long/policy-suggest-jobs.test.ts"],
     [38, "test/long/policy-suggest.test.ts"],
     [29, "test/long/previous-boot.test.ts"],
     [719, "test/long/production.test.ts"],

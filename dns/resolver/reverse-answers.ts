@@ -62,10 +62,11 @@ export async function reverseAnswers(
     const { node, zone: nodeZone, network } = containers?.hostOf(ip) ?? {};
     // A service at the address of a machine does not reveal that machine.
     const isShown = network === undefined ? owners.some(({ kind }) => kind === "node") : targets.length > 0;
-    const texts = [`node=${node}`, `zone=${nodeZone}`].flatMap(textStrings);
-    const records =
-      node !== undefined && isShown ? [record(question.name, ttlSeconds, { kind: "TXT", texts })] : [];
-    return answer(records, soa(zone), []);
+    // One record each, because BusyBox prints only the first string of a record, and Go joins them.
+    const records = (node !== undefined && isShown ? [`node=${node}`, `zone=${nodeZone}`] : []).map((text) =>
+      record(question.name, ttlSeconds, { kind: "TXT", texts: textStrings(text) }),
+    );
+    return { ...answer(records, soa(zone), []), anyOrder: false };
   }
   if (question.type !== typeNumbers.PTR && question.type !== typeNumbers.ANY) {
     return negative(rcodes.NOERROR, soa(zone), dependsOn);

@@ -161,7 +161,8 @@ test("TXT gives the node and the zone of a container, and nothing for an unused 
   const { ask, resolver } = fabric(replicas);
   for (const ip of [ipOf(1), nameless])
     expect((await ask(ip, "TXT")).answers.map(({ data }) => data)).toEqual([
-      { kind: "TXT", texts: ["node=h2", "zone=rack2"] },
+      { kind: "TXT", texts: ["node=h2"] },
+      { kind: "TXT", texts: ["zone=rack2"] },
     ]);
   expect((await ask(ipOf(7), "TXT")).rcode).toBe(rcodes.NXDOMAIN);
   const question = { name: reverseName(ipOf(1)), type: typeNumbers.TXT, class: classIn };

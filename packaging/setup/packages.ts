@@ -107,6 +107,7 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
     need("clang", "clang", "compiles the fast path, to compare it with the committed object"),
     need("libbpf-dev", "/usr/include/bpf/bpf_helpers.h", "has the C headers for the fast path"),
     need("ethtool", "ethtool", "turns off checksum offloads, so that Linux verifies checksums"),
+    need("default-jre-headless", "java", "resolves names as Hadoop does"),
     need("musl-tools", "musl-gcc", "links these programs statically"),
     need("rpm", "rpmbuild", "builds and reads RPM packages"),
     need("mmdebstrap", "mmdebstrap", "creates a minimal Debian for installation tests"),
@@ -152,6 +153,8 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
     need("knot", "knotd", "is a DNS server to compare with"),
     need("unbound", "unbound", "is a resolver to compare with"),
     need("dnsperf", "dnsperf", "generates DNS load"),
+    need("redis-server", "redis-server", "is a job to measure"),
+    need("redis-tools", "redis-benchmark", "is its client"),
   ],
 };
 

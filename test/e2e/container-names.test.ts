@@ -291,7 +291,7 @@ describe("with replicas that have one name on both hosts", () => {
       [[...near, h1.address], "h1"],
       [far, "h2"],
     ] as const)
-      for (const ip of own) expect(dig("-x", ip, "TXT")).toBe(`"node=${node}" "zone=rack-${node}"`);
+      for (const ip of own) expect(dig("-x", ip, "TXT")).toBe(`"node=${node}"\n"zone=rack-${node}"`);
     const nodes = h1.run([
       "curl",
       "-sf",

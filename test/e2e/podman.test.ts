@@ -146,7 +146,7 @@ test("a container has a reverse name that leads back to it, even if it shares it
   await allApplied(outside);
   for (const ip of [...own, twin.ipv4, nameless.ipv4])
     expect(dig(reverse(ip), ip.includes(":") ? "AAAA" : "A")).toEqual([ip]);
-  expect(reverse(nameless.ipv4, "TXT")).toBe('"node=h1" "zone=default"');
+  expect(reverse(nameless.ipv4, "TXT")).toBe('"node=h1","zone=default"');
   podman.podman("rm", "-f", "-t", "0", "job");
   for (const { host, container } of [twin, nameless]) await cluster.cni(host).del(container.attachment);
 });

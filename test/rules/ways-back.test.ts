@@ -17,6 +17,9 @@ const withoutState = [
   "cni install --no-first",
   "cni install --no-with-status",
   "down --rollback",
+  "policy rm --network",
+  "policy rm --timeout",
+  "policy rm --wait",
   "token create --address",
   "token create --one-address",
 ];

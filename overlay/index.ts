@@ -126,10 +126,10 @@ export { fabricMtu, mtuMin, underlayMtu, vxlanOverheadBytes } from "./underlay.t
 export { UnderlayMtu } from "./underlay-mtu.ts";
 export {
   contactsPath,
+  containerBridges,
   deviceOf,
   type FarFacts,
   findOrCreateWireguard,
-  containerBridges,
   isEngineBridge,
   type KeyPair,
   keyPath,

@@ -26,8 +26,6 @@ export const hostProblems = {
   "host-rate-limits": {},
   /** An earlier release has made the host a router for other machines. */
   "host-forwarding": {},
-  /** A node of an earlier release finds the MTU of its interface small. Its largest packets leave as fragments. */
-  "host-mtu": {},
   /** Another program has a port on which Heddle listens. */
   "host-ports": {},
   /** systemd-resolved has no name server but the host itself. */

@@ -10,7 +10,7 @@ import { listPaths, projectRoot } from "./rules/source-files.ts";
 import type { TestFile } from "./test-files.ts";
 
 const selecting =
-  /^(?:HEDDLE_TEST_(?:CNITOOL|CONSUL|DOCKER|ETCD|PROGRAMS|PROMETHEUS)|HEDDLE_FAST_PATH|HEDDLE_FUZZ_\w+|PROPERTY_SEED|KERNEL_(?:RUNS|SEED)|BULK_KEYS)$/;
+  /^(?:HEDDLE_TEST_(?:CNITOOL|CONSUL|DOCKER|ETCD|PROGRAMS|PROMETHEUS|SPARK)|HEDDLE_FAST_PATH|HEDDLE_FUZZ_\w+|PROPERTY_SEED|KERNEL_(?:RUNS|SEED)|BULK_KEYS)$/;
 /** These say when a test runs, and not what it does. */
 const planFiles = ["test/plan.ts", "test/landing-share"];
 

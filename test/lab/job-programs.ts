@@ -3,8 +3,8 @@
  * at once; a container mounts the programs from the cache, with `jobVolumes`.
  *
  * HDFS starts as in the image `apache/hadoop`: a variable such as `HDFS-SITE.XML_dfs.replication` becomes a setting,
- * and `ENSURE_NAMENODE_DIR` names a folder that is formatted if it is missing. For MPI, run `sshd` in each container;
- * all containers of the image accept each other's root.
+ * `WAITFOR` names a host and a port to wait for, and `ENSURE_NAMENODE_DIR` a folder that is formatted if it is missing.
+ * For MPI, run `sshd` in each container; all containers of the image accept each other's root.
  */
 import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -25,7 +25,8 @@ export const jobVolumes = Object.entries(jobMounts).map(([to, from]) => `--volum
 export const sshd = ["/usr/sbin/sshd", "-D", "-e"];
 
 /** Makes a JVM start sooner and run slower. A benchmark replaces it, in the variable `HADOOP_OPTS`. */
-export const quickJava = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData";
+export const quickJava =
+  "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote";
 
 /** Hadoop's own launcher is not in its jars. */
 const hdfs = `#!/bin/bash
@@ -38,8 +39,8 @@ case $1 in
   *) echo "hdfs $1: the laboratory lacks this command" >&2; exit 2 ;;
 esac
 [[ $1 = *node ]] && level=INFO || level=ERROR
-exec java -Xmx256m \${HADOOP_OPTS-${quickJava}} -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote \\
-  --add-opens java.base/java.lang=ALL-UNNAMED -Dlevel=$level \\
+exec java -Xmx256m \${HADOOP_OPTS-${quickJava}} \\
+  --add-opens java.base/java.lang=ALL-UNNAMED -Djava.net.preferIPv4Stack=true -Dlevel=$level \\
   -cp '/opt/hadoop/etc/hadoop:/opt/hadoop/jars/*' org.apache.hadoop.$class "\${@:2}"
 `;
 
@@ -50,6 +51,7 @@ for site in core hdfs; do
   echo "<configuration>$(env | sed -nE "s|^$site-site.xml_([^=]*)=(.*)|$property|Ip")</configuration>" \
     >/opt/hadoop/etc/hadoop/$site-site.xml
 done
+[ -z "$WAITFOR" ] || until busybox nc -w 1 $(tr : " " <<<$WAITFOR) </dev/null; do sleep 1; done
 [ -z "$ENSURE_NAMENODE_DIR" ] || [ -d "$ENSURE_NAMENODE_DIR" ] || hdfs namenode -format -force
 exec "$@"
 `;

@@ -3,8 +3,8 @@
  * at once; a container mounts the programs from the cache, with `jobVolumes`.
  *
  * HDFS starts as in the image `apache/hadoop`: a variable such as `HDFS-SITE.XML_dfs.replication` becomes a setting,
- * `WAITFOR` names a host and a port to wait for, and `ENSURE_NAMENODE_DIR` a folder that is formatted if it is missing.
- * For MPI, run `sshd` in each container; all containers of the image accept each other's root.
+ * and `ENSURE_NAMENODE_DIR` names a folder that is formatted if it is missing. For MPI, run `sshd` in each container;
+ * all containers of the image accept each other's root.
  */
 import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -51,7 +51,6 @@ for site in core hdfs; do
   echo "<configuration>$(env | sed -nE "s|^$site-site.xml_([^=]*)=(.*)|$property|Ip")</configuration>" \
     >/opt/hadoop/etc/hadoop/$site-site.xml
 done
-[ -z "$WAITFOR" ] || until busybox nc -w 1 $(tr : " " <<<$WAITFOR) </dev/null; do sleep 1; done
 [ -z "$ENSURE_NAMENODE_DIR" ] || [ -d "$ENSURE_NAMENODE_DIR" ] || hdfs namenode -format -force
 exec "$@"
 `;

@@ -2,9 +2,9 @@
 """
 Stands in for spark-class and spark-submit, because the real Spark needs minutes for each job.
 
-It does the work of examples/analytics/spark/job.py with the real client of HDFS, and connects as Spark does. Only the
-master has a fixed port, and the workers call the driver by its host name. A job is one message, which travels from the
-driver to the master, to a worker that reads, to a worker that writes, and back to the driver.
+It does the work of examples/analytics/spark/job.py with the real client of HDFS, but does not read that file. As in
+Spark, only the master has a fixed port, and the workers call the driver by its host name. A job is one message, which
+travels from the driver to the master, to a worker that reads, to a worker that writes, and back to the driver.
 """
 import json
 import socket

@@ -25,9 +25,7 @@ services:
   datanode:
     image: apache/hadoop:3.4.1
     command: hdfs datanode
-    environment:
-      <<: *settings
-      WAITFOR: namenode:8020
+    environment: *settings
     # Each replica gets its own volume. `docker compose down` detaches it, so use `stop` to keep the blocks.
     volumes: [/data]
   # Hadoop's image has neither dig nor nslookup. This container fills a volume with BusyBox, and exits.

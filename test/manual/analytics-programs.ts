@@ -1,7 +1,7 @@
 /**
  * Gives a machine of a `Reader` the folder `examples/analytics`, and stand-ins for its images, which run as the same
  * users and have the same paths. HDFS is the real one. Spark is `spark-stand-in.py`, unless `HEDDLE_TEST_SPARK` names
- * the folder of a real Spark, which is its `SPARK_HOME`.
+ * the `SPARK_HOME` of a real one, such as the folder `DIR/pyspark` after `pip install --target DIR pyspark==4.0.1`.
  *
  * The machines' engines copy the whole image for each container, so the programs are mounted instead, by a
  * `compose.override.yaml` beside each Compose file.

@@ -25,7 +25,8 @@ export const jobVolumes = Object.entries(jobMounts).map(([to, from]) => `--volum
 export const sshd = ["/usr/sbin/sshd", "-D", "-e"];
 
 /** Makes a JVM start sooner and run slower. A benchmark replaces it, in the variable `HADOOP_OPTS`. */
-export const quickJava = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData";
+export const quickJava =
+  "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote";
 
 /** Hadoop's own launcher is not in its jars. */
 const hdfs = `#!/bin/bash
@@ -38,8 +39,8 @@ case $1 in
   *) echo "hdfs $1: the laboratory lacks this command" >&2; exit 2 ;;
 esac
 [[ $1 = *node ]] && level=INFO || level=ERROR
-exec java -Xmx256m \${HADOOP_OPTS-${quickJava}} -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote \\
-  --add-opens java.base/java.lang=ALL-UNNAMED -Dlevel=$level \\
+exec java -Xmx256m \${HADOOP_OPTS-${quickJava}} \\
+  --add-opens java.base/java.lang=ALL-UNNAMED -Djava.net.preferIPv4Stack=true -Dlevel=$level \\
   -cp '/opt/hadoop/etc/hadoop:/opt/hadoop/jars/*' org.apache.hadoop.$class "\${@:2}"
 `;
 

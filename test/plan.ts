@@ -407,6 +407,8 @@ const plan: Plan = {
     [132, "test/long/busy-host.test.ts"],
     [184, "test/long/churn.test.ts"],
     [260, "test/long/compose-tutorial.test.ts"],
+    [250, "test/long/analytics-tutorial.test.ts"],
+    [40, "test/long/mpi.test.ts"],
     [31, "test/long/container-probes.test.ts"],
     [30, "test/long/containerd-status.test.ts"],
     [27, "test/long/disk-full.test.ts"],

@@ -58,6 +58,11 @@ const compiler = [
   need("libc6-dev", "/usr/include/stdio.h", "has the C headers for these programs"),
 ];
 
+const jobs = [
+  need("mmdebstrap", "mmdebstrap", "creates Debian systems for machines and containers"),
+  need("maven", "mvn", "downloads HDFS"),
+];
+
 const demo = [
   nftables,
   netbase,
@@ -110,7 +115,7 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
     need("default-jre-headless", "java", "resolves names as Hadoop does"),
     need("musl-tools", "musl-gcc", "links these programs statically"),
     need("rpm", "rpmbuild", "builds and reads RPM packages"),
-    need("mmdebstrap", "mmdebstrap", "creates a minimal Debian for installation tests"),
+    ...jobs,
     need("systemd", "systemd-analyze", "checks units"),
     need("man-db", "man", "reads the manual page"),
     bird,
@@ -147,6 +152,7 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
     bird,
     dig,
     ...compiler,
+    ...jobs,
     need("iperf3", "iperf3", "measures TCP throughput"),
     ...wireguard,
     ...distance,

@@ -7,8 +7,10 @@ import { projectRoot } from "../rules/source-files.ts";
 
 const reader = new Reader();
 
-// compose-tutorial.test.ts has the page that needs further programs.
-test.each(readdirSync(join(projectRoot, "docs/tutorials")).filter((page) => page !== "compose.md"))(
+/** These pages need further programs, and have test files of their own. */
+const apart = ["analytics.md", "compose.md"];
+
+test.each(readdirSync(join(projectRoot, "docs/tutorials")).filter((page) => !apart.includes(page)))(
   "the commands of %s print what it shows",
   (page) => reader.follow(`tutorials/${page}`),
 );

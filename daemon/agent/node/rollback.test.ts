@@ -29,7 +29,12 @@ test("a rollback is refused while the setting has a public address that the mach
     });
   expect(() => assertMayRollBack("0.8.0", at("192.0.2.9"))).toThrow("set `public-address` to 192.0.2.9");
   expect(() => assertMayRollBack("0.8.0", at("192.0.2.1"))).not.toThrow();
-  expect(() => assertMayRollBack("0.8.0", at("192.0.2.9", { networks: [{ name: "shop", backend: "vxlan", docker: true }] }))).toThrow(
+  expect(() =>
+    assertMayRollBack(
+      "0.8.0",
+      at("192.0.2.9", { networks: [{ name: "shop", backend: "vxlan", docker: true }] }),
+    ),
+  ).toThrow(
     "first set `public-address` to 192.0.2.9, and restart Heddle; then run `heddle network update shop --no-docker`",
   );
 });

@@ -74,7 +74,8 @@ export function anchorOf(heading: string): string {
     .replaceAll(" ", "-");
 }
 
-function pageOf(path: string): string {
+/** Returns the path in the site of a file of the project. */
+export function pageOf(path: string): string {
   if (basename(path) === "README.md") return join(dirname(path), "index.md");
   return path.endsWith(".md") ? path : `${path}.md`;
 }

@@ -1,6 +1,6 @@
 /** Derives the site's sidebar from the index of the manual, so that there is one list of pages. Pure. */
 import { join } from "node:path";
-import { titleOf } from "./pages.ts";
+import { pageOf, titleOf } from "./pages.ts";
 
 export interface SidebarGroup {
   readonly text: string;
@@ -11,7 +11,7 @@ export interface SidebarGroup {
 /** Each section of the index is a group, and a page stands in the first section that links to it. */
 export function sidebarOf(pages: ReadonlyMap<string, string>): SidebarGroup[] {
   const listed = new Set<string>();
-  const [, ...sections] = (pages.get("docs/index.md") ?? "").split(/^## /m);
+  const [, ...sections] = (pages.get(pageOf("docs/README.md")) ?? "").split(/^## /m);
   return sections.map((section, index) => {
     const links = new Set(section.match(/(?<=\]\()\.\/[^)#]+\.md/g)?.map((link) => join("docs", link)));
     const paths = [...links].filter((path) => !listed.has(path));

@@ -22,12 +22,10 @@ let nodes: string[] = [];
 /** Runs a container of the project `sim` as Compose does, and returns its output. */
 function runAs(host: Host, service: string, options: readonly string[], command: readonly string[]): string {
   const labels = { project: "sim", service, oneoff: service === "node" ? "False" : "True" };
-  return lab.docker(
-    host,
-    ...["run", "--network=sim", `--network-alias=${service}`, "--dns=169.254.1.1", ...options],
-    ...Object.entries(labels).map(([key, value]) => `--label=com.docker.compose.${key}=${value}`),
-    ...[...jobVolumes, `--volume=${program}:/program:ro`, jobImage, ...command],
-  );
+  const labelled = Object.entries(labels).map(([key, value]) => `--label=com.docker.compose.${key}=${value}`);
+  const network = ["--network=sim", `--network-alias=${service}`, "--dns=169.254.1.1"];
+  const volumes = [...jobVolumes, `--volume=${program}:/program:ro`];
+  return lab.docker(host, "run", ...options, ...labelled, ...network, ...volumes, jobImage, ...command);
 }
 
 const inNewContainer = (line: string) => runAs(h1, "job", ["--rm"], ["timeout", "60", "sh", "-c", line]);

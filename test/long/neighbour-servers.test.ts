@@ -183,7 +183,7 @@ test("two of three servers get new public addresses at once, no server joins aga
   expect(fabric.members(s3)).toEqual(voters(...all));
 }, 600_000);
 
-test("a server without a published key moves by the printed command, and rolls back only with the new setting", async () => {
+test("a server that cannot follow its public address names the obstacle, and each fix cures it", async () => {
   const s1 = fabric.lab.addHost("s1", sites.hosting);
   const s2 = fabric.lab.addHost("s2", sites.twin);
   const s3 = fabric.lab.addHost("s3", sites.cloud);
@@ -206,19 +206,40 @@ test("a server without a published key moves by the printed command, and rolls b
     for (const host of [s1, s3])
       await expect.poll(() => supervise() && fabric.members(host), slowly).toEqual(voters(...all));
   };
+  const stopAndMove = async (address: string) => {
+    await fabric.kill(s3);
+    changePublicAddress(fabric.lab, s3, address);
+  };
 
-  await fabric.kill(s3);
-  changePublicAddress(fabric.lab, s3, "203.0.113.40");
+  await stopAndMove("203.0.113.40");
   fabric.programs.delete(s3);
   await says("run `heddle recover addresses 203.0.113.40` on another server");
   const recover = s1.heddle("recover", "addresses", "203.0.113.40", "--data-dir", s1.dataDir);
   expect(await s1.runAsync(recover, { timeoutMs: 200_000 })).toMatchObject({ status: 0 });
   await isBack();
 
+  await stopAndMove("203.0.113.41");
+  const open = fabric.block(s3, 8505);
+  await says("does not reach TCP port 8505");
+  open();
+  await isBack();
+
   // Release 0.8.0 would use the setting, and this machine has no agent that says so.
-  expect(rollbackRefusal(s3, withoutKeys.version)).toContain("set `public-address` to 203.0.113.40");
+  expect(rollbackRefusal(s3, withoutKeys.version)).toContain("set `public-address` to 203.0.113.41");
   await fabric.process(s3).stop();
   setting = publicly(s3);
   await isBack();
   await expect.poll(() => rollbackRefusal(s3, withoutKeys.version), slowly).toBe("");
+
+  const gateway = fabric.lab.gatewayOf(s3);
+  const leaveAs = (address: string) => {
+    const input = `delete element ip gateway outward { ${s3.address} }
+      add element ip gateway outward { ${s3.address} : ${address} }\n`;
+    gateway.run(["nft", "-f", "-"], { input });
+    gateway.tryRun(["conntrack", "-D", "--orig-src", s3.address]);
+  };
+  leaveAs("203.0.113.42");
+  await says("let its NAT translate both directions to one address");
+  leaveAs("203.0.113.41");
+  await isBack();
 }, 600_000);

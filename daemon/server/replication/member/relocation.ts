@@ -6,7 +6,7 @@
  * Always holds: the member moves only to an address at which another member reaches it in both directions, and never
  * after it was seen to run on another machine.
  *
- * Cost: none while all members answer; otherwise one connection per silent member and `askSilentMs`.
+ * Cost: none while all members answer and no claim is open; otherwise one connection per member and `askSilentMs`.
  */
 import { randomUUID } from "node:crypto";
 import { type Ip, joinHostPort } from "../../../../base/addr/index.ts";
@@ -44,13 +44,16 @@ export class Relocation {
     const { record, lastView: view, options } = this.#local;
     const { id, phase, isForcing, whereabouts = [] } = record;
     if (!view || id === undefined || phase !== "member" || isForcing) return;
-    const silent = view.members.filter((member) => member.id !== id && member.state === "silent");
-    if (silent.length === 0 && this.#isSettled) this.#local.save({ sighting: undefined });
+    // The others admit a claimed address, so they answer this member although they may not reach it.
+    const asked = view.members.filter(
+      (member) => member.id !== id && (member.state === "silent" || this.#hasOpenClaim),
+    );
+    if (asked.length === 0 && this.#isSettled) this.#local.save({ sighting: undefined });
     const hasFilters = whereabouts.some(({ publicAddress }) => publicAddress);
-    if (silent.length === 0 || !hasFilters || options.clock.monotonicMs() < this.#nextMs) return;
+    if (asked.length === 0 || !hasFilters || options.clock.monotonicMs() < this.#nextMs) return;
     this.#nextMs = Number.POSITIVE_INFINITY;
     // The steward reports a record that cannot be written, and the next round repeats this one.
-    void this.#round(id, silent)
+    void this.#round(id, asked)
       .catch(() => undefined)
       .then(() => {
         this.#nextMs = options.clock.monotonicMs() + options.limits.askSilentMs;
@@ -66,15 +69,20 @@ export class Relocation {
     const { record, lastView, address } = this.#local;
     const { hasQuorum = false, members = [] } = lastView ?? {};
     const own = members.find(({ id }) => id === record.id);
-    const isCopy = record.sighting?.original !== undefined && record.sighting.address !== address;
     const hasCompany = members.some((member) => member !== own && isUp(member));
-    return hasQuorum && hasCompany && own?.peerAddress === address && !isCopy;
+    return hasQuorum && hasCompany && own?.peerAddress === address && !this.#hasOpenClaim;
   }
 
-  async #round(id: string, silent: readonly MemberView[]): Promise<void> {
+  /** True if this machine was seen at an address that its member has not taken. */
+  get #hasOpenClaim(): boolean {
+    const { record, address } = this.#local;
+    return record.sighting !== undefined && record.sighting.address !== address;
+  }
+
+  async #round(id: string, asked: readonly MemberView[]): Promise<void> {
     const local = this.#local;
     const { callBackMs } = local.options.limits;
-    const asking = silent.map(async (other) => {
+    const asking = asked.map(async (other) => {
       const answer = await waitAtMost(local.options.clock, callBackMs, this.#ask(other, { id }));
       return answer ? [{ other, ...answer }] : [];
     });

@@ -6,10 +6,10 @@ import { ApiClient } from "../../api/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { remove } from "./policy-rm.ts";
 
-const policy = (name: string) => ({
+const policy = (name: string, namespace = "default") => ({
   apiVersion: "networking.k8s.io/v1",
   kind: "NetworkPolicy",
-  metadata: { name, namespace: "default" },
+  metadata: { name, namespace },
   spec: { podSelector: {} },
 });
 
@@ -28,7 +28,7 @@ async function writesOf(operands: readonly string[], refusal?: Error) {
     rmSync(folder, { recursive: true });
   });
   vi.spyOn(ApiClient.prototype, "json").mockImplementation(async (_method, path) =>
-    path.endsWith("/policies") ? ["a", "b", "web"].map(policy) : {},
+    path.endsWith("/policies") ? [policy("a"), policy("b"), policy("web"), policy("c", "shop")] : {},
   );
   const send = vi.spyOn(ApiClient.prototype, "send").mockImplementation(async () => {
     if (refusal) throw refusal;
@@ -43,6 +43,11 @@ test("the policies of a file go in one request", async () => {
   expect(await writesOf(["./web"])).toEqual([
     'POST /v1/heddle/policy-removals {"policies":["default/a","default/b"]}',
   ]);
+});
+
+test("a policy of the same name in another network stays, and a warning names it", async () => {
+  expect(await writesOf(["./web"])).toHaveLength(1);
+  expect(process.stderr.write).toHaveBeenCalledWith(expect.stringContaining("shop/c stays"));
 });
 
 test("the name of a policy keeps its meaning beside a file of that name", async () => {

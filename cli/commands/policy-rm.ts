@@ -60,6 +60,7 @@ export async function remove(operands: readonly string[], options: RemoveOptions
   const removed = wanted.filter((name) => existing.has(name));
   await removeTogether(client, removed);
   const absent = wanted.filter((name) => !existing.has(name));
+  warn(absent.flatMap((name) => hintFor(name, existing)));
   const result =
     only !== undefined && given.length === 1 ? { removed: qualified(only) } : { removed, absent };
   print(options, result, () =>
@@ -69,6 +70,15 @@ export async function remove(operands: readonly string[], options: RemoveOptions
       )
       .join("\n"),
   );
+}
+
+/** A file without namespaces may have been applied with another `--network`. */
+function hintFor(absent: string, existing: ReadonlySet<string>): string[] {
+  const suffix = absent.slice(absent.indexOf("/"));
+  const [other] = [...existing].filter((name) => name.endsWith(suffix));
+  return other === undefined
+    ? []
+    : [`${other} stays; if you applied the file with --network, repeat that option`];
 }
 
 /** No name of a policy looks like this. */

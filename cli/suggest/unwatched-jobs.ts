@@ -12,7 +12,7 @@ const lookBackMs = 120_000;
 /** A container that ended before this is not mentioned. */
 const mentionedMs = 3_600_000;
 
-const fix = "start this command with --for, and then run the job again";
+const fix = "use --for, and run the job again once this command says that it is watching";
 
 /**
  * An old run is a gap if the policies rest on it, or if the user has asked for it. After a watch it is only a warning,

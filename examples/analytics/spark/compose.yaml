@@ -11,6 +11,8 @@ services:
     environment: { HADOOP_USER_NAME: "${TENANT}" }
   # The job waits for both workers, so that the run that Heddle watches has a shuffle between them.
   job:
+    # Only `docker compose run job` starts it.
+    profiles: [job]
     image: apache/spark:4.0.1
     command: >
       /opt/spark/bin/spark-submit --master spark://master:7077

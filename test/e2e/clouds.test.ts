@@ -154,7 +154,11 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
       [a2, b1],
       [b1, a2],
     ] as const)
-      await waitFor("the MTU", () => from.run(["ip", "route", "get", on(to).ipv4]).includes("mtu 1200"));
+      await waitFor(
+        "the MTU",
+        () => from.run(["ip", "route", "get", on(to).ipv4]).includes("mtu 1200"),
+        healingMs,
+      );
     expect(a2.run(["ip", "route", "get", on(b1).ipv6])).toContain("mtu 1280");
     const narrow = /WireGuard path to node b\d drops packets above \d+ bytes, and containers send 1280/;
     // The summary has only the oldest fault, and a path to cloud c is as narrow if its relay is in cloud b.

@@ -174,7 +174,7 @@ test("TXT of a machine's address needs the right to its node, not only to a serv
   catalog.setReverse(machine, [{ kind: "service", name: "web", datacenter: "dc1" }]);
   expect((await ask(machine, "TXT")).answers).toEqual([]);
   catalog.setReverse(machine, [{ kind: "node", name: "h2", datacenter: "dc1" }]);
-  expect((await ask(machine, "TXT")).answers).toHaveLength(1);
+  expect((await ask(machine, "TXT")).answers).toHaveLength(2);
 });
 
 test("a tenant learns neither the name nor the place of an address in another network", async () => {

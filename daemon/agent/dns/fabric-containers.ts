@@ -77,7 +77,7 @@ export class FabricContainers implements ContainerDirectory {
     lookUp: () => Promise<readonly Ip[]>,
   ): Promise<readonly Ip[]> {
     const lists = networks.map((network) => this.#options.views.starting(network));
-    const awaited = new Set((await Promise.all(lists)).flat());
+    const awaited = new Set((await Promise.all(lists.map(async (list) => list))).flat());
     // A start may have ended while its list was on the way.
     if (awaited.size === 0) return lists.some((list) => list instanceof Promise) ? lookUp() : [];
     let ips: readonly Ip[] = [];
@@ -99,7 +99,7 @@ export class FabricContainers implements ContainerDirectory {
   }
 
   async #areNamed(networks: readonly string[], awaited: ReadonlySet<Ip>): Promise<boolean> {
-    const lists = await Promise.all(networks.map((network) => this.#options.views.starting(network)));
+    const lists = await Promise.all(networks.map(async (network) => this.#options.views.starting(network)));
     return !lists.flat().some((ip) => awaited.has(ip));
   }
 

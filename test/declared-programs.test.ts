@@ -26,5 +26,5 @@ test("an undeclared program is found neither by its name nor by its path", () =>
 test("tests find the programs of a minimal Debian and of the declared packages, and no others", () => {
   const isFound = (name: string) => tryRun(["sh", "-c", `command -v ${name}`]).status === 0;
   expect(["awk", "conntrack", "tc", "ip6tables", "npm"].filter((name) => !isFound(name))).toEqual([]);
-  expect(["gdb", "go", "java", "iperf3", "micromamba"].filter(isFound)).toEqual([]);
+  expect(["gdb", "go", "valgrind", "iperf3", "micromamba"].filter(isFound)).toEqual([]);
 });

@@ -62,7 +62,7 @@ test("a reader searches for a page, sees a diagram, and opens an example", async
   const { page, errors } = await visit(browser, index);
   await page.getByRole("button", { name: "Search" }).click();
   await page.getByRole("searchbox").fill("flap damping");
-  await page.locator(".results a[href*='guides/dns']").first().click();
+  await page.locator("a.result[href*='guides/dns']").first().click();
   await page.waitForURL(/guides\/dns\.html#flap-damping/);
 
   for (const path of globSync("heddle/docs/concepts/*.html", { cwd: served, exclude: ["**/index.html"] })) {

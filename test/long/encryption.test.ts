@@ -109,7 +109,7 @@ describe("a new fabric at several sites", { timeout: 4 * settleMs }, () => {
     const [from, to] = ends();
     const refused = () => {
       const chain = to.run(["nft", "list chain inet heddle vxlan_senders"]);
-      return Number(/counter packets (\d+)/.exec(chain)?.[1]);
+      return Number(/counter packets (\d+) bytes \d+ meta mark/.exec(chain)?.[1]);
     };
     const send = (vni: string) =>
       from.run(["bash", "-c", `printf '\\x08\\0\\0\\0\\0${vni}\\0%050d' 0 > /dev/udp/${to.address}/4789`]);
@@ -183,7 +183,8 @@ describe("a new fabric at several sites", { timeout: 4 * settleMs }, () => {
     // The nodes of the clouds now probe VXLAN from their public addresses.
     const rules = () => h1.run(["nft", "list", "chain", "inet", "heddle", "vxlan_senders"]);
     await waitFor("a probe", () => /@th,416,16 \S+ counter packets [1-9]/.test(rules()), settleMs);
-    expect(JSON.stringify(cluster.fabric.ask(h1, "flows", "--dropped"))).not.toContain("vxlan-sender");
+    const refused = JSON.stringify(cluster.fabric.ask(h1, "flows", "--dropped", "--port", "4789"));
+    for (const { publicAddress } of [c1, c2, t1]) expect(refused).not.toContain(`"${publicAddress}"`);
     cluster.fabric.ask(c1, "encryption", "on");
     await pathBecomes(h1, p1, "wireguard");
     await waitFor("the status", () => cluster.fabric.component(h1, "encryption")?.state === "ok");

@@ -351,6 +351,8 @@ const plan: Plan = {
     [17, "test/long/suspended-process.test.ts"],
     [283, "test/packages/debian.test.ts"],
     [60, "test/packages/release.test.ts"],
+    [133, "test/packages/site.test.ts"],
+    [116, "test/long/reused-address.test.ts"],
   ],
   share3: [
     [87, "test/closed/docker-user.test.ts"],
@@ -451,9 +453,7 @@ const plan: Plan = {
     [159, "test/long/moved-servers.test.ts"],
     [178, "test/long/pods-and-containers.test.ts"],
     [364, "test/long/providers.test.ts", "timed"],
-    [116, "test/long/reused-address.test.ts"],
     [53, "test/long/wait.test.ts"],
-    [160, "test/packages/site.test.ts"],
   ],
 };
 

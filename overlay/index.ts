@@ -130,7 +130,6 @@ export {
   deviceOf,
   type FarFacts,
   findOrCreateWireguard,
-  isEngineBridge,
   type KeyPair,
   keyPath,
   type Mesh,

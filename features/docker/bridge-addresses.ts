@@ -4,7 +4,6 @@
  */
 import type { Ip } from "../../base/addr/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
-import { isEngineBridge } from "../../overlay/index.ts";
 import type { EngineClient } from "../../plugins/index.ts";
 
 /** Omits the node's own address, because an engine may use the bridge that leads to the other hosts. */
@@ -21,4 +20,9 @@ export async function bridgeAddresses(
   return (await kernel.addresses())
     .filter(({ ip, linkIndex }) => bridges.includes(linkIndex) && ip !== nodeAddress)
     .map(({ ip }) => ip);
+}
+
+/** Returns true for the names that Docker and podman give their bridges. */
+function isEngineBridge(name: string): boolean {
+  return /^(docker0|docker_gwbridge|br-[0-9a-f]{12}|(cni-)?podman\d+)$/.test(name);
 }

@@ -19,7 +19,6 @@ export type { MeshPath } from "./mesh-peer.ts";
 export { type KeyPair, keyPath, NodeKey, newKeyPair, publicKeyOf } from "./node-key.ts";
 export {
   containerBridges,
-  isEngineBridge,
   type Reach,
   reachOf,
   type Surroundings,

@@ -125,11 +125,6 @@ export function containerBridges(links: readonly Link[]): number[] {
   );
 }
 
-/** Returns true for the names that Docker and podman give their bridges. */
-export function isEngineBridge(name: string): boolean {
-  return /^(docker0|docker_gwbridge|br-[0-9a-f]{12}|(cni-)?podman\d+)$/.test(name);
-}
-
 /** Returns the address to which this node would send VXLAN, or else the other node's first one. */
 export function tunnelAddress(
   self: Pick<Place, "underlay">,

@@ -10,7 +10,7 @@
 import type { Family, Ip, Mac } from "../base/addr/index.ts";
 import type { FabricError } from "../base/errors/index.ts";
 import type { TrafficControl } from "./bpf/traffic-control.ts";
-import type { Flow, FlowFilter } from "./conntrack/flow.ts";
+import type { Flow, FlowDeletion } from "./conntrack/flow.ts";
 import type { Address, FdbEntry, Link, Neighbour, NetnsPath, Route, Rule } from "./objects.ts";
 import type { KernelOperation } from "./operation.ts";
 import type { Traffic } from "./traffic/traffic.ts";
@@ -231,10 +231,10 @@ export interface Kernel {
 
   /**
    * Deletes the tracked flows that `isStale` accepts, and returns their number. The next packet of such a flow meets the
-   * current rules. With `filters`, flows that match none of them may be skipped.
+   * current rules.
    * @throws KERNEL_REFUSED
    */
-  deleteFlows(isStale: (flow: Flow) => boolean, filters?: readonly FlowFilter[]): Promise<number>;
+  deleteFlows(isStale: (flow: Flow) => boolean, options?: FlowDeletion): Promise<number>;
 
   /**
    * Lets the chosen TCP flows pass whatever their sequence numbers, and returns their number. Absent in a kernel that

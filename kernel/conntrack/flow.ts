@@ -40,3 +40,10 @@ export interface FlowFilter {
     readonly number: number;
   };
 }
+
+export interface FlowDeletion {
+  /** Flows that match none of them may be skipped. */
+  readonly filters?: readonly FlowFilter[] | undefined;
+  /** The flows got in only while rules were missing, so `Traffic.onDeleted` does not report them as allowed connections. */
+  readonly isRefused?: boolean;
+}

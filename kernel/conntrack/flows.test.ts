@@ -44,15 +44,31 @@ async function send(from: Ip, to: Ip, ports: readonly number[]): Promise<number>
 
 async function listed(filters?: readonly FlowFilter[]): Promise<readonly Flow[]> {
   const flows: Flow[] = [];
-  await kernel.deleteFlows((flow) => {
-    if (flow.protocol === "udp") flows.push(flow);
-    return false;
-  }, filters);
+  await kernel.deleteFlows(
+    (flow) => {
+      if (flow.protocol === "udp") flows.push(flow);
+      return false;
+    },
+    { filters },
+  );
   return flows;
 }
 
 describe.each(families)("deleteFlows() with the client $client", ({ client, service, server }) => {
   const family = familyOf(client);
+
+  test("reports the deleted connections, but not those that the rules refuse", async () => {
+    const ports: number[] = [];
+    const stop = kernel.traffic?.onDeleted?.((page) =>
+      ports.push(...page.map((each) => each.destinationPort)),
+    );
+    await send(client, service, [54, 55]);
+    const to = (port: number) => (flow: Flow) => flow.original.destinationPort === port;
+    expect(await kernel.deleteFlows(to(54))).toBe(1);
+    expect(await kernel.deleteFlows(to(55), { isRefused: true })).toBe(1);
+    stop?.();
+    expect(ports).toEqual([54]);
+  });
 
   test("deletes the stale flow and no other", async () => {
     const port = await send(client, service, [53, 54]);

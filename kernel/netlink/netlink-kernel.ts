@@ -8,7 +8,7 @@ import { cidrFamily, type Family, type Ip } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import type { FabricError } from "../../base/errors/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
-import type { Flow, FlowFilter } from "../conntrack/flow.ts";
+import type { Flow, FlowDeletion } from "../conntrack/flow.ts";
 import { deleteFlows, netfilterProtocol } from "../conntrack/flows.ts";
 import { EventFeed } from "../event-feed.ts";
 import type {
@@ -271,14 +271,17 @@ export class NetlinkKernel implements Kernel {
     return await listTable(family, name, this.#nftOptions());
   }
 
-  async deleteFlows(isStale: (flow: Flow) => boolean, filters?: readonly FlowFilter[]): Promise<number> {
+  async deleteFlows(
+    isStale: (flow: Flow) => boolean,
+    { filters, isRefused }: FlowDeletion = {},
+  ): Promise<number> {
     // The setting is absent until a rule has loaded conntrack.
     const [size = "0"] = orNone("ENOENT", () => [this.#within(() => readSysctl(flowCount))]);
     const table = {
       size: Number(size),
       openReader: () => this.#openNetfilter(),
       socket: () => this.#netfilterSocket(),
-      onDeleted: this.traffic.deletionReporter(),
+      ...(!isRefused && { onDeleted: this.traffic.deletionReporter() }),
     };
     return await deleteFlows(table, isStale, filters).finally(() => this.#written.notify());
   }

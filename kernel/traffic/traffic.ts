@@ -49,7 +49,7 @@ export interface Traffic {
     lost: () => void,
     signal: AbortSignal,
   ): void;
-  /** Reports the connections that `deleteFlows` of the same kernel deletes, in pages. Returns a function that unsubscribes. */
+  /** Reports the allowed connections that `deleteFlows` of the same kernel deletes, in pages. Returns a function that unsubscribes. */
   onDeleted?(report: (connections: readonly TrackedConnection[]) => void): () => void;
   /** Reports the IP packets of `log group N`. @throws KERNEL_REFUSED, also if another program reads the group */
   followPacketLog(group: number, report: (packet: LoggedPacket) => void, signal: AbortSignal): void;

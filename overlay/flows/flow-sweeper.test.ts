@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import type { Flow, FlowFilter } from "../../kernel/index.ts";
+import type { Flow, FlowDeletion, FlowFilter } from "../../kernel/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import type { NodeDesired } from "../desired.ts";
 import { FlowSweeper, flowLimits } from "./flow-sweeper.ts";
@@ -28,7 +28,7 @@ async function node() {
     durationMs: 0,
     isBroken: false,
   };
-  const deleteFlows = async (isStale: (flow: Flow) => boolean, filters?: readonly FlowFilter[]) => {
+  const deleteFlows = async (isStale: (flow: Flow) => boolean, { filters }: FlowDeletion = {}) => {
     table.searches.push(filters);
     if (table.durationMs > 0) await clock.sleep(table.durationMs);
     if (table.isBroken) throw new FabricError("KERNEL_REFUSED", "list flows: Linux answers EINVAL");

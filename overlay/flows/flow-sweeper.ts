@@ -206,7 +206,7 @@ export class FlowSweeper {
       await kernel.deleteFlows(
         // The rules may change during a long sweep.
         (flow) => isStale(flow, { translations: this.#translations, ended, hostAddresses, isLeased }),
-        filters && [...filters.values()],
+        { filters: filters && [...filters.values()] },
       );
       const endMs = clock.monotonicMs();
       this.#pausedUntilMs = endMs + (endMs - startMs) * flowLimits.sweepPauseFactor;

@@ -136,7 +136,8 @@ export class GapCloser {
     try {
       await this.#refuse(toEnd);
     } finally {
-      if (isAnyRefused) onEnded(await kernel.deleteFlows((flow) => verdictOf(flow) !== "keep"));
+      if (isAnyRefused)
+        onEnded(await kernel.deleteFlows((flow) => verdictOf(flow) !== "keep", { isRefused: true }));
     }
   }
 

@@ -192,7 +192,7 @@ export class Host {
       routeTo: (destination) => kernel.routeTo(destination),
       sysctl: (path) => kernel.sysctl(path),
       nftTable: (family, name) => dump(() => kernel.nftTable(family, name)),
-      deleteFlows: (isStale, filters) => kernel.deleteFlows(isStale, filters),
+      deleteFlows: (isStale, options) => kernel.deleteFlows(isStale, options),
       openPacketPort: (options, receive) => kernel.openPacketPort(options, receive),
       events: (topics, signal) => kernel.events(topics, AbortSignal.any([signal, life.signal])),
       apply: (operations) => this.#apply(kernel, life, operations),

@@ -346,7 +346,7 @@ const plan: Plan = {
     [530, "test/long/production.test.ts"],
     [65, "test/long/readme-machines.test.ts"],
     [44, "test/long/service-addresses-normal-path.test.ts"],
-    [13, "test/long/shortages.test.ts"],
+    [80, "test/long/shortages.test.ts"],
     [102, "test/long/sources.test.ts"],
     [17, "test/long/suspended-process.test.ts"],
     [283, "test/packages/debian.test.ts"],

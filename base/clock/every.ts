@@ -4,12 +4,17 @@ import { nextPassMs } from "./tick.ts";
 
 /**
  * Runs the work `intervalMs` after the call and after the end of each run, until `cancel`. Later runs move to the clock's
- * tick (tick.ts). The work must not throw.
+ * tick (tick.ts). The work must not throw, except for a lack of file descriptors: even `process.memoryUsage` needs one.
+ * Such a run is given up, because the shortage passes, and the process reports it (daemon/process/descriptor-watch.ts).
  */
 export function every(intervalMs: number, clock: Clock, work: () => unknown): Timer {
   let isCancelled = false;
   const run = async () => {
-    await work();
+    try {
+      await work();
+    } catch (error) {
+      if (!lacksDescriptors(error)) throw error;
+    }
     if (!isCancelled) timer = clock.setTimer(nextPassMs(clock, intervalMs), () => void run());
   };
   let timer = clock.setTimer(intervalMs, () => void run());
@@ -19,4 +24,10 @@ export function every(intervalMs: number, clock: Clock, work: () => unknown): Ti
       timer.cancel();
     },
   };
+}
+
+function lacksDescriptors(error: unknown): boolean {
+  if (!(error instanceof Error)) return false;
+  const { code } = error as NodeJS.ErrnoException;
+  return code === "EMFILE" || code === "ENFILE" || lacksDescriptors(error.cause);
 }

@@ -2,8 +2,10 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import type { ProcessStatus } from "../../api/index.ts";
+import { shrinkLimits } from "../../daemon/agent/memory/idle-shrinker.ts";
 import { SqliteStore } from "../../store/index.ts";
 import { run, tryRun, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
@@ -85,21 +87,23 @@ test("an agent's full disk is reported", async () => {
   await waitFor("the journal to recover", () => !problem("journal"));
 });
 
-test.each(["agent", "server"])("a lack of file descriptors in the %s is reported", async (role) => {
-  const program = role === "agent" ? cluster.fabric.agent(host) : cluster.fabric.server;
-  run(["prlimit", `--pid=${program.pid}`, "--nofile=100:"]);
-  const port = role === "agent" ? 8500 : 8510;
-  const idle = `for i in {1..150}; do exec {fd}<>/dev/tcp/127.0.0.1/${port}; done; exec sleep 100`;
-  const clients = host.start(["bash", "-c", idle]);
-  await waitFor("the log", () => program.stderr.includes("DAEMON_NO_DESCRIPTORS"));
-  if (role === "agent") {
-    const { stdout, stderr } = host.tryRun(host.heddle("status"));
-    expect(stdout + stderr).toContain("too many open files");
-  }
-  await clients.killHard();
-  const summary = await waitFor("the status", () =>
-    problem("descriptors", ...(role === "agent" ? [] : ofServer)),
-  );
-  expect(summary).toContain("too many open files");
+test("both processes report a lack of file descriptors, and outlive it", async () => {
+  const programs = [cluster.fabric.agent(host), cluster.fabric.server];
+  for (const { pid } of programs) run(["prlimit", `--pid=${pid}`, "--nofile=100:"]);
+  const clients = [8500, 8510].map((port) => {
+    const idle = `for i in {1..150}; do exec {fd}<>/dev/tcp/127.0.0.1/${port}; done; exec sleep 120`;
+    return host.start(["bash", "-c", idle]);
+  });
+  await waitFor("the logs", () => programs.every(({ stderr }) => stderr.includes("DAEMON_NO_DESCRIPTORS")));
+  // The periodic work must meet the shortage, also the agent's rare look at its memory.
+  await sleep(shrinkLimits.shrinkGapMs + 2 * shrinkLimits.quietMs);
+  for (const { stderr } of programs) expect(stderr).not.toMatch(/^Node\.js v/m);
+  const { stdout, stderr } = host.tryRun(host.heddle("status"));
+  expect(stdout + stderr).toContain("too many open files");
+  for (const client of clients) await client.killHard();
+  for (const options of [[], ofServer])
+    expect(await waitFor("the status", () => problem("descriptors", ...options))).toContain(
+      "too many open files",
+    );
   await cluster.attach(host);
 });

@@ -34,13 +34,14 @@ export class Connection {
   readonly #events: ConnectionEvents;
   readonly #channel: Channel;
   /** Send times by sequence number. */
-  readonly #heartbeats = new Map<bigint, number>();
+  readonly #heartbeats = new Map<bigint, { readonly sentAtMs: number; readonly roundTripMs: number }>();
   /** Closed with the connection, because a silent server would leave them open. */
   readonly #httpStreams = new Set<HttpStreamCall>();
   readonly #roundTrip = new RoundTrip();
   /** As the server reports it. */
   #storeRoundTripMs = 0;
-  #allowsDistance = false;
+  /** The round trip for which the server has confirmed that the node would outlive it. A longer one may not have reached it. */
+  #confirmedRoundTripMs = 0;
   #batches: HttpBatches | undefined;
   #reaching: Promise<void> | undefined;
   #session: SessionCall | undefined;
@@ -100,7 +101,7 @@ export class Connection {
 
   /** Returns the monotonic send time of the heartbeat, if it is still kept. */
   sentAtMs(sequence: bigint): number | undefined {
-    return this.#heartbeats.get(sequence);
+    return this.#heartbeats.get(sequence)?.sentAtMs;
   }
 
   /** Connects to the server without sending a message. @throws CONTROL_UNAVAILABLE */
@@ -224,10 +225,10 @@ export class Connection {
   }
 
   #measure({ sequence, roundTripMs, allowsDistance }: Heartbeat): void {
-    const sentAtMs = this.#heartbeats.get(sequence);
-    if (sentAtMs !== undefined) this.#roundTrip.note(this.#lastContactAtMs - sentAtMs);
+    const sent = this.#heartbeats.get(sequence);
+    if (sent) this.#roundTrip.note(this.#lastContactAtMs - sent.sentAtMs);
     this.#storeRoundTripMs = roundTripMs;
-    this.#allowsDistance = allowsDistance;
+    this.#confirmedRoundTripMs = sent && allowsDistance ? sent.roundTripMs : 0;
     if (this.#welcomed) this.#awaitWelcome();
   }
 
@@ -254,8 +255,8 @@ export class Connection {
   /** An agent that can switch servers must do so while its node is alive, so it waits long only if the server allows for that. */
   #lengthened(silenceMs: number, deadAfterMs: number): number {
     const longMs = silenceMs + allowanceMs(this.#roundTrip.ms);
-    if (this.#allowsDistance || silenceMs >= deadAfterMs) return longMs;
-    return Math.min(longMs, Math.max(silenceMs, deadAfterMs / 2));
+    if (silenceMs >= deadAfterMs) return longMs;
+    return Math.min(longMs, Math.max(silenceMs + allowanceMs(this.#confirmedRoundTripMs), deadAfterMs / 2));
   }
 
   get #lastSignAtMs(): number {
@@ -295,7 +296,7 @@ export class Connection {
     if (this.#unanswered.sentAtMs <= this.#lastSignAtMs)
       this.#unanswered = { sentAtMs: nowMs, delayMs: Math.max(0, nowMs - (plannedAtMs ?? nowMs)) };
     this.#sequence += 1n;
-    this.#heartbeats.set(this.#sequence, nowMs);
+    this.#heartbeats.set(this.#sequence, { sentAtMs: nowMs, roundTripMs: this.#roundTrip.ms });
     for (const old of this.#heartbeats.keys()) {
       if (this.#heartbeats.size <= heartbeatsKeptMax) break;
       this.#heartbeats.delete(old);

@@ -20,6 +20,11 @@ import { pulseLimits } from "./pulse-limits.ts";
 import type { Reaper } from "./reaper.ts";
 
 const retryMs = 250;
+/** A lease cannot change its TTL, and a new one costs two writes, so jitter up to this factor must not replace it. */
+const jitter = 1.25;
+
+/** etcd rounds a TTL up to whole seconds. */
+const wholeSecondsOf = (ms: number) => 1000 * Math.floor(ms / 1000);
 
 export interface ServerPulseOptions {
   readonly store: Store;
@@ -87,6 +92,11 @@ export class ServerPulse {
     this.#agentRoundTripsMs[0] = Math.max(this.#agentRoundTripsMs[0], roundTripMs);
   }
 
+  /** True if the lease that is in the store now is long enough for an agent with this round trip. */
+  allowsFor(agentRoundTripMs: number): boolean {
+    return wholeSecondsOf(allowanceMs(agentRoundTripMs)) <= this.#allowedMs * jitter;
+  }
+
   /** Revokes the lease of an ended session in time. A node that has joined again by then has another lease. */
   release(lease: string, heartbeatAtMs: number, agentRoundTripMs: number): void {
     const allowedMs = this.#allowanceMs(agentRoundTripMs);
@@ -102,11 +112,9 @@ export class ServerPulse {
   async #renew(): Promise<void> {
     const { store, clock } = this.#options;
     const atMs = clock.monotonicMs();
-    // etcd rounds a TTL up to whole seconds.
-    const allowedMs = 1000 * Math.floor(this.#allowanceMs(Math.max(...this.#agentRoundTripsMs)) / 1000);
+    const allowedMs = wholeSecondsOf(this.#allowanceMs(Math.max(...this.#agentRoundTripsMs)));
     this.#agentRoundTripsMs = [0, this.#agentRoundTripsMs[0]];
-    // A lease cannot change its TTL, and a new one costs two writes, so jitter must not replace it.
-    const fits = allowedMs <= this.#allowedMs * 1.25 && allowedMs >= this.#allowedMs / 2;
+    const fits = allowedMs <= this.#allowedMs * jitter && allowedMs >= this.#allowedMs / 2;
     if (!(await this.#isRenewed()) || !fits) {
       const { id: lease } = await store.grantLease(pulseLimits.pulseTtlMs + allowedMs);
       await store.txn({ success: [{ op: "put", key: pulseKey(this.id), value: new Uint8Array(0), lease }] });

@@ -25,9 +25,11 @@ interface Conditions {
   readonly storeMs?: number;
   /** True if the server has a pulse, as on a shared store. */
   readonly isHeld?: boolean;
+  /** The longest round trip for which the lease of that pulse is long enough. */
+  readonly allowedMs?: number;
 }
 
-async function joining({ roundTripMs, storeMs = 0, isHeld = false }: Conditions) {
+async function joining({ roundTripMs, storeMs = 0, isHeld = false, allowedMs = roundTripMs }: Conditions) {
   const clock = new ManualClock();
   const fabric = new TestFabric(clock);
   const { store, pools } = fabric;
@@ -39,8 +41,9 @@ async function joining({ roundTripMs, storeMs = 0, isHeld = false }: Conditions)
     vi.spyOn(registry, "contact").mockReturnValue({ following: true, lastContactMs: 0, roundTripMs: 500 });
   }
   let stalledUntilMs = 0;
+  const link = { roundTripMs };
   const carry = (deliver: () => void) =>
-    void clock.setTimer(Math.max(roundTripMs / 2, stalledUntilMs - clock.monotonicMs()), deliver);
+    void clock.setTimer(Math.max(link.roundTripMs / 2, stalledUntilMs - clock.monotonicMs()), deliver);
   let agent: Parameters<SessionCall["read"]>[0] | undefined;
   const stream: Partial<SessionStream> = {
     caller: { address: "unix", certified: undefined },
@@ -70,7 +73,14 @@ async function joining({ roundTripMs, storeMs = 0, isHeld = false }: Conditions)
     table: new SessionTable(registry),
     joins: new JoinQueue(1),
     deadlines: new Deadlines(clock),
-    pulse: { id: "p", holdsRecords: isHeld, sinceRenewalMs: 0, noteAgent: ignore, release: ignore },
+    pulse: {
+      id: "p",
+      holdsRecords: isHeld,
+      sinceRenewalMs: 0,
+      allowsFor: (ms) => ms <= allowedMs,
+      noteAgent: ignore,
+      release: ignore,
+    },
     log: ignore,
     joined: ignore,
     gone: ignore,
@@ -100,7 +110,7 @@ async function joining({ roundTripMs, storeMs = 0, isHeld = false }: Conditions)
     stalledUntilMs = clock.monotonicMs() + ms;
     await clock.advance(ms - 1);
   };
-  return { clock, registry, connect, stall };
+  return { clock, registry, link, connect, stall };
 }
 
 test.each([
@@ -117,6 +127,25 @@ test.each([
     await clock.advance(3000);
     expect(connection.lost).toBeUndefined();
     await stall(fatalMs);
+    expect(connection.isSilent).toBe(true);
+  },
+);
+
+test.each([
+  { what: "has not been lengthened", allowedMs: 0, slowMs: 5000 },
+  { what: "would be lengthened, but it has not heard the round trip", allowedMs: 1000, slowMs: 2300 },
+])(
+  "an agent soon leaves a server that has become slow and then dies, if its pulse $what",
+  async ({ allowedMs, slowMs }) => {
+    const { clock, link, connect, stall } = await joining({ roundTripMs: 2, isHeld: true, allowedMs });
+    const connection = connect(controlServerLimits.deadAfterMs / 2);
+    await clock.advance(3000);
+    link.roundTripMs = 100;
+    await clock.advance(1000);
+    link.roundTripMs = 800;
+    await clock.advance(slowMs);
+    expect(connection.allowanceMs).toBe(12_800);
+    await stall(5500);
     expect(connection.isSilent).toBe(true);
   },
 );

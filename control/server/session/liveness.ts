@@ -23,7 +23,10 @@ import {
 } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 
-export type Pulse = Pick<ServerPulse, "id" | "holdsRecords" | "sinceRenewalMs" | "noteAgent" | "release">;
+export type Pulse = Pick<
+  ServerPulse,
+  "id" | "holdsRecords" | "sinceRenewalMs" | "allowsFor" | "noteAgent" | "release"
+>;
 
 export interface LivenessOptions {
   readonly store: Pick<Store, "grantLease" | "keepAlive" | "revokeLease">;
@@ -93,6 +96,11 @@ export class Liveness {
   /** True if a pulse holds the key, which then outlasts a failure longer by the allowances for distance. */
   get isHeld(): boolean {
     return this.#holder !== undefined;
+  }
+
+  /** True if an agent with this round trip is distant, and its node would outlive this server for long enough. */
+  allowsFor(roundTripMs: number): boolean {
+    return roundTripMs > 0 && this.#holder?.allowsFor(roundTripMs) === true;
   }
 
   get lease(): string | undefined {

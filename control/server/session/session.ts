@@ -268,7 +268,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
         }
         this.#reportStoreLost(phase.live);
         this.#allowedMs = allowanceMs(kind.value.roundTripMs);
-        this.#sendHeartbeat(kind.value.sequence, this.#allowedMs > 0 && phase.live.isHeld);
+        this.#sendHeartbeat(kind.value.sequence, phase.live.allowsFor(kind.value.roundTripMs));
         if (this.#unsentReport) this.report(this.#unsentReport, "at once");
         phase.live.heartbeat(kind.value.roundTripMs);
         phase.renewal.heartbeat(kind.value.sequence);

@@ -137,6 +137,18 @@ describe("an agent that is 250 ms away gets 4 s more to join another server", ()
     servers[0].stall();
     expect([await lostAfter(11_000), await lostAfter(2000)]).toEqual([[], ["node-a", "server-a"]]);
   });
+
+  test("but is told so only when the store has the longer pulse", async () => {
+    const { clock, servers } = await fabric();
+    const [a] = servers;
+    await a.join("distant", 250);
+    a.stall();
+    await clock.advance(2000);
+    expect(a.pulse.allowsFor(250)).toBe(false);
+    a.resume();
+    await clock.advance(2000);
+    expect([250, 280, 600].map((ms) => a.pulse.allowsFor(ms))).toEqual([true, true, false]);
+  });
 });
 
 describe("within 10 s", () => {

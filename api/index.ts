@@ -95,7 +95,13 @@ export {
   traceEndShape,
   traceHopShape,
 } from "./heddle/trace.ts";
-export type { BarrierBackend, BarrierRequest, BarrierResult } from "./heddle/wait.ts";
+export {
+  type BarrierBackend,
+  type BarrierRequest,
+  type BarrierResult,
+  barrierPath,
+  barrierTimeoutMs,
+} from "./heddle/wait.ts";
 export { BodyFields } from "./http/body-fields.ts";
 export type { CertificateSource, ServingCertificate } from "./http/certificate-source.ts";
 export { guardHost, guardPosts } from "./http/host-guard.ts";

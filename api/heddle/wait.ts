@@ -9,6 +9,13 @@ const timeoutDefaultMs = 30_000;
 /** As for blocking queries, for which agents keep a forwarded request open. */
 const timeoutMaxMs = 600_000;
 
+export const barrierPath = "/v1/heddle/wait";
+
+/** Returns the time for which a request with this `timeout` waits at most. */
+export function barrierTimeoutMs(askedMs = timeoutDefaultMs): number {
+  return Math.min(askedMs, timeoutMaxMs);
+}
+
 const result = z
   .strictObject({
     complete: z.boolean().describe("Every living node has applied all earlier changes."),
@@ -46,15 +53,15 @@ export function waitOperation(backend: BarrierBackend): Operation {
     needs: "tenant:read",
     isLasting: true,
     method: "GET",
-    path: "/v1/heddle/wait",
+    path: barrierPath,
     summary: "Waits until every living node has all earlier changes in its kernel and DNS.",
     query: z.strictObject({
       timeout: duration.describe("Maximum time to wait. Default: 30s; maximum: 10m."),
       all: flag.describe("Also wait for nodes that are down."),
     }),
     answers: { 200: { description: "The result, also after a timeout.", schema: result } },
-    handle: async (call, { query: { timeout = timeoutDefaultMs, all = false } }) => {
-      const timeoutMs = Math.min(timeout, timeoutMaxMs);
+    handle: async (call, { query: { timeout, all = false } }) => {
+      const timeoutMs = barrierTimeoutMs(timeout);
       const { tenant } = call.rights();
       const found = await backend.wait({ timeoutMs, includesDown: all, signal: call.request.signal, tenant });
       return json(call, tenant === undefined ? found : withoutReasons(found));

@@ -201,23 +201,22 @@ describe("a request in flight", () => {
     expect([sent.length, failures]).toEqual([1, ["GET /k"]]);
   });
 
-  test.each(["PUT /k", "POST /k", "DELETE /k", "GET /v1/heddle/wait?timeout=1s"])(
-    "is not repeated if it is %s",
-    async (line) => {
-      const { send, lose, connect, sent, failures } = agent();
-      await send(line);
-      await lose();
-      expect(failures).toEqual([line]);
-      await connect();
-      expect(sent).toHaveLength(1);
-    },
-  );
+  test.each(["PUT /k", "POST /k", "DELETE /k"])("is not repeated if it is %s", async (line) => {
+    const { send, lose, connect, sent, failures } = agent();
+    await send(line);
+    await lose();
+    expect(failures).toEqual([line]);
+    await connect();
+    expect(sent).toHaveLength(1);
+  });
 
   test.each([
     ["/k?index=7&wait=1m&filter=a%20b", "/k?wait=40000ms&index=7&filter=a%20b"],
     ["/k?recurse&index=7", "/k?wait=280000ms&recurse&index=7"],
     ["/k?index=7&wait=20s", "/k?wait=1ms&index=7"],
     ["/k?stale", "/k?stale"],
+    ["/v1/heddle/wait", "/v1/heddle/wait?timeout=10000ms"],
+    ["/v1/heddle/wait?all&timeout=1h", "/v1/heddle/wait?timeout=580000ms&all"],
   ])("for %s continues after 20 s as %s", async (before, target) => {
     const { clock, send, lose, connect, sent } = agent();
     await send(`GET ${before}`, { wantsStream: true });

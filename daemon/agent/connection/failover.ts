@@ -6,15 +6,20 @@
  * servers. Requests wait only during a failover, so they fail at once for the rest of an outage.
  *
  * Always holds: a write is sent at most once, and a read at most twice, because it may be what has stopped the server. Only
- * a blocking query that has waited there for `failoverHoldMs` goes on. A response that has begun is not repeated.
+ * a blocking query or a barrier that has waited there for `failoverHoldMs` goes on. A response that has begun is not repeated.
  */
-import { type ApiHandler, type ApiRequest, boundedWaitMs, changed, pathOf } from "../../../api/index.ts";
+import {
+  type ApiHandler,
+  type ApiRequest,
+  barrierPath,
+  barrierTimeoutMs,
+  boundedWaitMs,
+  changed,
+  pathOf,
+} from "../../../api/index.ts";
 import { type Clock, pause, type Timer } from "../../../base/clock/index.ts";
 import { type ControlEvent, controlClientLimits, type ServerList } from "../../../control/index.ts";
 import { parseGoDuration } from "../../../registry/index.ts";
-
-/** Its `timeout` would begin again. `heddle wait` repeats this request itself, with the time that is left. */
-const barrierPath = "/v1/heddle/wait";
 
 export class Failover {
   readonly #servers: Pick<ServerList, "all">;
@@ -122,29 +127,32 @@ export class Failover {
   }
 }
 
-function isRepeatable({ method, target }: ApiRequest): boolean {
-  return (method === "GET" || method === "HEAD") && pathOf(target) !== barrierPath;
+function isRepeatable({ method }: ApiRequest): boolean {
+  return method === "GET" || method === "HEAD";
 }
 
-/** Returns undefined unless the request is a blocking query. */
-function waitMsOf({ target }: ApiRequest): number | undefined {
-  const query = new URLSearchParams(target.slice(pathOf(target).length + 1));
-  return query.has("index") ? boundedWaitMs(parseGoDuration(query.get("wait") ?? "")) : undefined;
+/** Returns how long a blocking query or a barrier waits, and the parameter that says so; undefined for other requests. */
+function waitOf({ target }: ApiRequest): { readonly name: string; readonly ms: number } | undefined {
+  const path = pathOf(target);
+  const query = new URLSearchParams(target.slice(path.length + 1));
+  const asked = (name: string) => parseGoDuration(query.get(name) ?? "");
+  if (path === barrierPath) return { name: "timeout", ms: barrierTimeoutMs(asked("timeout")) };
+  return query.has("index") ? { name: "wait", ms: boundedWaitMs(asked("wait")) } : undefined;
 }
 
 function hasWaitLeft(request: ApiRequest, waitedMs: number): boolean {
-  return waitedMs < (waitMsOf(request) ?? 0);
+  return waitedMs < (waitOf(request)?.ms ?? 0);
 }
 
-/** Shortens the wait of a blocking query, because its client gives up soon after the time that it asked for. */
+/** Shortens the wait, because the client gives up soon after the time that it asked for. */
 function withRemainingWait(request: ApiRequest, waitedMs: number): ApiRequest {
-  const waitMs = waitMsOf(request);
-  if (waitMs === undefined) return request;
+  const wait = waitOf(request);
+  if (!wait) return request;
   const path = pathOf(request.target);
   // A wait of 0 would mean the default.
-  const leftMs = Math.max(1, Math.round(waitMs - waitedMs));
+  const leftMs = Math.max(1, Math.round(wait.ms - waitedMs));
   const fields = request.target.slice(path.length + 1).split("&");
-  const others = fields.filter((field) => !field.startsWith("wait="));
-  const target = `${path}?wait=${leftMs}ms&${others.join("&")}`;
+  const others = fields.filter((field) => field !== "" && !field.startsWith(`${wait.name}=`));
+  const target = `${path}?${[`${wait.name}=${leftMs}ms`, ...others].join("&")}`;
   return changed(request, { target });
 }

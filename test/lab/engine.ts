@@ -98,10 +98,11 @@ export class Engine {
     this.#room ??= await this.#makeRoom();
     const process = this.host.start(["nsenter", `--mount=/proc/${this.#room.pid}/ns/mnt`, ...dockerd]);
     this.#process = process;
-    await waitFor("the Docker Engine to answer", () => {
-      if (!process.running) throw new Error(process.stderr.slice(-2000));
-      return this.tryDocker("version").status === 0 || undefined;
-    });
+    await waitFor(
+      "the Docker Engine to answer",
+      () => !process.running || this.tryDocker("version").status === 0,
+    );
+    if (!process.running) throw new Error(`start the Docker Engine: ${process.stderr.slice(-2000)}`);
   }
 
   /** Holds the mounts. */

@@ -1,4 +1,6 @@
 /** Steps on the hosts of a lab that the tests of this folder share. */
+import { readFileSync } from "node:fs";
+import { stripTypeScriptTypes } from "node:module";
 import { join } from "node:path";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
@@ -31,6 +33,11 @@ export function addressesOf({ address }: Host): [ipv4: string, ipv6: string] {
 
 export function sh(host: Host, script: string): string {
   return host.run(["sh", "-ec", script]).trim();
+}
+
+/** Returns a program as JavaScript. A container has no compile cache, so Node would spend 0.4 s on the types at each start. */
+export function withoutTypes(path: string): string {
+  return stripTypeScriptTypes(readFileSync(path, "utf8"));
 }
 
 /** Starts a server on port 80. */

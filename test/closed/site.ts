@@ -2,15 +2,15 @@
  * A Debian machine with Docker and containers, a second LAN behind it, and a neighbour on its uplink. The neighbour is no
  * node, and uses the machine as its gateway to every address, even to 127.0.0.1.
  */
-import { copyFileSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import type { PackagedHost, PackagedHosts } from "../lab/packaged-hosts.ts";
-import { addressesOf, sh } from "./machines.ts";
+import { addressesOf, sh, withoutTypes } from "./machines.ts";
 import type { Target } from "./scanner.ts";
 
-const listen = `/usr/lib/heddle/node_modules/node-linux-${process.arch}/bin/node /srv/listener.mts /srv/arrived`;
+const listen = `/usr/lib/heddle/node_modules/node-linux-${process.arch}/bin/node /srv/listener.mjs /srv/arrived`;
 const mounts = ["/usr", "/lib", "/lib64", "/srv"].map((path) => `-v ${path}:${path}`).join(" ");
 const lan = { host: ["10.8.0.1", "fd08::1"], server: ["10.8.0.2", "fd08::2"] };
 
@@ -68,7 +68,7 @@ export class Site {
     sh(this.#server, "ip link delete eth0");
     const listener = join(import.meta.dirname, "listener.ts");
     this.#server.start([process.execPath, listener, this.#arrivals]);
-    copyFileSync(listener, join(machine.root, "srv/listener.mts"));
+    machine.write("srv/listener.mjs", withoutTypes(listener));
     machine.write(
       "etc/systemd/system/listener.service",
       `[Service]\nExecStart=${listen}\n[Install]\nWantedBy=multi-user.target\n`,
@@ -128,11 +128,9 @@ export class Site {
       "the containers to listen",
       () => {
         const lines = this.machine.sh(`docker inspect -f '${format}' $(docker ps -aq)`).split("\n");
-        return lines.flatMap((line) => {
-          const [name, pid, ...ips] = line.trim().slice(1).split(" ");
-          this.machine.sh(`grep -q :0050 /proc/${pid}/net/tcp6`);
-          return ips.map((ip): Target => [`container ${name}`, ip, 80]);
-        });
+        const rows = lines.map((line) => line.trim().slice(1).split(" "));
+        this.machine.sh(rows.map(([, pid]) => `grep -q :0050 /proc/${pid}/net/tcp6`).join("\n"));
+        return rows.flatMap(([name, , ...ips]) => ips.map((ip): Target => [`container ${name}`, ip, 80]));
       },
       60_000,
     );

@@ -7,9 +7,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Trace } from "../../api/index.ts";
+import { parseTarget } from "../../cli/commands/trace.ts";
 import { allApplied } from "../lab/barrier.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
+import { apiCommand } from "../lab/local-api.ts";
 import { ipv4Of, type Member, TestCluster } from "../lab/test-cluster.ts";
 
 const service = "db.service.consul";
@@ -38,7 +40,7 @@ beforeAll(async () => {
     Check: { CheckID: "db-alive", Name: "alive", TTL: "10m", Status: "passing" },
   });
   await cluster.resolvesAfterBarrier(service, [db.ipv4]);
-  await waitFor("a first answer", async () => (await trace(web.container.id, service)).broken === undefined);
+  await works(service);
 });
 afterAll(async () => {
   rmSync(files, { recursive: true, force: true });
@@ -48,6 +50,14 @@ afterAll(async () => {
 async function trace(from: string, to: string, host = h1): Promise<Trace> {
   const { stdout, stderr } = await host.runAsync(host.heddle("trace", from, to, "--json"));
   if (stdout === "") throw new Error(stderr);
+  return JSON.parse(stdout) as Trace;
+}
+
+/** Sends the request of the command, for a twentieth of its CPU time. For polls. */
+async function askTrace(to: string): Promise<Trace> {
+  const body = { from: web.container.id, ...parseTarget(to) };
+  const { status, stdout, stderr } = await h1.runAsync(apiCommand(h1, "trace", { body }));
+  if (status !== 0) throw new Error(`${stdout}${stderr}`);
   return JSON.parse(stdout) as Trace;
 }
 
@@ -63,7 +73,7 @@ async function names({ hop, node = "h1", text, to = () => db.ipv4 }: Break): Pro
   let last: Trace | undefined;
   try {
     return await waitFor(`a trace to name ${hop} on ${node}`, async () => {
-      last = await trace(web.container.id, to());
+      last = await askTrace(to());
       const { broken } = last;
       return broken?.hop === hop && broken.node === node && broken.text.includes(text) ? last : undefined;
     });
@@ -73,10 +83,7 @@ async function names({ hop, node = "h1", text, to = () => db.ipv4 }: Break): Pro
 }
 
 async function works(to = `${db.ipv4}:${port}`): Promise<void> {
-  await waitFor(
-    "the connection to work",
-    async () => (await trace(web.container.id, to)).broken === undefined,
-  );
+  await waitFor("the connection to work", async () => (await askTrace(to)).broken === undefined);
 }
 
 /** Removes the entry at once whenever something changes, and every 300 ms in any case. */

@@ -1,19 +1,24 @@
-/** A busy host delays the start of a container, and does not fail it. */
+/** A busy host delays the start of a container, and does not fail it. Both tests mostly wait, so they run side by side. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { test, vi } from "vitest";
 import { buildShim } from "../../plugins/cni/shim/shim.ts";
-import { testDirectory } from "../fixtures/directory.ts";
+import { suiteDirectory } from "../fixtures/directory.ts";
 import { run, waitFor } from "../lab/command.ts";
 import { DockerFabric } from "../lab/docker-fabric.ts";
 import { image } from "../lab/engine.ts";
 
-test("containers with published ports start together while each run of nft takes 12 s", async () => {
-  const slow = join(testDirectory(), "slow");
+const directory = suiteDirectory();
+
+test.concurrent("containers with published ports start together while each run of nft takes 12 s, but one that needs a block is refused without a server", async ({
+  expect,
+  onTestFinished,
+}) => {
+  const slow = join(directory, "slow");
   const busy = join(slow, "busy");
   mkdirSync(slow);
   const nft = run(["sh", "-c", "command -v nft"]).trim();
@@ -39,20 +44,18 @@ test("containers with published ports start together while each run of nft takes
   expect(run(["ls", slow])).toContain("delayed");
   for (const port of ports)
     await waitFor(`port ${port}`, () => host.run(["curl", "-sI", "-m2", `http://${host.address}:${port}/`]));
-});
 
-test("a node that needs a block and reaches no server refuses a container, instead of letting it wait", async () => {
-  const lab = new DockerFabric(1);
-  onTestFinished(() => lab.dispose());
-  await lab.start();
-  lab.createNetwork("shop", "--subnet", "10.90.0.0/16");
+  rmSync(busy);
+  lab.createNetwork("stock", "--subnet", "10.91.0.0/16");
   await lab.fabric.server.killHard();
-  const { stderr } = await lab.engine(lab.host(0)).dockerAsync("run", "--network", "shop", image, "true");
+  const { stderr } = await lab.engine(host).dockerAsync("run", "--network", "stock", image, "true");
   expect(stderr).toContain("IPAM_UNAVAILABLE");
 });
 
-test("the plugin binary gives up on the status of a silent agent, while a container still waits for it", async () => {
-  const directory = testDirectory();
+test.concurrent("the plugin binary gives up on the status of a silent agent, while a container still waits for it", async ({
+  expect,
+  onTestFinished,
+}) => {
   const socketPath = join(directory, "cni.sock");
   const binary = join(directory, "heddle");
   writeFileSync(binary, buildShim({ socketPath, arch: process.arch }), { mode: 0o755 });

@@ -36,19 +36,15 @@ const kinds: readonly Kind[] = [
     },
   },
   {
-    name: "a cloud segment that drops packets whose source is not the port's own",
-    prepare: ({ lab, own, other }) => {
+    name: "a cloud segment that drops packets whose source is not the port's own, and an IPv6 default route by router advertisements on another link",
+    prepare: async ({ lab, own, other }) => {
       const rules = [own, other].flatMap(({ name, address }) => [
         `iifname "p-${name}" ip saddr != ${address} drop`,
         `iifname "p-${name}" arp saddr ip != ${address} drop`,
       ]);
       const chain = `type filter hook prerouting priority 0; ${rules.join("; ")};`;
       lab.router.run(["nft", `table bridge cloud { chain ports { ${chain} }; }`]);
-    },
-  },
-  {
-    name: "an IPv6 default route by router advertisements on another link than the underlay's",
-    prepare: async ({ own, lab }) => {
+
       lab.addUplink(own, "eth1", 2);
       own.run(["ip", "-6", "route", "delete", "default"]);
       // In its first minute dnsmasq advertises only every 5 to 20 s. The default lifetime of three intervals would expire.

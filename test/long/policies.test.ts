@@ -38,15 +38,13 @@ async function start(release: Release, backends: readonly string[]): Promise<voi
   await Promise.all(fabric.agents.map((name) => fabric.start(name)));
 }
 
-/** Applies one ingress rule to the containers with `app=db`. */
-function admit(namespace: string, rule: object) {
-  const file = join(fabric.host("s1").dataDir, "policy.json");
+/** Applies one ingress rule to the containers with `app=db` in each of the networks. */
+function admit(networks: readonly string[], rule: object) {
+  const file = join(fabric.host("s1").dataDir, "policies.yaml");
+  const kind = { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy" };
   const spec = { podSelector: { matchLabels: { app: "db" } }, ingress: [rule] };
-  const metadata = { name: "db", namespace };
-  writeFileSync(
-    file,
-    JSON.stringify({ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata, spec }),
-  );
+  const policies = networks.map((namespace) => ({ ...kind, metadata: { name: "db", namespace }, spec }));
+  writeFileSync(file, policies.map((policy) => JSON.stringify(policy)).join("\n---\n"));
   return fabric.tryHeddle("s1", "policy", "apply", file);
 }
 
@@ -60,18 +58,18 @@ async function becomes(state: "open" | "closed", from: Container | Host, address
   );
 }
 
-test.each(["s1", "h1", "h2"] as const)(
-  "a member that a client added under release 0.2.0 ends with the upgrade of %s",
-  async (upgraded) => {
-    await start(earlierRelease("0.2.0"), ["vxlan"]);
-    const db = await fabric.attach("h2", "vxlan", "app=db");
-    const web = await fabric.attach("h1", "vxlan", "app=web");
-    const other = await fabric.attach("h1", "vxlan", "app=other");
-    await becomes("open", other.container, db.addresses);
-    admit("vxlan", { from: [fromWeb] });
-    await becomes("closed", other.container, db.addresses);
-    const endpoints = labelSelector([{ key: "app", operator: "In", values: ["web"] }]);
-    const Name = peerGroupService(peerGroup("vxlan", { kind: "endpoints", endpoints }).id);
+test("a member that a client added under release 0.2.0 ends with the upgrade of either node or of the server", async () => {
+  const earlier = earlierRelease("0.2.0");
+  await start(earlier, ["vxlan"]);
+  const db = await fabric.attach("h2", "vxlan", "app=db");
+  const web = await fabric.attach("h1", "vxlan", "app=web");
+  const other = await fabric.attach("h1", "vxlan", "app=other");
+  await becomes("open", other.container, db.addresses);
+  admit(["vxlan"], { from: [fromWeb] });
+  await becomes("closed", other.container, db.addresses);
+  const endpoints = labelSelector([{ key: "app", operator: "In", values: ["web"] }]);
+  const Name = peerGroupService(peerGroup("vxlan", { kind: "endpoints", endpoints }).id);
+  for (const upgraded of ["h2", "h1", "s1"] as const) {
     for (const Address of other.addresses) {
       const body = JSON.stringify({ ID: Address, Name, Address });
       fabric
@@ -82,9 +80,11 @@ test.each(["s1", "h1", "h2"] as const)(
     await fabric.install(upgraded, current);
     await becomes("closed", other.container, db.addresses);
     await becomes("open", web.container, db.addresses);
-    if (upgraded === "s1") expect(admit("vxlan", { from: [nodes] }).stderr).toMatch(/h1.* lack/);
-  },
-);
+    // Each upgrade must suffice by itself.
+    if (upgraded !== "s1") await fabric.install(upgraded, earlier, "--rollback", earlier.version);
+  }
+  expect(admit(["vxlan"], { from: [nodes] }).stderr).toMatch(/h1.* lack/);
+});
 
 test("a policy admits nodes, and trace says what it could not check, with every backend", async () => {
   const backends = ["auto", "direct", "vxlan", "bgp", "bridge", "wireguard"];
@@ -94,21 +94,26 @@ test("a policy admits nodes, and trace says what it could not check, with every 
     fabric
       .host(name)
       .run(["sysctl", "-w", "net.bridge.bridge-nf-call-iptables=1", "net.bridge.bridge-nf-call-ip6tables=1"]);
+  const pairs = [];
   for (const network of backends) {
     const db = await fabric.attach("h2", network, "app=db");
-    const web = await fabric.attach("h1", network, "app=web");
     db.container.serveHttp(80, h1.confDir);
-    await becomes("open", h1, db.addresses);
-    admit(network, { from: [fromWeb], ports: [{ port: 80 }] });
-    await becomes("closed", h1, db.addresses);
-    const trace = await waitFor(`a trace in network ${network}`, () => {
-      const { stdout } = fabric.tryHeddle("h1", "trace", web.container.id, `${db.addresses[0]}:80`, "--json");
-      const { broken, hops } = JSON.parse(stdout) as Trace;
+    pairs.push({ network, db, web: await fabric.attach("h1", network, "app=web") });
+  }
+  const databases = pairs.flatMap(({ db }) => db.addresses);
+  await becomes("open", h1, databases);
+  admit(backends, { from: [fromWeb], ports: [{ port: 80 }] });
+  await becomes("closed", h1, databases);
+  const traces = pairs.map(async ({ network, db, web }) => {
+    const command = h1.heddle("trace", web.container.id, `${db.addresses[0]}:80`, "--json");
+    const trace = await waitFor(`a trace in network ${network}`, async () => {
+      const { broken, hops } = JSON.parse((await h1.runAsync(command)).stdout) as Trace;
       return broken ? undefined : hops;
     });
     expect(trace.at(-1), network).toMatchObject({ hop: "size", unchecked: true });
-    admit(network, { from: [nodes] });
-    await becomes("open", h1, db.addresses);
-    await becomes("closed", web.container, db.addresses);
-  }
+  });
+  await Promise.all(traces);
+  admit(backends, { from: [nodes] });
+  await becomes("open", h1, databases);
+  await Promise.all(pairs.map(({ db, web }) => becomes("closed", web.container, db.addresses)));
 });

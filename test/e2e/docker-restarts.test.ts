@@ -1,5 +1,5 @@
 /**
- * Kills the agent at each step of a container's lifecycle on its host, and the server when an address is requested.
+ * Kills the agent, the server and the engine during the lifecycle of a container. Each step occurs with at least one of them.
  * Also covers calls that Docker gave up on, and operation without a server.
  */
 import { join } from "node:path";
@@ -9,7 +9,7 @@ import { createNetwork, DockerFabric } from "../lab/docker-fabric.ts";
 import { refusePlugin } from "../lab/refusing-plugin.ts";
 import { restartMatrix } from "../lab/restart-matrix.ts";
 
-const lab = new DockerFabric(2);
+const lab = new DockerFabric(2, ["--shutdown-timeout=1"]);
 const h1 = lab.host(0);
 const h2 = lab.host(1);
 
@@ -17,11 +17,22 @@ restartMatrix(lab, {
   "killed agent": {
     kill: () => lab.fabric.agent(h1).killHard(),
     start: async () => void (await lab.startAgent(h1)),
+    steps: ["an address is requested", "the endpoint is created", "the container leaves"],
   },
   "killed server": {
     kill: () => lab.fabric.server.killHard(),
     start: async () => void (await lab.fabric.startServer()),
-    step: "an address is requested",
+    steps: ["an address is requested"],
+  },
+  "stopped engine": {
+    kill: () => lab.engine(h1).stop(),
+    start: () => lab.engine(h1).start(),
+    steps: ["the container joins"],
+  },
+  "killed engine": {
+    kill: () => lab.engine(h1).killHard(),
+    start: () => lab.engine(h1).start(),
+    steps: ["the endpoint is created", "the endpoint is deleted"],
   },
 });
 
@@ -50,8 +61,7 @@ describe("containers whose exit Docker never reported", () => {
       "leaked resources to be released",
       () => !lab.left(h1).some((line) => line.endsWith(` ${gone.ipv4}`)) || undefined,
     );
-    const two = lab.run(h2, "demo", "two");
-    await lab.reaches(two, ip);
+    await lab.reaches({ host: h2, name: "neighbour" }, ip);
     await lab.clear();
   });
 });

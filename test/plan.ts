@@ -404,7 +404,7 @@ const plan: Plan = {
     [86, "test/long/advice-machines.test.ts"],
     [642, "test/long/ageing.test.ts"],
     [71, "test/long/bgp-routes.test.ts"],
-    [365, "test/long/boot.test.ts"],
+    [253, "test/long/boot.test.ts"],
     [96, "test/long/busy-host.test.ts"],
     [184, "test/long/churn.test.ts"],
     [260, "test/long/compose-tutorial.test.ts"],

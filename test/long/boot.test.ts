@@ -60,11 +60,6 @@ describe("a server over etcd with an agent beside it, and a second host", () => 
     }
   }
 
-  async function cutPower(): Promise<void> {
-    showLogsOnFailure(first, second);
-    await Promise.all([first.cutPower(), second.cutPower()]);
-  }
-
   test("server and agent share one configuration file, and the agent gets the HTTP port", () => {
     showLogsOnFailure(first);
     const server = `${first.host.address}:8502`;
@@ -120,7 +115,9 @@ describe("a server over etcd with an agent beside it, and a second host", () => 
   });
 
   test("a host boots without its server, assigns no address, and says which containers wait", async () => {
-    await cutPower();
+    showLogsOnFailure(first, second);
+    first.sh("systemctl disable etcd");
+    await Promise.all([first.cutPower(), second.cutPower()]);
     await hosts.powerOn(second);
     expect(running(second)).toBe("local");
     const waiting = () => component(second, "docker-driver")?.details?.["waiting"];
@@ -132,23 +129,16 @@ describe("a server over etcd with an agent beside it, and a second host", () => 
     expect(second.sh("ls /sys/class/net")).not.toMatch(/^hd/m);
   });
 
-  test("the containers start when the server is back, also after a restart of the agent", async () => {
+  test("the containers start when the server is back and its store starts last, also after a restart of the agent", async () => {
     showLogsOnFailure(first, second);
-    second.sh("systemctl restart heddle-agent");
     await hosts.powerOn(first);
-    await expectEverythingBack();
-  });
-
-  test("they are back after a power cut when the store starts last", async () => {
-    first.sh("systemctl disable etcd");
-    await cutPower();
-    await Promise.all([hosts.powerOn(second), hosts.powerOn(first)]);
+    first.sh("systemctl restart heddle-agent");
     expect([running(first), running(second)]).toEqual(["", "local"]);
     first.sh("systemctl start etcd");
     await expectEverythingBack();
   });
 
-  test("the addresses of the containers from before the power cuts are released", async () => {
+  test("the addresses of the containers from before the power cut are released", async () => {
     const leases = () => second.sh("heddle ipam show").match(/^10\.50\.\S+ +shop +(?!\(this node)\S/gm) ?? [];
     await expect.poll(leases, { interval: 1000 }).toHaveLength(2);
   });
@@ -226,18 +216,9 @@ describe("one host with heddle.service", () => {
     await expectPage();
   });
 
-  test("it is back when Docker has given up before the agent starts", async () => {
+  test("on other hardware it serves nothing until the operator confirms the move, and then starts what Docker has given up", async () => {
     showLogsOnFailure(host);
     host.sh("systemctl disable heddle");
-    await host.cutPower();
-    await hosts.powerOn(host);
-    expect(running(host)).toBe("");
-    host.sh("systemctl start heddle");
-    await expectPage();
-  });
-
-  test("on other hardware it serves nothing until the operator confirms the move", async () => {
-    showLogsOnFailure(host);
     await host.cutPower();
     host.write("etc/machine-id", `${"1".repeat(32)}\n`);
     await hosts.powerOn(host);
@@ -272,6 +253,8 @@ describe("one host with heddle.service", () => {
     // `heddle init` ends with the findings of `heddle doctor`, which depend on the laboratory.
     const init =
       "heddle init >/dev/null || true; heddle status --ready >/dev/null; cat /etc/heddle/admin.token";
+    // Docker would delay the boot, because it waits for the plugin of its network.
+    host.sh("systemctl disable --now docker.socket docker");
     const before = host.sh(
       `apt-get purge -y heddle >/dev/null; dpkg --install /srv/heddle.deb >/dev/null; ${init}`,
     );

@@ -44,6 +44,9 @@ const timeoutMs = 100_000;
 /** An engine allows 10 s for its containers to stop, and 5 s more for itself. */
 const stopMs = 20_000;
 
+/** Each start of a container runs dockerd again as a helper, and half of that run would be Go's garbage collection. */
+const env = { GOGC: "400" };
+
 /** Debian's runc refuses a container that asks for a time namespace. */
 export const besideOldRunc = ["--feature=time-namespaces=false"];
 
@@ -96,7 +99,7 @@ export class Engine {
       ...this.#flags,
     ];
     this.#room ??= await this.#makeRoom();
-    const process = this.host.start(["nsenter", `--mount=/proc/${this.#room.pid}/ns/mnt`, ...dockerd]);
+    const process = this.host.start(["nsenter", `--mount=/proc/${this.#room.pid}/ns/mnt`, ...dockerd], env);
     this.#process = process;
     await waitFor(
       "the Docker Engine to answer",
@@ -137,16 +140,16 @@ export class Engine {
   }
 
   docker(...args: readonly string[]): string {
-    return run(["docker", "-H", `unix://${this.socketPath}`, ...args], { timeoutMs }).trim();
+    return run(["docker", "-H", `unix://${this.socketPath}`, ...args], { timeoutMs, env }).trim();
   }
 
   tryDocker(...args: readonly string[]): Finished {
-    return tryRun(["docker", "-H", `unix://${this.socketPath}`, ...args], { timeoutMs });
+    return tryRun(["docker", "-H", `unix://${this.socketPath}`, ...args], { timeoutMs, env });
   }
 
   /** Does not block this process, so that several commands can run at once. */
   dockerAsync(...args: readonly string[]): Promise<Finished> {
-    return this.host.runAsync(["docker", "-H", `unix://${this.socketPath}`, ...args], { timeoutMs });
+    return this.host.runAsync(["docker", "-H", `unix://${this.socketPath}`, ...args], { timeoutMs, env });
   }
 
   loadImage(): void {

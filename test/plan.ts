@@ -330,7 +330,7 @@ const plan: Plan = {
     [18, "test/long/etcd-restore.test.ts"],
     [99, "test/long/fabric-status.test.ts"],
     [99, "test/long/flows-normal-path.test.ts"],
-    [144, "test/long/guides.test.ts"],
+    [73, "test/long/guides.test.ts"],
     [70, "test/long/host-networks.test.ts"],
     [26, "test/long/host-resolvers.test.ts"],
     [173, "test/long/kept-addresses.test.ts"],

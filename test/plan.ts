@@ -333,7 +333,7 @@ const plan: Plan = {
     [73, "test/long/guides.test.ts"],
     [70, "test/long/host-networks.test.ts"],
     [26, "test/long/host-resolvers.test.ts"],
-    [173, "test/long/kept-addresses.test.ts"],
+    [136, "test/long/kept-addresses.test.ts"],
     [69, "test/long/kubernetes-client.test.ts"],
     [28, "test/long/kubernetes-policy-changes.test.ts", "timed"],
     [35, "test/long/learned-servers.test.ts", "timed"],

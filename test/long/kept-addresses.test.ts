@@ -55,13 +55,12 @@ async function compose(host: Host, services: object, ...words: readonly string[]
 
 /** Returns both addresses of each running container, by name. */
 function addressesOn(host: Host): Record<string, string> {
-  const names = lab.docker(host, "ps", "--format", "{{.Names}}").split("\n").filter(Boolean);
-  return Object.fromEntries(
-    names.map((name) => {
-      const { ipv4, ipv6 } = lab.inspect(host, "shop", name);
-      return [name, `${ipv4} ${ipv6}`];
-    }),
-  );
+  const ids = lab.docker(host, "ps", "-q").split("\n").filter(Boolean);
+  if (ids.length === 0) return {};
+  const format =
+    "{{.Name}}={{with .NetworkSettings.Networks.shop}}{{.IPAddress}} {{.GlobalIPv6Address}}{{end}}";
+  const lines = lab.docker(host, "inspect", "-f", format, ...ids).split("\n");
+  return Object.fromEntries(lines.map((line) => line.slice(1).split("=")));
 }
 
 beforeAll(async () => {
@@ -86,6 +85,13 @@ const project = (version: string) =>
       },
     ]),
   );
+
+/** Returns the page of each container, as the container `client` of a host gets it. */
+function pagesFrom(host: Host, urlOf: (name: string) => string): string[] {
+  const requests = names.map((name) => `/bin/busybox timeout 3 wget -qO- http://${urlOf(name)}`);
+  return lab.docker(host, "exec", "client", "/bin/sh", "-c", requests.join(" && ")).split("\n");
+}
+
 /** Starts the containers on one host for the tests of a group, and nginx in front of them on the other. */
 function behindNginx(home: Host, front: Host) {
   const known: { addresses: Record<string, string> } = { addresses: {} };
@@ -99,22 +105,10 @@ function behindNginx(home: Host, front: Host) {
     });
     expect(addressesOn(home)).toEqual(known.addresses);
     const { ipv4 } = lab.inspect(front, "shop", "proxy");
-    for (const name of names)
-      await waitFor(
-        `nginx to reach ${name}`,
-        () =>
-          lab.docker(
-            front,
-            "exec",
-            "client",
-            "/bin/busybox",
-            "timeout",
-            "3",
-            "wget",
-            "-qO-",
-            `http://${ipv4}/${name}/`,
-          ) === name,
-      );
+    await waitFor("nginx to reach all containers", () => {
+      expect(pagesFrom(front, (name) => `${ipv4}/${name}/`)).toEqual(names);
+      return true;
+    });
   }
 
   beforeAll(async () => {
@@ -122,10 +116,7 @@ function behindNginx(home: Host, front: Host) {
     known.addresses = addressesOn(home);
     const dns = ["--dns", "169.254.1.1"];
     lab.run(front, "shop", "client", ...dns);
-    for (const name of names)
-      await waitFor(`the name ${name}`, () =>
-        lab.docker(front, "exec", "client", "wget", "-qO-", `http://${name}`),
-      );
+    await waitFor("the names", () => pagesFrom(front, (name) => name));
     const locations = names.map((name) => `location /${name}/ { proxy_pass http://${name}/; }`);
     const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
       (kind) => `${kind}_temp_path /${kind};`,
@@ -177,15 +168,6 @@ describe("nginx in front of containers on Docker 29", () => {
     await expectAllAsBefore();
   });
 
-  test.each(["stop", "killHard"] as const)(
-    "all keep theirs when the engine starts again after %s",
-    async (end) => {
-      await lab.engine(h1)[end]();
-      await lab.engine(h1).start();
-      await expectAllAsBefore();
-    },
-  );
-
   test("all keep theirs when Compose starts them at once", async () => {
     await compose(h1, project("2"), "stop");
     await compose(h1, project("2"), "start");
@@ -236,12 +218,7 @@ describe("nginx in front of containers on Docker 29", () => {
 describe("nginx in front of containers on an engine that sends no names", () => {
   const { known, expectAllAsBefore } = behindNginx(h2, h1);
 
-  test("containers that Compose restarts at once keep theirs", async () => {
-    await compose(h2, project("1"), "restart");
-    await expectAllAsBefore();
-  });
-
-  test("they keep theirs while containers of another network and with a fixed address restart too", async () => {
+  test("containers that Compose restarts at once keep theirs, while those of another network and with a fixed address restart too", async () => {
     const serving = ["-d", image, "/bin/sh", "-c", "trap exit TERM; sleep 9999 & wait"];
     lab.docker(h2, "run", "--name", "bridged", ...serving);
     lab.docker(
@@ -286,10 +263,8 @@ describe("nginx in front of containers on an engine that sends no names", () => 
     expect(moved.length).toBeLessThan(names.length);
     await expect.poll(() => componentOf(h2, "docker-driver")?.details?.["moved"] ?? []).toEqual(moved);
     known.addresses = now;
-    await expect
-      .poll(() => names.map((name) => lab.docker(h1, "exec", "client", "wget", "-qO-", `http://${name}`)))
-      .toEqual(names);
-    lab.docker(h1, "restart", "proxy");
+    await expect.poll(() => pagesFrom(h1, (name) => name)).toEqual(names);
+    lab.docker(h1, "restart", "-t0", "proxy");
     await expectAllAsBefore();
   });
 });

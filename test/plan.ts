@@ -270,7 +270,7 @@ const plan: Plan = {
     [4, "test/lab/lab.test.ts"],
     [1, "test/lab/root/host-root.test.ts"],
     [0, "test/manual/page.test.ts"],
-    [205, "test/packages/oldest-npm.test.ts"],
+    [141, "test/packages/oldest-npm.test.ts"],
     [0, "test/results.test.ts"],
     [3, "test/rules/access.test.ts"],
     [3, "test/rules/errors.test.ts"],

@@ -41,13 +41,23 @@ async function output(line: string): Promise<string> {
   return stdout;
 }
 
+/** These native programs are a third of all bytes, and no command of this file runs them. */
+const unused = /^node_modules\/@(biomejs|oxlint-tsgolint|typescript)\/.*linux-/;
+
+/** Returns the lock file, in which the unused packages are those of another system. npm skips them. */
+function lockFile(): string {
+  const lock = JSON.parse(registry.lockFile());
+  for (const path of Object.keys(lock.packages)) if (unused.test(path)) lock.packages[path].os = ["aix"];
+  return JSON.stringify(lock);
+}
+
 beforeAll(async () => {
   registry = await NpmRegistry.start();
   mkdirSync(checkout);
   const copy =
     'tar -C "$0" --exclude=./.git --exclude=./node_modules --exclude=./dist -c . | tar -C "$1" -xo';
   run(["sh", "-ec", copy, projectRoot, checkout]);
-  writeFileSync(join(checkout, "package-lock.json"), registry.lockFile());
+  writeFileSync(join(checkout, "package-lock.json"), lockFile());
   writeFileSync(join(home, ".npmrc"), `registry=${registry.url}\naudit=false\nupdate-notifier=false\n`);
 });
 

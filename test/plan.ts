@@ -236,7 +236,7 @@ const plan: Plan = {
     [30, "test/e2e/definition-files.test.ts"],
     [47, "test/e2e/direct.test.ts", "timed"],
     [20, "test/e2e/docker-install.test.ts"],
-    [198, "test/e2e/docker.test.ts"],
+    [127, "test/e2e/docker.test.ts"],
     [38, "test/e2e/egress-names.test.ts"],
     [42, "test/e2e/grow.test.ts", "timed"],
     [18, "test/e2e/hidden-services.test.ts"],

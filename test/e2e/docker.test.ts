@@ -4,7 +4,7 @@ import { waitFor } from "../lab/command.ts";
 import { createNetwork, DockerFabric, type Running } from "../lab/docker-fabric.ts";
 import { image } from "../lab/engine.ts";
 import { commandPoll } from "../lab/heddle.ts";
-import { componentsOf } from "../lab/local-api.ts";
+import { askApi, componentsOf } from "../lab/local-api.ts";
 
 const lab = new DockerFabric(2);
 const h1 = lab.host(0);
@@ -15,8 +15,6 @@ beforeAll(async () => {
   await lab.start();
   lab.createNetwork("demo", ...dual);
 });
-
-afterEach(() => lab.clear());
 
 afterAll(() => lab.dispose(), 60_000);
 
@@ -61,7 +59,7 @@ function serve(host: typeof h1, name: string, ...options: readonly string[]): Ru
 
 /** Names of the fabric's networks that the driver made for engines. */
 function made(): readonly string[] {
-  const networks = lab.fabric.ask(h1, "network", "ls") as readonly { readonly name: string }[];
+  const networks = askApi<readonly { readonly name: string }[]>(h1, "networks");
   return networks.map(({ name }) => name).filter((name) => name.startsWith("docker-"));
 }
 
@@ -77,17 +75,25 @@ test("docker network create allocates a new pool each time", () => {
 });
 
 describe("containers of two engines", () => {
+  /** The tests of this group share two containers on each host. */
+  let all: readonly Running[];
+  let one: Running;
+  let two: Running;
+
+  beforeAll(() => {
+    one = lab.run(h1, "demo", "one");
+    two = lab.run(h2, "demo", "two");
+    all = [one, two, lab.run(h1, "demo", "three"), lab.run(h2, "demo", "four")];
+  });
+  afterAll(() => lab.clear());
+
   test("have unique addresses of both families and reach each other", async () => {
-    const all = [h1, h2].flatMap((host) =>
-      ["c1", "c2", "c3"].map((name) => lab.run(host, "demo", `${host.name}${name}`)),
-    );
     const addresses = all.flatMap(({ ipv4, ipv6 }) => [ipv4, ipv6]);
-    expect(new Set(addresses).size).toBe(12);
+    expect(new Set(addresses).size).toBe(8);
     for (const from of all) await lab.reaches(from, ...addresses);
   });
 
   test("share one allocator with CNI and the command line", () => {
-    lab.run(h1, "demo", "c1");
     const shown = lab.fabric.ask(h1, "ipam", "show", "demo") as {
       pools: { pool: string; blocksClaimed: number }[];
     };
@@ -96,9 +102,9 @@ describe("containers of two engines", () => {
   });
 
   test("are known by their names on every node", async () => {
-    const { ipv4 } = lab.run(h1, "demo", "c1");
-    const id = lab.docker(h1, "inspect", "-f", "{{.Id}}", "c1");
-    lab.docker(h1, "rename", "c1", "shop-web");
+    const { ipv4 } = lab.inspect(h1, "demo", "three");
+    const id = lab.docker(h1, "inspect", "-f", "{{.Id}}", "three");
+    lab.docker(h1, "rename", "three", "shop-web");
     const holder = { kind: "container", node: "h1", container: { id, name: "shop-web", runtime: "docker" } };
     await expect.poll(() => lab.fabric.ask(h2, "ipam", "who", ipv4), commandPoll).toMatchObject(holder);
     expect(h1.run(h1.heddle("ipam", "show"))).toMatch(
@@ -106,26 +112,8 @@ describe("containers of two engines", () => {
     );
   });
 
-  test("get addresses of a pool that was added later, although Docker does not know it", async () => {
-    lab.fabric.ask(h1, "network", "create", "grown", "--pool", "10.85.0.0/30", "--docker");
-    const [first] = ["c1", "c2"].map((name) => lab.run(h1, "grown", name));
-    expect(() => lab.run(h2, "grown", "c3")).toThrow("heddle network update grown --pool");
-    lab.fabric.ask(h2, "network", "update", "grown", "--pool", "10.86.0.0/24");
-    await waitFor("the container to start", () => lab.docker(h2, "start", "c3"));
-    const added = lab.inspect(h2, "grown", "c3");
-    expect(added.ipv4).toMatch(/^10\.86\./);
-    await lab.reaches(added, first?.ipv4 ?? "", h1.address);
-    const { stdout } = h1.tryRun(h1.heddle("trace", "c1", added.ipv4, "--json"));
-    expect(JSON.parse(stdout)).toMatchObject({ from: { container: "c1" }, to: { container: "c3" } });
-    await lab.clear();
-    lab.fabric.ask(h1, "network", "update", "grown", "--no-docker");
-    expect(lab.hosts.map((host) => idOf(host, "grown"))).toEqual(["", ""]);
-  });
-
   test("reach addresses outside the fabric", () => {
-    const container = lab.run(h1, "demo", "c1");
-    expect(lab.pings(container, "10.77.1.1")).toBe(true);
-    expect(lab.pings(container, "fd77:0:0:1::1")).toBe(true);
+    expect(lab.pings(one, "10.77.1.1", "fd77:0:0:1::1")).toBe(true);
   });
 
   test("have the requested MAC address", async () => {
@@ -148,47 +136,72 @@ describe("containers of two engines", () => {
     expect(lab.docker(h1, "exec", "mac1", "/bin/cat", "/sys/class/net/eth0/address")).toBe(
       "02:42:00:00:00:07",
     );
-    await lab.reaches(lab.run(h2, "demo", "c2"), lab.inspect(h1, "demo", "mac1").ipv4);
-  });
-});
-
-describe("a requested address", () => {
-  test("is assigned, and again after a restart of the container", async () => {
-    const first = lab.run(h1, "demo", "c1", "--ip", "10.90.200.7", "--ip6", "fd90::77");
-    expect([first.ipv4, first.ipv6]).toEqual(["10.90.200.7", "fd90::77"]);
-    lab.docker(h1, "restart", "-t", "0", "c1");
-    expect(lab.inspect(h1, "demo", "c1").ipv4).toBe("10.90.200.7");
-    await lab.reaches(lab.run(h2, "demo", "c2"), "10.90.200.7");
+    await lab.reaches(two, lab.inspect(h1, "demo", "mac1").ipv4);
   });
 
-  test("is refused to a second container, on either engine, which leaves the first alone", async () => {
-    const first = lab.run(h1, "demo", "c1", "--ip", "10.90.200.8");
+  test("have a requested address, also after a restart, and neither engine gives it to a second container", async () => {
+    const ip = "10.90.200.7";
+    const first = lab.run(h1, "demo", "fixed", "--ip", ip, "--ip6", "fd90::77");
+    expect([first.ipv4, first.ipv6]).toEqual([ip, "fd90::77"]);
     for (const host of [h1, h2]) {
-      const second = tryDocker(
-        host,
-        "run",
-        "-d",
-        "--network",
-        "demo",
-        "--name",
-        "c2",
-        "--ip",
-        "10.90.200.8",
-        image,
-        "/bin/sleep",
-        "9",
-      );
+      const second = tryDocker(host, "run", "-d", "--network", "demo", "--ip", ip, image, "/bin/sleep", "9");
       expect(second.status).toBe(125);
       expect(second.stderr).toContain("IPAM_ADDRESS_IN_USE");
     }
-    await lab.reaches(lab.run(h2, "demo", "c3"), first.ipv4);
+    await lab.reaches(two, ip);
+    lab.docker(h1, "restart", "-t", "0", "fixed");
+    expect(lab.inspect(h1, "demo", "fixed").ipv4).toBe(ip);
+    await lab.reaches(two, ip);
+  });
+
+  test("may have Docker's own bridge beside Heddle's network", async () => {
+    lab.docker(h2, "network", "connect", "bridge", "four");
+    const four = lab.inspect(h2, "demo", "four");
+    await lab.reaches(four, one.ipv4);
+    expect(lab.pings(one, four.ipv4)).toBe(true);
+  });
+
+  test("reply through the interface of each of their networks, also as these are connected and disconnected", async () => {
+    lab.createNetwork("back", "--subnet", "10.94.0.0/16", "-o", "heddle.network=back");
+    for (const { host, name } of [one, two]) lab.docker(host, "network", "connect", "back", name);
+    const back = lab.inspect(h2, "back", "two");
+    await lab.reaches(one, back.ipv4, two.ipv4);
+    expect(lab.docker(h1, "exec", "one", "/bin/sh", "-c", `ip route get ${back.ipv4}`)).toContain("eth1");
+    lab.docker(h1, "network", "disconnect", "demo", "one");
+    expect(lab.pings(one, back.ipv4, "10.77.1.1")).toBe(true);
+    lab.docker(h1, "network", "connect", "demo", "one");
+    expect(lab.pings(one, two.ipv6)).toBe(true);
+    await lab.removeContainers();
+    for (const host of lab.hosts) lab.docker(host, "network", "rm", "back");
   });
 });
 
+test("containers get addresses of a pool that was added later, although Docker does not know it", async () => {
+  lab.fabric.ask(h1, "network", "create", "grown", "--pool", "10.85.0.0/30", "--docker");
+  const [first] = ["c1", "c2"].map((name) => lab.run(h1, "grown", name));
+  expect(() => lab.run(h2, "grown", "c3")).toThrow("heddle network update grown --pool");
+  lab.fabric.ask(h2, "network", "update", "grown", "--pool", "10.86.0.0/24");
+  await waitFor("the container to start", () => lab.docker(h2, "start", "c3"));
+  const added = lab.inspect(h2, "grown", "c3");
+  expect(added.ipv4).toMatch(/^10\.86\./);
+  await lab.reaches(added, first?.ipv4 ?? "", h1.address);
+  const { stdout } = h1.tryRun(h1.heddle("trace", "c1", added.ipv4, "--json"));
+  expect(JSON.parse(stdout)).toMatchObject({ from: { container: "c1" }, to: { container: "c3" } });
+  await lab.clear();
+  lab.fabric.ask(h1, "network", "update", "grown", "--no-docker");
+  expect(lab.hosts.map((host) => idOf(host, "grown"))).toEqual(["", ""]);
+});
+
 describe("a published port", () => {
+  let web: Running;
+
+  beforeAll(() => {
+    web = serve(h1, "web1", "-p", "8080:80");
+  });
+  afterAll(() => lab.clear());
+
   test("is reached at the host, at localhost, from another host, and from the container itself", async () => {
-    const { ipv4 } = serve(h1, "web1", "-p", "8080:80");
-    await waitFor("the server", () => ask(h1, `${ipv4}`) === "hello from web1" || undefined);
+    await waitFor("the server", () => ask(h1, web.ipv4) === "hello from web1" || undefined);
     for (const address of ["127.0.0.1:8080", "[::1]:8080", "10.77.1.10:8080", "[fd77:0:0:1::10]:8080"])
       expect(ask(h1, address)).toBe("hello from web1");
     expect(ask(h2, "10.77.1.10:8080")).toBe("hello from web1");
@@ -217,79 +230,36 @@ describe("a published port", () => {
   });
 
   test("is refused when another container or a program of the host has it", () => {
-    lab.run(h1, "demo", "c1", "-p", "8081:80");
-    const taken = tryDocker(
-      h1,
-      "run",
-      "-d",
-      "--network",
-      "demo",
-      "--name",
-      "c2",
-      "-p",
-      "8081:80",
-      image,
-      "/bin/sleep",
-      "9",
-    );
-    expect(taken.stderr).toContain("DOCKER_PORT_TAKEN");
-    const ours = tryDocker(
-      h1,
-      "run",
-      "-d",
-      "--network",
-      "demo",
-      "--name",
-      "c3",
-      "-p",
-      "127.0.0.1:8500:80",
-      image,
-      "/bin/sleep",
-      "9",
-    );
-    expect(ours.stderr).toContain("DOCKER_PORT_TAKEN");
+    for (const port of ["8080:80", "127.0.0.1:8500:80"]) {
+      const { stderr } = tryDocker(
+        h1,
+        "run",
+        "-d",
+        "--network",
+        "demo",
+        "-p",
+        port,
+        image,
+        "/bin/sleep",
+        "9",
+      );
+      expect(stderr).toContain("DOCKER_PORT_TAKEN");
+    }
   });
 
   test("is removed with its container, and survives a restart of the agent", async () => {
-    const { ipv4 } = serve(h1, "web2", "-p", "8082:80");
     await lab.fabric.agent(h1).killHard();
     await lab.startAgent(h1);
-    await waitFor("the server", () => ask(h1, ipv4) === "hello from web2" || undefined);
-    expect(ask(h2, "10.77.1.10:8082")).toBe("hello from web2");
-    lab.docker(h1, "rm", "-f", "web2");
-    expect(ask(h2, "10.77.1.10:8082")).toBe("");
-  });
-});
-
-describe("several networks of one container", () => {
-  test("each reply through their own interface, also as they are connected and disconnected", async () => {
-    lab.createNetwork("back", "--subnet", "10.94.0.0/16", "-o", "heddle.network=back");
-    const one = lab.run(h1, "demo", "c1");
-    const two = lab.run(h2, "demo", "c2");
-    for (const { host, name } of [one, two]) lab.docker(host, "network", "connect", "back", name);
-    const back = lab.inspect(h2, "back", "c2");
-    await lab.reaches(one, back.ipv4);
-    await lab.reaches(one, two.ipv4);
-    expect(lab.docker(h1, "exec", "c1", "/bin/sh", "-c", `ip route get ${back.ipv4}`)).toContain("eth1");
-    lab.docker(h1, "network", "disconnect", "demo", "c1");
-    expect(lab.pings(one, back.ipv4)).toBe(true);
-    expect(lab.pings(one, "10.77.1.1")).toBe(true);
-    lab.docker(h1, "network", "connect", "demo", "c1");
-    expect(lab.pings(one, two.ipv6)).toBe(true);
-    await lab.removeContainers();
-    for (const host of lab.hosts) lab.docker(host, "network", "rm", "back");
-  });
-
-  test("may be Docker's own bridge beside Heddle's", async () => {
-    const one = lab.run(h1, "demo", "c1");
-    const two = lab.run(h2, "demo", "c2");
-    lab.docker(h1, "network", "connect", "bridge", "c1");
-    await lab.reaches(one, two.ipv4);
-    expect(lab.pings(two, one.ipv4)).toBe(true);
+    await waitFor("the server", () => ask(h1, web.ipv4) === "hello from web1" || undefined);
+    expect(ask(h2, "10.77.1.10:8080")).toBe("hello from web1");
+    lab.docker(h1, "rm", "-f", "web1");
+    expect(ask(h2, "10.77.1.10:8080")).toBe("");
   });
 });
 
 describe("networks are isolated", () => {
+  afterEach(() => lab.clear());
+
   const addDefaultRoute = (host: typeof h1, name: string) => {
     const pid = lab.docker(host, "inspect", "-f", "{{.State.Pid}}", name);
     host.run(["nsenter", `--net=/proc/${pid}/ns/net`, "ip", "route", "add", "default", "via", "169.254.1.1"]);
@@ -368,11 +338,13 @@ test("with --docker, the agents keep a network in Docker, and touch none that th
   lab.docker(h1, "kill", "c1");
   lab.fabric.ask(h1, "network", "update", "shop", "--no-docker");
   expect(row(h1)).toMatchObject({ state: "ok", summary: "shop stays until the removal of c1" });
-  await lab.removeContainers();
+  await lab.clear();
   await expect.poll(() => lab.hosts.map((host) => idOf(host, "shop")), commandPoll).toEqual(["", ""]);
 });
 
 describe("docker network create", () => {
+  afterAll(() => lab.clear());
+
   const create = (...args: readonly string[]) =>
     tryDocker(h1, "network", "create", "-d", "heddle", ...args, "wrong");
   test.each([
@@ -422,11 +394,12 @@ describe("docker network create", () => {
       ["--ipam-driver", "heddle", "--subnet", "10.90.0.0/16", "--gateway", "10.90.0.1"],
       "DOCKER_GATEWAY_INVALID",
     ],
-  ])("%s is an error, and leaves nothing", (_, args, expected) => {
+  ])("%s is an error, and leaves nothing", async (_, args, expected) => {
     const { status, stderr } = create(...args);
     expect(status).toBe(1);
     expect(stderr).toContain(expected);
     expect(lab.docker(h1, "network", "ls", "-q", "-f", "name=wrong")).toBe("");
+    await lab.nothingLeft(h1);
   });
 
   test("with --ipam-opt needs no subnet, unless a container of that network runs on the host", async () => {
@@ -437,7 +410,7 @@ describe("docker network create", () => {
     expect(tryDocker(h1, "network", "create", "-d", "heddle", ...named, "second").stderr).toContain(
       "--ipv6 --subnet 10.90.0.0/16 --subnet fd90::/64 -o heddle.network=demo",
     );
-    await lab.removeContainers(h1);
+    await lab.clear();
     lab.docker(h1, "network", "rm", "wrong");
   });
 

@@ -251,7 +251,7 @@ const plan: Plan = {
     [12, "test/e2e/pools.test.ts"],
     [254, "test/e2e/production-fabric.test.ts"],
     [15, "test/e2e/queries.test.ts"],
-    [201, "test/e2e/registrar.test.ts"],
+    [89, "test/e2e/registrar.test.ts"],
     [42, "test/e2e/render.test.ts"],
     [15, "test/e2e/rights.test.ts"],
     [56, "test/e2e/servers.test.ts"],

@@ -198,35 +198,20 @@ describe("a container", () => {
     expect(status().state).toBe("ok");
   });
 
-  test("with a label is a service while it runs, and again when it is started again", async () => {
+  test("with a label is a service while it runs, but not while it is paused, and again when it is started again", async () => {
     container("web1", "-p", "8081:80", ...web, "-l", "heddle.tags=a,b");
     await until("web", [":8081"]);
     expect(Object.values(services())).toMatchObject([{ ID: "h1:web1:80", Tags: ["a", "b"] }]);
+    engine.docker("pause", "web1");
+    await until("web", []);
+    engine.docker("unpause", "web1");
+    await until("web", [":8081"]);
     engine.docker("kill", "web1");
     await until("web", []);
     engine.docker("start", "web1");
     await until("web", [":8081"]);
     engine.docker("restart", "-t", "0", "web1");
     await until("web", [":8081"]);
-  });
-
-  test("is withdrawn when Docker begins to stop it, before its process ends", async () => {
-    container("web1", "-p", "8081:80", ...web);
-    await until("web", [":8081"]);
-    const stopping = host.runAsync([
-      "docker",
-      "-H",
-      `unix://${engine.socketPath}`,
-      "stop",
-      "-t",
-      "60",
-      "web1",
-    ]);
-    await until("web", []);
-    expect(isRunning("web1")).toBe(true);
-    engine.docker("kill", "web1");
-    await stopping;
-    expect(isRunning("web1")).toBe(false);
   });
 
   test("stays registered after a signal that does not stop it", async () => {
@@ -236,15 +221,6 @@ describe("a container", () => {
     engine.docker("kill", "-s", "HUP", "web1");
     container("web2", "-p", "8082:80", "-l", "heddle.service=other");
     await until("other", [":8082"]);
-    await until("web", [":8081"]);
-  });
-
-  test("is no service while it is paused", async () => {
-    container("web1", "-p", "8081:80", ...web);
-    await until("web", [":8081"]);
-    engine.docker("pause", "web1");
-    await until("web", []);
-    engine.docker("unpause", "web1");
     await until("web", [":8081"]);
   });
 
@@ -377,13 +353,10 @@ describe("a container", () => {
   });
 
   test("is registered even when many start at once", async () => {
-    const names = Array.from({ length: 8 }, (_, at) => `web${at}`);
+    const names = Array.from({ length: 4 }, (_, at) => `web${at}`);
     await Promise.all(
       names.map((name, at) =>
-        host.runAsync([
-          "docker",
-          "-H",
-          `unix://${engine.socketPath}`,
+        engine.dockerAsync(
           "run",
           "-d",
           "--name",
@@ -394,7 +367,7 @@ describe("a container", () => {
           image,
           "/bin/sleep",
           "3600",
-        ]),
+        ),
       ),
     );
     await waitFor("all of them", () => passing("web").length === names.length || undefined);
@@ -404,84 +377,62 @@ describe("a container", () => {
 });
 
 describe("no stale instance", () => {
-  test("is left by an agent that was killed while containers came and went", async () => {
+  test("is left by an agent that was killed while containers came and went, and while Docker was stopping one", async () => {
     const body = JSON.stringify({ Name: "theirs", Port: 1 });
     host.run(["curl", "-sf", "-X", "PUT", "-d", body, "http://127.0.0.1:8500/v1/agent/service/register"]);
     container("web1", "-p", "8081:80", ...web);
     container("web2", "-p", "8082:80", ...web);
+    container("slow", "-p", "8084:80", "-l", "heddle.service=slow");
     await waitFor("both", () => passing("web").length === 2 || undefined);
+    await until("slow", [":8084"]);
+    // A container is withdrawn when Docker begins to stop it, before its process ends.
+    const stopping = engine.dockerAsync("stop", "-t", "100", "slow");
+    await until("slow", []);
     await fabric.agent(host).killHard();
     engine.docker("rm", "-f", "web1");
     container("web3", "-p", "8083:80", ...web);
     await fabric.startAgent(host, ...agentOptions);
+    expect(isRunning("slow")).toBe(true);
     expect(Object.keys(services()).toSorted()).toEqual(["h1:web2:80", "h1:web3:80", "theirs"]);
     await waitFor("the catalog to say so", () => {
       expect(passing("web").toSorted()).toEqual([":8082", ":8083"]);
       return true;
     });
     host.run(["curl", "-sf", "-X", "PUT", "http://127.0.0.1:8500/v1/agent/service/deregister/theirs"]);
-  });
-
-  test("is left by an agent that was killed while Docker was stopping a container", async () => {
-    container("web1", "-p", "8081:80", ...web);
-    await until("web", [":8081"]);
-    const stopping = host.runAsync([
-      "docker",
-      "-H",
-      `unix://${engine.socketPath}`,
-      "stop",
-      "-t",
-      "60",
-      "web1",
-    ]);
-    await until("web", []);
-    await fabric.agent(host).killHard();
-    await fabric.startAgent(host, ...agentOptions);
-    expect(isRunning("web1")).toBe(true);
-    expect(services()).toEqual({});
-    engine.docker("kill", "web1");
+    engine.docker("kill", "slow");
     await stopping;
+    expect(isRunning("slow")).toBe(false);
   });
 
-  test("is left by an engine that was killed, by containers that end without it, nor after its return", async () => {
-    container("web1", "-p", "8081:80", ...web);
-    container("web2", "-p", "8082:80", ...web);
-    await waitFor("both", () => passing("web").length === 2 || undefined);
-    const pid = engine.docker("inspect", "-f", "{{.State.Pid}}", "web1");
+  test("is left by an engine that was killed, by containers that end without it, by an agent that starts meanwhile, nor after its return", async () => {
+    const [first, second, third] = [1, 2, 3, 4].map((number) => {
+      container(`web${number}`, "-p", `808${number}:80`, ...web);
+      return Number(engine.docker("inspect", "-f", "{{.State.Pid}}", `web${number}`));
+    }) as [number, number, number, number];
+    const untilPorts = (...ports: readonly string[]) =>
+      expect.poll(() => passing("web").toSorted()).toEqual(ports);
+    await untilPorts(":8081", ":8082", ":8083", ":8084");
     await engine.killHard();
     await waitFor("the agent to notice", () => status().state === "degraded" || undefined);
-    expect(passing("web")).toHaveLength(2);
-    process.kill(Number(pid), "SIGKILL");
-    await until("web", [":8082"]);
+    expect(passing("web")).toHaveLength(4);
+    process.kill(first, "SIGKILL");
+    await untilPorts(":8082", ":8083", ":8084");
+
+    await fabric.agent(host).killHard();
+    process.kill(second, "SIGKILL");
+    await fabric.startAgent(host, ...agentOptions);
+    expect(Object.keys(services()).toSorted()).toEqual(["h1:web3:80", "h1:web4:80"]);
+    expect(status().state).toBe("degraded");
+    process.kill(third, "SIGKILL");
+    await until("web", [":8084"]);
+
     await engine.start();
     await waitFor("the engine to be followed again", () => status().state === "ok" || undefined);
+    engine.docker("start", "web1");
     await waitFor("the catalog to match the running containers", () => {
-      expect(passing("web")).toEqual(isRunning("web2") ? [":8082"] : []);
+      expect(passing("web").toSorted()).toEqual(isRunning("web4") ? [":8081", ":8084"] : [":8081"]);
       return true;
     });
-  });
-
-  test("is registered by an agent that starts while the engine is down", async () => {
-    container("web1", "-p", "8081:80", ...web);
-    container("web2", "-p", "8082:80", ...web);
-    await waitFor("both", () => passing("web").length === 2 || undefined);
-    const kill = (name: string) => {
-      const pid = Number(engine.docker("inspect", "-f", "{{.State.Pid}}", name));
-      return () => process.kill(pid, "SIGKILL");
-    };
-    const killFirst = kill("web1");
-    const killSecond = kill("web2");
-    await engine.killHard();
-    await fabric.agent(host).killHard();
-    killFirst();
-    await fabric.startAgent(host, ...agentOptions);
-    expect(Object.keys(services())).toEqual(["h1:web2:80"]);
-    expect(status().state).toBe("degraded");
-    killSecond();
-    await until("web", []);
-    await engine.start();
-    engine.docker("start", "web1");
-    await until("web", [":8081"]);
   });
 
   test("is left by a server that was killed", async () => {

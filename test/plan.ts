@@ -325,7 +325,7 @@ const plan: Plan = {
     [83, "test/hosts/managers.test.ts"],
     [106, "test/long/advice-nat.test.ts"],
     [40, "test/long/data-plane.test.ts", "timed"],
-    [74, "test/long/docker-live-restore.test.ts"],
+    [36, "test/long/docker-live-restore.test.ts"],
     [61, "test/long/docker-recent-options.test.ts"],
     [18, "test/long/etcd-restore.test.ts"],
     [99, "test/long/fabric-status.test.ts"],

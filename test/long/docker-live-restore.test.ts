@@ -1,11 +1,11 @@
 /**
  * Engines with live restore: containers outlive their engine, and the engine makes no plugin calls when it
- * returns. The agent and the packet filter must keep their state meanwhile.
+ * returns. The agent and the packet filter must keep their state meanwhile. docker-recent-options.test.ts stops such
+ * an engine gracefully.
  */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import { DockerFabric } from "../lab/docker-fabric.ts";
-import type { Engine } from "../lab/engine.ts";
 import { image } from "../lab/engine.ts";
 
 const lab = new DockerFabric(2, ["--live-restore"]);
@@ -21,37 +21,31 @@ beforeAll(async () => {
 
 afterAll(() => lab.dispose());
 
-test.each<readonly [string, (engine: Engine) => Promise<void>]>([
-  ["stopped", (engine) => engine.stop()],
-  ["killed", (engine) => engine.killHard()],
-])(
-  "containers of an engine that is %s keep running, whatever the agent does, and stop normally",
-  async (_, end) => {
-    const web = ["--name", "web", "--network", "demo", "-p", "8080:80", image, "/bin/sh", "-c", answers];
-    lab.docker(h1, "run", "-d", ...web);
-    const one = lab.inspect(h1, "demo", "web");
-    const two = lab.run(h2, "demo", "c2");
-    await lab.reaches(two, one.ipv4, one.ipv6);
-    const goesOn = async () => {
-      for (const ip of [one.ipv4, one.ipv6]) expect(lab.pings(two, ip)).toBe(true);
-      await waitFor(
-        "the published port",
-        () => h2.tryRun(["curl", "-s", "-m2", "http://10.77.1.10:8080/"]).stdout === "hello" || undefined,
-      );
-    };
-    await goesOn();
-    await end(lab.engine(h1));
-    await goesOn();
-    await lab.fabric.agent(h1).killHard();
-    expect(lab.pings(two, one.ipv4)).toBe(true);
-    await lab.startAgent(h1);
-    await goesOn();
-    await lab.engine(h1).start();
-    expect(lab.inspect(h1, "demo", "web")).toEqual(one);
-    await goesOn();
-    const next = lab.run(h1, "demo", "c3");
-    expect([one.ipv4, two.ipv4]).not.toContain(next.ipv4);
-    expect(lab.pings(next, one.ipv6)).toBe(true);
-    await lab.clear();
-  },
-);
+test("containers of an engine that is killed keep running, whatever the agent does, and stop normally", async () => {
+  const web = ["--name", "web", "--network", "demo", "-p", "8080:80", image, "/bin/sh", "-c", answers];
+  lab.docker(h1, "run", "-d", ...web);
+  const one = lab.inspect(h1, "demo", "web");
+  const two = lab.run(h2, "demo", "c2");
+  await lab.reaches(two, one.ipv4, one.ipv6);
+  const goesOn = async () => {
+    for (const ip of [one.ipv4, one.ipv6]) expect(lab.pings(two, ip)).toBe(true);
+    await waitFor(
+      "the published port",
+      () => h2.tryRun(["curl", "-s", "-m2", "http://10.77.1.10:8080/"]).stdout === "hello" || undefined,
+    );
+  };
+  await goesOn();
+  await lab.engine(h1).killHard();
+  await goesOn();
+  await lab.fabric.agent(h1).killHard();
+  expect(lab.pings(two, one.ipv4)).toBe(true);
+  await lab.startAgent(h1);
+  await goesOn();
+  await lab.engine(h1).start();
+  expect(lab.inspect(h1, "demo", "web")).toEqual(one);
+  await goesOn();
+  const next = lab.run(h1, "demo", "c3");
+  expect([one.ipv4, two.ipv4]).not.toContain(next.ipv4);
+  expect(lab.pings(next, one.ipv6)).toBe(true);
+  await lab.clear();
+});

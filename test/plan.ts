@@ -338,7 +338,7 @@ const plan: Plan = {
     [28, "test/long/kubernetes-policy-changes.test.ts", "timed"],
     [35, "test/long/learned-servers.test.ts", "timed"],
     [453, "test/long/neighbour-servers.test.ts"],
-    [168, "test/long/podman.test.ts"],
+    [130, "test/long/podman.test.ts"],
     [38, "test/long/policy-suggest-docker.test.ts"],
     [20, "test/long/policy-suggest-jobs.test.ts"],
     [38, "test/long/policy-suggest.test.ts"],

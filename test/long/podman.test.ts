@@ -11,6 +11,7 @@ import { expectOnlyOwn, letEverybodyReadNames, twins } from "../lab/twin-tenants
 const hosts = new PackagedHosts();
 let server: PackagedHost;
 let host: PackagedHost;
+let adminToken: string;
 const poll = { interval: 500 };
 
 const serving = "trap exit TERM; httpd -f -p 80 -h /www & wait";
@@ -32,10 +33,17 @@ spec:
   containers: [{ name: main, image: localhost/box, command: [/bin/sh, -c, "${serving}"] }]
 `;
 
-const row = (name: string) =>
-  (JSON.parse(host.tryRun(["heddle", "status", "--json"]).stdout) as ProcessStatus).components.find(
-    (each) => each.name === name,
-  );
+function row(name: string) {
+  const status = host.host.run([
+    "curl",
+    "-sf",
+    "--oauth2-bearer",
+    adminToken,
+    "127.0.0.1:8500/v1/heddle/status",
+  ]);
+  return (JSON.parse(status) as ProcessStatus).components.find((each) => each.name === name);
+}
+
 const problems = () => row("podman")?.problems ?? [];
 /** Returns the page, or the last words of wget's error. */
 const get = (client: string, name: string) =>
@@ -59,7 +67,8 @@ beforeAll(async () => {
     systemctl enable --now heddle
     heddle network create shop --pool 10.50.0.0/16
     heddle policy apply /srv/policy.yaml`);
-  letEverybodyReadNames(server.host, JSON.parse(server.sh("heddle acl bootstrap --json")).SecretID);
+  adminToken = JSON.parse(server.sh("heddle acl bootstrap --json")).SecretID;
+  letEverybodyReadNames(server.host, adminToken);
   host.configure({ server: address, "join-token": "@/etc/heddle/token" });
   host.write("etc/heddle/token", JSON.parse(server.sh("heddle token create --json")).token);
   host.sh("systemctl enable --now heddle-agent; heddle netavark install; podman import -q /srv/box.tar box");

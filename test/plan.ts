@@ -357,7 +357,7 @@ const plan: Plan = {
   share3: [
     [87, "test/closed/docker-user.test.ts"],
     [139, "test/closed/firewalld.test.ts"],
-    [116, "test/compose/life.test.ts"],
+    [93, "test/compose/life.test.ts"],
     [103, "test/e2e/backup-paths.test.ts"],
     [191, "test/e2e/clouds.test.ts"],
     [17, "test/e2e/fast-path-older-kernel.test.ts"],
@@ -393,7 +393,7 @@ const plan: Plan = {
   share4: [
     [41, "store/movable-store.test.ts"],
     [60, "test/chaos/etcd-faults.test.ts"],
-    [253, "test/compose/traefik.test.ts"],
+    [147, "test/compose/traefik.test.ts"],
     [27, "test/conformance/prometheus.test.ts"],
     [41, "test/contract/store-model.test.ts"],
     [220, "test/e2e/docker-restarts.test.ts"],

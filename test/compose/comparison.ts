@@ -3,15 +3,18 @@
  * Heddle across two hosts, and both must give the same observations. A difference is accepted only if the case expects it,
  * the manual lists it, and `heddle status` names its container and its cure. The comparison is repeated after each step.
  *
- * The three engines start once, and the cases run one after the other.
+ * The three engines start once, and the cases run one after the other. The plain engine has a laboratory of its own, with
+ * its own name server outside, so both deployments can wait for their timeouts at the same time.
  */
 import { symlinkSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
 import type { ComponentStatus } from "../../api/index.ts";
 import { allApplied } from "../lab/barrier.ts";
 import type { CacheEntry } from "../lab/cache.ts";
 import { createNetwork, DockerFabric } from "../lab/docker-fabric.ts";
 import { Engine } from "../lab/engine.ts";
+import { Lab } from "../lab/lab.ts";
 import { askApi, componentsOf } from "../lab/local-api.ts";
 import { OutsideNames, outsideDns, outsideServer } from "../lab/outside-names.ts";
 import { acrossHosts, fabricNetworks, hostsOf } from "./across-hosts.ts";
@@ -35,20 +38,28 @@ export interface Outcome {
 const settleMs = 20_000;
 /** On a busy machine, the first comparison alone may take that time. */
 const roundsMin = 3;
+const roundPauseMs = 500;
 
 /** The engines take nothing from the machine's resolv.conf. musl waits out its timeout after a SERVFAIL. */
 const engineFlags = (dns: string) => [`--dns=${dns}`, "--dns-search=.", "--dns-opt=timeout:3"];
 
+const outsideRecords = [
+  `address=/example.test/${outsideServer(3)[0]}`,
+  "txt-record=s3.example.test,outside",
+  "mx-host=s3.example.test",
+];
+
 export class Comparison {
+  readonly #plainLab = new Lab();
   readonly #fabric: DockerFabric;
   readonly #plain: Engine;
   readonly #engines: readonly Engine[];
-  #outside: OutsideNames | undefined;
+  readonly #outside = new Map<Lab, OutsideNames>();
   #networkCount = 0;
 
   constructor(release?: CacheEntry) {
     this.#fabric = new DockerFabric(2, engineFlags("169.254.1.1"), release);
-    this.#plain = new Engine(this.#fabric.lab.addHost("plain", 1), {
+    this.#plain = new Engine(this.#plainLab.addHost("plain", 1), {
       flags: engineFlags(outsideDns),
       release,
     });
@@ -57,11 +68,8 @@ export class Comparison {
 
   async start(): Promise<void> {
     const { lab, fabric } = this.#fabric;
-    this.#outside = await OutsideNames.start(lab, [
-      `address=/example.test/${outsideServer(3)[0]}`,
-      "txt-record=s3.example.test,outside",
-      "mx-host=s3.example.test",
-    ]);
+    for (const each of [this.#plainLab, lab])
+      this.#outside.set(each, await OutsideNames.start(each, outsideRecords));
     await fabric.startServer();
     const agents = this.#engines.map(({ host, socketPath, pluginDir }) => {
       const docker = ["--docker", socketPath, "--docker-plugin-dir", pluginDir, "--docker-tags", "traefik"];
@@ -122,6 +130,7 @@ export class Comparison {
 
   async dispose(): Promise<void> {
     await this.#plain.stop();
+    await this.#plainLab.dispose();
     await this.#fabric.dispose();
   }
 
@@ -159,26 +168,27 @@ export class Comparison {
   ) {
     const endMs = performance.now() + settleMs;
     for (let rounds = 1; ; rounds++) {
-      const expected = await this.#observe(given, plain);
-      const found = await this.#observe(given, heddle);
+      const [expected, found] = await Promise.all([
+        this.#observe(given, plain, this.#plainLab),
+        this.#observe(given, heddle, this.#fabric.lab),
+      ]);
       const round = judge(given, expected, found, this.#status());
       const complaints = round.complaints.filter(isNew);
       if (complaints.length === 0 || (rounds >= roundsMin && performance.now() > endMs))
         return { ...round, complaints };
+      await setTimeout(roundPauseMs);
     }
   }
 
-  async #observe(given: ComposeCase, deployment: Deployment): Promise<Observed> {
-    const { router, directory } = this.#fabric.lab;
-    const before = this.#outside?.asked.length;
+  async #observe(given: ComposeCase, deployment: Deployment, lab: Lab): Promise<Observed> {
+    const outside = this.#outside.get(lab);
+    const before = outside?.asked.length;
     const seen = await observe(given, deployment, {
-      outsider: router,
-      program: join(directory, "stand-in/musl"),
+      outsider: lab.router,
+      program: join(this.#fabric.lab.directory, "stand-in/musl"),
     });
     // Addresses and IDs differ between the deployments.
-    const sent = this.#outside?.asked
-      .slice(before)
-      .filter((name) => !/\.arpa$|-run-|^[\da-f]{12}\b/.test(name));
+    const sent = outside?.asked.slice(before).filter((name) => !/\.arpa$|-run-|^[\da-f]{12}\b/.test(name));
     return { seen, sentOutside: new Set(sent), kept: deployment.keptAddresses() };
   }
 

@@ -23,6 +23,8 @@ const settingsSchema = z.strictObject({
   names: texts,
   /** URLs to request from Traefik, beside one per router. */
   requests: texts,
+  /** Compares only Traefik's routes, and not what the containers resolve and reach. */
+  onlyRoutes: z.boolean().default(false),
   /**
    * Commands of Compose such as `stop web`, or `life`, `change` and `cure` (life.ts). The comparison is repeated after each
    * step; `;` joins several commands.

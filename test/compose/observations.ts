@@ -36,7 +36,7 @@ export async function observe(
   const all = deployment.containers();
   const serviceOf = ({ service }: RunningContainer) => project.services[service] ?? {};
   // Traefik changes its network, as the guide says, so only its routes are compared.
-  const containers = all.filter((each) => !isProxy(serviceOf(each)));
+  const containers = given.onlyRoutes ? [] : all.filter((each) => !isProxy(serviceOf(each)));
   const withLabels = labeller(deployment, all);
   const seen: Observations = new Map([
     [

@@ -13,6 +13,7 @@ services:
     ports: ["127.0.0.1:8082:80"]
     labels: { traefik.enable: true, traefik.http.routers.local.rule: Host(`local.test`) }
 x-comparison:
+  onlyRoutes: true
   hosts: { proxy: 1, published: 2, local: 2 }
   bridges: [default]
   steps: [cure; up]

@@ -101,6 +101,7 @@ services:
 networks:
   back: { internal: true }
 x-comparison:
+  onlyRoutes: true
   hosts: { proxy: 1, implied: 1, guarded: 2, sleepy: 2, vpn: 2 }
   steps: [restart --no-deps vpn, cure; up; restart --no-deps tenant]
   differences:

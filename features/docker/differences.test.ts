@@ -34,6 +34,25 @@ test.each([
   );
 });
 
+test.each([
+  ["20.10.24", false],
+  ["20.10.24+dfsg1", true],
+  ["23.0.6", false],
+  ["23.0.11", true],
+  ["25.0.4", false],
+  ["25.0.5", true],
+  ["26.0.0", true],
+  ["26.1.2", true],
+  ["26.1.5+dfsg1", false],
+  ["29.7.2", false],
+])("differenceRows() names a container without a gateway on Docker %j: %s", (dockerVersion, isAffected) => {
+  const routed = containers.map((each) => ({ ...each, name: "routed", hasGateway: true as const }));
+  const rows = differenceRows([...containers, ...routed], { ...surroundings, engine: { dockerVersion } });
+  expect(rows.flatMap(({ problems = [] }) => problems.map(({ summary }) => summary))).toEqual(
+    isAffected ? [expect.stringMatching(/only internal networks .*: web$/)] : [],
+  );
+});
+
 test("differenceRows() makes a difference that loses names a problem, unless the container accepts it", () => {
   const rowsWith = (labels: ContainerFacts["labels"]) =>
     differenceRows(

@@ -18,6 +18,12 @@ import { composeLabels } from "../../registry/index.ts";
 
 /** These versions omit the conversion of an address from an IPAM plugin (moby, libnetwork/endpoint.go, getEtcHostsAddrs). */
 const mapsHostnames = /^(28\.|29\.0\.)/;
+/**
+ * These versions forward no query of a container without a gateway (moby issue 47822). Debian 12's has done so since the package
+ * `deb12u2`, which its version does not show.
+ */
+const withholdsInternalQueries =
+  /^(20\.10\.24\+dfsg1|23\.0\.[1-9]\d|25\.0\.([5-9]|\d\d)|26\.0\.\d|26\.1\.[0-2])\b/;
 
 export interface Surroundings {
   readonly engine: { readonly dockerVersion: string };
@@ -163,6 +169,15 @@ function differencesOf(
         (each) => isIpv6Only(each) && (spread.includes(each) || asksHeddle(each)),
       ),
       cure: "add an IPv4 pool with `heddle network update NAME --pool CIDR` and recreate the Docker network with IPv4 and that subnet",
+      isProblem: true,
+    },
+    {
+      id: "internal-names",
+      what: `containers that have only internal networks miss the names of other hosts on Docker ${engine.dockerVersion}`,
+      containers: withholdsInternalQueries.test(engine.dockerVersion)
+        ? spread.filter((each) => !each.hasGateway && !isIpv6Only(each))
+        : [],
+      cure: "upgrade Docker to 26.1.3 or later, or add a network that is not internal",
       isProblem: true,
     },
     {

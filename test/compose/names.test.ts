@@ -6,7 +6,7 @@ import {
   commonDifferences,
   listedDifferences,
   mappedHostname,
-  ofCurrentDocker,
+  ofSomeVersions,
 } from "./listed-differences.ts";
 
 testCases("compose-");
@@ -15,7 +15,7 @@ const expected = () => casePaths().flatMap((path) => readCase(path).differences)
 
 test("each difference that the manual lists occurs in a case", () => {
   const ids = [...expected(), ...commonDifferences].map(({ id }) => id);
-  expect(new Set(listedDifferences().keys())).toEqual(new Set([...ids, mappedHostname, ...ofCurrentDocker]));
+  expect(new Set(listedDifferences().keys())).toEqual(new Set([...ids, mappedHostname, ...ofSomeVersions]));
 });
 
 test("a case carries out the cure of each difference that is a problem", () => {
@@ -24,5 +24,5 @@ test("a case carries out the cure of each difference that is a problem", () => {
     .filter(({ steps }) => steps.some((step) => step.startsWith("cure")));
   const cured = cases.flatMap(({ differences }) => differences.flatMap(({ id, cure }) => (cure ? id : [])));
   const problems = [...listedDifferences()].filter(([, { kind }]) => kind === "problem").map(([id]) => id);
-  expect(new Set(cured)).toEqual(new Set(problems.filter((id) => !ofCurrentDocker.includes(id))));
+  expect(new Set(cured)).toEqual(new Set(problems.filter((id) => !ofSomeVersions.includes(id))));
 });

@@ -12,6 +12,7 @@ import { Engine, image } from "../lab/engine.ts";
 import { Fabric } from "../lab/fabric.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
+import { componentsOf } from "../lab/local-api.ts";
 import { projectRoot } from "../rules/source-files.ts";
 
 const lab = new Lab();
@@ -197,6 +198,32 @@ describe("inside a container", () => {
     await waitFor("the name", () => lookUp(h1, "asker", "brief").length === 1 || undefined);
     docker(h2, "rm", "-f", "brief");
     await waitFor("its end", () => lookUp(h1, "asker", "brief").length === 0 || undefined);
+  });
+
+  test("an internal network has the names of other hosts, or else the status names a cure that gives them", async () => {
+    fabric.ask(
+      h1,
+      "network",
+      "create",
+      "inner",
+      "--pool",
+      "10.11.0.0/16",
+      "--policy",
+      "internal",
+      "--docker",
+    );
+    fabric.ask(h1, "wait");
+    run(h1, "shut-in", "inner");
+    run(h2, "vault", "inner");
+    const finds = () => lookUp(h1, "shut-in", "vault.").length === 1;
+    const isReported = () =>
+      componentsOf(h1).some(({ problems }) =>
+        problems?.some(({ summary }) => /internal networks .*: shut-in$/.test(summary)),
+      );
+    // Which of them happens depends on the machine's Docker.
+    await waitFor("the name or a report", () => finds() || isReported());
+    docker(h1, "network", "connect", "back", "shut-in");
+    await expect.poll(() => [finds(), isReported()]).toEqual([true, false]);
   });
 
   test("no list of services shows the names", () => {

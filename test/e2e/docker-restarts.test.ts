@@ -1,5 +1,5 @@
 /**
- * Kills the agent, the server and the engine during the lifecycle of a container. Each step occurs with at least one of them.
+ * Kills the agent at each step of a container's lifecycle on its host, and the server and the engine at some.
  * Also covers calls that Docker gave up on, and operation without a server.
  */
 import { join } from "node:path";
@@ -17,7 +17,13 @@ restartMatrix(lab, {
   "killed agent": {
     kill: () => lab.fabric.agent(h1).killHard(),
     start: async () => void (await lab.startAgent(h1)),
-    steps: ["an address is requested", "the endpoint is created", "the container leaves"],
+    steps: [
+      "an address is requested",
+      "the endpoint is created",
+      "the container joins",
+      "the container leaves",
+      "the endpoint is deleted",
+    ],
   },
   "killed server": {
     kill: () => lab.fabric.server.killHard(),

@@ -128,6 +128,17 @@ test("containers that restart at once keep their addresses", async () => {
   expect(await during(Promise.all(restarts))).toEqual(ips);
 });
 
+test("an engine that shuts down behind systemd's socket stops its containers before it would give up on them", async () => {
+  const { engine, node, start, during } = await host();
+  const all = ["web", "db", "cache"].map((name) => engine.create(name));
+  for (const each of all) await start(each);
+  await during(node.clock.sleep(1000));
+  engine.serving = new Promise(() => {});
+  const startMs = node.clock.monotonicMs();
+  await during(Promise.all(all.map((each) => engine.stop(each))));
+  expect(node.clock.monotonicMs() - startMs).toBeLessThan(3000);
+});
+
 test("of containers that start at once, the last keeps its address, and none gets that of another", async () => {
   const { engine, rig, during, start, stop, all, ips } = await hostWithThree();
   const lost = () =>

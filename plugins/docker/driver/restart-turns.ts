@@ -4,9 +4,10 @@
  * the reply to ReleaseAddress.
  *
  * The first container that releases an address has the turn, and later ones wait. If it comes back, the next one has the
- * turn. If it stays stopped, the containers are being stopped and not restarted, so all of them continue.
+ * turn. If it stays stopped, the containers are being stopped and not restarted, so all of them continue. They also do while the
+ * engine is silent: it is then shutting down, and systemd's `docker.socket` accepts the requests in its place.
  *
- * Cost: two inspections per turn. A stop takes up to `restartGapMs` longer if another container has just stopped.
+ * Cost: a ping and two inspections per turn. A stop takes up to `restartGapMs` longer if another container has just stopped.
  */
 import { type Clock, pause, waitAtMost } from "../../../base/clock/index.ts";
 import type { ContainerEngine } from "./requester.ts";
@@ -16,6 +17,8 @@ export const restartTurnLimits = {
   restartGapMs: 200,
   /** Maximum wait of a stopping container for those that restart before it. Docker waits 10 s for a killed container. */
   turnWaitMs: 8000,
+  /** Time without an answer after which the engine counts as shutting down, and its containers stop without turns. */
+  engineSilentMs: 2000,
 } as const;
 
 interface Turn {
@@ -26,14 +29,15 @@ interface Turn {
 }
 
 export class RestartTurns {
-  readonly #engine: Pick<ContainerEngine, "settled">;
+  readonly #engine: Pick<ContainerEngine, "ping" | "settled">;
   readonly #clock: Clock;
   readonly #signal: AbortSignal;
   /** In the order of arrival. */
   readonly #waiting = new Map<string, PromiseWithResolvers<void>>();
   #turn: Turn | undefined;
+  #isEngineSilent = false;
 
-  constructor(engine: Pick<ContainerEngine, "settled">, clock: Clock, signal: AbortSignal) {
+  constructor(engine: Pick<ContainerEngine, "ping" | "settled">, clock: Clock, signal: AbortSignal) {
     this.#engine = engine;
     this.#clock = clock;
     this.#signal = signal;
@@ -45,6 +49,7 @@ export class RestartTurns {
 
   /** Resolves when the container may complete its stop. */
   async released(container: string): Promise<void> {
+    if (this.#isEngineSilent) return;
     if (!this.#turn) return this.#begin(container);
     if (this.#turn.container === container) return void this.#turn.missing++;
     const wait = this.#waiting.get(container) ?? Promise.withResolvers<void>();
@@ -68,9 +73,22 @@ export class RestartTurns {
 
   /** The first inspection returns at the end of the stop, and the second at the end of the start, if there is one. */
   async #comesBack(container: string, signal: AbortSignal): Promise<boolean> {
+    if (!(await this.#answers())) return false;
     if (await this.#engine.settled(container, signal)) return true;
     await pause(this.#clock, restartTurnLimits.restartGapMs, signal);
     return !signal.aborted && this.#engine.settled(container, signal);
+  }
+
+  /** A ping needs no lock of a container. The silence ends with its answer or failure. */
+  async #answers(): Promise<boolean> {
+    const ping = this.#engine.ping(this.#signal).then(() => true);
+    if (await waitAtMost(this.#clock, restartTurnLimits.engineSilentMs, ping)) return true;
+    this.#isEngineSilent = true;
+    const endSilence = () => {
+      this.#isEngineSilent = false;
+    };
+    void ping.then(endSilence, endSilence);
+    return false;
   }
 
   #end(turn: Turn, isBack: boolean): void {

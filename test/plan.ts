@@ -447,7 +447,7 @@ const plan: Plan = {
     [96, "test/long/flow-log.test.ts"],
     [172, "test/long/kept-sockets.test.ts", "timed"],
     [42, "test/long/killed-processes.test.ts"],
-    [534, "test/long/kubernetes.test.ts"],
+    [423, "test/long/kubernetes.test.ts"],
     [120, "test/long/lease-ends.test.ts"],
     [159, "test/long/moved-servers.test.ts"],
     [178, "test/long/pods-and-containers.test.ts"],

@@ -165,6 +165,36 @@ async function allPodsTalk(): Promise<void> {
   await reach(client, serviceUrl("web"), 10);
 }
 
+/** Returns the node that answers at a public address. The pod must see the client's address. */
+async function nodeBehind(address: string): Promise<KubernetesNode | undefined> {
+  const [answer] = await reach(outsider, whoUrl(address));
+  expect(answer?.peer).toBe(outsider.address);
+  return webs.find(({ name }) => name === answer?.pod)?.node;
+}
+
+/** Cuts the power of node1 or node2. The other one must serve the LoadBalancers, and its pods must lose no packet until `meanwhile` ends. */
+async function losePower(node: KubernetesNode, meanwhile: () => Promise<void>): Promise<void> {
+  const [from, to] = webs.filter((web) => web.node !== node) as [Pod, Pod];
+  const local = new PingStream(`${from.name} to ${to.name}`, from, to.address);
+  const outward = new PingStream(`${from.name} to the client`, from, outsider.address);
+  for (const pings of [local, outward]) await pings.flows();
+
+  await cluster.cutPower(node);
+  for (const address of Object.values(publicAddresses)) expect(await nodeBehind(address)).toBe(from.node);
+  await meanwhile();
+
+  for (const pings of [local, outward]) {
+    await pings.flows();
+    await pings.stop();
+    expect(pings.lost, pings.name).toBe(0);
+  }
+}
+
+async function policyHolds(): Promise<void> {
+  await reach(friend, whoUrl(db.address));
+  await isShutOut(client, whoUrl(db.address));
+}
+
 describe("the manifest on an empty cluster", () => {
   test("makes the nodes ready and starts pods, and none of Heddle's containers restarts", async () => {
     cluster.api.apply(readFileSync(join(examples, "heddle.yaml"), "utf8"));
@@ -391,13 +421,6 @@ describe("policies and names", () => {
 });
 
 describe("failures of nodes", () => {
-  /** Returns the node that answers at a public address. The pod must see the client's address. */
-  async function nodeBehind(address: string): Promise<KubernetesNode | undefined> {
-    const [answer] = await reach(outsider, whoUrl(address));
-    expect(answer?.peer).toBe(outsider.address);
-    return webs.find(({ name }) => name === answer?.pod)?.node;
-  }
-
   test("LoadBalancers get their addresses, and a client behind the router reaches them", async () => {
     const session = `protocol bgp { local as 65000; neighbor range 10.77.1.0/24 as 64512; dynamic name "node";
       ipv4 { import all; export none; }; }`;
@@ -429,31 +452,14 @@ describe("failures of nodes", () => {
     }
   });
 
-  // With node1, the API server and Heddle's only server are lost too.
-  test.each(["node2", "node1"])(
-    "after a power cut of %s the other node serves the LoadBalancers, and all returns after the boot",
-    async (name) => {
-      const node = cluster.node(name);
-      const [from, to] = webs.filter((web) => web.node !== node) as [Pod, Pod];
-      const local = new PingStream(`${from.name} to ${to.name}`, from, to.address);
-      const outward = new PingStream(`${from.name} to the client`, from, outsider.address);
-      for (const pings of [local, outward]) await pings.flows();
-
-      await cluster.cutPower(node);
-      for (const address of Object.values(publicAddresses)) expect(await nodeBehind(address)).toBe(from.node);
-      await cluster.boot(node);
+  test("after a power cut of node1, with the API server and the only server, node2 serves the LoadBalancers, and all returns after the boot", async () => {
+    await losePower(node1, async () => {
+      await cluster.boot(node1);
       await allPodsTalk();
       await fabricIsWell();
-
-      for (const pings of [local, outward]) {
-        await pings.flows();
-        await pings.stop();
-        expect(pings.lost, pings.name).toBe(0);
-      }
-      await reach(friend, whoUrl(db.address));
-      await isShutOut(client, whoUrl(db.address));
-    },
-  );
+    });
+    await policyHolds();
+  });
 });
 
 describe("three servers", () => {
@@ -487,19 +493,20 @@ describe("three servers", () => {
     expect(release.memberId("node1")).toBe(id);
   });
 
-  test("writes and new pods work without one of the nodes", async () => {
-    await cluster.cutPower(node2);
-    await eventually("a write", () => release.heddle("node1", "kv", "put", "during", "kept"));
-    // The first pod of a node needs a block of addresses from the servers.
-    const late = addPod("late", "node3", { app: "late" });
-    await late.ready();
-    expect(await reach(client, whoUrl(late.address))).toMatchObject([{ pod: "late" }]);
-  });
+  test("LoadBalancers, writes and new pods work without one of the nodes", () =>
+    losePower(node2, async () => {
+      await eventually("a write", () => release.heddle("node1", "kv", "put", "during", "kept"));
+      // The first pod of a node needs a block of addresses from the servers.
+      const late = addPod("late", "node3", { app: "late" });
+      await late.ready();
+      expect(await reach(client, whoUrl(late.address))).toMatchObject([{ pod: "late" }]);
+    }));
 
   test("a node that is set up again under its old name joins without a person", async () => {
     node2.wipe();
     await cluster.boot(node2);
     await allPodsTalk();
+    await policyHolds();
   });
 
   test("its server joins once it is forgotten", async () => {

@@ -36,6 +36,9 @@ export const serviceRanges = ["10.96.0.0/16", "fd96::/112"] as const;
 /** The address of the Service `kubernetes`. */
 export const apiServiceAddress = "10.96.0.1";
 
+/** Go collects garbage a third as often. The programs of Kubernetes then need less CPU time, and more memory. */
+export const rareCollections = { GOGC: "300" };
+
 const startMaxMs = 180_000;
 const etcdctlEnv = { ETCDCTL_API: "3" };
 
@@ -132,7 +135,8 @@ export class ApiServer {
       // The API server would wait for a second or more before it tries again.
       await waitFor("etcd to answer", () => this.#etcdctl("endpoint", "health"), startMaxMs);
     }
-    if (!this.#server?.running) this.#server = new Background([...this.#enter, ...this.#serverCommand()]);
+    if (!this.#server?.running)
+      this.#server = new Background([...this.#enter, ...this.#serverCommand()], rareCollections);
     // A controller of the API server creates the namespace, and readiness does not include it.
     const isReady = () => this.#send("GET", "/readyz") && this.#send("GET", "/api/v1/namespaces/default");
     const server = this.#server;

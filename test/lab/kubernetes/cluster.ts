@@ -2,12 +2,12 @@
  * A real Kubernetes cluster with both address families on segment 1 of a lab, as kubeadm leaves it: CoreDNS waits for a pod
  * network, and no node is ready. The first node also runs the control plane, and it accepts pods.
  *
- * Outside hosts are those of the lab: `lab.addHost`, `lab.addOutsider` and `lab.router`. Two nodes need about 2 GB of memory.
+ * Outside hosts are those of the lab: `lab.addHost`, `lab.addOutsider` and `lab.router`. Two nodes need about 3 GB of memory.
  */
 import type { Background } from "../command.ts";
 import type { Lab } from "../lab.ts";
 import { programs } from "../programs.ts";
-import { ApiServer } from "./api-server.ts";
+import { ApiServer, rareCollections } from "./api-server.ts";
 import { corednsObjects, dnsAddress } from "./coredns.ts";
 import { eventually } from "./eventually.ts";
 import { buildCorednsImage, buildHeddleImage, buildToolsImage } from "./images.ts";
@@ -120,15 +120,18 @@ export class Cluster {
     await this.api.resume();
     const common = [`--kubeconfig=${kubeconfig}`, "--leader-elect=false", "--secure-port=0"];
     this.#controllers = [
-      host.start([paths["kube-scheduler"], ...common]),
-      host.start([
-        paths["kube-controller-manager"],
-        ...common,
-        `--root-ca-file=${authority.own.certificateFile}`,
-        `--service-account-private-key-file=${signer.keyFile}`,
-        // By default it creates a folder in /usr.
-        `--flex-volume-plugin-dir=${host.runDir}`,
-      ]),
+      host.start([paths["kube-scheduler"], ...common], rareCollections),
+      host.start(
+        [
+          paths["kube-controller-manager"],
+          ...common,
+          `--root-ca-file=${authority.own.certificateFile}`,
+          `--service-account-private-key-file=${signer.keyFile}`,
+          // By default it creates a folder in /usr.
+          `--flex-volume-plugin-dir=${host.runDir}`,
+        ],
+        rareCollections,
+      ),
     ];
   }
 

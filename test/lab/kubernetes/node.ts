@@ -11,7 +11,7 @@ import { type Background, run, runAsync, tryRun, waitFor } from "../command.ts";
 import { inControlGroup, mountHierarchies, removalOfGroup } from "../control-groups.ts";
 import type { Host } from "../host.ts";
 import { programs } from "../programs.ts";
-import type { ApiServer } from "./api-server.ts";
+import { type ApiServer, rareCollections } from "./api-server.ts";
 import { credentialsOf } from "./authority.ts";
 import { toolsImage } from "./images.ts";
 
@@ -91,19 +91,22 @@ export class KubernetesNode {
     const { kubelet, "kube-proxy": proxy } = programs("kubelet", "kube-proxy");
     const namespaces = ["unshare", "--uts", "--ipc", "--pid", "--fork", "--kill-child"];
     const addresses = `${this.address},${this.address6}`;
-    const first = this.host.start([
-      ...inControlGroup(this.#group),
-      ...namespaces,
-      "sh",
-      "-ec",
-      firstProcess,
-      "sh",
-      this.#disk,
-      this.name,
-      addresses,
-      kubelet,
-      proxy,
-    ]);
+    const first = this.host.start(
+      [
+        ...inControlGroup(this.#group),
+        ...namespaces,
+        "sh",
+        "-ec",
+        firstProcess,
+        "sh",
+        this.#disk,
+        this.name,
+        addresses,
+        kubelet,
+        proxy,
+      ],
+      rareCollections,
+    );
     this.#first = first;
     await waitFor(`${this.name} to boot`, () => !first.running || existsSync(booted), bootMaxMs);
     if (!first.running) throw new Error(`boot ${this.name}: ${first.stderr}`);

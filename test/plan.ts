@@ -307,7 +307,7 @@ const plan: Plan = {
     [171, "test/long/peers.test.ts"],
     [151, "test/long/policies.test.ts"],
     [58, "test/long/policy-changes.test.ts", "timed"],
-    [176, "test/long/policy-modes.test.ts"],
+    [76, "test/long/policy-modes.test.ts"],
     [176, "test/long/published-ports.test.ts"],
     [837, "test/long/releases.test.ts"],
     [280, "test/long/status-faults.test.ts", "alone"],

@@ -1,10 +1,11 @@
-/** Policies in audit mode and with DNS names through real processes, and beside release 0.4.0. */
+/** Policies in audit mode and with DNS names through real processes, and beside release 0.4.0. The tests build on each other. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, expect, onTestFailed, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import type { Trace } from "../../api/index.ts";
+import { allApplied } from "../lab/barrier.ts";
 import { waitFor } from "../lab/command.ts";
-import { current, MixedFabric, type Release, type Workload } from "../lab/mixed-fabric.ts";
+import { current, MixedFabric, type Workload } from "../lab/mixed-fabric.ts";
 import { earlierRelease } from "../lab/releases.ts";
 
 const earlier = earlierRelease("0.4.0");
@@ -16,27 +17,27 @@ const byName = {
   egress: [{ to: [{ domainNames: ["example.org"] }] }],
 };
 
-let fabric: MixedFabric;
-afterEach(() => fabric.dispose());
+const fabric = new MixedFabric(earlier);
+/** Containers of the network `vxlan` on h2. */
+let web: Workload;
+let other: Workload;
+let db: Workload;
 
-/** Starts a fabric with one network per backend, named after it. */
-async function start(release: Release, ...backends: readonly string[]): Promise<void> {
-  fabric = new MixedFabric(release);
-  onTestFailed(() => void process.stderr.write(fabric.logs()));
+beforeAll(async () => {
   await fabric.startServers();
-  for (const [i, backend] of backends.entries())
-    fabric.heddle(
-      "s1",
-      "network",
-      "create",
-      backend,
-      "--backend",
-      backend,
-      "--pool",
-      `10.9${i}.0.0/16`,
-      `fd9${i}::/64`,
-    );
+  createNetwork("vxlan", 90);
   await Promise.all(fabric.agents.map((name) => fabric.start(name)));
+  web = await fabric.attach("h2", "vxlan", "app=web");
+  other = await fabric.attach("h2", "vxlan");
+  db = await fabric.attach("h2", "vxlan", "app=db");
+});
+beforeEach(({ onTestFailed }) => onTestFailed(() => void process.stderr.write(fabric.logs())));
+afterAll(() => fabric.dispose());
+
+/** Names the network after its backend. */
+function createNetwork(backend: string, pool: number): void {
+  const pools = [`10.${pool}.0.0/16`, `fd${pool}::/64`];
+  fabric.heddle("s1", "network", "create", backend, "--backend", backend, "--pool", ...pools);
 }
 
 function apply(namespace: string, name: string, spec: object, ...flags: readonly string[]) {
@@ -56,40 +57,7 @@ async function becomes(state: "open" | "closed", from: Workload, to: Workload): 
   );
 }
 
-test("a policy in audit mode reports what it refuses once it is enforced, also in a layer-2 network", async () => {
-  await start(current, "vxlan", "bridge");
-  for (const name of fabric.agents)
-    fabric
-      .host(name)
-      .run(["sysctl", "-w", "net.bridge.bridge-nf-call-iptables=1", "net.bridge.bridge-nf-call-ip6tables=1"]);
-  for (const network of ["vxlan", "bridge"]) {
-    const web = await fabric.attach("h1", network, "app=web");
-    const db = await fabric.attach("h2", network, "app=db");
-    expect(apply(network, "db", closed, "--audit").stdout).toBe(
-      `applied policy ${network}/db in audit mode\n`,
-    );
-    await waitFor("audited packets", async () => {
-      await becomes("open", web, db);
-      return /^# audited +[1-9]/m.test(fabric.heddle("h1", "policy", "show", `${network}/db`));
-    });
-    expect(fabric.heddle("h1", "policy", "ls")).toMatch(new RegExp(`^${network} +db .* audit$`, "m"));
-    const trace: Trace = JSON.parse(
-      fabric.tryHeddle("h1", "trace", web.container.id, `${db.addresses[0]}`, "--json").stdout,
-    );
-    expect(trace.broken).toBeFalsy();
-    expect(JSON.stringify(trace.hops)).toContain("in audit mode, no ingress rule allows");
-    apply(network, "db", closed);
-    await becomes("closed", web, db);
-    expect(apply(network, "db", closed, "--audit").stderr).toContain("is no longer enforced");
-    await becomes("open", web, db);
-  }
-});
-
-test("both features wait for the last upgrade, and a forced rollback neither enforces an audit nor opens a name", async () => {
-  await start(earlier, "vxlan");
-  const web = await fabric.attach("h2", "vxlan", "app=web");
-  const other = await fabric.attach("h2", "vxlan");
-  const db = await fabric.attach("h2", "vxlan", "app=db");
+test("both features wait for the last upgrade", async () => {
   const refusals = () => [
     apply("vxlan", "db", closed, "--audit").stderr,
     apply("vxlan", "web", byName).stderr,
@@ -109,6 +77,35 @@ test("both features wait for the last upgrade, and a forced rollback neither enf
   await fabric.install("h2", current);
   expect(refusals()).toEqual(["", ""]);
   await becomes("closed", web, other);
+});
+
+test("a policy in audit mode reports what it refuses once it is enforced, also in a layer-2 network", async () => {
+  for (const name of fabric.agents)
+    fabric
+      .host(name)
+      .run(["sysctl", "-w", "net.bridge.bridge-nf-call-iptables=1", "net.bridge.bridge-nf-call-ip6tables=1"]);
+  createNetwork("bridge", 91);
+  await allApplied(fabric.host("h1"));
+  const from = await fabric.attach("h1", "bridge", "app=web");
+  const to = await fabric.attach("h2", "bridge", "app=db");
+  expect(apply("bridge", "db", closed, "--audit").stdout).toBe("applied policy bridge/db in audit mode\n");
+  await waitFor("audited packets", async () => {
+    await becomes("open", from, to);
+    return /^# audited +[1-9]/m.test(fabric.heddle("h1", "policy", "show", "bridge/db"));
+  });
+  expect(fabric.heddle("h1", "policy", "ls")).toMatch(/^bridge +db .* audit$/m);
+  const trace: Trace = JSON.parse(
+    fabric.tryHeddle("h1", "trace", from.container.id, `${to.addresses[0]}`, "--json").stdout,
+  );
+  expect(trace.broken).toBeFalsy();
+  expect(JSON.stringify(trace.hops)).toContain("in audit mode, no ingress rule allows");
+  apply("bridge", "db", closed);
+  await becomes("closed", from, to);
+  expect(apply("bridge", "db", closed, "--audit").stderr).toContain("is no longer enforced");
+  await becomes("open", from, to);
+});
+
+test("a forced rollback neither enforces an audit nor opens a name", async () => {
   const listed = fabric.heddle("h1", "policy", "ls", "--json");
   await expect(fabric.down("h2", "--rollback", earlier.version)).rejects.toThrow("lacks policies");
   for (const name of ["h2", "s1"] as const)

@@ -416,7 +416,7 @@ const plan: Plan = {
     [46, "test/long/docker-cut-off.test.ts"],
     [114, "test/long/engine-dns.test.ts"],
     [36, "test/long/etcd-stalled-watch.test.ts"],
-    [169, "test/long/firewall-reload.test.ts"],
+    [89, "test/long/firewall-reload.test.ts"],
     [157, "test/long/flows.test.ts"],
     [67, "test/long/nomad.test.ts"],
     [146, "test/long/own-etcd.test.ts"],

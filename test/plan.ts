@@ -291,7 +291,7 @@ const plan: Plan = {
     [164, "cli/bundle/bundle.test.ts", "idle"],
     [301, "test/chaos/simulation/simulation.test.ts", "idle"],
     [173, "test/closed/nftables.test.ts"],
-    [170, "test/closed/upgrade.test.ts"],
+    [136, "test/closed/upgrade.test.ts"],
     [33, "test/e2e/store-move.test.ts"],
     [114, "test/long/addresses.test.ts"],
     [86, "test/long/advice-routing.test.ts"],

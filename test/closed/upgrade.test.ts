@@ -1,34 +1,43 @@
 /** Whatever 0.7.0 and its fixes have opened, the upgrade closes it, or the status prints a fix that does. */
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { connects } from "../chaos/status/probes.ts";
 import { commandPoll } from "../lab/heddle.ts";
-import type { Host } from "../lab/host.ts";
-import { current, MixedFabric } from "../lab/mixed-fabric.ts";
+import { current, MixedFabric, type Workload } from "../lab/mixed-fabric.ts";
 import { PingStream } from "../lab/ping-stream.ts";
 import { earlierRelease } from "../lab/releases.ts";
 import { dockersChains, serve, sh } from "./machines.ts";
 
 const open = earlierRelease("0.7.0");
-let fabric: MixedFabric;
-let host: Host;
+const fabric = new MixedFabric(open);
+const host = fabric.host("h1");
+let far: Workload;
 let traffic: PingStream;
 let container: string;
 
-beforeEach(async () => {
-  fabric = new MixedFabric(open);
-  host = fabric.host("h1");
-  sh(host, "sysctl -qw net.ipv4.ip_forward=0");
+beforeAll(async () => {
   await fabric.startServers();
   fabric.heddle("s1", "network", "create", "shop", "--pool", "10.50.0.0/16", "--backend", "vxlan");
-  for (const name of fabric.agents) await fabric.start(name);
+  await fabric.start("h2");
+  far = await fabric.attach("h2", "shop");
+  sh(fabric.host("s1"), `ip route replace default via ${host.address}`);
+});
+afterAll(() => fabric.dispose());
+
+// Each test finds h1 with a new kernel, in which only 0.7.0 has run.
+beforeEach(async () => {
+  fabric.lab.resetNetwork(host);
+  sh(host, "sysctl -qw net.ipv4.ip_forward=0");
+  await fabric.start("h1");
   const near = await fabric.attach("h1", "shop");
-  const far = await fabric.attach("h2", "shop");
   await serve(near.container);
   [container = ""] = near.addresses;
   traffic = new PingStream("shop", far.container, container);
-  sh(fabric.host("s1"), `ip route replace default via ${host.address}`);
 });
-afterEach(() => fabric.dispose());
+afterEach(async () => {
+  await traffic.stop();
+  await fabric.down("h1", "--rollback", open.version, "--force");
+  await fabric.purge("h1", open);
+});
 
 /** The server's machine is no node. */
 const isOpen = (ip = container) => connects(fabric.host("s1").netns, ip, 80);

@@ -48,9 +48,7 @@ const works = () => reaches(laptop.place, far.addresses);
 const inRouter = (...command: readonly string[]) =>
   run(["nsenter", `--net=${join(gateway.runDir, "peers.netns")}`, ...command]);
 const problems = () =>
-  (
-    JSON.parse(other.tryRun(other.heddle("status", "--fabric", "--json")).stdout) as FabricStatus
-  ).problems.map(({ summary, fix }) => `${summary}; ${fix}`);
+  askApi<FabricStatus>(other, "status/fabric").problems.map(({ summary, fix }) => `${summary}; ${fix}`);
 const problem = (pattern: RegExp) =>
   waitFor(`the problem ${pattern}`, () => problems().find((each) => pattern.test(each)), 90_000);
 const healthy = () =>

@@ -387,7 +387,7 @@ const plan: Plan = {
     [65, "test/long/slow-store.test.ts"],
     [97, "test/long/store-moved.test.ts"],
     [147, "test/outward/hosts.test.ts"],
-    [319, "test/outward/images.test.ts"],
+    [194, "test/outward/images.test.ts"],
     [68, "test/outward/udp-ports.test.ts"],
   ],
   share4: [

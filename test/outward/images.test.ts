@@ -7,20 +7,21 @@ import { sh } from "../closed/machines.ts";
 import { commandPoll } from "../lab/heddle.ts";
 import { expectSameViews, seenAs } from "./comparison.ts";
 import { images } from "./images.ts";
-import { Machine, places } from "./machine.ts";
+import { Machine, type Place, places } from "./machine.ts";
 import { nameServers } from "./outside.ts";
 
 const ofHost = seenAs("192.0.2.10", "2001:db8:1::10");
 
 async function openPair(
   prepare: (machine: Machine) => unknown,
-  where: Parameters<Machine["startDocker"]>[0] = places,
+  startNode = (node: Machine) => node.startHeddle(),
+  where: readonly Place[] = places,
 ) {
   const pair = await Promise.all([Machine.open(), Machine.open()]);
   onTestFinished(async () => void (await Promise.all(pair.map((each) => each.dispose()))), 120_000);
   await Promise.all(pair.map(prepare));
   const [plain, node] = pair;
-  await node.startHeddle();
+  await startNode(node);
   await Promise.all(pair.map((each) => each.startDocker(where)));
   return { plain, node };
 }
@@ -69,12 +70,16 @@ test.each(images)("$name: the doctor's fixes give containers the same outside", 
 });
 
 test("the doctor reports a private name server of Docker that Heddle displaces, and its fix cures that", async () => {
-  const { plain, node } = await openPair((machine) => {
-    machine.resolveBy(`nameserver ${nameServers.public}`);
-    machine.host.run(["tee", machine.config], { input: JSON.stringify({ dns: [nameServers.private] }) });
-  });
-  node.installDns();
-  await node.restartDocker();
+  const { plain, node } = await openPair(
+    (machine) => {
+      machine.resolveBy(`nameserver ${nameServers.public}`);
+      machine.host.run(["tee", machine.config], { input: JSON.stringify({ dns: [nameServers.private] }) });
+    },
+    async (machine) => {
+      await machine.startHeddle();
+      machine.installDns();
+    },
+  );
   await expect.poll(() => node.doctor(), commandPoll).toMatchObject([{ code: "host-engine-dns" }]);
   const found = await node.doctor();
   const [, option = ""] = /`(--upstream [^`]+)`/.exec(found[0]?.cure ?? "") ?? [];
@@ -87,9 +92,9 @@ test("on a host that disables IPv6, programs get the same addresses first", asyn
   const where = places.filter((place) => place !== "own network");
   const { plain, node } = await openPair(
     ({ host }) => sh(host, "sysctl -qw net.ipv6.conf.all.disable_ipv6=1"),
+    (machine) => machine.startHeddle("--grpc", "0.0.0.0:8502"),
     where,
   );
-  await node.startHeddle("--grpc", "0.0.0.0:8502");
   await node.meetAnotherNode();
   const listed = /with AI_ADDRCONFIG: ([\d.]+) \S+:\S+ instead of \1$/;
   await expectSameViews(() => plain, { Heddle: node }, where, {

@@ -8,7 +8,7 @@ import { request } from "node:http";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import type { Examination } from "../../host/index.ts";
-import { sh } from "../closed/machines.ts";
+import { sh, withoutTypes } from "../closed/machines.ts";
 import { type Background, ready, waitFor } from "../lab/command.ts";
 import { compiledDocker } from "../lab/compiled-runtimes.ts";
 import { Engine, image } from "../lab/engine.ts";
@@ -151,10 +151,12 @@ export class Machine {
     const driver = this.#heddle ? ["-d", "heddle", "--ipam-driver", "heddle"] : [];
     if (where.includes("own network")) await this.#docker("network", "create", ...driver, ...subnets, "shop");
     const files = ["/usr", "/lib", "/lib64", this.#sockets].map((path) => `${path}:${path}`);
-    const mounts = [...files, `${process.execPath}:/node`, `${observer}:/observer.mts`];
+    const program = join(this.#sockets, "observer.mjs");
+    writeFileSync(program, withoutTypes(observer));
+    const mounts = [...files, `${process.execPath}:/node`];
     for (const place of this.#containers) {
       const options = [`--name=${networks[place]}`, `--network=${networks[place]}`, "--stop-signal=KILL"];
-      const command = [image, "/node", "/observer.mts", this.#socketOf(place)];
+      const command = [image, "/node", program, this.#socketOf(place)];
       await this.#docker("run", "-d", ...options, ...mounts.map((each) => `-v${each}`), ...command);
     }
   }
@@ -176,6 +178,7 @@ export class Machine {
       const [response] = await once(asking.end(JSON.stringify({ ...survey, port: nextPort++ })), "response");
       return JSON.stringify(await json(response));
     });
+    if (!this.#advertiser?.running) return JSON.parse(view);
     const temporary = this.host.run(["ip", "-6", "address", "show", "temporary"]).match(/(?<=inet6 )[^/]+/g);
     return JSON.parse(temporary ? view.replaceAll(new RegExp(temporary.join("|"), "g"), "temporary") : view);
   }

@@ -400,7 +400,7 @@ const plan: Plan = {
     [14, "test/e2e/fast-path-resets.test.ts"],
     [81, "test/e2e/fast-path.test.ts"],
     [102, "test/e2e/without-quorum.test.ts"],
-    [171, "test/hosts/firewalls.test.ts"],
+    [156, "test/hosts/firewalls.test.ts"],
     [86, "test/long/advice-machines.test.ts"],
     [642, "test/long/ageing.test.ts"],
     [71, "test/long/bgp-routes.test.ts"],

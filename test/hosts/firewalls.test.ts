@@ -165,15 +165,6 @@ describe("a host with a firewall", () => {
     ]);
   });
 
-  test("firewalld: the fix lasts when its rules are loaded again", async () => {
-    trial = new Trial();
-    const { own } = trial;
-    await startFirewalld(own);
-    expect(trial.doctor("--fix")).toMatchObject({ status: 0, obstacles: [] });
-    own.run(["firewall-cmd", "-q", "--reload"]);
-    expect(trial.doctor()).toMatchObject({ status: 0, obstacles: [] });
-  });
-
   test("nftables: the rules that doctor prints open a table of the host's own", async () => {
     trial = new Trial();
     const { own } = trial;

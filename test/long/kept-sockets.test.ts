@@ -42,10 +42,11 @@ describe.each(["heddle-agent", "heddle"] as const)("%s", (unit) => {
     const holder = startClient(machine(), "lock-holder.ts", `locks/${unit}`, token);
     onTestFinished(() => holder.killHard());
     await waitFor("the lock", () => holder.stdout.includes("held") || undefined);
-    expect(await faultsDuring(`systemctl restart ${unit}`)).toBe("");
-    expect(await faultsDuring("dpkg --install /srv/heddle.deb")).toBe("");
-    machine().sh(`systemctl --no-block restart ${unit}; docker run --rm --network shop box sleep 0`);
-    machine().sh(`systemctl start ${unit}`);
+    const restartAndUpgrade = `systemctl --no-block restart ${unit}
+      docker run --rm --network shop box sleep 0
+      systemctl start ${unit}
+      dpkg --install /srv/heddle.deb`;
+    expect(await faultsDuring(restartAndUpgrade)).toBe("");
     machines.heddle.sh(`heddle kv put locks/${unit} last`);
     await waitFor("the holder's end", () => !holder.running || undefined);
     expect(holder.stdout).toBe("held\nkept\n");

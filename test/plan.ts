@@ -441,7 +441,7 @@ const plan: Plan = {
     [248, "test/long/distant-servers.test.ts"],
     [160, "test/long/distant-setup.test.ts"],
     [106, "test/long/encryption-upgrade.test.ts"],
-    [217, "test/long/encryption.test.ts"],
+    [157, "test/long/encryption.test.ts"],
     [83, "test/long/fault-lab.test.ts", "timed"],
     [96, "test/long/flow-log.test.ts"],
     [172, "test/long/kept-sockets.test.ts", "timed"],

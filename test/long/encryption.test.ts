@@ -193,11 +193,10 @@ describe("a new fabric at several sites", { timeout: 4 * settleMs }, () => {
   });
 
   test("changes no path, and calls none failing, with 250 ms and 5 % loss", async () => {
-    const watched = [p1, c1, o1];
-    for (const host of watched)
+    for (const host of cluster.hosts)
       await waitFor("all paths", () => cluster.fabric.component(host, "paths")?.state === "ok", settleMs);
     const changes = () =>
-      watched.flatMap((host) =>
+      cluster.hosts.flatMap((host) =>
         cluster.fabric
           .agent(host)
           .stderr.split("\n")
@@ -210,7 +209,8 @@ describe("a new fabric at several sites", { timeout: 4 * settleMs }, () => {
     const before = changes();
     lab.setDistance({ roundTripMs: 250, lossPercent: 5 });
     const first = await probes();
-    await waitFor("1,500 probes", async () => (await probes()) > first + 1500, 2 * settleMs);
+    // The seven nodes together send about 4,500.
+    await waitFor("650 probes of p1", async () => (await probes()) > first + 650, 2 * settleMs);
     lab.setDistance({ roundTripMs: 40 });
     expect(changes()).toEqual(before);
   });

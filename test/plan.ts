@@ -427,7 +427,7 @@ const plan: Plan = {
     [170, "test/long/web.test.ts"],
   ],
   share5: [
-    [130, "test/closed/stock.test.ts"],
+    [74, "test/closed/stock.test.ts"],
     [126, "test/closed/ufw.test.ts"],
     [173, "test/e2e/tenants.test.ts", "timed"],
     [10, "test/lab/distant-lab.test.ts"],

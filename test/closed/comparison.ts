@@ -15,8 +15,8 @@ export interface Setting {
   readonly ipv6: Ipv6Use;
   /** Turns the firewall on, also for later boots. */
   readonly enable?: (site: Site) => void;
-  /** A command line that loads the firewall again. */
-  readonly reload: string;
+  /** A command line that loads the firewall again, if the host has one. */
+  readonly reload?: string;
   /** Targets that plain Docker leaves open. Heddle must too, once the doctor's fixes are applied. */
   readonly open: readonly string[];
   /** The permitted differences, by their rows in SECURITY.md. Each pattern matches `STAGE: TARGET`, and must occur. */
@@ -90,8 +90,10 @@ export async function compareWithDocker(setting: Setting): Promise<void> {
   await Promise.all(sites.map((site) => site.reboot()));
   await compareAndFix("reboot");
 
-  for (const site of sites) site.machine.sh(setting.reload);
-  await compareAndFix("reload");
+  if (setting.reload) {
+    for (const site of sites) site.machine.sh(setting.reload);
+    await compareAndFix("reload");
+  }
 
   for (const site of sites) site.removeNetworks();
   node.machine.sh("heddle down --purge");

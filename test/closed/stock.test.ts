@@ -8,7 +8,6 @@ test(
   () =>
     compareWithDocker({
       ipv6: "none",
-      reload: "systemctl restart docker",
       open: [
         "port on all addresses tcp4",
         "port on all addresses udp4",

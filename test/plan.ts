@@ -449,7 +449,7 @@ const plan: Plan = {
     [408, "test/long/kubernetes.test.ts"],
     [120, "test/long/lease-ends.test.ts"],
     [159, "test/long/moved-servers.test.ts"],
-    [178, "test/long/pods-and-containers.test.ts"],
+    [115, "test/long/pods-and-containers.test.ts"],
     [364, "test/long/providers.test.ts", "timed"],
     [53, "test/long/wait.test.ts"],
   ],

@@ -191,6 +191,9 @@ test("a policy of a network admits chosen pods to a container, and the container
 });
 
 test("a Service of kube-proxy leads only where both policies allow its endpoint", async () => {
+  // kube-proxy would wait half a minute for the address of its node.
+  const addresses = [{ type: "InternalIP", address: h2.address }];
+  pods.api.request("PATCH", "/api/v1/nodes/h2/status", { status: { addresses } });
   const limits = ["--conntrack-max-per-core=0", "--oom-score-adj=0"];
   const identity = [
     "--kubeconfig",

@@ -1,7 +1,16 @@
 /** Joins of servers with public addresses: each mistake is refused by its cause, and two servers may share a site. */
 import { cpSync, existsSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, onTestFailed, test } from "vitest";
+import {
+  afterAll,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+  onTestFailed,
+  onTestFinished,
+  test,
+} from "vitest";
 import { waitFor } from "../lab/command.ts";
 import { sites } from "../lab/distant-lab.ts";
 import { changePublicAddress, DistantServers, publicly } from "../lab/distant-servers.ts";
@@ -15,17 +24,21 @@ import { rollbackRefusal } from "../lab/rollback-steps.ts";
 const withoutKeys = earlierRelease("0.8.0");
 
 let fabric: DistantServers;
-beforeEach(() => {
+beforeEach(() => onTestFailed(() => void process.stderr.write(fabric.logs())));
+
+function openFabric(): void {
   fabric = new DistantServers();
-  onTestFailed(() => void process.stderr.write(fabric.logs()));
-});
-afterEach(() => fabric.dispose());
+  onTestFinished(() => fabric.dispose());
+}
 
 const slowly = { timeout: 90_000, interval: 500 };
+/** For a poll that starts a command. */
+const rarely = { ...slowly, interval: 2000 };
 const voters = (...hosts: Host[]) => hosts.map(({ name, publicAddress }) => `${name} voter ${publicAddress}`);
 const hasEtcd = ({ dataDir }: Host) => existsSync(join(dataDir, "etcd"));
 
 test("a wrong address or a closed port is refused before etcd changes, and the advice cures it", async () => {
+  openFabric();
   const s1 = fabric.lab.addHost("s1", sites.cloud);
   const s2 = fabric.lab.addHost("s2", sites.twin);
   const s3 = fabric.lab.addHost("s3", sites.cloud);
@@ -71,6 +84,7 @@ test("a wrong address or a closed port is refused before etcd changes, and the a
 }, 400_000);
 
 test("two servers at a site without hairpin join at once, and keep the quorum alone, also after a reboot", async () => {
+  openFabric();
   const s1 = fabric.lab.addHost("s1", sites.cloud);
   const s2 = fabric.lab.addHost("s2", sites.twin);
   const s3 = fabric.lab.addHost("s3", sites.twin);
@@ -97,6 +111,7 @@ test("two servers at a site without hairpin join at once, and keep the quorum al
 }, 400_000);
 
 test("a voter and its learner move, and a host with a private link beside its public one joins them", async () => {
+  openFabric();
   const s1 = fabric.lab.addHost("s1", sites.cloud);
   const s2 = fabric.lab.addHost("s2", sites.cloud);
   const s3 = fabric.lab.addHost("s3", sites.hosting);
@@ -124,6 +139,7 @@ test("a voter and its learner move, and a host with a private link beside its pu
 }, 600_000);
 
 test("servers without privileges at a site without hairpin join at their private addresses", async () => {
+  openFabric();
   const s1 = fabric.lab.addHost("s1", sites.twin);
   const s2 = fabric.lab.addHost("s2", sites.twin);
   fabric.unprivileged.add(s1).add(s2);
@@ -132,114 +148,120 @@ test("servers without privileges at a site without hairpin join at their private
   expect(fabric.members(s1)).toEqual([`s1 voter ${s1.address}`, `s2 learner ${s2.address}`]);
 }, 200_000);
 
-test("two of three servers get new public addresses at once, no server joins again, and a copy takes no vote", async () => {
-  const s1 = fabric.lab.addHost("s1", sites.cloud);
-  const s2 = fabric.lab.addHost("s2", sites.twin);
-  const s3 = fabric.lab.addHost("s3", sites.hosting);
-  const all = [s1, s2, s3];
-  await fabric.start(s1, ...publicly(s1));
-  for (const host of [s2, s3]) await fabric.start(host, ...fabric.through(s1), ...publicly(host));
-  for (const host of all)
-    await waitFor("three voters", () => hasRecordedVoters(componentsOf(host), 3), slowly.timeout);
-  for (const host of [s1, s2]) await fabric.kill(host);
-  changePublicAddress(fabric.lab, s1, "203.0.113.40");
-  changePublicAddress(fabric.lab, s2, "203.0.113.100");
-  // With that port, both would move by themselves.
-  const open = fabric.block(s3, 8502);
-  // A server without a quorum ends, and a service manager would start it again.
-  const supervise = () => {
-    for (const host of all) if (!fabric.process(host).running) fabric.launch(host, ...publicly(host));
+describe("three servers at three providers, in one history", () => {
+  let [s1, s2, s3] = [] as unknown as [Host, Host, Host];
+  let all: Host[];
+  const haveRecordedVoters = async () => {
+    for (const host of all)
+      await waitFor("three voters", () => hasRecordedVoters(componentsOf(host), 3), slowly.timeout);
   };
-  const supervisor = setInterval(supervise, 500);
-  try {
-    await waitFor(
-      "etcd to run",
-      () => all.every((host) => fabric.etcdPid(host) !== undefined),
-      slowly.timeout,
-    );
-    const tell = (host: Host) => {
-      const others = all.flatMap((other) => (other === host ? [] : (other.publicAddress ?? [])));
-      const command = host.heddle("recover", "addresses", ...others, "--data-dir", host.dataDir);
-      return host.runAsync(command, { timeoutMs: 200_000 });
+
+  beforeAll(async () => {
+    fabric = new DistantServers();
+    s1 = fabric.lab.addHost("s1", sites.hosting);
+    s2 = fabric.lab.addHost("s2", sites.twin);
+    s3 = fabric.lab.addHost("s3", sites.cloud);
+    all = [s1, s2, s3];
+    fabric.programs.set(s3, programOf(withoutKeys));
+    await fabric.start(s1, ...publicly(s1));
+    for (const host of [s2, s3]) await fabric.start(host, ...fabric.through(s1), ...publicly(host));
+  });
+  afterAll(() => fabric.dispose());
+
+  test("a server that cannot follow its public address names the obstacle, and each fix cures it", async () => {
+    await haveRecordedVoters();
+    let setting = publicly(s3);
+    const supervise = () => fabric.process(s3).running || fabric.launch(s3, ...setting);
+    const says = (text: string) =>
+      expect
+        .poll(() => {
+          supervise();
+          return Object.values(s3.tryRun(s3.heddle("server", "ls", "--data-dir", s3.dataDir))).join();
+        }, rarely)
+        .toContain(text);
+    const isBack = async () => {
+      for (const host of [s1, s3])
+        await expect.poll(() => supervise() && fabric.members(host), slowly).toEqual(voters(...all));
     };
-    expect((await tell(s1)).stderr).toContain("run this command there, and then again here");
-    for (const { status, stderr } of await Promise.all([s2, s3].map(tell))) expect(status, stderr).toBe(0);
-    expect((await tell(s1)).stderr).toBe("");
-    for (const host of all) await expect.poll(() => fabric.members(host), slowly).toEqual(voters(...all));
-  } finally {
-    clearInterval(supervisor);
-  }
-  open();
+    const stopAndMove = async (address: string) => {
+      await fabric.kill(s3);
+      changePublicAddress(fabric.lab, s3, address);
+    };
 
-  // A copy with the same machine ids asks the others, as a server with a new address does.
-  const copy = fabric.lab.addHost("copy", sites.hosting2);
-  cpSync(s2.dataDir, copy.dataDir, { recursive: true });
-  fabric.launch(copy, ...publicly(s2));
-  const on = (...command: string[]) => copy.tryRun(copy.heddle(...command, "--data-dir", copy.dataDir));
-  await expect
-    .poll(() => Object.values(on("server", "ls")).join(), slowly)
-    .toContain("recover machine --new");
-  expect(on("recover", "machine", "--new")).toMatchObject({ status: 0 });
-  expect(fabric.members(s3)).toEqual(voters(...all));
-}, 600_000);
+    await stopAndMove("203.0.113.40");
+    fabric.programs.delete(s3);
+    await says("run `heddle recover addresses 203.0.113.40` on another server");
+    const recover = s1.heddle("recover", "addresses", "203.0.113.40", "--data-dir", s1.dataDir);
+    expect(await s1.runAsync(recover, { timeoutMs: 200_000 })).toMatchObject({ status: 0 });
+    await isBack();
 
-test("a server that cannot follow its public address names the obstacle, and each fix cures it", async () => {
-  const s1 = fabric.lab.addHost("s1", sites.hosting);
-  const s2 = fabric.lab.addHost("s2", sites.twin);
-  const s3 = fabric.lab.addHost("s3", sites.cloud);
-  const all = [s1, s2, s3];
-  let setting = publicly(s3);
-  fabric.programs.set(s3, programOf(withoutKeys));
-  await fabric.start(s1, ...publicly(s1));
-  for (const host of [s2, s3]) await fabric.start(host, ...fabric.through(s1), ...publicly(host));
-  for (const host of all)
-    await waitFor("three voters", () => hasRecordedVoters(componentsOf(host), 3), slowly.timeout);
-  const supervise = () => fabric.process(s3).running || fabric.launch(s3, ...setting);
-  const says = (text: string) =>
-    expect
-      .poll(() => {
-        supervise();
-        return Object.values(s3.tryRun(s3.heddle("server", "ls", "--data-dir", s3.dataDir))).join();
-      }, slowly)
-      .toContain(text);
-  const isBack = async () => {
-    for (const host of [s1, s3])
-      await expect.poll(() => supervise() && fabric.members(host), slowly).toEqual(voters(...all));
-  };
-  const stopAndMove = async (address: string) => {
-    await fabric.kill(s3);
-    changePublicAddress(fabric.lab, s3, address);
-  };
+    await stopAndMove("203.0.113.41");
+    const open = fabric.block(s3, 8505);
+    await says("does not reach TCP port 8505");
+    open();
+    await isBack();
 
-  await stopAndMove("203.0.113.40");
-  fabric.programs.delete(s3);
-  await says("run `heddle recover addresses 203.0.113.40` on another server");
-  const recover = s1.heddle("recover", "addresses", "203.0.113.40", "--data-dir", s1.dataDir);
-  expect(await s1.runAsync(recover, { timeoutMs: 200_000 })).toMatchObject({ status: 0 });
-  await isBack();
+    // Release 0.8.0 would use the setting, and this machine has no agent that says so.
+    expect(rollbackRefusal(s3, withoutKeys.version)).toContain("set `public-address` to 203.0.113.41");
+    await fabric.process(s3).stop();
+    setting = publicly(s3);
+    await isBack();
+    await expect.poll(() => rollbackRefusal(s3, withoutKeys.version), rarely).toBe("");
 
-  await stopAndMove("203.0.113.41");
-  const open = fabric.block(s3, 8505);
-  await says("does not reach TCP port 8505");
-  open();
-  await isBack();
-
-  // Release 0.8.0 would use the setting, and this machine has no agent that says so.
-  expect(rollbackRefusal(s3, withoutKeys.version)).toContain("set `public-address` to 203.0.113.41");
-  await fabric.process(s3).stop();
-  setting = publicly(s3);
-  await isBack();
-  await expect.poll(() => rollbackRefusal(s3, withoutKeys.version), slowly).toBe("");
-
-  const gateway = fabric.lab.gatewayOf(s3);
-  const leaveAs = (address: string) => {
-    const input = `delete element ip gateway outward { ${s3.address} }
+    const gateway = fabric.lab.gatewayOf(s3);
+    const leaveAs = (address: string) => {
+      const input = `delete element ip gateway outward { ${s3.address} }
       add element ip gateway outward { ${s3.address} : ${address} }\n`;
-    gateway.run(["nft", "-f", "-"], { input });
-    gateway.tryRun(["conntrack", "-D", "--orig-src", s3.address]);
-  };
-  leaveAs("203.0.113.42");
-  await says("let its NAT translate both directions to one address");
-  leaveAs("203.0.113.41");
-  await isBack();
-}, 600_000);
+      gateway.run(["nft", "-f", "-"], { input });
+      gateway.tryRun(["conntrack", "-D", "--orig-src", s3.address]);
+    };
+    leaveAs("203.0.113.42");
+    await says("let its NAT translate both directions to one address");
+    leaveAs("203.0.113.41");
+    await isBack();
+  }, 600_000);
+
+  test("two of three servers get new public addresses at once, no server joins again, and a copy takes no vote", async () => {
+    await haveRecordedVoters();
+    for (const host of [s3, s2]) await fabric.kill(host);
+    changePublicAddress(fabric.lab, s3, "203.0.113.43");
+    changePublicAddress(fabric.lab, s2, "203.0.113.100");
+    // With that port, both would move by themselves.
+    const open = fabric.block(s1, 8502);
+    // A server without a quorum ends, and a service manager would start it again.
+    const supervise = () => {
+      for (const host of all) if (!fabric.process(host).running) fabric.launch(host, ...publicly(host));
+    };
+    const supervisor = setInterval(supervise, 500);
+    try {
+      await waitFor(
+        "etcd to run",
+        () => all.every((host) => fabric.etcdPid(host) !== undefined),
+        slowly.timeout,
+      );
+      const tell = (host: Host) => {
+        const others = all.flatMap((other) => (other === host ? [] : (other.publicAddress ?? [])));
+        const command = host.heddle("recover", "addresses", ...others, "--data-dir", host.dataDir);
+        return host.runAsync(command, { timeoutMs: 200_000 });
+      };
+      expect((await tell(s3)).stderr).toContain("run this command there, and then again here");
+      for (const { status, stderr } of await Promise.all([s2, s1].map(tell))) expect(status, stderr).toBe(0);
+      expect((await tell(s3)).stderr).toBe("");
+      for (const host of all) await expect.poll(() => fabric.members(host), slowly).toEqual(voters(...all));
+    } finally {
+      clearInterval(supervisor);
+    }
+    open();
+
+    // A copy with the same machine ids asks the others, as a server with a new address does.
+    const copy = fabric.lab.addHost("copy", sites.hosting2);
+    cpSync(s2.dataDir, copy.dataDir, { recursive: true });
+    fabric.launch(copy, ...publicly(s2));
+    const on = (...command: string[]) => copy.tryRun(copy.heddle(...command, "--data-dir", copy.dataDir));
+    await expect
+      .poll(() => Object.values(on("server", "ls")).join(), rarely)
+      .toContain("recover machine --new");
+    expect(on("recover", "machine", "--new")).toMatchObject({ status: 0 });
+    expect(fabric.members(s1)).toEqual(voters(...all));
+  }, 600_000);
+});

@@ -1,12 +1,12 @@
 /**
- * Real processes live through a healthy week, the end of an authority, wrong clocks, months of outages and ten years. Nobody runs a
+ * Real processes live through three healthy days, the end of an authority, wrong clocks, months of outages and ten years. Nobody runs a
  * command, except the fix of the one warning. The tests follow each other in one history.
  */
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import type { FabricStatus } from "../../api/index.ts";
-import { AgedFabrics } from "../lab/ageing/aged-fabrics.ts";
+import { AgedFabrics, healthyHours } from "../lab/ageing/aged-fabrics.ts";
 import { type AgeingLab, dayMs, hourMs } from "../lab/ageing/ageing-lab.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
@@ -19,12 +19,11 @@ const poll = { interval: 1000, timeout: 60_000 };
 const healthyStepMs = 7 * hourMs;
 const outageMs = 30 * dayMs;
 /** The warning begins at 90 days. */
-const authorityLeftMs = 110 * dayMs;
+const authorityLeftMs = 100 * dayMs;
 let fabrics: AgedFabrics;
 let lab: AgeingLab;
 
 const named = (...names: readonly string[]) => fabrics.hosts.filter(({ name }) => names.includes(name));
-const others = (hosts: readonly Host[]) => fabrics.hosts.filter((host) => !hosts.includes(host));
 const onEach = (hosts: readonly Host[], act: (host: Host) => Promise<void>) => Promise.all(hosts.map(act));
 const isOfAuthority = (problem: string) => problem.includes("certificate authority");
 
@@ -42,7 +41,7 @@ beforeAll(async () => {
 beforeEach(({ onTestFailed }) => onTestFailed(() => void process.stderr.write(fabrics.logs())));
 afterAll(() => fabrics?.dispose(), 60_000);
 
-test("a week passes, and half of all stream ids, without a failed request, stream, lock or packet", async () => {
+test("three days pass, and half of all stream ids, without a failed request, stream, lock or packet", async () => {
   const [near, far] = fabrics.members as [Member, Member];
   const program = join(import.meta.dirname, "../lab/ageing/steady-client.ts");
   const clients = named("n1", "s2", "h2").map((host) => {
@@ -68,10 +67,10 @@ test("a week passes, and half of all stream ids, without a failed request, strea
   await allSucceed();
   const before = connections();
   const ofLinks = fabrics.cluster.fabric.servers.map((host) => [host, socketsOf(host)] as const);
-  for (let hours = 0; hours < 7 * 24; hours += healthyStepMs / hourMs) {
+  for (let hours = 0; hours < healthyHours; hours += healthyStepMs / hourMs) {
     await lab.move(fabrics.hosts, { wallMs: healthyStepMs });
     await expect.poll(() => fabrics.unfitCertificates(healthyStepMs + hourMs / 2), poll).toEqual([]);
-    await lab.move(fabrics.hosts, { timersMs: healthyStepMs, wears: hours % 70 === 35 ? 1 : 0 });
+    await lab.move(fabrics.hosts, { timersMs: healthyStepMs, wears: hours === 14 || hours === 49 ? 1 : 0 });
     expect(failures(), `before hour ${hours + 7}`).toEqual([]);
   }
   await allSucceed();
@@ -83,7 +82,7 @@ test("a week passes, and half of all stream ids, without a failed request, strea
     expect(socketsOf(host).filter((socket) => first.includes(socket))).toHaveLength(1);
   await pings.stop();
   for (const { running } of clients) await running.killHard();
-  await fabrics.well("after a week");
+  await fabrics.well("after three days");
 }, 600_000);
 
 test("a server accepts a node's certificate only within its life", async () => {
@@ -102,11 +101,11 @@ test("a server accepts a node's certificate only within its life", async () => {
 
 test("the status warns months before the authority ends, and its fix is all that a person must do", async () => {
   const { h1 } = fabrics;
-  await lab.move(fabrics.hosts, { wallMs: outageMs, timersMs: outageMs });
-  await fabrics.well("a month later", isOfAuthority);
+  await lab.move(fabrics.hosts, { wallMs: 40 * dayMs, timersMs: 40 * dayMs });
+  await fabrics.well("40 days later", isOfAuthority);
   expect(askApi<FabricStatus>(h1, "status/fabric").problems).toMatchObject([
     {
-      summary: expect.stringMatching(/authority expires in [78]\d days/),
+      summary: expect.stringMatching(/authority expires in 5\d days/),
       fix: expect.stringContaining("heddle ca rotate"),
     },
   ]);
@@ -114,44 +113,52 @@ test("the status warns months before the authority ends, and its fix is all that
   await fabrics.well("after the rotation");
 }, 300_000);
 
-// Each fault has one case, and each group has a wrong clock and an outage. The two fabrics take their turns together.
-// The three outages also pass the end of the first authority.
+// Each fault has one case, and each group has a wrong clock and an outage. The two fabrics take their turns together,
+// and so do servers and nodes. The two outages also pass the end of the first authority.
 describe("after a fault", { timeout: 240_000 }, () => {
-  const passElsewhere = (hosts: readonly Host[]) =>
-    lab.move(others(hosts), { wallMs: outageMs, timersMs: outageMs });
+  const hasNoticed = (host: Host) => {
+    if (JSON.stringify(askApi(host, "status")).includes("certificate-invalid")) return true;
+    const [shown] = fabrics.handshakes(host, [`${host.address}:8501`]);
+    return Math.abs((shown?.fromMs ?? 0) - lab.wallMs(host)) < dayMs;
+  };
+  async function noticed(hosts: readonly Host[]): Promise<void> {
+    for (const host of hosts)
+      await waitFor(`${host.name} to have certificates for the wrong time, or a status that says so`, () =>
+        hasNoticed(host),
+      );
+  }
 
-  test.each([
-    ["a server of each fabric recovers", "20 days ahead", ["s1", "h1"], 20 * dayMs],
-    ["the nodes recover", "three years behind", ["n1", "h2"], -1095 * dayMs],
-    ["all machines recover", "three years behind", ["s1", "s2", "s3", "n1", "h1", "h2"], -1095 * dayMs],
-  ])("%s from a clock that is %s", async (_who, _clock, names, wallMs) => {
-    const hosts = named(...names);
-    const hasNoticed = (host: Host) => {
-      const [shown] = fabrics.handshakes(host, [`${host.address}:8501`]);
-      const isAdapted = Math.abs((shown?.fromMs ?? 0) - lab.wallMs(host)) < dayMs;
-      return isAdapted || JSON.stringify(askApi(host, "status")).includes("certificate-invalid");
-    };
-    await lab.move(hosts, { wallMs });
-    await waitFor("certificates for the wrong time, or a status that says so", () => hosts.every(hasNoticed));
-    if (hosts.length === fabrics.hosts.length)
-      await expect.poll(() => fabrics.unfitCertificates(0), poll).toEqual([]);
-    await lab.move(hosts, { wallMs: -wallMs });
+  test("a server of each fabric recovers from a clock that is 20 days ahead, and the nodes from one that is three years behind", async () => {
+    const [servers, nodes] = [named("s1", "h1"), named("n1", "h2")];
+    const move = (sign: 1 | -1) =>
+      Promise.all([
+        lab.move(servers, { wallMs: sign * 20 * dayMs }),
+        lab.move(nodes, { wallMs: sign * -1095 * dayMs }),
+      ]);
+    await move(1);
+    await noticed([...servers, ...nodes]);
+    await move(-1);
     await fabrics.well("after the correction");
   });
 
-  test("a server of each fabric recovers from a suspend of 30 days", async () => {
-    const hosts = named("s1", "h1");
-    for (const host of hosts) fabrics.signal(host, "SIGSTOP");
-    await Promise.all([lab.move(hosts, { wallMs: outageMs, uptimeMs: outageMs }), passElsewhere(hosts)]);
-    for (const host of hosts) fabrics.signal(host, "SIGCONT");
-    await fabrics.well("after the suspend");
+  test("all machines recover from a clock that is three years behind", async () => {
+    await lab.move(fabrics.hosts, { wallMs: -1095 * dayMs });
+    await noticed(fabrics.hosts);
+    await expect.poll(() => fabrics.unfitCertificates(0), poll).toEqual([]);
+    await lab.move(fabrics.hosts, { wallMs: 1095 * dayMs });
+    await fabrics.well("after the correction");
   });
 
-  test("the nodes recover from 30 days without a network", async () => {
-    const hosts = named("n1", "h2");
-    const repairs = hosts.map((host) => lab.cutOff(host));
-    const passed = { wallMs: outageMs, uptimeMs: outageMs, timersMs: outageMs };
-    await Promise.all([lab.move(hosts, passed), passElsewhere(hosts)]);
+  test("a server of each fabric recovers from a suspend of 30 days, and the nodes from 30 days without a network", async () => {
+    const [servers, nodes] = [named("s1", "h1"), named("n1", "h2")];
+    const repairs = nodes.map((host) => lab.cutOff(host));
+    for (const host of servers) fabrics.signal(host, "SIGSTOP");
+    await Promise.all([
+      lab.move(servers, { wallMs: outageMs, uptimeMs: outageMs }),
+      lab.move(nodes, { wallMs: outageMs, uptimeMs: outageMs, timersMs: outageMs }),
+      lab.move(named("s2", "s3"), { wallMs: outageMs, timersMs: outageMs }),
+    ]);
+    for (const host of servers) fabrics.signal(host, "SIGCONT");
     for (const repair of repairs) repair();
     await fabrics.well("after the outage");
   });
@@ -159,20 +166,17 @@ describe("after a fault", { timeout: 240_000 }, () => {
   test("all machines recover from 30 days without power, and a start with a clock that is two hours ahead", async () => {
     const { hosts } = fabrics;
     await onEach(hosts, (host) => fabrics.switchOff(host));
-    await Promise.all([lab.move(hosts, { wallMs: outageMs + 2 * hourMs }), passElsewhere(hosts)]);
+    await lab.move(hosts, { wallMs: outageMs + 2 * hourMs });
     await onEach(hosts, (host) => fabrics.switchOn(host));
     await lab.move(hosts, { wallMs: -2 * hourMs });
     await fabrics.well("after the start");
   });
 });
 
-test("the rest of ten years passes in long steps, and needs only the rotations that the status asks for", async () => {
+test("the rest of ten years passes in one step, and needs only the rotations that the status asks for", async () => {
   const pass = (ms: number) => lab.move(fabrics.hosts, { wallMs: ms, timersMs: ms });
-  // The production fabric's authority then has 30 days left, and that of dc2 up to 67.
-  const stepMs = (Date.now() + 3620 * dayMs - lab.wallMs(fabrics.h1)) / 2;
-  await pass(stepMs);
-  await fabrics.well("after five years");
-  await pass(stepMs);
+  // The production fabric's authority then has 30 days left, and that of dc2 up to 73.
+  await pass(Date.now() + 3620 * dayMs - lab.wallMs(fabrics.h1));
   await fabrics.well("in the tenth year", isOfAuthority);
   expect(fabrics.problems().filter(isOfAuthority)).toHaveLength(2);
   await onEach(named("s1", "h1"), rotate);

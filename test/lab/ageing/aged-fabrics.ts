@@ -20,6 +20,9 @@ import type { Handshake } from "./handshake.ts";
 const httpsPort = 8501;
 const grpcPort = 8502;
 const https = ["--https", `0.0.0.0:${httpsPort}`];
+/** Time without a fault at the start of a history. The WireGuard keys become due at its end. */
+export const healthyHours = 70;
+const keyLifetime = ["--wireguard-key-lifetime", `${healthyHours}h`];
 
 export class AgedFabrics {
   readonly lab: AgeingLab;
@@ -33,7 +36,12 @@ export class AgedFabrics {
   /** @param authorityAgeMs age that the authority of dc2 has when the laboratory begins */
   static async open(authorityAgeMs: number): Promise<AgedFabrics> {
     const lab = new AgeingLab();
-    const agent = ({ name }: Host) => ["--no-docker", "--wireguard-go", ...(name === "n1" ? https : [])];
+    const agent = ({ name }: Host) => [
+      "--no-docker",
+      "--wireguard-go",
+      ...keyLifetime,
+      ...(name === "n1" ? https : []),
+    ];
     const fabrics = new AgedFabrics(lab, await openProduction({ lab, agent }));
     try {
       await fabrics.#link(authorityAgeMs);
@@ -145,8 +153,6 @@ export class AgedFabrics {
     await waitFor(
       `all to be well ${when}`,
       async () => {
-        const unfit = this.unfitCertificates(0);
-        if (unfit.length > 0) throw new Error(`these certificates are not valid: ${unfit.join(", ")}`);
         const problems = this.problems().filter((problem) => !isExpected(problem));
         if (problems.length > 0) throw new Error(problems.join("\n"));
         for (const host of this.hosts) {
@@ -154,7 +160,11 @@ export class AgedFabrics {
           const header = this.#ofDc2.has(host) ? [] : ["--oauth2-bearer", token];
           host.run(["curl", "-sSf", "-m5", "-XPUT", ...header, "http://127.0.0.1:8500/v1/kv/well"]);
         }
-        return near.container.run(["ping", "-c1", "-W1", far.ipv4]);
+        near.container.run(["ping", "-c1", "-W1", far.ipv4]);
+        // This check starts Node, which costs more than all the others.
+        const unfit = this.unfitCertificates(0);
+        if (unfit.length > 0) throw new Error(`these certificates are not valid: ${unfit.join(", ")}`);
+        return true;
       },
       60_000,
     );

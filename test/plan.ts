@@ -382,7 +382,7 @@ const plan: Plan = {
     [21, "test/long/plugin-chain.test.ts"],
     [86, "test/long/policies-runtimes.test.ts"],
     [61, "test/long/restarts.test.ts"],
-    [723, "test/long/server-days.test.ts"],
+    [473, "test/long/server-days.test.ts"],
     [65, "test/long/slow-store.test.ts"],
     [97, "test/long/store-moved.test.ts"],
     [147, "test/outward/hosts.test.ts"],

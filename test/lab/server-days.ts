@@ -24,7 +24,11 @@ const containersMax = 200;
 const settleMs = 90_000;
 /** The promise is 5 s. The machine that runs the test may be busy. */
 const pauseMaxMs = 20_000;
-const paceMs = 200;
+/** Pauses of the load. Three servers and their etcd process each request, so a faster load would slow the days down. */
+const paceMs = 400;
+const attachPauseMs = 5000;
+/** The pause while a test waits for the load. */
+const hurriedMs = 100;
 const web = { Name: "web", Address: "192.0.2.7" };
 const lookupStream = join(import.meta.dirname, "lookup-stream.ts");
 
@@ -252,21 +256,26 @@ export class ServerDays implements AsyncDisposable {
     for (let round = 0; !this.#isOver; round++) {
       const key = `load/${node.name}/${round}`;
       if (await agent.kvPut(key, "1").catch(() => false)) this.written.push(key);
-      await setTimeout(100);
+      await this.#pause(paceMs);
     }
   }
 
   /** The containers stay, so no address may come twice. */
   async #attach(runtimes: readonly CniRuntime[]): Promise<void> {
     for (let round = 0; !this.#isOver && this.addresses.length < containersMax; round++) {
-      // The rest is kept for `progress`, however long the days take.
-      while (!this.#isHurried && !this.#isOver && this.addresses.length > containersMax / 2)
-        await setTimeout(100);
       const { attachment } = (this.nodes[round % 2] as Host).addContainer(`c${round}`);
       const result = await runtimes[round % 2]?.add(attachment).catch(() => undefined);
       this.addresses.push(...(result?.ips ?? []).map(({ address }) => address));
-      await setTimeout(this.#isHurried ? 100 : 1500);
+      // The second half is kept for `progress`, however long the days take.
+      await this.#pause(this.addresses.length > containersMax / 2 ? Infinity : attachPauseMs);
     }
+  }
+
+  /** Ends early when `progress` begins to wait. */
+  async #pause(ms: number): Promise<void> {
+    const endMs = performance.now() + ms;
+    do await setTimeout(hurriedMs);
+    while (!this.#isHurried && !this.#isOver && performance.now() < endMs);
   }
 }
 

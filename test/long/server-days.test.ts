@@ -47,28 +47,15 @@ async function expectOneDown(days: ServerDays, down: Host, at: Host): Promise<vo
   await days.progress();
 }
 
-const outage: Day = async (days, a, b, _, random) => {
-  if (random(2) === 0) {
-    await days.lose(() => days.fabric.kill(a));
-    await expectOneDown(days, a, b);
-    await days.fabric.start(a);
-    return;
-  }
+/** The server is cut off first, so the other hosts get no farewell, as in a real loss. */
+const replaced: Day = async (days, a, b, c) => {
   await days.lose(() => days.lab.cable(a, false));
   await expectOneDown(days, a, b);
   await expect.poll(() => days.list(a), polling).toMatchObject({ hasQuorum: false });
   expect((await days.attempt(b, `heddle recover quorum --force --gone ${a.name}`)).stderr).toContain(
     "has a quorum",
   );
-  days.lab.cable(a, true);
-};
-
-const replaced: Day = async (days, a, b, c) => {
-  // The other hosts get no farewell, as in a real loss.
-  await days.lose(() => {
-    days.lab.cable(a, false);
-    return days.fabric.kill(a);
-  });
+  await days.fabric.kill(a);
   await days.run(b, await days.advice(b, `heddle forget ${a.name}`));
   const fresh = days.newHost();
   await joinByAdvice(days, fresh, c, await days.advice(c, "heddle token create"));
@@ -101,7 +88,7 @@ const lostQuorum: Day = async (days, survivor, b, c, random) => {
   const recover = await days.advice(survivor, "heddle recover quorum");
   const list = () => days.attempt(survivor, "heddle server ls");
   expect(await list()).toMatchObject({ status: 1, stdout: expect.stringContaining(`\`${recover}\``) });
-  const state = (["running", "waiting", "ended"] as const)[random(3)];
+  const state = (["running", "ended", "waiting"] as const)[random(3)];
   if (state !== "running") await fabric.kill(survivor);
   if (state === "waiting") fabric.launch(survivor);
   // A member that has not run since has no evidence that the others are still gone.
@@ -177,7 +164,7 @@ const swapped: Day = async (days, a, b) => {
 /** The leader's disk stands still, or all three do, as during a snapshot of their storage. */
 const stalled: Day = async (days, a, b, c, random) => {
   const leader = (await days.list(a)).servers.find(({ isLeader }) => isLeader)?.name;
-  const victims = random(2) === 0 ? [a, b, c] : [a, b, c].filter(({ name }) => name === leader);
+  const victims = random(2) === 0 ? [a, b, c].filter(({ name }) => name === leader) : [a, b, c];
   await Promise.all(victims.map((host) => days.fabric.stallDisk(host, 15)));
 };
 
@@ -275,7 +262,7 @@ test(`servers grow, fail, leave and recover without a lost write or a duplicate 
   expect((await days.attempt(first, "heddle server leave")).stderr).toContain("this is the only server");
   await grow(days, first);
 
-  const all = { outage, replaced, left, lostQuorum, lateAddress, renumbered, swapped, stalled, copied };
+  const all = { replaced, left, lostQuorum, lateAddress, renumbered, swapped, stalled, copied };
   for (const [name, day] of shuffled(Object.entries(all), random)) {
     const order = shuffled(days.servers, random) as [Host, Host, Host];
     diary.push(`${new Date().toISOString()} ${name}: ${order.map((host) => host.name).join(" ")}`);

@@ -114,20 +114,22 @@ export class MixedFabric {
   /** Stops the host's process with these options of `down`, installs the release and starts it. */
   async install(name: HostName, release: Release, ...options: readonly string[]): Promise<void> {
     await this.down(name, ...options);
-    this.#machine(name).release = release;
-    await this.start(name);
-    for (const agent of this.agents) await this.#connected(agent);
+    await this.start(name, { release });
+    for (const agent of this.agents) if (this.#machine(agent).process) await this.#connected(agent);
   }
 
   /** Like `install`, while no server runs. */
   async installAlone(name: HostName, release: Release): Promise<void> {
     await this.down(name);
-    this.#machine(name).release = release;
-    await this.start(name, { hasServer: false });
+    await this.start(name, { release, hasServer: false });
   }
 
-  async start(name: HostName, { hasServer = true } = {}): Promise<void> {
+  async start(
+    name: HostName,
+    { hasServer = true, release = this.#machine(name).release } = {},
+  ): Promise<void> {
     const machine = this.#machine(name);
+    machine.release = release;
     const { host } = machine;
     const isServer = this.servers.includes(name);
     const role = isServer

@@ -9,6 +9,8 @@ import { afterEach, describe, expect, onTestFailed, test } from "vitest";
 import { anonymousTokenId } from "../../registry/index.ts";
 import { waitFor } from "../lab/command.ts";
 import { takeWayBack, turnOnNextFeatures } from "../lab/feature-switches.ts";
+import { commandPoll } from "../lab/heddle.ts";
+import { askApi } from "../lab/local-api.ts";
 import { current, type HostName, MixedFabric, type Release, type Workload } from "../lab/mixed-fabric.ts";
 import { PingStream } from "../lab/ping-stream.ts";
 import { type EarlierRelease, earlierRelease, previous } from "../lab/releases.ts";
@@ -130,7 +132,13 @@ async function addService(): Promise<() => Promise<void>> {
 }
 
 async function expectUndisturbed(step: string): Promise<void> {
-  await Promise.all(open.map((stream) => stream.flows()));
+  // One poll for all streams, because each poll takes up to a quarter of a core.
+  const goals = open.map((stream) => ({ stream, replies: stream.replies.length + 10 }));
+  await waitFor(`replies after ${step}`, () => {
+    const silent = goals.find(({ stream, replies }) => stream.replies.length < replies);
+    if (silent) throw new Error(`${silent.stream.name} is silent`);
+    return true;
+  });
   const losses = open.filter(({ lost }) => lost > 0).map(({ name, lost }) => `${name} lost ${lost}`);
   const leaks = closed.filter(({ replies }) => replies.length > 0).map(({ name }) => `${name} passed`);
   expect([...losses, ...leaks], step).toEqual([]);
@@ -148,10 +156,7 @@ async function reports(name: HostName, state: string, text: string): Promise<voi
 }
 
 function versions(): Readonly<Record<string, string | undefined>> {
-  const nodes = JSON.parse(fabric.heddle("s1", "node", "ls", "--json")) as {
-    name: string;
-    version?: string;
-  }[];
+  const nodes = askApi<{ name: string; version?: string }[]>(fabric.host("s1"), "nodes");
   return Object.fromEntries(nodes.map(({ name, version }) => [name, version]));
 }
 
@@ -162,12 +167,12 @@ function versions(): Readonly<Record<string, string | undefined>> {
 async function upgradeAndRollBack(
   release: EarlierRelease,
   order: string,
-  checks: readonly (() => Promise<void>)[] = [],
+  checks: readonly ((step: string) => Promise<void>)[] = [],
   wayBack = takeWayBack,
 ) {
   const step = async (name: HostName, to: Release, ...options: readonly string[]) => {
     await fabric.install(name, to, ...options);
-    for (const check of checks) await check();
+    for (const check of checks) await check(`${name} ${to === current ? "up" : "back"}`);
     await expectUndisturbed(`${name} to ${to.version}`);
   };
   for (const name of order.split(" ") as HostName[]) await step(name, current);
@@ -217,11 +222,26 @@ describe("an upgrade and its rollback lose no packet", () => {
     await upgradeAndRollBack(earlier, "s1 h1 h2", [rules]);
   });
 
-  test("from 0.3.0 with a public address of a service", async () => {
+  test("from 0.3.0 with two servers and a public address of a service, and the status of the fabric raises no alarm", async () => {
     const earlier = earlierRelease("0.3.0");
-    await start(earlier, ["auto"], { ipv4Only: true });
+    await start(earlier, ["auto"], { ipv4Only: true, store: "etcd" });
     fabric.newServerOptions = ["--public-range", "10.77.1.200/30"];
-    await upgradeAndRollBack(earlier, "s1 h1 h2");
+    const shows = (name: HostName, expected: object) =>
+      expect
+        .poll(() => JSON.parse(fabric.tryHeddle(name, "status", "--fabric", "--json").stdout), {
+          ...commandPoll,
+          timeout: 30_000,
+        })
+        .toMatchObject({ problems: [], ...expected });
+    const well = { state: "ok", servers: [{ state: "present" }, { state: "present" }] };
+    const unobserved = { state: "unobserved" };
+    const status = async (step: string) => {
+      if (step === "h1 up") await shows("h1", { state: "unknown" });
+      if (step === "s1 up") await shows("s1", { ...well, nodes: [{ version: current.version }, unobserved] });
+      if (step === "s2 up") await shows("h1", { ...well, nodes: [{ state: "ok" }, unobserved] });
+      if (step === "s1 back") await shows("s2", { ...well, nodes: [unobserved, unobserved] });
+    };
+    await upgradeAndRollBack(earlier, "h1 s1 s2 h2", [status]);
   });
 
   test("from 0.1.0 without any tunnel, on one node", async () => {
@@ -229,9 +249,9 @@ describe("an upgrade and its rollback lose no packet", () => {
     await thereAndBack(first, () => expectNewContainersTalk("auto"));
   });
 
-  test("from 0.1.0 with its backends, and two servers between the agents", async () => {
-    await start(first, backendsOfFirst, { store: "etcd" });
-    await upgradeAndRollBack(first, "h1 s1 h2 s2");
+  test("from 0.1.0 with its backends, and the server between the agents", async () => {
+    await start(first, backendsOfFirst);
+    await upgradeAndRollBack(first, "h1 s1 h2");
   });
 
   test("from 0.6.0", async () => {
@@ -273,27 +293,6 @@ describe("an upgrade and its rollback lose no packet", () => {
   });
 });
 
-test("the status of the fabric raises no alarm during an upgrade from 0.3.0 and its rollback", async () => {
-  const earlier = earlierRelease("0.3.0");
-  await start(earlier, [], { store: "etcd" });
-  const shows = (name: HostName, expected: object) =>
-    expect
-      .poll(() => JSON.parse(fabric.tryHeddle(name, "status", "--fabric", "--json").stdout), {
-        timeout: 30_000,
-      })
-      .toMatchObject({ problems: [], ...expected });
-  await fabric.install("h1", current);
-  await shows("h1", { state: "unknown" });
-  await fabric.install("s1", current);
-  const servers = [{ state: "present" }, { state: "present" }];
-  await shows("s1", { state: "ok", servers, nodes: [{ version: current.version }, { state: "unobserved" }] });
-  await fabric.install("s2", current);
-  await shows("h1", { state: "ok", servers, nodes: [{ state: "ok" }, { state: "unobserved" }] });
-  for (const name of ["h1", "s1"] as const)
-    await fabric.install(name, earlier, "--rollback", earlier.version);
-  await shows("s2", { state: "ok", servers, nodes: [{ state: "unobserved" }, { state: "unobserved" }] });
-});
-
 describe("a feature that a host lacks", () => {
   const refusal = (...args: readonly string[]) => {
     const { status, stderr } = fabric.tryHeddle("h1", ...args);
@@ -302,9 +301,21 @@ describe("a feature that a host lacks", () => {
   const create = (...options: readonly string[]) =>
     refusal("network", "create", "next", "--pool", "10.80.0.0/16", ...options);
 
-  test("is refused with the host's name, and accepted after its upgrade", async () => {
-    await start(first, backendsOfFirst);
-    for (const name of ["s1", "h1"] as const) await fabric.install(name, current);
+  test("gives a node that joins later no address, is refused with the host's name, and is accepted after its upgrade", async () => {
+    fabric = new MixedFabric(first);
+    onTestFailed(() => void process.stderr.write(fabric.logs()));
+    await fabric.startServers();
+    for (const [i, backend] of ["auto", "vxlan"].entries())
+      fabric.heddle("s1", "network", "create", backend, "--backend", backend, "--pool", `10.9${i}.0.0/16`);
+    await fabric.install("s1", current);
+    fabric.heddle("s1", "network", "create", "secret", "--encrypt", "--pool", "10.81.0.0/16");
+    await fabric.start("h1", { release: current });
+    await fabric.start("h2");
+    await reports("h1", "degraded", "node h2 (0.1.0) lacks WireGuard");
+    await expect(fabric.attach("h2", "secret")).rejects.toThrow("lacks WireGuard");
+    fabric.heddle("s1", "network", "rm", "secret", "--force");
+
+    await expectNewContainersTalk("auto");
     expect(versions()).toEqual({ h1: current.version, h2: "0.1.0" });
     expect(fabric.heddle("h1", "node", "ls")).toMatch(/^h2 .* 0\.1\.0/m);
     expect(create("--backend", "bridge")).toContain("node h2 (0.1.0) lacks the backend bridge");
@@ -365,16 +376,6 @@ describe("a feature that a host lacks", () => {
       await reports(name, "degraded", "h2 (0.1.0) lacks network policies");
     await expectNewContainersTalk("vxlan");
     expect(await fabric.purge("h2", first)).toEqual([]);
-  });
-
-  test("gives an earlier node that joins later no address in a network that it cannot encrypt", async () => {
-    fabric = new MixedFabric(current);
-    await fabric.startServers();
-    fabric.heddle("s1", "network", "create", "secret", "--encrypt", "--pool", "10.80.0.0/16");
-    await fabric.start("h1");
-    await fabric.install("h2", first);
-    await reports("h1", "degraded", "node h2 (0.1.0) lacks WireGuard");
-    await expect(fabric.attach("h2", "secret")).rejects.toThrow("lacks WireGuard");
   });
 
   test("suspends a tenant's network on a node of 0.8.0, with and without a server, until its upgrade", async () => {

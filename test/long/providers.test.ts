@@ -11,8 +11,9 @@ import { seeded } from "../fuzz/mutate.ts";
 import { waitFor } from "../lab/command.ts";
 import { sites } from "../lab/distant-lab.ts";
 import { changePublicAddress } from "../lab/distant-servers.ts";
+import { commandPoll } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
-import { apiCommand, askApi } from "../lab/local-api.ts";
+import { apiCommand, askApi, componentsOf } from "../lab/local-api.ts";
 import { PingStream } from "../lab/ping-stream.ts";
 import { addressesOf, type Member } from "../lab/test-cluster.ts";
 import { openThreeProviders, type ThreeProviders } from "../lab/three-providers.ts";
@@ -85,6 +86,18 @@ beforeAll(async () => {
 }, 400_000);
 beforeEach(({ onTestFailed }) => onTestFailed(() => void process.stderr.write(fabric.cluster.fabric.logs())));
 afterAll(() => fabric?.cluster.dispose());
+
+test("each node learns the servers at addresses that work from its site, and the status is complete", async () => {
+  const { s2, s3, n1, n2 } = fabric.hosts;
+  const at = (address: string | undefined) => `${address}:8502`;
+  const learned = (host: Host) => () =>
+    componentsOf(host).find(({ name }) => name === "known servers")?.details?.["learned"];
+  await expect.poll(learned(n1), polling).toEqual([s3.publicAddress, s2.publicAddress].map(at));
+  await expect.poll(learned(n2), polling).toEqual([s2.address, s3.publicAddress].map(at));
+  await expect
+    .poll(() => askApi(s3, "status/fabric"), polling)
+    .toMatchObject({ problems: [], unobserved: [] });
+});
 
 /** Returns the instances to which the kernel of the member's host leads new connections to the service address. */
 function balancedTo({ host, container }: Member, address: string): string[] {
@@ -241,37 +254,45 @@ const dropStaleSegments =
   "table ip stale { chain forward { type filter hook forward priority 0; meta l4proto tcp ct state invalid drop; }; }";
 
 test.each([
-  ["s1", "203.0.113.40", "s2", "s3"],
-  ["s2", "203.0.113.100", "s3", "n1"],
-  ["s3", "198.51.100.40", "s1", "n1"],
-  ["n2", "203.0.113.101", "s1", "n1"],
-  ["n1", "192.0.2.200", "s3", "n2"],
+  { moves: { s1: "203.0.113.40", n2: "203.0.113.101" }, observer: "s2", holder: "s3" },
+  { moves: { s3: "198.51.100.40", n1: "192.0.2.200" }, observer: "s1", holder: "n2" },
 ] as const)(
-  "%s stops, starts at %s, and returns without a command",
-  async (name, address, observer, holder) => {
+  "machines stop, start at new addresses, and return without a command: $moves",
+  async ({ moves, observer, holder }) => {
     const { lab, cluster, hosts } = fabric;
-    const host = hosts[name];
+    const moving = Object.entries(moves).map(([name, address]) => ({ host: cluster.host(name), address }));
+    const names = Object.keys(moves).join("-");
     const first = hosts[observer];
     const second = hosts[holder];
-    const endStreams = await startStreams([first, second], [second], name);
-    // The change deletes the gateway's flows. Linux would pass their last segments on untranslated, which no provider does.
-    lab.gatewayOf(host).run(["nft", dropStaleSegments]);
-    await cluster.fabric.kill(host);
-    changePublicAddress(lab, host, address);
-    await waitFor("the outage to last", () => !isAlive(first, host), polling.timeout);
+    const endStreams = await startStreams([first, second], [second], names);
+    for (const { host, address } of moving) {
+      // The change deletes the gateway's flows. Linux would pass their last segments on untranslated, which no provider does.
+      lab.gatewayOf(host).run(["nft", dropStaleSegments]);
+      await cluster.fabric.kill(host);
+      changePublicAddress(lab, host, address);
+    }
+    await waitFor(
+      "the outage to last",
+      () => moving.every(({ host }) => !isAlive(first, host)),
+      polling.timeout,
+    );
     const startMs = performance.now();
-    await cluster.startAgent(host);
+    await Promise.all(moving.map(({ host }) => cluster.startAgent(host)));
 
-    await expect.poll(() => isAlive(first, host), polling).toBe(true);
-    const wan = async () => JSON.parse((await cluster.http(first, "GET", `/v1/catalog/node/${name}`)).body);
-    if (host.publicAddress)
-      await expect.poll(wan, polling).toMatchObject({ Node: { TaggedAddresses: { wan: address } } });
-    for (const other of cluster.hosts.filter((each) => each !== host))
-      await reaches(memberOn(host), memberOn(other));
-    await expect.poll(() => detoursOf(host), polling).toEqual([]);
+    for (const { host, address } of moving) {
+      await expect.poll(() => isAlive(first, host), polling).toBe(true);
+      const wan = async () =>
+        JSON.parse((await cluster.http(first, "GET", `/v1/catalog/node/${host.name}`)).body);
+      if (host.publicAddress)
+        await expect.poll(wan, polling).toMatchObject({ Node: { TaggedAddresses: { wan: address } } });
+      for (const other of cluster.hosts.filter((each) => each !== host))
+        await reaches(memberOn(host), memberOn(other));
+    }
+    for (const { host } of moving)
+      await expect.poll(() => detoursOf(host), { ...polling, ...commandPoll }).toEqual([]);
     await cluster.fabric.whole();
     await expect.poll(() => problemsAt(first), polling).toEqual([]);
-    console.info(`${name} was back after ${Math.round(performance.now() - startMs)} ms`);
+    console.info(`${names} returned after ${Math.round(performance.now() - startMs)} ms`);
     await endStreams();
   },
   300_000,

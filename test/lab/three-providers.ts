@@ -9,7 +9,7 @@
  */
 import { DistantLab, sites } from "./distant-lab.ts";
 import type { Host } from "./host.ts";
-import { openProduction, type ProductionCluster, type ProductionSpec } from "./production-fabric.ts";
+import { openProduction, type ProductionCluster } from "./production-fabric.ts";
 
 const zones = { s1: "cloud", s2: "twin", s3: "hosting", n1: "office", n2: "twin" } as const;
 
@@ -19,9 +19,7 @@ export interface ThreeProviders {
   readonly hosts: Readonly<Record<keyof typeof zones, Host>>;
 }
 
-export async function openThreeProviders(
-  spec: Pick<ProductionSpec, "server" | "agent"> = {},
-): Promise<ThreeProviders> {
+export async function openThreeProviders(): Promise<ThreeProviders> {
   const lab = new DistantLab();
   // It knows no name. The machine's own resolver may have a private address, which no site must ask.
   lab.router.start([
@@ -33,7 +31,6 @@ export async function openThreeProviders(
     "--address=/#/",
   ]);
   const cluster = await openProduction({
-    ...spec,
     lab,
     hosts: Object.fromEntries(Object.entries(zones).map(([name, zone]) => [name, sites[zone]])),
     agent: (host) => [
@@ -42,7 +39,6 @@ export async function openThreeProviders(
       "192.0.2.1",
       "--zone",
       zones[host.name as keyof typeof zones],
-      ...(spec.agent?.(host) ?? []),
     ],
   });
   const hosts = Object.fromEntries(cluster.hosts.map((host) => [host.name, host])) as ThreeProviders["hosts"];

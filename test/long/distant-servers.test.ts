@@ -1,7 +1,12 @@
-/** Three servers at three providers, two of which have the same private address behind their NAT. */
+/**
+ * Three servers at three providers, two of which have the same private address behind their NAT. The features of the production
+ * fabric work across that NAT and 100 ms. The tests build on each other.
+ */
 import { afterAll, beforeAll, beforeEach, expect, onTestFailed, test } from "vitest";
 import type { FabricStatus, ServerList } from "../../api/index.ts";
-import { waitFor } from "../lab/command.ts";
+import type { LinkStatus } from "../../control/index.ts";
+import { everyFeatureOptions, testEveryFeature } from "../e2e/every-feature.ts";
+import { ready, waitFor } from "../lab/command.ts";
 import { DistantLab, sites } from "../lab/distant-lab.ts";
 import { changePublicAddress } from "../lab/distant-servers.ts";
 import type { Host } from "../lab/host.ts";
@@ -15,7 +20,12 @@ let [s1, s2, s3, n1] = [] as unknown as [Host, Host, Host, Host];
 beforeAll(async () => {
   lab = new DistantLab();
   const hosts = { s1: sites.cloud, s2: sites.twin, s3: sites.hosting, n1: sites.office };
-  cluster = await openProduction({ lab, hosts, agent: () => ["--wireguard-go"] });
+  cluster = await openProduction({
+    lab,
+    hosts,
+    server: ["--public-range", "198.51.100.50-198.51.100.60"],
+    agent: () => ["--wireguard-go", ...everyFeatureOptions.agent()],
+  });
   [s1, s2, s3, n1] = cluster.hosts as [Host, Host, Host, Host];
 }, 300_000);
 afterAll(() => cluster?.dispose());
@@ -29,6 +39,8 @@ const writes = (host: Host) =>
   );
 const problemsAt = (host: Host) => askApi<FabricStatus>(host, "status/fabric").problems;
 const slowly = { timeout: 90_000, interval: 1000 };
+/** For a poll that starts a command. */
+const rarely = { ...slowly, interval: 2000 };
 const connects = (from: Host, to: string | undefined, port: number) =>
   from.tryRun(["timeout", "3", "bash", "-c", `exec 3<>/dev/tcp/${to}/${port}`]).status === 0;
 
@@ -49,6 +61,13 @@ test("the ports of etcd admit only the servers, also after a reload of the firew
   s1.run(["nft", "delete", "table", "inet", "heddle_etcd"]);
   await waitFor("the filter to return", () => !connects(n1, s1.publicAddress, 8504), 30_000);
   expect(connects(s3, s1.publicAddress, 8504)).toBe(true);
+});
+
+testEveryFeature(() => cluster, "n1", []);
+
+test("a server's DNS names that server by its private address, and the others by their public ones", async () => {
+  const masters = cluster.fabric.servers.map((each) => (each !== s2 && each.publicAddress) || each.address);
+  await cluster.resolves("master.mesos", masters, [s2]);
 });
 
 test("one cut link between two running servers is one problem, which its repair ends", async () => {
@@ -93,7 +112,7 @@ test("a server names the firewall that blocks its new public address, and its no
   lab.router.run(["nft", `table ip group { chain pass { type filter hook forward priority 0; ${rule}; }; }`]);
   await cluster.startAgent(s2);
   await writes(s1);
-  await expect.poll(listedOn(s2), slowly).toContain(`admit ${address} to TCP ports 8504 and 8505`);
+  await expect.poll(listedOn(s2), rarely).toContain(`admit ${address} to TCP ports 8504 and 8505`);
   await writes(s2);
   await expect
     .poll(() => problemsAt(s1).map(({ summary }) => summary), slowly)
@@ -101,9 +120,42 @@ test("a server names the firewall that blocks its new public address, and its no
 
   const members = [s1, s3].map((host) => cluster.fabric.etcdPid(host));
   lab.router.run(["nft", "delete table ip group"]);
-  await expect.poll(listedOn(s3), slowly).toMatch(/s2 +203\.0\.113\.100:8502 +voter.* present .* answering/);
+  await expect.poll(listedOn(s3), rarely).toMatch(/s2 +203\.0\.113\.100:8502 +voter.* present .* answering/);
   await cluster.fabric.whole();
   expect([s1, s3].map((host) => cluster.fabric.etcdPid(host))).toEqual(members);
+}, 400_000);
+
+test("the status names a node and a linked datacenter that reach one server, until the port is open", async () => {
+  const at = (address: string | undefined) => `${address}:8502`;
+  const polling = { interval: 1000, timeout: 120_000 };
+  const other = lab.addHost("dc2", sites.office);
+  const gateway = lab.gatewayOf(n1);
+  const closed = `ip daddr { ${s2.publicAddress}, ${s3.publicAddress} } tcp dport 8502 reject with tcp reset`;
+  gateway.run([
+    "nft",
+    `table ip outbound { chain out { type filter hook forward priority 0; ${closed}; }; }`,
+  ]);
+  await ready(other.start(other.heddle("up", "--datacenter", "dc2", "--data-dir", other.dataDir, "--json")));
+  const { token } = cluster.fabric.ask(s1, "token", "create", "--datacenter", "dc2") as { token: string };
+  other.run(other.heddle("link", "add", "dc1", "--server", at(s1.publicAddress), "--token", token));
+  await cluster.fabric.startAgent(lab.addHost("n3", sites.office), "--wireguard-go");
+  const problemsOfOther = () => problemsAt(other);
+  await expect.poll(problemsOfOther, polling).toMatchObject([{ code: "link-one-server" }]);
+  const named = (code: string, summary: RegExp) => ({ code, summary: expect.stringMatching(summary) });
+  await expect
+    .poll(() => problemsAt(s3).toSorted((a, b) => a.summary.localeCompare(b.summary)), polling)
+    .toMatchObject([
+      named("node-one-server", /^node n3 reaches only one server/),
+      named("server-unreachable", /^server s2 .* node n1 cannot connect/),
+      named("server-unreachable", /^server s3 .* node n1 cannot connect/),
+    ]);
+
+  gateway.run(["nft", "delete table ip outbound"]);
+  await expect.poll(problemsOfOther, polling).toEqual([]);
+  await expect.poll(() => problemsAt(s3), polling).toEqual([]);
+  expect(askApi<LinkStatus[]>(other, "links")).toMatchObject([
+    { learnedServers: [s3.publicAddress, s2.publicAddress].map(at) },
+  ]);
 }, 400_000);
 
 test("the others write without the first provider, and its forgotten server learns of its removal behind their closed ports", async () => {
@@ -120,7 +172,7 @@ test("the others write without the first provider, and its forgotten server lear
   for (const { publicAddress } of [s2, s3])
     await waitFor("the port to close", () => !connects(s1, publicAddress, 8504), 30_000);
   await cluster.startAgent(s1);
-  await expect.poll(listedOn(s1), slowly).toContain("s1 is no longer a member of etcd");
+  await expect.poll(listedOn(s1), rarely).toContain("s1 is no longer a member of etcd");
 
   s3.run(s3.heddle("down", "--purge", "--data-dir", s3.dataDir));
   expect(s3.run(["nft", "list", "tables"])).not.toContain("heddle_etcd");

@@ -249,7 +249,7 @@ const plan: Plan = {
     [44, "test/e2e/podman.test.ts"],
     [39, "test/e2e/policies.test.ts", "timed"],
     [12, "test/e2e/pools.test.ts"],
-    [254, "test/e2e/production-fabric.test.ts"],
+    [240, "test/e2e/production-fabric.test.ts"],
     [15, "test/e2e/queries.test.ts"],
     [89, "test/e2e/registrar.test.ts"],
     [42, "test/e2e/render.test.ts"],

@@ -84,7 +84,6 @@ test("the servers answer HTTPS with a certificate of the fabric's CA", () => {
 });
 
 testMainJob(() => cluster, "s2", "n1");
-testEveryFeature(() => cluster, "s2", []);
 
 test("after the loss of the first server, the node writes and attaches containers", async () => {
   cluster.lab.cable(s1, false);
@@ -96,7 +95,8 @@ test("after the loss of the first server, the node writes and attaches container
   await cluster.resolves("s1.node.consul", [], [s2, n1]);
 });
 
-testEveryFeature(() => cluster, "n1", ["s1"]);
+// test/long/distant-servers.test.ts asks at the node, with all three servers.
+testEveryFeature(() => cluster, "s2", ["s1"]);
 
 test("the first server returns", async () => {
   cluster.lab.cable(s1, true);

@@ -110,7 +110,7 @@ function secondDay(): InterruptedPage {
       Purge: async (machine) => {
         const upgraded = () =>
           machine("s1").sh("heddle server ls || true").split(`answering ${newerEtcd}`).length - 1;
-        await waitFor("three upgraded members", () => upgraded() === 3, 200_000);
+        await expect.poll(upgraded, { interval: 4000, timeout: 200_000 }).toBe(3);
         await checkAfter("the upgrade of etcd");
         traffic.stop();
       },

@@ -13,7 +13,7 @@ const lookUp = `while sleep 0.2; do
 done`;
 
 /** Prints the time and the key of each acknowledged write. */
-const write = `while sleep 0.2; do
+const write = `while sleep 0.5; do
   key=load/$((round += 1))
   [ "$(curl -sm 10 --oauth2-bearer $1 -XPUT -d 1 127.0.0.1:8500/v1/kv/$key)" != true ] || echo $EPOCHREALTIME $key
 done >/run/written`;

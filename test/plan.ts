@@ -401,7 +401,7 @@ const plan: Plan = {
     [102, "test/e2e/without-quorum.test.ts"],
     [156, "test/hosts/firewalls.test.ts"],
     [86, "test/long/advice-machines.test.ts"],
-    [389, "test/long/ageing.test.ts"],
+    [311, "test/long/ageing.test.ts"],
     [71, "test/long/bgp-routes.test.ts"],
     [253, "test/long/boot.test.ts"],
     [96, "test/long/busy-host.test.ts"],

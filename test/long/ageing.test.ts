@@ -129,7 +129,8 @@ describe("after a fault", { timeout: 240_000 }, () => {
   }
 
   test("a server of each fabric recovers from a clock that is 20 days ahead, and the nodes from one that is three years behind", async () => {
-    const [servers, nodes] = [named("s1", "h1"), named("n1", "h2")];
+    const servers = named("s1", "h1");
+    const nodes = named("n1", "h2");
     const move = (sign: 1 | -1) =>
       Promise.all([
         lab.move(servers, { wallMs: sign * 20 * dayMs }),
@@ -150,7 +151,8 @@ describe("after a fault", { timeout: 240_000 }, () => {
   });
 
   test("a server of each fabric recovers from a suspend of 30 days, and the nodes from 30 days without a network", async () => {
-    const [servers, nodes] = [named("s1", "h1"), named("n1", "h2")];
+    const servers = named("s1", "h1");
+    const nodes = named("n1", "h2");
     const repairs = nodes.map((host) => lab.cutOff(host));
     for (const host of servers) fabrics.signal(host, "SIGSTOP");
     await Promise.all([

@@ -356,7 +356,7 @@ const plan: Plan = {
   share3: [
     [87, "test/closed/docker-user.test.ts"],
     [139, "test/closed/firewalld.test.ts"],
-    [93, "test/compose/life.test.ts"],
+    [142, "test/compose/life.test.ts"],
     [103, "test/e2e/backup-paths.test.ts"],
     [191, "test/e2e/clouds.test.ts"],
     [17, "test/e2e/fast-path-older-kernel.test.ts"],
@@ -395,7 +395,7 @@ const plan: Plan = {
     [147, "test/compose/traefik.test.ts"],
     [27, "test/conformance/prometheus.test.ts"],
     [41, "test/contract/store-model.test.ts"],
-    [220, "test/e2e/docker-restarts.test.ts"],
+    [255, "test/e2e/docker-restarts.test.ts"],
     [14, "test/e2e/fast-path-resets.test.ts"],
     [81, "test/e2e/fast-path.test.ts"],
     [102, "test/e2e/without-quorum.test.ts"],

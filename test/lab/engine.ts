@@ -44,8 +44,11 @@ const timeoutMs = 100_000;
 /** An engine allows 10 s for its containers to stop, and 5 s more for itself. */
 const stopMs = 20_000;
 
-/** Each start of a container runs dockerd again as a helper, and half of that run would be Go's garbage collection. */
-const env = { GOGC: "400" };
+/**
+ * Each start of a container runs dockerd again as a helper, and half of that run would be Go's garbage collection. Benchmarks
+ * keep the default, because they measure Docker as users run it.
+ */
+const env = process.env["VITEST"] ? { GOGC: "400" } : {};
 
 /** Debian's runc refuses a container that asks for a time namespace. */
 export const besideOldRunc = ["--feature=time-namespaces=false"];

@@ -353,8 +353,9 @@ describe("members of etcd that join, leave and fail", () => {
       await lab.settled(1, "s1 (s2)");
       for (const n of [1, 2]) await lab.server(n).close();
       const store = await lab.store(1);
+      // Each member's file also holds a few freed values. Large ones could fill the voter well before the learner.
       const fill = async () => {
-        for (let n = 0; n < 2000; n++) await put(store, "a", Buffer.alloc(100_000, n));
+        for (let n = 0; n < 2000; n++) await put(store, "a", Buffer.alloc(10_000, n));
       };
       await expect(fill()).rejects.toMatchObject({ code: "STORE_LIMIT" });
       for (const n of [1, 2]) await lab.open(n);

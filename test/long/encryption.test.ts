@@ -226,9 +226,13 @@ describe("a new fabric at several sites", { timeout: 4 * settleMs }, () => {
     expect(admitsC2()).toBe(false);
     ip("tuntap add uplink0 mode tap\nlink set uplink0 up master chosen0");
     await waitFor("the bridge to be a link", admitsC2, settleMs);
+    // Until the agent has read the routes again, a probe that is due would take the default route.
+    ip("route add unreachable 172.31.0.0/16 metric 1000");
     ip("link delete chosen0\nlink delete local0\nlink delete uplink0");
     await waitFor("the port to close", () => !admitsC2(), settleMs);
+    ip("route delete unreachable 172.31.0.0/16 metric 1000");
     await pathBecomes(p1, c2, "wireguard");
+    expect(abuse(lab, cluster.hosts)).toEqual([]);
   });
 
   test("stays encrypted after a reboot without a server", async () => {

@@ -189,7 +189,13 @@ export class Lab {
 
   async dispose(): Promise<void> {
     for (const host of [...this.#hosts, this.router]) await host.dispose();
-    for (const host of this.#hosts) tryRun(["ip", "netns", "delete", `${this.#prefix}${host.name}`]);
+    for (const host of this.#hosts) {
+      // `wireguard-go` outlives its agent, and exits with its link.
+      const ip = ["nsenter", `--net=${this.path(host.name)}`, "ip"];
+      const links = tryRun([...ip, "-brief", "link"]).stdout.match(/^heddlewg\w+/gm) ?? [];
+      for (const link of links) tryRun([...ip, "link", "delete", link]);
+      tryRun(["ip", "netns", "delete", `${this.#prefix}${host.name}`]);
+    }
     tryRun(["ip", "netns", "delete", `${this.#prefix}${core}`]);
     rmSync(this.directory, { recursive: true, force: true });
   }

@@ -49,10 +49,7 @@ beforeAll(async () => {
   m3 = await cluster.attach(h3);
 }, 2 * settleMs);
 beforeEach(({ onTestFailed }) => onTestFailed(() => void process.stderr.write(cluster.fabric.logs())));
-afterAll(async () => {
-  for (const host of cluster.hosts) await loseTunnels(cluster, host);
-  await cluster.dispose();
-});
+afterAll(() => cluster.dispose());
 
 async function upgradeAgent(host: Host): Promise<void> {
   upgraded.add(host);

@@ -59,10 +59,7 @@ beforeAll(async () => {
   for (const host of cluster.hosts) members.set(host, await cluster.attach(host, `app=${host.name}`));
 }, 3 * settleMs);
 beforeEach(({ onTestFailed }) => onTestFailed(() => void process.stderr.write(cluster.fabric.logs())));
-afterAll(async () => {
-  for (const host of cluster.hosts) await loseTunnels(cluster, host);
-  await cluster.dispose();
-});
+afterAll(() => cluster.dispose());
 
 function on(host: Host): Member {
   return members.get(host) ?? expect.unreachable();

@@ -3,7 +3,6 @@ import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { askApi } from "../lab/local-api.ts";
-import { loseTunnels } from "../lab/site-traffic.ts";
 import { type Member, TestCluster } from "../lab/test-cluster.ts";
 
 const dayMs = 24 * 3600_000;
@@ -26,10 +25,7 @@ beforeAll(async () => {
   await talk();
 }, 120_000);
 beforeEach(({ onTestFailed }) => onTestFailed(() => void process.stderr.write(cluster.fabric.logs())));
-afterAll(async () => {
-  for (const host of cluster.hosts) await loseTunnels(cluster, host);
-  await cluster.dispose();
-});
+afterAll(() => cluster.dispose());
 
 test("`heddle lease` shows the lengths of a new fabric, changes them, and names the nodes that keep a longer lease", () => {
   expect(h2.run(h2.heddle("lease"))).toMatch(/ordinary +14 days +14 days 15 h\nephemeral +1 h +1 h 3 min\n$/);

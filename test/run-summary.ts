@@ -91,7 +91,7 @@ export class RunSummary extends MinimalReporter {
     return [
       "Heddle works on this machine's kernel: containers on two simulated hosts got addresses and reached each other over VXLAN,",
       "DNS and a Consul client found their service, and a network policy refused a connection.",
-      `\`npm run test:all\` also runs the other ${this.#planned.size - ran.size} files, with Docker, Kubernetes and upgrades. It takes about 110 minutes.`,
+      `\`npm run test:all\` also runs the other ${this.#planned.size - ran.size} files, with Docker, Kubernetes and upgrades. It takes about two hours.`,
     ];
   }
 }

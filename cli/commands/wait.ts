@@ -71,11 +71,18 @@ async function request(options: WaitOptions, timeoutMs: number): Promise<Barrier
           "wait for the nodes: the server's release is too old for this; upgrade the servers",
           { cause },
         );
-      const isTemporary = isFabricError(cause) && temporary.includes(cause.code);
-      if (!isTemporary || waitedMs() + retryMs >= timeoutMs) throw cause;
+      if (!isFabricError(cause) || !temporary.includes(cause.code)) throw cause;
+      if (waitedMs() + retryMs >= timeoutMs) throw unanswered(cause, timeoutMs);
       await sleep(retryMs);
     }
   }
+}
+
+/** The agent's own error names only the last request, with a rest of the time that nobody has typed. */
+function unanswered(cause: FabricError, timeoutMs: number): FabricError {
+  if (cause.code === "STORE_UNAVAILABLE") return cause;
+  const what = `no server has answered within ${formatDuration(timeoutMs)}`;
+  return new FabricError(cause.code, `wait for the nodes: ${what}; \`heddle status\` says why`, { cause });
 }
 
 function resultLines(result: BarrierResult): readonly string[] {

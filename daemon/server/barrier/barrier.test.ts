@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { FabricError } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import type { ControlClient } from "../../../control/index.ts";
@@ -105,6 +105,15 @@ test("wait() names the servers until one of them gives a service its address", a
   expect(await waiting).toMatchObject({ complete: true });
   expect(address.items.size).toBe(1);
   await assigner.close();
+});
+
+test("wait() blames the store only for a request that fails or has had a second", async () => {
+  const first = await server();
+  const barrier = vi.spyOn(first.registry, "barrier").mockReturnValue(new Promise(() => {}));
+  expect((await first.wait(1)).serversWaitFor).toContain("try a longer timeout");
+  expect((await first.wait(2500)).serversWaitFor).toBe("their store");
+  barrier.mockRejectedValue(new Error("no leader"));
+  expect((await first.wait(900)).serversWaitFor).toBe("their store: no leader");
 });
 
 test("wait() names a node that lags with what it waits for, and ends when it has caught up", async () => {

@@ -21,6 +21,8 @@ import { type NodeProgress, notConnected, OwnAgents, type Progress } from "./own
 
 const rounds = 3;
 const servicesPerTurn = 256;
+/** A timeout can end during any request to the store, so only a request of this age counts against the store. */
+const storeSlowMs = 1000;
 
 export interface BarrierOptions {
   /** Undefined if no other server uses the store. It is read at each use, because the store can move. */
@@ -152,8 +154,10 @@ export class Barrier {
 
   /** Repeats the work until the store has done it. */
   #withStore(waiting: Waiting, work: () => Promise<void>): Promise<boolean> {
-    waiting.servers = "their store";
-    return pollUntil(this.#options.clock, waiting.signal, async () => {
+    const { clock } = this.#options;
+    const isTimeShort = waiting.endMs - clock.monotonicMs() < storeSlowMs;
+    waiting.servers = isTimeShort ? "a step that had only just begun; try a longer timeout" : "their store";
+    return pollUntil(clock, waiting.signal, async () => {
       try {
         await work();
         waiting.servers = undefined;

@@ -177,7 +177,7 @@ function differencesOf(
       containers: withholdsInternalQueries.test(engine.dockerVersion)
         ? spread.filter((each) => !each.hasGateway && !isIpv6Only(each))
         : [],
-      cure: "upgrade Docker to 26.1.3 or later, or add a network that is not internal",
+      cure: "upgrade Docker to 26.1.3 or later, or add a network that is not internal, which lets them reach the outside",
       isProblem: true,
     },
     {

@@ -2,6 +2,7 @@
 import { join, relative } from "node:path";
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
+import { longBesideShort, spreadAmong } from "./test/file-order.ts";
 import { plannedFiles } from "./test/plan.ts";
 import type { PlannedFile } from "./test/planned-files.ts";
 import { filesLeftOut } from "./test/prerequisites.ts";
@@ -41,28 +42,19 @@ export const unitProjects = [
   project("unit", 3, { isolate: false }),
 ];
 
-/**
- * Long files compute and short ones mostly wait, so half of the workers take the longest files that are left, and the others the
- * shortest. Files that share a process come last, and fill the gaps at the end.
- */
-class LongBesideShort extends BaseSequencer {
+class Sequencer extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const seconds = new Map(planned.map((file) => [file.path, file.seconds]));
     const secondsOf = ({ moduleId }: TestSpecification) =>
       seconds.get(relative(import.meta.dirname, moduleId)) ?? 0;
     const longestFirst = files.toSorted((a, b) => secondsOf(b) - secondsOf(a));
-    const isMixed = ({ project }: TestSpecification) => project.name.endsWith("system");
-    const rest = longestFirst.filter(isMixed);
-    const mixed: TestSpecification[] = [];
-    for (let leadSeconds = 0; rest.length > 0; ) {
-      const [next] = rest.splice(leadSeconds > 0 ? -1 : 0, 1) as [TestSpecification];
-      leadSeconds += leadSeconds > 0 ? -secondsOf(next) : secondsOf(next);
-      mixed.push(next);
-    }
+    const system = longestFirst.filter(({ project }) => project.name.endsWith("system"));
+    // The longest preferred file would otherwise take the CPU from the longest of all files.
+    const preferred = longestFirst.filter(({ project }) => project.name === "preferred").toReversed();
+    const mixed = spreadAmong(longBesideShort(system, secondsOf), preferred, secondsOf);
+    // Files that share a process come last, and fill the gaps at the end.
     const isShared = ({ project }: TestSpecification) => Number(!project.config.isolate);
-    return [...mixed, ...longestFirst.filter((file) => !isMixed(file))].toSorted(
-      (a, b) => isShared(a) - isShared(b),
-    );
+    return [...new Set([...mixed, ...longestFirst])].toSorted((a, b) => isShared(a) - isShared(b));
   }
 }
 
@@ -73,6 +65,7 @@ export default defineConfig({
       project("alone", 1),
       project("idle", 1, { setupFiles: ["test/idle-priority.ts"] }),
       project("timed", 2, { maxWorkers: 2 }),
+      project("preferred", 3, { setupFiles: ["test/preferred-group.ts"] }),
       project("system", 3, slowPolls),
       project("mocking system", 3, { ...withVite, ...slowPolls }),
       ...unitProjects,
@@ -92,7 +85,7 @@ export default defineConfig({
     globalSetup: ["test/fresh-run.ts", "test/declared-programs.ts", "test/bundled.ts"],
     setupFiles: ["test/own-namespace.ts", "test/wait-timeout.ts", "test/property-seed.ts"],
     reporters: [new ResultRecorder(planned), new RunSummary(planned.filter((file) => !file.isRule))],
-    sequence: { sequencer: LongBesideShort },
+    sequence: { sequencer: Sequencer },
     testTimeout: 300_000,
     hookTimeout: 300_000,
     expect: { poll: { timeout: pollTimeoutMs } },

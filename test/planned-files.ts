@@ -5,13 +5,14 @@ export const tiers = ["quick", "landing", "share1", "share2", "share3", "share4"
 export type Tier = (typeof tiers)[number];
 
 /**
- * Limits the files that run at the same time, of which there are otherwise four.
+ * Says how a file shares the machine. Without a mark, it is one of four equal files.
  *
- * - `timed` judges seconds or lost packets, and runs beside at most one other file.
+ * - `preferred` judges seconds or lost packets, and mostly waits. It is one of four files, and gets the CPU first.
+ * - `timed` judges them under a load of its own, which would starve three other files. It runs beside at most one.
  * - `alone` runs only beside `idle` files. Only one file can have this mark.
  * - `idle` only computes, and gets the CPU time that the other file leaves. It belongs to the tier of that file.
  */
-export type Company = "timed" | "alone" | "idle";
+export type Company = "preferred" | "timed" | "alone" | "idle";
 export type Plan = Readonly<
   Record<Tier, readonly (readonly [seconds: number, path: string, company?: Company])[]>
 >;
@@ -56,11 +57,12 @@ export function withTiers(files: readonly TestFile[], table: Plan): PlannedFile[
 
 /** Estimates a run of these tiers. The groups run one after the other, and none ends before its longest file. */
 export function minutesOf(files: readonly PlannedFile[], ...chosen: readonly Tier[]): number {
-  const timeOf = (company: string | undefined, workers: number) => {
+  const timeOf = (workers: number, ...companies: readonly (Company | undefined)[]) => {
     const seconds = files
-      .filter((file) => chosen.includes(file.tier) && file.company === company)
+      .filter((file) => chosen.includes(file.tier) && companies.includes(file.company))
       .map((file) => file.seconds);
     return Math.max(...seconds, seconds.reduce((sum, each) => sum + each, 0) / workers);
   };
-  return (Math.max(timeOf("alone", 1), timeOf("idle", 2)) + timeOf("timed", 2) + timeOf(undefined, 4)) / 60;
+  const first = Math.max(timeOf(1, "alone"), timeOf(2, "idle"));
+  return (first + timeOf(2, "timed") + timeOf(4, undefined, "preferred")) / 60;
 }

@@ -1,9 +1,9 @@
 /**
  * Control groups for the hosts of a sandbox, with cgroup v1 or v2. They belong to the machine, so they would outlive the
- * sandbox. Therefore all of them are below one group per sandbox, which a process outside removes when the sandbox has
- * ended, also after SIGKILL.
+ * sandbox. Therefore all of them are below two groups per sandbox, an ordinary and a preferred one, which a process outside
+ * removes when the sandbox has ended, also after SIGKILL.
  */
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 
 const groupVariable = "HEDDLE_TEST_CONTROL_GROUP";
@@ -13,7 +13,10 @@ const removalAttemptsMax = 300;
  * The scheduler treats a group like one process, and so it treats each service of another test's machine. With the default
  * weight, a whole cluster would get the CPU time of one of these, and its etcd would keep losing its leader.
  */
-const cpuWeight = 4;
+const ordinaryWeight = 4;
+/** Beside three other files, this is more than one of two cores. A higher weight would starve those files. */
+const preferredWeight = 12;
+const preferredSuffix = "-preferred";
 const inOwnMounts = ["unshare", "--mount", "--propagation", "private"];
 
 /** A script for a new mount namespace. Mounts the hierarchies of cgroup v1 if the machine uses them, otherwise cgroup v2. */
@@ -46,8 +49,7 @@ for hierarchy in $hierarchies; do
   for file in cpuset.cpus cpuset.mems; do
     [ ! -e $hierarchy/$file ] || for each in ${parent} ${group}; do cat $hierarchy/$file > $each/$file; done
   done
-  [ ! -e ${parent}/cpu.shares ] || echo ${1024 * cpuWeight} > ${parent}/cpu.shares
-  [ ! -e ${parent}/cpu.weight ] || echo ${100 * cpuWeight} > ${parent}/cpu.weight
+  ${weighing(parent)}
   echo $$ > ${group}/cgroup.procs
 done
 exec "$@"`;
@@ -62,6 +64,23 @@ exec "$@"`;
   return [...inOwnMounts, "sh", "-ec", join, "sh", "unshare", "--cgroup", "sh", "-ec", delegate, "sh"];
 }
 
+/**
+ * Gives this process, and all that it starts, the CPU before the other test files. A priority would not do that: it counts
+ * only within a group, and Linux makes a group of each session, such as that of a supervised etcd.
+ */
+export function joinPreferredGroup(): void {
+  process.env[groupVariable] = sandboxGroup() + preferredSuffix;
+  const parent = `$hierarchy/${sandboxGroup()}`;
+  const join = `${mountHierarchies}
+for hierarchy in $hierarchies; do
+  mkdir -p ${parent}/files
+  ${weighing(parent)}
+  if [ -e ${parent}/cpu.shares ] || [ -e ${parent}/cpu.weight ]; then echo ${process.pid} > ${parent}/files/cgroup.procs; fi
+done`;
+  const [program = "", ...options] = inOwnMounts;
+  execFileSync(program, [...options, "sh", "-ec", join]);
+}
+
 /** Returns a command that waits for the processes of a group of this sandbox to end, and removes it. */
 export function removalOfGroup(name: string): string[] {
   return removalOf(`${sandboxGroup()}/${name}`);
@@ -70,8 +89,9 @@ export function removalOfGroup(name: string): string[] {
 /** Runs a sandbox with the environment that names its group, and has the group removed afterwards. */
 export function withSandboxGroup<Result>(runSandbox: (env: Record<string, string>) => Result): Result {
   const group = `heddle-test-${randomUUID()}`;
+  const removal = removalOf(group, group + preferredSuffix);
   // The kernel closes the pipe if this process is killed.
-  const remover = spawn("sh", ["-c", 'read line; exec "$@"', "sh", ...removalOf(group)], {
+  const remover = spawn("sh", ["-c", 'read line; exec "$@"', "sh", ...removal], {
     detached: true,
     stdio: ["pipe", "ignore", "ignore"],
   });
@@ -89,14 +109,23 @@ function sandboxGroup(): string {
   return group;
 }
 
-function removalOf(group: string): string[] {
+/** Returns a script that sets the weight of this folder of `sandboxGroup()`, if its hierarchy has weights. */
+function weighing(folder: string): string {
+  const weight = sandboxGroup().endsWith(preferredSuffix) ? preferredWeight : ordinaryWeight;
+  return `[ ! -e ${folder}/cpu.shares ] || echo ${1024 * weight} > ${folder}/cpu.shares
+  [ ! -e ${folder}/cpu.weight ] || echo ${100 * weight} > ${folder}/cpu.weight`;
+}
+
+function removalOf(...groups: readonly string[]): string[] {
   const script = `${mountHierarchies}
 for hierarchy in $hierarchies; do
-  attempts=0
-  while [ -d $hierarchy/${group} ]; do
-    find $hierarchy/${group} -depth -type d -exec rmdir {} + || sleep 0.1
-    attempts=$((attempts + 1))
-    [ $attempts -lt ${removalAttemptsMax} ]
+  for group in ${groups.join(" ")}; do
+    attempts=0
+    while [ -d $hierarchy/$group ]; do
+      find $hierarchy/$group -depth -type d -exec rmdir {} + || sleep 0.1
+      attempts=$((attempts + 1))
+      [ $attempts -lt ${removalAttemptsMax} ]
+    done
   done
 done`;
   return [...inOwnMounts, "sh", "-ec", script];

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { createProgram } from "../../cli/program.ts";
 import manifest from "../../package.json" with { type: "json" };
+import { longBesideShort, spreadAmong } from "../file-order.ts";
 import { previous } from "../lab/releases.ts";
 import { plannedFiles } from "../plan.ts";
 import { minutesOf, type Plan, tiers, withTiers } from "../planned-files.ts";
@@ -70,6 +71,13 @@ describe("the table of tiers", () => {
     const measured = new Map(Object.entries({ a: 12, slow: 2, fast: 1 }));
     expect(withSeconds(table("", 9), measured)).toBe(table('    [2, "slow"],\n', 12));
   });
+});
+
+test("long files run beside short ones, and preferred files far from each other", () => {
+  const secondsOf = (seconds: number) => seconds;
+  expect(longBesideShort([9, 8, 5, 4, 3, 2], secondsOf)).toEqual([9, 2, 3, 4, 8, 5]);
+  expect(spreadAmong([9, 9, 9, 9], [2, 1, 1], secondsOf)).toEqual([2, 9, 9, 1, 9, 1, 9]);
+  expect(spreadAmong([], [2, 0], secondsOf)).toEqual([2, 0]);
 });
 
 test("a landing runs one of at most five shares", () => {

@@ -1,5 +1,6 @@
-# Heddle with nft, BIRD and etcd, plus a load balancer and curl for the demo in docker-compose.yml. Tools and packages that
-# the base image already has are not fetched, so a complete base image builds offline.
+# Heddle with nft, BIRD and etcd, plus a load balancer and curl for the demo in docker-compose.yml. The fast path reads the
+# rules of Docker and kube-proxy with iptables. Tools and packages that the base image already has are not fetched, so a
+# complete base image builds offline.
 ARG BASE=node:24-bookworm-slim
 ARG GO_BASE=golang:1.26-bookworm
 
@@ -15,9 +16,9 @@ COPY . .
 RUN node packaging/prepare.js --this-node
 
 FROM ${BASE}
-RUN for tool in nft bird chown haproxy curl nsenter; do command -v "$tool" || missing=yes; done; \
+RUN for tool in nft iptables-nft-save bird chown haproxy curl nsenter; do command -v "$tool" || missing=yes; done; \
     [ -z "$missing" -a -f /etc/protocols ] || { apt-get update \
-    && apt-get install -y --no-install-recommends nftables netbase bird2 haproxy curl util-linux \
+    && apt-get install -y --no-install-recommends nftables iptables netbase bird2 haproxy curl util-linux \
     && rm -rf /var/lib/apt/lists/*; }
 COPY --from=etcd /usr/lib/heddle /usr/lib/heddle
 WORKDIR /opt/heddle

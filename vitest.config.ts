@@ -3,8 +3,7 @@ import { join, relative } from "node:path";
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 import { longBesideShort, spreadAmong } from "./test/file-order.ts";
-import { plannedFiles } from "./test/plan.ts";
-import type { PlannedFile } from "./test/planned-files.ts";
+import { type PlannedFile, plannedFiles } from "./test/plan.ts";
 import { filesLeftOut } from "./test/prerequisites.ts";
 import { ResultRecorder } from "./test/result-recorder.ts";
 import { RunSummary } from "./test/run-summary.ts";
@@ -83,8 +82,13 @@ export default defineConfig({
     // Vitest would keep the results of this run for the next one.
     cache: false,
     globalSetup: ["test/fresh-run.ts", "test/declared-programs.ts", "test/bundled.ts"],
-    setupFiles: ["test/own-namespace.ts", "test/wait-timeout.ts", "test/property-seed.ts"],
-    reporters: [new ResultRecorder(planned), new RunSummary(planned.filter((file) => !file.isRule))],
+    setupFiles: [
+      "test/own-namespace.ts",
+      "test/wait-timeout.ts",
+      "test/property-seed.ts",
+      "test/healthy-ending.ts",
+    ],
+    reporters: [new ResultRecorder(), new RunSummary(planned.filter((file) => !file.isRule))],
     sequence: { sequencer: Sequencer },
     testTimeout: 300_000,
     hookTimeout: 300_000,

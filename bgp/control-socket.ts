@@ -7,6 +7,7 @@
  */
 import { connect, type Socket } from "node:net";
 import type { Clock, Timer } from "../base/clock/index.ts";
+import { guardEvents } from "../base/defects/index.ts";
 import { FabricError } from "../base/errors/index.ts";
 import { bgpLimits } from "./limits.ts";
 
@@ -38,7 +39,7 @@ export class ControlSocket {
 
   private constructor(path: string, clock: Clock) {
     this.#clock = clock;
-    this.#socket = connect(path);
+    this.#socket = guardEvents("read an answer of BIRD", connect(path));
     this.#socket.setEncoding("utf8");
     this.#socket.on("data", (text: string) => this.#read(text));
     let reason = "it closed the connection";

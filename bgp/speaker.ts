@@ -9,6 +9,7 @@
 
 import type { Family } from "../base/addr/index.ts";
 import { type Clock, every, Runner, type Timer } from "../base/clock/index.ts";
+import { detach } from "../base/defects/index.ts";
 import { FabricError, isFabricError, messageOf } from "../base/errors/index.ts";
 import { applyAll, type Kernel } from "../kernel/index.ts";
 import { BirdProcess, type WatchdogFiles } from "./bird-process.ts";
@@ -247,12 +248,15 @@ export class BgpSpeaker {
   #follow(control: ControlSocket): void {
     if (this.#control === control) return;
     this.#control = control;
-    void control.ended.then(() => {
-      if (this.#runner.isClosed || this.#control !== control) return;
-      this.#control = undefined;
-      if (this.#desired) this.#options.log({ kind: "ended" });
-      this.#runner.request();
-    });
+    detach(
+      "watch BIRD",
+      control.ended.then(() => {
+        if (this.#runner.isClosed || this.#control !== control) return;
+        this.#control = undefined;
+        if (this.#desired) this.#options.log({ kind: "ended" });
+        this.#runner.request();
+      }),
+    );
   }
 
   async #stop(): Promise<void> {

@@ -11,6 +11,7 @@
 import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { guardEvents } from "../base/defects/index.ts";
 import { messageOf } from "../base/errors/index.ts";
 import { birdPath, type WatchdogFiles } from "./bird-process.ts";
 
@@ -85,7 +86,7 @@ export class Watchdog {
     const args = ["-c", script, "bird-watchdog", name, files.deadline, files.withdrawal, statement, socket];
     const child = spawn("sh", args, { detached: true, env: { PATH: birdPath }, stdio: "ignore" });
     this.#shell = name;
-    child.unref();
+    guardEvents("watch the node lease for BIRD", child).unref();
     child.once("error", (error) => this.#fail(error));
     child.once("close", () => {
       if (this.#shell !== name) return;

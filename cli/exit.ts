@@ -1,6 +1,7 @@
 /** Reports a failure: one sentence or JSON object on standard error, and an exit status for scripts. */
 import { type ErrorCode, FabricError, isFabricError } from "../base/errors/index.ts";
 import {
+  exitNow,
   logsToJournal,
   printable,
   printableJson,
@@ -59,7 +60,7 @@ const lingerMaxMs = 1000;
 
 /** Ends the process even if a connection or a look-up of a name is still open. */
 export function exitSoon(withinMs = lingerMaxMs): void {
-  setTimeout(() => process.exit(), withinMs).unref();
+  setTimeout(() => exitNow(), withinMs).unref();
 }
 
 export function reportError(thrown: unknown, json: boolean): void {

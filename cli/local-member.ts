@@ -2,9 +2,10 @@
 import { accessSync, constants, existsSync } from "node:fs";
 import { systemClock } from "../base/clock/index.ts";
 import { FabricError, isFabricError } from "../base/errors/index.ts";
-import { describeProblem } from "../base/problems/index.ts";
+import { describeProblem, type Problem } from "../base/problems/index.ts";
 import {
   copiedMachine,
+  endedProcesses,
   type InspectedMember,
   isCopied,
   loadMember,
@@ -47,10 +48,12 @@ export async function memberAfter(
   return member;
 }
 
-/** A server that waits for its store has no socket yet. Returns an error with the reason, or else the failure. */
+/** A process that has crashed has no socket, nor has a server that waits for its store. Returns an error with the reason, or else the failure. */
 export async function explained(failure: unknown, flags: MemberFlags): Promise<unknown> {
   const copy = isFabricError(failure, "API_UNREACHABLE") && isLocal(flags) && (await asCopy(flags.dataDir));
   if (copy) return new FabricError("API_UNREACHABLE", copy.message, { cause: failure });
+  const ended = isFabricError(failure, "API_UNREACHABLE") && isLocal(flags) && endedProcess(flags.runDir);
+  if (ended) return new FabricError("API_UNREACHABLE", ended.summary, { fix: ended.fix, cause: failure });
   const [problem] = (await memberAfter(failure, flags))?.problems() ?? [];
   if (
     !problem ||
@@ -71,4 +74,13 @@ async function asCopy(dataDir: string): Promise<FabricError | undefined> {
   const directory = memberDirectory(dataDir);
   if (!existsSync(directory)) return undefined;
   return (await loadMember()).copyError(directory, systemClock).catch(() => undefined);
+}
+
+/** Returns undefined also for a user who may not read the run directory, which the failure already says. */
+function endedProcess(runDir: string): Problem | undefined {
+  try {
+    return endedProcesses(runDir)[0];
+  } catch {
+    return undefined;
+  }
 }

@@ -113,6 +113,7 @@ export interface AgentFlags extends ListeningFlags, KubernetesFlags, NamingFlags
   readonly stubZones?: boolean;
   readonly vxlanPort: string;
   readonly fastPath?: boolean;
+  readonly fastPathHarmless?: readonly string[];
   readonly enableScripts?: boolean;
   readonly containerChecks?: "own" | "any";
   readonly servicesDir: string;

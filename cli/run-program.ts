@@ -10,6 +10,8 @@ export { loadProcesses } from "./definitions/processes.ts";
 /** Runs the command line of this process and sets its exit status. */
 export async function runProgram(): Promise<void> {
   cleanVariables();
+  // Without a listener, Node opens its debugger to every local user. Consul's users send this signal for telemetry.
+  process.on("SIGUSR1", () => undefined);
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
     // The reader may close the pipe early, as `head` does. Every command's output is finite, so there is nothing to stop.
     if (error.code !== "EPIPE") throw error;

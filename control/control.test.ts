@@ -3,6 +3,7 @@ import { connect as connectTcp } from "node:net";
 import { Client, credentials, type ServiceError } from "@grpc/grpc-js";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { parseCidr, parseIp } from "../base/addr/index.ts";
+import { onDefect } from "../base/defects/index.ts";
 import { FabricError } from "../base/errors/index.ts";
 import { ipamKeys } from "../ipam/index.ts";
 import { check, service, type TestAgent, TestFabric, type TestServer } from "../test/control/fabric.ts";
@@ -609,6 +610,8 @@ describe("calls", () => {
   });
 
   test("do not reveal the cause of an unexpected failure", async () => {
+    const defects = vi.fn();
+    onTestFinished(onDefect(defects));
     const server = await fabric.server({ http: () => Promise.reject(new TypeError("secret")) });
     const agent = await joined(server);
     const request = { method: "GET", target: "/", headers: {}, body: new Uint8Array() };
@@ -620,6 +623,7 @@ describe("calls", () => {
       method: "http",
       error: expect.objectContaining({ message: "secret" }),
     });
+    expect(defects).toHaveBeenCalledOnce();
   });
 
   test("ask agents for empty blocks", async () => {

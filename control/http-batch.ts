@@ -6,6 +6,8 @@
  * Always holds: no request and no answer's body in a batch has more than `batchedBytesMax`. So none queues behind a long
  * one, and a batch fits into a message.
  */
+
+import { guarded } from "../base/defects/index.ts";
 import { FabricError } from "../base/errors/index.ts";
 import { encodeBatchFrame } from "./http-batch-codec.ts";
 import type { HttpHeaders } from "./http-exchange.ts";
@@ -55,7 +57,7 @@ export class BatchWriter<Each extends Head> {
     this.#bodies.push(body);
     this.#bytes += head[1] ?? 0;
     if (count >= fullAt.heads || this.#bytes >= fullAt.bytes) this.#flush();
-    else if (count === 1) setImmediate(this.#flush);
+    else if (count === 1) setImmediate(guarded("send forwarded requests", this.#flush));
   }
 
   readonly #flush = (): void => {

@@ -3,6 +3,8 @@
  * metadata, and becomes a FabricError with the same code on the other side. Any other error becomes CONTROL_INTERNAL,
  * and its text appears only in the server's log.
  */
+
+import { isDefect, reportDefect } from "../base/defects/index.ts";
 import { FabricError, faultOfMessage, isErrorCode, isFabricError } from "../base/errors/index.ts";
 import { type CallStatus, errorKey, statusCode } from "../base/grpc/index.ts";
 
@@ -21,9 +23,10 @@ export function encodeError(error: FabricError): string {
   });
 }
 
-/** Hides the cause of an unexpected error from the client. */
+/** Hides the cause of an unexpected error from the client, and reports a defect. */
 export function asFabricError(error: unknown): FabricError {
   if (isFabricError(error)) return error;
+  if (isDefect(error)) reportDefect("answer a gRPC call", error);
   return new FabricError("CONTROL_INTERNAL", "serve a request: an internal error occurred", {
     fix: "see the log of the server",
     cause: error,

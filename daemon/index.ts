@@ -16,6 +16,9 @@ export { forgetForwardingMark, journalPath } from "./agent/node/agent-journal.ts
 export { type PurgeOptions, type PurgeRun, purgeParts } from "./agent/node/purge.ts";
 export { assertMayRollBack, pathRefusal } from "./agent/node/rollback.ts";
 export { descriptorShortageIn } from "./process/descriptor-watch.ts";
+export { crashNotes, endedProcesses } from "./process/faults/crash-problems.ts";
+export { removeCrashRecords } from "./process/faults/crash-record.ts";
+export { FaultWatch, recordRefusal } from "./process/faults/fault-watch.ts";
 export { type HostPort, isWildcard, parseHostPort, printHostPort } from "./process/host-port.ts";
 export type { ProcessLimits } from "./process/limits.ts";
 export { LiveSetting } from "./process/live-setting.ts";

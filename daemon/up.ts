@@ -8,6 +8,7 @@
 import { join } from "node:path";
 import type { Cidr } from "../base/addr/index.ts";
 import { systemClock } from "../base/clock/index.ts";
+import { detach } from "../base/defects/index.ts";
 import { type Fault, isFabricError } from "../base/errors/index.ts";
 import { socketKeeper } from "../base/files/index.ts";
 import { type RunningAgent, startAgent } from "./agent/agent.ts";
@@ -60,8 +61,8 @@ export async function startUp(
   const onStoreMissing = (why: () => Fault, isShutOut = false) =>
     isShutOut ? standIn.moveElsewhere(why) : standIn.begin(why);
   const events = { onRolledBack, onStoreMissing };
-  // The server's rows include the configuration.
-  const { configuration: _, ...ofAgent } = { ...options, servers };
+  // The server's rows include the configuration and the faults of the process.
+  const { configuration: _, faults: __, ...ofAgent } = { ...options, servers };
   let both: RunningUp | undefined;
   const startBoth = (isDnsFirst = false) =>
     startOrUnwind(async (teardown) => {
@@ -104,7 +105,11 @@ export async function startUp(
       await standIn.close();
       // An attempt that still waits for the store would delay the stop, and ends by itself.
       if (both) await both.stop();
-      else void later.then((late) => late?.stop());
+      else
+        detach(
+          "stop a late start",
+          later.then((late) => late?.stop()),
+        );
     },
   };
 }

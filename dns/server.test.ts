@@ -81,6 +81,16 @@ const dig = async (port: number, ...args: string[]) =>
 const kdig = async (port: number, ...args: string[]) =>
   (await run("kdig", ["@127.0.0.1", "-p", String(port), "+retry=0", "+time=4", ...args])).stdout;
 
+test("an answer that DNS cannot encode gets SERVFAIL, and the next query its answer", async () => {
+  const catalog = new MemoryCatalog("lab.");
+  catalog.setService("web", [instance(1)]);
+  const { ask } = await start({ catalog, datacenter: "lab." });
+  for (const tcp of [false, true]) {
+    expect(await ask("web.service.consul", "SRV", { tcp })).toMatchObject({ rcode: rcodes.SERVFAIL });
+    expect(await ask("web.service.consul", "A", { tcp })).toMatchObject({ rcode: rcodes.NOERROR });
+  }
+});
+
 test("a cached response ends when a new network divides its service", async () => {
   const changes = new Listeners();
   let reach = new NetworkReach();

@@ -6,6 +6,7 @@
 import { randomInt } from "node:crypto";
 import type { Ip } from "../base/addr/index.ts";
 import { type Durations, waitAtMost } from "../base/clock/index.ts";
+import { isDefect, reportDefect } from "../base/defects/index.ts";
 import { drainMs, socketKeeper } from "../base/files/index.ts";
 import { noteLimited } from "../base/queue/index.ts";
 import { Counters, type DnsStats } from "./counters.ts";
@@ -274,7 +275,9 @@ class Server implements DnsServer {
         counters.udp++;
         return this.#timed(query, { ip, transport: "udp" });
       },
-      onDropped: () => void counters.dropped++,
+      onDropped: () => {
+        counters.dropped++;
+      },
       onLimited: noteLimited(clock, "DNS queries in progress"),
     };
     const udpLimits = {
@@ -290,7 +293,10 @@ class Server implements DnsServer {
       cookies: this.#options.cookies,
       rate: this.#rate(),
       exempt: this.#exempt,
-      onEnded: (error) => log("error", "the DNS thread stopped; restarting it", { error }),
+      onEnded: (error) => {
+        log("error", "the DNS thread stopped; the main thread answers until it runs again", { error });
+        if (isDefect(error)) reportDefect("run the DNS thread", error);
+      },
     });
   }
 
@@ -310,7 +316,9 @@ class Server implements DnsServer {
           counters.tcp++;
           return this.#timed(query, { ip, transport: certificate ? "tls" : "tcp" });
         },
-        onDropped: () => void counters.dropped++,
+        onDropped: () => {
+          counters.dropped++;
+        },
         onLimited: noteLimited(clock, "DNS connections"),
       },
       {

@@ -35,7 +35,7 @@ import {
   tenantServicesPart,
   underlayPart,
 } from "../daemon/agent/index.ts";
-import { certificateFilesPart, configurationPart, filesPart } from "../daemon/process/index.ts";
+import { certificateFilesPart, configurationPart, faultsPart, filesPart } from "../daemon/process/index.ts";
 import { bgpPart } from "./bgp/agent/part.ts";
 import { gapPart } from "./conntrack/gap-part.ts";
 import { flowsPart } from "./conntrack/part.ts";
@@ -118,6 +118,7 @@ export const agentParts: readonly AgentPart[] = [
   hostWatchPart,
   observationsPart,
   descriptorsPart,
+  faultsPart,
   filesPart,
   memoryPart,
   configurationPart,

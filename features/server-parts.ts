@@ -2,7 +2,7 @@
  * The parts of the server, in order. A part stands after the parts that it needs. Parts open, start and serve from top to
  * bottom, and stop from bottom to top.
  */
-import { certificateFilesPart, configurationPart, filesPart } from "../daemon/process/index.ts";
+import { certificateFilesPart, configurationPart, faultsPart, filesPart } from "../daemon/process/index.ts";
 import {
   addressPart,
   admissionPart,
@@ -52,6 +52,7 @@ export const serverParts: readonly ServerPart[] = [
   replicationPart,
   storePart,
   descriptorsPart,
+  faultsPart,
   filesPart,
   configurationPart,
   certificateFilesPart,

@@ -4,14 +4,26 @@ import { type Check, isTimed } from "./check.ts";
 import type { Timing } from "./probes/probe.ts";
 import { probeTypeOf } from "./probes/probe-types.ts";
 
-/** @throws HEALTH_INVALID_CHECK */
-export function assertRunnable(check: Check): void {
+/**
+ * @param onFlaw receives the error of a value that cannot be sent, which is otherwise thrown
+ * @throws HEALTH_INVALID_CHECK
+ */
+export function assertRunnable(check: Check, onFlaw?: (error: FabricError) => void): void {
   const problem = check.id === "" ? "its id is empty" : problemOf(check);
-  if (problem === undefined) return;
-  throw new FabricError("HEALTH_INVALID_CHECK", `run check "${check.id}": ${problem}`, {
+  const cause = problem ?? flawOf(check);
+  if (cause === undefined) return;
+  const error = new FabricError("HEALTH_INVALID_CHECK", `run check "${check.id}": ${cause}`, {
     fix: "correct its definition and register it again",
     details: { check: check.id, kind: check.probe.kind },
   });
+  if (problem !== undefined || !onFlaw) throw error;
+  onFlaw(error);
+}
+
+function flawOf({ probe }: Check): string | undefined {
+  if (isTimed(probe)) return probeTypeOf(probe)?.flawOf(probe);
+  const isBroken = probe.kind === "alias" && probe.node?.isWellFormed() === false;
+  return isBroken ? "the name of the node to follow is not valid Unicode" : undefined;
 }
 
 function problemOf(check: Check): string | undefined {

@@ -6,6 +6,7 @@ import { shrinkHeap } from "../base/memory/index.ts";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
 import type { Check } from "./check.ts";
 import { HealthRunner, type HealthRunnerOptions } from "./health-runner.ts";
+import { healthLimits } from "./limits.ts";
 import type { CheckStatus } from "./probes/probe.ts";
 
 interface Report {
@@ -261,6 +262,23 @@ describe("probes", () => {
     await clock.advance(0);
     await vi.waitFor(() => expect(reports.filter((each) => each.status === "passing")).toHaveLength(8));
     expect(most).toBe(2);
+  });
+
+  test.each([
+    ["probes", healthLimits.probeCountsMs],
+    ["scripts", healthLimits.scriptCountsMs],
+  ])("%s that hang with a long timeout do not stop other checks", async (kind, countsMs) => {
+    const url = await serve((request, response) => request.url === "/" && response.end());
+    const timing = { intervalMs: 60_000, timeoutMs: 86_400_000 };
+    const probe = (hangs: boolean): Check["probe"] =>
+      kind === "probes"
+        ? { kind: "http", url: hangs ? `${url}hang` : url, ...timing }
+        : { kind: "script", args: ["sleep", hangs ? "60" : "0"], ...timing };
+    const limits = { probesInFlightMax: 2, scriptsInFlightMax: 2 };
+    const runner = start({ random: () => 0, enableScripts: true, limits });
+    for (const id of ["a", "b", "c", "d", "other"]) runner.put({ id, probe: probe(id !== "other") });
+    await clock.advance(2 * countsMs);
+    await vi.waitFor(() => expect(reports).toMatchObject([{ id: "other", status: "passing" }]), 10_000);
   });
 
   test("report nothing after remove() and close()", async () => {

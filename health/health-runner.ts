@@ -52,9 +52,9 @@ export class HealthRunner {
     this.#follows = options.aliases !== undefined;
   }
 
-  /** Validates the check without starting it. @throws the same errors as `put` */
-  assertAccepts(check: Check): void {
-    assertRunnable(check);
+  /** Validates the check without starting it. See `assertRunnable` for `onFlaw`. @throws the same errors as `put` */
+  assertAccepts(check: Check, onFlaw?: (error: FabricError) => void): void {
+    assertRunnable(check, onFlaw);
     const { probe } = check;
     const lacks = this.#lacking(check);
     if (lacks !== undefined) {

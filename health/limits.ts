@@ -6,10 +6,18 @@ export const healthLimits = {
   intervalMinMs: 1000,
   /** Concurrent network probes; the others wait in order. */
   probesInFlightMax: 256,
+  /** A probe that takes longer no longer counts as concurrent, so that hanging checks stop no others. */
+  probeCountsMs: 100,
   /** Concurrent script checks; others are queued. */
   scriptsInFlightMax: 16,
+  /** A script that takes longer no longer counts as concurrent. */
+  scriptCountsMs: 2000,
   /** Maximum size of a result's output. */
   outputMaxBytes: 4096,
+  /** Maximum amount that a probe reads from one connection. Above it the check is critical. */
+  answerBytesMax: 2 ** 20,
+  /** Maximum amount that the program of a check may write in one run. Above it the check is critical. */
+  programOutputBytesMax: 16 * 2 ** 20,
   /** Minimum time between two reports in which only the output changed. */
   outputIntervalMs: 60_000,
   /** Minimum of `deregisterCriticalServiceAfterMs`. */

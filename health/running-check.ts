@@ -6,7 +6,8 @@
  * one second do not run at the same time. After a restart the first run is earlier, since the status is as old as the
  * agent's downtime. Each check has at most one run in progress.
  */
-import type { Clock, Timer } from "../base/clock/index.ts";
+import { type Clock, type Timer, waitInBackground } from "../base/clock/index.ts";
+import { guarded, reportDefect } from "../base/defects/index.ts";
 import type { Slots } from "../base/queue/index.ts";
 import { type AliasSource, type Check, isTimed, type StatusSink } from "./check.ts";
 import { type HealthLimits, probeTimeoutMs, scriptTimeoutMs, timerMaxMs } from "./limits.ts";
@@ -45,6 +46,7 @@ export class RunningCheck {
   readonly #environment: CheckEnvironment;
   readonly #policy: StatusPolicy;
   #isStopped = false;
+  #lastRunMs = 0;
   #state: StatusState;
   #wake: Timer | undefined;
   #next: Timer | undefined;
@@ -124,15 +126,30 @@ export class RunningCheck {
     if (atMs === undefined || this.#isStopped) return;
     const { clock } = this.#environment;
     const delayMs = Math.min(atMs - clock.monotonicMs(), timerMaxMs);
-    this.#wake = clock.setTimer(delayMs, () => this.input({ kind: "tick" }));
+    this.#wake = clock.setTimer(
+      delayMs,
+      guarded("update the status of a check", () => this.input({ kind: "tick" })),
+    );
   }
 
   #armNext(probe: TimedProbe, delayMs: number): void {
-    const { clock, probeSlots, scriptSlots } = this.#environment;
-    const slots = isProgram(probe) ? scriptSlots : probeSlots;
-    this.#next = clock.setTimer(delayMs, () => {
-      this.#run = slots.run(() => this.#runOnce(probe));
+    this.#next = this.#environment.clock.setTimer(delayMs, () => {
+      this.#run = this.#runInTurn(probe);
     });
+  }
+
+  /** The slots spread the starts of runs. A slow run leaves its slot, and does so at once if the previous one was slow. */
+  async #runInTurn(probe: TimedProbe): Promise<void> {
+    const { clock, limits, probeSlots, scriptSlots } = this.#environment;
+    const [slots, countsMs] = isProgram(probe)
+      ? [scriptSlots, limits.scriptCountsMs]
+      : [probeSlots, limits.probeCountsMs];
+    let run = Promise.resolve();
+    await slots.run(() => {
+      run = this.#runOnce(probe);
+      return waitInBackground(clock, this.#lastRunMs < countsMs ? countsMs : 0, run);
+    });
+    await run;
   }
 
   async #runOnce(probe: TimedProbe): Promise<void> {
@@ -147,11 +164,16 @@ export class RunningCheck {
     const { allowed } = this.check;
     const result = await runProbe(probe, { clock, limits, signal, timeoutMs, exec, allowed });
     timer.cancel();
+    this.#lastRunMs = clock.monotonicMs() - startedMs;
     this.#running = undefined;
     if (this.#isStopped) return;
-    this.input({ kind: "result", ...result });
     const nextMs = startedMs + intervalOf(probe, limits);
-    if (!this.#isStopped) this.#armNext(probe, Math.max(0, nextMs - clock.monotonicMs()));
+    this.#armNext(probe, Math.max(0, nextMs - clock.monotonicMs()));
+    try {
+      this.input({ kind: "result", ...result });
+    } catch (error) {
+      reportDefect("update the status of a check", error);
+    }
   }
 }
 

@@ -10,6 +10,7 @@
 export type { ClaimBlockRequest } from "./authority/block-claims.ts";
 export { type LeaseLengths, newFabricLeaseLengths } from "./authority/lease-lengths.ts";
 export type { Contact } from "./authority/lease-watch.ts";
+export type { Testimony } from "./authority/node-leases.ts";
 export { changePins, type Pin, pinOf } from "./authority/pins.ts";
 export { PoolAuthority } from "./authority/pool-authority.ts";
 export type { PoolUse } from "./authority/pool-use.ts";
@@ -28,7 +29,9 @@ export type {
   LeaseOwner,
   NodeLease,
   StaticClaim,
+  UnconfirmedClaim,
 } from "./plan/claims.ts";
+export { nodeOwnerId } from "./plan/claims.ts";
 export { deniedRanges, deniedRangesMax, deniesMetadata, metadataRanges } from "./plan/denied-ranges.ts";
 export {
   changeNetwork,
@@ -51,13 +54,19 @@ export { isUsable } from "./plan/pool-layout.ts";
 export { ipamKeys } from "./plan/records.ts";
 export { type RoutedClients, routedClientSettings, routedClientsOf } from "./plan/routed-clients.ts";
 export {
+  type Concession,
   encodeInventory,
   gatheringMark,
   isGathering,
   loadRecovery,
   type NodeInventory,
   nodesAfter,
+  olderStoreOfTenantFix,
+  olderStoreProblem,
   otherStoreFix,
   Recovery,
   type ReportedInventory,
+  type Reporter,
+  type RunningRecovery,
+  runningRecovery,
 } from "./recovery/index.ts";

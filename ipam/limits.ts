@@ -3,6 +3,7 @@
  * output and documentation.
  */
 
+import { claimReadsAtOnceMax } from "./authority/confirm-claims.ts";
 import { leaseLengthLimits } from "./authority/lease-lengths.ts";
 import { reclaimEveryMs, silenceStoredEveryMs } from "./authority/lease-watch.ts";
 import { networksMax } from "./authority/network-plan.ts";
@@ -31,6 +32,7 @@ export const ipamLimits = {
   waitingStepsMax,
   claimsPerAllocationMax,
   regainsAtOnceMax,
+  claimReadsAtOnceMax,
   attemptsMax,
   retiredTermsMax: retiredNodeLeasesMax,
   peersMax,

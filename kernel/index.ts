@@ -3,7 +3,7 @@
 export type * from "./bpf/traffic-control.ts";
 export { checkCapabilities, missingCapabilities } from "./capabilities.ts";
 export { chosenRoute } from "./chosen-route.ts";
-export type { Flow, FlowDeletion, FlowFilter } from "./conntrack/flow.ts";
+export type { Flow, FlowDeletion, FlowFilter, FlowTuple, TcpEntries } from "./conntrack/flow.ts";
 export { describeOperation } from "./describe-operation.ts";
 export { DescriptorStore } from "./descriptor-store.ts";
 export {

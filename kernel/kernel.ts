@@ -10,7 +10,7 @@
 import type { Family, Ip, Mac } from "../base/addr/index.ts";
 import type { FabricError } from "../base/errors/index.ts";
 import type { TrafficControl } from "./bpf/traffic-control.ts";
-import type { Flow, FlowDeletion } from "./conntrack/flow.ts";
+import type { Flow, FlowDeletion, TcpEntries } from "./conntrack/flow.ts";
 import type { Address, FdbEntry, Link, Neighbour, NetnsPath, Route, Rule } from "./objects.ts";
 import type { KernelOperation } from "./operation.ts";
 import type { Traffic } from "./traffic/traffic.ts";
@@ -34,7 +34,7 @@ export interface RoutePath {
 /**
  * `sysctl`: the part of `/proc/sys/net/ipv{4,6}/conf` that RTM_NEWNETCONF reports (forwarding, rp_filter,
  * proxy_arp…). `nft FAMILY NAME`: changes to one nftables table, except those by the same kernel's `nftApply`.
- * An event may also name the watched tables that have the same name in another family.
+ * `nft any table` is the same for all tables. An event may also name the watched tables that have the same name in another family.
  */
 export type KernelTopic = "link" | "address" | "route" | "rule" | "neighbour" | "qdisc" | "sysctl" | NftTopic;
 
@@ -241,6 +241,8 @@ export interface Kernel {
    * carries no packets. @throws KERNEL_REFUSED
    */
   makeFlowsLiberal?(isChosen: (flow: Flow) => boolean): Promise<number>;
+  /** Absent in a kernel that carries no packets. */
+  tcpEntries?(): Promise<TcpEntries>;
 
   readonly traffic: Traffic;
 

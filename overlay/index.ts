@@ -36,7 +36,6 @@ export type { ContainerRouting, DefaultRoute } from "./endpoint/routing.ts";
 export type { AttachedEndpoint, DetachTarget, EndpointSpec, Segment } from "./endpoint/spec.ts";
 export {
   acceptChain,
-  aliasMark,
   announcedTable,
   containerMac,
   endpointAlias,
@@ -48,6 +47,7 @@ export {
   hostPrefix,
   isGateway,
   isHostEnd,
+  isOurs,
   nftFamily,
   numberedGateway,
   outsideMark,
@@ -59,6 +59,7 @@ export {
 } from "./entry/ownership.ts";
 export {
   type FastPathStatus,
+  type FastPathUnknown,
   type FormerSettings,
   fastPathTable,
   loadFastPath,

@@ -23,7 +23,7 @@ import {
 import { historyTickMs } from "./history/history-pruner.ts";
 import { prefixIndexesMax } from "./kv/kv-index.ts";
 import { kvKeyBytesMax, kvTotalBytesMax, kvTtlMaxMs, kvTtlMinMs, kvValueBytesMax } from "./kv/kv-writer.ts";
-import { treeKeysMax, treeWholeKeysMax } from "./kv/large-trees.ts";
+import { treeKeysMax, treeReadBytesMax, treeWholeKeysMax } from "./kv/large-trees.ts";
 import { lockDelayMaxMs, lockDelaysMax } from "./kv/lock-delays.ts";
 import { pipelineLimits } from "./kv/pipelined-puts.ts";
 import { tombstonesMax } from "./kv/tombstones.ts";
@@ -59,6 +59,7 @@ export const registryLimits = {
   kvTotalBytesMax,
   treeWholeKeysMax,
   treeKeysMax,
+  treeReadBytesMax,
   kvTtlMinMs,
   kvTtlMaxMs,
   resourcePathsMax,

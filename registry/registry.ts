@@ -8,6 +8,7 @@
 
 import type { Cidr, Ip } from "../base/addr/index.ts";
 import type { Clock } from "../base/clock/index.ts";
+import { detach } from "../base/defects/index.ts";
 import { FabricError } from "../base/errors/index.ts";
 import { Listeners } from "../base/listeners/index.ts";
 import { noteLimited } from "../base/queue/index.ts";
@@ -82,8 +83,10 @@ export class Registry implements RegistryReads {
     const loaded = await loadFrom(options.store, target);
     const { store, clock, random = Math.random } = options;
     registry.#following = follow({ store, clock, random }, target, loaded, registry.#ending.signal);
-    void registry.#freshness.probe();
-    options.signal?.addEventListener("abort", () => void registry.close(), { once: true });
+    detach("probe the store", registry.#freshness.probe());
+    options.signal?.addEventListener("abort", () => detach("close the registry", registry.close()), {
+      once: true,
+    });
     if (options.signal?.aborted) await registry.close();
     return registry;
   }

@@ -1,8 +1,7 @@
 /** Returns the text of author.ts. A bundle contains it as `author.txt`. */
 import { readFileSync } from "node:fs";
-import { extname, join } from "node:path";
+import { ownFile } from "../base/files/index.ts";
 
 export function authorTypes(): string {
-  const name = extname(import.meta.filename) === ".ts" ? "author.ts" : "author.txt";
-  return readFileSync(join(import.meta.dirname, name), "utf8");
+  return readFileSync(ownFile(import.meta, "author.ts", "author.txt"), "utf8");
 }

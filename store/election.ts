@@ -5,7 +5,7 @@
  * Always holds: an elected server starts its work after the key was created, and stops it before its lease can have
  * ended by its own clock. Later writes are fenced off by the store (`fenced-store.ts`).
  */
-import type { Clock } from "../base/clock/index.ts";
+import { Attempts, type Clock, pause } from "../base/clock/index.ts";
 import { isFabricError } from "../base/errors/index.ts";
 import { fencedStore } from "./fenced-store.ts";
 import type { Lease, Store } from "./store.ts";
@@ -35,10 +35,12 @@ export class Election {
   readonly #options: Required<ElectionOptions>;
   readonly #ending = new AbortController();
   readonly #running: Promise<void>;
+  readonly #attempts: Attempts;
   #leading = false;
 
   constructor(options: ElectionOptions) {
     this.#options = { ttlMs: electionTtlMs, ...options };
+    this.#attempts = new Attempts({ action: "elect a server", clock: options.clock });
     this.#running = this.#run();
   }
 
@@ -50,6 +52,7 @@ export class Election {
   async close(): Promise<void> {
     this.#ending.abort();
     await this.#running;
+    this.#attempts.reset();
   }
 
   async #run(): Promise<void> {
@@ -61,8 +64,9 @@ export class Election {
         if (!signal.aborted) await this.#campaign(signal);
       } catch (error) {
         if (signal.aborted) return;
+        this.#attempts.failed(error);
         onFailure(error);
-        await clock.sleep(retryMs, signal).catch(() => undefined);
+        await pause(clock, retryMs, signal);
       }
     }
   }
@@ -72,6 +76,7 @@ export class Election {
     const { store, key } = this.#options;
     const { revision, items } = await store.range(key);
     if (!items.some((item) => item.key === key)) return;
+    this.#attempts.reset();
     for await (const { events } of store.watch(key, revision + 1, signal))
       if (events.some((event) => event.kind === "delete" && event.key === key)) return;
   }
@@ -89,6 +94,7 @@ export class Election {
       const lost = new AbortController();
       const running = work(fencedStore(store, { key, createRevision: revision }, () => lost.abort()));
       this.#leading = true;
+      this.#attempts.reset();
       try {
         await this.#hold(lease, grantedAtMs, AbortSignal.any([signal, lost.signal]));
       } finally {
@@ -129,6 +135,9 @@ export class Election {
 function withTimeLimit(clock: Clock, limitMs: number, answer: Promise<void>): Promise<void> {
   return new Promise((resolve, reject) => {
     const timer = clock.setTimer(limitMs, () => reject(new DOMException("too late", "TimeoutError")));
-    answer.then(resolve, reject).finally(() => timer.cancel());
+    answer
+      .then(resolve)
+      .catch(reject)
+      .finally(() => timer.cancel());
   });
 }

@@ -4,9 +4,12 @@
  * Always holds: the revision advances only after `load` or `apply` has succeeded, and one call of these runs at a time.
  * A failed `apply` may have done half of its work, so a load follows it. No change is therefore lost.
  *
+ * A load that keeps failing appears in the status.
+ *
  * Cost: one watch. After a failure, the load starts at once, and the next watch after `retryMs`.
  */
-import type { Clock } from "../base/clock/index.ts";
+import { Attempts, type Clock, pause } from "../base/clock/index.ts";
+import { isDefect } from "../base/defects/index.ts";
 import { isFabricError } from "../base/errors/index.ts";
 import type { Store, StoreItem, WatchBatch } from "./store.ts";
 
@@ -34,10 +37,14 @@ export async function follow(store: Store, follower: Follower, loaded?: number):
   /** Undefined while the follower needs a load. */
   let revision = loaded;
   let isClosed = false;
+  const attempts = new Attempts({ action: `follow ${prefix} in the store`, clock });
   const loadIfNeeded = async () => {
     try {
-      if (!signal.aborted) revision ??= await follower.load();
+      if (signal.aborted || revision !== undefined) return;
+      revision = await follower.load();
+      attempts.reset();
     } catch (error) {
+      attempts.failed(error);
       isClosed ||= isFabricError(error, "STORE_CLOSED");
       follower.onLoadFailure?.(error);
     }
@@ -51,6 +58,7 @@ export async function follow(store: Store, follower: Follower, loaded?: number):
       }
     } catch (error) {
       isClosed ||= isFabricError(error, "STORE_CLOSED");
+      if (isDefect(error)) attempts.failed(error);
       if (!resumes || isFabricError(error, "STORE_COMPACTED")) revision = undefined;
       await loadIfNeeded();
     }
@@ -58,9 +66,10 @@ export async function follow(store: Store, follower: Follower, loaded?: number):
   while (!signal.aborted) {
     if (revision === undefined) await loadIfNeeded();
     if (revision !== undefined) await watch(revision);
-    if (isClosed) return;
-    await clock.sleep(retryMs, signal).catch(() => undefined);
+    if (isClosed) break;
+    await pause(clock, retryMs, signal);
   }
+  attempts.reset();
 }
 
 /** Returns the handlers of a follower that ignores deletions. `take` gets the items oldest first, and all again at each load. */

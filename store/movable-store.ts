@@ -12,6 +12,7 @@
  */
 import { resolve } from "node:path";
 import { type Clock, pause, systemClock, waitAtMost } from "../base/clock/index.ts";
+import { detach } from "../base/defects/index.ts";
 import { FabricError, isFabricError, messageOf } from "../base/errors/index.ts";
 import { formatDuration } from "../base/text/index.ts";
 import type { StoreOptions } from "./core/options.ts";
@@ -144,7 +145,7 @@ export class MovableStore implements Store {
     const { EtcdCopy } = await import("./etcd/moved/etcd-copy.ts");
     signal.throwIfAborted();
     const copy = new EtcdCopy(options);
-    const endCopy = () => void copy.close();
+    const endCopy = () => detach("close the copy of the store", copy.close());
     signal.addEventListener("abort", endCopy);
     try {
       await this.#copy(copy).catch((error: unknown) => {

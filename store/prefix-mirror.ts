@@ -3,6 +3,7 @@
  * history, and keeps its last content while the store is unreachable.
  */
 import type { Clock } from "../base/clock/index.ts";
+import { detach } from "../base/defects/index.ts";
 import { follow } from "./follow.ts";
 import { readAll } from "./pages.ts";
 import type { Store, StoreItem, WatchBatch, Write } from "./store.ts";
@@ -30,7 +31,10 @@ export class PrefixMirror {
       mirror.#apply(batch);
       if (batch.events.length > 0) onEvents?.();
     };
-    void follow(store, { prefix, clock, signal, load, apply, resumes: true }, await mirror.#load());
+    detach(
+      "follow the store",
+      follow(store, { prefix, clock, signal, load, apply, resumes: true }, await mirror.#load()),
+    );
     return mirror;
   }
 

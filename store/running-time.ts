@@ -87,7 +87,10 @@ export class RunningTime implements Ages {
       compare: [{ key: runningTimeKey, modRevision: this.#savedRevision ?? 0 }],
       success: [putRecord(runningTimeKey, record)],
     });
-    if (!succeeded) return void (await this.load());
+    if (!succeeded) {
+      await this.load();
+      return;
+    }
     this.#savedRevision = revision;
     this.#note(revision);
   }

@@ -11,7 +11,7 @@ import { existsSync, linkSync, mkdirSync, mkdtempSync, readdirSync, realpathSync
 import { tmpdir } from "node:os";
 import { basename, delimiter, dirname, join } from "node:path";
 import { declaredFor, type Purpose } from "../packaging/setup/packages.ts";
-import type { Tier } from "./planned-files.ts";
+import type { Tier } from "./plan.ts";
 import { selectedTiers } from "./tiers.ts";
 import { insideSandbox } from "./world.ts";
 

@@ -1,488 +1,183 @@
 /**
- * The tier of each test file, and its seconds on two cores beside the other files of its tier. `npm run test:plan` prints
- * `TIER SECONDS PATH` for every file, or with `-- --minutes` the time of each tier. `npm test -- --record` measures again.
- * CONTRIBUTING.md says how to choose a tier, and `test/planned-files.ts` explains the marks.
+ * Gives each test file its tier. The folder decides, so a new file needs no entry here. `npm run test:plan` prints
+ * `TIER SECONDS PATH` for every file.
  *
- * A unit test needs no row: it belongs to `quick`, and counts as 0 seconds until it takes more than one.
+ * The recorded seconds only order the files and divide the shares. No check judges them.
  */
-import { messageOf } from "../base/errors/index.ts";
-import { minutesOf, type Plan, type PlannedFile, tiers, withTiers } from "./planned-files.ts";
-import { testFiles } from "./test-files.ts";
+import { hash } from "node:crypto";
+import { recordedSeconds, type Seconds } from "./recorded-seconds.ts";
+import { type TestFile, testFiles } from "./test-files.ts";
 
-const plan: Plan = {
+/** Add a share here, and to .github/workflows/test.yml, when `.ci/run` needs more than its 65 minutes. */
+export const shares = [
+  "share1",
+  "share2",
+  "share3",
+  "share4",
+  "share5",
+  "share6",
+  "share7",
+  "share8",
+] as const;
+export const tiers = ["quick", "landing", ...shares] as const;
+export type Tier = (typeof tiers)[number];
+
+/** The files of these folders are divided among the shares. Of the others, unit tests are `quick`, and the rest is `landing`. */
+const longFolders = /^test\/(?:chaos\/simulation|closed|compose|hosts|long|outward|packages)\//;
+
+const exceptions = {
+  // Heddle's main job. These files assert no duration, and need nothing from the cache.
   quick: [
-    [4, "cli/commands/policy-rm.test.ts"],
-    [6, "cli/commands/tenant.test.ts"],
-    [7, "control/server/tenants/tenant-nodes.test.ts"],
-    [2, "control/trust/cluster-members.test.ts"],
-    [6, "control/trust/tenant-machines.test.ts"],
-    [2, "dns/resolver/reverse-name.test.ts"],
-    [2, "features/tenants/server/directory.test.ts"],
-    [2, "features/tenants/server/self-help.test.ts"],
-    [3, "ipam/node/node-ipam.test.ts"],
-    [3, "overlay/wireguard/lateness.test.ts"],
-    [2, "api/consul/prepared-query.test.ts"],
-    [2, "api/heddle/watch.test.ts"],
-    [1, "api/http/https.test.ts"],
-    [0, "base/addr/fqdn.test.ts"],
-    [1, "control/grpc/grpc-server.test.ts"],
-    [3, "daemon/process/write-watch.test.ts"],
-    [1, "overlay/endpoint/attach.test.ts"],
-    [2, "overlay/endpoint/full-node.test.ts"],
-    [1, "overlay/wireguard/mesh-peer.test.ts"],
-    [2, "control/service-address-view.test.ts"],
-    [6, "cli/commands/cni.test.ts"],
-    [4, "cli/commands/forget.test.ts"],
-    [5, "features/encryption/part.test.ts"],
-    [2, "registry/policy/cluster-policy-writer.test.ts"],
-    [2, "control/server/session/distance.test.ts"],
-    [2, "control/server/session/session.test.ts"],
-    [4, "control/server/session/returning-records.test.ts"],
-    [1, "api/agent/agent-state.test.ts"],
-    [2, "api/access/subjects.test.ts"],
-    [2, "api/blocking/confirmation.test.ts"],
-    [2, "api/consul/wire.test.ts"],
-    [3, "api/heddle/openapi.test.ts"],
-    [2, "api/http/http-server.test.ts"],
-    [3, "base/addr/ip.test.ts"],
-    [1, "base/files/hcl.test.ts"],
-    [2, "cli/commands/status-fabric-text.test.ts"],
-    [1, "overlay/plan/plan.test.ts"],
-    [7, "overlay/path/path-prober.test.ts"],
-    [3, "registry/kv/lock-model.test.ts"],
-    [19, "registry/kv/large-trees.test.ts"],
-    [15, "overlay/wireguard/mesh-prober.test.ts"],
-    [2, "api/consul/body/definition-file.test.ts"],
-    [9, "api/blocking/shared-answers.test.ts"],
-    [6, "api/consul/acl.test.ts"],
-    [9, "api/consul/operator/operator.test.ts"],
-    [5, "api/consul/routes/acl/tokens.test.ts"],
-    [25, "api/consul/snapshot/snapshot.test.ts"],
-    [3, "api/create-api.test.ts"],
-    [5, "api/heddle/kv.test.ts"],
-    [5, "api/http/connection.test.ts"],
-    [3, "base/addr/cidr.test.ts"],
-    [2, "base/files/keep-present.test.ts"],
-    [7, "base/files/yaml.test.ts"],
-    [0, "base/text/quoting.test.ts"],
-    [6, "cli/commands/acl-token.test.ts"],
-    [4, "cli/commands/policy-suggest.test.ts"],
-    [14, "cli/declaration/as-written.test.ts"],
-    [4, "cli/definitions/help.test.ts"],
-    [0, "cli/emptied-backup.test.ts"],
-    [15, "cli/lock/key-lock.test.ts"],
-    [10, "cli/suggest/suggest-policies.test.ts"],
-    [2, "control/agent/view-cache.test.ts"],
-    [7, "control/grpc/grpc-client.test.ts"],
-    [3, "control/http-batch.test.ts"],
-    [2, "control/key-views.test.ts"],
-    [4, "control/node-questions.test.ts"],
-    [5, "control/query-view.test.ts"],
-    [8, "control/resume.test.ts"],
-    [4, "control/server/session/forgotten.test.ts"],
-    [6, "control/server/session/report-sender.test.ts"],
-    [3, "control/server/views/group-progress.test.ts"],
-    [2, "control/server/views/peers-view.test.ts"],
-    [24, "control/trust/enrollment.test.ts"],
-    [3, "control/trust/token-uses.test.ts"],
-    [12, "control/trust/trust.test.ts"],
-    [5, "control/trust/x509.test.ts"],
-    [6, "daemon/agent/connection/failover.test.ts"],
-    [3, "daemon/agent/connection/node-reporter.test.ts"],
-    [8, "daemon/agent/dataplane/dataplane.test.ts"],
-    [8, "daemon/server/ephemeral-sweep.test.ts"],
-    [2, "daemon/agent/registrations/definition-folder.test.ts"],
-    [8, "daemon/agent/servers/rebalancing.test.ts"],
-    [6, "daemon/process/http/batches.test.ts"],
-    [6, "daemon/process/http/long-lists.test.ts"],
-    [9, "daemon/server/backups/restore.test.ts"],
-    [14, "daemon/server/barrier/barrier.test.ts"],
-    [21, "daemon/server/trust-backend.test.ts"],
-    [4, "dns/explain/explain.test.ts"],
-    [3, "dns/forward/forwarder.test.ts"],
-    [7, "features/agent-parts.test.ts"],
-    [2, "features/egress-names/egress-names.test.ts"],
-    [0, "features/podman/podman-rows.test.ts"],
-    [0, "daemon/server/replication/member/etcd-process.test.ts"],
-    [2, "features/public-addresses/server/service-claims.test.ts"],
-    [6, "features/sets/part.test.ts"],
-    [5, "features/sets/policy-step.test.ts"],
-    [10, "features/sets/sets.test.ts"],
-    [4, "ipam/recovery/recovery.test.ts"],
-    [5, "overlay/nft/fence.test.ts"],
-    [3, "kernel/netlink/message-reader.test.ts"],
-    [2, "overlay/monitor/path-monitor.test.ts"],
-    [12, "overlay/monitor/path-queues.test.ts"],
-    [7, "policy/manifest-objects.test.ts"],
-    [2, "registry/registry.test.ts"],
-    [2, "registry/resource/resource-index.test.ts"],
-    [2, "registry/service-addresses/address-assigner.test.ts"],
-    [2, "registry/wait/topics.test.ts"],
-    [7, "render/evaluate/user-module.test.ts"],
-    [4, "render/renderer.test.ts"],
-    [6, "store/core/sorted-map.test.ts"],
-    [17, "store/sqlite/kept-database.test.ts"],
-    [7, "test/conformance/consul-answers.test.ts"],
-    [8, "test/conformance/npm-client.test.ts"],
-    [2, "test/contract/store-memory.test.ts"],
-    [23, "test/e2e/cni.test.ts"],
-    [19, "test/e2e/main-job.test.ts"],
+    "base/text/quoting.test.ts",
+    "daemon/server/replication/member/etcd-process.test.ts",
+    "overlay/nft/fence.test.ts",
+    "test/conformance/consul-answers.test.ts",
+    "test/conformance/npm-client.test.ts",
+    "test/contract/store-memory.test.ts",
+    "test/e2e/cni.test.ts",
+    "test/e2e/main-job.test.ts",
   ],
+  // Unit tests that are too slow for the five minutes of `npm test`, and the newcomer's installation.
   landing: [
-    [33, "api/access/route-rights.test.ts"],
-    [5, "api/consul/routes/acl/login.test.ts"],
-    [7, "api/consul/snapshot/consul-archive.test.ts"],
-    [1, "base/files/host-authorities.test.ts"],
-    [0, "bgp/bird-process.test.ts"],
-    [0, "bgp/configuration.test.ts"],
-    [3, "bgp/speaker.test.ts"],
-    [1, "cli/partial-file.test.ts"],
-    [7, "cli/program.test.ts"],
-    [15, "control/control.test.ts"],
-    [3, "control/oversize.test.ts"],
-    [30, "control/trust/authority.test.ts"],
-    [13, "daemon/process/http/forwarding.test.ts"],
-    [0, "daemon/process/pid-file.test.ts"],
-    [99, "daemon/server/replication/member/etcd-member.test.ts"],
-    [14, "dns/fast/cached-replies.test.ts"],
-    [14, "dns/fast/worker-listener.test.ts"],
-    [3, "dns/forward/loop.test.ts"],
-    [9, "dns/forward/upstream.test.ts"],
-    [2, "dns/serve/lookup-guard.test.ts"],
-    [44, "dns/server.test.ts"],
-    [2, "dns/tls.test.ts"],
-    [7, "dns/wire/codec.test.ts"],
-    [5, "health/probes/connection.test.ts"],
-    [2, "health/probes/network-probe.test.ts"],
-    [1, "health/probes/probe.test.ts"],
-    [63, "ipam/uniqueness.test.ts"],
-    [1, "kernel/conntrack/flows.test.ts"],
-    [5, "kernel/netlink/netlink-kernel.test.ts"],
-    [1, "kernel/netlink/nft-batches.test.ts"],
-    [1, "kernel/netlink/nft-crash.test.ts"],
-    [6, "kernel/netlink/nft-notifications.test.ts"],
-    [1, "kernel/nft/nft-session.test.ts"],
-    [1, "kernel/packets/datagram-tap.test.ts"],
-    [1, "kernel/packets/echo.test.ts"],
-    [3, "kernel/packets/packet-port.test.ts"],
-    [7, "overlay/fast-path/fast-path.test.ts"],
-    [2, "overlay/fast-path/object.test.ts"],
-    [18, "overlay/host/settings.test.ts"],
-    [31, "overlay/isolation.test.ts"],
-    [4, "overlay/nft/docker-filter.test.ts"],
-    [36, "overlay/nft/ruleset.test.ts"],
-    [2, "overlay/observed/path-lookup.test.ts"],
-    [13, "overlay/policy/names-and-audit.test.ts"],
-    [43, "overlay/policy/policy-filter.test.ts"],
-    [7, "overlay/policy/segment-audit.test.ts"],
-    [5, "overlay/policy/untagged-probes.test.ts"],
-    [35, "overlay/real-kernel.test.ts"],
-    [19, "overlay/reconcile/reconciler.test.ts"],
-    [6, "overlay/service-addresses/balancer-under-load.test.ts", "timed"],
-    [21, "overlay/service-addresses/balancer.test.ts"],
-    [0, "packaging/etcd-package.test.ts"],
-    [1, "packaging/setup/packages.test.ts"],
-    [4, "packaging/texts.test.ts"],
-    [35, "plugins/cni/kernel.test.ts"],
-    [5, "plugins/cni/plugin.test.ts"],
-    [1, "plugins/cni/shim/shim.test.ts"],
-    [4, "plugins/docker/driver/docker-plugin.test.ts"],
-    [9, "plugins/docker/driver/kept-addresses.test.ts"],
-    [0, "plugins/docker/registrar/inspections.test.ts"],
-    [2, "plugins/endpoint/service.test.ts"],
-    [1, "plugins/netavark/install.test.ts"],
-    [4, "plugins/netavark/plugin.test.ts"],
-    [1, "render/publish/copy-access.test.ts"],
-    [6, "store/consul/refusals.test.ts"],
-    [18, "store/consul/rollback.test.ts"],
-    [13, "store/etcd/access.test.ts"],
-    [3, "store/etcd/quota.test.ts"],
-    [26, "store/etcd/rollback.test.ts"],
-    [10, "store/etcd/watch-feed.test.ts"],
-    [1, "store/open-store.test.ts"],
-    [46, "store/sqlite/crash.test.ts"],
-    [1, "store/sqlite/disk-full.test.ts"],
-    [10, "store/sqlite/layout.test.ts"],
-    [22, "store/sqlite/sqlite-store.test.ts"],
-    [3, "test/chaos/endpoint-crash.test.ts"],
-    [0, "test/chaos/fenced-locks.test.ts"],
-    [2, "test/chaos/lab/age/age-verdicts.test.ts"],
-    [0, "test/chaos/lab/age/ages.test.ts"],
-    [1, "test/chaos/lab/faults/plan.test.ts"],
-    [0, "test/chaos/linearizable.test.ts"],
-    [1, "test/chaos/status/judge.test.ts"],
-    [41, "test/closed/offered.test.ts"],
-    [52, "test/closed/routing.test.ts"],
-    [9, "test/conformance/haproxy.test.ts"],
-    [11, "test/conformance/host-resolvers.test.ts"],
-    [7, "test/conformance/nginx.test.ts"],
-    [10, "test/conformance/resolvers.test.ts"],
-    [1, "test/contract/catalog-reader-memory.test.ts"],
-    [41, "test/contract/count-limits.test.ts"],
-    [2, "test/contract/kernel-memory.test.ts"],
-    [8, "test/contract/kernel-model.test.ts"],
-    [5, "test/contract/kernel-netlink.test.ts"],
-    [63, "test/contract/store-consul.test.ts"],
-    [12, "test/contract/store-etcd-model.test.ts"],
-    [30, "test/contract/store-etcd.test.ts"],
-    [38, "test/contract/store-sqlite.test.ts"],
-    [2, "test/contract/wireguard.test.ts"],
-    [15, "test/control/links.test.ts"],
-    [0, "test/declared-programs.test.ts"],
-    [33, "test/e2e/acl.test.ts"],
-    [42, "test/e2e/address.test.ts"],
-    [41, "test/e2e/api.test.ts"],
-    [57, "test/e2e/backups.test.ts"],
-    [31, "test/e2e/bgp.test.ts", "preferred"],
-    [49, "test/e2e/bridge-network.test.ts"],
-    [32, "test/e2e/cli-help.test.ts"],
-    [63, "test/e2e/cli.test.ts"],
-    [74, "test/e2e/container-names.test.ts"],
-    [43, "test/e2e/containerd.test.ts"],
-    [31, "test/e2e/daily-commands.test.ts"],
-    [29, "test/e2e/data-formats.test.ts"],
-    [22, "test/e2e/dead-node.test.ts", "preferred"],
-    [95, "test/e2e/declaration.test.ts"],
-    [27, "test/e2e/definition-files.test.ts"],
-    [44, "test/e2e/direct.test.ts", "preferred"],
-    [66, "test/e2e/docker-install.test.ts"],
-    [210, "test/e2e/docker.test.ts"],
-    [22, "test/e2e/egress-names.test.ts"],
-    [35, "test/e2e/grow.test.ts", "preferred"],
-    [17, "test/e2e/hidden-services.test.ts"],
-    [31, "test/e2e/https.test.ts"],
-    [13, "test/e2e/idle-agent.test.ts"],
-    [17, "test/e2e/limits.test.ts"],
-    [47, "test/e2e/names.test.ts"],
-    [26, "test/e2e/naming-schemes.test.ts"],
-    [61, "test/e2e/peers.test.ts", "preferred"],
-    [71, "test/e2e/podman.test.ts"],
-    [29, "test/e2e/policies.test.ts", "preferred"],
-    [11, "test/e2e/pools.test.ts"],
-    [234, "test/e2e/production-fabric.test.ts"],
-    [13, "test/e2e/queries.test.ts"],
-    [156, "test/e2e/registrar.test.ts"],
-    [69, "test/e2e/render.test.ts"],
-    [17, "test/e2e/rights.test.ts"],
-    [62, "test/e2e/servers.test.ts"],
-    [79, "test/e2e/service-addresses.test.ts"],
-    [17, "test/e2e/settings.test.ts"],
-    [123, "test/e2e/trace.test.ts"],
-    [47, "test/e2e/trust.test.ts"],
-    [28, "test/e2e/wait.test.ts"],
-    [1, "test/fakes/kernel/memory-kernel.test.ts"],
-    [0, "test/fakes/manual-clock.test.ts"],
-    [0, "test/fakes/pauseless-clock.test.ts"],
-    [0, "test/fresh-run.test.ts"],
-    [5, "test/fuzz/dns.test.ts"],
-    [5, "test/fuzz/grpc.test.ts"],
-    [6, "test/fuzz/http.test.ts"],
-    [2, "test/lab/lab.test.ts"],
-    [2, "test/lab/root/host-root.test.ts"],
-    [0, "test/manual/page.test.ts"],
-    [326, "test/packages/oldest-npm.test.ts"],
-    [0, "test/results.test.ts"],
-    [3, "test/rules/access.test.ts"],
-    [3, "test/rules/errors.test.ts"],
-    [3, "test/rules/files.test.ts"],
-    [3, "test/rules/imports.test.ts"],
-    [2, "test/rules/lifetimes.test.ts"],
-    [3, "test/rules/listed-names.test.ts"],
-    [3, "test/rules/manual.test.ts"],
-    [3, "test/rules/metrics.test.ts"],
-    [3, "test/rules/plain-code.test.ts"],
-    [1, "test/rules/plan.test.ts"],
-    [3, "test/rules/readme.test.ts"],
-    [3, "test/rules/reference.test.ts"],
-    [0, "test/rules/ways-back.test.ts"],
-    [0, "test/soak/level.test.ts"],
-  ],
-  share1: [
-    [234, "cli/bundle/bundle.test.ts", "idle"],
-    [304, "test/chaos/simulation/planted-bugs.test.ts", "idle"],
-    [298, "test/chaos/simulation/simulation.test.ts", "idle"],
-    [152, "test/closed/nftables.test.ts"],
-    [168, "test/closed/upgrade.test.ts"],
-    [61, "test/e2e/store-move.test.ts"],
-    [117, "test/long/addresses.test.ts"],
-    [86, "test/long/advice-routing.test.ts"],
-    [31, "test/long/tailnet.test.ts"],
-    [26, "test/long/ways-back.test.ts"],
-    [209, "test/long/bulk-changes.test.ts"],
-    [105, "test/long/check-times.test.ts"],
-    [61, "test/long/declaration-servers.test.ts"],
-    [133, "test/long/ephemeral-nodes.test.ts"],
-    [72, "test/long/frr.test.ts", "preferred"],
-    [59, "test/long/npm-package.test.ts"],
-    [113, "test/long/paths.test.ts"],
-    [234, "test/long/peers.test.ts"],
-    [121, "test/long/policies.test.ts"],
-    [68, "test/long/policy-changes.test.ts", "timed"],
-    [51, "test/long/policy-modes.test.ts"],
-    [102, "test/long/published-ports.test.ts"],
-    [607, "test/long/releases.test.ts"],
-    [310, "test/long/status-faults.test.ts", "alone"],
-    [21, "test/long/survive.test.ts", "preferred"],
-    [176, "test/long/tutorials.test.ts"],
-  ],
-  share2: [
-    [81, "overlay/policy/filter-under-load.test.ts", "timed"],
-    [82, "test/closed/earlier-networks.test.ts"],
-    [106, "test/closed/forwarding.test.ts"],
-    [127, "test/closed/routed-clients.test.ts"],
-    [167, "test/compose/names.test.ts"],
-    [69, "test/e2e/datacenters.test.ts"],
-    [0, "test/e2e/foreign-process.test.ts"],
-    [108, "test/hosts/managers.test.ts"],
-    [84, "test/long/advice-nat.test.ts"],
-    [43, "test/long/data-plane.test.ts", "timed"],
-    [30, "test/long/docker-live-restore.test.ts"],
-    [42, "test/long/docker-recent-options.test.ts"],
-    [21, "test/long/etcd-restore.test.ts"],
-    [76, "test/long/fabric-status.test.ts"],
-    [74, "test/long/guides.test.ts"],
-    [44, "test/long/host-networks.test.ts"],
-    [36, "test/long/host-resolvers.test.ts"],
-    [191, "test/long/kept-addresses.test.ts"],
-    [50, "test/long/kubernetes-client.test.ts"],
-    [21, "test/long/kubernetes-policy-changes.test.ts", "timed"],
-    [59, "test/long/learned-servers.test.ts", "preferred"],
-    [457, "test/long/neighbour-servers.test.ts"],
-    [149, "test/long/podman.test.ts"],
-    [34, "test/long/policy-suggest-docker.test.ts"],
-    [27, "test/long/policy-suggest-jobs.test.ts"],
-    [41, "test/long/policy-suggest.test.ts"],
-    [49, "test/long/previous-boot.test.ts"],
-    [625, "test/long/production.test.ts"],
-    [32, "test/long/readme-machines.test.ts"],
-    [95, "test/long/service-addresses-normal-path.test.ts"],
-    [85, "test/long/shortages.test.ts"],
-    [183, "test/long/sources.test.ts"],
-    [10, "test/long/suspended-process.test.ts"],
-    [233, "test/packages/debian.test.ts"],
-    [62, "test/packages/release.test.ts"],
-    [201, "test/packages/site.test.ts"],
-    [115, "test/long/reused-address.test.ts"],
-  ],
-  share3: [
-    [87, "test/closed/docker-user.test.ts"],
-    [136, "test/closed/firewalld.test.ts"],
-    [85, "test/compose/life.test.ts"],
-    [161, "test/e2e/backup-paths.test.ts"],
-    [172, "test/e2e/clouds.test.ts"],
-    [18, "test/e2e/fast-path-older-kernel.test.ts"],
-    [180, "test/e2e/recovery.test.ts"],
-    [69, "test/e2e/server-without-member.test.ts"],
-    [118, "test/long/advice-filters.test.ts"],
-    [27, "test/long/advice-host.test.ts"],
-    [56, "test/long/authority.test.ts"],
-    [95, "test/long/chart.test.ts"],
-    [250, "test/long/compose.test.ts"],
-    [60, "test/long/consul-faults.test.ts"],
-    [52, "test/long/demo.test.ts"],
-    [7, "test/long/etcd-snapshot.test.ts"],
-    [50, "test/long/etcd-upgrade.test.ts"],
-    [88, "test/long/fast-path-changes.test.ts"],
-    [91, "test/long/kubernetes-nodes.test.ts"],
-    [92, "test/long/kubernetes-policies.test.ts"],
-    [114, "test/long/kubernetes-services.test.ts"],
-    [88, "test/long/node-entry.test.ts"],
-    [67, "test/long/node-leases.test.ts"],
-    [83, "test/long/own-dns.test.ts"],
-    [78, "test/long/peers-servers.test.ts"],
-    [31, "test/long/plugin-chain.test.ts"],
-    [100, "test/long/policies-runtimes.test.ts"],
-    [54, "test/long/restarts.test.ts"],
-    [571, "test/long/server-days.test.ts"],
-    [57, "test/long/slow-store.test.ts"],
-    [42, "test/long/store-moved.test.ts"],
-    [179, "test/outward/hosts.test.ts"],
-    [303, "test/outward/images.test.ts"],
-    [35, "test/outward/udp-ports.test.ts"],
-  ],
-  share4: [
-    [63, "store/movable-store.test.ts"],
-    [65, "test/chaos/etcd-faults.test.ts"],
-    [155, "test/compose/traefik.test.ts"],
-    [34, "test/conformance/prometheus.test.ts"],
-    [49, "test/contract/store-model.test.ts"],
-    [126, "test/e2e/docker-restarts.test.ts"],
-    [16, "test/e2e/fast-path-resets.test.ts"],
-    [151, "test/e2e/fast-path.test.ts"],
-    [74, "test/e2e/without-quorum.test.ts"],
-    [209, "test/hosts/firewalls.test.ts"],
-    [104, "test/long/advice-machines.test.ts"],
-    [351, "test/long/ageing.test.ts"],
-    [50, "test/long/bgp-routes.test.ts"],
-    [254, "test/long/boot.test.ts"],
-    [85, "test/long/busy-host.test.ts"],
-    [239, "test/long/churn.test.ts"],
-    [234, "test/long/compose-tutorial.test.ts"],
-    [281, "test/long/analytics-tutorial.test.ts"],
-    [55, "test/long/mpi.test.ts"],
-    [43, "test/long/container-probes.test.ts"],
-    [15, "test/long/containerd-status.test.ts"],
-    [40, "test/long/disk-full.test.ts"],
-    [49, "test/long/docker-cut-off.test.ts"],
-    [156, "test/long/engine-dns.test.ts"],
-    [37, "test/long/etcd-stalled-watch.test.ts"],
-    [50, "test/long/firewall-reload.test.ts"],
-    [110, "test/long/flows.test.ts"],
-    [89, "test/long/nomad.test.ts"],
-    [135, "test/long/own-etcd.test.ts"],
-    [30, "test/long/partitioned-server.test.ts"],
-    [150, "test/long/production-upgrade.test.ts"],
-    [89, "test/long/public-addresses.test.ts"],
-    [20, "test/long/removed-files.test.ts"],
-    [65, "test/long/rpm-package.test.ts"],
-    [207, "test/long/web.test.ts"],
-  ],
-  share5: [
-    [83, "test/closed/stock.test.ts"],
-    [128, "test/closed/ufw.test.ts"],
-    [126, "test/e2e/tenants.test.ts", "timed"],
-    [10, "test/lab/distant-lab.test.ts"],
-    [63, "test/long/advice-names.test.ts"],
-    [56, "test/long/advice-routes.test.ts"],
-    [45, "test/long/autoscaling-guide.test.ts"],
-    [90, "test/long/clocks-and-ends.test.ts"],
-    [197, "test/long/clouds-guide.test.ts"],
-    [91, "test/long/distance.test.ts", "preferred"],
-    [454, "test/long/distant-servers.test.ts"],
-    [164, "test/long/distant-setup.test.ts"],
-    [152, "test/long/encryption-upgrade.test.ts"],
-    [159, "test/long/encryption.test.ts"],
-    [73, "test/long/fault-lab.test.ts", "preferred"],
-    [72, "test/long/flow-log.test.ts"],
-    [112, "test/long/kept-sockets.test.ts", "preferred"],
-    [42, "test/long/killed-processes.test.ts"],
-    [442, "test/long/kubernetes.test.ts"],
-    [156, "test/long/lease-ends.test.ts"],
-    [177, "test/long/moved-servers.test.ts"],
-    [105, "test/long/pods-and-containers.test.ts"],
-    [258, "test/long/providers.test.ts", "timed"],
-    [47, "test/long/wait.test.ts"],
+    "api/access/route-rights.test.ts",
+    "api/consul/snapshot/snapshot.test.ts",
+    "cli/declaration/as-written.test.ts",
+    "cli/lock/key-lock.test.ts",
+    "cli/suggest/suggest-policies.test.ts",
+    "control/control.test.ts",
+    "control/trust/authority.test.ts",
+    "control/trust/enrollment.test.ts",
+    "daemon/process/http/forwarding.test.ts",
+    "daemon/server/trust-backend.test.ts",
+    "dns/fast/cached-replies.test.ts",
+    "dns/fast/worker-listener.test.ts",
+    "dns/wire/codec.test.ts",
+    "ipam/uniqueness.test.ts",
+    "overlay/monitor/path-queues.test.ts",
+    "overlay/reconcile/reconciler.test.ts",
+    "overlay/wireguard/mesh-prober.test.ts",
+    "registry/kv/large-trees.test.ts",
+    "store/movable-store.test.ts",
+    "store/sqlite/kept-database.test.ts",
+    "test/packages/oldest-npm.test.ts",
   ],
 };
 
-/** Returns all test files, in the order of their tiers. @throws if a file has no tier, or a row has no file */
-export function plannedFiles(): PlannedFile[] {
-  return withTiers(testFiles(), plan);
+/**
+ * Says how a file shares the machine. Without a mark, it is one of four equal files.
+ *
+ * - `preferred` judges seconds or lost packets, and mostly waits. It is one of four files, and gets the CPU first.
+ * - `timed` judges them under a load of its own, which would starve three other files. It runs beside at most one.
+ * - `alone` runs only beside `idle` files. Only one file can have this mark.
+ * - `idle` only computes, and gets the CPU time that the other file leaves. Both kinds belong to the first share.
+ */
+export type Company = "preferred" | "timed" | "alone" | "idle";
+
+const marks: Readonly<Record<Company, readonly string[]>> = {
+  alone: ["test/long/status-faults.test.ts"],
+  idle: [
+    "cli/bundle/bundle.test.ts",
+    "test/chaos/simulation/planted-bugs.test.ts",
+    "test/chaos/simulation/simulation.test.ts",
+  ],
+  timed: [
+    "overlay/policy/filter-under-load.test.ts",
+    "overlay/service-addresses/balancer-under-load.test.ts",
+    "test/e2e/tenants.test.ts",
+    "test/long/ageing.test.ts",
+    "test/long/data-plane.test.ts",
+    "test/long/kubernetes-policy-changes.test.ts",
+    "test/long/policy-changes.test.ts",
+    "test/long/providers.test.ts",
+  ],
+  preferred: [
+    "test/e2e/bgp.test.ts",
+    "test/e2e/dead-node.test.ts",
+    "test/e2e/direct.test.ts",
+    "test/e2e/grow.test.ts",
+    "test/e2e/peers.test.ts",
+    "test/e2e/policies.test.ts",
+    "test/long/distance.test.ts",
+    "test/long/fault-lab.test.ts",
+    "test/long/frr.test.ts",
+    "test/long/kept-sockets.test.ts",
+    "test/long/learned-servers.test.ts",
+    "test/long/survive.test.ts",
+  ],
+};
+
+/** How many of the four workers a file occupies. */
+const workersOf = { alone: 4, idle: 0, timed: 2, preferred: 1, none: 1 } as const;
+
+/** The paths that this file names. A rule checks that they exist. */
+export const namedPaths: readonly string[] = [exceptions, marks].flatMap((lists) =>
+  Object.values(lists).flat(),
+);
+
+export interface PlannedFile extends TestFile {
+  readonly tier: Tier;
+  readonly seconds: number;
+  readonly company: Company | undefined;
 }
 
-function describe(files: readonly PlannedFile[]): string[] {
-  if (process.argv.includes("--minutes"))
-    return tiers.map((tier) => `${tier} ${minutesOf(files, tier).toFixed(1)}`);
-  return files.map(({ tier, seconds, path }) => `${tier} ${seconds} ${path}`);
+/** Returns the files in the order of their tiers. */
+export function plannedFiles(files = testFiles(), seconds = recordedSeconds()): PlannedFile[] {
+  const divided = divideAmongShares(seconds);
+  const tierOf = ({ path, isUnit }: TestFile): Tier => {
+    const named = listOf(exceptions, path);
+    if (named) return named;
+    if (isLong(path)) return divided.get(path) ?? shareByName(path);
+    return isUnit ? "quick" : "landing";
+  };
+  return files
+    .map((file) => ({
+      ...file,
+      tier: tierOf(file),
+      seconds: seconds[file.path] ?? 0,
+      company: listOf(marks, file.path),
+    }))
+    .toSorted((a, b) => tiers.indexOf(a.tier) - tiers.indexOf(b.tier));
+}
+
+function isLong(path: string): boolean {
+  return isInFirstShare(path) || (longFolders.test(path) && !listOf(exceptions, path));
+}
+
+function isInFirstShare(path: string): boolean {
+  return marks.alone.includes(path) || marks.idle.includes(path);
+}
+
+/**
+ * Puts the longest file that is left into the shortest share. Only the recorded seconds count, so a new or deleted file
+ * moves no other one, and consecutive landings still run every file.
+ */
+function divideAmongShares(seconds: Seconds): Map<string, Tier> {
+  const costOf = (path: string) => (seconds[path] ?? 0) * workersOf[listOf(marks, path) ?? "none"];
+  const first = [...marks.alone, ...marks.idle];
+  const others = Object.keys(seconds).filter((path) => isLong(path) && !isInFirstShare(path));
+  const loads = shares.map((share) => ({ share, cost: 0 }));
+  const divided = new Map<string, Tier>();
+  for (const path of [...first, ...others.toSorted((a, b) => costOf(b) - costOf(a))]) {
+    const load = loads.reduce((best, each) => (each.cost < best.cost && !isInFirstShare(path) ? each : best));
+    load.cost += costOf(path);
+    divided.set(path, load.share);
+  }
+  return divided;
+}
+
+function shareByName(path: string): Tier {
+  return shares[hash("sha256", path, "buffer").readUInt32BE() % shares.length] ?? shares[0];
+}
+
+function listOf<Name extends string>(
+  lists: Readonly<Record<Name, readonly string[]>>,
+  path: string,
+): Name | undefined {
+  return (Object.keys(lists) as Name[]).find((name) => lists[name].includes(path));
 }
 
 if (import.meta.main) {
   // A reader such as `head` may close the pipe.
   process.stdout.on("error", () => {});
-  try {
-    process.stdout.write(`${describe(plannedFiles()).join("\n")}\n`);
-  } catch (error) {
-    process.stderr.write(`${messageOf(error)}\n`);
-    process.exitCode = 1;
-  }
+  for (const { tier, seconds, path } of plannedFiles()) process.stdout.write(`${tier} ${seconds} ${path}\n`);
 }

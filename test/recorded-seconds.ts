@@ -1,19 +1,20 @@
-/** For `npm test -- --record`, writes measured seconds into `test/plan.ts`. */
-import { readFileSync, writeFileSync } from "node:fs";
+/** Reads and writes the generated file `test/seconds.json`: the seconds of each test file that takes more than one, on two cores. */
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { projectRoot } from "./rules/source-files.ts";
 
-const planPath = join(import.meta.dirname, "plan.ts");
+export type Seconds = Readonly<Record<string, number>>;
 
-export function recordSeconds(measured: ReadonlyMap<string, number>): void {
-  writeFileSync(planPath, withSeconds(readFileSync(planPath, "utf8"), measured));
+const secondsPath = join(import.meta.dirname, "seconds.json");
+
+export function recordedSeconds(): Seconds {
+  return JSON.parse(readFileSync(secondsPath, "utf8")) as Seconds;
 }
 
-/** A file without a row is a unit test, and gets one in `quick` if it takes more than a second. */
-export function withSeconds(table: string, measured: ReadonlyMap<string, number>): string {
-  const added = [...measured]
-    .filter(([path, seconds]) => seconds > 1 && !table.includes(`"${path}"`))
-    .map(([path, seconds]) => `    [${seconds}, "${path}"],\n`);
-  return table
-    .replace(/\[(\d+), "([^"]+)"/g, (_, seconds, path) => `[${measured.get(path) ?? seconds}, "${path}"`)
-    .replace("  quick: [\n", (start) => start + added.join(""));
+/** Keeps the seconds of the files that were not measured, and drops those of deleted files. */
+export function recordSeconds(measured: ReadonlyMap<string, number>): void {
+  const entries = [...new Map([...Object.entries(recordedSeconds()), ...measured])]
+    .filter(([path, seconds]) => seconds > 1 && existsSync(join(projectRoot, path)))
+    .toSorted(([a], [b]) => (a < b ? -1 : 1));
+  writeFileSync(secondsPath, `${JSON.stringify(Object.fromEntries(entries), null, 2)}\n`);
 }

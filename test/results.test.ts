@@ -1,118 +1,59 @@
-/** The record of results, on a small project in a temporary folder. */
-import {
-  appendFileSync,
-  chmodSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  rmSync,
-  utimesSync,
-  writeFileSync,
-} from "node:fs";
+/** The record of results, in a temporary folder. */
+import { appendFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { Results } from "./results.ts";
-import type { TestFile } from "./test-files.ts";
-import { TestedTree } from "./tested-tree.ts";
+import { type Result, Results } from "./results.ts";
 
-const testFile = (path: string, text: string) => ({ path, code: [{ path, text }] }) as unknown as TestFile;
-const guide = testFile("guide.test.ts", 'follow("guides/dns.md");');
-const tutorials = testFile("tutorials.test.ts", 'readdirSync("docs/tutorials");');
-const plain = testFile("plain.test.ts", "/** As in docs/guides/dns.md. */");
-const files = [guide, tutorials, plain];
-const pass = { seconds: 7, failures: [] };
-const fail = { seconds: 9, failures: ["- plain.test.ts > adds\n    expected 2\n"] };
+const paths = ["a.test.ts", "b.test.ts", "c.test.ts"];
+const failures = ["- c.test.ts > adds\n    expected 2\n"];
+let folder: string;
 
-let root: string;
-let paths: Set<string>;
-let edits = 0;
-
-function write(path: string, text: string): void {
-  mkdirSync(dirname(join(root, path)), { recursive: true });
-  writeFileSync(join(root, path), text);
-  utimesSync(join(root, path), 0, ++edits);
-  paths.add(path);
-}
-
-const open = (env = {}) =>
-  new Results(new TestedTree(root, [...paths].toSorted(), env), join(root, "results"));
-const passAll = (results = open()) => results.add(files.map((file) => [file, pass]));
-const passed = (env = {}) => [...open(env).passed(files).keys()];
+const open = () => new Results(join(folder, "results.jsonl"));
+const add = (path: string, rest: Partial<Result> = {}) =>
+  open().add({ path, commit: "new", at: "2027-01-02T10:00:00Z", seconds: 7, failures: [], ...rest });
+const verdict = () =>
+  open().verdict(paths, new Date("2027-01-02T12:00:00Z"), (commit) => ({ new: 0, old: 12 })[commit]);
 
 beforeEach(() => {
-  root = mkdtempSync(join(tmpdir(), "heddle-results-"));
-  paths = new Set();
-  for (const path of ["main.ts", "test/plan.ts", "docs/guides/dns.md", "docs/reference/dns.md"])
-    write(path, "");
+  folder = mkdtempSync(join(tmpdir(), "heddle-results-"));
 });
-afterEach(() => rmSync(root, { recursive: true }));
+afterEach(() => rmSync(folder, { recursive: true }));
 
-test("a later run continues with the files that have not passed", () => {
-  open().add([[guide, pass]]);
-  expect(open().passed(files)).toEqual(new Map([[guide.path, 7]]));
-  expect(open().verdict(files)).toMatch(/^1 of 3 files passed on this tree \(\w{12}\); 2 did not run\n$/);
-  passAll();
-  expect(open().verdict(files)).toMatch(/^3 of 3 files passed on this tree \(\w{12}\)\n$/);
+test("a result of an earlier commit counts, and the verdict gives the age of the oldest one", () => {
+  expect(verdict()).toBe("0 of 3 files passed; 3 did not run\n");
+  add("a.test.ts", { commit: "old", at: "2027-01-01T10:30:00Z" });
+  add("b.test.ts");
+  expect([...open().passed(paths)]).toEqual([
+    ["a.test.ts", 7],
+    ["b.test.ts", 7],
+  ]);
+  expect(verdict()).toBe(
+    "2 of 3 files passed; 1 did not run; the oldest result is 25.5 hours and 12 commits old (old)\n",
+  );
+  add("a.test.ts");
+  expect(verdict()).toContain("the oldest result is 2.0 hours and 0 commits old (new)");
+});
+
+test("without git, the verdict gives only the hours", () => {
+  add("a.test.ts", { commit: "unknown" });
+  expect(verdict()).toContain("the oldest result is 2.0 hours old (unknown)");
 });
 
 test("a failure is printed even after a later pass, and a later failure ends a pass", () => {
-  open().add([[plain, fail]], new Date("2027-01-01T10:20:30Z"));
-  passAll();
-  expect(
-    open()
-      .verdict(files)
-      .replace(/ \(\w+\)/, ""),
-  ).toBe(`plain.test.ts failed at 2027-01-01 10:20 UTC, and passed later:
-- plain.test.ts > adds
+  add("c.test.ts", { failures, commit: "old", at: "2027-01-01T10:20:30Z" });
+  for (const path of paths) add(path);
+  expect(verdict()).toContain(`c.test.ts failed at 2027-01-01 10:20 UTC on old, and passed later:
+- c.test.ts > adds
     expected 2
-3 of 3 files passed on this tree; 1 passed only after a failure
-`);
-  open().add([[plain, fail]]);
-  expect(open().verdict(files)).toMatch(/\n2 of 3 files passed on this tree \(\w+\); 1 failed\n$/);
-});
-
-test.each([
-  ["docs/guides/dns.md", [tutorials, plain]],
-  ["docs/reference/dns.md", files],
-  ["docs/tutorials/haproxy.md", [guide, plain]],
-  ["test/plan.ts", files],
-  ["main.ts", []],
-  ["new.json", []],
-])("a change of %s voids only the results that depend on it", (path, kept) => {
-  passAll();
-  write(path, "changed");
-  expect(passed()).toEqual(kept.map((file) => file.path));
-});
-
-test("the results of a tree return with it", () => {
-  passAll();
-  chmodSync(join(root, "main.ts"), 0o755);
-  expect(passed()).toEqual([]);
-  chmodSync(join(root, "main.ts"), 0o644);
-  expect(passed()).toHaveLength(3);
-});
-
-test("a run with another program or seed has a record of its own", () => {
-  passAll(open({ HEDDLE_TEST_DOCKER: "/opt/dockerd" }));
-  expect(passed()).toEqual([]);
-  expect(passed({ HEDDLE_TEST_DOCKER: "/opt/dockerd", HEDDLE_TEST_CACHE: "/srv" })).toHaveLength(3);
-});
-
-test.each([
-  ["main.ts", []],
-  ["docs/guides/dns.md", [tutorials, plain]],
-])("a result does not count if %s was edited during its run", (path, kept) => {
-  const running = open();
-  write(path, "changed");
-  passAll(running);
-  write(path, "");
-  expect(passed()).toEqual(kept.map((file) => file.path));
+3 of 3 files passed; 1 passed only after a failure;`);
+  add("c.test.ts", { failures });
+  expect(verdict()).toContain("\n2 of 3 files passed; 1 failed;");
 });
 
 test("a torn line costs no other result", () => {
-  open().add([[guide, pass]]);
-  appendFileSync(join(root, "results", readdirSync(join(root, "results")).join()), '\n{"path":"tut');
-  open().add([[plain, pass]]);
-  expect(passed()).toEqual([guide.path, plain.path]);
+  add("a.test.ts");
+  appendFileSync(join(folder, "results.jsonl"), '\n{"path":"b.t');
+  add("c.test.ts");
+  expect([...open().passed(paths).keys()]).toEqual(["a.test.ts", "c.test.ts"]);
 });

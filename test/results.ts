@@ -1,93 +1,92 @@
 /**
- * The record of results: one file per tree (`test/tested-tree.ts`) in `.test-results/`, with a line of JSON for each run of a
- * test file. Lines are only ever added, so a later pass does not hide a failure.
+ * The record of results in `.test-results/`, with a line of JSON for each run of a test file. Lines are only ever added, so
+ * a later pass does not hide a failure. No edit voids a result; the verdict says how old the oldest one is.
  */
+import { spawnSync } from "node:child_process";
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { projectRoot } from "./rules/source-files.ts";
-import type { TestFile } from "./test-files.ts";
-import type { TestedTree } from "./tested-tree.ts";
 
-export interface Outcome {
+export interface Result {
+  readonly path: string;
+  /** As `currentCommit` returns it. */
+  readonly commit: string;
+  /** ISO 8601. */
+  readonly at: string;
   readonly seconds: number;
   /** Empty if the file has passed. */
   readonly failures: readonly string[];
 }
 
-interface Result extends Outcome {
-  readonly path: string;
-  readonly extras: string;
-  readonly at: string;
-}
-
 export class Results {
-  readonly #tree: TestedTree;
-  readonly #folder: string;
+  readonly #path: string;
 
-  constructor(tree: TestedTree, folder = join(projectRoot, ".test-results")) {
-    this.#tree = tree;
-    this.#folder = folder;
+  constructor(path = join(projectRoot, ".test-results/results.jsonl")) {
+    this.#path = path;
   }
 
-  /** Leaves out the files whose inputs were edited during the run, because their results belong to neither tree. */
-  add(outcomes: readonly (readonly [TestFile, Outcome])[], at = new Date()): void {
-    const isUnedited = this.#tree.unedited();
-    const lines = outcomes
-      .filter(([file]) => isUnedited(file))
-      .map(([file, outcome]) => {
-        const result = { path: file.path, extras: this.#tree.extrasOf(file), at, ...outcome };
-        // The line break comes first, so that a line which a power cut has torn costs no other.
-        return `\n${JSON.stringify(result)}`;
-      });
-    mkdirSync(this.#folder, { recursive: true });
-    appendFileSync(this.#path, lines.join(""));
+  add(result: Result): void {
+    mkdirSync(dirname(this.#path), { recursive: true });
+    // The line break comes first, so that a line which a power cut has torn costs no other.
+    appendFileSync(this.#path, `\n${JSON.stringify(result)}`);
   }
 
   /** Returns the seconds of each file whose last run has passed. */
-  passed(files: readonly TestFile[]): Map<string, number> {
-    return new Map(
-      this.#runsOf(files).flatMap(([path, runs]) => {
-        const last = runs.at(-1);
-        return last?.failures.length === 0 ? [[path, last.seconds]] : [];
-      }),
-    );
+  passed(paths: readonly string[]): Map<string, number> {
+    const passes = lastOf(this.#runsOf(paths)).filter(({ failures }) => failures.length === 0);
+    return new Map(passes.map(({ path, seconds }) => [path, seconds]));
   }
 
   /** Returns every recorded failure of these files, and a last line that counts those that have passed. */
-  verdict(files: readonly TestFile[]): string {
-    const passed = this.passed(files);
-    const failed = this.#runsOf(files).filter(([, runs]) => runs.some(({ failures }) => failures.length > 0));
-    const history = failed.flatMap(([path, runs]) =>
-      runs
-        .filter(({ failures }) => failures.length > 0)
-        .map(({ at, failures }) => {
-          const later = passed.has(path) ? ", and passed later" : "";
-          return `${path} failed at ${at.slice(0, 16).replace("T", " ")} UTC${later}:\n${failures.join("")}`;
-        }),
-    );
-    const stillFailing = failed.filter(([path]) => !passed.has(path)).length;
+  verdict(paths: readonly string[], now = new Date(), commitsAfter = countCommitsAfter): string {
+    const runs = this.#runsOf(paths);
+    const passed = this.passed(paths);
+    const failedRuns = runs.filter(({ failures }) => failures.length > 0);
+    const history = failedRuns.map(({ path, at, commit, failures }) => {
+      const later = passed.has(path) ? ", and passed later" : "";
+      return `${path} failed at ${at.slice(0, 16).replace("T", " ")} UTC on ${commit}${later}:\n${failures.join("")}`;
+    });
+    const failed = new Set(failedRuns.map(({ path }) => path));
+    const stillFailing = [...failed].filter((path) => !passed.has(path)).length;
     const remarks = [
       [stillFailing, "failed"],
-      [files.length - passed.size - stillFailing, "did not run"],
-      [failed.length - stillFailing, "passed only after a failure"],
+      [paths.length - passed.size - stillFailing, "did not run"],
+      [failed.size - stillFailing, "passed only after a failure"],
     ].flatMap(([count, what]) => (count === 0 ? [] : `; ${count} ${what}`));
-    return `${history.join("")}${passed.size} of ${files.length} files passed on this tree (${this.#tree.hash})${remarks.join("")}\n`;
+    const [oldest] = lastOf(runs).toSorted((a, b) => Date.parse(a.at) - Date.parse(b.at));
+    if (oldest) {
+      const hours = ((now.getTime() - Date.parse(oldest.at)) / 3_600_000).toFixed(1);
+      const commits = commitsAfter(oldest.commit);
+      const distance = commits === undefined ? "" : ` and ${commits} commit${commits === 1 ? "" : "s"}`;
+      remarks.push(`; the oldest result is ${hours} hours${distance} old (${oldest.commit})`);
+    }
+    return `${history.join("")}${passed.size} of ${paths.length} files passed${remarks.join("")}\n`;
   }
 
-  get #path(): string {
-    return join(this.#folder, `${this.#tree.hash}.jsonl`);
-  }
-
-  #runsOf(files: readonly TestFile[]): (readonly [path: string, runs: readonly Result[]])[] {
+  #runsOf(paths: readonly string[]): Result[] {
     const lines = existsSync(this.#path) ? readFileSync(this.#path, "utf8").split("\n") : [];
-    const byPath = Map.groupBy(lines.flatMap(parsed), ({ path }) => path);
-    return files.flatMap((file) => {
-      const runs = byPath.get(file.path);
-      if (!runs) return [];
-      const extras = this.#tree.extrasOf(file);
-      return [[file.path, runs.filter((run) => run.extras === extras)] as const];
-    });
+    const selected = new Set(paths);
+    return lines.flatMap(parsed).filter(({ path }) => selected.has(path));
   }
+}
+
+/** Ends in `-dirty` if files are edited, and is `unknown` without git. */
+export function currentCommit(): string {
+  return git("describe", "--always", "--dirty", "--exclude=*") ?? "unknown";
+}
+
+function countCommitsAfter(commit: string): number | undefined {
+  const count = git("rev-list", "--count", `${commit.replace(/-dirty$/, "")}..HEAD`);
+  return count === undefined ? undefined : Number(count);
+}
+
+function git(...args: readonly string[]): string | undefined {
+  const { status, stdout } = spawnSync("git", args, { cwd: projectRoot, encoding: "utf8" });
+  return status === 0 ? stdout.trim() : undefined;
+}
+
+function lastOf(runs: readonly Result[]): Result[] {
+  return [...new Map(runs.map((run) => [run.path, run])).values()];
 }
 
 function parsed(line: string): Result[] {

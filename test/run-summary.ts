@@ -7,7 +7,7 @@ import {
   type TestSpecification,
 } from "vitest/node";
 import { entriesOf, failuresOf } from "./failure-summary.ts";
-import type { PlannedFile } from "./planned-files.ts";
+import type { PlannedFile } from "./plan.ts";
 import { secondsOf } from "./result-recorder.ts";
 
 const shownFromSeconds = 5;
@@ -91,7 +91,7 @@ export class RunSummary extends MinimalReporter {
     return [
       "Heddle works on this machine's kernel: containers on two simulated hosts got addresses and reached each other over VXLAN,",
       "DNS and a Consul client found their service, and a network policy refused a connection.",
-      `\`npm run test:all\` also runs the other ${this.#planned.size - ran.size} files, with Docker, Kubernetes and upgrades. It takes about two hours.`,
+      `\`npm run test:all\` also runs the other ${this.#planned.size - ran.size} files, with Docker, Kubernetes and upgrades.`,
     ];
   }
 }

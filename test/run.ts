@@ -5,23 +5,22 @@ import { messageOf } from "../base/errors/index.ts";
 import { installFor } from "../packaging/setup/packages.ts";
 import { purposeOf } from "./declared-programs.ts";
 import { fillCache } from "./lab/cache.ts";
+import { canPreferGroups } from "./lab/control-groups.ts";
 import { describeMissing } from "./lab/programs.ts";
-import { plannedFiles } from "./plan.ts";
-import type { PlannedFile } from "./planned-files.ts";
+import { type PlannedFile, plannedFiles } from "./plan.ts";
 import { filesLeftOut, prerequisitesOf } from "./prerequisites.ts";
 import { recordSeconds } from "./recorded-seconds.ts";
 import { recordVariable } from "./result-recorder.ts";
-import { Results } from "./results.ts";
+import { currentCommit, Results } from "./results.ts";
 import { projectRoot } from "./rules/source-files.ts";
-import { TestedTree } from "./tested-tree.ts";
 import { tiersNamed, tiersVariable } from "./tiers.ts";
 import { checkSandboxPrivileges, runInSandbox } from "./world.ts";
 
-const usage = `npm test                          run the tier quick of test/plan.ts
+const usage = `npm test                          run the tier quick
 npm test -- ipam/                 run the files of any tier whose path contains this text
-npm test -- --tier landing        run another tier: landing, share1 to share5, share (that of test/landing-share), shares or all
-npm test -- --continue            leave out the files that have passed on this tree, and end with its verdict
-npm test -- --record              also write the measured seconds into test/plan.ts
+npm test -- --tier landing        run another tier: landing, share1 to share8, share (that of test/landing-share), shares or all
+npm test -- --continue            leave out the files whose last run has passed, and end with the verdict
+npm test -- --record              also write the measured seconds into test/seconds.json
 
 Other options go to Vitest, such as -t TITLE; \`npx vitest --help\` lists them.
 `;
@@ -44,24 +43,26 @@ async function main(words: readonly string[]): Promise<number> {
   const { filter, options } = parseCLI(["vitest", "run", ...args]);
   const files = select(names, filter);
   const isWhole = options.testNamePattern === undefined && !filter.some((each) => /:\d+$/.test(each));
-  if (isWhole) process.env[recordVariable] = "1";
-  if (own.size === 0) return run(files, args);
-  if (!isWhole)
+  if (!isWhole) {
+    if (own.size === 0) return run(files, args);
     throw new Error(`read ${[...own][0]}: only whole files have results; remove -t and line numbers`);
+  }
 
-  const results = new Results(new TestedTree());
-  const done = own.has("--continue") ? results.passed(files) : new Map();
+  process.env[recordVariable] = currentCommit();
+  const results = new Results();
+  const paths = files.map(({ path }) => path);
+  const done = own.has("--continue") ? results.passed(paths) : new Map();
   const open = files.filter(({ path }) => !done.has(path));
   if (done.size > 0) process.stdout.write(`${done.size} of ${files.length} files have passed already.\n`);
-  const paths = open.map(({ path }) => join(projectRoot, path));
-  const status =
-    open.length === 0 ? 0 : await run(open, [...args.filter((each) => !filter.includes(each)), ...paths]);
-  // The tree may have been edited meanwhile.
-  const current = new Results(new TestedTree());
-  const passed = current.passed(files);
+  const openArgs = [
+    ...args.filter((each) => !filter.includes(each)),
+    ...open.map(({ path }) => join(projectRoot, path)),
+  ];
+  const status = open.length === 0 ? 0 : await run(open, done.size > 0 ? openArgs : args);
+  const passed = results.passed(paths);
   if (own.has("--record")) recordSeconds(passed);
-  if (!own.has("--continue")) return status;
-  process.stdout.write(current.verdict(files));
+  if (!own.has("--continue") && !names.includes("all")) return status;
+  process.stdout.write(results.verdict(paths));
   return status || Number(passed.size < files.length);
 }
 
@@ -74,6 +75,11 @@ async function run(files: readonly PlannedFile[], args: readonly string[]): Prom
   const leftOut = filesLeftOut(files);
   if (leftOut.size > 0 && process.env["HEDDLE_TEST_PROGRAMS_REQUIRED"] === "1")
     throw new Error(describeMissing(leftOut));
+
+  if (files.some(({ company }) => company === "preferred") && !canPreferGroups())
+    process.stderr.write(
+      "This machine's control groups have no `cpu` controller, so files marked `preferred` get no preference. Run one alone if it misses a time limit.\n",
+    );
 
   process.env[tiersVariable] = selected.join();
   const status = runInSandbox([

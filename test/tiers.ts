@@ -1,10 +1,9 @@
 /** Selects the tiers of a run. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Tier, tiers } from "./planned-files.ts";
+import { shares, type Tier, tiers } from "./plan.ts";
 import { projectRoot } from "./rules/source-files.ts";
 
-const shares = tiers.filter((tier) => tier.startsWith("share"));
 /** `test/run.ts` tells the Vitest configuration by this variable which tiers to run. */
 export const tiersVariable = "HEDDLE_TEST_TIERS";
 

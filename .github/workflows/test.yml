@@ -1,4 +1,4 @@
-# The checks and every tier of test/plan.ts, on Debian and Ubuntu. docs/internals/releasing.md says what has never run.
+# The checks and every tier of the tests, on Debian and Ubuntu. docs/internals/releasing.md says what has never run.
 name: test
 
 on:
@@ -17,7 +17,7 @@ jobs:
       fail-fast: false
       matrix:
         system: [debian, ubuntu]
-        tier: [check, quick, landing, share1, share2, share3, share4, share5]
+        tier: [check, quick, landing, share1, share2, share3, share4, share5, share6, share7, share8]
     runs-on: ubuntu-24.04
     # GitHub has no runner with Debian. The tests create namespaces and mount overlays, which cannot be written to another overlay.
     container:

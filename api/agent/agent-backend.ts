@@ -10,17 +10,30 @@ import type {
   ServiceRecord,
 } from "../../registry/index.ts";
 
+interface RegisterOptions {
+  readonly replaceChecks: boolean;
+  /**
+   * For sources that cannot be sent a refusal, such as labels. A check with a value that cannot be sent is then
+   * registered as critical, and this function receives the error.
+   */
+  readonly onFlawedCheck?: (error: Error) => void;
+}
+
 export interface AgentBackend {
   services(): readonly ServiceRecord[];
   checks(): readonly CheckRecord[];
   /** Calls the listener after each change of a service or a check. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void;
   /** @throws REGISTRY_INVALID, REGISTRY_LIMIT, and the errors of the node's health checks */
-  registerService(definition: ServiceDefinition, options: { readonly replaceChecks: boolean }): Promise<void>;
+  registerService(definition: ServiceDefinition, options: RegisterOptions): Promise<void>;
   /** @throws REGISTRY_SERVICE_NOT_FOUND */
   deregisterService(id: string): Promise<void>;
   /** `serviceId` is "" for a node check. @throws as registerService, REGISTRY_SERVICE_NOT_FOUND */
-  registerCheck(definition: CheckDefinition, serviceId: string): Promise<void>;
+  registerCheck(
+    definition: CheckDefinition,
+    serviceId: string,
+    options?: Pick<RegisterOptions, "onFlawedCheck">,
+  ): Promise<void>;
   /** @throws REGISTRY_CHECK_NOT_FOUND */
   deregisterCheck(id: string): Promise<void>;
   /** Sets the status of a TTL check manually. @throws REGISTRY_CHECK_NOT_FOUND, HEALTH_CHECK_NOT_MANUAL */

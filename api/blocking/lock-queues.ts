@@ -9,6 +9,7 @@
  * Always holds: every reader is let through, after `lockWakeMaxMs` at the latest.
  */
 import type { Clock } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import type { RegistryReads } from "../../registry/index.ts";
 import { fanoutLimits } from "./limits.ts";
 import { turn } from "./turns.ts";
@@ -39,7 +40,7 @@ export class LockQueues {
     return new Promise((resume) => {
       const reader = { dueMs: this.#clock.monotonicMs() + lockWakeMaxMs, resume };
       if (queue) queue.push(reader);
-      else void this.#drain(key, [reader]);
+      else detach("wake the readers of a lock", this.#drain(key, [reader]));
     });
   }
 

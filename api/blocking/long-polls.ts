@@ -99,7 +99,8 @@ class WaitingRead implements Waiter, Due {
   due(): void {
     const { registry } = this.#owner;
     registry.leave(this);
-    if (this.needsStore && !registry.isAlwaysCurrent) registry.barrier().then(this.#resolve, this.#reject);
+    if (this.needsStore && !registry.isAlwaysCurrent)
+      registry.barrier().then(this.#resolve).catch(this.#reject);
     else this.#resolve();
   }
 

@@ -7,6 +7,7 @@
  * limits on connections and calls bound its length.
  */
 import { setImmediate } from "node:timers/promises";
+import { detach } from "../../base/defects/index.ts";
 import { fanoutLimits } from "./limits.ts";
 
 /** No group is empty. The first one is next. */
@@ -21,7 +22,7 @@ export function turn(group: unknown): Promise<void> {
     const steps = groups.get(group);
     if (steps) steps.push(resolve);
     else groups.set(group, [resolve]);
-    if (!isRunning) void run();
+    if (!isRunning) detach("give readers their turns", run());
   });
 }
 
@@ -32,9 +33,12 @@ export function turn(group: unknown): Promise<void> {
 export function maySkipQueue(): boolean {
   if (!skipped) {
     skipped = { count: 0, endMs: performance.now() + fanoutLimits.keyTurnMs };
-    void setImmediate().then(() => {
-      skipped = undefined;
-    });
+    detach(
+      "give readers their turns",
+      setImmediate().then(() => {
+        skipped = undefined;
+      }),
+    );
   }
   return ++skipped.count <= fanoutLimits.turnStepsMax && performance.now() < skipped.endMs;
 }

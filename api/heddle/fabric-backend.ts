@@ -132,6 +132,7 @@ export interface RecoveryReport {
     readonly node: string;
     readonly atMs: number;
     readonly hasLeft: boolean;
+    readonly leaseContinues?: true;
     readonly blocks: readonly string[];
     readonly statics: readonly string[];
   }[];

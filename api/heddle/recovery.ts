@@ -16,7 +16,11 @@ const recovery = z
           atMs: z.int(),
           hasLeft: z
             .boolean()
-            .describe("The node lease has expired, and the node has released its addresses."),
+            .describe("The node lease has expired, so the node's containers reach no other node."),
+          leaseContinues: z
+            .literal(true)
+            .exactOptional()
+            .describe("The recovery continues the expired lease, with the addresses that no other node has."),
           blocks: z.array(z.string()),
           statics: z.array(z.string()),
         }),

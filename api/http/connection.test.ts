@@ -1,6 +1,7 @@
 /** Guarantees of a connection to its client, and limits on the resources of an unauthenticated client. */
 import { connect } from "node:net";
 import { describe, expect, test } from "vitest";
+import { collectDefects } from "../../test/fakes/defects.ts";
 import { RawConnection, startHttp, talk } from "../../test/fixtures/raw-http.ts";
 import type { ApiHandler, ApiResponse } from "./request.ts";
 
@@ -192,10 +193,12 @@ describe("a client that does not read its answer", () => {
 
 describe("protection against bad input", () => {
   test("line breaks in header values do not reach the client", async () => {
+    const defects = collectDefects();
     const { http } = await startHttp(async () => answer("", { "X-Name": "a\r\nSet-Cookie: b" }));
     const got = await talk(http.port, `GET / HTTP/1.1\r\n${last}\r\n`);
     expect(got).toMatch(/^HTTP\/1\.1 500/);
     expect(got).not.toContain("Set-Cookie");
+    expect(defects).toHaveLength(1);
   });
 
   test.each([

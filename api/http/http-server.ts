@@ -11,6 +11,7 @@ import { chmod, rm } from "node:fs/promises";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { systemClock, waitAtMost } from "../../base/clock/index.ts";
+import { detach, guardEvents, guardServer, reportDefect } from "../../base/defects/index.ts";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { keepSocket, socketKeeper } from "../../base/files/index.ts";
 import { Slots } from "../../base/queue/index.ts";
@@ -29,6 +30,8 @@ import {
 import { createTlsFront, type TlsFront, type TlsFrontOptions } from "./tls-front.ts";
 import { WriteBatch } from "./write-batch.ts";
 import { abandon, writeResponse } from "./write-response.ts";
+
+const action = "answer an HTTP request";
 
 /** Polls that a stop repeats at a time. Thousands may have shared one call to the server, and its calls are limited. */
 const repeatsMax = 256;
@@ -129,7 +132,7 @@ export class HttpServer implements Departures {
       optimizeEmptyRequests: true,
     };
     this.#front = tls && createTlsFront({ ...tls, handshakeMs }, options);
-    this.#server = this.#front?.server ?? createServer(options);
+    this.#server = guardServer(action, this.#front?.server ?? createServer(options));
     this.#connections = new ConnectionShares(this.#limits.connectionsMax, onLimited);
     this.#server.on("connection", (socket: Socket) => this.#connections.admit(socket));
     const stored = [this.#silent, this.#busy, this.#pipelined];
@@ -199,7 +202,7 @@ export class HttpServer implements Departures {
     if (headers.expect !== undefined && message.httpVersion === "1.1") response.writeContinue();
     if (isStream) this.#answer(message, response, uploadOf(message));
     else
-      gatherBody(message, bodyBytesMax, (body) =>
+      gatherBody(guardEvents(action, message), bodyBytesMax, (body) =>
         body ? this.#answer(message, response, body) : this.#refuseBody(response),
       );
   }
@@ -210,11 +213,12 @@ export class HttpServer implements Departures {
     const startMs = isBlocking ? 0 : performance.now();
     if (isBlocking && this.#polls && message.method === "GET")
       return this.#poll(message, response, this.#polls);
-    this.#handle(new IncomingRequest(message, response, this, body)).then(
+    const answering = this.#handle(new IncomingRequest(message, response, this, body)).then(
       (answer) =>
         isBlocking ? this.#write(response, answer) : this.#writeInBatch(response, answer, startMs),
       () => this.#giveUp(response),
     );
+    detach(action, answering, () => response.destroy());
   }
 
   /** A poll that the stop interrupts is repeated as a read that does not wait. */
@@ -223,14 +227,19 @@ export class HttpServer implements Departures {
       if (answer && (answer.status < 500 || !polls.closing)) return this.#write(response, answer);
       if (!polls.closing || response.closed) return this.#giveUp(response);
       message.url = withoutWait(message.url);
-      void this.#repeats.run(() =>
+      return this.#repeats.run(() =>
         this.#handle(new IncomingRequest(message, response, this, noBody)).then(
           (repeated) => this.#write(response, repeated),
           () => this.#giveUp(response),
         ),
       );
     };
-    this.#handle(new IncomingRequest(message, response, polls, noBody)).then(finish, () => finish());
+    const answering = this.#handle(new IncomingRequest(message, response, polls, noBody));
+    detach(
+      action,
+      answering.then(finish, () => finish()),
+      () => response.destroy(),
+    );
   }
 
   #writeInBatch(response: ServerResponse, answer: ApiResponse, startMs: number): void {
@@ -251,8 +260,10 @@ export class HttpServer implements Departures {
         stallMs: this.#limits.streamStallMs,
         isLast: (this.#polls ?? this).closing !== undefined,
       });
-    } catch {
-      this.#giveUp(response);
+    } catch (error) {
+      reportDefect(action, error);
+      if (response.headersSent) response.destroy();
+      else this.#write(response, plainText(500, "Internal error: see the log."));
       return;
     }
     const next = this.#pipelined.size > 0 ? this.#pipelined.get(socket)?.shift() : undefined;

@@ -6,6 +6,7 @@
  * Cost: one promise per request, and an abort signal per request that waits.
  */
 import type { Clock } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { type ErrorCode, FabricError } from "../../base/errors/index.ts";
 import { noteLimited, Shares } from "../../base/queue/index.ts";
 import { mayWait } from "../metrics/response-times.ts";
@@ -101,7 +102,10 @@ function untilEnd(body: ByteStream, onEnd: () => void): ByteStream {
   const iterator: AsyncIterator<Uint8Array> = {
     next() {
       const part = parts.next();
-      part.then(({ done }) => done && onEnd(), onEnd);
+      detach(
+        "count a request",
+        part.then(({ done }) => done && onEnd(), onEnd),
+      );
       return part;
     },
     async return() {

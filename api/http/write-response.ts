@@ -5,6 +5,7 @@
  * if the source of a stream fails, because the client would otherwise mistake the partial answer for a complete one.
  */
 import type { ServerResponse } from "node:http";
+import { detach, isDefect, reportDefect } from "../../base/defects/index.ts";
 import { fanoutLimits } from "../blocking/limits.ts";
 import { turn } from "../blocking/turns.ts";
 import { type ApiResponse, type ByteStream, isByteStream, pathOf } from "./request.ts";
@@ -36,8 +37,9 @@ export function writeResponse(
   if (response.req.method === "HEAD") {
     response.end();
     if (isStream) abandon(body);
-  } else if (isStream) void writeParts(response, body, stallMs);
-  else if (bytes > atOnceBytesMax) void writeParts(response, partsOf(body), stallMs);
+  } else if (isStream) detach("write an HTTP response", writeParts(response, body, stallMs));
+  else if (bytes > atOnceBytesMax)
+    detach("write an HTTP response", writeParts(response, partsOf(body), stallMs));
   // A text with one byte per character is ASCII, which Node can copy without encoding it.
   else end(response, body, bytes === body.length ? "latin1" : "utf8", stallMs);
 }
@@ -62,7 +64,8 @@ async function writeParts(response: ServerResponse, parts: ByteStream, stallMs: 
       await turn(pathOf(response.req.url ?? ""));
     }
     end(response, "", "utf8", stallMs);
-  } catch {
+  } catch (error) {
+    if (isDefect(error)) reportDefect("write an HTTP response", error);
     response.destroy();
   }
 }
@@ -80,7 +83,7 @@ function end(
   stallMs: number,
 ): void {
   response.end(body, encoding);
-  if (response.req.socket.writableLength > 0) void drained(response, stallMs);
+  if (response.req.socket.writableLength > 0) detach("write an HTTP response", drained(response, stallMs));
 }
 
 /** Resolves when the client has read what was written, or is gone. */

@@ -5,6 +5,8 @@
  * Setting a deadline again allocates nothing. A timer or an entry of a set per wait would outlive V8's young generation:
  * with ten thousand sessions, that garbage causes a full collection every few minutes.
  */
+
+import { guarded } from "../defects/index.ts";
 import type { Clock, Timer } from "./clock.ts";
 
 export interface Due {
@@ -52,13 +54,15 @@ export class Deadlines {
     };
     const timer = this.#clock.setTimer(delayMs, () => {
       forget();
-      while (slot.first) slot.first.notify();
+      while (slot.first) notify(slot.first);
     });
     const slot: Slot = { first: undefined, last: undefined, timer, forget };
     this.#slots.set(atMs, slot);
     return slot;
   }
 }
+
+const notify = guarded("run a deadline", (entry: Entry) => entry.notify());
 
 /** A doubly linked list of the entries that share a timer. */
 interface Slot {

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { collectDefects } from "../../test/fakes/defects.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { every } from "./index.ts";
 
@@ -19,3 +20,12 @@ test.each([ofNode, new Error("read a file", { cause: ofNode })])(
     timer.cancel();
   },
 );
+
+test("the next run follows a defect, which is reported", async () => {
+  const defects = collectDefects();
+  const clock = new ManualClock();
+  const timer = every(1000, clock, () => Promise.reject(new Error("broken")));
+  await clock.advance(5000);
+  expect(defects.length).toBeGreaterThan(1);
+  timer.cancel();
+});

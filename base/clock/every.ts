@@ -1,11 +1,15 @@
 /** Periodic work whose runs never overlap. */
+import { detach, reportDefect } from "../defects/index.ts";
 import type { Clock, Timer } from "./clock.ts";
 import { nextPassMs } from "./tick.ts";
 
+const action = "run periodic work";
+
 /**
  * Runs the work `intervalMs` after the call and after the end of each run, until `cancel`. Later runs move to the clock's
- * tick (tick.ts). The work must not throw, except for a lack of file descriptors: even `process.memoryUsage` needs one.
- * Such a run is given up, because the shortage passes, and the process reports it (daemon/process/descriptor-watch.ts).
+ * tick (tick.ts). Work that can fail belongs into a `Runner`; here an error is a defect, and the next run follows as usual.
+ * A lack of file descriptors is none: even `process.memoryUsage` needs one, and the process reports the shortage itself
+ * (daemon/process/descriptor-watch.ts).
  */
 export function every(intervalMs: number, clock: Clock, work: () => unknown): Timer {
   let isCancelled = false;
@@ -13,11 +17,12 @@ export function every(intervalMs: number, clock: Clock, work: () => unknown): Ti
     try {
       await work();
     } catch (error) {
-      if (!lacksDescriptors(error)) throw error;
+      if (!lacksDescriptors(error)) reportDefect(action, error);
     }
-    if (!isCancelled) timer = clock.setTimer(nextPassMs(clock, intervalMs), () => void run());
+    if (!isCancelled) timer = clock.setTimer(nextPassMs(clock, intervalMs), start);
   };
-  let timer = clock.setTimer(intervalMs, () => void run());
+  const start = () => detach(action, run());
+  let timer = clock.setTimer(intervalMs, start);
   return {
     cancel() {
       isCancelled = true;

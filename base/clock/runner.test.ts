@@ -1,6 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
-import { failingRunners, Runner, type RunnerOptions } from "./runner.ts";
+import { failingWork } from "./attempts.ts";
+import { Runner, type RunnerOptions } from "./runner.ts";
 
 const broken = new Error("broken");
 
@@ -161,17 +162,17 @@ test("a runner counts as failing from its second failure until a success or its 
   const { runner, clock, end } = setUp({ intervalMs: 100 });
   runner.request();
   await end(new Error("first"), 100);
-  expect(failingRunners(clock)).toEqual([]);
+  expect(failingWork(clock)).toEqual([]);
   await end(broken, 100);
-  expect(failingRunners(clock)).toEqual([{ action: "work", error: broken }]);
-  expect(failingRunners(new ManualClock())).toEqual([]);
+  expect(failingWork(clock)).toEqual([{ action: "work", error: broken }]);
+  expect(failingWork(new ManualClock())).toEqual([]);
   await end(undefined, 100);
-  expect(failingRunners(clock)).toEqual([]);
+  expect(failingWork(clock)).toEqual([]);
   await end(broken, 100);
   await end(broken);
-  expect(failingRunners(clock)).toHaveLength(1);
+  expect(failingWork(clock)).toHaveLength(1);
   await runner.close();
-  expect(failingRunners(clock)).toEqual([]);
+  expect(failingWork(clock)).toEqual([]);
 });
 
 test("a runner with its own status tells only its user that it keeps failing", async () => {
@@ -180,7 +181,7 @@ test("a runner with its own status tells only its user that it keeps failing", a
   await end(broken, 100);
   await end(broken);
   expect(runner.failure).toEqual({ action: "work", error: broken });
-  expect(failingRunners(clock)).toEqual([]);
+  expect(failingWork(clock)).toEqual([]);
 });
 
 test("caughtUp() waits for the passes requested so far, and settled() for later ones too", async () => {

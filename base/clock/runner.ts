@@ -6,14 +6,14 @@
  *
  * Cost: at most one timer, and none while no pass is scheduled.
  */
+
+import { detach, guarded } from "../defects/index.ts";
+import { Attempts, type AttemptsOptions, type FailingWork } from "./attempts.ts";
 import { backoffMs } from "./backoff.ts";
-import type { Clock, Timer } from "./clock.ts";
+import type { Timer } from "./clock.ts";
 import { nextPassMs } from "./tick.ts";
 
-export interface RunnerOptions {
-  /** Names the work in the status, for example `trim the key history`. */
-  readonly action: string;
-  readonly clock: Clock;
+export interface RunnerOptions extends AttemptsOptions {
   /** `isScheduled` is true if a delay has ended, and false if only `request` caused the pass. */
   readonly pass: (isScheduled: boolean) => unknown;
   /** Delay between the end of a pass and the next one, adjusted to the clock's tick. Without it, the runner waits for a request. */
@@ -23,23 +23,8 @@ export interface RunnerOptions {
   readonly retryMaxMs?: number;
   /** True if `request` must not shorten the delay after a failed pass. */
   readonly waitsForRetry?: boolean;
-  /** Gets the number of consecutive failures too. It must not throw, and is not called after `close`. */
+  /** Gets the number of consecutive failures too. It is not called after `close`. */
   readonly onFailure?: (error: unknown, failures: number) => void;
-  /** True if the user reports failures in the status itself, so that `failingRunners` leaves this runner out. */
-  readonly hasOwnStatus?: boolean;
-}
-
-export interface RunnerFailure {
-  readonly action: string;
-  readonly error: unknown;
-}
-
-/** By clock, because every runner gets the clock of the agent or server for which it works. */
-const failing = new WeakMap<Clock, Set<Runner>>();
-
-/** Returns the failures of the open runners that use this clock and keep failing. */
-export function failingRunners(clock: Clock): readonly RunnerFailure[] {
-  return [...(failing.get(clock) ?? [])].flatMap((runner) => runner.failure ?? []);
 }
 
 export class Runner {
@@ -49,12 +34,12 @@ export class Runner {
   /** The cause of a pass that waits for the current one. */
   #queued: "request" | "schedule" | undefined;
   #isClosed = false;
-  #failures = 0;
-  #error: unknown;
+  readonly #attempts: Attempts;
 
   /** Runs nothing before the first call of `start`, `request` or `requestIn`. */
   constructor(options: RunnerOptions) {
     this.#options = options;
+    this.#attempts = new Attempts(options);
   }
 
   get isRunning(): boolean {
@@ -65,9 +50,9 @@ export class Runner {
     return this.#isClosed;
   }
 
-  /** The last of several consecutive failures. A single one may be only a conflict, or the restart of a server. */
-  get failure(): RunnerFailure | undefined {
-    return this.#failures > 1 ? { action: this.#options.action, error: this.#error } : undefined;
+  /** The last of several consecutive failures. */
+  get failure(): FailingWork | undefined {
+    return this.#attempts.failure;
   }
 
   /** Schedules the first pass, by default after one interval. Does nothing while a pass is running or scheduled. */
@@ -78,7 +63,8 @@ export class Runner {
   /** Starts a pass before it returns, or directly after the current pass. */
   request(): void {
     if (this.#running) this.#queued ??= "request";
-    else if (!(this.#options.waitsForRetry && this.#failures > 0 && this.#scheduled)) void this.#run(false);
+    else if (!(this.#options.waitsForRetry && this.#attempts.failures > 0 && this.#scheduled))
+      this.#begin(false);
   }
 
   /** Schedules a pass, unless an earlier one is scheduled. A pass may call this too. */
@@ -90,7 +76,7 @@ export class Runner {
     const timer = clock.setTimer(delayMs, () => {
       this.#scheduled = undefined;
       if (this.#running) this.#queued = "schedule";
-      else void this.#run(true);
+      else this.#begin(true);
     });
     this.#scheduled = { dueMs, timer };
   }
@@ -106,12 +92,21 @@ export class Runner {
     while (this.#running) await this.#running;
   }
 
-  /** Starts no further pass, and resolves when the current one has ended. */
-  async close(): Promise<void> {
+  /** Starts no further pass. */
+  stop(): void {
     this.#isClosed = true;
     this.#scheduled?.timer.cancel();
-    failing.get(this.#options.clock)?.delete(this);
+    this.#attempts.reset();
+  }
+
+  /** Stops, and resolves when the current pass has ended. */
+  async close(): Promise<void> {
+    this.stop();
     await this.#running;
+  }
+
+  #begin(isScheduled: boolean): void {
+    detach(this.#options.action, this.#run(isScheduled));
   }
 
   async #run(isScheduled: boolean): Promise<void> {
@@ -124,8 +119,7 @@ export class Runner {
     this.#scheduled = undefined;
     try {
       await pass(isScheduled);
-      this.#failures = 0;
-      failing.get(clock)?.delete(this);
+      this.#attempts.reset();
       if (intervalMs !== undefined) this.requestIn(nextPassMs(clock, intervalMs));
     } catch (error) {
       if (!this.#isClosed) this.#fail(error);
@@ -133,17 +127,16 @@ export class Runner {
     const queued = this.#queued;
     this.#queued = undefined;
     this.#running = undefined;
-    if (queued === "schedule") void this.#run(true);
+    if (queued === "schedule") this.#begin(true);
     else if (queued) this.request();
     resolve();
   }
 
   #fail(error: unknown): void {
-    const { clock, intervalMs, retryMs = intervalMs, retryMaxMs, onFailure, hasOwnStatus } = this.#options;
-    this.#error = error;
-    if (retryMs !== undefined) this.requestIn(backoffMs(retryMs, retryMaxMs ?? retryMs, this.#failures));
-    this.#failures++;
-    if (!hasOwnStatus) failing.set(clock, (failing.get(clock) ?? new Set<Runner>()).add(this));
-    onFailure?.(error, this.#failures);
+    const { action, intervalMs, retryMs = intervalMs, retryMaxMs, onFailure } = this.#options;
+    const attempts = this.#attempts;
+    if (retryMs !== undefined) this.requestIn(backoffMs(retryMs, retryMaxMs ?? retryMs, attempts.failures));
+    attempts.failed(error);
+    if (onFailure) guarded(action, onFailure)(error, attempts.failures);
   }
 }

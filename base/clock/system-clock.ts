@@ -5,6 +5,7 @@
 import { uptime } from "node:os";
 import { performance } from "node:perf_hooks";
 import { setTimeout as sleepFor } from "node:timers/promises";
+import { guarded } from "../defects/index.ts";
 import type { Clock, Timer } from "./clock.ts";
 import { suspendAwareMs } from "./monotonic.ts";
 import { delayToTick } from "./tick.ts";
@@ -15,7 +16,7 @@ const timerMaxMs = 2 ** 31 - 1;
 function setTimer(delayMs: number, callback: () => void): Timer {
   let handle: NodeJS.Timeout;
   const arm = (leftMs: number) => {
-    const onDue = leftMs > timerMaxMs ? () => arm(leftMs - timerMaxMs) : callback;
+    const onDue = leftMs > timerMaxMs ? () => arm(leftMs - timerMaxMs) : guarded("run a timer", callback);
     handle = setTimeout(onDue, withinRange(leftMs)).unref();
   };
   arm(delayMs);

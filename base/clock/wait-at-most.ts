@@ -23,6 +23,9 @@ export function waitInBackground<T>(
 ): Promise<T | undefined> {
   return new Promise((resolve, reject) => {
     const timer = clock.setTimer(timeoutMs, () => resolve(undefined));
-    void work.finally(() => timer.cancel()).then(resolve, reject);
+    work
+      .finally(() => timer.cancel())
+      .then(resolve)
+      .catch(reject);
   });
 }

@@ -1,5 +1,6 @@
 /** File system functions shared by all modules that read or store files. */
 export { checkBounded } from "./bounded-check.ts";
+export { exitNow } from "./exit-now.ts";
 export { type HclBody, type HclValue, isHclBody, parseHcl } from "./hcl.ts";
 export { tlsTrust } from "./host-authorities.ts";
 export { logsToJournal, priorityPrefixes } from "./journal.ts";
@@ -13,6 +14,7 @@ export {
 export { losslessBytes, losslessText } from "./lossless-text.ts";
 export { makeDirectory } from "./make-directory.ts";
 export { isNestedDeeper } from "./nesting.ts";
+export { filesReplaced, ownFile } from "./own-file.ts";
 export { printable, printableJson, printableJsonText, printableLines } from "./printable.ts";
 export {
   drainMs,
@@ -32,6 +34,7 @@ export {
   readStream,
   readText,
   readValue,
+  textBytesMax,
   withoutMark,
 } from "./text.ts";
 export { replaceFile, writeWhole } from "./write-whole.ts";

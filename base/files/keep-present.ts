@@ -8,6 +8,7 @@ import { existsSync, lstatSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { dirname } from "node:path";
 import { every, systemClock, type Timer } from "../clock/index.ts";
+import { guardServer } from "../defects/index.ts";
 import { messageOf } from "../errors/index.ts";
 
 /** Interval at which a process checks that its sockets and files still exist. */
@@ -60,7 +61,10 @@ export function keepSocket(server: Server, path: string, options: { allowHalfOpe
     if (!server.listening || !existsSync(dirname(path))) return false;
     // This unlinks the path, so it must precede the next listener.
     spare?.close();
-    spare = createServer(options, (socket) => server.emit("connection", socket)).unref();
+    spare = guardServer(
+      "accept a connection",
+      createServer(options, (socket) => server.emit("connection", socket)),
+    ).unref();
     spare.on("error", (error) => announceRestoration({ path, error: error.message }));
     // libuv binds synchronously within `listen`, so no other code sees this umask.
     const mask = process.umask(0o177);

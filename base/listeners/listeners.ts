@@ -1,7 +1,9 @@
 /**
  * The subscribers of one event, called synchronously in the order of their subscription. A listener that is removed
- * during a notification is not called any more, and an error of a listener reaches the caller of `notify`.
+ * during a notification is not called any more.
  */
+import { guarded } from "../defects/index.ts";
+
 export class Listeners<Args extends readonly unknown[] = []> {
   readonly #listeners = new Set<(...args: Args) => void>();
 
@@ -12,10 +14,16 @@ export class Listeners<Args extends readonly unknown[] = []> {
   /** Returns a function that unsubscribes. */
   add(listener: (...args: Args) => void): () => void {
     this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
+    return () => this.#listeners.delete(listener);
   }
 
+  /** A defect in one listener reaches neither the others nor the caller. */
   notify(...args: Args): void {
+    for (const listener of this.#listeners) call(listener, args);
+  }
+
+  /** For a caller that undoes its change if a listener fails. @throws the first error of a listener */
+  notifyOrThrow(...args: Args): void {
     for (const listener of this.#listeners) listener(...args);
   }
 
@@ -23,3 +31,7 @@ export class Listeners<Args extends readonly unknown[] = []> {
     this.#listeners.clear();
   }
 }
+
+const call = guarded("pass on a change", (listener: (...args: never) => void, args: readonly unknown[]) =>
+  Reflect.apply(listener, undefined, args),
+);

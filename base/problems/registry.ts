@@ -16,6 +16,8 @@ interface Traits {
   readonly explainedBy?: readonly ProblemCode[];
   /** `heddle doctor` counts it among its own findings, although only a running process can observe it. */
   readonly isForDoctor?: boolean;
+  /** The status of the fabric gets it at its first reading, because the process may not live until the second. */
+  readonly isImmediate?: boolean;
 }
 
 const traits: ReadonlyMap<string, Traits> = new Map(Object.entries(declared));

@@ -6,7 +6,7 @@
  * Invariants: `dist/current` is always a complete bundle, also during a build and after a crash. The previous bundle is kept,
  * so that processes that still run from it can load their remaining files. Only koffi's native module stays outside.
  */
-import { createHash, randomUUID } from "node:crypto";
+import { createHash, type Hash, randomUUID } from "node:crypto";
 import {
   mkdirSync,
   readdirSync,
@@ -27,14 +27,16 @@ import { reachOfCommands } from "./reach.ts";
 import { asScript } from "./scripts.ts";
 import { type Mappings, writeSourceLines } from "./source-lines.ts";
 
-/** Entry points of processes and threads, and a module that is loaded on demand. Other code expects each as `NAME.cjs`. */
-const entries = {
-  heddle: "cli/run-program.ts",
+const program = "cli/run-program.ts";
+/** Entry points of threads. Like `required`, each becomes `DIGEST/NAME.cjs`, which `ownFile` finds. */
+const threads = {
   worker: "dns/fast/worker.ts",
   "disk-thread": "store/sqlite/disk-thread.ts",
   "module-thread": "render/evaluate/module-thread.ts",
-  re2: "registry/regex/re2.ts",
 };
+/** Modules that a running thread loads synchronously. */
+const required = { re2: "registry/regex/re2.ts" };
+const entries = { heddle: program, ...threads, ...required };
 /** Other inputs of a bundle: the builders, and the lock file that npm writes when it changes the installed packages. */
 const besides = [
   "cli/bundle/barrels.ts",
@@ -45,6 +47,16 @@ const besides = [
   "cli/bundle/scripts.ts",
   "node_modules/.package-lock.json",
 ];
+
+/** pino is CommonJS, so every process would load its transports and its redaction, which daemon/process/log.ts does not use. */
+const leanPino: Plugin = {
+  name: "lean pino",
+  setup({ onLoad }) {
+    onLoad({ filter: /\/node_modules\/pino\/lib\/(?:transport|multistream|redaction)\.js$/ }, () => ({
+      contents: "module.exports = undefined;",
+    }));
+  },
+};
 
 /** Builds the bundle of the project at `root` unless it is up to date. Returns its directory. */
 export async function bundle(root: string): Promise<string> {
@@ -90,8 +102,10 @@ async function write(root: string, directory: string): Promise<void> {
     return content;
   };
   for (const path of besides) read(path);
-  writeFileSync(join(directory, "author.txt"), read("render/author.ts"));
-  writeFileSync(join(directory, "flow-cache.o"), read("overlay/fast-path/flow-cache.o"));
+  const ownFiles = new Map<string, string | Buffer>([
+    ["author.txt", read("render/author.ts")],
+    ["flow-cache.o", read("overlay/fast-path/flow-cache.o")],
+  ]);
   const textOf = sourceTexts(read);
   const shared = {
     absWorkingDir: root,
@@ -126,37 +140,45 @@ async function write(root: string, directory: string): Promise<void> {
     define: { "import.meta": "$meta" },
     // The ES modules of a package that has both: unused parts can be left out, which halves the X.509 library.
     mainFields: ["module", "main"],
-    plugins: [ownSources(root, (path) => withPrelude(path, textOf(path))), plainBuiltins],
+    plugins: [ownSources(root, (path) => withPrelude(path, textOf(path))), plainBuiltins, leanPino],
     sourcemap: "external",
     sourcesContent: false,
   });
-  const digest = writeChunks(root, directory, outputFiles);
-  for (const [name, source] of Object.entries(entries)) {
-    const [output = ""] =
-      Object.entries(metafile.outputs).find(([, each]) => each.entryPoint === source) ?? [];
-    const start = source === entries.heddle ? "launchProgram" : "launchModule";
-    const entry = `{filename:__filename,chunk:"${basename(output)}",digest:"${digest}"}`;
-    const code = `"use strict";${launcher.outputFiles[0]?.text}module.exports=launcher.${start}(${entry});\n`;
-    writeFileSync(join(directory, `${name}.cjs`), inAscii(code));
-  }
   const startedBy = (path: string) =>
     Object.entries(entries).flatMap(([name, source]) =>
-      inputs.has(path) && textOf(path).includes(`\`./${name}$`) ? [source] : [],
+      inputs.has(path) && textOf(path).includes(`ownFile(import.meta, "${name}.ts")`) ? [source] : [],
     );
   mkdirSync(join(directory, commandInputsFolder));
-  for (const [command, paths] of reachOfCommands(metafile, entries.heddle, startedBy)) {
+  for (const [command, paths] of reachOfCommands(metafile, program, startedBy)) {
     const list = [...inputs.values()].filter(([path]) => paths.has(path) || ofEveryCommand.has(path));
     writeFileSync(join(directory, commandInputsFolder, `${command}.json`), JSON.stringify(list));
   }
   const page = await buildPage(root, read);
-  mkdirSync(join(directory, "ui"));
-  for (const [name, text] of Object.entries(page.files)) writeFileSync(join(directory, "ui", name), text);
+  for (const [name, text] of Object.entries(page.files)) ownFiles.set(`ui/${name}`, text);
+  const hash = writeChunks(root, directory, outputFiles);
+  for (const content of ownFiles.values()) hash.update(content);
+  const digest = hash.digest("hex").slice(0, 16);
+  const chunkOf = (source: string) =>
+    basename(Object.entries(metafile.outputs).find(([, each]) => each.entryPoint === source)?.[0] ?? "");
+  const launch = (start: string, filename: string, source: string) => {
+    const entry = `{filename:${filename},chunk:"${chunkOf(source)}",digest:"${digest}"}`;
+    return inAscii(
+      `"use strict";${launcher.outputFiles[0]?.text}module.exports=launcher.${start}(${entry});\n`,
+    );
+  };
+  writeFileSync(join(directory, "heddle.cjs"), launch("launchProgram", "__filename", program));
+  for (const [name, source] of Object.entries(threads))
+    ownFiles.set(`${name}.cjs`, launch("launchModule", 'require.resolve("../heddle.cjs")', source));
+  for (const [name, source] of Object.entries(required))
+    ownFiles.set(`${name}.cjs`, `module.exports=$chunkNow("./${chunkOf(source)}");\n`);
+  mkdirSync(join(directory, digest, "ui"), { recursive: true });
+  for (const [name, content] of ownFiles) writeFileSync(join(directory, digest, name), content);
   writeFileSync(join(directory, pageSourcesFile), JSON.stringify(page.sources));
   writeFileSync(join(directory, inputsFile), JSON.stringify([...inputs.values()]));
 }
 
-/** Writes the chunks and their tables of source lines. Returns a digest of the chunks. */
-function writeChunks(root: string, directory: string, files: readonly OutputFile[]): string {
+/** Writes the chunks and their tables of source lines. Returns the unfinished hash of the chunks. */
+function writeChunks(root: string, directory: string, files: readonly OutputFile[]): Hash {
   const texts = new Map(files.map(({ path, text }) => [basename(path), text]));
   const origins = new Map<string, Mappings>();
   const digest = createHash("sha256");
@@ -176,7 +198,7 @@ function writeChunks(root: string, directory: string, files: readonly OutputFile
     });
   }
   writeSourceLines(directory, origins);
-  return digest.digest("hex");
+  return digest;
 }
 
 /**
@@ -196,9 +218,9 @@ function sourceOf(source: string, directory: string): string {
 /** Every thread has its own globals. The imports share a line with the code that follows, so that line numbers stay correct. */
 const prelude = 'import "/cli/bundle/stacks.ts";import "/cli/bundle/chunks.ts";';
 
-/** Adds the prelude to an entry point, and passes imports of a computed path to chunks.ts. */
+/** Adds the prelude to the entry point of a thread, and passes imports of a computed path to chunks.ts. */
 function withPrelude(path: string, text: string): string {
-  const start = Object.values(entries).includes(path) ? prelude : "";
+  const start = [program, ...Object.values(threads)].includes(path) ? prelude : "";
   return start + text.replace(/\bawait import\((?!\s*")/g, () => "await $chunk(");
 }
 

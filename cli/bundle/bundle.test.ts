@@ -39,6 +39,7 @@ const lightCommands = [
   "wait",
 ];
 const heavyBuiltins = /^(crypto|tls|http2|child_process|worker_threads|internal\/deps\/undici\/undici)$/;
+const withPattern = `/v1/catalog/nodes?filter=${encodeURIComponent('Node matches "^n"')}`;
 const heddle = (...args: string[]) => tryRun([join(root, "cli/heddle"), ...args]);
 
 beforeAll(async () => {
@@ -188,8 +189,22 @@ describe("the bundle", () => {
 
   test("runs a server, whose disk thread and regular expressions are bundled too", async () => {
     const api = await startServer();
-    const filter = encodeURIComponent('Node matches "^n"');
-    expect(await api.exchange("GET", `/v1/catalog/nodes?filter=${filter}`)).toMatchObject({ status: 200 });
+    expect(await api.exchange("GET", withPattern)).toMatchObject({ status: 200 });
+  });
+
+  test("has only files with a digest in their path, apart from those that a process reads at its start", () => {
+    const plain = readdirSync(current).filter((name) => !/^[0-9a-f]{16}$|-\w{8}\.js(\.lines)?$/.test(name));
+    expect(plain.filter((name) => !/^inputs|\.json$/.test(name))).toEqual(["heddle.cjs"]);
+  });
+
+  test("never gives a process the files of the next release", async () => {
+    const api = await startServer();
+    await api.exchange("GET", "/v1/catalog/nodes?filter=Node==n");
+    const folder = join(current, readdirSync(current).find((name) => /^[0-9a-f]{16}$/.test(name)) ?? "");
+    const next = join(current, "0123456789abcdef");
+    renameSync(folder, next);
+    onTestFinished(() => renameSync(next, folder));
+    expect(String((await api.exchange("GET", withPattern)).body)).toContain("files were replaced");
   });
 
   test("tells the operator to restart when an upgrade has removed a chunk before its first use", async () => {

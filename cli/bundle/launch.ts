@@ -11,11 +11,11 @@ import { CodeCache, type Compile } from "./code-cache.ts";
 import { isCurrent } from "./inputs.ts";
 
 export interface Entry {
-  /** Path of the launcher's file. */
+  /** Path of `heddle.cjs`. */
   readonly filename: string;
   /** File name of the first chunk. */
   readonly chunk: string;
-  /** Digest of all chunks. */
+  /** Digest of all chunks and other files. It names the folder of those files (base/files/own-file.ts). */
   readonly digest: string;
 }
 
@@ -60,9 +60,14 @@ function cacheOf({ filename, digest }: Entry): CodeCache {
 
 /** Returns the exports of the first chunk. */
 export function launchModule(entry: Entry, compilerOf = cacheOf(entry).open): unknown {
-  const { filename, chunk } = entry;
+  const { filename, chunk, digest } = entry;
   const bundle = dirname(filename);
-  const meta = { filename, dirname: bundle, url: pathToFileURL(filename).href };
+  const meta = {
+    filename,
+    dirname: bundle,
+    url: pathToFileURL(filename).href,
+    ownFiles: join(bundle, digest),
+  };
   const bundleUrl = meta.url.slice(0, meta.url.lastIndexOf("/"));
   const importFile = (url: string) => import(url);
   const loaded = new Map<string, object>();

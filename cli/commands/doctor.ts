@@ -8,7 +8,9 @@ import { type Problem, traitsOf } from "../../base/problems/index.ts";
 import { count, someOf } from "../../base/text/index.ts";
 import {
   apiSockets,
+  crashNotes,
   type Examination,
+  endedProcesses,
   examineHost,
   type HostUses,
   type RunningProcess,
@@ -105,13 +107,19 @@ export async function examine({ runDir, dataDir, fix = false }: DoctorOptions): 
   const silent = [agent, server].flatMap(({ silence }) =>
     silence ? [{ code: "process-silent" as const, check: "process", ...silence, fixable: false }] : [],
   );
-  const obstacles = [...silent, ...examined.obstacles, ...observed];
+  const ended = endedProcesses(runDir).map(({ fix: cure, ...problem }) => ({
+    ...problem,
+    check: "process",
+    cure,
+    fixable: false,
+  }));
+  const obstacles = [...ended, ...silent, ...examined.obstacles, ...observed];
   return {
     ...examined,
     obstacles,
     unknown: [...examined.unknown, ...gaps],
     degraded,
-    notes: [...examined.notes, ...(await fastPathNotes(agent))],
+    notes: [...examined.notes, ...crashNotes(runDir).map(printable), ...(await fastPathNotes(agent))],
   };
 }
 

@@ -18,6 +18,7 @@ import {
   loadMemberPurge,
   memberDirectory,
   type RunningProcess,
+  removeCrashRecords,
   runningProcesses,
 } from "../../daemon/index.ts";
 import { planPurge, purge, rollBack } from "../../features/index.ts";
@@ -65,6 +66,7 @@ export async function down(flags: DownFlags): Promise<void> {
   } else {
     for (const unit of units) stopUnit(unit);
     for (const each of runningProcesses(flags.runDir)) await stop(each);
+    removeCrashRecords(flags.runDir);
     if (flags.purge) done.push(...(await purge(flags)));
   }
   if (flags.purge) done.push(...undoEngineDns(flags));

@@ -82,7 +82,7 @@ export async function forget(named: readonly string[], options: ForgetOptions): 
 /** Leaves out the machines that are expected back, and those that the fabric forgets by itself. */
 async function downNodes(client: ApiClient, servers: ServerList["servers"]): Promise<readonly string[]> {
   const { nodes, problems } = await client.json<FabricStatus>("GET", "/v1/heddle/status/fabric");
-  if (problems.some(({ code }) => code === "recovery-running"))
+  if (problems.some(({ code }) => code === "recovery-running" || code === "store-older"))
     throw refused([], "no node counts as alive during a recovery; name the machines that are lost");
   const isServer = (node: string) => servers.some(({ name }) => name.toLowerCase() === node.toLowerCase());
   return nodes.flatMap(({ name, state }) => (state === "down" && !isServer(name) ? name : []));

@@ -2,6 +2,8 @@
  * `heddle lock`: runs a command while a session of this process holds `PREFIX/.lock`. It exits with the status of the
  * command. If the lock is lost, the command and its descendants get SIGTERM, and SIGKILL after some seconds.
  */
+
+import { detach } from "../../base/defects/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { startChild } from "../child.ts";
 import { connect } from "../connection.ts";
@@ -58,10 +60,13 @@ async function runHolding(keyLock: KeyLock, command: readonly string[]): Promise
     // While the command runs, it decides how its children stop.
     if (!child.process.kill(signal)) tree.signal(signal);
   });
-  void keyLock.whenLost().then(() => {
-    tree.signal("SIGTERM");
-    setTimeout(() => tree.signal("SIGKILL"), lockLimits.killAfterMs).unref();
-  });
+  detach(
+    "watch the lock",
+    keyLock.whenLost().then(() => {
+      tree.signal("SIGTERM");
+      setTimeout(() => tree.signal("SIGKILL"), lockLimits.killAfterMs).unref();
+    }),
+  );
   try {
     const status = await child.ended;
     if (!keyLock.isLost) tree.signal("SIGTERM");

@@ -22,3 +22,16 @@ test("reportText() advises a restore only for a store that knows no node", () =>
   expect(textOf({ nodes: [], missing: ["w1"], waitMs: 21_200 })).not.toContain("`");
   expect(textOf({ nodes: [], missing: ["w1"] })).not.toMatch(/snapshot restore|recover cancel/);
 });
+
+test("reportText() names the next step for a conflict", () => {
+  const conflicts = [{ about: "web", nodes: ["s1"], why: "…" }];
+  expect(textOf({ conflicts })).toContain("`heddle recover finish --gone NODE`");
+});
+
+test("reportText() says whether an expired lease continues", () => {
+  const expired = { ...s1, hasLeft: true, blocks: ["10.9.0.0/26"] };
+  expect(textOf({ nodes: [expired] })).toContain("nothing (lease expired)");
+  expect(textOf({ nodes: [{ ...expired, leaseContinues: true }] })).toMatch(
+    /1 block, .*the recovery continues it/,
+  );
+});

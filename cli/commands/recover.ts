@@ -45,7 +45,9 @@ export async function status(options: RemoteOptions): Promise<void> {
 
 export async function finish(options: GoneOptions): Promise<void> {
   const report = await connectServer(options).finishRecovery(options.gone ?? []);
-  const taken = report.nodes.filter(({ hasLeft, node }) => !hasLeft && !options.gone?.includes(node));
+  const taken = report.nodes.filter(
+    ({ hasLeft, leaseContinues, node }) => (!hasLeft || leaseContinues) && !options.gone?.includes(node),
+  );
   const kept = count(
     taken.length,
     "node keeps its addresses and rejoins",
@@ -65,13 +67,7 @@ export async function cancel(options: GoneOptions): Promise<void> {
 export function reportText(report: RecoveryReport): string {
   const { phase, nodes, missing, conflicts, networks } = report;
   if (phase !== "gathering") return "no recovery in progress";
-  const rows = nodes.map(({ node, atMs, hasLeft, blocks, statics }) => [
-    node,
-    new Date(atMs).toISOString(),
-    hasLeft
-      ? "left the fabric"
-      : `${count(blocks.length, "block")}, ${count(statics.length, "static address")}`,
-  ]);
+  const rows = nodes.map((each) => [each.node, new Date(each.atMs).toISOString(), holdingsText(each)]);
   return [
     nodes.length > 0 ? table(["NODE", "REPORTED AT", "HOLDS"], rows) : "no node has reported yet",
     `networks: ${networks.join(", ") || "none"}`,
@@ -79,6 +75,12 @@ export function reportText(report: RecoveryReport): string {
     ...conflicts.map(({ why }) => `conflict: ${why}`),
     ...nextSteps(report),
   ].join("\n");
+}
+
+function holdingsText({ hasLeft, leaseContinues, blocks, statics }: RecoveryReport["nodes"][number]): string {
+  if (hasLeft && !leaseContinues) return "nothing (lease expired)";
+  const held = `${count(blocks.length, "block")}, ${count(statics.length, "static address")}`;
+  return hasLeft ? `${held} (lease expired; the recovery continues it)` : held;
 }
 
 const unknownAuthority =
@@ -94,7 +96,11 @@ function nextSteps({ nodes, missing, conflicts, waitMs }: RecoveryReport): reado
       "If the fabric has no nodes, run `heddle recover cancel`.",
     ];
   if (missing.length === 0)
-    return conflicts.length === 0 ? ["all known nodes have reported; run `heddle recover finish`"] : [];
+    return [
+      conflicts.length === 0
+        ? "all known nodes have reported; run `heddle recover finish`"
+        : "for each conflict that stays for 30 s, stop the containers of one of its nodes, and name that node in `heddle recover finish --gone NODE`",
+    ];
   if (waitMs !== undefined)
     return [
       `running nodes may still be reconnecting; wait ${Math.ceil(waitMs / 1000)} s, and run this command again`,

@@ -5,10 +5,11 @@
 
 import type { Cidr } from "../../base/addr/index.ts";
 import { systemClock, waitAtMost } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { type Fault, messageOf } from "../../base/errors/index.ts";
-import { printable, socketKeeper } from "../../base/files/index.ts";
+import { logsToJournal, printable, socketKeeper } from "../../base/files/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
-import { claimRole, type ProcessLog, type Role } from "../../daemon/index.ts";
+import { claimRole, FaultWatch, type ProcessLog, type Role } from "../../daemon/index.ts";
 import { checkCapabilities } from "../../kernel/index.ts";
 import type { Reread } from "../config/configured.ts";
 import { exitSoon } from "../exit.ts";
@@ -18,6 +19,8 @@ import { nameProcess } from "../process-name.ts";
 import { type ReloadResult, removeReloadResult, writeReloadResult } from "../reload-result.ts";
 import { notifyReady } from "../service-manager.ts";
 import { table } from "../table.ts";
+
+export { recordRefusal } from "../../daemon/index.ts";
 
 /** Time that a start may still take after the signal to stop, while clients wait in kept sockets. */
 const startAfterSignalMs = 3000;
@@ -60,15 +63,26 @@ export async function runProcess<Flags extends ProcessFlags, Options>(
   const giveBack = claimRole(flags.runDir, role);
   nameProcess();
   logWarnings(plan.log);
+  const faults = new FaultWatch({
+    role,
+    runDir: flags.runDir,
+    log: plan.log,
+    clock: systemClock,
+    isUnattended: logsToJournal(),
+  }).install();
+  beforeStopSignal(() => faults.stopping());
   const { reload, configuration } = reloader(plan, options);
-  const onHangup = () => void reload();
+  const onHangup = () => detach("reload the settings", reload());
   process.on("SIGHUP", onHangup);
   // Clock timers do not keep a process alive, and a process without clients has no other handles.
   const alive = setInterval(() => undefined, 60_000);
   try {
-    const starting = plan.start({ ...options, configuration });
+    const starting = plan.start({ ...options, configuration, faults });
     const early = socketKeeper() && signalledDuring(starting);
-    const running = await starting;
+    const running = await starting.catch((error: unknown) => {
+      faults.failedToStart(error);
+      throw error;
+    });
     const stopRequested = early ?? signalled();
     const readyMs = Math.round(process.uptime() * 1000);
     const { notJoined, containerPools: pools = [] } = running;
@@ -87,6 +101,7 @@ export async function runProcess<Flags extends ProcessFlags, Options>(
     }
     notifyReady();
     const failure = await Promise.race([stopRequested, running.failure ?? stopRequested]);
+    if (failure) faults.failed(failure);
     // Without a quorum, each farewell to the store waits for its timeout. A process may end at any step.
     const hasStopped = await waitAtMost(
       systemClock,
@@ -176,6 +191,15 @@ function reloader<Flags extends ProcessFlags, Options>(
 
 function flagName(name: string): string {
   return name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+}
+
+/** Calls the listener at SIGTERM and SIGINT, without changing what these signals do. */
+function beforeStopSignal(listener: () => void): void {
+  for (const signal of ["SIGTERM", "SIGINT"] as const)
+    process.once(signal, () => {
+      listener();
+      if (process.listenerCount(signal) === 0) process.kill(process.pid, signal);
+    });
 }
 
 /**

@@ -320,6 +320,7 @@ function agentOptions(flags: AgentFlags, log: ProcessLog): AgentSettings {
     enableScripts,
     ...(flags.containerChecks && { containerChecks: flags.containerChecks }),
     ...(flags.fastPath !== undefined && { fastPath: flags.fastPath }),
+    ...(flags.fastPathHarmless && { fastPathHarmless: flags.fastPathHarmless.map(parseRuleName) }),
     servicesDir: flags.servicesDir,
     insecure,
     ...(node !== undefined && { node }),
@@ -379,4 +380,12 @@ Next steps, in another terminal:
 
 Ctrl-C stops Heddle, and containers stay connected. \`${heddle} down --purge\` undoes its changes to this host's network.
 `;
+}
+
+function parseRuleName(name: string): string {
+  if (/^[\w.-]+\/[\w.-]+\/[0-9a-f]{6}$/.test(name)) return name;
+  throw new FabricError(
+    "CLI_USAGE",
+    `read --fast-path-harmless: ${JSON.stringify(name)} is not a rule's name such as filter/FORWARD/3fa9c1; copy it from \`heddle doctor\``,
+  );
 }

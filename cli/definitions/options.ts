@@ -45,7 +45,7 @@ export function remote(command: Command): Command {
  * `--datacenter` without using them, so its help omits them.
  */
 export function running(command: Command, { isProcess = false } = {}): Command {
-  const datacenter = new Option("--datacenter <name>", "name of this datacenter").default("dc1");
+  const datacenter = new Option("--datacenter <name>", "name of this datacenter, a DNS label").default("dc1");
   return command
     .addOption(runDirOption("directory of the sockets and the PID file"))
     .addOption(dataDirOption())
@@ -182,6 +182,10 @@ export function agentOptions(command: Command): Command {
       ).env("HEDDLE_FAST_PATH"),
     )
     .option("--no-fast-path", "keep the fast path off, even if the configuration file turns it on")
+    .option(
+      "--fast-path-harmless <rule...>",
+      "firewall rules that cached packets may skip although the fast path does not know them; `heddle doctor` prints their names",
+    )
     .hook("preAction", readFastPathVariable)
     .option(...publicAddress)
     .option("--relay", "forward WireGuard traffic between nodes that cannot reach each other")

@@ -1,8 +1,10 @@
 /** `heddle up | server | agent | reload | down`. */
 import { type Command, Option } from "commander";
+import { logsToJournal } from "../../base/files/index.ts";
+import type { Role } from "../../daemon/index.ts";
 import { backendNames } from "../../overlay/index.ts";
 import { configured } from "../config/configured.ts";
-import type { AgentFlags, ServerFlags } from "../options.ts";
+import type { AgentFlags, ProcessFlags, ServerFlags } from "../options.ts";
 import {
   agentOptions,
   configurable,
@@ -154,7 +156,7 @@ export function defineProcesses(program: Command): void {
       "replaces --https, for a configuration file that the server shares with an agent",
     )
     .action((_, command) =>
-      configured<ServerFlags>(command, async (flags, reread) =>
+      asProcess<ServerFlags>(command, async (flags, reread) =>
         (await import("../commands/run.ts")).server(flags, reread, asksToJoin(command)),
       ),
     );
@@ -228,7 +230,7 @@ export function defineProcesses(program: Command): void {
         "--rollback <release>",
         "prepare a downgrade to this release: also remove the kernel configuration that it does not know",
       )
-        .choices(["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"])
+        .choices(["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0"])
         .conflicts("purge"),
     )
     .option(
@@ -242,7 +244,25 @@ export function defineProcesses(program: Command): void {
 /** The sockets come first, so that an invalid configuration file closes them too. */
 async function withAgent(command: Command, run: Parameters<typeof configured<AgentFlags>>[1]): Promise<void> {
   await (await import("../service-manager.ts")).keepSockets();
-  await configured(command, run);
+  await asProcess(command, run);
+}
+
+/** Lets `heddle doctor` find a start under systemd that the settings refuse. The command is named after its role. */
+async function asProcess<Flags extends ProcessFlags>(
+  command: Command,
+  run: Parameters<typeof configured<Flags>>[1],
+): Promise<void> {
+  let { runDir } = command.opts<ProcessFlags>();
+  try {
+    await configured<Flags>(command, (flags, reread) => {
+      runDir = flags.runDir;
+      return run(flags, reread);
+    });
+  } catch (error) {
+    if (logsToJournal())
+      (await import("../commands/run-process.ts")).recordRefusal(runDir, command.name() as Role, error);
+    throw error;
+  }
 }
 
 /** Loads the code with which the processes start, so that V8 compiles the functions that loading calls. */

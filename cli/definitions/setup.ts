@@ -76,7 +76,7 @@ function setupOptions(command: Command): Command {
     )
     .option(
       "--fast-path",
-      "speed up established connections with a BPF cache (default: on for a new node, unless its kernel is too old or its firewall limits the rate of forwarded packets or inspects them)",
+      "speed up established connections with a BPF cache (default: on for a new node, unless its kernel is too old)",
     )
     .option("--no-fast-path", "keep the fast path off, and the host's connection tracking as it is")
     .option("--dry-run", "print the changes without making them")

@@ -8,6 +8,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import type { ApiClient } from "../../api/index.ts";
 import { pause } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { isFabricError, messageOf } from "../../base/errors/index.ts";
 import { loadMember, memberDirectory } from "../../daemon/index.ts";
 import { updateInvitations } from "./invitations.ts";
@@ -31,7 +32,7 @@ const invitationsMs = 5000;
 
 /** Returns when the signal has aborted, and the server and its etcd have ended. */
 export async function superviseServer(options: SupervisorOptions): Promise<void> {
-  void keepInviting(options);
+  detach("invite the cluster's nodes", keepInviting(options));
   const { clock, signal, dataDir } = options;
   const report = reporter(options);
   while (!signal.aborted) {

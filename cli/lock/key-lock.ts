@@ -4,6 +4,7 @@
  */
 import { type ApiClient, BlockingRead } from "../../api/index.ts";
 import { systemClock as clock, pause } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import { lockLimits } from "./limits.ts";
 import { mutex } from "./mutex.ts";
@@ -41,7 +42,7 @@ export class KeyLock {
     this.#client = client;
     this.#session = session;
     this.#protocol = protocol;
-    void this.#renew();
+    detach("renew the lock's session", this.#renew());
   }
 
   get isLost(): boolean {

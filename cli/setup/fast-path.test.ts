@@ -25,25 +25,21 @@ async function choose({ lines = "", block, hasJournal = false, fastPathVariable,
   return { value: settings.with("join", choice.settings).value("fast-path"), notes: choice.notes.join("\n") };
 }
 
-const limit: FastPathObstacle = { kind: "firewall", cause: "a chain limits the rate" };
 const old: FastPathObstacle = { kind: "old kernel", cause: "this kernel lacks tcx" };
-const named =
-  /--no-fast-path.*be_liberal.*ignore_invalid_rst.*timeout_unacknowledged.*rate limits miss.*a second late/s;
+const named = /--no-fast-path.*be_liberal.*logs miss.*a second late.*steps aside/s;
 const nothing = /^$/;
 
 test.each<[string, Case, string | undefined, RegExp]>([
   ["a new node gets it", {}, "true", named],
   ["a new node may decline it", { asked: false }, "false", nothing],
   ["an old kernel keeps it off", { obstacle: old }, undefined, /^The fast path stays off, because .* tcx\.$/],
-  ["a rate limit keeps it off", { obstacle: limit }, undefined, /^.* stays off, .* rate; `--fast-path`.*$/],
-  ["the option overrules a rate limit", { obstacle: limit, asked: true }, "true", /although a chain/],
   ["the option waits for a newer kernel", { obstacle: old, asked: true }, "true", /stays idle/],
   ["an upgraded node stays without it", { block: {}, hasJournal: true }, undefined, nothing],
   ["a killed run keeps it off", { block: {} }, undefined, nothing],
   ["a killed run keeps it on", { block: { "fast-path": "true" } }, "true", named],
   [
-    "a node keeps it beside a later limit",
-    { block: { "fast-path": "true" }, hasJournal: true, obstacle: limit },
+    "a node keeps it on an older kernel",
+    { block: { "fast-path": "true" }, hasJournal: true, obstacle: old },
     "true",
     nothing,
   ],

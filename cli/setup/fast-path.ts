@@ -16,8 +16,9 @@ export interface FastPathChoice {
 
 const consequences = [
   "The fast path, a cache in the kernel, about halves the CPU time of the containers' established connections; `--no-fast-path` declines it.",
-  "  It sets three sysctls in net.netfilter for the whole host: nf_conntrack_tcp_be_liberal, nf_conntrack_tcp_ignore_invalid_rst and nf_conntrack_tcp_timeout_unacknowledged.",
-  "  The firewall's counters and rate limits miss cached packets, and its changes reach open flows up to a second late.",
+  "  It sets the sysctl net.netfilter.nf_conntrack_tcp_be_liberal for the whole host.",
+  "  The firewall's counters and logs miss cached packets, and its changes reach open flows up to a second late.",
+  "  It steps aside for firewall rules and links that it does not know.",
 ];
 
 const obstacleOfHost = async () => (await loadFastPathObstacles()).fastPathObstacle();
@@ -44,12 +45,7 @@ export async function chooseFastPath(
 
   const obstacle = await findObstacle();
   if (!obstacle) return { settings: chosen ? values : { "fast-path": "true" }, notes: consequences };
-  const { kind, cause } = obstacle;
-  if (!chosen) {
-    const override = kind === "firewall" ? "; `--fast-path` turns it on all the same" : "";
-    return { settings: {}, notes: [`The fast path stays off, because ${cause}${override}.`] };
-  }
-  const warning =
-    kind === "firewall" ? `You have chosen it, although ${cause}` : `It stays idle while ${cause}`;
-  return { settings: values, notes: [...consequences, `  ${warning}.`] };
+  const { cause } = obstacle;
+  if (!chosen) return { settings: {}, notes: [`The fast path stays off, because ${cause}.`] };
+  return { settings: values, notes: [...consequences, `  It stays idle while ${cause}.`] };
 }

@@ -2,7 +2,7 @@
 import type { Cidr, Ip } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import type { FabricError } from "../../base/errors/index.ts";
-import type { EmptyBlocksRequest, HeldClaim } from "../../ipam/index.ts";
+import type { Concession, EmptyBlocksRequest, HeldClaim } from "../../ipam/index.ts";
 import type { Release } from "../../registry/index.ts";
 import type { AgentIdentity } from "../agent-identity.ts";
 import type { ControlClientLimits } from "../limits.ts";
@@ -15,6 +15,8 @@ import type { ViewCache } from "./view-cache.ts";
 export interface JoinedNodeLease {
   readonly epoch: number;
   readonly reclaimAfterMs: number;
+  /** Number of renewals; absent if the server does not say. */
+  readonly renewal?: number;
   /** Monotonic time at which the agent sent the hello or heartbeat that this answers. */
   readonly sentAtMs: number;
 }
@@ -28,6 +30,11 @@ export interface ServerWelcome extends JoinedNodeLease, Release {
   readonly takenOver: boolean;
   /** The prefixes of those `heldClaims` that the store does not have. */
   readonly unconfirmed?: readonly (Cidr | Ip)[];
+}
+
+export interface KnownNodeLease extends Pick<ServerWelcome, "storeId" | "epoch" | "renewal"> {
+  /** The node has seen this store on etcd or Consul. */
+  readonly isStoreShared?: boolean;
 }
 
 export type ControlEvent =
@@ -68,11 +75,13 @@ export interface ControlClientOptions {
   readonly clock: Clock;
   readonly random?: () => number;
   /** The node lease in the agent's journal, which the node asks to continue. */
-  readonly knownNodeLease?: () => { readonly storeId: string; readonly epoch: number } | undefined;
+  readonly knownNodeLease?: () => KnownNodeLease | undefined;
   /** The claims of that lease, which the server compares with the store. */
   readonly heldClaims?: () => readonly HeldClaim[];
   /** Inventory of the node's blocks and addresses (from ipam), for servers that recover the address plan. */
   readonly inventory?: () => string | undefined;
+  /** Gives up what another node has reported too. */
+  readonly onConcession?: (concession: Concession) => Promise<void>;
   /** True if containers use addresses of the node lease. Only a node without them leaves its lease for another store. */
   readonly hasContainers?: () => boolean;
   /** Number of nodes in the fabric; 0 if unknown. In a small fabric the agent retries sooner. */

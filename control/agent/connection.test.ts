@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import type { Clock } from "../../base/clock/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { controlClientLimits } from "../limits.ts";
-import { HelloSchema, ServerMessageSchema } from "../proto/gen/fabric_pb.ts";
+import { HelloSchema, type ServerMessage, ServerMessageSchema } from "../proto/gen/fabric_pb.ts";
 import type { Channel, SessionCall } from "./channel.ts";
 import { Connection } from "./connection.ts";
 
@@ -31,8 +31,12 @@ async function welcomed(silenceTimeoutMs: () => number) {
   const value = { heartbeatIntervalMs: 250, deadAfterMs: 6000 };
   const welcome = create(ServerMessageSchema, { kind: { case: "welcome", value } });
   const nothing = () => undefined;
+  let receive: (message: ServerMessage) => void = nothing;
   const session: SessionCall = {
-    read: (reader) => reader.message(welcome),
+    read(reader) {
+      receive = (message) => reader.message(message);
+      receive(welcome);
+    },
     write: nothing,
     end: nothing,
     cancel: nothing,
@@ -50,7 +54,9 @@ async function welcomed(silenceTimeoutMs: () => number) {
   const events = { onMessage: nothing, onLost: nothing, silenceTimeoutMs };
   const connection = new Connection("server:8502", channel as Channel, stalling, controlClientLimits, events);
   await connection.open(create(HelloSchema));
-  return { clock, connection, stallUntil, receiveData: () => onData() };
+  const answer = (sequence: bigint) =>
+    receive(create(ServerMessageSchema, { kind: { case: "heartbeat", value: { sequence } } }));
+  return { clock, connection, answer, stallUntil, receiveData: () => onData() };
 }
 
 test("a connection is lost after its silence timeout, unless parts of a message arrive", async () => {
@@ -92,4 +98,30 @@ test("an answer that is unread when the timeout expires keeps the connection", a
   clock.setTimer(40, receiveData);
   await clock.advance(500);
   expect(connection.lost).toBeUndefined();
+});
+
+test("a timeout that shrinks applies from the next heartbeat on", async () => {
+  let timeoutMs = 6000;
+  const { clock, connection, answer } = await welcomed(() => timeoutMs);
+  timeoutMs = 750;
+  answer(1n);
+  await clock.advance(700);
+  expect(connection.lost).toBeUndefined();
+  await clock.advance(100);
+  expect(connection.isSilent).toBe(true);
+});
+
+test("a round trip that shrinks shortens the timeout at once", async () => {
+  const { clock, connection, answer } = await welcomed(() => 6000);
+  // Heartbeat n leaves at (n - 1) × 250 ms, and is answered 500 ms later. The timeout becomes 14 s.
+  await clock.advance(250);
+  for (let sequence = 1n; sequence <= 24n; sequence++) {
+    await clock.advance(250);
+    answer(sequence);
+  }
+  answer(26n);
+  await clock.advance(5900);
+  expect(connection.lost).toBeUndefined();
+  await clock.advance(200);
+  expect(connection.isSilent).toBe(true);
 });

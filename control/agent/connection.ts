@@ -51,6 +51,8 @@ export class Connection {
   #silence: Timer | undefined;
   /** Set by the welcome. */
   #silenceTimeoutMs: (() => number) | undefined;
+  /** The timeout with which `#silence` was set. */
+  #watchedTimeoutMs = 0;
   #isSilent = false;
   #sequence = 0n;
   #lastContactAtMs = 0;
@@ -239,6 +241,9 @@ export class Connection {
     const welcomed = this.#welcomed;
     if (!welcomed) {
       this.#events.onMessage(kind);
+      // The server's store may have returned, or the round trip have shrunk.
+      if (kind.case === "heartbeat" && (this.#silenceTimeoutMs?.() ?? 0) < this.#watchedTimeoutMs)
+        this.recheckSilence();
       return;
     }
     if (kind.case !== "welcome") return;
@@ -275,7 +280,8 @@ export class Connection {
    * only at a second check, in the next turn of the event loop.
    */
   #watchSilence(timeoutMs: () => number, sinceMs = 0, isSecondCheck = false): void {
-    const dueMs = Math.max(this.#silentSinceMs(), sinceMs) + timeoutMs();
+    this.#watchedTimeoutMs = timeoutMs();
+    const dueMs = Math.max(this.#silentSinceMs(), sinceMs) + this.#watchedTimeoutMs;
     const leftMs = dueMs - this.#clock.monotonicMs();
     if (leftMs <= 0 && isSecondCheck) {
       this.#isSilent = true;

@@ -1,6 +1,7 @@
 /** Opens the agent's connections to servers, with the node's credentials, and makes the calls that need no session. */
 import { create } from "@bufbuild/protobuf";
 import type { FabricError } from "../../base/errors/index.ts";
+import type { Concession } from "../../ipam/index.ts";
 import { isSocket } from "../grpc/address.ts";
 import type { ControlClientLimits } from "../limits.ts";
 import { type Hello, RestateRequestSchema } from "../proto/gen/fabric_pb.ts";
@@ -61,17 +62,27 @@ export class Connector {
     return undefined;
   }
 
-  /** Sends the node's inventory to a server that recovers a lost address plan; it admits no node before that. */
+  /**
+   * Sends the node's inventory to a server that recovers a lost address plan; it admits no node before that. After a
+   * concession the node reports again at once, because the recovery waits for that.
+   */
   async reportInventory(address: string, signal: AbortSignal): Promise<void> {
-    const { node, limits, hello, log } = this.#options;
-    const inventory = this.#options.inventory?.();
-    const channel = inventory && (await this.#channelTo(address));
+    const { node, limits, hello, inventory, onConcession, log } = this.#options;
+    const first = inventory?.();
+    const channel = first && (await this.#channelTo(address));
     if (!channel) return;
     const action = "report the node's inventory";
+    const report = (statement: string) => {
+      const request = create(RestateRequestSchema, { node: node.name, hello: hello(), statement });
+      return channel.call("restate", request, { action, timeoutMs: limits.callTimeoutMs, signal });
+    };
     try {
-      const request = create(RestateRequestSchema, { node: node.name, hello: hello(), statement: inventory });
       await channel.reached(limits.handshakeTimeoutMs);
-      await channel.call("restate", request, { action, timeoutMs: limits.callTimeoutMs, signal });
+      const { concession } = await report(first);
+      if (concession !== "" && onConcession) {
+        await onConcession(JSON.parse(concession) as Concession);
+        await report(inventory?.() ?? first);
+      }
       log?.({ kind: "restated", address });
     } catch (error) {
       log?.({ kind: "failed", action, error });

@@ -7,6 +7,7 @@
  */
 
 import { type Clock, pause } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
 import type { AgentIdentity } from "../agent-identity.ts";
@@ -336,17 +337,25 @@ export class ControlClient {
         this.#sync?.acknowledged(kind.value);
         return;
       case "renewed": {
-        const { sequence, epoch, reclaimAfterMs } = kind.value;
+        const { sequence, epoch, reclaimAfterMs, renewal } = kind.value;
         const sentAtMs = connection.sentAtMs(sequence);
         if (sentAtMs === undefined) return;
-        this.#options.onRenewed?.({ epoch: Number(epoch), reclaimAfterMs: Number(reclaimAfterMs), sentAtMs });
+        this.#options.onRenewed?.({
+          epoch: Number(epoch),
+          reclaimAfterMs: Number(reclaimAfterMs),
+          ...(renewal > 0n && { renewal: Number(renewal) }),
+          sentAtMs,
+        });
         return;
       }
       case "emptyBlocksWanted":
         this.#options.onEmptyBlocksWanted?.({ network: kind.value.network, deleting: kind.value.deleting });
         return;
       case "question":
-        void answerQuestion(kind.value, this.#options.onQuestion).then((answer) => connection.send(answer));
+        detach(
+          "answer a question of a server",
+          answerQuestion(kind.value, this.#options.onQuestion).then((answer) => connection.send(answer)),
+        );
         return;
       case "report":
         this.#serverReport = kind.value.json;
@@ -355,7 +364,7 @@ export class ControlClient {
       case "storeLost":
         if (this.#store.lost(Number(kind.value.silentMs)) && this.#connected)
           this.#listeners.notify(this.state);
-        void this.#searchOtherServer(connection);
+        detach("look for another server", this.#searchOtherServer(connection));
         return;
       case "heartbeat":
         if (this.#store.heartbeat()) this.#listeners.notify(this.state);

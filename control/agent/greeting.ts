@@ -5,7 +5,7 @@ import { protocolVersion } from "../control-service.ts";
 import { type AgentMessage, type Hello, HelloSchema, type Welcome } from "../proto/gen/fabric_pb.ts";
 import { capabilities } from "../release/capabilities.ts";
 import { releaseOfServer } from "../release/peer-release.ts";
-import type { ControlClientOptions, ServerWelcome } from "./client-contract.ts";
+import type { ControlClientOptions, KnownNodeLease, ServerWelcome } from "./client-contract.ts";
 import type { ViewRequest } from "./view-table.ts";
 
 export function helloOf(
@@ -13,7 +13,7 @@ export function helloOf(
   welcome: ServerWelcome | undefined,
 ): Hello {
   const { node, knownNodeLease, heldClaims, onQuestion } = options;
-  const previous = knownNodeLease?.() ?? welcome;
+  const previous: KnownNodeLease | undefined = knownNodeLease?.() ?? welcome;
   const { name, underlay, meta, taggedAddresses, ...rest } = node;
   return create(HelloSchema, {
     ...rest,
@@ -26,6 +26,8 @@ export function helloOf(
     taggedAddresses: { ...taggedAddresses },
     storeId: previous?.storeId ?? "",
     epoch: BigInt(previous?.epoch ?? 0),
+    renewal: BigInt(previous?.renewal ?? 0),
+    storeIsShared: previous?.isStoreShared ?? false,
     claims: (heldClaims?.() ?? []).map((claim) => ({ ...claim, serial: BigInt(claim.serial) })),
   });
 }
@@ -39,6 +41,7 @@ export function readWelcome(welcome: Welcome, sentAtMs: number): ServerWelcome {
     storeId,
     revision: Number(welcome.revision),
     epoch: Number(welcome.epoch),
+    ...(welcome.renewal > 0n && { renewal: Number(welcome.renewal) }),
     takenOver: welcome.takenOver,
     ...(welcome.unconfirmed.length > 0 && { unconfirmed: welcome.unconfirmed as (Cidr | Ip)[] }),
     reclaimAfterMs: Number(welcome.reclaimAfterMs),

@@ -7,6 +7,7 @@
  * Always holds: every request settles once, at the latest when the call ends.
  */
 
+import { detach } from "../../base/defects/index.ts";
 import type { FabricError } from "../../base/errors/index.ts";
 import { nextId } from "../../base/queue/index.ts";
 import type { ClientCall } from "../grpc/client-call.ts";
@@ -123,12 +124,15 @@ export class HttpBatches {
     const response = this.#options.collect(id, request);
     // If the answer cannot be collected, the request is cancelled, so that the server does not keep the answer.
     this.#collecting++;
-    void response
-      .catch(() => this.#writer.add([id]))
-      .finally(() => {
-        this.#collecting--;
-        this.#endIfDrained();
-      });
+    detach(
+      "forward an HTTP request",
+      response
+        .catch(() => this.#writer.add([id]))
+        .finally(() => {
+          this.#collecting--;
+          this.#endIfDrained();
+        }),
+    );
     return response;
   }
 

@@ -133,7 +133,7 @@ export class MirroredView {
         const wrapped = (change: ViewChange) => listener(change);
         own.add(wrapped);
         this.#listeners.add(wrapped);
-        return () => void this.#listeners.delete(wrapped);
+        return () => this.#listeners.delete(wrapped);
       },
       close: () => release(true),
       forget: () => release(false),

@@ -3,6 +3,7 @@
  * subscription. Views outlive connections: on a new connection each one requests the changes that it missed.
  */
 import type { Clock } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { ControlClientLimits } from "../limits.ts";
 import type { Subscribe, Unsubscribe, ViewUpdate } from "../proto/gen/fabric_pb.ts";
@@ -66,7 +67,10 @@ export class ViewTable {
       });
       this.#views.set(name, view);
       const opened = view;
-      void view.restored.then(() => this.#subscribe(opened));
+      detach(
+        "subscribe to a view",
+        view.restored.then(() => this.#subscribe(opened)),
+      );
     }
     return view.handle();
   }

@@ -10,6 +10,7 @@
 
 import * as z from "zod";
 import type { Clock } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
 import {
   follow,
@@ -89,7 +90,10 @@ export class FederationRecords {
       );
     // Links keep working from memory while the store is unavailable.
     const onLoadFailure = (error: unknown) => records.#waiters.rejectAll(error);
-    void follow(store, { prefix: federationPrefix, clock, signal, load, apply, onLoadFailure }, await load());
+    detach(
+      "follow the links to datacenters",
+      follow(store, { prefix: federationPrefix, clock, signal, load, apply, onLoadFailure }, await load()),
+    );
     signal.addEventListener("abort", () => records.#waiters.rejectAll(signal.reason));
     return records;
   }

@@ -4,6 +4,8 @@
  *
  * Always holds: neither the start nor a read waits for another datacenter, except a consistent read.
  */
+
+import { detach } from "../../base/defects/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
 import { type Datacenters, Failback, failoverTargets } from "../../registry/index.ts";
 import { SharedRound } from "../../store/index.ts";
@@ -45,7 +47,7 @@ export class Federation implements Datacenters {
     this.exporter = new Exporter(context);
     this.linkStore = new LinkStore(context, () => this.#reconciliations.join().then(() => this.linked()));
     this.failback = new Failback(context.clock, () => this.#announce([federationTopics.failover]));
-    context.records.onChange(() => void this.#reconciliations.join());
+    context.records.onChange(() => detach("update the links to datacenters", this.#reconciliations.join()));
   }
 
   linked(): readonly Link[] {
@@ -94,7 +96,9 @@ export class Federation implements Datacenters {
       if (records.links.size + records.failovers.size > 0) this.#importer ??= await this.#openImporter();
     } catch (error) {
       log({ kind: "linkUpdateFailed", error });
-      clock.setTimer(limits.linkRangesMs, () => void this.#reconciliations.join());
+      clock.setTimer(limits.linkRangesMs, () =>
+        detach("update the links to datacenters", this.#reconciliations.join()),
+      );
     }
     if (this.#ending.signal.aborted) this.#importer?.close();
     else this.#importer?.reconcile();

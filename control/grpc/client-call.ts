@@ -6,6 +6,7 @@
  */
 
 import { type ClientHttp2Stream, constants, type Http2Session, type IncomingHttpHeaders } from "node:http2";
+import { guardEvents, isDefect, reportDefect } from "../../base/defects/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../base/errors/index.ts";
 import { type CallStatus, fromHeaders, statusCode } from "../../base/grpc/index.ts";
 import { fromServiceError } from "../wire-error.ts";
@@ -32,6 +33,8 @@ const statusOfReset: ReadonlyMap<number, number> = new Map([
   [constants.NGHTTP2_ENHANCE_YOUR_CALM, statusCode.resourceExhausted],
 ]);
 
+const reading = "read the answer to a gRPC call";
+
 export class ClientCall<Out, In> extends MessageStream<In, Out, ClientHttp2Stream> {
   readonly #options: ClientCallOptions<Out, In>;
   #headers: IncomingHttpHeaders = {};
@@ -40,7 +43,7 @@ export class ClientCall<Out, In> extends MessageStream<In, Out, ClientHttp2Strea
 
   constructor(options: ClientCallOptions<Out, In>) {
     const { http2, messageMaxBytes } = options;
-    super(http2, messageMaxBytes);
+    super(guardEvents(reading, http2), messageMaxBytes);
     this.#options = options;
     const keep = (headers: IncomingHttpHeaders) => {
       this.#headers = headers;
@@ -88,6 +91,7 @@ export class ClientCall<Out, In> extends MessageStream<In, Out, ClientHttp2Strea
   }
 
   override fail(error: unknown): void {
+    if (isDefect(error)) reportDefect(reading, error);
     const details = messageOf(error);
     this.#finish(isFabricError(error) ? error : this.#errorOf({ code: statusCode.unavailable, details }));
   }
@@ -107,7 +111,13 @@ export class ClientCall<Out, In> extends MessageStream<In, Out, ClientHttp2Strea
   }
 
   protected override decode(bytes: Buffer): In {
-    return this.#options.method.responseDeserialize(bytes);
+    try {
+      return this.#options.method.responseDeserialize(bytes);
+    } catch (error) {
+      throw isFabricError(error)
+        ? error
+        : this.#errorOf({ code: statusCode.unavailable, details: messageOf(error) });
+    }
   }
 
   /** Returns the error of a call that is over; undefined after complete messages and status OK. */

@@ -13,8 +13,9 @@
 import { type ClientHttp2Session, connect as connectHttp2, constants, type Http2Session } from "node:http2";
 import { connect as connectTcp, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
+import { detach } from "../../base/defects/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
-import { CallSessions } from "../../base/grpc/index.ts";
+import { CallSessions, outliveStreams } from "../../base/grpc/index.ts";
 import { type ServerTls, serverName } from "../trust/server-tls.ts";
 import { isUnknownAuthority } from "../trust/unknown-authority.ts";
 import { socketAddress } from "./address.ts";
@@ -55,7 +56,7 @@ export class GrpcClient {
   onData: (() => void) | undefined;
   readonly #options: GrpcClientOptions;
   #socket: Socket | undefined;
-  readonly #sessions = new CallSessions(() => void this.#addSuccessor());
+  readonly #sessions = new CallSessions(() => detach("replace a gRPC connection", this.#addSuccessor()));
   /** Makes the connection of a further session, while that is in progress. */
   #successor: GrpcClient | undefined;
   #successorNotBeforeMs = 0;
@@ -244,7 +245,7 @@ function settled(socket: Socket, whyClosed: string): Promise<ClientHttp2Session>
       maxSessionMemory: sessionMemoryMiB,
       settings: { enablePush: false, initialWindowSize: grpcLimits.callWindowBytes },
     });
-    session.on("error", reject);
+    outliveStreams(session).on("error", reject);
     session.once("close", () => reject(new Error(whyClosed)));
     session.once("remoteSettings", () => {
       session.setLocalWindowSize(grpcLimits.connectionWindowBytes);

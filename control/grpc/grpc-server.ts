@@ -18,7 +18,8 @@ import {
 } from "node:http2";
 import type { Socket } from "node:net";
 import type { Clock, Deadline, Deadlines, Due } from "../../base/clock/index.ts";
-import { statusCode } from "../../base/grpc/index.ts";
+import { guardServer } from "../../base/defects/index.ts";
+import { outliveStreams, statusCode } from "../../base/grpc/index.ts";
 import type { Caller, Certified } from "./caller.ts";
 import { cancellationsPerSecond, sessionMemoryMiB } from "./limits.ts";
 import { type ServedMethod, ServerCall } from "./server-call.ts";
@@ -47,15 +48,18 @@ export class GrpcServer {
 
   constructor(options: GrpcServerOptions) {
     this.#options = options;
-    this.#http2 = createServer({
-      settings: { maxConcurrentStreams: options.callsPerConnectionMax },
-      ...(options.isAuthenticated && {
-        maxSessionMemory: sessionMemoryMiB,
-        streamResetBurst: cancellationsPerSecond,
-        streamResetRate: cancellationsPerSecond,
+    this.#http2 = guardServer(
+      "answer a gRPC call",
+      createServer({
+        settings: { maxConcurrentStreams: options.callsPerConnectionMax },
+        ...(options.isAuthenticated && {
+          maxSessionMemory: sessionMemoryMiB,
+          streamResetBurst: cancellationsPerSecond,
+          streamResetRate: cancellationsPerSecond,
+        }),
       }),
-    });
-    this.#http2.on("session", (session) => this.#begin(session));
+    );
+    this.#http2.on("session", (session) => this.#begin(outliveStreams(session)));
     this.#http2.on("stream", (stream, headers) => this.#route(stream, headers));
   }
 

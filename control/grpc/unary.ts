@@ -27,16 +27,15 @@ export function unary<Request, Reply>(
           return;
         }
         const { caller, signal } = stream;
-        work(request, { caller, signal }).then(
-          (reply) => {
+        work(request, { caller, signal })
+          .then((reply) => {
             stream.write(reply);
             stream.end();
-          },
-          (error: unknown) => {
+          })
+          .catch((error: unknown) => {
             if (!signal.aborted) onError(error);
             stream.fail(error);
-          },
-        );
+          });
       },
       gone: () => undefined,
     });

@@ -13,7 +13,16 @@ import { parseScope, tenantOfNetwork } from "../../policy/index.ts";
 import { type Capability, type FabricUse, featureOf } from "./capabilities.ts";
 
 /** The releases to which a machine can return. */
-export type RollbackTarget = "0.1.0" | "0.2.0" | "0.3.0" | "0.4.0" | "0.5.0" | "0.6.0" | "0.7.0" | "0.8.0";
+export type RollbackTarget =
+  | "0.1.0"
+  | "0.2.0"
+  | "0.3.0"
+  | "0.4.0"
+  | "0.5.0"
+  | "0.6.0"
+  | "0.7.0"
+  | "0.8.0"
+  | "0.9.0";
 
 type Network = NonNullable<FabricUse["networks"]>[number];
 /** Returns the steps that end the use of a feature. Each completes "first run", mostly by a command in backticks and its condition. */
@@ -170,6 +179,7 @@ const ofMachines = {
   "docker-dns": { since: "0.9.0", options: ["init --docker-dns", "join --docker-dns"] },
   "consul-namespace": { since: "0.9.0", keys: ["consul-namespace"] },
   "container-checks": { since: "0.9.0", keys: ["container-checks"] },
+  "fast-path-harmless": { since: "0.10.0", keys: ["fast-path-harmless"] },
 } satisfies Readonly<Record<string, Omit<WayBack, "undo"> & { readonly since: string }>>;
 
 export type NewerFeature = Capability | keyof typeof ofMachines;

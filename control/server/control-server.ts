@@ -85,6 +85,7 @@ export interface ControlServerOptions {
   readonly clusters?: ReadonlyMap<string, ClusterReview> | undefined;
   readonly admitServer?: SecureListenerOptions["admitServer"];
   readonly answerMember?: SecureListenerOptions["answerMember"];
+  readonly onEphemeralRefused?: SecureListenerOptions["onEphemeralRefused"];
   /** Allows plain text on addresses that other machines can reach. */
   readonly insecure?: boolean;
   /** No other server uses this store. After a restart, nodes are then kept alive until their agents reconnect. */
@@ -153,6 +154,7 @@ export class ControlServer {
       ask: (target, json, caller) =>
         caller.startsWith(serverCallerPrefix) ? this.askNode(target, json) : this.askAnyNode(target, json),
       tenantOfNode: (node) => registry.node(node)?.fabric?.tenant,
+      epochOfNode: (node) => registry.node(node)?.fabric?.epoch,
       datacenter: registry.datacenter,
       calls: new CallCount(limits),
       log: (method, error) => log({ kind: "callFailed", method, error }),
@@ -192,6 +194,7 @@ export class ControlServer {
         clusters: this.#options.clusters,
         admitServer: this.#options.admitServer,
         answerMember: this.#options.answerMember,
+        onEphemeralRefused: this.#options.onEphemeralRefused,
         registry,
         store,
         log,

@@ -9,6 +9,7 @@
  */
 
 import { type Clock, type Timer, waitAtMost } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
 import { createKeyPair, fabricOfAuthorities, skewMs } from "./authority.ts";
@@ -236,7 +237,7 @@ export class AgentTrust {
     this.#listeners.clear();
     const closing = this.#keeper.close();
     if (this.#isRenewing) await waitAtMost(this.#options.clock, trustLimits.renewalWaitMs, closing);
-    void this.#saver.close();
+    detach("save the node's certificate", this.#saver.close());
   }
 
   /** A node that has become a server joins through a socket, and neither needs nor can renew its former certificate. */
@@ -318,7 +319,9 @@ export class AgentTrust {
     if (this.#closed) return;
     const { clock, random = Math.random } = this.#options;
     this.#timer?.cancel();
-    this.#timer = clock.setTimer(random() * renewSpreadMs, () => void this.#keeper.renew());
+    this.#timer = clock.setTimer(random() * renewSpreadMs, () =>
+      detach("renew the node's certificate", this.#keeper.renew()),
+    );
   }
 
   /** Tries each server in turn. @throws the last failure */

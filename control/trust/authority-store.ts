@@ -8,6 +8,7 @@
 
 import { randomUUID } from "node:crypto";
 import type { Clock } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
 import {
@@ -80,7 +81,10 @@ export class AuthorityStore {
     if (!this.#following) {
       this.#following = new AbortController();
       const puts = eachPut(this.#store, authorityKey, () => this.#listeners.notify());
-      void follow(this.#store, { ...puts, clock: this.#clock, signal: this.#following.signal });
+      detach(
+        "follow the certificate authorities",
+        follow(this.#store, { ...puts, clock: this.#clock, signal: this.#following.signal }),
+      );
     }
     return () => {
       unsubscribe();

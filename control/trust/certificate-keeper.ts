@@ -107,9 +107,15 @@ export class CertificateKeeper {
     this.#runner.request();
   }
 
-  /** Resolves when a renewal in progress has ended. */
-  close(): Promise<void> {
+  /** Starts no further renewal. */
+  stop(): void {
     keepers.get(this.#options.clock)?.delete(this);
+    this.#runner.stop();
+  }
+
+  /** Stops, and resolves when a renewal in progress has ended. */
+  close(): Promise<void> {
+    this.stop();
     return this.#runner.close();
   }
 

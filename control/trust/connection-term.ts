@@ -8,6 +8,7 @@
  * Cost: about one read of the store per connection and renewal.
  */
 import type { Clock, Timer } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 
 /** The store is asked this long before the end too, so that one failed read closes nothing. */
 const earlyMs = 2 * 3600_000;
@@ -30,7 +31,7 @@ export function watchTerm({ clock, untilMs, renewedUntilMs, end }: ConnectionTer
     const leftMs = endMs - clock.wallMs();
     if (leftMs <= 0) return end();
     const delayMs = Math.min(leftMs > 2 * earlyMs ? leftMs - earlyMs : leftMs, askEveryMaxMs);
-    timer = clock.setTimer(delayMs, () => void extend(endMs));
+    timer = clock.setTimer(delayMs, () => detach("extend the term of a connection", extend(endMs)));
   };
   const extend = async (endMs: number) => {
     const renewedMs = await renewedUntilMs().catch(() => undefined);

@@ -26,7 +26,9 @@ export async function firstTrustedServer(
     return {
       server,
       authority,
-      reach: async () => void (await authority),
+      reach: async () => {
+        await authority;
+      },
       close: async () => ending.abort(),
     };
   };

@@ -3,6 +3,7 @@
  * immediately. Only ephemeral nodes and those that were revoked at least once have an entry.
  */
 import type { Clock } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { follow, parseRecord, type Store, type StoreItem, type WatchBatch } from "../../store/index.ts";
 import { generationsPrefix } from "./keys.ts";
 
@@ -18,7 +19,10 @@ export class Revocations {
     const { signal } = revocations.#ending;
     const load = () => revocations.#load(store);
     const apply = (batch: WatchBatch) => revocations.#apply(batch);
-    void follow(store, { prefix: generationsPrefix, load, apply, clock, signal }, await load());
+    detach(
+      "follow the revoked certificates",
+      follow(store, { prefix: generationsPrefix, load, apply, clock, signal }, await load()),
+    );
     return revocations;
   }
 

@@ -8,6 +8,7 @@
 
 import { X509Certificate } from "node:crypto";
 import type { Clock } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
 import { createKeyPair } from "./authority.ts";
 import type { IssuedCertificate } from "./certificate-issuer.ts";
@@ -44,7 +45,8 @@ export class ServingCertificateRenewal {
     const kept = directory === undefined ? undefined : await loadIdentity(directory, "serving");
     const renewal = new ServingCertificateRenewal(options);
     if (kept && lifeOf(kept).toMs > clock.wallMs()) renewal.#current = kept;
-    if (!renewal.#current || !containsNames(renewal.#current, mustName)) void renewal.renew();
+    if (!renewal.#current || !containsNames(renewal.#current, mustName))
+      detach("renew the HTTPS certificate", renewal.renew());
     return renewal;
   }
 
@@ -78,8 +80,8 @@ export class ServingCertificateRenewal {
 
   close(): void {
     this.#closed = true;
-    void this.#keeper.close();
-    void this.#saver?.close();
+    this.#keeper.stop();
+    detach("save the HTTPS certificate", this.#saver?.close());
     this.#listeners.clear();
   }
 

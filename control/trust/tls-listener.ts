@@ -17,12 +17,13 @@ import {
 } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import type { Clock } from "../../base/clock/index.ts";
+import { detach, guardServer } from "../../base/defects/index.ts";
 import { listenFailed } from "../grpc/address.ts";
 import { createKeyPair } from "./authority.ts";
 import { CertificateKeeper, type Life, lifeOfChain } from "./certificate-keeper.ts";
 import { watchTerm } from "./connection-term.ts";
 import { fingerprintOf } from "./join-token.ts";
-import { identityOf, type PeerIdentity } from "./peer-identity.ts";
+import { identityOf, isEphemeralIdentity, type PeerIdentity } from "./peer-identity.ts";
 import type { Revocations } from "./revocations.ts";
 
 /** Serves connections, each with the peer's certificate. */
@@ -61,6 +62,8 @@ export interface TlsListenerOptions {
   readonly clock: Clock;
   readonly limits?: Partial<TlsListenerLimits>;
   readonly onRefused?: (address: string, why: string) => void;
+  /** Called for a genuine certificate of an ephemeral node that was forgotten, replaced or revoked. */
+  readonly onEphemeralRefused?: (node: { readonly name: string; readonly tenant?: string }) => void;
   /** Called when certification failed. It is retried, and the current certificate stays in use. */
   readonly onUncertified?: (error: unknown) => void;
 }
@@ -115,7 +118,7 @@ export class TlsListener {
       const { acceptQueueMax: backlog } = listener.#limits;
       listener.#tcp.listen({ port, host, backlog }, resolve);
     }).catch((error: unknown) => {
-      void listener.#keeper.close();
+      listener.#keeper.stop();
       throw error;
     });
     return listener;
@@ -133,15 +136,21 @@ export class TlsListener {
       renew: () => this.#certify(),
       onFailure: (error) => options.onUncertified?.(error),
     });
-    this.#tls = createServer({
-      minVersion: "TLSv1.3",
-      ALPNProtocols: ["h2"],
-      requestCert: true,
-      // New nodes with a token have no certificate yet; a presented one is checked below.
-      rejectUnauthorized: false,
-      handshakeTimeout: limits.handshakeMs,
-    });
-    this.#tcp = createTcpServer({ noDelay: true, pauseOnConnect: true }, (socket) => this.#arrive(socket));
+    this.#tls = guardServer(
+      "accept a connection of an agent",
+      createServer({
+        minVersion: "TLSv1.3",
+        ALPNProtocols: ["h2"],
+        requestCert: true,
+        // New nodes with a token have no certificate yet; a presented one is checked below.
+        rejectUnauthorized: false,
+        handshakeTimeout: limits.handshakeMs,
+      }),
+    );
+    this.#tcp = guardServer(
+      "accept a connection of an agent",
+      createTcpServer({ noDelay: true, pauseOnConnect: true }, (socket) => this.#arrive(socket)),
+    );
     this.#tcp.maxConnections = limits.connectionsMax;
     this.#tls.on("secureConnection", (socket) => this.#accept(socket));
     // Only this event shows that a client has begun its handshake. A closed socket no longer knows its address.
@@ -165,7 +174,7 @@ export class TlsListener {
 
   async close(): Promise<void> {
     this.#closed = true;
-    void this.#keeper.close();
+    this.#keeper.stop();
     for (const socket of this.#sockets) socket.destroy();
     await new Promise<void>((resolve) => this.#tcp.close(() => resolve()));
   }
@@ -178,7 +187,7 @@ export class TlsListener {
       socket.destroyed || this.#options.admission.arrive(socket, () => this.#tls.emit("connection", socket));
     // Admission resumes the socket, so a wait after it would lose the client's first bytes.
     if (this.#certificate) admit();
-    else void (this.#renewing ?? this.renew()).then(admit);
+    else detach("accept a connection of an agent", (this.#renewing ?? this.renew()).then(admit));
   }
 
   #accept(socket: TLSSocket): void {
@@ -197,7 +206,10 @@ export class TlsListener {
     const service = identity?.kind === "link" ? links : nodes;
     if (!service || !identity || identity.kind === "server" || identity.fabric !== this.#certificate?.fabric)
       return `its certificate does not belong to a node of this fabric (${socket.authorizationError})`;
-    if (!revocations.isGood(identity.name, identity.generation)) return `node ${identity.name} was revoked`;
+    if (!revocations.isGood(identity.name, identity.generation)) {
+      if (isEphemeralIdentity(identity)) this.#options.onEphemeralRefused?.(identity);
+      return `node ${identity.name} was revoked`;
+    }
     this.#track(identity.name, socket, Date.parse(certificate.validTo));
     service.connect(socket, { identity, fingerprint: () => fingerprintOf(certificate.raw) });
     return undefined;
@@ -220,7 +232,7 @@ export class TlsListener {
     const sockets = this.#byNode.get(node) ?? new Set();
     this.#byNode.set(node, sockets);
     sockets.add(socket);
-    const end = () => void socket.destroy();
+    const end = () => socket.destroy();
     const timer = watchTerm({ clock, untilMs, renewedUntilMs: () => renewedUntilMs(node), end });
     socket.once("close", () => {
       timer.cancel();

@@ -7,6 +7,8 @@
  *
  * Cost: one round trip per group, and one more for each group of another server that was faster.
  */
+
+import { detach } from "../../base/defects/index.ts";
 import {
   again,
   type Compare,
@@ -51,7 +53,7 @@ export class TokenUses {
     const waiting = { ...use, result: Promise.withResolvers<boolean>() };
     const queue = this.#queues.get(use.token.key);
     if (queue) queue.push(waiting);
-    else void this.#drain(use.token, [waiting]);
+    else detach("count the uses of a join token", this.#drain(use.token, [waiting]));
     return waiting.result.promise;
   }
 

@@ -1,18 +1,25 @@
 /** The part that shows in the status where the running process differs from its configuration. */
 import { type ComponentStatus, statusRow } from "../../api/index.ts";
 import { problemOfFault } from "../../base/problems/index.ts";
+import { datacenterFault } from "./datacenter-name.ts";
 import type { ProcessOptions } from "./options.ts";
 
 export const configurationPart = {
   name: "configuration",
   open: ({ options }: { readonly options: ProcessOptions }) => ({
     status(): readonly ComponentStatus[] {
-      const { problems = [], notes = [] } = options.configuration?.() ?? {};
-      if (problems.length + notes.length === 0) return [];
-      const ignored = problems.map((fault) =>
+      if (!options.configuration) return [];
+      const { problems: ignored, notes } = options.configuration();
+      const problems = ignored.map((fault) =>
         problemOfFault("configuration-ignored", fault, "correct the configuration"),
       );
-      return [statusRow("configuration", ignored, { lead: notes.join("; ") })];
+      const invalid = datacenterFault(options.datacenter);
+      if (invalid) {
+        const fix = `${invalid.fix}, with the same name on all machines, and restart Heddle there`;
+        problems.push({ code: "datacenter-invalid", summary: invalid.summary, fix });
+      }
+      if (problems.length + notes.length === 0) return [];
+      return [statusRow("configuration", problems, { lead: notes.join("; ") })];
     },
   }),
 };

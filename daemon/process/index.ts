@@ -4,6 +4,7 @@
  */
 
 export { configurationPart } from "./configuration-part.ts";
+export { faultsPart } from "./faults/part.ts";
 export {
   cachedEndsMax,
   endedContainersMax,

@@ -183,3 +183,16 @@ export const underlayLimits = {
   /** Time that the first start waits for the names in `--server`, in order to choose the link that leads there. */
   serverNameMs: 1000,
 } as const;
+
+export const crashLimits = {
+  /** Crashes of a process from which they are a problem. */
+  crashesToReport: 3,
+  /** Time for which a crash counts. */
+  crashMemoryMs: 24 * 3_600_000,
+  /** Time without a crash or a defect after which the problem ends. */
+  calmMs: 10 * 60_000,
+  /** Crashes that are counted. */
+  crashesKeptMax: 1000,
+  /** Length of a recorded error. */
+  errorCharsMax: 300,
+} as const;

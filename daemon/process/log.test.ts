@@ -1,7 +1,9 @@
+import { PassThrough } from "node:stream";
+import { text } from "node:stream/consumers";
 import { stripVTControlCharacters } from "node:util";
 import { expect, test } from "vitest";
 import { FabricError } from "../../base/errors/index.ts";
-import { loggedFields, openLog } from "./log.ts";
+import { loggedFields, openLog, withoutWaiting } from "./log.ts";
 import { textLine } from "./log-text.ts";
 
 const time = new Date(2026, 0, 2, 3, 4, 5).getTime();
@@ -63,4 +65,13 @@ test("an error that is its own cause can be logged", () => {
   const error = new Error("loop");
   error.cause = error;
   expect(JSON.stringify(loggedFields({ error }))).toContain('"cause":"loop"');
+});
+
+test("withoutWaiting() drops the lines for which a stalled reader has no room, and counts them", async () => {
+  const pipe = new PassThrough();
+  const output = withoutWaiting(pipe, (line) => line);
+  for (let n = 0; n < 100; n++) output.write(`${"x".repeat(2 ** 17)}\n`);
+  expect(pipe.writableLength).toBeLessThan(5 * 2 ** 20);
+  const lines = (await text(pipe.once("drain", () => pipe.end()))).trimEnd().split("\n");
+  expect(JSON.parse(lines.at(-1) ?? "").dropped).toBe(100 - (lines.length - 1));
 });

@@ -1,9 +1,10 @@
 /**
  * The process's log on standard error: JSON lines, or text (log-text.ts). Both are written
- * synchronously, so that the last line before a crash is not lost. Modules get the narrow `Log` interface; only this
- * file uses pino.
+ * at once, so that the last line before a crash is not lost. A pipe or a socket that is full must not stop the process, so its
+ * lines wait in memory, up to a limit. Modules get the narrow `Log` interface; only this file uses pino.
  */
-import { writeSync } from "node:fs";
+import { fstatSync, writeSync } from "node:fs";
+import type { Writable } from "node:stream";
 import { isatty } from "node:tty";
 import { type DestinationStream, destination, pino } from "pino";
 import type { LogEntry } from "../../api/index.ts";
@@ -66,7 +67,7 @@ export function openLog(level: LogLevel, role: string, output = standardError())
     follow: (level, listener) => {
       const follower = { level, listener };
       followers.add(follower);
-      return () => void followers.delete(follower);
+      return () => followers.delete(follower);
     },
   };
   return log;
@@ -75,12 +76,33 @@ export function openLog(level: LogLevel, role: string, output = standardError())
 /** Returns standard error as the output of a log. Without a format, a terminal gets text and all others JSON. */
 export function standardError(format: LogFormat = isatty(2) ? "text" : "json"): DestinationStream {
   if (format === "text" && isatty(2)) return terminal;
-  const stream = destination({ fd: 2, sync: true });
-  // The process continues even if the reader of the log is gone.
-  stream.on("error", () => undefined);
-  if (format === "json") return stream;
   const reader = logsToJournal() ? "journal" : "file";
-  return { write: (line) => stream.write(textLine(JSON.parse(line), reader)) };
+  const textOf = (line: string) => (format === "json" ? line : textLine(JSON.parse(line), reader));
+  const kind = fstatSync(2);
+  // The process continues even if the reader of the log is gone.
+  const ignore = () => undefined;
+  if (kind.isFIFO() || kind.isSocket()) return withoutWaiting(process.stderr.on("error", ignore), textOf);
+  const file = destination({ fd: 2, sync: true }).on("error", ignore);
+  return { write: (line) => file.write(textOf(line)) };
+}
+
+/** Text that waits for a slow reader of the log. */
+const waitingCharsMax = 4 * 2 ** 20;
+
+/** Drops lines while the reader is too far behind, and logs their number when it has caught up. */
+export function withoutWaiting(stream: Writable, textOf: (line: string) => string): DestinationStream {
+  let dropped = 0;
+  const noteLoss = () => {
+    const msg = "the reader of the log did not keep up, so lines were dropped";
+    stream.write(textOf(`${JSON.stringify({ level: 40, time: Date.now(), dropped, msg })}\n`));
+    dropped = 0;
+  };
+  return {
+    write(line) {
+      if (stream.writableLength < waitingCharsMax) stream.write(textOf(line));
+      else if (dropped++ === 0) stream.once("drain", noteLoss);
+    },
+  };
 }
 
 /** Unlike pino's stream, this does not keep the lines that it could not write. */

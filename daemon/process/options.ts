@@ -6,6 +6,7 @@ import type { ForwardOptions, NameServer, NamingOptions, TlsOptions } from "../.
 import type { UdpEndpoint } from "../../kernel/index.ts";
 import type { EngineAccess } from "../../store/index.ts";
 import type { NodeUnderlay } from "./address/underlay.ts";
+import type { FaultWatch } from "./faults/fault-watch.ts";
 import type { HostPort } from "./host-port.ts";
 import type { ProcessLimits } from "./limits.ts";
 import type { LiveSetting } from "./live-setting.ts";
@@ -60,6 +61,8 @@ export interface ProcessOptions {
   readonly underlay?: NodeUnderlay;
   /** Returns the differences between the running process and its configuration, for the status. */
   readonly configuration?: () => { readonly problems: readonly Fault[]; readonly notes: readonly string[] };
+  /** The crashes and defects of the process, for the status. */
+  readonly faults?: FaultWatch;
 }
 
 export interface ServerOptions extends ProcessOptions, Pick<AgentOptions, "node" | "advertise"> {
@@ -148,6 +151,8 @@ export interface AgentOptions extends ProcessOptions {
   readonly vxlanPort: number;
   /** If absent, it is off, and `heddle doctor` may suggest it. */
   readonly fastPath?: boolean;
+  /** Names of firewall rules that cached packets may skip, although the fast path does not know them. */
+  readonly fastPathHarmless?: readonly string[];
   readonly wireguard: WireguardOptions;
   readonly enableScripts: boolean;
   /** The targets that checks from the labels of containers may have. Default: `own`. */

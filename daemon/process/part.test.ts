@@ -13,7 +13,10 @@ type TestPart = Part<ProcessContext, unknown>;
 
 function process() {
   const events: string[] = [];
-  const log = { error: ({ part }: { part: string }) => events.push(`log ${part}`) } as unknown as Log;
+  const log = {
+    error: ({ part }: { part: string }) => events.push(`log ${part}`),
+    warn: ({ action }: { action: string }) => events.push(`warn ${action}`),
+  } as unknown as Log;
   const part = (name: string, members: OpenPart = {}, needs: Record<string, TestPart> = {}): TestPart => ({
     name,
     needs,
@@ -122,8 +125,8 @@ test.each([
   expect(inStatusOrder(rows, { hasServer }).map(({ name }) => name)).toEqual(sorted);
 });
 
-test("a runner that keeps failing has a row until it succeeds, unless the store is the cause", async () => {
-  const { run, clock } = process();
+test("a runner that keeps failing has a row and a log line until it succeeds, unless the store is the cause", async () => {
+  const { run, clock, events } = process();
   let error: Error | undefined = new FabricError("FILES_READ_FAILED", "the disk is slow", {
     fix: "replace it",
   });
@@ -149,6 +152,7 @@ test("a runner that keeps failing has a row until it succeeds, unless the store 
   expect(await rowsAfterPass()).toEqual([]);
   error = new Error("broken");
   expect(await rowsAfterPass()).toMatchObject([{ summary: "tidy up: broken; see the log" }]);
+  expect(events.filter((each) => each === "warn tidy up")).not.toEqual([]);
   error = undefined;
   expect(await rowsAfterPass()).toEqual([]);
 });

@@ -20,7 +20,7 @@ import {
   problemRows,
   statusRow,
 } from "../../api/index.ts";
-import { type Clock, failingRunners, waitInBackground } from "../../base/clock/index.ts";
+import { type Clock, failingWork, waitInBackground } from "../../base/clock/index.ts";
 import { FabricError, faultOf, messageOf } from "../../base/errors/index.ts";
 import { problemOfFault } from "../../base/problems/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
@@ -100,6 +100,7 @@ export class Parts<Context extends ProcessContext, Hooks> implements PartsView<H
   /** The errors of the last reading, by part. */
   readonly #statusFailures = new Map<string, string>();
   readonly #metricFailures = new Map<string, string>();
+  #failingWork: ReadonlySet<string> = new Set();
   /** The hooks that `earlier` has returned, with the name of the part that asked. */
   readonly #readers = new Map<keyof Hooks, string>();
   #opening = "";
@@ -154,10 +155,7 @@ export class Parts<Context extends ProcessContext, Hooks> implements PartsView<H
         rows.unshift(failedRow(name, { code: "part-unreadable", summary, fix: "see the log" }));
       }
     }
-    rows.push(
-      ...backgroundWork(this.#clock),
-      ...problemRows("certificates", invalidCertificates(this.#clock)),
-    );
+    rows.push(...this.#backgroundWork(), ...problemRows("certificates", invalidCertificates(this.#clock)));
     const unmeasured = [...this.#metricFailures].map(([name, message]) => `${name} (${message})`);
     if (unmeasured.length === 0) return rows;
     const summary = `the last request lacked the metrics of ${unmeasured.join(", ")}`;
@@ -178,6 +176,21 @@ export class Parts<Context extends ProcessContext, Hooks> implements PartsView<H
     return metrics;
   }
 
+  /**
+   * Leaves out work that only waits for the store or the journal, because these have rows of their own. The process reads its
+   * rows every few seconds, so this also logs all work that has begun to fail.
+   */
+  #backgroundWork(): readonly ComponentStatus[] {
+    const failing = failingWork(this.#clock).filter(({ error }) => !isOutage(error));
+    for (const { action, error } of failing)
+      if (!this.#failingWork.has(action)) this.#log.warn({ error, action }, "background work keeps failing");
+    this.#failingWork = new Set(failing.map(({ action }) => action));
+    const problems = failing.map(({ action, error }) =>
+      problemOfFault("work-failing", faultOf(error, `${action}: `)),
+    );
+    return problemRows("background work", problems);
+  }
+
   /** One part that hangs must not hide the rows of the others. */
   async #inTime(reading: Promise<readonly ComponentStatus[]>): Promise<readonly ComponentStatus[]> {
     const { partWaitMs } = fabricStatusLimits;
@@ -196,14 +209,6 @@ export class Parts<Context extends ProcessContext, Hooks> implements PartsView<H
     this.#opened.set(part, opened);
     this.hooks.push(opened);
   }
-}
-
-/** Leaves out work that only waits for the store or the journal, because these have rows of their own. */
-function backgroundWork(clock: Clock): readonly ComponentStatus[] {
-  const problems = failingRunners(clock)
-    .filter(({ error }) => !isOutage(error))
-    .map(({ action, error }) => problemOfFault("work-failing", faultOf(error, `${action}: `)));
-  return problemRows("background work", problems);
 }
 
 /** @throws DAEMON_PART_ORDER if a part stands twice in the list, or not after a part that it needs */

@@ -1,10 +1,12 @@
 import { expect, test } from "vitest";
 import { FabricError } from "../../base/errors/index.ts";
+import { collectDefects } from "../../test/fakes/defects.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { openLog } from "./log.ts";
 import { requestFailureLog } from "./request-failure-log.ts";
 
 test("an outage causes one line per 10 s with a count, and hides neither another code nor a defect", async () => {
+  const defects = collectDefects();
   const clock = new ManualClock();
   const lines: unknown[] = [];
   const log = requestFailureLog(
@@ -25,4 +27,5 @@ test("an outage causes one line per 10 s with a count, and hides neither another
     { target: "/f" },
     { target: "/g", failedSinceLast: 2 },
   ]);
+  expect(defects).toHaveLength(2);
 });

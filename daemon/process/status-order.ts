@@ -5,6 +5,7 @@
 import type { ComponentStatus } from "../../api/index.ts";
 
 const serverRows = [
+  "process",
   "configuration",
   "settings",
   "recovery",
@@ -55,7 +56,7 @@ const hostRows = [
   "host",
 ];
 /** The agent that stands in for a server has a row `store`, which explains the others. */
-const agentRows = ["store", ...fabricRows, ...workloadRows, ...catalogRows, ...hostRows];
+const agentRows = ["process", "store", ...fabricRows, ...workloadRows, ...catalogRows, ...hostRows];
 
 export function inStatusOrder(
   rows: readonly ComponentStatus[],

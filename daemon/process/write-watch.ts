@@ -71,7 +71,7 @@ export class WriteWatch {
       keepAlive: store.keepAlive.bind(store),
       close: () => {
         // A trial write that hangs must not delay the stop.
-        void this.#trials.close();
+        this.#trials.stop();
         return store.close();
       },
     };

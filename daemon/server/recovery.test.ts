@@ -46,3 +46,37 @@ test("recoveryBackend() gives the nodes 30 s from the start of the server or of 
   await recovery.begin();
   expect(await waitAfter(1000)).toBe(29_000);
 });
+
+test("recoveryBackend() names a fix that works for a node whose lease the catalog has replaced", async () => {
+  const clock = new ManualClock();
+  const store = new MemoryStore({ clock });
+  const recovery = new Recovery(store, clock);
+  await recovery.begin();
+  const lease = { node: "n1", epoch: 1, reclaimAfterMs: 1, storeId: store.id, hasLeft: false };
+  const inventory = JSON.stringify({ ...lease, blocks: [], statics: [], networks: [], peers: [] });
+  await recovery.restate("n1", inventory, { name: "n1" });
+  const upsertNode = () => Promise.reject(new FabricError("REGISTRY_STALE_EPOCH", "write: a later epoch"));
+  const backend = recoveryBackend(async () => recovery, { upsertNode, setLive: vi.fn() }, store, clock);
+  await expect(backend.finish([])).rejects.toThrow(/--gone n1$/);
+  await backend.finish(["n1"]);
+});
+
+test("a report from before the server's start counts as missing, until the node repeats it at any server", async () => {
+  const clock = new ManualClock();
+  const store = new MemoryStore({ clock });
+  const other = new Recovery(store, clock);
+  await other.begin();
+  const lease = { node: "n1", epoch: 5e12, reclaimAfterMs: 1, storeId: store.id, hasLeft: false };
+  const inventory = JSON.stringify({ ...lease, blocks: [], statics: [], networks: [], peers: [] });
+  await other.restate("n1", inventory, { name: "n1" });
+  const restarted = new Recovery(store, clock, (await store.range("")).revision);
+  expect(await restarted.status()).toMatchObject({
+    reported: [],
+    rebuilt: { missing: ["n1"], offset: 6e12 },
+  });
+  await expect(restarted.finish([], vi.fn())).rejects.toThrow(/not reported yet \(n1\)/);
+  await expect(restarted.cancel()).rejects.toThrow(/--gone n1/);
+  expect((await other.status()).rebuilt?.missing).toEqual([]);
+  await other.restate("n1", inventory, { name: "n1" });
+  expect((await restarted.finish([], vi.fn())).reported).toHaveLength(1);
+});

@@ -5,10 +5,19 @@
  */
 import { type ComponentStatus, type RecoveryBackend, statusRow } from "../../api/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
-import { FabricError } from "../../base/errors/index.ts";
+import { detach } from "../../base/defects/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import type { Problem } from "../../base/problems/index.ts";
+import { shellWord } from "../../base/text/index.ts";
 import type { ControlServer } from "../../control/index.ts";
-import { ipamKeys, isGathering, type Recovery, type ReportedInventory } from "../../ipam/index.ts";
+import {
+  ipamKeys,
+  olderStoreProblem,
+  type Recovery,
+  type ReportedInventory,
+  type RunningRecovery,
+  runningRecovery,
+} from "../../ipam/index.ts";
 import { type NodeRecord, type RegistryWrites, refusedWireguardKey } from "../../registry/index.ts";
 import { follow, type Store } from "../../store/index.ts";
 
@@ -30,23 +39,36 @@ export async function watchRecovery(
   clock: Clock,
   control: Pick<ControlServer, "endSessions">,
 ): Promise<RecoveryWatch> {
-  const ending = new AbortController();
-  let gathering = false;
-  const refresh = async () => {
-    gathering = await isGathering(store);
-    if (gathering) control.endSessions(recovering());
+  let gathering: RunningRecovery | undefined;
+  const close = await followRecovery(store, clock, (current) => {
+    gathering = current;
+    if (gathering) control.endSessions(recovering(gathering));
+  });
+  return {
+    component: () => gathering && statusRow("recovery", [olderStoreProblem(gathering) ?? running]),
+    close,
   };
+}
+
+/** Calls the listener with the recovery in progress, now and whenever that may have changed. Returns a function that stops. */
+export async function followRecovery(
+  store: Store,
+  clock: Clock,
+  listener: (recovery: RunningRecovery | undefined) => void,
+): Promise<() => void> {
+  const ending = new AbortController();
+  const refresh = async () => listener(await runningRecovery(store));
   const prefix = ipamKeys.recovery;
   const load = async () => {
     const { revision } = await store.range(prefix);
     await refresh();
     return revision;
   };
-  void follow(store, { prefix, clock, signal: ending.signal, load, apply: refresh, retryMs }, await load());
-  return {
-    component: () => (gathering ? statusRow("recovery", [running]) : undefined),
-    close: () => ending.abort(),
-  };
+  detach(
+    "follow the recovery",
+    follow(store, { prefix, clock, signal: ending.signal, load, apply: refresh, retryMs }, await load()),
+  );
+  return () => ending.abort();
 }
 
 const running: Problem = {
@@ -74,10 +96,11 @@ export function recoveryBackend(
   };
   const shown = (status: Awaited<ReturnType<Recovery["status"]>>) => ({
     phase: status.phase,
-    nodes: status.reported.map(({ node, atMs, hasLeft, blocks, statics }) => ({
+    nodes: status.reported.map(({ node, atMs, hasLeft, used, blocks, statics }) => ({
       node,
       atMs,
       hasLeft,
+      ...(hasLeft && used && { leaseContinues: true as const }),
       blocks: blocks.map(({ cidr }) => cidr),
       statics: statics.map(({ ip }) => ip),
     })),
@@ -100,13 +123,21 @@ async function restoreNode(writer: Pick<RegistryWrites, "upsertNode">, node: Nod
   try {
     await writer.upsertNode(node);
   } catch (error) {
+    if (isFabricError(error, "REGISTRY_STALE_EPOCH"))
+      throw new FabricError(
+        "IPAM_RECOVERY_CONFLICT",
+        `finish the recovery: node "${node.name}" has reported a lease that a later one has replaced; stop its containers, and confirm that with --gone ${shellWord(node.name)}`,
+        { cause: error },
+      );
     if (!node.fabric || refusedWireguardKey(error) === undefined) throw error;
     const { wireguard: _taken, ...fabric } = node.fabric;
     await writer.upsertNode({ ...node, fabric });
   }
 }
 
-function recovering(): FabricError {
+function recovering(recovery: RunningRecovery): FabricError {
+  const older = olderStoreProblem(recovery);
+  if (older) return new FabricError("IPAM_RECOVERING", `keep session: ${older.summary}`, { fix: older.fix });
   return new FabricError(
     "IPAM_RECOVERING",
     "keep session: a recovery of the address plan is in progress; nodes report their addresses automatically",

@@ -3,7 +3,7 @@
  * (docs/internals/decisions/store.md#move-to-etcd). Clients, sessions and watches continue, because no part restarts. Each part
  * that works differently on a shared store changes its ways in a listener of `onShared`.
  */
-import { type Clock, pause } from "../../base/clock/index.ts";
+import { Attempts, type Clock, pause } from "../../base/clock/index.ts";
 import { gatheringMark } from "../../ipam/index.ts";
 import {
   cannotMove,
@@ -148,14 +148,18 @@ export class ServerStore {
 
   async #notify(listener: () => unknown): Promise<void> {
     const { signal } = this.#ending;
+    const action = "prepare this server for further servers";
+    const attempts = new Attempts({ action, clock: this.#clock });
     while (!signal.aborted) {
       try {
         await listener();
-        return;
+        break;
       } catch (error) {
-        this.#log.warn({ error }, "prepare this server for further servers; retrying");
+        attempts.failed(error);
+        this.#log.warn({ error }, `${action}; retrying`);
         await pause(this.#clock, moveLimits.retryMs, signal);
       }
     }
+    attempts.reset();
   }
 }

@@ -2,6 +2,7 @@
 import type { ApiOptions } from "../../api/index.ts";
 import type { Cidr } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { serverIssuer, serverNames } from "../process/http/fabric-issuer.ts";
 import { apiHandlers, listenHttp } from "../process/http/listen-http.ts";
 import { apiSockets, type ServerOptions } from "../process/options.ts";
@@ -49,7 +50,7 @@ export async function runServer(
       const announce = () => parts.get(presencePart)({ ...identity, address: address.advertised });
       teardown.add(
         "changes of the address",
-        address.onChange(() => void announce()),
+        address.onChange(() => detach("announce this server", announce())),
       );
       return announce();
     },

@@ -10,5 +10,5 @@ export function templateRenewal({
   readonly tenant?: string;
 }): string {
   const option = tenant ? ` --tenant ${shellWord(tenant)}` : "";
-  return `put a token from \`heddle token create --ephemeral${option}\` into the machine template, then run \`heddle token rm ${shellWord(token)}\``;
+  return `put a token from \`heddle token create --ephemeral${option}\` into the machine template, and run \`heddle token rm ${shellWord(token)}\` when the machines with the old token are gone`;
 }

@@ -10,6 +10,7 @@
 import { createSocket } from "node:dgram";
 import { connect } from "node:net";
 import type { Clock } from "../../base/clock/index.ts";
+import { guardEvents } from "../../base/defects/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
 import { FrameReader, frame } from "../listen/frames.ts";
@@ -50,7 +51,10 @@ export function exchangeUdp(server: NameServer, query: Message, options: Exchang
   const { codec = ownCodec } = options;
   const bytes = codec.encode(query);
   return new Promise((resolve, reject) => {
-    const socket = createSocket(server.address.includes(":") ? "udp6" : "udp4");
+    const socket = guardEvents(
+      "read a DNS reply",
+      createSocket(server.address.includes(":") ? "udp6" : "udp4"),
+    );
     const settle = (finish: () => void) => {
       timer.cancel();
       socket.removeAllListeners();
@@ -79,7 +83,7 @@ export function exchangeTcp(server: NameServer, query: Message, options: Exchang
   const bytes = codec.encode(query);
   return new Promise((resolve, reject) => {
     const frames = new FrameReader(messageBytesMax);
-    const socket = connect({ host: server.address, port: server.port });
+    const socket = guardEvents("read a DNS reply", connect({ host: server.address, port: server.port }));
     const settle = (finish: () => void) => {
       timer.cancel();
       socket.destroy();

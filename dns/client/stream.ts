@@ -8,6 +8,7 @@
 import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import type { Clock, Timer } from "../../base/clock/index.ts";
+import { guardEvents } from "../../base/defects/index.ts";
 import type { FabricError } from "../../base/errors/index.ts";
 import { tlsTrust } from "../../base/files/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
@@ -91,6 +92,7 @@ export class StreamClient {
       servername === undefined
         ? connect({ host, port })
         : connectTls({ host, port, servername, ALPNProtocols: ["dot"], ...tlsTrust(ca) });
+    guardEvents("read a DNS reply", socket);
     const frames = new FrameReader(messageBytesMax);
     socket.setNoDelay(true);
     socket.unref();

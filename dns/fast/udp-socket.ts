@@ -7,6 +7,7 @@ import { createSocket } from "node:dgram";
 import { constants } from "node:os";
 import { errno, load } from "koffi";
 import { familyOf, type Ip, ipFromBytes, ipToBytes, parseIp } from "../../base/addr/index.ts";
+import { guardEvents } from "../../base/defects/index.ts";
 import { socketKeeper } from "../../base/files/index.ts";
 import type { Endpoint } from "../listen/endpoint.ts";
 
@@ -108,6 +109,7 @@ export function receiveInEventLoop(
     if (link !== undefined) from.writeUInt32LE(ifNameToIndex(link), scopeIdAt);
     onDatagram(data, from);
   });
+  guardEvents("answer a DNS query", reader);
   // A failed receive loses one datagram, and the client retries.
   reader.on("error", () => {});
   reader.bind({ fd: check(fcntl(fd, fDupfdCloexec, 0), "fcntl F_DUPFD_CLOEXEC"), exclusive: true });

@@ -1,7 +1,7 @@
 /**
  * UDP listener whose frequent answers come from a separate thread (worker.ts). This side opens the socket, keeps the
- * thread's table up to date, and answers the queries that the thread passes on, through the same socket. A thread that
- * ends unexpectedly is restarted; meanwhile, queries wait in the socket's buffer.
+ * thread's table up to date, and answers the queries that the thread passes on, through the same socket. When a thread
+ * ends unexpectedly, or cannot start, this side answers until another one runs.
  *
  * A thread costs 12 MB and 60 ms of CPU, and most listeners get few queries. It can therefore start when there is demand,
  * and this side answers until it runs.
@@ -9,11 +9,11 @@
 
 import { randomInt } from "node:crypto";
 import { once } from "node:events";
-import { extname } from "node:path";
 import { Worker } from "node:worker_threads";
 import type { Ip } from "../../base/addr/index.ts";
-import type { Clock, Timer } from "../../base/clock/index.ts";
-import { drainMs, socketKeeper } from "../../base/files/index.ts";
+import { Backoff, type Clock, type Timer } from "../../base/clock/index.ts";
+import { guardEvents, guarded } from "../../base/defects/index.ts";
+import { drainMs, ownFile, socketKeeper } from "../../base/files/index.ts";
 import { type Endpoint, listenFailed } from "../listen/endpoint.ts";
 import type { UdpHandlers, UdpLimits } from "../listen/udp.ts";
 import { UdpQueries } from "../listen/udp-queries.ts";
@@ -45,7 +45,8 @@ import {
 
 /** Maximum time that the thread blocks in the kernel, and therefore the maximum time to stop it. */
 const sleepMs = 50;
-const restartAfterMs = 1000;
+const restartMinMs = 1000;
+const restartMaxMs = 60_000;
 const drainPollMs = 5;
 /** A thread on demand starts after this many queries within this time. Fewer cost the main thread about 1 % of a core. */
 export const demand = { queries: 1000, withinMs: 10_000 } as const;
@@ -70,6 +71,7 @@ export class WorkerUdpListener {
   readonly #shared = sharedBytes();
   readonly #words = sharedWords(this.#shared);
   #fd = -1;
+  #address: Ip | undefined;
   #clientAddressBytes = 0;
   readonly #inflight: UdpQueries;
   #window = { fromMs: Number.NEGATIVE_INFINITY, queries: 0 };
@@ -77,6 +79,7 @@ export class WorkerUdpListener {
   #unfollow: () => void = () => {};
   #stopReceiving: (() => void) | undefined;
   #restart: Timer | undefined;
+  readonly #backoff = new Backoff(restartMinMs, restartMaxMs);
   #exempt: readonly ExemptRange[] = [];
 
   constructor(handlers: UdpHandlers, cache: ResponseCache, facts: WorkerFacts) {
@@ -91,14 +94,9 @@ export class WorkerUdpListener {
     try {
       this.#fd = openUdpSocket(endpoint, this.#facts.limits.receiveBufferBytes, sleepMs);
       this.#clientAddressBytes = socketAddressLength(endpoint.address);
-      if (this.#facts.onDemand) {
-        this.#stopReceiving = receiveInEventLoop(this.#fd, endpoint.address, (query, client) => {
-          this.#answer(query, client);
-          if (!this.#worker && !this.#restart && this.#countDemand()) this.#startWorker();
-        });
-      } else {
-        await once(this.#startWorker(), "message");
-      }
+      this.#address = endpoint.address;
+      if (this.#facts.onDemand) this.#takeSocket();
+      else await once(this.#startWorker(), "message");
       return { address: endpoint.address, port: localPort(this.#fd) };
     } catch (error) {
       throw listenFailed("UDP", endpoint, error);
@@ -146,7 +144,7 @@ export class WorkerUdpListener {
   #startWorker(): Worker {
     const { bounds, limits, cookies, rate, onEnded } = this.#facts;
     Atomics.store(this.#words, word.passed, 0);
-    const worker = new Worker(new URL(`./worker${extname(import.meta.filename)}`, import.meta.url), {
+    const worker = new Worker(ownFile(import.meta, "worker.ts"), {
       workerData: {
         fd: this.#fd,
         clientAddressBytes: this.#clientAddressBytes,
@@ -159,7 +157,7 @@ export class WorkerUdpListener {
         rate,
       } satisfies WorkerOptions,
     });
-    this.#worker = worker;
+    this.#worker = guardEvents("answer a DNS query", worker);
     this.#exempt = [];
     this.#postExempt(worker);
     this.#unfollow = this.#cache.follow((step) => this.#post(worker, step));
@@ -173,9 +171,32 @@ export class WorkerUdpListener {
       if (this.#worker !== worker) return;
       this.#worker = undefined;
       this.#unfollow();
-      this.#restart = this.#facts.clock.setTimer(restartAfterMs, () => void this.#startWorker());
+      this.#restartLater();
+      this.#takeSocket();
     });
     return worker;
+  }
+
+  /** After an upgrade, the thread's code is gone until the process restarts. */
+  #tryWorker(): void {
+    try {
+      this.#startWorker();
+    } catch (error) {
+      this.#facts.onEnded(error);
+      this.#restartLater();
+    }
+  }
+
+  #restartLater(): void {
+    this.#restart = this.#facts.clock.setTimer(this.#backoff.nextMs(), () => this.#tryWorker());
+  }
+
+  #takeSocket(): void {
+    if (this.#address === undefined) return;
+    this.#stopReceiving ??= receiveInEventLoop(this.#fd, this.#address, (query, client) => {
+      this.#answer(query, client);
+      if (!this.#worker && !this.#restart && this.#countDemand()) this.#tryWorker();
+    });
   }
 
   #leaveSocket(): void {
@@ -201,7 +222,14 @@ export class WorkerUdpListener {
     for (const [query, client] of queries) this.#answer(query, client);
   }
 
-  #answer(query: Uint8Array, client: Uint8Array): void {
+  /** Guarded by itself, because the thread passes on many queries at once. */
+  readonly #answer = guarded(
+    "answer a DNS query",
+    (query: Uint8Array, client: Uint8Array) => this.#reply(query, client),
+    () => this.#handlers.onDropped(),
+  );
+
+  #reply(query: Uint8Array, client: Uint8Array): void {
     const ip = readSocketAddress(client);
     const cache = this.#handlers.cached(query, ip);
     if (cache === undefined) this.#general(query, client, ip);

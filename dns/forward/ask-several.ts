@@ -6,6 +6,7 @@
  * answer therefore counts only when the servers before it have failed. A hedge has the next answer ready by then.
  */
 import type { Clock, Timer } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import type { Message, Question } from "../wire/message.ts";
 import { isAnswer, type QueryBits, type Upstream } from "./upstream.ts";
 
@@ -80,16 +81,19 @@ export function askSeveral(
           upstream,
           asking.catch(() => undefined),
         );
-      asking.then(
-        (reply) => {
-          if (isAnswer(reply)) return end(() => resolve(firstAnswer(upstream, reply)));
-          last = reply;
-          failed();
-        },
-        (error: unknown) => {
-          failure = error;
-          failed();
-        },
+      detach(
+        "forward a DNS query",
+        asking.then(
+          (reply) => {
+            if (isAnswer(reply)) return end(() => resolve(firstAnswer(upstream, reply)));
+            last = reply;
+            failed();
+          },
+          (error: unknown) => {
+            failure = error;
+            failed();
+          },
+        ),
       );
     };
     next();

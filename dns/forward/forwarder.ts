@@ -288,7 +288,9 @@ export class UpstreamForwarder implements Forwarder {
         hedgeMinMs,
         evenIfTheyLoop,
         mayHedge: () => this.#hedges < hedgesMax && ++this.#hedges > 0,
-        endHedge: () => void this.#hedges--,
+        endHedge: () => {
+          this.#hedges--;
+        },
       };
       try {
         const ordered = inOrder(evenIfTheyLoop ? all : others);
@@ -331,7 +333,10 @@ export class UpstreamForwarder implements Forwarder {
 function unlessReturned({ work, returns }: PendingRequest, question: Question): Promise<Message> {
   return new Promise((resolve, reject) => {
     const giveUp = () => reject(loopFound(question, []));
-    work.then(resolve, reject).finally(() => returns.removeEventListener("abort", giveUp));
+    work
+      .then(resolve)
+      .catch(reject)
+      .finally(() => returns.removeEventListener("abort", giveUp));
     if (returns.aborted) giveUp();
     else returns.addEventListener("abort", giveUp, { once: true });
   });

@@ -30,7 +30,7 @@ export class LoopWatch {
   /** Calls back when a question with this token arrives. Returns a function that unsubscribes. */
   expect(token: string, onReturn: () => void): () => void {
     this.#sent.set(token, onReturn);
-    return () => void this.#sent.delete(token);
+    return () => this.#sent.delete(token);
   }
 
   /** Returns whether the question is a forwarded one that came back, or a test for loops; undefined for any other. */
@@ -135,12 +135,10 @@ export class LoopCheck {
       for (const giveUp of [...this.#waiting]) giveUp();
     });
     this.#ask({ name: checkName(token), type: typeNumbers.A, class: classIn })
-      .then(
-        () => {
-          if (!cameBack) this.#found = false;
-        },
-        () => undefined,
-      )
+      .then(() => {
+        if (!cameBack) this.#found = false;
+      })
+      .catch(() => undefined)
       .finally(unwatch);
   }
 
@@ -148,7 +146,10 @@ export class LoopCheck {
   guard<T>(work: Promise<T>, question: Question): Promise<T> {
     return new Promise((resolve, reject) => {
       const giveUp = () => reject(loopFound(question, [this.#server]));
-      work.then(resolve, reject).finally(() => this.#waiting.delete(giveUp));
+      work
+        .then(resolve)
+        .catch(reject)
+        .finally(() => this.#waiting.delete(giveUp));
       if (this.#found) giveUp();
       else this.#waiting.add(giveUp);
     });

@@ -14,6 +14,7 @@
 
 import type { Timer } from "../../base/clock/index.ts";
 import { backoffMs } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { exchangeUdp, type NameServer } from "../client/exchange.ts";
 import { StreamClient } from "../client/stream.ts";
 import { type EdnsOption, emptyMessage, type Message, type Question } from "../wire/message.ts";
@@ -106,7 +107,9 @@ export class Upstream {
   checkStandby(): void {
     const { clock, timeoutMs } = this.#options;
     if (this.loops || clock.monotonicMs() - this.#usedAtMs < failureLimits.standbyProbeMs) return;
-    this.#probing ??= clock.setTimer(0, () => void this.#probe(timeoutMs));
+    this.#probing ??= clock.setTimer(0, () =>
+      detach("probe an upstream name server", this.#probe(timeoutMs)),
+    );
   }
 
   /** 0 before the first measurement. */
@@ -178,12 +181,12 @@ export class Upstream {
         accept: (each: Message) => {
           if (!this.#isOurCookie(each)) return false;
           if (!this.#mixesCase || sameCase(query, each)) return true;
-          if (!inDoubt) this.#askInDoubt(question, bits).then(resolve, reject);
+          if (!inDoubt) this.#askInDoubt(question, bits).then(resolve).catch(reject);
           inDoubt = true;
           return false;
         },
       };
-      exchangeUdp(this.server, query, options).then(resolve, reject);
+      exchangeUdp(this.server, query, options).then(resolve).catch(reject);
     });
     if (reply.truncated) return this.#stream.ask(this.#query(question, bits, []));
     if (reply.rcode === rcodes.BADCOOKIE) {
@@ -267,7 +270,7 @@ export class Upstream {
     this.#changesCase = false;
     this.#failures = failures;
     const pauseMs = backoffMs(pauseMinMs, pauseMaxMs, failures - 1);
-    this.#probing ??= clock.setTimer(pauseMs, () => void this.#probe());
+    this.#probing ??= clock.setTimer(pauseMs, () => detach("probe an upstream name server", this.#probe()));
   }
 
   /** Any reply proves that the server is available. */

@@ -10,11 +10,14 @@ import { createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
 import { familyOf, type Ip, parseZonedIp } from "../../base/addr/index.ts";
 import type { Clock, Timer } from "../../base/clock/index.ts";
+import { detach, guardServer } from "../../base/defects/index.ts";
 import { socketKeeper } from "../../base/files/index.ts";
 import { Shares } from "../../base/queue/index.ts";
 import type { Certificate } from "./certificate.ts";
 import { type Endpoint, listenFailed } from "./endpoint.ts";
 import { FrameReader, frame } from "./frames.ts";
+
+const action = "answer a DNS query";
 
 export interface TcpHandlers {
   readonly handle: (query: Uint8Array, client: Ip) => Promise<Uint8Array | undefined>;
@@ -66,7 +69,10 @@ export class TcpListener {
 
   /** Returns the endpoint it listens on. @throws DNS_LISTEN_FAILED, DNS_TLS_FAILED */
   async start(endpoint: Endpoint): Promise<Endpoint> {
-    const server = this.#certificate ? this.#tlsServer(this.#certificate) : this.#tcpServer();
+    const server = guardServer(
+      action,
+      this.#certificate ? this.#tlsServer(this.#certificate) : this.#tcpServer(),
+    );
     try {
       const listening = once(server, "listening");
       const ipv6Only = familyOf(endpoint.address) === 6;
@@ -121,7 +127,7 @@ export class TcpListener {
       if (this.#admit(socket) === undefined) return;
       const peer = peerOf(socket);
       this.#negotiating.set(peer, socket);
-      socket.once("close", () => void this.#negotiating.delete(peer));
+      socket.once("close", () => this.#negotiating.delete(peer));
     });
     server.on("secureConnection", (socket) => {
       this.#negotiating.delete(peerOf(socket));
@@ -158,7 +164,7 @@ export class TcpListener {
       onDropped: this.#handlers.onDropped,
     });
     this.#connections.add(connection);
-    socket.once("close", () => void this.#connections.delete(connection));
+    socket.once("close", () => this.#connections.delete(connection));
   }
 }
 
@@ -229,7 +235,7 @@ class Connection {
       const query = this.#waiting.shift();
       if (!query) break;
       this.#inflight++;
-      void this.#answer(query);
+      detach(action, this.#answer(query), () => this.#drop());
     }
     if (this.#finishing && this.#inflight === 0) this.#socket.end();
     else if (this.#waiting.length > 0) this.#socket.pause();

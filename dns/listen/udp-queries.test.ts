@@ -24,3 +24,16 @@ test("a query passes the backlog of another client, although that one has filled
   expect(started.indexOf(other)).toBe(33);
   expect(queries.size).toBe(0);
 });
+
+test("a query does not wait in the socket until the backlog of another client is answered", async () => {
+  const started: string[] = [];
+  const handle = async (_query: Uint8Array, client: string) => void started.push(client);
+  const queries = new UdpQueries({ handle, onDropped: vi.fn(), onLimited: vi.fn() }, 1024);
+  const socket = [...Array(960).fill(job), other];
+  while (socket.length > 0) {
+    for (const client of socket.splice(0, 32)) queries.answer(new Uint8Array(), client, vi.fn());
+    await new Promise(setImmediate);
+  }
+  await expect.poll(() => started.length).toBe(961);
+  expect(started.indexOf(other)).toBeLessThan(100);
+});

@@ -6,6 +6,7 @@
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { once } from "node:events";
 import { familyOf, type Ip, parseZonedIp } from "../../base/addr/index.ts";
+import { guardEvents } from "../../base/defects/index.ts";
 import { type Endpoint, listenFailed } from "./endpoint.ts";
 import { type QueryHandlers, UdpQueries } from "./udp-queries.ts";
 
@@ -38,7 +39,10 @@ export class UdpListener {
   /** Returns the endpoint it listens on. @throws DNS_LISTEN_FAILED */
   async start(endpoint: Endpoint): Promise<Endpoint> {
     const six = familyOf(endpoint.address) === 6;
-    const socket = createSocket(six ? { type: "udp6", ipv6Only: true } : { type: "udp4" });
+    const socket = guardEvents(
+      "answer a DNS query",
+      createSocket(six ? { type: "udp6", ipv6Only: true } : { type: "udp4" }),
+    );
     this.#socket = socket;
     try {
       const listening = once(socket, "listening");

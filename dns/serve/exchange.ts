@@ -8,6 +8,7 @@
  */
 import { type Ip, isLoopback } from "../../base/addr/index.ts";
 import { type Clock, waitAtMost } from "../../base/clock/index.ts";
+import { isDefect, reportDefect } from "../../base/defects/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import type { Resolution } from "../naming/resolution.ts";
 import type { Resolver } from "../resolver/resolver.ts";
@@ -132,6 +133,15 @@ export class Exchange {
    */
   async handle(bytes: Uint8Array, client: ClientFacts): Promise<Uint8Array | undefined> {
     if (bytes.length < headerBytes || ((bytes[2] ?? 0) & 0x80) !== 0) return undefined;
+    try {
+      return await this.#handle(bytes, client);
+    } catch (error) {
+      reportDefect("answer a DNS query", error);
+      return encodeMessage(replyTo(headerOnly(bytes), this.#options.facts, rcodes.SERVFAIL));
+    }
+  }
+
+  async #handle(bytes: Uint8Array, client: ClientFacts): Promise<Uint8Array | undefined> {
     const { facts, clock } = this.#options;
     const view = clientView(client, clock.wallMs());
     let query: Message;
@@ -159,22 +169,27 @@ export class Exchange {
     const work = this.#answer(request, question).catch((error: unknown) =>
       this.#failed(request, question, error),
     );
-    return this.#finish(request, await this.#within(work, request));
+    const reply = await this.#within(work, request);
+    try {
+      return this.#finish(request, reply);
+    } catch (error) {
+      // The catalog may hold what DNS cannot encode, such as a name with an empty label.
+      return this.#finish(request, this.#failed(request, question, error));
+    }
   }
 
   /** Encodes the reply, unless the client is above the rate limit. */
   #finish(request: ParsedQuery, { message, anyOrder = false }: Reply): Uint8Array | undefined {
     const { query, client, limit, view, known } = request;
     const { admission, random, onReply, facts } = this.#options;
-    onReply(message.rcode);
-    if (client.transport === "udp") {
-      const verdict = admission.judge(view, replyKind(message), known);
+    const verdict = client.transport === "udp" && admission.judge(view, replyKind(message), known);
+    if (verdict === "drop" || verdict === "slip") {
+      onReply(message.rcode);
       if (verdict === "drop") return undefined;
-      if (verdict === "slip") {
-        return encodeMessage({ ...replyTo(query, facts, message.rcode, request.options), truncated: true });
-      }
+      return encodeMessage({ ...replyTo(query, facts, message.rcode, request.options), truncated: true });
     }
     const bytes = anyOrder ? encodeShuffled(message, limit, random) : encodeMessage(message, limit);
+    onReply(message.rcode);
     if (client.transport !== "tls" || !message.edns) return bytes;
     return padded(
       query,
@@ -343,7 +358,8 @@ export class Exchange {
   }
 
   #failed(request: ParsedQuery, question: Question, error: unknown): Reply {
-    this.#options.onFailure(question, error);
+    if (isDefect(error)) reportDefect("answer a DNS query", error);
+    else this.#options.onFailure(question, error);
     // The client may be a resolver on this host that is part of the loop: dnsmasq then uses the reply of its next
     // server.
     const refuses = isFabricError(error, "DNS_FORWARD_LOOP") && isLoopback(request.client.ip);
@@ -354,13 +370,15 @@ export class Exchange {
 
   #within(work: Promise<Reply>, request: ParsedQuery): Promise<Reply> {
     const { clock, replyTimeoutMs } = this.#options;
-    return new Promise((resolve) => {
+    return new Promise((resolve, reject) => {
       const late = [{ code: extendedErrors.NetworkError, text: "timed out" }];
       const timer = clock.setTimer(replyTimeoutMs, () => resolve(this.#bare(request, rcodes.SERVFAIL, late)));
-      void work.then((reply) => {
-        timer.cancel();
-        resolve(reply);
-      });
+      work
+        .then((reply) => {
+          timer.cancel();
+          resolve(reply);
+        })
+        .catch(reject);
     });
   }
 }

@@ -9,6 +9,7 @@
  * has succeeded or failed.
  */
 import { type Clock, every, type Timer } from "../../base/clock/index.ts";
+import { detach, isDefect, reportDefect } from "../../base/defects/index.ts";
 import { type CatalogChange, type CatalogReader, changeKey } from "../catalog/catalog-reader.ts";
 import type { NameServer } from "../client/exchange.ts";
 import { isPlainName } from "../wire/name.ts";
@@ -71,12 +72,12 @@ export class StubZones {
 
   start(): void {
     this.#unsubscribe = this.#options.catalog.onChange((change) => {
-      if (this.#concerns(change)) void this.#refresh();
+      if (this.#concerns(change)) detach("read the stub zones of SkyDNS", this.#refresh());
     });
     this.#first = this.#refresh().then(() => {
       this.#first = undefined;
     });
-    this.#timer = every(this.#options.refreshMs, this.#options.clock, () => void this.#refresh());
+    this.#timer = every(this.#options.refreshMs, this.#options.clock, () => this.#refresh());
   }
 
   stop(): void {
@@ -104,7 +105,8 @@ export class StubZones {
       this.#zones = zones;
       onChange();
     } catch (error) {
-      onFailure(error);
+      if (isDefect(error)) reportDefect("read the stub zones of SkyDNS", error);
+      else onFailure(error);
     }
   }
 

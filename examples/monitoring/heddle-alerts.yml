@@ -10,6 +10,13 @@ groups:
           summary: "Heddle on {{ $labels.instance }} does not answer"
           description: "Containers keep their network. Start the process, then see `heddle status`."
 
+      - alert: HeddleCrashing
+        expr: heddle_process_crashes >= 3 and delta(heddle_process_crashes[10m]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "Heddle on {{ $labels.instance }} has crashed {{ $value }} times within a day"
+          description: "`heddle status` shows the last error in the part `process`."
+
       - alert: HeddleDisconnected
         expr: heddle_server_connected == 0
         for: 5m

@@ -53,7 +53,9 @@ export const gapPart = agentPart({
     };
     const use = (action: (closer: GapCloser) => void) => {
       opening ??= open();
-      opening.then(action, (error: unknown) => log.error({ error }, "end flows after a repair of the rules"));
+      opening
+        .then(action)
+        .catch((error: unknown) => log.error({ error }, "end flows after a repair of the rules"));
     };
     teardown.add("flows after a repair", () =>
       opening?.then(

@@ -7,6 +7,7 @@
  */
 import { problemRows } from "../../api/index.ts";
 import type { Ip } from "../../base/addr/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import type { ControlClient, ServiceViewItem, ViewHandle } from "../../control/index.ts";
 import {
   agentPart,
@@ -58,7 +59,10 @@ export const flowsPart = agentPart({
     followOtherNodes(node.name, connection, dataplane, (ended) => {
       if (ended.length === 0 || policies.all.length === 0) return;
       // Until the addresses have left their peer groups, a packet would be admitted again.
-      void policies.applied().then(() => sweeper.endRemote(ended));
+      detach(
+        "end the flows of removed containers",
+        policies.applied().then(() => sweeper.endRemote(ended)),
+      );
     });
     return {
       value: sweeper,
@@ -112,9 +116,12 @@ function followOtherNodes(
     onEnded(remote.logged(items.values() as Iterable<ServiceViewItem>, dataplane.view.prefixes));
   logs.onChange(({ puts }) => readLogs(puts));
   // Empty content is no change, but it is a starting point.
-  logs.whenReady().then(
-    () => readLogs(logs.items),
-    () => undefined,
+  detach(
+    "end the flows of removed containers",
+    logs.whenReady().then(
+      () => readLogs(logs.items),
+      () => undefined,
+    ),
   );
 }
 

@@ -7,6 +7,7 @@
  */
 import type { Ip } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import type { PolicyFilter } from "../../overlay/index.ts";
 import { matchesDomainName } from "../../policy/index.ts";
 import { egressNameLimits } from "./limits.ts";
@@ -139,7 +140,8 @@ export class AdmittedAddresses {
   }
 
   #deleteOutdated(): void {
-    if (this.#outdated.length > 0) void this.#options.filter.forget([...new Set(this.#outdated)]);
+    if (this.#outdated.length > 0)
+      detach("forget addresses of DNS names", this.#options.filter.forget([...new Set(this.#outdated)]));
     this.#outdated = [];
   }
 }

@@ -8,6 +8,7 @@
 import type { ComponentStatus, Metric } from "../../api/index.ts";
 import { cidrContains, familyOf, type Ip, parseIp } from "../../base/addr/index.ts";
 import { type Clock, waitAtMost } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import type { ContainerNames, FabricView } from "../../daemon/agent/index.ts";
 import type { AnswerListener, LookupGuard } from "../../dns/index.ts";
 import { isOfCluster } from "../../policy/index.ts";
@@ -76,7 +77,7 @@ export class EgressNames implements LookupGuard {
       this.#askers.set(lookup.source, leasedAtMs(lookup.source));
     }
     for (const source of this.#aliases.sources()) this.#askers.set(source, leasedAtMs(source));
-    if (this.#askers.size > 0) void hosts.whenKnown();
+    if (this.#askers.size > 0) detach("read the hosts' addresses", hosts.whenKnown());
     this.admitted = new AdmittedAddresses(
       {
         clock,

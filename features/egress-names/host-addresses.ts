@@ -9,7 +9,8 @@
  * Cost: one dump of addresses per burst of changes. A host without a further address publishes nothing.
  */
 import { type Ip, isIp, parseIp } from "../../base/addr/index.ts";
-import { type Clock, waitAtMost } from "../../base/clock/index.ts";
+import { type Clock, pause, waitAtMost } from "../../base/clock/index.ts";
+import { forEachEvent } from "../../base/defects/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import type { ControlClient, ServiceViewItem, ViewHandle } from "../../control/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
@@ -47,12 +48,10 @@ export class OwnAddresses {
     const { signal } = this.#ending;
     const events = kernel.events(["address"], signal);
     await this.#read();
-    void (async () => {
-      for await (const _ of events) {
-        await this.#read();
-        await clock.sleep(egressNameLimits.hostAddressesPauseMs, signal);
-      }
-    })().catch((error: unknown) => signal.aborted || onFailure(error));
+    forEachEvent("follow the host's addresses", events, async () => {
+      await this.#read().catch((error: unknown) => signal.aborted || onFailure(error));
+      await pause(clock, egressNameLimits.hostAddressesPauseMs, signal);
+    });
   }
 
   records(): readonly ServiceRecord[] {

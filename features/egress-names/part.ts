@@ -7,6 +7,7 @@ import { join } from "node:path";
 import type { LabelledContainer } from "../../api/index.ts";
 import { type Ip, isLoopback } from "../../base/addr/index.ts";
 import { every } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
 import {
   agentPart,
@@ -104,7 +105,9 @@ export const egressNamesPart = agentPart({
     if (existsSync(file) || existsSync(aliasFile)) await load();
     // The first registrations must have the record, or the server would delete it.
     await followIfNeeded();
-    const unsubscribe = connection.fabric.onChange(() => void followIfNeeded());
+    const unsubscribe = connection.fabric.onChange(() =>
+      detach("follow the policies with DNS names", followIfNeeded()),
+    );
     const sweeps = every(egressNameLimits.expirySweepMs, clock, () => loaded?.sweep());
     teardown.add("egress names", () => {
       isClosed = true;
@@ -156,11 +159,11 @@ export const egressNamesPart = agentPart({
       },
       applied(state) {
         ranges = state;
-        void followIfNeeded();
+        detach("follow the policies with DNS names", followIfNeeded());
       },
       records: () => own?.records() ?? [],
       flows: {
-        end: (addresses) => void loaded?.end(addresses),
+        end: (addresses) => detach("end flows to addresses of DNS names", loaded?.end(addresses)),
         clear: async (addresses) => loaded?.reuse(addresses),
       },
       status: async () => (policies.all.some(usesDomainNames) ? (await load()).components() : []),

@@ -3,6 +3,7 @@ import type { FabricProblem, FabricStatus } from "../../api/index.ts";
 import { count, shellWord } from "../../base/text/index.ts";
 import { fabricStatusLimits, type NodeStatus } from "../../daemon/process/index.ts";
 import { rowProblem } from "../../daemon/process/status/row-problem.ts";
+import { olderStoreProblem, type RunningRecovery } from "../../ipam/index.ts";
 import type { Causes } from "./causes.ts";
 import { earliest, type Findings, nodesNamed } from "./findings.ts";
 
@@ -59,7 +60,10 @@ export function examineNodes(
 }
 
 /** The servers admit no node during a recovery of the address plan, so they cannot tell a running node from a lost one. */
-export function examineWaitingNodes(nodes: readonly NodeFacts[]): Findings<"nodes"> {
+export function examineWaitingNodes(
+  nodes: readonly NodeFacts[],
+  recovery: RunningRecovery,
+): Findings<"nodes"> {
   const reason = "they cannot join before the recovery is finished";
   return {
     nodes: nodes.map(({ name, address, version }) => ({ name, address, version, state: "unobserved" })),
@@ -70,6 +74,7 @@ export function examineWaitingNodes(nodes: readonly NodeFacts[]): Findings<"node
         subject: "recovery",
         summary: "a recovery of the address plan is in progress, so nodes cannot join or get new addresses",
         fix: "run `heddle recover status` on a server's host for the next step",
+        ...olderStoreProblem(recovery),
       },
     ],
     unobserved: nodes.length > 0 ? [{ subject: count(nodes.length, "node"), reason }] : [],

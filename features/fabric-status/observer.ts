@@ -47,6 +47,7 @@ import {
   type NodeReports,
   type ServerWatch,
 } from "../../daemon/server/index.ts";
+import type { RunningRecovery } from "../../ipam/index.ts";
 import {
   NetworkReach,
   nodeMaintenanceCheck,
@@ -82,13 +83,13 @@ export interface FabricObserverOptions {
   readonly backups: { read(): Promise<readonly BackupRecord[]> };
   /** Returns the row `releases`. */
   readonly releases: () => Promise<readonly ComponentStatus[]>;
-  /** Returns true while the servers collect the address plan. */
-  readonly isRecovering: () => Promise<boolean>;
+  /** Returns the recovery while the servers collect the address plan. */
+  readonly recovery: () => Promise<RunningRecovery | undefined>;
   readonly clock: Clock;
 }
 
 interface StoredFacts {
-  readonly isRecovering: boolean;
+  readonly recovery: RunningRecovery | undefined;
   readonly pools: readonly PoolFacts[];
   readonly reach: NetworkReach;
   readonly authorities: readonly CertificateFacts[];
@@ -110,7 +111,7 @@ export class FabricObserver {
     | { readonly observation: Promise<Observation>; readonly following: boolean; untilMs: number }
     | undefined;
   #stored: StoredFacts = {
-    isRecovering: false,
+    recovery: undefined,
     pools: [],
     reach: new NetworkReach(),
     authorities: [],
@@ -161,7 +162,7 @@ export class FabricObserver {
     const hasAnswered = !registry.isAlwaysCurrent && before.lastContactMs < fabricStatusLimits.statusCacheMs;
     const { following, lastContactMs } = registry.contact();
     const nowMs = clock.wallMs();
-    const { isRecovering } = this.#stored;
+    const { recovery } = this.#stored;
     const nodes = withoutConsequences(withResumedPaths(this.#nodes()));
     const links = federation.linked().map((link) => link.status());
     const clocks = this.#shares(nodes, clockRow, nodeClockShape).map(({ node, value }) => ({
@@ -183,7 +184,7 @@ export class FabricObserver {
     // This server sees broken links itself, and the rows that repeat them lag behind.
     const isRepeated = ({ name, code }: FailingRow, isSelf: boolean) =>
       ((isRead || hasAnswered) && code !== undefined && ofLostStore.includes(code)) ||
-      (name === "recovery" && isRecovering) ||
+      (name === "recovery" && recovery !== undefined) ||
       (name === "links" && ofLinks.problems.length > 0) ||
       (code === "link-broken" && isSelf);
     const servers = watch.roster.list().map((server) => ({
@@ -213,7 +214,7 @@ export class FabricObserver {
       this.#unreachableServers(nodes, unreachedShare, unreachedShape),
       new Set(watch.roster.advertised().map(keyOfServer)).size,
     );
-    const ofNodes = isRecovering ? examineWaitingNodes(nodes) : examineNodes(nodes, following, causes);
+    const ofNodes = recovery ? examineWaitingNodes(nodes, recovery) : examineNodes(nodes, following, causes);
     const ofPools = examinePools(this.#stored.pools, nodes);
     const ofBgp = examineBgp(nodes);
     const ofCertificates = examineCertificates(certificates, nowMs);
@@ -268,7 +269,7 @@ export class FabricObserver {
       const release = releaseOfNode(fabric);
       const share = reports.share(name, statusShare, nodeStatusShape);
       // During a recovery no node has a session, although the store may still have its lease and its report.
-      const status = share?.isCurrent && !this.#stored.isRecovering ? share.value : undefined;
+      const status = share?.isCurrent && !this.#stored.recovery ? share.value : undefined;
       const isLive = registry.isLive(name);
       return {
         name,
@@ -324,7 +325,7 @@ export class FabricObserver {
 
   /** Reads everything at once, because each read may take several long round trips. Returns false if one has failed. */
   async #readStored(): Promise<boolean> {
-    const { fabric, authorities, releases, backups, isRecovering } = this.#options;
+    const { fabric, authorities, releases, backups, recovery } = this.#options;
     const keep = <Name extends keyof StoredFacts>(name: Name, reading: Promise<StoredFacts[Name]>) =>
       reading.then((value) => {
         this.#stored = { ...this.#stored, [name]: value };
@@ -333,7 +334,7 @@ export class FabricObserver {
     const factsOf = (authority: { readonly certificate: string }) =>
       certificate("authority", "CA", Date.parse(new X509Certificate(authority.certificate).validTo));
     const results = await Promise.allSettled([
-      keep("isRecovering", isRecovering()),
+      keep("recovery", recovery()),
       keep("pools", fabric.poolUse(undefined)),
       keep(
         "reach",

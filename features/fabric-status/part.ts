@@ -1,4 +1,6 @@
 /** The part behind `heddle status --fabric`, and the metrics of the whole fabric. */
+
+import { detach } from "../../base/defects/index.ts";
 import {
   backendsPart,
   backupsPart,
@@ -10,7 +12,7 @@ import {
   serverWatchPart,
   storePart,
 } from "../../daemon/server/index.ts";
-import { isGathering } from "../../ipam/index.ts";
+import { runningRecovery } from "../../ipam/index.ts";
 import { allRights, type Rights } from "../../registry/index.ts";
 import { fabricMetrics } from "./meter.ts";
 import type { FabricObserver, FabricObserverOptions } from "./observer.ts";
@@ -38,7 +40,7 @@ export const fabricStatusPart = serverPart({
       backups,
       releases: () =>
         serverReleaseComponents({ registry, writer, pools, federation, store: storage.store, clock }),
-      isRecovering: () => isGathering(storage.store),
+      recovery: () => runningRecovery(storage.store),
       clock,
     });
     return {
@@ -59,9 +61,12 @@ function lazyObserver(options: FabricObserverOptions) {
   return {
     read: async (rights: Rights) => (await observer()).read(rights),
     invalidate: () =>
-      void loading?.then(
-        (loaded) => loaded.invalidate(),
-        () => undefined,
+      detach(
+        "refresh the status of the fabric",
+        loading?.then(
+          (loaded) => loaded.invalidate(),
+          () => undefined,
+        ),
       ),
   };
 }

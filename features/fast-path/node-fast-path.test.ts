@@ -46,7 +46,9 @@ test.each<[string, Partial<TrafficControl>, string, RegExp]>([
 ])(
   "a kernel that %s stays unchanged, and the log, the status and the metrics say so",
   async (_, control, state, cause) => {
-    const kernel = Object.assign(new MemoryKernel(), { trafficControl: async () => control });
+    const kernel = Object.assign(new MemoryKernel(), {
+      trafficControl: async () => control,
+    });
     const dataDir = directory();
     const lines: string[] = [];
     const log = { [state === "ok" ? "info" : "warn"]: (_: object, text: string) => lines.push(text) };
@@ -89,17 +91,24 @@ const idle: FastPathStatus = {
   uplinks: ["eth0"],
   containers: 1,
   shaped: [],
+  unknowns: [],
   problems: [],
 };
+const limit = { what: "the match limit", reach: { kind: "host" } } as const;
 const problems = [{ what: "link eth1", code: "KERNEL_REFUSED", message: "attach: refused" }] as const;
 
 test.each<[Partial<FastPathStatus>, string, string]>([
   [{}, "ok", "active on 1 container link, eth0; no packets yet"],
   [{ hits: 99_999, misses: 1 }, "ok", "active on 1 container link, eth0; hit rate 99.9% of 100,000 packets"],
   [
-    { shaped: ["hd1"] },
+    { unknowns: [{ what: "the qdisc ingress", reach: { kind: "links", names: ["hd1"] } }] },
     "ok",
-    "active on 1 container link, eth0; no packets yet; tc filters or queues keep hd1 on the normal path",
+    "active on 1 container link, eth0; no packets yet; packets through hd1 take the normal path, because the cache does not know the qdisc ingress",
+  ],
+  [
+    { isActive: false, unknowns: [limit, limit] },
+    "ok",
+    "not active; all packets take the normal path, because the cache does not know the match limit, and 1 further thing (see `heddle doctor`)",
   ],
   [{ problems }, "degraded", "incomplete at link eth1: attach: refused; retrying every minute; see the log"],
   [

@@ -3,10 +3,12 @@ import type { ComponentStatus, Metric } from "../../api/index.ts";
 import type { Ip } from "../../base/addr/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import type { AgentContext } from "../../daemon/agent/index.ts";
+import { type HostUses, readUnknownRules, systemHost } from "../../host/index.ts";
 import { loadFastPath } from "../../overlay/index.ts";
 import { formerSettings } from "./former-settings.ts";
 import { kernelObstacle } from "./obstacles.ts";
 import {
+  asideOf,
   fastPathComponent,
   fastPathMetrics,
   idleComponent,
@@ -16,7 +18,8 @@ import {
 import { turnOffFastPath } from "./turn-off.ts";
 
 export interface NodeFastPath {
-  readonly isOn?: true;
+  /** Absent unless the cache runs. */
+  hostUses?(): Partial<HostUses>;
   status(): readonly ComponentStatus[];
   metrics(): readonly Metric[];
 }
@@ -51,16 +54,22 @@ async function turnOn(context: AgentContext, underlay: () => readonly Ip[]): Pro
     clock,
     underlay,
     former: formerSettings(options.dataDir, kernel),
+    readFirewall: async () =>
+      readUnknownRules(systemHost(), {
+        tunnelPort: options.vxlanPort,
+        harmless: options.fastPathHarmless ?? [],
+        emptyLegacyTables: (await kernel.trafficControl?.())?.emptyLegacyTables() ?? [],
+      }),
     onChanged(settings) {
       const changes = settings.map(({ name, from, to }) => `net.netfilter.${name} from ${from} to ${to}`);
-      log.info({}, `the fast path changes ${changes.join(", ")}; a start with --no-fast-path restores them`);
+      log.info({}, `the fast path changes ${changes.join(", ")}; a start with --no-fast-path restores it`);
     },
   });
   teardown.add("fast path", () => fastPath.stop());
   const { state, summary } = fastPathComponent(fastPath.status);
   if (state !== "ok") log.warn({}, `fast path: ${summary}`);
   return {
-    isOn: true,
+    hostUses: () => ({ fastPath: "on", fastPathAside: asideOf(fastPath.status) }),
     status: () => [fastPathComponent(fastPath.status)],
     metrics: () => fastPathMetrics(fastPath.status),
   };

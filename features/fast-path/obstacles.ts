@@ -1,11 +1,9 @@
 /** Finds out whether the fast path suits this host. Changes nothing. */
 import { isFabricError } from "../../base/errors/index.ts";
-import { readRateLimits, systemHost } from "../../host/index.ts";
 import { type Kernel, openKernel, refusedErrno } from "../../kernel/index.ts";
 
 export interface FastPathObstacle {
-  /** `old kernel` and `forbidden`: it cannot run. `firewall`: it would run, but may bypass rate limits. */
-  readonly kind: "old kernel" | "forbidden" | "firewall";
+  readonly kind: "old kernel" | "forbidden";
   /** A clause for a sentence. */
   readonly cause: string;
 }
@@ -34,14 +32,7 @@ export async function kernelObstacle(
 }
 
 /** Needs root. */
-export async function fastPathObstacle(): Promise<FastPathObstacle | undefined> {
+export function fastPathObstacle(): Promise<FastPathObstacle | undefined> {
   const kernel = openKernel();
-  const ofKernel = await kernelObstacle(kernel).finally(() => kernel.close());
-  if (ofKernel) return ofKernel;
-  const { limits, unread } = await readRateLimits(systemHost());
-  if (limits.length > 0)
-    return { kind: "firewall", cause: `${limits[0]} limits the rate of forwarded packets or inspects them` };
-  if (unread.length > 0)
-    return { kind: "firewall", cause: `${unread[0]} could not be searched for rate limits` };
-  return undefined;
+  return kernelObstacle(kernel).finally(() => kernel.close());
 }

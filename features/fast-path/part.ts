@@ -17,7 +17,7 @@ export const fastPathPart = agentPart({
       },
       hostUses() {
         if (options.fastPath === undefined) return { fastPath: "unset" };
-        return fastPath?.isOn ? { fastPath: "on" } : {};
+        return fastPath?.hostUses?.() ?? {};
       },
       status: () => fastPath?.status() ?? [],
       metrics: () => fastPath?.metrics() ?? [],

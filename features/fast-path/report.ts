@@ -3,14 +3,17 @@ import { type ComponentStatus, counter, gauge, type Metric, statusRow } from "..
 import { faultOfMessage } from "../../base/errors/index.ts";
 import { problemOfFault } from "../../base/problems/index.ts";
 import { count, formatNumber, someOf } from "../../base/text/index.ts";
-import type { FastPathStatus } from "../../overlay/index.ts";
+import type { HostUses } from "../../host/index.ts";
+import type { FastPathStatus, FastPathUnknown } from "../../overlay/index.ts";
 
 const name = "fast path";
 const code = "fast-path-failing";
+const asideMax = 32;
 
 export function fastPathComponent(status: FastPathStatus): ComponentStatus {
   const { isActive, hits, misses, uplinks, containers, shaped, problems } = status;
-  const details = { active: isActive, hits, misses, uplinks, containers, shaped };
+  const aside = asideOf(status);
+  const details = { active: isActive, hits, misses, uplinks, containers, shaped, aside };
   const [problem] = problems;
   if (problem) {
     const extent = isActive ? `incomplete at ${problem.what}` : "not active";
@@ -18,12 +21,32 @@ export function fastPathComponent(status: FastPathStatus): ComponentStatus {
     const fault = { summary: `${extent}: ${summary}; retrying every minute`, fix };
     return statusRow(name, [problemOfFault(code, fault)], { details });
   }
+  const [first] = aside;
+  const further =
+    aside.length > 1 ? `, and ${count(aside.length - 1, "further thing")} (see \`heddle doctor\`)` : "";
   const clauses = [
-    `active on ${someOf([count(containers, "container link"), ...uplinks])}`,
-    hitRate(hits, misses),
-    ...(shaped.length > 0 ? [`tc filters or queues keep ${someOf(shaped)} on the normal path`] : []),
+    ...(isActive
+      ? [`active on ${someOf([count(containers, "container link"), ...uplinks])}`, hitRate(hits, misses)]
+      : ["not active"]),
+    ...(first
+      ? [`${first.extent} take the normal path, because the cache does not know ${first.what}${further}`]
+      : []),
   ];
   return { name, state: "ok", summary: clauses.join("; "), details };
+}
+
+/** The things for which the cache steps aside, the widest first. */
+export function asideOf({ unknowns }: FastPathStatus): NonNullable<HostUses["fastPathAside"]> {
+  return unknowns
+    .slice(0, asideMax)
+    .map(({ what, reach, name }) => ({ what, ...extentOf(reach), ...(name && { name }) }));
+}
+
+function extentOf(reach: FastPathUnknown["reach"]) {
+  if (reach.kind === "links")
+    return { extent: `packets through ${someOf(reach.names)}`, cost: "some" } as const;
+  if (reach.kind === "tunnel") return { extent: "the outer packets of VXLAN", cost: "tunnel" } as const;
+  return { extent: "all packets", cost: "all" } as const;
 }
 
 function hitRate(hits: number, misses: number): string {

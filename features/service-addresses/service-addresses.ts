@@ -10,6 +10,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { type ComponentStatus, statusRow } from "../../api/index.ts";
 import type { Cidr } from "../../base/addr/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { faultOfMessage } from "../../base/errors/index.ts";
 import { type Advice, problemOfFault } from "../../base/problems/index.ts";
 import { count, someOf } from "../../base/text/index.ts";
@@ -90,9 +91,12 @@ export class ServiceAddresses {
     if (view.ready) this.#read({ puts: view.items, deletes: [] });
     // A server of an earlier version refuses the view. There are no service addresses then.
     else
-      view.whenReady().then(
-        () => this.#balance(),
-        () => undefined,
+      detach(
+        "follow a service address",
+        view.whenReady().then(
+          () => this.#balance(),
+          () => undefined,
+        ),
       );
   }
 

@@ -3,7 +3,7 @@
  * demand.
  */
 import { type ComponentStatus, problemRows } from "../../api/index.ts";
-import { every } from "../../base/clock/index.ts";
+import { Runner } from "../../base/clock/index.ts";
 import type { Problem } from "../../base/problems/index.ts";
 import { ago, count, someOf } from "../../base/text/index.ts";
 import { nearEnd } from "../../daemon/process/index.ts";
@@ -75,12 +75,16 @@ export const setsPart = serverPart({
         return [...(await readSets(store))].find(([, { members }]) => members.some(has))?.[0];
       },
       serve() {
-        const timer = every(setLimits.setCheckMs, clock, () =>
-          check().catch((error: unknown) =>
-            log.warn({ error }, "compare the sets with the fabric; retrying"),
-          ),
-        );
-        teardown.add("check of sets", () => timer.cancel());
+        const action = "compare the sets with the fabric";
+        const runner = new Runner({
+          action,
+          clock,
+          pass: check,
+          intervalMs: setLimits.setCheckMs,
+          onFailure: (error) => log.warn({ error }, `${action}; retrying`),
+        });
+        runner.start();
+        teardown.add("check of sets", () => runner.stop());
       },
       status: () => setsComponent(mirror.records, api.registry.acl.tokens, clock.wallMs()),
     };

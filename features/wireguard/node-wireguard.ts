@@ -9,6 +9,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { ComponentStatus } from "../../api/index.ts";
 import { type Ip, isIp, parseIp } from "../../base/addr/index.ts";
 import { type Clock, Runner, type Timer } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { type Fault, faultOf, faultOfMessage } from "../../base/errors/index.ts";
 import { splitHostPort } from "../../control/index.ts";
 import type { FabricView } from "../../daemon/agent/index.ts";
@@ -293,7 +294,7 @@ export class NodeWireguard {
     this.#isOptional = !isAskedFor;
     this.#firewall.follow(sites.areSeveral && view.encryption === "on" ? view.pools : undefined);
     if (!this.#isNeeded) this.#stop();
-    else if (!this.#mesh) void this.#open();
+    else if (!this.#mesh) detach("open the WireGuard mesh", this.#open());
     else
       this.#mesh.follow({
         self,

@@ -12,55 +12,62 @@
  */
 
 import type { LookupAddress } from "node:dns";
-import { lookup } from "node:dns/promises";
 import { connect, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import type { Timer } from "../../base/clock/index.ts";
-import { messageOf } from "../../base/errors/index.ts";
 import { tlsTrust } from "../../base/files/index.ts";
 import { allowsTarget, targetRefused } from "./allowed-targets.ts";
-import type { ProbeContext } from "./probe.ts";
+import { lookUpHost } from "./host-lookup.ts";
+import { type ProbeContext, probeFailed } from "./probe.ts";
+import { destroy } from "./probe-scope.ts";
 import type { ProbeTarget, ProbeTls } from "./target.ts";
 
 /** RFC 8305 section 8, "Connection Attempt Delay". */
 const nextAddressMs = 250;
+/** Node's parsers read a socket without an event, so its byte count is polled. */
+const meterEveryMs = 100;
 
-/** The caller must destroy the connection. @throws the signal's reason, or why no address could be reached */
+/** The connection belongs to the scope of the run. @throws why no address could be reached */
 export async function openConnection(
   target: ProbeTarget & ProbeTls,
-  context: Pick<ProbeContext, "clock" | "signal" | "allowed">,
+  context: ProbeContext,
   protocols?: readonly string[],
 ): Promise<Socket> {
   const addresses = await addressesOf(target, context);
   const socket = await connectAny(addresses, target.port, context);
-  return target.tls ? secure(socket, target, context.signal, protocols) : socket;
+  limitAnswer(socket, context);
+  return target.tls ? secure(socket, target, context, protocols) : socket;
 }
 
-/** Returns the addresses to which the check may connect. @throws the signal's reason, or why there is none */
+/** Fails the run if the peer sends without end what never completes an answer, such as interim responses or frames. */
+function limitAnswer(socket: Socket, { clock, limits: { answerBytesMax }, scope }: ProbeContext): void {
+  const meter = () => {
+    if (socket.bytesRead > answerBytesMax)
+      scope.fail(probeFailed(`the answer exceeds ${answerBytesMax} bytes`));
+    else if (!socket.destroyed) timer = clock.setTimer(meterEveryMs, meter);
+  };
+  let timer = clock.setTimer(meterEveryMs, meter);
+  scope.defer(() => timer.cancel());
+}
+
+/** Returns the addresses to which the check may connect. @throws why there is none */
 export async function addressesOf(
   target: ProbeTarget,
-  { signal, allowed }: Pick<ProbeContext, "signal" | "allowed">,
+  context: ProbeContext,
 ): Promise<readonly LookupAddress[]> {
-  if (!allowed) return resolveHost(target.host, signal);
-  const found = await resolveHost(target.host, signal).catch(() => []);
-  signal.throwIfAborted();
+  const { allowed } = context;
+  if (!allowed) return resolveHost(target.host, context);
+  const found = await resolveHost(target.host, context).catch(() => []);
   const kept = found.filter(({ address }) => allowsTarget(allowed, address, target.port));
   if (kept.length === 0) throw targetRefused(allowed, target.host, target.port);
   return kept;
 }
 
-/**
- * Alternates between IPv6 and IPv4, starting with the family that the system prefers. A lookup by the system cannot be
- * cancelled.
- */
-async function resolveHost(host: string, signal: AbortSignal): Promise<readonly LookupAddress[]> {
-  signal.throwIfAborted();
+/** Alternates between IPv6 and IPv4, starting with the family that the system prefers. */
+async function resolveHost(host: string, context: ProbeContext): Promise<readonly LookupAddress[]> {
   const family = isIP(host);
   if (family !== 0) return [{ address: host, family }];
-  const aborted = new Promise<never>((_, reject) => {
-    signal.addEventListener("abort", () => reject(signal.reason as Error), { once: true });
-  });
-  const found = await Promise.race([lookup(host, { all: true, order: "verbatim" }), aborted]);
+  const found = await lookUpHost(host, context);
   const preferred = found.filter((each) => each.family === found[0]?.family);
   const others = found.filter((each) => each.family !== found[0]?.family);
   const turns = Math.max(preferred.length, others.length);
@@ -72,55 +79,47 @@ async function resolveHost(host: string, signal: AbortSignal): Promise<readonly 
 function connectAny(
   addresses: readonly LookupAddress[],
   port: number,
-  { clock, signal }: Pick<ProbeContext, "clock" | "signal">,
+  { clock, scope }: ProbeContext,
 ): Promise<Socket> {
   return new Promise((resolve, reject) => {
+    const waiting = [...addresses];
     const open = new Set<Socket>();
     const errors: Error[] = [];
-    let started = 0;
     let next: Timer | undefined;
-    const end = (winner?: Socket) => {
+    const endAttempts = () => {
       next?.cancel();
-      signal.removeEventListener("abort", onAbort);
-      started = addresses.length;
-      for (const socket of open) if (socket !== winner) socket.destroy();
-    };
-    const onAbort = () => {
-      end();
-      reject(signal.reason as Error);
+      for (const socket of open) socket.destroy();
+      open.clear();
     };
     const begin = () => {
       next?.cancel();
-      const address = addresses[started];
+      const address = waiting.shift();
       if (!address) return;
-      started += 1;
-      const socket = connect({ host: address.address, port });
+      const socket = scope.own(connect({ host: address.address, port }), destroy);
       open.add(socket);
       socket.once("connect", () => {
-        end(socket);
+        open.delete(socket);
+        endAttempts();
         resolve(socket);
       });
       socket.on("error", (error) => {
         if (!open.delete(socket)) return;
         errors.push(error);
         begin();
-        if (open.size > 0) return;
-        end();
-        reject(errors.length === 1 ? error : new AggregateError(errors, ""));
+        if (open.size === 0) reject(new AggregateError(errors, ""));
       });
-      next = clock.setTimer(nextAddressMs, begin);
+      next = clock.setTimer(nextAddressMs, scope.guard(begin));
     };
-    signal.addEventListener("abort", onAbort, { once: true });
-    if (signal.aborted) onAbort();
-    else begin();
+    scope.defer(endAttempts);
+    begin();
   });
 }
 
-/** Starts TLS on a connected socket. Destroys the socket if that fails. */
-export function secure(
+/** Starts TLS on a connected socket. */
+function secure(
   socket: Socket,
   { host, tlsSkipVerify = false, tlsServerName }: ProbeTarget & ProbeTls,
-  signal: AbortSignal,
+  { scope }: ProbeContext,
   protocols?: readonly string[],
 ): Promise<Socket> {
   // SNI must not contain an address (RFC 6066 section 3); the certificate is still verified.
@@ -134,27 +133,7 @@ export function secure(
       ...(servername !== undefined && { servername }),
       ...(protocols && { ALPNProtocols: [...protocols] }),
     });
-    const end = (settle: () => void) => {
-      signal.removeEventListener("abort", onAbort);
-      settle();
-    };
-    const fail = (error: Error) => {
-      secured.destroy();
-      socket.destroy();
-      end(() => reject(error));
-    };
-    const onAbort = () => fail(signal.reason as Error);
-    secured.once("secureConnect", () => end(() => resolve(secured)));
-    secured.on("error", fail);
-    signal.addEventListener("abort", onAbort, { once: true });
-    if (signal.aborted) onAbort();
+    scope.own(secured, destroy).on("error", reject);
+    secured.once("secureConnect", () => resolve(secured));
   });
-}
-
-/** A name with several unreachable addresses causes an AggregateError without its own message. */
-export function errorText(error: Error): string {
-  if (error instanceof AggregateError && error.message === "") {
-    return error.errors.map((each) => messageOf(each)).join("; ");
-  }
-  return error.message;
 }

@@ -2,11 +2,9 @@
  * Runs a program in a container: exit status 0 passes, 1 warns, any other is critical. After the timeout the program
  * may continue to run: a container engine cannot end it, only stop sending its output.
  */
-import { formatDuration } from "../../base/text/index.ts";
-import { errorText } from "./connection.ts";
-import { OutputTail } from "./output.ts";
+import { programOutput } from "./output.ts";
 import { invalidCheck, type ProbeContext, type ProbeResult, type ProbeType, type Timing } from "./probe.ts";
-import { containerOf, programOf, statusOfExit } from "./script-probe.ts";
+import { argumentFlaw, containerOf, programOf, statusOfExit } from "./script-probe.ts";
 
 export interface ExecProbe extends Timing {
   readonly kind: "exec";
@@ -30,21 +28,20 @@ export const execProbe: ProbeType<ExecProbe> = {
     if (container === "") return "the container is missing";
     return args[0] ? undefined : "the program is missing";
   },
+  flawOf: (probe) =>
+    probe.container.isWellFormed() ? argumentFlaw(probe) : "the name of its container is not valid Unicode",
   run: runInContainer,
 };
 
 async function runInContainer(probe: ExecProbe, context: ProbeContext): Promise<ProbeResult> {
-  const { exec, limits, signal, timeoutMs } = context;
+  const { exec, scope } = context;
   if (!exec) return { status: "critical", output: "this node has no container engine" };
-  const tail = new OutputTail(limits.outputMaxBytes);
-  try {
-    const onOutput = (bytes: Buffer) => tail.push(bytes);
-    const { exitCode } = await exec(probe.container, probe.args, { signal, onOutput });
-    return { status: statusOfExit(exitCode), output: tail.text() };
-  } catch (error) {
-    const output = signal.aborted
-      ? `Timed out (${formatDuration(timeoutMs)}) running check`
-      : errorText(error as Error);
-    return { status: "critical", output };
-  }
+  const { tail, onOutput } = programOutput(context);
+  const ending = new AbortController();
+  let isRunning = true;
+  // A finished request has returned its connection to the engine's pool.
+  scope.defer(() => isRunning && ending.abort());
+  const { exitCode } = await exec(probe.container, probe.args, { signal: ending.signal, onOutput });
+  isRunning = false;
+  return { status: statusOfExit(exitCode), output: tail.text() };
 }

@@ -1,11 +1,10 @@
-/** gRPC's health protocol (grpc.health.v1.Health/Check). grpc-js is loaded with the first run of such a check. */
+/** gRPC's health protocol (grpc.health.v1.Health/Check). The call is loaded with the first run of such a check. */
 
 import { joinHostPort } from "../../base/addr/index.ts";
-import { messageOf } from "../../base/errors/index.ts";
-import { formatDuration } from "../../base/text/index.ts";
-import { allowsTarget, targetRefused } from "./allowed-targets.ts";
+import { openSession } from "./http2-session.ts";
 import type { CheckFields, ProbeContext, ProbeResult, ProbeType, Timing } from "./probe.ts";
 import {
+  hostFlaw,
   type ProbeTarget,
   type ProbeTls,
   parseTarget,
@@ -27,6 +26,8 @@ export const grpcProbe: ProbeType<GrpcProbe> = {
   options: ["grpcusetls", ...tlsOptions],
   read: (fields) => ({ ...readServiceTarget(fields), ...readTls(fields, "grpcusetls") }),
   problemOf: targetProblem,
+  flawOf: hostFlaw,
+  subjectOf: ({ host, port, service }) => `gRPC check ${joinHostPort(host, port)}${service && `/${service}`}`,
   run: checkHealth,
 };
 
@@ -39,19 +40,9 @@ function readServiceTarget(fields: CheckFields): ProbeTarget & Pick<GrpcProbe, "
 }
 
 async function checkHealth(probe: GrpcProbe, context: ProbeContext): Promise<ProbeResult> {
-  const { signal, timeoutMs, allowed } = context;
-  const name = `gRPC check ${joinHostPort(probe.host, probe.port)}${probe.service && `/${probe.service}`}`;
-  try {
-    // grpc-js resolves names itself, so a limited check must name an allowed address.
-    if (allowed && !allowsTarget(allowed, probe.host, probe.port))
-      throw targetRefused(allowed, probe.host, probe.port);
-    const { callHealth } = await import("./grpc-call.ts");
-    const status = await callHealth(probe, probe.service, signal, timeoutMs);
-    return status === "SERVING"
-      ? { status: "passing", output: `${name}: success` }
-      : { status: "critical", output: `${name}: ${status}` };
-  } catch (error) {
-    const text = signal.aborted ? `no answer within ${formatDuration(timeoutMs)}` : messageOf(error);
-    return { status: "critical", output: `${name}: ${text}` };
-  }
+  const { callHealth } = await import("./grpc-call.ts");
+  const status = await callHealth(await openSession(probe, context), probe.service, context);
+  return status === "SERVING"
+    ? { status: "passing", output: "success" }
+    : { status: "critical", output: status };
 }

@@ -1,8 +1,16 @@
 /** Sends an HTTP/2 PING frame (RFC 9113 section 6.7), which every server must answer. Uses TLS unless disabled. */
 import { joinHostPort } from "../../base/addr/index.ts";
-import { withSession } from "./http2-session.ts";
+import { openSession } from "./http2-session.ts";
 import type { ProbeContext, ProbeResult, ProbeType, Timing } from "./probe.ts";
-import { type ProbeTarget, type ProbeTls, readTarget, readTls, targetProblem, tlsOptions } from "./target.ts";
+import {
+  hostFlaw,
+  type ProbeTarget,
+  type ProbeTls,
+  readTarget,
+  readTls,
+  targetProblem,
+  tlsOptions,
+} from "./target.ts";
 
 export interface H2PingProbe extends Timing, ProbeTarget, ProbeTls {
   readonly kind: "h2ping";
@@ -14,20 +22,16 @@ export const h2PingProbe: ProbeType<H2PingProbe> = {
   options: ["h2pingusetls", ...tlsOptions],
   read: (fields) => ({ ...readTarget(fields, "H2PING"), ...readTls(fields, "h2pingusetls", true) }),
   problemOf: targetProblem,
+  flawOf: hostFlaw,
+  subjectOf: ({ host, port }) => `HTTP2 ping ${joinHostPort(host, port)}`,
   run: ping,
 };
 
-function ping(probe: H2PingProbe, context: ProbeContext): Promise<ProbeResult> {
-  const name = `HTTP2 ping ${joinHostPort(probe.host, probe.port)}`;
-  return withSession(
-    probe,
-    name,
-    context,
-    (session) =>
-      new Promise((resolve, reject) => {
-        session.ping((error) =>
-          error ? reject(error) : resolve({ status: "passing", output: `${name}: was successful` }),
-        );
-      }),
-  );
+async function ping(probe: H2PingProbe, context: ProbeContext): Promise<ProbeResult> {
+  const session = await openSession(probe, context);
+  return new Promise((resolve, reject) => {
+    session.ping((error) =>
+      error ? reject(error) : resolve({ status: "passing", output: "was successful" }),
+    );
+  });
 }

@@ -10,18 +10,18 @@
 import { type IncomingMessage, request as requestHttp, STATUS_CODES } from "node:http";
 import { request as requestHttps } from "node:https";
 import { FabricError } from "../../base/errors/index.ts";
-import { formatDuration } from "../../base/text/index.ts";
-import { errorText, openConnection } from "./connection.ts";
-import { clipText } from "./output.ts";
+import { openConnection } from "./connection.ts";
 import {
   type CheckFields,
   type ProbeContext,
   type ProbeResult,
   type ProbeType,
+  probeFailed,
   type Timing,
   withValue,
 } from "./probe.ts";
-import { tlsOptions } from "./target.ts";
+import { destroy } from "./probe-scope.ts";
+import { hostFlaw, targetProblem, tlsOptions } from "./target.ts";
 
 export interface HttpProbe extends Timing {
   readonly kind: "http";
@@ -54,8 +54,50 @@ export const httpProbe: ProbeType<HttpProbe> = {
   }),
   problemOf: ({ url }) =>
     /^https?:$/.test(URL.parse(url)?.protocol ?? "") ? undefined : `its URL "${url}" is not http or https`,
+  flawOf: (probe) => urlFlaw(probe) ?? methodFlaw(probe) ?? headerFlaw(probe),
+  subjectOf: ({ method = "GET", url }) => `HTTP ${method} ${url}`,
   run: request,
 };
+
+/** RFC 9110 section 5.6.2. */
+const token = /^[\w!#$%&'*+.^`|~-]+$/;
+/** RFC 9110 section 5.5. */
+const fieldValue = /^[\t\x20-\x7e\x80-\xff]*$/;
+
+function urlFlaw(probe: HttpProbe): string | undefined {
+  const url = new URL(probe.url);
+  try {
+    decodeURIComponent(`${url.username}:${url.password}`);
+  } catch {
+    return "the user or password in its URL has a % that encodes nothing; write it as %25";
+  }
+  const target = targetOf(probe, url);
+  return targetProblem(target) ?? hostFlaw(target);
+}
+
+function methodFlaw({ method = "GET" }: HttpProbe): string | undefined {
+  if (method.toUpperCase() === "CONNECT") return "its method CONNECT opens a tunnel, and gets no response";
+  return token.test(method) ? undefined : `its method ${JSON.stringify(method)} is not valid in HTTP`;
+}
+
+/** Omits the value, which may be a secret. */
+function headerFlaw({ headers = {} }: HttpProbe): string | undefined {
+  for (const [name, values] of Object.entries(headers)) {
+    if (!token.test(name)) return `its header name ${JSON.stringify(name)} is not valid in HTTP`;
+    if (name.toLowerCase() === "trailer")
+      return "its header Trailer announces fields that a check never sends";
+    if (!values.every((value) => fieldValue.test(value)))
+      return `its header ${name} has a line end, a control character or a character outside of Latin-1`;
+  }
+  return undefined;
+}
+
+function targetOf({ tlsSkipVerify, tlsServerName }: HttpProbe, url: URL) {
+  const tls = url.protocol === "https:";
+  const host = url.hostname.replace(/^\[(.*)\]$/, "$1");
+  const port = Number(url.port || (tls ? 443 : 80));
+  return { host, port, tls, ...withValue({ tlsSkipVerify, tlsServerName }) };
+}
 
 /** Consul requires lists of values, but many clients send a single string. */
 function readHeaders(fields: CheckFields): HttpProbe["headers"] {
@@ -79,30 +121,20 @@ interface Hop {
 }
 
 async function request(probe: HttpProbe, context: ProbeContext): Promise<ProbeResult> {
-  const { limits, signal, timeoutMs } = context;
-  const method = probe.method ?? "GET";
-  const target = `HTTP ${method} ${probe.url}`;
-  let hop: Hop = { url: new URL(probe.url), method, body: probe.body, headers: probe.headers ?? {} };
-  try {
-    for (let redirects = 0; ; redirects += 1) {
-      const response = await send(probe, hop, context);
-      const next = probe.disableRedirects ? undefined : redirectOf(hop, response);
-      if (next && redirects >= limits.redirectsMax) {
-        response.destroy();
-        return { status: "critical", output: `${target}: stopped after ${redirects} redirects` };
-      }
-      if (!next) {
-        const code = response.statusCode ?? 0;
-        const body = await readStart(response, limits.outputMaxBytes);
-        const output = `${target}: ${code} ${STATUS_CODES[code] ?? ""} Output: ${body}`;
-        return { status: statusOf(code), output: clipText(output, limits.outputMaxBytes) };
-      }
-      response.destroy();
-      hop = next;
+  const { limits } = context;
+  const { method = "GET", body, headers = {} } = probe;
+  let hop: Hop = { url: new URL(probe.url), method, body, headers };
+  for (let redirects = 0; ; redirects += 1) {
+    const response = await send(probe, hop, context);
+    const next = probe.disableRedirects ? undefined : redirectOf(hop, response);
+    if (!next) {
+      const code = response.statusCode ?? 0;
+      const start = await readStart(response, limits.outputMaxBytes);
+      return { status: statusOf(code), output: `${code} ${STATUS_CODES[code] ?? ""} Output: ${start}` };
     }
-  } catch (error) {
-    const text = signal.aborted ? `no answer within ${formatDuration(timeoutMs)}` : errorText(error as Error);
-    return { status: "critical", output: clipText(`${target}: ${text}`, limits.outputMaxBytes) };
+    if (redirects >= limits.redirectsMax) throw probeFailed(`stopped after ${redirects} redirects`);
+    response.destroy();
+    hop = next;
   }
 }
 
@@ -121,24 +153,15 @@ async function send(probe: HttpProbe, hop: Hop, context: ProbeContext): Promise<
   }
   if (hop.body !== undefined) headers["content-length"] = String(Buffer.byteLength(hop.body));
   const { url, method } = hop;
-  const tls = url.protocol === "https:";
-  const host = url.hostname.replace(/^\[(.*)\]$/, "$1");
-  const { tlsSkipVerify, tlsServerName } = probe;
-  const target = {
-    host,
-    port: Number(url.port || (tls ? 443 : 80)),
-    tls,
-    ...(tlsSkipVerify !== undefined && { tlsSkipVerify }),
-    ...(tlsServerName !== undefined && { tlsServerName }),
-  };
+  const { scope } = context;
+  const target = targetOf(probe, url);
   const socket = await openConnection(target, context, ["http/1.1"]);
   return new Promise((resolve, reject) => {
-    const options = { method, headers, signal: context.signal, createConnection: () => socket };
-    const outgoing = (tls ? requestHttps : requestHttp)(url, options, resolve);
+    const options = { method, headers, createConnection: () => socket };
+    const outgoing = scope.own((target.tls ? requestHttps : requestHttp)(url, options), destroy);
+    outgoing.on("response", (response) => resolve(scope.own(response, destroy)));
     outgoing.on("error", reject);
-    outgoing.on("close", () =>
-      reject(new FabricError("HEALTH_PROBE_FAILED", "connection closed without an answer")),
-    );
+    outgoing.on("close", () => reject(probeFailed("connection closed without an answer")));
     outgoing.end(hop.body);
   });
 }

@@ -2,6 +2,8 @@
  * Collects the output of a probe up to a maximum size. Probes may send data without end, so only the last part is kept
  * while it arrives. An incomplete character at the beginning is removed.
  */
+import { type ProbeContext, probeFailed } from "./probe.ts";
+
 export class OutputTail {
   readonly #maxBytes: number;
   #bytes = Buffer.alloc(0);
@@ -21,6 +23,25 @@ export class OutputTail {
   text(): string {
     return this.#dropped === 0 ? this.#bytes.toString("utf8") : dropPartialCharacter(this.#bytes);
   }
+}
+
+/** Returns the collector of a program's output. A program that writes without end fails the run. */
+export function programOutput({ limits, scope }: ProbeContext): {
+  readonly tail: OutputTail;
+  readonly onOutput: (chunk: Buffer) => void;
+} {
+  const { outputMaxBytes, programOutputBytesMax } = limits;
+  const tail = new OutputTail(outputMaxBytes);
+  let bytes = 0;
+  const onOutput = (chunk: Buffer) => {
+    bytes += chunk.length;
+    if (bytes <= programOutputBytesMax) tail.push(chunk);
+    else
+      scope.fail(
+        probeFailed(`the program wrote more than ${programOutputBytesMax} bytes; discard its output`),
+      );
+  };
+  return { tail, onOutput };
 }
 
 /** Returns the longest beginning of `text` that fits into `maxBytes` of UTF-8. */

@@ -1,9 +1,14 @@
-/** The types of checks that run at an interval. */
+/** The types of checks that run at an interval, and the boundary around their runs. */
+import { reportDefect } from "../../base/defects/index.ts";
+import { messageOf } from "../../base/errors/index.ts";
+import { formatDuration } from "../../base/text/index.ts";
 import { execProbe } from "./exec-probe.ts";
 import { grpcProbe } from "./grpc-probe.ts";
 import { h2PingProbe } from "./h2ping-probe.ts";
 import { httpProbe } from "./http-probe.ts";
+import { clipText } from "./output.ts";
 import type { CheckFields, ProbeContext, ProbeResult, ProbeType, Timing } from "./probe.ts";
+import { ProbeScope } from "./probe-scope.ts";
 import { scriptProbe } from "./script-probe.ts";
 import { tcpProbe } from "./tcp-probe.ts";
 import { udpProbe } from "./udp-probe.ts";
@@ -23,11 +28,37 @@ export function probeTypeOf({ kind }: TimedProbe): ProbeType<TimedProbe> | undef
   return typeOfKind.get(kind);
 }
 
-export function runProbe(probe: TimedProbe, context: ProbeContext): Promise<ProbeResult> {
+/** Never rejects, ends when the signal aborts, and leaves nothing open. */
+export async function runProbe(
+  probe: TimedProbe,
+  context: Omit<ProbeContext, "scope">,
+): Promise<ProbeResult> {
+  const { signal, limits, timeoutMs } = context;
   const type = probeTypeOf(probe);
-  return type
-    ? type.run(probe, context)
-    : Promise.resolve({ status: "critical", output: `unknown type of check: ${probe.kind}` });
+  if (!type) return { status: "critical", output: `unknown type of check: ${probe.kind}` };
+  const scope = new ProbeScope((error) => reportDefect(`run a check of type ${probe.kind}`, error));
+  let lead = "";
+  const { status, output } = await scope
+    .run(async () => {
+      lead = type.subjectOf ? `${type.subjectOf(probe)}: ` : "";
+      signal.throwIfAborted();
+      signal.addEventListener("abort", scope.fail);
+      scope.defer(() => signal.removeEventListener("abort", scope.fail));
+      return type.run(probe, { ...context, scope });
+    })
+    .catch((error: unknown): ProbeResult => {
+      if (!signal.aborted) return { status: "critical", output: errorText(error) };
+      const time = formatDuration(timeoutMs);
+      const late = type.isProgram ? `Timed out (${time}) running check` : `no answer within ${time}`;
+      return { status: "critical", output: late };
+    });
+  return { status, output: clipText(lead + output, limits.outputMaxBytes) };
+}
+
+/** A name with several unreachable addresses causes an AggregateError without its own message. */
+function errorText(error: unknown): string {
+  const isList = error instanceof AggregateError && error.message === "";
+  return isList ? error.errors.map((each) => messageOf(each)).join("; ") : messageOf(error);
 }
 
 /** Fields of Consul's JSON that only checks of these types have, in lower case. */

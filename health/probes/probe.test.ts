@@ -1,10 +1,10 @@
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { closeSync, openSync, readFileSync } from "node:fs";
 import { createServer, type RequestListener } from "node:http";
 import { createServer as createTlsServer } from "node:https";
 import { createServer as createTcpServer } from "node:net";
 import { join } from "node:path";
-import { describe, expect, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { testDirectory } from "../../test/fixtures/directory.ts";
 import { listen } from "../../test/fixtures/listen.ts";
@@ -196,7 +196,15 @@ describe("script", () => {
   });
 
   test("is critical when the program does not exist", async () => {
-    expect((await run(script("/nonexistent"))).output).toContain("ENOENT");
+    expect(await run(script("/nonexistent"))).toEqual({
+      status: "critical",
+      output: expect.stringMatching(/not found|No such file/),
+    });
+  });
+
+  test("passes the arguments as they are", async () => {
+    const { output } = await run(script("printf", "%s|", "a b", "$HOME", "*", "", "; exit 1"));
+    expect(output).toBe("a b|$HOME|*||; exit 1|");
   });
 
   test("kills the whole process group at the timeout", async () => {
@@ -208,6 +216,20 @@ describe("script", () => {
   test("ends with the program, even if a child keeps its output open", async () => {
     const result = await run(script("sh", "-c", "echo up; sleep 3.75 & exit 0"), 3000);
     expect(result).toEqual({ status: "passing", output: "up\n" });
+  });
+
+  test("is critical while the program is being written", async () => {
+    const path = join(testDirectory(), "check");
+    const file = openSync(path, "w", 0o755);
+    onTestFinished(() => closeSync(file));
+    expect(await run(script(path))).toEqual({
+      status: "critical",
+      output: expect.stringContaining("Text file busy"),
+    });
+  });
+
+  test("ends a program that writes without end", async () => {
+    expect((await run(script("cat", "/dev/zero"), 60_000)).output).toContain("the program wrote more than");
   });
 });
 

@@ -6,6 +6,7 @@ import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { HealthLimits } from "../limits.ts";
 import type { AllowedTargets } from "./allowed-targets.ts";
+import type { ProbeScope } from "./probe-scope.ts";
 
 export type CheckStatus = "passing" | "warning" | "critical";
 
@@ -29,7 +30,11 @@ export interface ProbeType<P extends Timing & { readonly kind: string }> {
   read(fields: CheckFields): Omit<P, keyof Timing | "kind">;
   /** Returns the reason why the probe cannot run, apart from its timing. */
   problemOf(probe: P): string | undefined;
-  /** Never rejects: errors are part of the result. Ends soon after the signal aborts, without leftovers. */
+  /** Returns the reason why every run would fail although the definition is complete: a value that cannot be sent. */
+  flawOf(probe: P): string | undefined;
+  /** Returns the beginning of each output, such as `TCP connect web:80`. A program has none. */
+  subjectOf?(probe: P): string;
+  /** A rejection makes the check critical. Every socket, stream and process must belong to `context.scope`. */
   run(probe: P, context: ProbeContext): Promise<ProbeResult>;
 }
 
@@ -41,7 +46,8 @@ export interface ProbeResult {
 export interface ProbeContext {
   readonly clock: Clock;
   readonly limits: HealthLimits;
-  /** Aborts at the timeout of the probe. */
+  readonly scope: ProbeScope;
+  /** Aborts at the timeout of the probe, and when its check is removed. */
   readonly signal: AbortSignal;
   readonly timeoutMs: number;
   /** Absent: any address. A probe that connects must apply it, as `addressesOf` does. */
@@ -80,6 +86,10 @@ export function withValue<T extends Readonly<Record<string, unknown>>>(
 ): { readonly [K in keyof T]?: Exclude<T[K], undefined> } {
   const present = Object.entries(fields).filter(([, value]) => value !== undefined && value !== "");
   return Object.fromEntries(present) as { [K in keyof T]?: Exclude<T[K], undefined> };
+}
+
+export function probeFailed(why: string): FabricError {
+  return new FabricError("HEALTH_PROBE_FAILED", why);
 }
 
 export function invalidCheck(why: string): FabricError {

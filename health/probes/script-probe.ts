@@ -1,14 +1,13 @@
 /**
  * Runs a program: exit status 0 passes, 1 warns, any other is critical. The program leads its own process group. The
- * whole group is killed at the timeout, so that no children of a shell are left behind. The run ends when the program
- * exits, even if a child keeps its output open.
+ * whole group is killed if the run is cut short, so that no children of a shell are left behind. The run ends when the
+ * program exits, even if a child keeps its output open. As in Consul, that child goes on, because it may be a daemon.
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
-import type { Timer } from "../../base/clock/index.ts";
-import { formatDuration } from "../../base/text/index.ts";
-import { OutputTail } from "./output.ts";
+import { type OutputTail, programOutput } from "./output.ts";
 import type { CheckFields, ProbeContext, ProbeResult, ProbeType, Timing } from "./probe.ts";
+import { destroy } from "./probe-scope.ts";
 
 export interface ScriptProbe extends Timing {
   readonly kind: "script";
@@ -23,6 +22,7 @@ export const scriptProbe: ProbeType<ScriptProbe> = {
   isSelected: (fields) => containerOf(fields) === "" && programOf(fields).length > 0,
   read: (fields) => ({ args: programOf(fields) }),
   problemOf: ({ args }) => (args[0] ? undefined : "the program is missing"),
+  flawOf: argumentFlaw,
   run: runScript,
 };
 
@@ -31,41 +31,41 @@ export function programOf(fields: CheckFields): readonly string[] {
   return fields.texts("args", "scriptargs") ?? [];
 }
 
+export function argumentFlaw({ args }: Pick<ScriptProbe, "args">): string | undefined {
+  return args.some((arg) => arg.includes("\0")) ? "one of its arguments has a NUL character" : undefined;
+}
+
 export function containerOf(fields: CheckFields): string {
   return fields.text("dockercontainerid") ?? "";
 }
 
+/** `spawn` blocks the process until the program is loaded, which never happens on a hung share. This shell waits instead. */
+const execArguments = ["-c", 'exec "$@"', "heddle"];
 /** Time to read the remaining output after the exit. */
 const drainMs = 100;
 
 function runScript(probe: ScriptProbe, context: ProbeContext): Promise<ProbeResult> {
-  const { clock, limits, signal, timeoutMs } = context;
-  const [program = "", ...args] = probe.args;
-  return new Promise((resolve) => {
-    const tail = new OutputTail(limits.outputMaxBytes);
-    const child = spawn(program, args, { detached: true, stdio: ["ignore", "pipe", "pipe"] });
-    let drain: Timer | undefined;
-    const finish = (result: ProbeResult) => {
-      drain?.cancel();
-      signal.removeEventListener("abort", onAbort);
-      child.stdout.destroy();
-      child.stderr.destroy();
-      resolve(result);
-    };
-    const onAbort = () => {
-      killGroup(child);
-      finish({ status: "critical", output: `Timed out (${formatDuration(timeoutMs)}) running check` });
-    };
-    child.stdout.on("data", (chunk: Buffer) => tail.push(chunk));
-    child.stderr.on("data", (chunk: Buffer) => tail.push(chunk));
-    child.once("error", (error) => finish({ status: "critical", output: error.message }));
-    child.once("exit", (code, killedBy) => {
-      const end = () => finish({ status: statusOfExit(code), output: outputOf(tail, killedBy) });
+  const { clock, scope } = context;
+  return new Promise((resolve, reject) => {
+    const { tail, onOutput } = programOutput(context);
+    const child = scope.own(
+      spawn("/bin/sh", [...execArguments, ...probe.args], {
+        detached: true,
+        stdio: ["ignore", "pipe", "pipe"],
+      }),
+      killGroup,
+    );
+    child.once("error", reject);
+    // Without free descriptors, the child has no pipes and reports an error.
+    for (const pipe of [child.stdout, child.stderr]) if (pipe) scope.own(pipe, destroy).on("data", onOutput);
+    const onExit = (code: number | null, killedBy: NodeJS.Signals | null) => {
+      const end = () => resolve({ status: statusOfExit(code), output: outputOf(tail, killedBy) });
       child.once("close", end);
-      drain = clock.setTimer(drainMs, end);
-    });
-    signal.addEventListener("abort", onAbort, { once: true });
-    if (signal.aborted) onAbort();
+      const drain = clock.setTimer(drainMs, end);
+      scope.defer(() => drain.cancel());
+    };
+    child.once("exit", onExit);
+    scope.defer(() => child.off("exit", onExit));
   });
 }
 
@@ -75,15 +75,16 @@ export function statusOfExit(code: number | null): ProbeResult["status"] {
 }
 
 function outputOf(tail: OutputTail, killedBy: NodeJS.Signals | null): string {
-  return killedBy === null ? tail.text() : `${tail.text()}ended by ${killedBy}`;
+  if (killedBy !== null) tail.push(Buffer.from(`ended by ${killedBy}`));
+  return tail.text();
 }
 
 function killGroup(child: ChildProcess): void {
-  if (child.pid === undefined) return;
+  if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return;
   try {
     process.kill(-child.pid, "SIGKILL");
   } catch (error) {
-    // ESRCH: the whole group has ended in the meantime.
-    if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
+    // ESRCH: the whole group has ended. EPERM: the rest of it runs as another user, for example under sudo.
+    if (!["ESRCH", "EPERM"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
   }
 }

@@ -1,4 +1,5 @@
 /** The target of a probe, and its TLS settings: their fields, JSON form and validation. */
+import { isIP } from "node:net";
 import { type CheckFields, invalidCheck, withValue } from "./probe.ts";
 
 export interface ProbeTarget {
@@ -43,4 +44,12 @@ export function targetProblem({ host, port }: ProbeTarget): string | undefined {
   return Number.isInteger(port) && port >= 1 && port <= 65_535
     ? undefined
     : `its port ${port} is outside of 1-65535`;
+}
+
+/** Letters of any script are allowed, because the lookup converts them to Punycode. */
+const hostName = /^[\p{L}\p{M}\p{N}_.-]{1,254}$/u;
+
+export function hostFlaw({ host }: ProbeTarget): string | undefined {
+  if (isIP(host) !== 0 || hostName.test(host)) return undefined;
+  return `its host ${JSON.stringify(host)} is no name or IP address`;
 }

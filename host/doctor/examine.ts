@@ -1,5 +1,6 @@
 /** Runs all checks on this host, with or without a running Heddle, and applies fixes on request. */
 import type { ProblemCode } from "../../base/problems/index.ts";
+import { asideNotes } from "./aside-notes.ts";
 import type { Finding } from "./check.ts";
 import { type AppliedFix, applyFixes } from "./fixes.ts";
 import { fragmentNotes } from "./fragment-notes.ts";
@@ -80,6 +81,6 @@ export async function examineHost(options: ExamineOptions): Promise<Examination>
     ),
     unknown: reports.flatMap(({ name, reason }) => (reason === undefined ? [] : [{ check: name, reason }])),
     fixed,
-    notes: fragmentNotes(host, used),
+    notes: [...fragmentNotes(host, used), ...asideNotes(used)],
   };
 }

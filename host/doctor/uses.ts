@@ -85,6 +85,16 @@ export interface HostUses {
   };
   /** `unset`: the operator has turned it neither on nor off. Absent if it is turned off, or the kernel refuses it. */
   readonly fastPath?: "on" | "unset";
+  /** The things that the fast path does not know, and for which it steps aside. */
+  readonly fastPathAside?: readonly {
+    /** For example `the qdisc clsact on eth0`. */
+    readonly what: string;
+    /** Completes "… take the normal path". */
+    readonly extent: string;
+    readonly cost: "all" | "some" | "tunnel";
+    /** Only for a rule of a firewall: its name for `fast-path-harmless`. */
+    readonly name?: string;
+  }[];
   /** The findings of the agent's container probes. */
   readonly probes?: ProbeFindings;
   /** Forwarding that an earlier release has turned on for all packets. */

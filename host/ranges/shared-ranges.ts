@@ -18,7 +18,7 @@ import {
 import { isLearned } from "../../bgp/index.ts";
 import { isDefaultRoute, type UsedRange } from "../../ipam/index.ts";
 import type { Link, Route } from "../../kernel/index.ts";
-import { aliasMark, type NodeDesired, routeProtocol } from "../../overlay/index.ts";
+import { isOurs, type NodeDesired, routeProtocol } from "../../overlay/index.ts";
 
 export interface SharedRange extends UsedRange {
   readonly pool: Cidr;
@@ -53,7 +53,7 @@ export function sharedRanges(networks: Iterable<NamedPools>, host: HostUse): rea
 
 /** Returns the ranges of routes and addresses that are not Heddle's. Routes that reject packets do not count. */
 function foreignRoutes({ routes, links }: HostUse): readonly UsedRange[] {
-  const own = new Set(links.filter(({ alias }) => alias?.startsWith(aliasMark)).map(({ index }) => index));
+  const own = new Set(links.filter(isOurs).map(({ index }) => index));
   const names = new Map(links.map(({ index, name }) => [index, name]));
   const found = new Map<Cidr, UsedRange>();
   for (const route of routes) {

@@ -3,6 +3,7 @@
  * record, so of concurrent transactions all but one would be repeated. Nodes also get one change per group.
  */
 import type { Clock } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { encodeRecord, inParts, type Store } from "../../store/index.ts";
 import { defineNetwork, type NetworkRecord, type NetworkSpec } from "../plan/network.ts";
@@ -44,7 +45,7 @@ export class NetworkCreations {
       );
     }
     return new Promise((resolve, reject) => {
-      if (this.#waiting.push({ network, resolve, reject }) === 1) void this.#drain();
+      if (this.#waiting.push({ network, resolve, reject }) === 1) detach("create networks", this.#drain());
     });
   }
 

@@ -13,11 +13,12 @@
 import { FabricError } from "../../base/errors/index.ts";
 import { shellWord } from "../../base/text/index.ts";
 import { type Compare, putRecord, type Store } from "../../store/index.ts";
-import type { BlockClaim, NodeLease, StaticClaim } from "../plan/claims.ts";
+import type { BlockClaim, NodeLease, StaticClaim, UnconfirmedClaim } from "../plan/claims.ts";
 import { decide, readStored, readTogether, transaction } from "../plan/plan-reader.ts";
 import { decodeRecord, ipamKeys } from "../plan/records.ts";
-import { assertGivenUp, offsetOf } from "../recovery/index.ts";
+import { assertGivenUp, offsetOf, type RecoveryMark } from "../recovery/index.ts";
 import { reclaimTimesOf } from "./lease-lengths.ts";
+import { offsetAfter, olderThanTenantNode, provesOlderStore } from "./older-store.ts";
 
 /** Maximum number of leases per transaction: each needs a comparison and a delete. */
 const nodeLeasesPerTxnMax = 24;
@@ -37,8 +38,19 @@ export interface LeasePolicy {
 
 type LeaseTerms = Pick<NodeLease, "reclaimAfterMs" | "isEphemeral">;
 
+/** Further knowledge of a joining node, which may show that the store is old (older-store.ts). */
+export interface Testimony {
+  /** The last renewal that the node knows; 0 if none. */
+  readonly renewal: number;
+  /** Read at the same time as the lease, so that a join needs no further round trip. */
+  readonly unconfirmed: Promise<readonly UnconfirmedClaim[]>;
+  readonly isOfTenant: boolean;
+  /** The node has seen its store on etcd or Consul. */
+  readonly isStoreShared?: boolean;
+}
+
 /** The node lease according to the node's journal. */
-export interface KnownEpoch {
+export interface KnownEpoch extends Partial<Testimony> {
   readonly epoch: number;
   /** The store in which the node joined; absent: this one. */
   readonly storeId?: string | undefined;
@@ -48,13 +60,15 @@ export interface KnownEpoch {
  * Starts a node lease, or continues it if the node still knows its epoch (`known`, from its journal); both count
  * as a renewal. A lease that the node no longer knows is retired: its addresses may still be in use there, so
  * they remain claimed for reclaimAfter, like those of a lost node. A lease from another store ends only when the
- * operator has confirmed that. @throws IPAM_LIMIT, IPAM_CONTENDED, IPAM_RECOVERING, IPAM_RECOVERY_STATE
+ * operator has confirmed that. A node that knows a later state of this store begins a recovery.
+ * @throws IPAM_LIMIT, IPAM_CONTENDED, IPAM_RECOVERING, IPAM_RECOVERY_STATE
  */
 export async function joinNode(
   store: Store,
   node: string,
   known: KnownEpoch | undefined,
   policy: LeasePolicy,
+  wallMs: number,
 ): Promise<NodeLease> {
   const key = ipamKeys.node(node);
   const action = `join node "${node}"`;
@@ -66,6 +80,24 @@ export async function joinNode(
     const current = snapshot.get<NodeLease>(key);
     const isComparable = isOurs || (known !== undefined && current?.madeIn === known.storeId);
     const goesOn = current !== undefined && isComparable && current.epoch === known.epoch;
+    const remembered = isOurs && {
+      epoch: known.epoch,
+      renewal: known.renewal ?? 0,
+      unconfirmed: (await known.unconfirmed) ?? [],
+    };
+    const history = { nodeLease: current, revision: snapshot.revision, offset };
+    if (remembered && provesOlderStore(remembered, history)) {
+      if (known.isOfTenant) throw olderThanTenantNode(node);
+      const mark: RecoveryMark = {
+        phase: "gathering",
+        sinceMs: wallMs,
+        offset: offsetAfter(remembered, history),
+        witness: node,
+      };
+      const unchanged = [snapshot.unchanged(key), snapshot.unchanged(ipamKeys.recovery)];
+      await store.txn(transaction(unchanged, [putRecord(ipamKeys.recovery, mark)]));
+      return { kind: "again" };
+    }
     const retired = goesOn ? [] : await retiredNodeLeases(store, node);
     if (known !== undefined && !isOurs && !goesOn) await assertGivenUp(store, node);
     const knownEpoch = isComparable ? known.epoch : 0;
@@ -87,8 +119,8 @@ export async function joinNode(
       ...retired.map((nodeLease) => nodeLease.epoch),
     );
     const nodeLease: NodeLease = goesOn
-      ? renewed(current, terms)
-      : { node, epoch: Math.max(snapshot.revision + offset, lastEpoch) + 1, renewal: 1, ...terms };
+      ? renewed(current, terms, offset)
+      : { node, epoch: Math.max(snapshot.revision + offset, lastEpoch) + 1, renewal: offset + 1, ...terms };
     return {
       kind: "write",
       txn: transaction(
@@ -110,9 +142,9 @@ export async function renewNode(
   const key = ipamKeys.node(node);
   return decide(store, `renew node "${node}"`, async () => {
     const { snapshot, terms } = await readWithTerms(store, node, policy);
-    offsetOf(snapshot, `renew node "${node}"`);
+    const offset = offsetOf(snapshot, `renew node "${node}"`);
     const current = checkNodeLease(snapshot.get<NodeLease>(key), node, epoch);
-    const nodeLease = renewed(current, terms);
+    const nodeLease = renewed(current, terms, offset);
     return {
       kind: "write",
       txn: transaction(
@@ -225,12 +257,12 @@ async function readWithTerms(store: Store, node: string, policy: LeasePolicy) {
  * Renews a lease without ever shortening its duration: if the reply with a shorter one got lost, the node would
  * rely on the longer one. So a shorter reclaimAfter applies from the node's next lease on.
  */
-function renewed(current: NodeLease, terms: LeaseTerms): NodeLease {
+function renewed(current: NodeLease, terms: LeaseTerms, offset: number): NodeLease {
   const { silence: _, isEphemeral: __, ...nodeLease } = current;
   return {
     ...nodeLease,
     ...terms,
-    renewal: nodeLease.renewal + 1,
+    renewal: Math.max(nodeLease.renewal, offset) + 1,
     reclaimAfterMs: Math.max(nodeLease.reclaimAfterMs, terms.reclaimAfterMs),
   };
 }

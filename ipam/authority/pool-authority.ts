@@ -9,11 +9,17 @@ import { isFabricError } from "../../base/errors/index.ts";
 import { putRecord, type Store } from "../../store/index.ts";
 import type { BlockSource, EmptyBlocksRequest } from "../block-source.ts";
 import { reclaimAfterDefaultMs } from "../fence.ts";
-import type { BlockClaim, HeldClaim, NodeLease, StaticClaim } from "../plan/claims.ts";
+import type { BlockClaim, HeldClaim, NodeLease, StaticClaim, UnconfirmedClaim } from "../plan/claims.ts";
 import type { NetworkChanges, NetworkRecord, NetworkSpec } from "../plan/network.ts";
 import { readRecords, readStored, readTogether, transaction } from "../plan/plan-reader.ts";
 import { ipamKeys } from "../plan/records.ts";
-import { isGathering, loadRecovery } from "../recovery/index.ts";
+import {
+  type Concession,
+  isGathering,
+  loadRecovery,
+  type Recovery,
+  type Reporter,
+} from "../recovery/index.ts";
 import { BlockClaims, type ClaimBlockRequest } from "./block-claims.ts";
 import { unconfirmedClaims } from "./confirm-claims.ts";
 import { type LeaseLengths, type NodeKind, reclaimTimesOf, setLeaseLengths } from "./lease-lengths.ts";
@@ -28,6 +34,7 @@ import {
   renewNode,
   retireDeadNode,
   retireNode,
+  type Testimony,
 } from "./node-leases.ts";
 import { type PoolUse, poolUse } from "./pool-use.ts";
 import {
@@ -42,6 +49,8 @@ import { type ClaimStaticRequest, claimStatic, releaseStatic } from "./static-cl
 
 export interface PoolAuthorityOptions {
   readonly networksMax?: number;
+  /** The store's revision at the start of this server; a recovery does not count earlier reports. */
+  readonly startRevision?: number;
   /** How long an ordinary node keeps its addresses without a renewal, unless the fabric has a setting. Default 24 h. */
   readonly reclaimAfterMs?: number;
   /** Absent: all nodes are ordinary. */
@@ -72,6 +81,7 @@ export class PoolAuthority {
    * reclaim.
    */
   #swept = false;
+  #recovery: Recovery | undefined;
 
   constructor(store: Store, clock: Clock, options: PoolAuthorityOptions = {}) {
     this.#store = store;
@@ -144,15 +154,22 @@ export class PoolAuthority {
    * The same applies to another store, unless the lease is `madeIn` that store. @throws IPAM_RECOVERING,
    * IPAM_LIMIT, IPAM_CONTENDED
    */
-  async joinNode(node: string, knownEpoch?: number, storeId?: string): Promise<NodeLease> {
-    const known = knownEpoch === undefined ? undefined : { epoch: knownEpoch, storeId };
-    const nodeLease = await joinNode(this.#store, node, known, this.#policy);
+  async joinNode(
+    node: string,
+    knownEpoch?: number,
+    storeId?: string,
+    testimony?: Testimony,
+  ): Promise<NodeLease> {
+    const known = knownEpoch === undefined ? undefined : { ...testimony, epoch: knownEpoch, storeId };
+    const nodeLease = await joinNode(this.#store, node, known, this.#policy, this.#clock.wallMs());
+    // The node claims its addresses again, and claims of ended leases must not count as their owners.
+    if (known && known.epoch !== nodeLease.epoch) await this.#sweep(this.#store);
     this.#watch.expect(nodeLease.reclaimAfterMs);
     return nodeLease;
   }
 
   /** Returns those claims of a joining node that the store does not have in this epoch. */
-  unconfirmed(node: string, epoch: number, held: readonly HeldClaim[]): Promise<readonly HeldClaim[]> {
+  unconfirmed(node: string, epoch: number, held: readonly HeldClaim[]): Promise<readonly UnconfirmedClaim[]> {
     return unconfirmedClaims(this.#store, node, epoch, held);
   }
 
@@ -226,8 +243,14 @@ export class PoolAuthority {
    * Records a node's own report of its addresses during a recovery. @throws IPAM_RECOVERY_STATE,
    * IPAM_REQUEST_INVALID, IPAM_LIMIT
    */
-  async restate(node: string, inventory: string, record: unknown): Promise<void> {
-    return new (await loadRecovery())(this.#store, this.#clock).restate(node, inventory, record);
+  async restate(
+    node: string,
+    inventory: string,
+    record: unknown,
+    reporter?: Reporter,
+  ): Promise<Concession | undefined> {
+    this.#recovery ??= new (await loadRecovery())(this.#store, this.#clock, this.#options.startRevision);
+    return this.#recovery.restate(node, inventory, record, reporter);
   }
 
   /** Called by a node that has rejoined with a new lease, to confirm that no address of the old one is in use. */

@@ -77,7 +77,10 @@ export async function sweepOrphans(store: Store): Promise<readonly BlockClaim[]>
   const liveLeases = new Set((await readNodeLeases(store)).map(({ record }) => nodeLeaseKey(record)));
   const orphans = blocks.filter(({ record }) => !liveLeases.has(nodeLeaseKey(record)));
   for (let i = 0; i < orphans.length; i += claimsPerTxnMax) {
-    await store.txn(deletion(orphans.slice(i, i + claimsPerTxnMax)));
+    const batch = orphans.slice(i, i + claimsPerTxnMax);
+    // Another server may have deleted a part of them, and the rest must be gone when this call returns.
+    if (!(await store.txn(deletion(batch))).succeeded)
+      for (const each of batch) await store.txn(deletion([each]));
   }
   for (const { record } of statics)
     if (!liveLeases.has(nodeLeaseKey(record))) await releaseStatic(store, record);

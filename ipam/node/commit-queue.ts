@@ -8,6 +8,8 @@
  *   unknown which changes reached the disk.
  * - A renewal of the node lease waits for no commit, and outlasts a failed one.
  */
+
+import { detach } from "../../base/defects/index.ts";
 import { FabricError, faultOfMessage, isFabricError, messageOf } from "../../base/errors/index.ts";
 import { type Renewal, withRenewal } from "../fence.ts";
 import type { JournalChange, LeaseJournal } from "./lease-journal.ts";
@@ -78,7 +80,7 @@ export class CommitQueue {
     }
     return new Promise((resolve, reject) => {
       this.#waiting.push({ input, resolve, reject });
-      void this.#drain();
+      detach("write the journal of leases", this.#drain());
     });
   }
 

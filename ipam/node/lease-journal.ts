@@ -86,6 +86,8 @@ export function storeLeaseJournal(store: Store, prefix: string): LeaseJournal {
   };
   return {
     load: async () => (await readStored<JournalRecord>(store, prefix)).map(({ record }) => record),
-    commit: async (changes) => void (await store.txn(transaction([], changes.map(operation)))),
+    commit: async (changes) => {
+      await store.txn(transaction([], changes.map(operation)));
+    },
   };
 }

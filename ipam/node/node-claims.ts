@@ -7,7 +7,7 @@
  * - A release is requested only after the journal says `releasing`, and the record stays until a server has
  *   confirmed it.
  */
-import type { Cidr } from "../../base/addr/index.ts";
+import type { Cidr, Ip } from "../../base/addr/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import type { BlockSource } from "../block-source.ts";
 import type { BlockClaim, StaticClaim } from "../plan/claims.ts";
@@ -16,19 +16,24 @@ import type { CommitQueue } from "./commit-queue.ts";
 import { FullPools } from "./full-pools.ts";
 import type { NodeEffect } from "./node-messages.ts";
 import { poolStatus } from "./pool-status.ts";
-import { blocksToRegain, staticsToRegain } from "./regain.ts";
+import { blocksToRegain, uncoveredLeases } from "./regain.ts";
 
 type BlockNeed = Extract<NodeEffect, { readonly kind: "claim block" }>;
 
 /** Concurrent claims of a node that returns after its lease. */
 export const regainsAtOnceMax = 8;
 
-/** The answers that mean that an address cannot be regained. After any other error the node tries again. */
+/**
+ * The only answer that proves another owner: the server has read another claim or a pin of that very address. A refused block
+ * proves nothing, because servers refuse blocks from their memory, so the node then asks for each address in it.
+ */
+const proofOfOwner = "IPAM_ADDRESS_IN_USE";
+/** The answers that a repetition would not change. After any other error the join fails, and the node tries again. */
 const refusals: ReadonlySet<string> = new Set([
   "IPAM_POOL_EXHAUSTED",
   "IPAM_NETWORK_NOT_FOUND",
   "IPAM_REQUEST_INVALID",
-  "IPAM_ADDRESS_IN_USE",
+  proofOfOwner,
   "IPAM_ADDRESS_RESERVED",
   "IPAM_ADDRESS_OUTSIDE",
 ]);
@@ -61,22 +66,29 @@ export class NodeClaims {
     for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
   }
 
-  /** Claims the blocks and static addresses of the journal that no claim of this epoch covers. @throws IPAM_UNAVAILABLE, IPAM_STALE_EPOCH */
-  async regain(joiningEpoch: number): Promise<void> {
+  /**
+   * Claims the blocks and addresses of the journal that no claim of this epoch covers. Returns the addresses that have
+   * another owner. @throws IPAM_UNAVAILABLE, IPAM_STALE_EPOCH
+   */
+  async regain(joiningEpoch: number): Promise<ReadonlySet<Ip>> {
     await this.#regainEach(blocksToRegain(this.#queue.state, joiningEpoch), ({ network, pool, cidr }) => {
       // The server then returns this block, and no other, if the answer to an earlier attempt was lost.
       const held = [...this.#queue.state.blocks.keys()].filter((other) => other !== cidr);
       return this.#source.claimBlock({ network, pool, held, within: cidr, joiningEpoch });
     });
-    await this.#regainEach(staticsToRegain(this.#queue.state, joiningEpoch), ({ network, ip, owner }) =>
-      this.#source.claimStatic({ network, ip, owner, joiningEpoch }),
+    const taken = await this.#regainEach(
+      uncoveredLeases(this.#queue.state, joiningEpoch),
+      ({ network, ip, owner }) => this.#source.claimStatic({ network, ip, owner, joiningEpoch }),
     );
+    return new Set(taken.map(({ ip }) => ip));
   }
 
+  /** Returns those that have another owner. */
   async #regainEach<T extends { readonly network: string }>(
     all: readonly T[],
     request: (each: T) => Promise<BlockClaim | StaticClaim>,
-  ): Promise<void> {
+  ): Promise<readonly T[]> {
+    const taken: T[] = [];
     const regain = async (each: T) => {
       try {
         await this.#queue.run({
@@ -85,12 +97,14 @@ export class NodeClaims {
         });
       } catch (error) {
         if (!isFabricError(error) || !refusals.has(error.code)) throw error;
+        if (error.code === proofOfOwner) taken.push(each);
       }
     };
     for (let at = 0; at < all.length; at += regainsAtOnceMax) {
       const outcomes = await Promise.allSettled(all.slice(at, at + regainsAtOnceMax).map(regain));
       for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
     }
+    return taken;
   }
 
   /** Makes the releases in the effects. A later tick retries failed ones. */

@@ -12,6 +12,7 @@
 
 import type { Cidr, Ip } from "../../base/addr/index.ts";
 import { type Clock, type Timer, waitAtMost } from "../../base/clock/index.ts";
+import { detach, isDefect, reportDefect } from "../../base/defects/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import type { BlockSource } from "../block-source.ts";
 import type { BootClock } from "../boot-clock.ts";
@@ -30,6 +31,7 @@ import {
 } from "../plan/claims.ts";
 import { familiesOf, poolsOfFamily } from "../plan/network.ts";
 import { networkNotFound } from "../plan/refusals.ts";
+import type { Concession } from "../recovery/index.ts";
 import { cellOf } from "./block.ts";
 import { CommitQueue } from "./commit-queue.ts";
 import type { Shortage } from "./full-pools.ts";
@@ -38,7 +40,7 @@ import { NodeClaims } from "./node-claims.ts";
 import type { NodeEffect, NodeInput } from "./node-messages.ts";
 import { blockHolding } from "./node-state.ts";
 import { poolStatus } from "./pool-status.ts";
-import { changesPerStepMax, isEntering, isVoid } from "./regain.ts";
+import { changesPerStepMax, isEntering, isVoid, uncoveredLeases } from "./regain.ts";
 import { type Remains, remainsOf } from "./removed-networks.ts";
 
 export interface NodeIpamOptions {
@@ -95,7 +97,10 @@ export class NodeIpam {
       marginMs,
     });
     const ipam = new NodeIpam(options, await CommitQueue.open(options.journal, context));
-    ipam.#timer = ipam.#pace.repeat(() => void ipam.tick().catch(() => undefined));
+    const action = "maintain the node's blocks";
+    // The row `journal` reports a failed write. A slow one must not delay the next look at the fence.
+    const onFailure = (error: unknown) => isDefect(error) && reportDefect(action, error);
+    ipam.#timer = ipam.#pace.repeat(() => detach(action, ipam.tick().catch(onFailure)));
     return ipam;
   }
 
@@ -148,7 +153,15 @@ export class NodeIpam {
     return [...this.#queue.state.leases.values()];
   }
 
-  /** The node's claims from the servers, including those being released. */
+  /** Returns the leases that stay although the servers have refused their claims. Cheap while there are none. */
+  unclaimedLeases(): readonly AddressLease[] {
+    const { state } = this.#queue;
+    const hasVoid = [...state.blocks.values(), ...state.statics.values()].some(({ claim }) => isVoid(claim));
+    const epoch = this.epoch();
+    return hasVoid && epoch !== undefined ? uncoveredLeases(state, epoch) : [];
+  }
+
+  /** The claims of `epoch()`, including those being released. */
   holdings(): {
     readonly reclaimAfterMs: number;
     readonly blocks: readonly BlockClaim[];
@@ -157,8 +170,8 @@ export class NodeIpam {
     const { blocks, statics, nodeLease } = this.#queue.state;
     return {
       reclaimAfterMs: nodeLease?.reclaimAfterMs ?? reclaimAfterDefaultMs,
-      blocks: [...blocks.values()].flatMap(({ claim }) => (isVoid(claim) ? [] : claim)),
-      statics: [...statics.values()].flatMap(({ claim }) => (isVoid(claim) ? [] : claim)),
+      blocks: [...blocks.values()].flatMap(({ claim }) => (claim.epoch === this.epoch() ? claim : [])),
+      statics: [...statics.values()].flatMap(({ claim }) => (claim.epoch === this.epoch() ? claim : [])),
     };
   }
 
@@ -284,7 +297,7 @@ export class NodeIpam {
 
   /**
    * Enters or continues an epoch of the same store, with the addresses that nobody has taken. `unconfirmed` has the prefixes of
-   * those `heldClaims` that the store does not know. Returns the other leases, whose endpoints must be removed now. After a
+   * those `heldClaims` that the store does not know. Returns the leases with another owner, whose endpoints must be removed now. After a
    * failure, the addresses in doubt stay unusable until a later call succeeds. A call that changes nothing needs no disk.
    * @throws IPAM_UNAVAILABLE, IPAM_STALE_EPOCH, IPAM_RECOVERING, IPAM_CONTENDED
    */
@@ -296,15 +309,26 @@ export class NodeIpam {
     const { nodeLease, blocks, statics } = this.#queue.state;
     const goesOn = nodeLease?.epoch === epoch && nodeLease.nextEpoch === undefined;
     if (!goesOn && (!nodeLease || blocks.size + statics.size === 0)) return this.fence(epoch, reclaimAfterMs);
-    const groups = Map.groupBy(unconfirmed, (_, at) => Math.floor(at / changesPerStepMax));
-    await Promise.all(groups.values().map((prefixes) => this.#queue.run({ kind: "void", prefixes })));
+    await this.concede({ prefixes: unconfirmed, taken: [] });
     if (!goesOn) await this.#queue.run({ kind: "begin regain", epoch });
     this.#checkFence();
-    await this.#claims.regain(epoch);
+    const taken = await this.#claims.regain(epoch);
     const lost: AddressLease[] = [];
-    while (isEntering(this.#queue.state, epoch))
-      lost.push(...(answerOf(await this.#queue.run({ kind: "end regain", epoch, reclaimAfterMs })) ?? []));
+    while (isEntering(this.#queue.state, epoch, taken))
+      lost.push(
+        ...(answerOf(await this.#queue.run({ kind: "end regain", epoch, reclaimAfterMs, taken })) ?? []),
+      );
     return lost;
+  }
+
+  /** Stops using the claims, and drops the taken addresses, whose endpoints must then be removed. @throws IPAM_UNAVAILABLE */
+  async concede(concession: Concession): Promise<void> {
+    const inSteps = <T>(all: readonly T[]) =>
+      Map.groupBy(all, (_, at) => Math.floor(at / changesPerStepMax)).values();
+    await Promise.all(
+      inSteps(concession.prefixes).map((prefixes) => this.#queue.run({ kind: "void", prefixes })),
+    );
+    await Promise.all(inSteps(concession.taken).map((taken) => this.#queue.run({ kind: "taken", taken })));
   }
 
   /** Records a confirmed join: enters the epoch if it is another one, then counts as a renewal. */

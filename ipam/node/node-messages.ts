@@ -3,6 +3,7 @@ import type { Cidr, Ip } from "../../base/addr/index.ts";
 import type { FabricError } from "../../base/errors/index.ts";
 import type { AddressLease, AllocateRequest, BlockClaim, LeaseOwner, StaticClaim } from "../plan/claims.ts";
 import type { NetworkRecord } from "../plan/network.ts";
+import type { Concession } from "../recovery/index.ts";
 
 export type NodeInput =
   | {
@@ -30,9 +31,15 @@ export type NodeInput =
   | { readonly kind: "renewed" }
   | { readonly kind: "fence"; readonly epoch: number; readonly reclaimAfterMs: number }
   | { readonly kind: "void"; readonly prefixes: readonly (Cidr | Ip)[] }
+  | { readonly kind: "taken"; readonly taken: Concession["taken"] }
   | { readonly kind: "begin regain"; readonly epoch: number }
   | { readonly kind: "regained"; readonly claim: BlockClaim | StaticClaim }
-  | { readonly kind: "end regain"; readonly epoch: number; readonly reclaimAfterMs: number }
+  | {
+      readonly kind: "end regain";
+      readonly epoch: number;
+      readonly reclaimAfterMs: number;
+      readonly taken: ReadonlySet<Ip>;
+    }
   /** `removed`: blocks of networks that no longer exist, which are released once they are empty. */
   | { readonly kind: "tick"; readonly removed: readonly BlockClaim[] };
 

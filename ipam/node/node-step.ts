@@ -12,7 +12,7 @@ import type { JournalChange } from "./lease-journal.ts";
 import { allocate } from "./node-allocate.ts";
 import type { NodeEffect, NodeInput } from "./node-messages.ts";
 import { type NodeState, StateDraft, type StepContext } from "./node-state.ts";
-import { beginRegain, endRegain, regained, voidClaims } from "./regain.ts";
+import { beginRegain, dropTaken, endRegain, regained, voidClaims } from "./regain.ts";
 
 export interface NodeStep {
   readonly state: NodeState;
@@ -74,6 +74,9 @@ function dispatch(draft: StateDraft, input: NodeInput, context: StepContext): re
     case "void":
       voidClaims(draft, input.prefixes);
       return [];
+    case "taken":
+      dropTaken(draft, input.taken);
+      return [];
     case "begin regain":
       beginRegain(draft, input.epoch);
       return [];
@@ -81,7 +84,7 @@ function dispatch(draft: StateDraft, input: NodeInput, context: StepContext): re
       regained(draft, input.claim);
       return [];
     case "end regain":
-      return endRegain(draft, input.epoch, input.reclaimAfterMs);
+      return endRegain(draft, input.epoch, input.reclaimAfterMs, input.taken);
     case "tick":
       journalRenewal(draft, context);
       giveUp(draft, input.removed);

@@ -1,11 +1,13 @@
 /** A node that returns after its lease has ended, one whose disk is restored or full, and one that finds a network removed. */
 import { describe, expect, test, vi } from "vitest";
 import { cidrContains, type Ip, parseCidr, parseIp } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import {
   type BlockClaim,
   type BlockSource,
+  ipamKeys,
   type NetworkRecord,
   NodeIpam,
   PoolAuthority,
@@ -17,7 +19,8 @@ const pool = parseCidr("10.9.0.0/24");
 
 async function fabric() {
   const clock = new ManualClock();
-  const pools = new PoolAuthority(new MemoryStore({ clock }), clock, { reclaimAfterMs: hourMs });
+  const store = new MemoryStore({ clock });
+  const pools = new PoolAuthority(store, clock, { reclaimAfterMs: hourMs });
   const views = new Map<string, NetworkRecord>();
   const createNetwork = async () =>
     views.set("web", await pools.createNetwork({ name: "web", pools: [{ cidr: pool, blockPrefix: 28 }] }));
@@ -116,7 +119,7 @@ async function fabric() {
     expect(await pools.reclaimTick()).not.toEqual([]);
   };
   const claimed = async () => (await pools.poolUse("web"))[0];
-  return { clock, pools, views, createNetwork, joined, expire, claimed };
+  return { clock, store, pools, views, createNetwork, joined, expire, claimed };
 }
 
 describe("a node that returns after its lease", () => {
@@ -165,6 +168,52 @@ describe("a node that returns after its lease", () => {
     for (const ip of [taken, released])
       await expect(node.allocate("c4", ip)).rejects.toMatchObject({ code: "IPAM_ADDRESS_IN_USE" });
   });
+
+  test("keeps its addresses between the end of its lease and the servers' sweep", async () => {
+    const { joined, store } = await fabric();
+    const node = await joined("n1");
+    await node.allocate("c1");
+    await node.allocate("fixed", "10.9.0.200");
+    const before = node.addresses();
+    await store.txn({ success: [{ op: "delete", key: ipamKeys.node("n1") }] });
+    expect([await node.join(), node.addresses()]).toEqual([[], before]);
+    expect(node.ipam.unclaimedLeases()).toEqual([]);
+  });
+
+  test("asks for each address of a block that the server refuses", async () => {
+    const { joined, expire, pools, claimed } = await fabric();
+    const node = await joined("n1");
+    const ip = await node.allocate("c1");
+    await expire();
+    vi.spyOn(pools, "claimBlock").mockRejectedValue(new FabricError("IPAM_POOL_EXHAUSTED", "claim: full"));
+    expect([await node.join(), (await claimed())?.statics]).toEqual([[], [{ ip, node: "n1" }]]);
+  });
+
+  test.each([
+    "IPAM_NETWORK_NOT_FOUND",
+    "IPAM_REQUEST_INVALID",
+    "IPAM_ADDRESS_RESERVED",
+    "IPAM_ADDRESS_OUTSIDE",
+  ] as const)(
+    "keeps addresses that are refused with %s, gives out no others, and asks again",
+    async (code) => {
+      const { joined, expire, pools } = await fabric();
+      const node = await joined("n1");
+      await node.allocate("c1");
+      await node.allocate("fixed", "10.9.0.200");
+      const before = node.addresses();
+      await expire();
+      const spies = (["claimBlock", "claimStatic"] as const).map((name) =>
+        vi.spyOn(pools, name).mockRejectedValue(new FabricError(code, "claim: refused")),
+      );
+      expect([await node.join(), node.addresses()]).toEqual([[], before]);
+      const ipam = await node.start();
+      expect(ipam.unclaimedLeases()).toHaveLength(2);
+      await expect(node.allocate("new")).rejects.toMatchObject({ code });
+      for (const spy of spies) spy.mockRestore();
+      expect([await node.join(), node.addresses(), ipam.unclaimedLeases()]).toEqual([[], before, []]);
+    },
+  );
 
   test("is fenced and keeps its addresses, wherever its return is interrupted", async () => {
     let interruptions = 0;

@@ -8,13 +8,15 @@
  * Invariants:
  * - From `beginRegain` to the last `endRegain` the node is fenced, also after a restart, and no renewal opens the fence.
  * - A void claim gives no address. The node is not fenced meanwhile, so its other containers notice nothing.
- * - An address lease stays only if a claim of the current epoch covers it.
+ * - An address lease goes only if the address has another owner. If the servers refuse it for another reason, it stays under
+ *   a void claim, and each join asks again.
  * - The journal names the new epoch before the first claim, so that an interrupted node continues that lease.
  * - `epoch` in the journal changes last. An earlier release ignores `nextEpoch`, and so drops everything at its join.
  */
 import type { Cidr, Ip } from "../../base/addr/index.ts";
-import type { AddressLease, BlockClaim, StaticClaim } from "../plan/claims.ts";
-import { isEmptyBlock } from "./block.ts";
+import { type AddressLease, type BlockClaim, isSameOwner, type StaticClaim } from "../plan/claims.ts";
+import type { Concession } from "../recovery/index.ts";
+import { holdsIp, isEmptyBlock } from "./block.ts";
 import type { JournalChange } from "./lease-journal.ts";
 import type { NodeEffect } from "./node-messages.ts";
 import { blockHolding, type NodeState, type StateDraft } from "./node-state.ts";
@@ -34,17 +36,24 @@ export function voidClaims(draft: StateDraft, prefixes: readonly (Cidr | Ip)[]):
     const block = draft.state.blocks.get(prefix as Cidr);
     const single = draft.state.statics.get(prefix as Ip);
     if (block && isEmptyBlock(block)) draft.drop("block", prefix);
-    else if (block)
-      draft.put({ kind: "block", claim: { ...block.claim, epoch: voidEpoch }, releasing: false });
-    if (single) draft.put({ kind: "static", claim: { ...single.claim, epoch: voidEpoch }, releasing: false });
+    else if (block) draft.put({ kind: "block", ...voided(block.claim) });
+    if (single) draft.put({ kind: "static", ...voided(single.claim) });
   }
 }
 
-/** True until the node is in the epoch, and holds nothing that no claim of the epoch covers. */
-export function isEntering(state: NodeState, epoch: number): boolean {
+/** Drops the leases of addresses that other containers have, without a quarantine. */
+export function dropTaken(draft: StateDraft, taken: Concession["taken"]): void {
+  for (const { ip, owner } of taken) {
+    const lease = draft.state.leases.get(ip);
+    if (lease && isSameOwner(lease.owner, owner)) draft.drop("lease", ip);
+  }
+}
+
+/** True until the node is in the epoch, and has dropped the `taken` addresses and the claims that it no longer needs. */
+export function isEntering(state: NodeState, epoch: number, taken: ReadonlySet<Ip>): boolean {
   const { nodeLease } = state;
   if (nodeLease?.nextEpoch !== undefined) return nodeLease.nextEpoch === epoch;
-  return nodeLease?.epoch === epoch && !changesToEnter(state, epoch).next().done;
+  return nodeLease?.epoch === epoch && !changesToEnter(state, epoch, taken).next().done;
 }
 
 export function beginRegain(draft: StateDraft, nextEpoch: number): void {
@@ -60,13 +69,9 @@ export function blocksToRegain({ blocks }: NodeState, epoch: number): readonly B
   );
 }
 
-/** Returns the leases that need a claim of their own: static ones, and those that a regained block reserves. */
-export function staticsToRegain(state: NodeState, epoch: number): readonly AddressLease[] {
-  return [...state.leases.values()].filter(
-    (lease) =>
-      !isCovered(state, lease, epoch) &&
-      (state.statics.has(lease.ip) || blockHolding(state, lease.ip)?.claim.epoch === epoch),
-  );
+/** Returns the leases that need a claim of their own: static ones, and those whose block is lost or reserves them. */
+export function uncoveredLeases(state: NodeState, epoch: number): readonly AddressLease[] {
+  return [...state.leases.values()].filter((lease) => !isCovered(state, lease, epoch));
 }
 
 export function regained(draft: StateDraft, claim: BlockClaim | StaticClaim): void {
@@ -77,10 +82,15 @@ export function regained(draft: StateDraft, claim: BlockClaim | StaticClaim): vo
 }
 
 /** Makes the next changes, and answers with the leases that they drop. The last step enters the epoch. */
-export function endRegain(draft: StateDraft, epoch: number, reclaimAfterMs: number): readonly NodeEffect[] {
+export function endRegain(
+  draft: StateDraft,
+  epoch: number,
+  reclaimAfterMs: number,
+  taken: ReadonlySet<Ip>,
+): readonly NodeEffect[] {
   const { state } = draft;
-  if (!isEntering(state, epoch)) return [];
-  const changes = [...changesToEnter(state, epoch).take(changesPerStepMax)];
+  if (!isEntering(state, epoch, taken)) return [];
+  const changes = [...changesToEnter(state, epoch, taken).take(changesPerStepMax)];
   for (const change of changes) draft.apply(change);
   if (changes.length < changesPerStepMax && state.nodeLease?.nextEpoch === epoch)
     draft.put({ kind: "term", epoch, reclaimAfterMs });
@@ -88,18 +98,34 @@ export function endRegain(draft: StateDraft, epoch: number, reclaimAfterMs: numb
   return [{ kind: "answer", leases }];
 }
 
-function* changesToEnter(state: NodeState, epoch: number): Generator<JournalChange> {
+function* changesToEnter(state: NodeState, epoch: number, taken: ReadonlySet<Ip>): Generator<JournalChange> {
+  const unclaimed: Ip[] = [];
   for (const lease of state.leases.values()) {
-    if (!isCovered(state, lease, epoch)) yield { op: "drop", kind: "lease", id: lease.ip };
-    else if (lease.epoch !== epoch)
-      yield { op: "put", record: { kind: "lease", lease: { ...lease, epoch } } };
+    const hasClaim = isCovered(state, lease, epoch);
+    if (!hasClaim && taken.has(lease.ip)) {
+      yield { op: "drop", kind: "lease", id: lease.ip };
+      continue;
+    }
+    if (!hasClaim) unclaimed.push(lease.ip);
+    if (lease.epoch !== epoch) yield { op: "put", record: { kind: "lease", lease: { ...lease, epoch } } };
   }
   for (const quarantine of state.quarantined.values())
     if (!isCovered(state, quarantine, epoch)) yield { op: "drop", kind: "rest", id: quarantine.ip };
-  for (const { claim } of state.statics.values())
-    if (claim.epoch !== epoch) yield { op: "drop", kind: "static", id: claim.ip };
-  for (const { claim } of state.blocks.values())
-    if (claim.epoch !== epoch) yield { op: "drop", kind: "block", id: claim.cidr };
+  for (const { claim } of state.statics.values()) {
+    if (claim.epoch === epoch) continue;
+    if (!unclaimed.includes(claim.ip)) yield { op: "drop", kind: "static", id: claim.ip };
+    else if (!isVoid(claim)) yield { op: "put", record: { kind: "static", ...voided(claim) } };
+  }
+  for (const block of state.blocks.values()) {
+    const { claim } = block;
+    if (claim.epoch === epoch) continue;
+    if (!unclaimed.some((ip) => holdsIp(block, ip))) yield { op: "drop", kind: "block", id: claim.cidr };
+    else if (!isVoid(claim)) yield { op: "put", record: { kind: "block", ...voided(claim) } };
+  }
+}
+
+function voided<Claim extends BlockClaim | StaticClaim>(claim: Claim) {
+  return { claim: { ...claim, epoch: voidEpoch }, releasing: false };
 }
 
 /** A regained block may reserve an address that another node has claimed meanwhile. */

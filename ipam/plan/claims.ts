@@ -16,6 +16,9 @@ export interface LeaseOwner {
   readonly ifname: string;
 }
 
+/** Owns a node's own addresses. No container has this id, because runtimes use neither slashes nor colons. */
+export const nodeOwnerId = "heddle:node";
+
 /** One node's claim to a block of a pool. Stored at `ipam/blocks/<network>/<cidr>`. */
 export interface BlockClaim {
   readonly network: string;
@@ -53,11 +56,19 @@ export interface HeldClaim {
   readonly serial: number;
 }
 
+/** A held claim that the store does not have. */
+export interface UnconfirmedClaim extends HeldClaim {
+  /** The serial of the claim that the store has in its place. */
+  readonly storedSerial?: number;
+  /** True if the store lacks the whole network. Its containers stay, because it may have been removed by force. */
+  readonly lacksNetwork?: true;
+}
+
 /** The lease of a node. Stored at `ipam/nodes/<node>`, and at `ipam/retired/<node>/<epoch>` once replaced. */
 export interface NodeLease {
   readonly node: string;
   readonly epoch: number;
-  /** Number of renewals. The time until reclaiming starts when a server first sees a new number. */
+  /** Increases with each renewal. The time until reclaiming starts when a server first sees a new number. */
   readonly renewal: number;
   /** Time after the last renewal until the addresses are free. The node stops a margin earlier (fence.ts). */
   readonly reclaimAfterMs: number;

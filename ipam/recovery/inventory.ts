@@ -4,9 +4,10 @@
  * reveal it, whatever the size of the fabric.
  */
 
+import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { parseJson, shellWord } from "../../base/text/index.ts";
-import type { BlockClaim, NodeLease, StaticClaim } from "../plan/claims.ts";
+import type { AddressLease, BlockClaim, NodeLease, StaticClaim } from "../plan/claims.ts";
 import type { NetworkRecord, SuspendedNetwork } from "../plan/network.ts";
 
 /** Other nodes that a node names in its report during a recovery. */
@@ -14,15 +15,23 @@ export const peersMax = 64;
 /** Report of a node's blocks and addresses to a store that lost them. */
 export const inventoryBytesMax = 256 * 1024;
 
+export type UsedAddress = Pick<AddressLease, "network" | "ip" | "owner" | "allocatedAtMs">;
+
 export interface NodeInventory extends Pick<NodeLease, "node" | "epoch" | "reclaimAfterMs"> {
   /** The store that made these claims. */
   readonly storeId: string;
-  /** The node lease has expired: the node has left the fabric and reports nothing else. */
+  /** The node lease has expired: the node has left the fabric, and its claims count only where no other node has one. */
   readonly hasLeft: boolean;
   readonly blocks: readonly BlockClaim[];
   readonly statics: readonly StaticClaim[];
   readonly networks: readonly NetworkRecord[];
   readonly peers: readonly string[];
+  /** The addresses that containers have. Absent up to 0.9.0, and if they exceed the size of a report. */
+  readonly used?: readonly UsedAddress[];
+  /** The server sets it, from the node's certificate. */
+  readonly tenant?: string | undefined;
+  /** The last renewal that the node knows. The server sets it, from the node's hello. */
+  readonly renewal?: number | undefined;
 }
 
 /** Returns the names after `node` in sorted order, wrapping around at the end. */
@@ -35,9 +44,16 @@ export function nodesAfter(node: string, names: Iterable<string>): readonly stri
 
 /**
  * Encodes an inventory within its maximum size; if necessary it omits networks in which the node holds nothing,
- * and leaves them to other nodes.
+ * and leaves them to other nodes, and then the used addresses.
  */
 export function encodeInventory(inventory: NodeInventory): string {
+  const text = encodeWithNetworks(inventory);
+  if (text.length <= inventoryBytesMax) return text;
+  const { used: _, ...shorter } = inventory;
+  return encodeWithNetworks(shorter);
+}
+
+function encodeWithNetworks(inventory: NodeInventory): string {
   const mine = new Set([...inventory.blocks, ...inventory.statics].map(({ network }) => network));
   const networks = inventory.networks.toSorted((a, b) => Number(mine.has(b.name)) - Number(mine.has(a.name)));
   let bytes = JSON.stringify({ ...inventory, networks: [] }).length;
@@ -66,11 +82,12 @@ export function readInventory(node: string, text: string): NodeInventory {
   } catch {
     read = null;
   }
-  const { epoch, reclaimAfterMs, storeId, hasLeft, blocks, statics, networks, peers } = read ?? {};
+  const { epoch, reclaimAfterMs, storeId, hasLeft, blocks, statics, networks, peers, used = [] } = read ?? {};
   const isOwn = (claim: Partial<BlockClaim | StaticClaim> | null) =>
     claim?.node === node &&
     claim.epoch === epoch &&
     typeof claim.network === "string" &&
+    isCanonical(claim.pool, parseCidr) &&
     isCount(claim.serial);
   const isValid =
     read?.node === node &&
@@ -80,14 +97,16 @@ export function readInventory(node: string, text: string): NodeInventory {
     typeof hasLeft === "boolean" &&
     Array.isArray(blocks) &&
     blocks.every(
-      (claim) => isOwn(claim) && typeof claim.cidr === "string" && Array.isArray(claim.reserved),
+      (claim) => isOwn(claim) && isCanonical(claim.cidr, parseCidr) && Array.isArray(claim.reserved),
     ) &&
     Array.isArray(statics) &&
     statics.every(
-      (claim) => isOwn(claim) && typeof claim.ip === "string" && typeof claim.block === "string",
+      (claim) => isOwn(claim) && isCanonical(claim.ip, parseIp) && isCanonical(claim.block, parseCidr),
     ) &&
     Array.isArray(networks) &&
-    networks.every((network) => typeof network?.name === "string" && Array.isArray(network.pools)) &&
+    networks.every(isNetwork) &&
+    Array.isArray(used) &&
+    used.every(isUsedAddress) &&
     Array.isArray(peers) &&
     peers.every((peer) => typeof peer === "string");
   if (isValid) return { ...(read as NodeInventory), networks: networks.map(realRecord) };
@@ -101,7 +120,30 @@ export function readInventory(node: string, text: string): NodeInventory {
 /** A node without tenants reports their networks as it has got them. */
 function realRecord(network: NetworkRecord & Partial<SuspendedNetwork>): NetworkRecord {
   const real = parseJson(network.original ?? "") as NetworkRecord | undefined;
-  return real?.name === network.name && Array.isArray(real.pools) ? real : network;
+  return real?.name === network.name && isNetwork(real) ? real : network;
+}
+
+function isNetwork(network: Partial<NetworkRecord> | null): boolean {
+  const { name, pools } = network ?? {};
+  return (
+    typeof name === "string" &&
+    Array.isArray(pools) &&
+    pools.every((pool) => isCanonical(pool?.cidr, parseCidr))
+  );
+}
+
+function isUsedAddress(used: Partial<UsedAddress> | null): boolean {
+  const { network, ip, owner, allocatedAtMs } = used ?? {};
+  const hasTexts = [network, owner?.containerId, owner?.ifname].every((text) => typeof text === "string");
+  return hasTexts && Number.isFinite(allocatedAtMs) && isCanonical(ip, parseIp);
+}
+
+function isCanonical(text: unknown, parse: (text: string) => string): boolean {
+  try {
+    return typeof text === "string" && parse(text) === text;
+  } catch {
+    return false;
+  }
 }
 
 function isCount(value: unknown): value is number {

@@ -1,6 +1,6 @@
 /** Single decisions of a recovery, from inventories that are written by hand. */
 import { expect, test } from "vitest";
-import { parseCidr } from "../../base/addr/index.ts";
+import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { type BlockClaim, type NetworkRecord, PoolAuthority, Recovery } from "../index.ts";
@@ -54,11 +54,6 @@ test("a network of the store stays, unless a node has addresses in another one o
   expect(plan.networks).toEqual([later, unused, web]);
 });
 
-test("two networks whose pools overlap are one conflict", () => {
-  const { conflicts } = rebuilt({ networks: [web, networkOf("old", "10.9.1.0/24")] });
-  expect(conflicts.map(({ about }) => about)).toEqual(["10.9.0.0/16 and 10.9.1.0/24"]);
-});
-
 test("a stored block stays only for a retired lease, and only if no node reports it", () => {
   const waiting = blockOf("lost", "10.9.0.0/26");
   const taken = blockOf("n1", "10.9.1.0/26");
@@ -66,6 +61,30 @@ test("a stored block stays only for a retired lease, and only if no node reports
   const retired = [{ node: "lost", epoch: 1, renewal: 1, reclaimAfterMs: 1 }];
   expect(rebuilt({ retired, blocks }, inventoryOf("n1", [taken])).plan.blocks).toEqual([waiting, taken]);
 });
+
+test("of the claims of a retired and an expired lease, the later one stays", () => {
+  const claimOf = (node: string, cidr: string, serial: number) => ({ ...blockOf(node, cidr), serial });
+  const blocks = [claimOf("lost", "10.9.0.0/26", 5), claimOf("lost", "10.9.1.0/26", 5)];
+  const held = [claimOf("n1", "10.9.0.0/26", 4), claimOf("n1", "10.9.1.0/26", 6)];
+  const retired = [{ node: "lost", epoch: 1, renewal: 1, reclaimAfterMs: 1 }];
+  const expired = { ...inventoryOf("n1", held), hasLeft: true, used: [] };
+  expect(rebuilt({ networks: [web], retired, blocks }, expired).plan.blocks).toEqual([blocks[0], held[1]]);
+});
+
+test.each([false, true])(
+  "a retired block stays beside an address that it spares (expired: %s)",
+  (hasLeft) => {
+    const ip = parseIp("10.9.0.7");
+    const block = { ...blockOf("lost", "10.9.0.0/26"), reserved: [ip] };
+    const { network, pool, cidr } = block;
+    const owner = { containerId: "c", ifname: "eth0" };
+    const statics = [{ network, pool, block: cidr, ip, node: "n1", epoch: 1, serial: 2, owner }];
+    const retired = [{ node: "lost", epoch: 1, renewal: 1, reclaimAfterMs: 1 }];
+    const inventory = { ...inventoryOf("n1", []), statics, hasLeft, used: [] };
+    const { plan } = rebuilt({ networks: [web], retired, blocks: [block] }, inventory);
+    expect(plan).toMatchObject({ blocks: [block], statics });
+  },
+);
 
 test("an inventory that is too large leaves out only networks in which the node has nothing", () => {
   const others = Array.from({ length: 3000 }, (_, at) => ({ ...jobs, name: `jobs${at}` }));

@@ -4,27 +4,30 @@
  * A node's inventory takes precedence over the store, because a copy of the store is older than the journal on
  * the node's disk. For a node with an inventory, nothing else counts. For a missing node nothing is decided:
  * the operator has to wait, or to confirm that it is gone. A prefix that two nodes claim is a conflict, which
- * cannot be resolved automatically.
+ * the nodes settle where they can (concessions.ts).
+ *
+ * A node whose lease has expired gets it back, with the claims that no other node has. This is safe because the node stays
+ * fenced until a server has compared its claims with the plan.
  *
  * Invariants of a plan without conflicts:
  * - No address is in the claims of two nodes.
- * - Every claim belongs to a node lease of the plan.
+ * - Every claim belongs to a node lease of the plan, and lies in a pool that its node may use.
  * - Every later claim has a higher serial, and every later node lease a higher epoch, than those in the
  *   inventories.
  */
-import {
-  type Cidr,
-  cidrFirst,
-  cidrLast,
-  cidrOverlaps,
-  compareIp,
-  hostCidr,
-  type Ip,
-} from "../../base/addr/index.ts";
-import { someOf } from "../../base/text/index.ts";
+import { type Cidr, cidrContains, cidrContainsCidr, cidrOverlaps, hostCidr } from "../../base/addr/index.ts";
+import { tenantOfNetwork } from "../../policy/index.ts";
 import type { BlockClaim, NodeLease, StaticClaim } from "../plan/claims.ts";
 import type { NetworkRecord } from "../plan/network.ts";
+import { blockOfIp } from "../plan/pool-layout.ts";
+import { concessionsFor, type NodeConcession } from "./concessions.ts";
 import type { NodeInventory } from "./inventory.ts";
+import { chooseNetworks, type Networks, strandedContainers } from "./networks.ts";
+import { type Claim, type Conflict, type Overlap, overlapsOf, prefixOf, spares } from "./overlaps.ts";
+import { offsetAbove, offsetStep } from "./recovery-mark.ts";
+
+/** A tenant's machine whose numbers are this far ahead of all others counts as missing, because it could use up the epochs. */
+const tenantLeadMax = 10 * offsetStep;
 
 export interface Plan {
   readonly networks: readonly NetworkRecord[];
@@ -36,76 +39,115 @@ export interface Plan {
   readonly statics: readonly StaticClaim[];
 }
 
-export interface Conflict {
-  /** The prefix that is claimed twice, or a network. */
-  readonly about: string;
-  readonly nodes: readonly string[];
-  /** Explanation for display. */
-  readonly why: string;
-}
-
 export interface Rebuilt {
   readonly plan: Plan;
   readonly conflicts: readonly Conflict[];
+  /** The steps by which nodes settle some of the conflicts themselves. */
+  readonly concessions: readonly NodeConcession[];
   /** Known nodes without an inventory. */
   readonly missing: readonly string[];
-  /** Number of reported claims that are void because their network was deleted or created again since. */
-  readonly voided: number;
-  /** Greater than every known epoch and serial. */
+  /** Greater than every known epoch, serial and renewal. */
   readonly offset: number;
 }
 
+/** `outdated`: earlier reports, which only show that their nodes exist, and which numbers have been used. */
 export function rebuild(
   storedPlan: Plan,
-  inventories: readonly NodeInventory[],
+  reports: readonly NodeInventory[],
   gone: ReadonlySet<string>,
+  outdated: readonly NodeInventory[] = [],
 ): Rebuilt {
+  const storedNumbers = [
+    ...[...storedPlan.nodeLeases, ...storedPlan.retired].flatMap(({ epoch, renewal }) => [epoch, renewal]),
+    ...claimsOf(storedPlan).map(({ serial }) => serial),
+    ...outdated.filter(({ tenant }) => tenant === undefined).flatMap(numbersOf),
+  ];
+  const offsetAfter = (all: readonly NodeInventory[]) =>
+    offsetAbove([...storedNumbers, ...all.flatMap(numbersOf)]);
+  const numberMax = offsetAfter(reports.filter(({ tenant }) => tenant === undefined)) + tenantLeadMax;
+  const inventories = reports.filter(
+    (each) =>
+      each.tenant === undefined || (!gone.has(each.node) && numbersOf(each).every((n) => n < numberMax)),
+  );
+  const offset = offsetAfter(inventories);
+
   const reporting = new Set(inventories.map(({ node }) => node));
-  const counted = inventories.filter(({ node, hasLeft }) => !hasLeft && !gone.has(node));
   const known = [
-    ...storedPlan.nodeLeases.map(({ node }) => node),
-    ...inventories.flatMap(({ peers }) => peers),
+    ...[...storedPlan.nodeLeases, ...reports, ...outdated].map(({ node }) => node),
+    ...[...inventories, ...outdated.filter(({ tenant }) => tenant === undefined)].flatMap(
+      ({ peers }) => peers,
+    ),
   ];
   const missing = [...new Set(known)].filter((node) => !reporting.has(node) && !gone.has(node)).toSorted();
 
-  // A server that starts on an empty store creates networks of the usual names, which must not replace those in use.
-  const stored = storedPlan.networks.filter((network) => !counted.some((each) => usesOther(each, network)));
-  const networks = chooseNetworks([stored, ...counted.map((each) => each.networks)]);
-  const nodeLeases = counted.map((inventory) => nodeLeaseOf(inventory, storedPlan.nodeLeases));
-  const claimed = {
-    blocks: counted.flatMap(({ blocks }) => blocks),
-    statics: counted.flatMap(({ statics }) => statics),
-  };
-  const isValid = (claim: BlockClaim | StaticClaim) => isOf(claim, networks.chosen.get(claim.network));
-  const stated = { blocks: claimed.blocks.filter(isValid), statics: claimed.statics.filter(isValid) };
-  const voided =
-    claimed.blocks.length + claimed.statics.length - stated.blocks.length - stated.statics.length;
-  const conflicts = [
-    ...networks.conflicts,
-    ...namesakes(counted, networks.chosen),
-    ...doubles(stated.blocks, stated.statics),
-  ];
+  const counted = inventories.filter(({ node, hasLeft }) => !hasLeft && !gone.has(node));
+  const expired = inventories.filter(({ node, hasLeft, used }) => hasLeft && used && !gone.has(node));
+  const continued = [...counted, ...expired];
+  const nodeLeases = continued.map((inventory) => nodeLeaseOf(inventory, storedPlan.nodeLeases));
+  const { chosen, conflicts } = chooseNetworks(storedPlan.networks, counted, expired);
+  const stated = counted.flatMap((each) => statedClaims(each, chosen, offset));
+  const byNode = new Map(counted.map((inventory) => [inventory.node, inventory]));
+  const contested = overlapsOf(stated).map((overlap) => ({
+    overlap,
+    concessions: concessionsFor(overlap, (node) => byNode.get(node)),
+  }));
+
+  const adopted = new Set(nodeLeases.map(nodeLeaseName));
+  const retired = storedPlan.retired.filter((nodeLease) => !adopted.has(nodeLeaseName(nodeLease)));
   // A retired lease may have been reclaimed after the copy was made; its blocks then belong to other nodes.
-  const waiting = new Set(storedPlan.retired.map(nodeLeaseName));
-  const isLeft = (claim: BlockClaim | StaticClaim) =>
-    waiting.has(nodeLeaseName(claim)) && !isStated(claim, stated);
-  const serials = [...storedPlan.blocks, ...storedPlan.statics, ...claimed.blocks, ...claimed.statics].map(
-    ({ serial }) => serial,
-  );
-  const epochs = [...storedPlan.nodeLeases, ...storedPlan.retired, ...inventories].map(({ epoch }) => epoch);
+  // The claim of an expired lease shows that only if it is the later one.
+  const waiting = new Set(retired.map(nodeLeaseName));
+  const ofExpired = expired.flatMap((each) => validClaims(each, chosen));
+  const left = validClaims(storedPlan, chosen).filter((claim) => {
+    if (!waiting.has(nodeLeaseName(claim))) return false;
+    return !isAmong(claim, [...stated, ...ofExpired.filter(({ serial }) => serial > claim.serial)]);
+  });
+  const lapsed = ofExpired.filter((claim) => !isAmong(claim, left));
+  const yielding = new Set(overlapsOf([...stated, ...lapsed]).flat());
+  const claims = [...left, ...stated, ...lapsed.filter((claim) => !yielding.has(claim))];
   return {
     plan: {
-      networks: [...networks.chosen.values()],
+      networks: [...chosen.values()],
       nodeLeases,
-      retired: storedPlan.retired,
-      blocks: [...storedPlan.blocks.filter(isLeft), ...stated.blocks],
-      statics: [...storedPlan.statics.filter(isLeft), ...stated.statics],
+      retired,
+      blocks: claims.filter((claim) => "cidr" in claim),
+      statics: claims.filter((claim) => "ip" in claim),
     },
-    conflicts,
+    conflicts: [
+      ...conflicts,
+      ...continued.flatMap((each) => strandedContainers(each, chosen)),
+      ...contested.map(({ overlap, concessions }) => conflictOf(overlap, concessions.length > 0)),
+    ],
+    concessions: [
+      ...contested.flatMap(({ concessions }) => concessions),
+      ...counted.flatMap((each) => emptyVoidBlocks(each, chosen)),
+    ],
     missing,
-    voided,
-    offset: [...serials, ...epochs].reduce((most, each) => Math.max(most, each), 0),
+    offset,
   };
+}
+
+function claimsOf({ blocks, statics }: Pick<Plan, "blocks" | "statics">): readonly Claim[] {
+  return [...blocks, ...statics];
+}
+
+function numbersOf(inventory: NodeInventory): readonly number[] {
+  return [inventory.epoch, inventory.renewal ?? 0, ...claimsOf(inventory).map(({ serial }) => serial)];
+}
+
+/** Returns the node's valid claims, and a claim for each used address that they do not contain, as after a concession. */
+function statedClaims(inventory: NodeInventory, networks: Networks, serial: number): readonly Claim[] {
+  const { node, epoch, used = [] } = inventory;
+  const valid = validClaims(inventory, networks);
+  const prefixes = valid.map(prefixOf);
+  const singles = used.flatMap(({ network, ip, owner }) => {
+    if (prefixes.some((prefix) => cidrContains(prefix, ip))) return [];
+    const pool = poolFor(inventory, networks.get(network), hostCidr(ip));
+    return pool
+      ? { network, pool: pool.cidr, block: blockOfIp(pool, ip), ip, node, epoch, serial, owner }
+      : [];
+  });
+  return [...valid, ...singles];
 }
 
 function nodeLeaseName({ node, epoch }: Pick<NodeLease, "node" | "epoch">): string {
@@ -120,108 +162,51 @@ function nodeLeaseOf(inventory: NodeInventory, storedPlan: readonly NodeLease[])
   return { node, epoch, renewal: (before?.renewal ?? 0) + 1, reclaimAfterMs, madeIn: storeId };
 }
 
-/**
- * Chooses the later of two networks with the same name, because the earlier was deleted. Pools of different
- * networks must not overlap.
- */
-function chooseNetworks(sources: readonly (readonly NetworkRecord[])[]) {
-  const chosen = new Map<string, NetworkRecord>();
-  for (const network of sources.flat()) {
-    const known = chosen.get(network.name);
-    if (!known || isLater(network, known)) chosen.set(network.name, network);
-  }
-  const pools = [...chosen.values()].flatMap(({ name, pools: all }) =>
-    all.map(({ cidr }) => ({ name, cidr })),
-  );
-  const conflicts: Conflict[] = [];
-  for (const [at, one] of pools.entries()) {
-    for (const other of pools.slice(at + 1)) {
-      if (one.name === other.name || !cidrOverlaps(one.cidr, other.cidr)) continue;
-      const why = `networks "${one.name}" and "${other.name}" have pools that overlap`;
-      conflicts.push({ about: `${one.cidr} and ${other.cidr}`, nodes: [], why });
-    }
-  }
-  return { chosen, conflicts };
+/** Returns the pool for this address or block. A tenant's machine has a right only to its tenant's networks. */
+function poolFor(
+  { tenant }: Pick<NodeInventory, "tenant">,
+  network: NetworkRecord | undefined,
+  prefix: Cidr,
+) {
+  if (tenant !== undefined && tenantOfNetwork(network) !== tenant) return undefined;
+  return network?.pools.find(({ cidr }) => cidrContainsCidr(cidr, prefix));
 }
 
-/** True if the node holds addresses in another network of the same name. */
-function usesOther(
-  { networks, blocks, statics }: NodeInventory,
-  { name, createdAtMs }: NetworkRecord,
-): boolean {
-  return (
-    networks.some((own) => own.name === name && own.createdAtMs !== createdAtMs) &&
-    [...blocks, ...statics].some(({ network }) => network === name)
-  );
-}
-
-/** A later network proves that the earlier one of its name was deleted only if both come from the same store. */
-function namesakes(
-  inventories: readonly NodeInventory[],
-  chosen: ReadonlyMap<string, NetworkRecord>,
-): readonly Conflict[] {
-  return [...chosen.values()].flatMap((network) => {
-    const { name, createdAtMs } = network;
-    const later = inventories.filter(({ networks }) =>
-      networks.some((own) => own.name === name && own.createdAtMs === createdAtMs),
-    );
-    const stores = new Set(later.map(({ storeId }) => storeId));
-    const earlier = inventories.find((each) => !stores.has(each.storeId) && usesOther(each, network));
-    if (!earlier) return [];
-    const nodes = later.map(({ node }) => node);
-    const why = `node "${earlier.node}" has addresses in network "${name}", but ${someOf(nodes)} joined another store with a network of that name`;
-    return [{ about: name, nodes: [earlier.node, ...nodes], why }];
+/** Leaves out the claims that are void because their network was removed or created again. */
+function validClaims(
+  holder: Pick<NodeInventory, "blocks" | "statics" | "tenant">,
+  networks: Networks,
+): readonly Claim[] {
+  return claimsOf(holder).filter((claim) => {
+    const network = networks.get(claim.network);
+    if (poolFor(holder, network, prefixOf(claim))?.cidr !== claim.pool) return false;
+    return !("cidr" in claim) || claim.networkCreatedAtMs === network?.createdAtMs;
   });
 }
 
-function isLater(one: NetworkRecord, other: NetworkRecord): boolean {
-  return (one.createdAtMs - other.createdAtMs || (one.generation ?? 0) - (other.generation ?? 0)) > 0;
+/** Until it joins, a node would otherwise give out addresses of a removed network, whose pool another one may have. */
+function emptyVoidBlocks(inventory: NodeInventory, networks: Networks): readonly NodeConcession[] {
+  const { node, blocks, used } = inventory;
+  const valid = new Set(validClaims(inventory, networks));
+  const prefixes = blocks
+    .filter((block) => !valid.has(block) && used?.every(({ ip }) => !cidrContains(block.cidr, ip)))
+    .map(({ cidr }) => cidr);
+  return prefixes.length > 0 ? [{ node, prefixes, taken: [] }] : [];
 }
 
-function isOf(claim: BlockClaim | StaticClaim, network: NetworkRecord | undefined): boolean {
-  if (!network?.pools.some(({ cidr }) => cidr === claim.pool)) return false;
-  return !("networkCreatedAtMs" in claim) || claim.networkCreatedAtMs === network.createdAtMs;
+function conflictOf([outer, inner]: Overlap, isSettling: boolean): Conflict {
+  const why = `node "${outer.node}" holds ${prefixOf(outer)}, node "${inner.node}" holds ${prefixOf(inner)}`;
+  return {
+    about: prefixOf(inner),
+    nodes: [outer.node, inner.node],
+    why: isSettling ? `${why} (running nodes settle this within 30 s)` : why,
+  };
 }
 
-interface Claimed {
-  readonly node: string;
-  readonly cidr: Cidr;
-  /** Addresses in it that belong to another node. */
-  readonly reserved: readonly Ip[];
-}
-
-/** Finds overlapping claims. Prefixes are either nested or disjoint, so one pass in sorted order is enough. */
-function doubles(blocks: readonly BlockClaim[], statics: readonly StaticClaim[]): readonly Conflict[] {
-  const all: Claimed[] = [
-    ...blocks,
-    ...statics.map(({ node, ip }) => ({ node, cidr: hostCidr(ip), reserved: [] })),
-  ];
-  all.sort(
-    (a, b) =>
-      compareIp(cidrFirst(a.cidr), cidrFirst(b.cidr)) || compareIp(cidrLast(b.cidr), cidrLast(a.cidr)),
-  );
-  const conflicts: Conflict[] = [];
-  let around: Claimed[] = [];
-  for (const claim of all) {
-    around = around.filter(({ cidr }) => cidrOverlaps(cidr, claim.cidr));
-    for (const outer of around) {
-      if (outer.node === claim.node || outer.reserved.includes(cidrFirst(claim.cidr))) continue;
-      const why = `node "${outer.node}" holds ${outer.cidr}, node "${claim.node}" holds ${claim.cidr}`;
-      conflicts.push({ about: claim.cidr, nodes: [outer.node, claim.node], why });
-    }
-    around.push(claim);
-  }
-  return conflicts;
-}
-
-/** True if a node's inventory contains the addresses that are still recorded for an ended lease. */
-function isStated(
-  claim: BlockClaim | StaticClaim,
-  stated: { readonly blocks: readonly BlockClaim[]; readonly statics: readonly StaticClaim[] },
-): boolean {
-  const prefix = "cidr" in claim ? claim.cidr : hostCidr(claim.ip);
-  return (
-    stated.blocks.some(({ cidr }) => cidrOverlaps(cidr, prefix)) ||
-    stated.statics.some(({ ip }) => cidrOverlaps(hostCidr(ip), prefix))
+/** True if one of the other claims contains an address of this one. */
+function isAmong(claim: Claim, others: readonly Claim[]): boolean {
+  return others.some(
+    (other) =>
+      cidrOverlaps(prefixOf(other), prefixOf(claim)) && !spares(claim, other) && !spares(other, claim),
   );
 }

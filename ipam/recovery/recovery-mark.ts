@@ -1,25 +1,62 @@
 /**
  * The mark in the store of an incomplete plan. While it is `gathering`, no server starts or renews a node
  * lease, or accepts or reclaims a claim: every such transaction compares the mark. Afterwards it keeps the
- * offset that puts epochs and serials of this store above those from the previous store.
+ * offset: all later epochs, serials and renewals are above it, and those of the replaced history are not.
  */
 import { FabricError } from "../../base/errors/index.ts";
+import type { Problem } from "../../base/problems/index.ts";
 import { shellWord } from "../../base/text/index.ts";
 import { encodeRecord, type Store } from "../../store/index.ts";
 import { readTogether, type Snapshot } from "../plan/plan-reader.ts";
 import { ipamKeys } from "../plan/records.ts";
 
-export type RecoveryMark =
-  | { readonly phase: "gathering"; readonly sinceMs: number; readonly offset: number }
-  | { readonly phase: "done"; readonly offset: number };
+export interface RunningRecovery {
+  readonly phase: "gathering";
+  readonly sinceMs: number;
+  readonly offset: number;
+  /** The node that has begun the recovery, by proving that the store is old (authority/older-store.ts). */
+  readonly witness?: string;
+}
+
+export type RecoveryMark = RunningRecovery | { readonly phase: "done"; readonly offset: number };
+
+/** Exceeds the revision that any store reaches: 1,000 writes per second for 30 years. */
+export const offsetStep = 1e12;
+/** No server has issued a greater number. Ignoring these keeps the offset among the safe integers. */
+const issuedMax = 2 ** 52;
+
+/**
+ * Returns an offset above every number of the histories that these numbers come from. Nobody knows how far a lost history
+ * went, but each of its numbers is its own offset plus less than one step.
+ */
+export function offsetAbove(numbers: readonly number[]): number {
+  const most = numbers.reduce((max, each) => (each <= issuedMax ? Math.max(max, each) : max), 0);
+  return (Math.floor(most / offsetStep) + 1) * offsetStep;
+}
 
 /** Returns the offset from a snapshot that includes the mark. @throws IPAM_RECOVERING */
 export function offsetOf(snapshot: Snapshot, action: string): number {
   const mark = snapshot.get<RecoveryMark>(ipamKeys.recovery);
   if (mark?.phase !== "gathering") return mark?.offset ?? 0;
-  throw new FabricError("IPAM_RECOVERING", `${action}: a recovery of the address plan is in progress`, {
+  const { summary, fix } = olderStoreProblem(mark) ?? {
+    summary: "a recovery of the address plan is in progress",
     fix: "run `heddle recover status` on a server's host for the next step",
-  });
+  };
+  throw new FabricError("IPAM_RECOVERING", `${action}: ${summary}`, { fix });
+}
+
+/** Returns undefined for a recovery that has another cause. */
+export function olderStoreProblem({ witness }: RunningRecovery): Problem | undefined {
+  if (witness === undefined) return undefined;
+  return {
+    code: "store-older",
+    summary: `the servers' store was restored from an older copy, as node ${witness} has shown, so the servers admit no node and hand out no address`,
+    fix: "run `heddle recover finish` on a server's host; if it refuses, `heddle recover status` shows the next step",
+  };
+}
+
+export function olderStoreOfTenantFix(nodes: readonly string[]): string {
+  return `if a server was restored, stop the servers, run \`heddle recover begin\`, start them, and run \`heddle recover finish\`; otherwise run \`heddle node revoke ${shellWord(nodes[0] ?? "NAME")}\``;
 }
 
 /** Confirms that a node may give up its addresses. It holds only for this store, not for a restored copy of it. */
@@ -47,8 +84,12 @@ export function otherStoreFix(nodes: readonly string[]): string {
 }
 
 export async function isGathering(store: Store): Promise<boolean> {
-  const snapshot = await readTogether(store, [ipamKeys.recovery]);
-  return snapshot.get<RecoveryMark>(ipamKeys.recovery)?.phase === "gathering";
+  return (await runningRecovery(store)) !== undefined;
+}
+
+export async function runningRecovery(store: Store): Promise<RunningRecovery | undefined> {
+  const mark = (await readTogether(store, [ipamKeys.recovery])).get<RecoveryMark>(ipamKeys.recovery);
+  return mark?.phase === "gathering" ? mark : undefined;
 }
 
 /** The record that `begin` writes, for a store that is filled by other means. */

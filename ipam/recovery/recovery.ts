@@ -1,12 +1,13 @@
 /**
  * Recovers an address plan from the nodes, for a store that was lost or restored from an older copy. The
  * operator takes three steps: `begin`, before a server accepts a node; a review of the nodes' inventories; and
- * `finish`, which adopts them.
+ * `finish`, which adopts them. A join that proves the store to be old begins a recovery too (authority/older-store.ts).
  *
  * Until the last transaction of `finish`, no node can join and no claim succeeds. An interrupted `finish` is
- * repeated from the start, with the same result.
+ * repeated from the start, with the same result once the nodes have reported again.
  *
- * Always holds: no step takes addresses from a node that the operator has not named.
+ * Always holds: no step takes an address from a container of a node that the operator has not named, unless another
+ * container has it.
  */
 
 import type { Clock } from "../../base/clock/index.ts";
@@ -22,23 +23,31 @@ import {
 } from "../../store/index.ts";
 import type { BlockClaim, NodeLease, StaticClaim } from "../plan/claims.ts";
 import type { NetworkRecord } from "../plan/network.ts";
-import { readRecords, readTogether, transaction } from "../plan/plan-reader.ts";
+import { readRecords, readStored, readTogether, transaction } from "../plan/plan-reader.ts";
 import { ipamKeys } from "../plan/records.ts";
+import type { Concession, NodeConcession } from "./concessions.ts";
 import { type NodeInventory, readInventory } from "./inventory.ts";
 import { type Plan, type Rebuilt, rebuild } from "./rebuild.ts";
-import type { GivenUp, RecoveryMark } from "./recovery-mark.ts";
+import { type GivenUp, offsetAbove, type RecoveryMark } from "./recovery-mark.ts";
 
 /**
  * Maximum number of writes per transaction, because stores limit it (Consul: 64 operations, including those of
  * the mark).
  */
 const writesPerTxn = 40;
+/** Concessions need all inventories, so a server reuses them for this time per node. Its load then grows only linearly. */
+const concessionsKeptPerNodeMs = 20;
 
 /** An inventory as it is stored. */
 export interface ReportedInventory extends NodeInventory {
   readonly atMs: number;
   /** The node's record for the catalog; this module does not interpret it. */
   readonly record: unknown;
+}
+
+/** The server's knowledge of a node that reports, apart from the inventory. */
+export interface Reporter extends Pick<NodeInventory, "tenant" | "renewal"> {
+  readonly catalogEpoch?: number | undefined;
 }
 
 export interface RecoveryStatus {
@@ -52,8 +61,15 @@ export interface RecoveryStatus {
 export class Recovery {
   readonly #store: Store;
   readonly #clock: Clock;
+  readonly #startRevision: number;
+  #concessions: { untilMs: number; readonly all: Promise<readonly NodeConcession[]> } | undefined;
 
-  constructor(store: Store, clock: Clock) {
+  /**
+   * @param startRevision the store's revision at the start of this server. Earlier reports count as missing, because they may
+   * have come back with a snapshot. Running nodes repeat theirs within seconds, and revisions need no common clock.
+   */
+  constructor(store: Store, clock: Clock, startRevision = 0) {
+    this.#startRevision = startRevision;
     this.#store = store;
     this.#clock = clock;
   }
@@ -65,20 +81,37 @@ export class Recovery {
     const mark: RecoveryMark = {
       phase: "gathering",
       sinceMs: this.#clock.wallMs(),
-      offset: stored.mark?.offset ?? 0,
+      offset: offsetAbove([stored.mark?.offset ?? 0]),
     };
     await this.#store.txn(transaction([stored.unchanged], [putRecord(ipamKeys.recovery, mark)]));
   }
 
   /**
-   * Stores a node's inventory, replacing an earlier one. @throws IPAM_RECOVERY_STATE, IPAM_REQUEST_INVALID,
+   * Stores a node's inventory, replacing an earlier one, and returns what the node must give up. @throws IPAM_RECOVERY_STATE, IPAM_REQUEST_INVALID,
    * IPAM_LIMIT
    */
-  async restate(node: string, text: string, record: unknown): Promise<void> {
-    const inventory = readInventory(node, text);
+  async restate(
+    node: string,
+    text: string,
+    record: unknown,
+    { tenant, renewal, catalogEpoch = 0 }: Reporter = {},
+  ): Promise<Concession | undefined> {
+    const { used, ...inventory } = readInventory(node, text);
+    // The catalog would refuse an expired lease that a later one has replaced, so such a node keeps nothing.
+    const isReplaced = inventory.hasLeft && inventory.epoch < catalogEpoch;
     const { unchanged } = await this.#gathering(`record the addresses of node "${node}"`);
-    const reported: ReportedInventory = { ...inventory, atMs: this.#clock.wallMs(), record };
+    const reported: ReportedInventory = {
+      ...inventory,
+      ...(used && !isReplaced && { used }),
+      tenant,
+      renewal,
+      atMs: this.#clock.wallMs(),
+      record,
+    };
     await this.#store.txn(transaction([unchanged], [putRecord(ipamKeys.restatedBy(node), reported)]));
+    const own = (await this.#recentConcessions()).filter((each) => each.node === node);
+    if (own.length === 0) return undefined;
+    return { prefixes: own.flatMap(({ prefixes }) => prefixes), taken: own.flatMap(({ taken }) => taken) };
   }
 
   async status(gone: readonly string[] = []): Promise<RecoveryStatus> {
@@ -86,8 +119,12 @@ export class Recovery {
     if (mark?.phase !== "gathering")
       return { phase: mark?.phase ?? "none", reported: [], rebuilt: undefined };
     const { phase, sinceMs } = mark;
-    const reported = await readRecords<ReportedInventory>(this.#store, ipamKeys.restated);
-    return { phase, sinceMs, reported, rebuilt: rebuild(await this.#storedPlan(), reported, new Set(gone)) };
+    const reported: ReportedInventory[] = [];
+    const outdated: ReportedInventory[] = [];
+    for (const { item, record } of await readStored<ReportedInventory>(this.#store, ipamKeys.restated))
+      (item.modRevision > this.#startRevision ? reported : outdated).push(record);
+    const rebuilt = rebuild(await this.#storedPlan(), reported, new Set(gone), outdated);
+    return { phase, sinceMs, reported, rebuilt };
   }
 
   /**
@@ -111,7 +148,7 @@ export class Recovery {
     const writes: Write[] = [];
     for (const { key } of stored) if (!desired.has(key)) writes.push({ op: "delete", key });
     for (const [key, record] of desired) writes.push(putRecord(key, record));
-    const left = reported.filter(({ hasLeft }) => hasLeft).map(({ node }) => node);
+    const left = reported.filter(({ hasLeft, used }) => hasLeft && !used).map(({ node }) => node);
     await this.#guarded(unchanged, [...writes, ...this.#giveUp([...gone, ...left])], action);
     const confirmedGone = new Set(gone);
     await enroll(reported.filter(({ node, hasLeft }) => !hasLeft && !confirmedGone.has(node)));
@@ -141,17 +178,36 @@ export class Recovery {
       return this.#guarded(unchanged, this.#giveUp(gone), action);
     }
     const { reported, rebuilt } = await this.status();
-    const holding = reported.filter(({ blocks, statics }) => blocks.length + statics.length > 0);
+    const holding = reported.filter(
+      ({ blocks, statics, used = [] }) => blocks.length + statics.length + used.length > 0,
+    );
     const affected = [...holding.map(({ node }) => node), ...(rebuilt?.missing ?? [])];
     const confirmed = new Set(gone);
     if (affected.some((node) => !confirmed.has(node))) throw unconfirmed(affected);
     await this.#guarded(unchanged, this.#giveUp(gone), action);
-    const done: RecoveryMark = { phase: "done", offset: mark.offset };
+    const done: RecoveryMark = { phase: "done", offset: Math.max(mark.offset, rebuilt?.offset ?? 0) };
     await this.#guarded(
       unchanged,
       [putRecord(ipamKeys.recovery, done), { op: "deletePrefix", prefix: ipamKeys.restated }],
       action,
     );
+  }
+
+  #recentConcessions(): Promise<readonly NodeConcession[]> {
+    if (this.#concessions && this.#clock.monotonicMs() < this.#concessions.untilMs)
+      return this.#concessions.all;
+    let keptMs = 0;
+    const all = this.status()
+      .then(({ reported, rebuilt }) => {
+        keptMs = reported.length * concessionsKeptPerNodeMs;
+        return rebuilt?.concessions ?? [];
+      })
+      .finally(() => {
+        recent.untilMs = this.#clock.monotonicMs() + keptMs;
+      });
+    const recent = { untilMs: Number.POSITIVE_INFINITY, all };
+    this.#concessions = recent;
+    return all;
   }
 
   #giveUp(nodes: readonly string[]): Write[] {
@@ -217,12 +273,13 @@ function keysOf({ networks, nodeLeases, retired, blocks, statics }: Plan): Reado
   ]);
 }
 
-function assertComplete({ conflicts, missing }: Rebuilt): void {
+function assertComplete({ conflicts, concessions, missing }: Rebuilt): void {
   const [first] = conflicts;
   if (first) {
+    const fix = "stop the containers of one node and confirm that with --gone NODE";
     throw new FabricError(
       "IPAM_RECOVERY_CONFLICT",
-      `finish the recovery: ${first.why}${conflicts.length > 1 ? `, and ${conflicts.length - 1} more` : ""}; stop the containers of one node and confirm that with --gone NODE`,
+      `finish the recovery: ${first.why}${conflicts.length > 1 ? `, and ${conflicts.length - 1} more` : ""}; ${concessions.length > 0 ? `try again in 30 s, and if the conflict stays, ${fix}` : fix}`,
       { details: { conflicts: conflicts.slice(0, 20) } },
     );
   }

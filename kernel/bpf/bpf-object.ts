@@ -3,12 +3,14 @@
  * them while a descriptor is open or a program is attached.
  */
 import { constants } from "node:os";
-import { bpf, fixedBytes } from "../libc/bpf.ts";
+import { bpf, fixedBytes, fixedCopy } from "../libc/bpf.ts";
 import { closeDescriptor } from "../libc/libc.ts";
 import { refusal } from "../refusal.ts";
-import { commands, run } from "./commands.ts";
+import { commands } from "./commands.ts";
 import { type MapDefinition, type ProgramDefinition, readObjectFile, textAt } from "./elf.ts";
-import type { LoadedObject, Program } from "./traffic-control.ts";
+import { OpenMap } from "./open-map.ts";
+import { describeProgram } from "./tcx.ts";
+import type { BpfMap, LoadedObject, Program } from "./traffic-control.ts";
 
 /** BPF_PROG_TYPE_SCHED_CLS */
 const classifier = 3;
@@ -20,20 +22,17 @@ const licence = "Apache-2.0\0";
 /** Linux keeps the end of a longer log of the verifier. */
 const logBytes = 4096;
 const loadTriesMax = 20;
-/** The largest NR_CPUS. Linux writes one value per possible CPU, and does not ask for the buffer's size. */
-const cpusMax = 8192;
 
 export class BpfObject implements LoadedObject {
-  readonly #maps = new Map<string, { readonly fd: number; readonly valueBytes: number }>();
+  readonly #maps = new Map<string, OpenMap>();
   readonly #programs = new Map<string, Program>();
 
   /** `openExisting` returns a descriptor for a map that is not to be created. @throws KERNEL_REFUSED, KERNEL_BAD_MESSAGE */
   constructor(file: Buffer, openExisting: (map: MapDefinition) => number | undefined) {
     const { maps, programs } = readObjectFile(file);
     try {
-      for (const map of maps)
-        this.#maps.set(map.name, { fd: openExisting(map) ?? createMap(map), valueBytes: map.valueBytes });
-      for (const each of programs) this.#programs.set(each.name, { name: each.name, fd: this.#load(each) });
+      for (const map of maps) this.#maps.set(map.name, new OpenMap(map, openExisting(map)));
+      for (const each of programs) this.#programs.set(each.name, describeProgram(this.#load(each)));
     } catch (error) {
       this.close();
       throw error;
@@ -44,21 +43,8 @@ export class BpfObject implements LoadedObject {
     return named(this.#programs, name);
   }
 
-  write(map: string, bytes: Buffer): void {
-    const { fd, valueBytes } = named(this.#maps, map);
-    run(`write BPF map ${map}`, "update", { fd, key: fixedBytes(4), value: fixedCopy(bytes, valueBytes) });
-  }
-
-  sum(map: string): readonly number[] {
-    const { fd, valueBytes } = named(this.#maps, map);
-    const value = fixedBytes(valueBytes * cpusMax);
-    run(`read BPF map ${map}`, "lookUp", { fd, key: fixedBytes(4), value });
-    return Array.from({ length: valueBytes / 8 }, (_, counter) => {
-      let sum = 0;
-      for (let at = counter * 8; at < value.length; at += valueBytes)
-        sum += value.readUInt32LE(at) + value.readUInt32LE(at + 4) * 2 ** 32;
-      return sum;
-    });
+  map(name: string): BpfMap {
+    return named(this.#maps, name);
   }
 
   close(): void {
@@ -100,17 +86,6 @@ export class BpfObject implements LoadedObject {
     const reason = lines.findLast((line) => line !== "" && !line.startsWith("processed "));
     throw refusal(`load BPF program ${name}`, -result, reason);
   }
-}
-
-function createMap({ name, type, keyBytes, valueBytes, entriesMax }: MapDefinition): number {
-  const attributes = { type, keyBytes, valueBytes, entriesMax, flags: 0, inner: 0, numaNode: 0, name };
-  return run(`create BPF map ${name}`, "createMap", attributes);
-}
-
-function fixedCopy(bytes: Buffer, size = bytes.length): Buffer {
-  const copy = fixedBytes(size);
-  copy.set(bytes);
-  return copy;
 }
 
 function named<T>(all: ReadonlyMap<string, T>, name: string): T {

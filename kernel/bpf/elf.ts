@@ -1,6 +1,6 @@
 /**
  * Reads an object file of `clang -target bpfel` (elf(5), bpf/llvm_reloc.rst in the kernel's documentation). It supports
- * what Heddle's own programs need: one function per section, and maps as four numbers each in the section `maps`.
+ * what Heddle's own programs need: one function per section, and maps as five numbers each in the section `maps`.
  */
 import { FabricError } from "../../base/errors/index.ts";
 
@@ -11,6 +11,8 @@ export interface MapDefinition {
   readonly keyBytes: number;
   readonly valueBytes: number;
   readonly entriesMax: number;
+  /** BPF_F_* */
+  readonly flags: number;
 }
 
 export interface ProgramDefinition {
@@ -82,6 +84,7 @@ function readMap(name: string, bytes: Buffer): MapDefinition {
     keyBytes: bytes.readUInt32LE(4),
     valueBytes: bytes.readUInt32LE(8),
     entriesMax: bytes.readUInt32LE(12),
+    flags: bytes.readUInt32LE(16),
   };
 }
 

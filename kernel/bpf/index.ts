@@ -1,14 +1,12 @@
 /** BPF programs on the links of one namespace. Loaded on demand by `Kernel.trafficControl`. */
-import { messageType } from "../netlink/constants.ts";
-import { readAttributes, readText } from "../netlink/message-reader.ts";
 import type { NetlinkSocket } from "../netlink/netlink-socket.ts";
 import { BpfObject } from "./bpf-object.ts";
-import { attachedName, openAttachedMap, setProgram } from "./tcx.ts";
-import type { Qdisc, TrafficControl } from "./traffic-control.ts";
-
-/** `struct tcmsg` and TCA_KIND of linux/rtnetlink.h. */
-const qdiscHeaderBytes = 20;
-const kindAttribute = 1;
+import { emptyLegacyTables, outlineLegacyTables } from "./legacy-tables.ts";
+import { readClassifiers, readQdiscs } from "./qdiscs.ts";
+import { stackProgramLister } from "./stack-programs.ts";
+import { attachedName, openAttachedMap, programIds, setProgram } from "./tcx.ts";
+import type { TrafficControl } from "./traffic-control.ts";
+import { readWiring } from "./wiring.ts";
 
 /** `within` runs its action in the namespace of the socket. */
 export function openTrafficControl(socket: NetlinkSocket, within: <T>(action: () => T) => T): TrafficControl {
@@ -20,13 +18,13 @@ export function openTrafficControl(socket: NetlinkSocket, within: <T>(action: ()
           : undefined,
       ),
     attached: (link, hook) => within(() => attachedName(link, hook)),
+    programIds: (link, hook) => within(() => programIds(link, hook)),
     attach: (link, hook, program) => within(() => setProgram(link, hook, program)),
-    qdiscs: () =>
-      socket.dump("list qdiscs", messageType.getQdisc, (writer) => writer.zeros(qdiscHeaderBytes), readQdisc),
+    qdiscs: () => readQdiscs(socket),
+    classifiers: (qdisc) => readClassifiers(socket, qdisc),
+    stackPrograms: stackProgramLister(),
+    outlineLegacyTables: () => within(outlineLegacyTables),
+    emptyLegacyTables: () => within(emptyLegacyTables),
+    wiring: (link) => readWiring(socket, link),
   };
-}
-
-function readQdisc(body: Buffer): Qdisc {
-  const kind = readText(readAttributes(body, qdiscHeaderBytes), kindAttribute) ?? "";
-  return { linkIndex: body.readUInt32LE(4), kind };
 }

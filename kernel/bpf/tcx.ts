@@ -20,22 +20,42 @@ const programsMax = 64;
 /** MAX_USED_MAPS */
 const mapsMax = 64;
 /** Offsets in `struct bpf_prog_info` and `struct bpf_map_info`. */
-const programInfo = { mapCount: 52, mapIds: 56, name: 64, bytes: 80 } as const;
+const programInfo = { type: 0, id: 4, mapCount: 52, mapIds: 56, name: 64, bytes: 80 } as const;
 const mapInfo = { type: 0, keyBytes: 8, valueBytes: 12, entriesMax: 16, name: 24, bytes: 40 } as const;
 
 export function attachedName(link: number, hook: LinkHook): string | undefined {
   return withOwn(link, hook, (own) => own?.name);
 }
 
+export function programIds(link: number, hook: LinkHook): readonly number[] {
+  const ids = fixedBytes(4 * programsMax);
+  const query = { link, type: attachTypes[hook], queryFlags: 0, attachFlags: 0, ids, count: programsMax };
+  run(`list the tcx programs of link ${link}`, "listAttached", query);
+  const inOrder = [...idsIn(ids)];
+  return hook === "ingress" ? inOrder.reverse() : inOrder;
+}
+
 export function setProgram(link: number, hook: LinkHook, program: Program | undefined): void {
   const type = attachTypes[hook];
   withOwn(link, hook, (own) => {
-    if (program) {
-      const flags = own ? position.replace : position[hook === "ingress" ? "last" : "first"];
-      const attributes = { link, program: program.fd, type, flags, replaced: own?.fd ?? 0 };
-      run(`attach ${program.name} to link ${link}`, "attach", attributes);
-    } else if (own) run(`detach ${own.name} from link ${link}`, "detach", { link, program: own.fd, type });
+    const replaced = program && own?.id === programIds(link, hook)[0] ? own : undefined;
+    if (own && !replaced)
+      run(`detach ${own.name} from link ${link}`, "detach", { link, program: own.fd, type });
+    if (!program) return;
+    const flags = replaced ? position.replace : position[hook === "ingress" ? "last" : "first"];
+    const attributes = { link, program: program.fd, type, flags, replaced: replaced?.fd ?? 0 };
+    run(`attach ${program.name} to link ${link}`, "attach", attributes);
   });
+}
+
+export function describeProgram(fd: number): Program & { readonly type: number } {
+  const info = describe(fd, fixedBytes(programInfo.bytes));
+  return {
+    fd,
+    type: info.readUInt32LE(programInfo.type),
+    id: info.readUInt32LE(programInfo.id),
+    name: textAt(info, programInfo.name),
+  };
 }
 
 /** Opens the map of that name and shape which Heddle's ingress program on one of the links uses. */
@@ -69,15 +89,12 @@ function openMapOf(program: Program, wanted: MapDefinition): number | undefined 
 }
 
 function withOwn<T>(link: number, hook: LinkHook, use: (own: Program | undefined) => T): T {
-  const ids = fixedBytes(4 * programsMax);
-  const query = { link, type: attachTypes[hook], queryFlags: 0, attachFlags: 0, ids, count: programsMax };
-  run(`list the tcx programs of link ${link}`, "listAttached", query);
-  for (const id of idsIn(ids)) {
+  for (const id of programIds(link, hook)) {
     const fd = openProgram(id);
     if (fd === undefined) continue;
     try {
-      const name = textAt(describe(fd, fixedBytes(programInfo.bytes)), programInfo.name);
-      if (name.startsWith(ownPrefix)) return use({ name, fd });
+      const program = describeProgram(fd);
+      if (program.name.startsWith(ownPrefix)) return use(program);
     } finally {
       closeDescriptor(fd);
     }
@@ -86,7 +103,7 @@ function withOwn<T>(link: number, hook: LinkHook, use: (own: Program | undefined
 }
 
 /** Returns undefined for a program that has just ended. */
-function openProgram(id: number): number | undefined {
+export function openProgram(id: number): number | undefined {
   try {
     return run(`open BPF program ${id}`, "openProgram", { id });
   } catch (error) {

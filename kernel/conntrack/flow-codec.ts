@@ -27,7 +27,10 @@ const protocolNames: Readonly<Record<number, FlowProtocol>> = { 6: "tcp", 17: "u
  * 1ae2d094b020, Linux inverted their comparison.
  */
 export function writeFlowQuery(writer: MessageWriter, filter: FlowFilter | undefined): void {
-  if (!filter) return void writer.zeros(headerBytes);
+  if (!filter) {
+    writer.zeros(headerBytes);
+    return;
+  }
   const { family, port } = filter;
   const { client, server, destination }: Partial<FlowFilter> = family === 4 ? filter : {};
   writer.u8(family === 4 ? addressFamily.ipv4 : addressFamily.ipv6).zeros(headerBytes - 1);

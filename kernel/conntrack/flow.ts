@@ -47,3 +47,15 @@ export interface FlowDeletion {
   /** The flows got in only while rules were missing, so `Traffic.onDeleted` does not report them as allowed connections. */
   readonly isRefused?: boolean;
 }
+
+/** The TCP entries of conntrack, each named by the packets of one direction as they arrive. Methods throw KERNEL_REFUSED. */
+export interface TcpEntries {
+  /** Returns the tuples without an entry. */
+  missing<T extends FlowTuple>(tuples: readonly T[]): readonly T[];
+  /** The next packet of a connection sets its timeout again. */
+  setTimeouts(tuples: readonly FlowTuple[], seconds: number): void;
+  /** Makes conntrack stop waiting for an ACK, from the next packet on. */
+  settle(tuples: readonly FlowTuple[]): void;
+  /** The same, and makes it accept every segment and every reset. */
+  makeLiberal(tuples: readonly FlowTuple[]): void;
+}

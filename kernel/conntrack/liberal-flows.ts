@@ -6,6 +6,7 @@
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { flag } from "../netlink/constants.ts";
+import type { MessageWriter } from "../netlink/message-writer.ts";
 import type { NetlinkSocket } from "../netlink/netlink-socket.ts";
 import { refusal } from "../refusal.ts";
 import type { Flow } from "./flow.ts";
@@ -20,7 +21,16 @@ const cta = { protocolInfo: 4, tcp: 1, flagsByDirection: [4, 5] } as const;
 const tcpFlag = { liberal: 0x08, unacknowledged: 0x10, hasAckMax: 0x20 } as const;
 /** `struct nf_ct_tcp_flags`: the new flags, and their mask. */
 const liberal = Uint8Array.of(tcpFlag.liberal, tcpFlag.liberal | tcpFlag.unacknowledged | tcpFlag.hasAckMax);
+const settled = Uint8Array.of(0, tcpFlag.unacknowledged);
 const errnoNoEntry = 2;
+
+export function writeTcpFlags(writer: MessageWriter, change: "liberal" | "settled"): void {
+  writer.nest(cta.protocolInfo | nested, () =>
+    writer.nest(cta.tcp | nested, () => {
+      for (const direction of cta.flagsByDirection) writer.attribute(direction, { liberal, settled }[change]);
+    }),
+  );
+}
 
 /** Returns the number of chosen flows. @throws KERNEL_REFUSED */
 export async function makeFlowsLiberal(
@@ -53,11 +63,7 @@ function changeListed(socket: NetlinkSocket, flows: readonly Buffer[]): void {
     sequence = socket.nextSequence();
     // A change names its flow as a deletion does.
     writeFlowDeletion(writer.begin(messageType.change, flag.request, sequence), listed);
-    writer.nest(cta.protocolInfo | nested, () =>
-      writer.nest(cta.tcp | nested, () => {
-        for (const direction of cta.flagsByDirection) writer.attribute(direction, liberal);
-      }),
-    );
+    writeTcpFlags(writer, "liberal");
     writer.end();
   }
   for (const { errno, sentence } of socket.sendBatch("change flows", sequence).values())

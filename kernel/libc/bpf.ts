@@ -23,6 +23,12 @@ export function fixedBytes(size: number): Buffer {
   return Buffer.from(new ArrayBuffer(size));
 }
 
+export function fixedCopy(bytes: Buffer, size = bytes.length): Buffer {
+  const copy = fixedBytes(size);
+  copy.set(bytes);
+  return copy;
+}
+
 /** The caller must still use the buffer after Linux has used its address. */
 export function addressOf(fixed: Buffer): bigint {
   return address(fixed);
@@ -31,8 +37,14 @@ export function addressOf(fixed: Buffer): bigint {
 /** Returns the result, or the negative errno. */
 export function bpf(command: number, attributes: Struct): number {
   inUse.add(attributes);
-  const result = syscall(bpfNumber, command, pack(attributes), structBytes);
+  const result = bpfInPlace(command, pack(attributes));
   inUse.delete(attributes);
+  return result;
+}
+
+/** The same for a command that writes its answer into the attributes. */
+export function bpfInPlace(command: number, attributes: Buffer): number {
+  const result = syscall(bpfNumber, command, attributes, attributes.length);
   return result < 0 ? -errno() : result;
 }
 

@@ -22,6 +22,10 @@ export const messageType = {
   newQdisc: 36,
   deleteQdisc: 37,
   getQdisc: 38,
+  getClass: 42,
+  newFilter: 44,
+  deleteFilter: 45,
+  getFilter: 46,
   newNetconf: 80,
   deleteNetconf: 81,
 } as const;

@@ -292,6 +292,10 @@ export class NetlinkKernel implements Kernel {
     return makeFlowsLiberal(table, isChosen);
   }
 
+  async tcpEntries() {
+    return (await import("../conntrack/tcp-entries.ts")).tcpEntries(() => this.#netfilterSocket());
+  }
+
   #netfilterSocket(): NetlinkSocket {
     this.#netfilter ??= this.#openNetfilter();
     return this.#netfilter;

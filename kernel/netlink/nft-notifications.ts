@@ -21,6 +21,7 @@ import { nftFamilies, nftHeaderLength } from "./nft-queries.ts";
 import type { NotificationSource } from "./subscription.ts";
 
 const netlinkNetfilter = 12;
+const anyTable = "nft any table";
 
 /** The same for nftables. */
 export const nftRestartDelayMs = 1000;
@@ -45,6 +46,7 @@ export function nftSource(
       if (ownRuns.has(message.port)) return;
       if ((message.type & 0xff) === nftables.newGeneration) {
         received++;
+        if (tables.includes(anyTable)) feed.change(anyTable);
         reported.clear();
       }
       const topic = topicOf(message);

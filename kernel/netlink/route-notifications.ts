@@ -37,6 +37,8 @@ const topicOfType = new Map<number, RouteTopic>([
   [messageType.deleteRule, "rule"],
   [messageType.newQdisc, "qdisc"],
   [messageType.deleteQdisc, "qdisc"],
+  [messageType.newFilter, "qdisc"],
+  [messageType.deleteFilter, "qdisc"],
   [messageType.newNetconf, "sysctl"],
   [messageType.deleteNetconf, "sysctl"],
 ]);

@@ -9,6 +9,7 @@
  */
 import { Socket } from "node:net";
 import { systemClock } from "../../base/clock/index.ts";
+import { guardEvents, reportDefect } from "../../base/defects/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import { closeDescriptor, openSocket, receive, replaceDescriptor } from "../libc/libc.ts";
 import { addressFamily } from "./constants.ts";
@@ -37,6 +38,7 @@ export interface NotificationSource {
   lost(): void;
 }
 
+const action = "read a notification of the kernel";
 const nonBlocking = 0x800;
 const unixStream = 1;
 const eAgain = 11;
@@ -84,11 +86,12 @@ export function subscribe(
     systemClock.setTimer(source.restartDelayMs, () => {
       try {
         subscribe(source, signal, withinNamespace);
-        source.lost();
       } catch (error) {
-        if (!isFabricError(error)) throw error;
-        resubscribe();
+        // A lack of descriptors has its own row in the status.
+        if (!isFabricError(error)) reportDefect(action, error);
+        return resubscribe();
       }
+      source.lost();
     });
   }
 }
@@ -118,7 +121,7 @@ function openStream(
   try {
     source.configure?.(new NetlinkSocket(channelOf(netlinkFd)));
     const fd = openSocket(addressFamily.unix, unixStream, 0);
-    const socket = new Socket({ fd, readable: true, writable: false });
+    const socket = guardEvents(action, new Socket({ fd, readable: true, writable: false }));
     replaceDescriptor(netlinkFd, fd);
     return { socket, fd };
   } finally {
@@ -150,7 +153,7 @@ function report(bytes: Buffer, source: NotificationSource): number {
       source.onMessage(message);
     }
   } catch (error) {
-    if (!isFabricError(error)) throw error;
+    if (!isFabricError(error)) reportDefect(action, error);
     source.lost();
   }
   return count;

@@ -37,7 +37,7 @@ export function tapDatagrams(
       messagesPerSecondMax: datagramsPerSecondMax,
       furtherDatagramsMax: 64,
       configure: (socket) =>
-        void socket.ask(`read nflog group ${group}`, logMessageType.config, (writer) =>
+        socket.ask(`read nflog group ${group}`, logMessageType.config, (writer) =>
           writeWholePacketBinding(writer, group),
         ),
       onMessage({ type, body }) {

@@ -6,6 +6,7 @@
  */
 import { createSocket, type Socket } from "node:dgram";
 import { type Family, familyOf, type Ip, parseIp } from "../../base/addr/index.ts";
+import { guardEvents } from "../../base/defects/index.ts";
 import type { OutgoingPacket, PacketPort, PacketPortOptions } from "../kernel.ts";
 import { bindSocket, closeDescriptor, openSocket, sendTo, setSocketOption } from "../libc/libc.ts";
 import { refusal } from "../refusal.ts";
@@ -53,7 +54,7 @@ function listen(link: string, ip: Ip, port: number, receive: (source: Ip, payloa
   const fd = openOn(link, family, datagrams, 0);
   try {
     bindSocket(fd, socketAddress(ip, port));
-    const socket = createSocket(family === 4 ? "udp4" : "udp6");
+    const socket = guardEvents("read a probe", createSocket(family === 4 ? "udp4" : "udp6"));
     socket.on("message", (payload, { address }) => receive(parseIp(address.split("%")[0] ?? ""), payload));
     // Errors of single packets, for example because a link went down, appear as lost packets.
     socket.on("error", () => {});

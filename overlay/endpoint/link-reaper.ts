@@ -5,6 +5,7 @@
  * endpoint claims it.
  */
 import type { Clock, Timer } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import type { Kernel, KernelOperation } from "../../kernel/index.ts";
 
@@ -71,7 +72,7 @@ export class LinkReaper {
     const ageMs = this.#clock.monotonicMs() - oldest.sinceMs;
     const delayMs = Math.max(0, Math.min(this.#limits.quietMs, this.#limits.waitMaxMs - ageMs));
     this.#timer?.cancel();
-    this.#timer = this.#clock.setTimer(delayMs, () => void this.flush());
+    this.#timer = this.#clock.setTimer(delayMs, () => detach("delete links of containers", this.flush()));
   }
 
   /** Deletes all in one list, which the kernel processes together. Another link may have taken a name since. */

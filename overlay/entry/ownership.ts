@@ -3,7 +3,7 @@
  * such a mark is never changed or deleted.
  *
  * - Routes and rules have protocol 72.
- * - Links have an alias `heddle:…`.
+ * - Links have an alias `heddle:…`. Linux cannot create a link with its alias, so until then the name marks it.
  * - nftables objects are in the tables `inet heddle` and `bridge heddle`.
  * - Neighbour and FDB entries cannot be marked; they belong to Heddle exactly when their device does.
  */
@@ -39,7 +39,7 @@ export const hostPrefix = "hd";
 /** The host end that all WireGuard peers of a gateway share. */
 export const wireguardPeersLink = `${hostPrefix}peers`;
 const peerPrefix = "hp";
-export const aliasMark = "heddle:";
+const aliasMark = "heddle:";
 export const nftFamily = "inet";
 export const nftTableName = "heddle";
 /** The value with which Heddle turns forwarding on: see host/forwarding.ts. */
@@ -95,8 +95,6 @@ export function containerMac(ip: Ip): Mac {
   return privateMac(createHash("sha256").update(`container ${ip}`).digest());
 }
 
-const hostName = new RegExp(`^${hostPrefix}[0-9a-f]{12}$`);
-
 export function endpointAlias(containerId: string, ifname: string): string {
   return `${aliasMark}${containerId.slice(0, aliasMax - aliasMark.length - ifname.length - 1)}/${ifname}`;
 }
@@ -107,8 +105,18 @@ export function endpointOfAlias(alias = ""): { readonly containerId: string; rea
   return { containerId: alias.slice(aliasMark.length, slash), ifname: alias.slice(slash + 1) };
 }
 
-export function isOurs(link: Link): boolean {
-  return link.alias?.startsWith(aliasMark) === true;
+/**
+ * The names of the links that Heddle creates on the host (docs/reference/kernel.md#interfaces). Each is down until it has its
+ * alias. A container's end (`hp…`) and the peers' tunnel (`heddlepr…`) get none, and stay down until they leave the host.
+ */
+const ownName = /^(?:h[dp][0-9a-f]{12}|hd(?:br|vx)[0-9a-f]{10}|heddle(?:wg|pr)[0-9a-f]{7}|heddle0|hdpeers)$/;
+/** This link never has an alias, because it exists only while the agent has it open. */
+export const probeLink = `${hostPrefix}probe`;
+
+/** True also for a link that is being created, or that a killed process has left without its alias. */
+export function isOurs({ name, alias, up }: Link): boolean {
+  if (alias) return alias.startsWith(aliasMark);
+  return name === probeLink || (!up && ownName.test(name));
 }
 
 /** The alias of a link of a backend. */
@@ -116,21 +124,13 @@ export function deviceAlias(purpose: string): string {
   return `${aliasMark}${purpose}`;
 }
 
-/** True for a link of a backend: containers have only veth pairs. */
+/** True for a link of a backend. A WireGuard link counts only with its alias, because its creation takes several steps. */
 export function isDevice(link: Link): boolean {
-  return isOurs(link) && link.detail.kind !== "veth";
+  const { kind } = link.detail;
+  return isOurs(link) && (link.alias ? kind !== "veth" : kind === "vxlan" || kind === "bridge");
 }
 
 /** True for the host end of a container's interface. */
 export function isHostEnd(link: Link): boolean {
-  if (link.detail.kind !== "veth" || !link.name.startsWith(hostPrefix)) return false;
-  return isOurs(link) || isIncomplete(link);
-}
-
-/**
- * True for a link without alias that was left by a killed process. Linux sets the alias only after it has
- * created the link, so the name identifies such a link.
- */
-function isIncomplete({ name, alias, up }: Link): boolean {
-  return !alias && !up && hostName.test(name);
+  return link.detail.kind === "veth" && link.name.startsWith(hostPrefix) && isOurs(link);
 }

@@ -11,9 +11,10 @@ import {
   type TrafficControl,
 } from "../../kernel/index.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
-import { linkHooks, type Placement } from "./placement.ts";
 
-type Control = Pick<TrafficControl, "attach" | "attached">;
+export const linkHooks: readonly LinkHook[] = ["ingress", "egress"];
+
+type Control = Pick<TrafficControl, "attach" | "programIds">;
 
 export class Attachments {
   readonly #control: Control;
@@ -29,7 +30,7 @@ export class Attachments {
   /** Continues after a refusal; the next call tries that link again. */
   async apply(
     links: readonly Link[],
-    { programs }: Placement,
+    served: ReadonlySet<number>,
     signal: AbortSignal,
   ): Promise<KernelFailure[]> {
     const problems: KernelFailure[] = [];
@@ -38,7 +39,7 @@ export class Attachments {
       const known = this.#known[hook];
       for (const index of known.keys()) if (!indexes.has(index)) known.delete(index);
       for (const { index, name } of links) {
-        const isDesired = programs[hook].has(index);
+        const isDesired = served.has(index);
         if (known.get(index) === isDesired || signal.aborted) continue;
         try {
           this.#control.attach(index, hook, isDesired ? this.#programOf(hook) : undefined);
@@ -53,20 +54,34 @@ export class Attachments {
     return problems;
   }
 
-  /** Makes the next `apply` restore the programs that somebody has detached. Linux sends no notification for that. */
-  verify(): void {
+  /**
+   * Returns false if somebody has detached a program, or has put another between it and the network stack. Linux sends no
+   * notification for that. The next `apply` corrects it.
+   */
+  verify(): boolean {
+    let isIntact = true;
     for (const hook of linkHooks) {
       const known = this.#known[hook];
-      for (const [index, isAttached] of known) if (isAttached && !this.#has(index, hook)) known.delete(index);
+      for (const [index, isAttached] of known) {
+        if (!isAttached || programsOn(this.#control, index, hook)[0] === this.#programOf(hook).id) continue;
+        known.delete(index);
+        isIntact = false;
+      }
     }
+    return isIntact;
   }
+}
 
-  #has(index: number, hook: LinkHook): boolean {
-    try {
-      return this.#control.attached(index, hook) !== undefined;
-    } catch (error) {
-      if (refusedErrno(error) === undefined) throw error;
-      return false;
-    }
+/** A link that has ended has none. */
+export function programsOn(
+  control: Pick<Control, "programIds">,
+  index: number,
+  hook: LinkHook,
+): readonly number[] {
+  try {
+    return control.programIds(index, hook);
+  } catch (error) {
+    if (refusedErrno(error) === "ENODEV") return [];
+    throw error;
   }
 }

@@ -1,14 +1,11 @@
 /**
- * The settings of the host that the cache needs, because conntrack sees only one packet per second of a cached flow
- * (networking/nf_conntrack-sysctl.rst in the kernel's documentation):
+ * The setting of the host that the cache needs (networking/nf_conntrack-sysctl.rst in the kernel's documentation).
+ * Conntrack sees only one packet per second of a cached flow. Without `be_liberal`, a segment beyond the tracked window would
+ * be invalid and miss NAT, which resets the connection.
  *
- * - `be_liberal`: a segment beyond the tracked window would be invalid and miss NAT, which resets the connection.
- * - `ignore_invalid_rst`: a reset would be lost once the tracked sequence number is 2 GB behind.
- * - `timeout_unacknowledged`: all data looks unacknowledged, so an idle flow would be forgotten after 5 minutes.
- *
- * The former values are saved before the change, so a crash in between restores values that are already in place.
+ * The former value is saved before the change, so a crash in between restores a value that is already in place.
  */
-import { applyAll, type Kernel, type KernelOperation } from "../../kernel/index.ts";
+import { applyAll, type Kernel, type KernelOperation, refusedErrno } from "../../kernel/index.ts";
 
 /** Values by the name below `net.netfilter`. */
 export type Settings = Readonly<Record<string, string>>;
@@ -29,29 +26,62 @@ type Sysctls = Pick<Kernel, "sysctl" | "apply">;
 
 const pathOf = (name: string) => ["netfilter", name];
 
-/** Returns the changes that it made: all or none. Conntrack must be loaded. @throws KERNEL_REFUSED */
+const liberalSetting = "nf_conntrack_tcp_be_liberal";
+
+/** Returns the change, if it made one. Conntrack must be loaded. @throws KERNEL_REFUSED */
 export async function relaxConntrack(
   kernel: Sysctls,
   former: FormerSettings,
 ): Promise<readonly SettingChange[]> {
-  const changes = await changesTo(kernel, {
-    nf_conntrack_tcp_be_liberal: "1",
-    nf_conntrack_tcp_ignore_invalid_rst: "1",
-    nf_conntrack_tcp_timeout_unacknowledged: await kernel.sysctl(
-      pathOf("nf_conntrack_tcp_timeout_established"),
-    ),
-  });
-  if (changes.length === 0) return changes;
-  // A later value may be Heddle's own, when the timeout of established flows has changed.
-  former.save({ ...Object.fromEntries(changes.map(({ name, from }) => [name, from])), ...former.load() });
-  try {
-    await applyChanges(kernel, changes);
-  } catch (error) {
-    const before = Object.fromEntries(changes.map(({ name, from }) => [name, from]));
-    await applyChanges(kernel, await changesTo(kernel, before));
-    throw error;
-  }
+  const changes = await changesTo(kernel, { [liberalSetting]: "1" });
+  for (const { name, from } of changes) former.save({ [name]: from, ...former.load() });
+  if (changes.length > 0) await applyChanges(kernel, changes);
   return changes;
+}
+
+/**
+ * Restores the further settings that releases up to 0.9.0 have changed, and returns whether there were any. Their programs
+ * must be gone. @throws KERNEL_REFUSED
+ */
+export async function restoreObsoleteSettings(
+  former: FormerSettings,
+  restore: (settings: Settings) => Promise<unknown>,
+): Promise<boolean> {
+  const { [liberalSetting]: liberal, ...obsolete } = former.load();
+  if (Object.keys(obsolete).length === 0) return false;
+  await restore(obsolete);
+  former.save(liberal === undefined ? {} : { [liberalSetting]: liberal });
+  return true;
+}
+
+/** @throws KERNEL_REFUSED */
+export async function isRelaxed(kernel: Pick<Kernel, "sysctl">): Promise<boolean> {
+  return (await kernel.sysctl(pathOf(liberalSetting))) === "1";
+}
+
+export interface Timeouts {
+  readonly establishedSeconds: number;
+  /** For a connection whose data is not acknowledged. */
+  readonly unansweredSeconds: number;
+  /** Above this timeout, conntrack waits for no ACK. */
+  readonly settledAboveSeconds: number;
+}
+
+/** Returns the defaults of Linux until conntrack is loaded. @throws KERNEL_REFUSED */
+export async function readTimeouts(kernel: Pick<Kernel, "sysctl">): Promise<Timeouts> {
+  const read = async (name: string, byDefault: number) =>
+    Number((await optionalSysctl(kernel, pathOf(name))) ?? byDefault);
+  const establishedSeconds = await read("nf_conntrack_tcp_timeout_established", 432_000);
+  const short = [
+    await read("nf_conntrack_tcp_timeout_unacknowledged", 300),
+    await read("nf_conntrack_tcp_timeout_max_retrans", 300),
+  ];
+  return {
+    establishedSeconds,
+    unansweredSeconds: Math.min(establishedSeconds, ...short),
+    // Far from both, so that it stays right when the host changes one of them.
+    settledAboveSeconds: Math.min(establishedSeconds - 1, Math.max(...short, establishedSeconds >> 3)),
+  };
 }
 
 /** @throws KERNEL_REFUSED */
@@ -70,4 +100,15 @@ export function applyChanges(kernel: Sysctls, changes: readonly SettingChange[])
     kernel,
     changes.map(({ name, to }): KernelOperation => ({ op: "sysctl.put", path: pathOf(name), value: to })),
   );
+}
+
+/** Returns undefined while the module with that setting is not loaded. @throws KERNEL_REFUSED */
+export function optionalSysctl(
+  kernel: Pick<Kernel, "sysctl">,
+  path: readonly string[],
+): Promise<string | undefined> {
+  return kernel.sysctl(path).catch((error: unknown) => {
+    if (refusedErrno(error) === "ENOENT") return undefined;
+    throw error;
+  });
 }

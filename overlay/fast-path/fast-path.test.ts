@@ -5,12 +5,13 @@ import { readdirSync, readlinkSync } from "node:fs";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { parseCidr } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { applyAll, mainTable, openKernel } from "../../kernel/index.ts";
 import { withinNetns, withNetns } from "../../kernel/libc/netns.ts";
 import { run, tryRun, waitFor } from "../../test/lab/command.ts";
 import { requireSandbox } from "../../test/world.ts";
 import type { Settings } from "./conntrack-settings.ts";
-import { FastPath } from "./fast-path.ts";
+import { FastPath, type FastPathOptions } from "./fast-path.ts";
 import { removeFastPath } from "./removal.ts";
 
 requireSandbox();
@@ -19,21 +20,28 @@ const kernel = openKernel();
 const sh = (script: string) => run(["sh", "-ec", script]);
 const addresses = { web: "10.1.0.1", db: "10.1.0.2", spare: "10.1.0.3" } as const;
 const port = 5000;
-const timeout = "net.netfilter.nf_conntrack_tcp_timeout";
+const settings = "net.netfilter.nf_conntrack_tcp";
 
-const former: Settings = {};
+let former: Settings = {};
 let fastPath: FastPath;
 let web: Socket;
 let db: Socket;
 let received: string[];
 
-const start = () =>
+const start = (changes: Partial<FastPathOptions> = {}) =>
   FastPath.start({
     kernel,
     clock: systemClock,
-    former: { load: () => former, save: (settings) => Object.assign(former, settings) },
+    former: {
+      load: () => former,
+      save(saved) {
+        former = saved;
+      },
+    },
     underlay: () => [],
+    readFirewall: async () => ({ rules: [], unread: [], filtersBridges: false }),
     onChanged: () => undefined,
+    ...changes,
   });
 
 function addContainer(name: keyof typeof addresses): void {
@@ -211,6 +219,18 @@ describe("the cache leaves to Linux", () => {
     },
   );
 
+  test("the packets of a link while a class of its queue has an unknown tc filter", async () => {
+    const filter = "tc filter add dev hddb protocol ip prio 1";
+    sh(`tc qdisc add dev hddb root handle 1: htb; tc class add dev hddb parent 1: classid 1:1 htb rate 1gbit quantum 1500
+      ${filter} parent 1: u32 match ip protocol 1 0xff classid 1:1`);
+    await cache();
+    sh(`${filter} parent 1:1 bpf bytecode '1,6 0 0 0'`);
+    await expect.poll(() => fastPath.status.unknowns).toMatchObject([{ what: "the tc filter bpf" }]);
+    expect(await hitsOf(1000)).toBe(0);
+    sh("tc qdisc delete dev hddb root");
+    await cache();
+  });
+
   test("the packets of a link while it has an ingress qdisc", async () => {
     await cache();
     sh("tc qdisc add dev hdweb ingress");
@@ -227,6 +247,26 @@ test("the table returns after `nft flush ruleset`", async () => {
   await cache();
 });
 
+test("the earlier agent's programs step aside while the first pass fails, and the pass is repeated soon", async () => {
+  await kernel.nftApply(countingRule("accept"));
+  await cache();
+  await fastPath.stop();
+  let isFailing = true;
+  fastPath = await start({
+    underlay() {
+      if (isFailing) throw new FabricError("KERNEL_REFUSED", "list addresses: refused");
+      return [];
+    },
+  });
+  expect(fastPath.status).toMatchObject({ isActive: false, problems: [{ code: "KERNEL_REFUSED" }] });
+  const before = counted();
+  await hitsOf(1000);
+  expect(counted() - before).toBe(1000);
+  isFailing = false;
+  await waitFor("the next pass", () => fastPath.status.isActive, 50_000);
+  await cache();
+});
+
 test("a stop closes all descriptors, also those of inherited maps", async () => {
   const open = () => readdirSync("/proc/self/fd").filter((fd) => targetOf(fd).includes("bpf-"));
   expect(open()).not.toEqual([]);
@@ -234,15 +274,30 @@ test("a stop closes all descriptors, also those of inherited maps", async () => 
   expect(open()).toEqual([]);
 });
 
-test("the removal restores the first values of the settings, and is complete", async () => {
+test("the setting returns within seconds after the host has reset it", async () => {
+  sh(`sysctl -qw ${settings}_be_liberal=0`);
+  await waitFor("the setting", () => sh(`sysctl -n ${settings}_be_liberal`) === "1\n", 30_000);
+});
+
+test("a start restores the further settings that 0.9.0 has changed", async () => {
   await fastPath.stop();
-  sh(`sysctl -qw ${timeout}_established=86400`);
+  sh(`sysctl -qw ${settings}_timeout_unacknowledged=432000 ${settings}_ignore_invalid_rst=1`);
+  former = {
+    ...former,
+    nf_conntrack_tcp_timeout_unacknowledged: "300",
+    nf_conntrack_tcp_ignore_invalid_rst: "0",
+  };
   fastPath = await start();
-  expect(sh(`sysctl -n ${timeout}_unacknowledged`)).toBe("86400\n");
+  expect(sh(`sysctl -n ${settings}_timeout_unacknowledged ${settings}_ignore_invalid_rst`)).toBe("300\n0\n");
+  expect(former).toEqual({ nf_conntrack_tcp_be_liberal: "0" });
+  expect(sh("nft list table inet heddle_fast_path")).toContain("ct expiration <= 15h");
+});
+
+test("the removal restores the first value of the setting, and is complete", async () => {
   await cache();
   await fastPath.stop();
   const planned = await removeFastPath(kernel, former, true);
-  expect(planned).toContain(`sysctl -w ${timeout}_unacknowledged=300`);
+  expect(planned).toContain(`sysctl -w ${settings}_be_liberal=0`);
   expect(await removeFastPath(kernel, former, false)).toEqual(planned);
   expect(await removeFastPath(kernel, former, true)).toEqual([]);
   expect(tryRun(["nft", "list table inet heddle_fast_path"]).status).not.toBe(0);

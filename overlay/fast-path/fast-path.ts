@@ -1,6 +1,7 @@
 /**
- * Keeps the fast path in place: the table that offers flows, the settings of conntrack, and the programs on links that come
- * and go. A pass runs at the start, after notifications, and every minute.
+ * Keeps the fast path in place: the table that offers flows, the setting of conntrack, and the programs on links that come
+ * and go. A pass runs at the start, after each change of the host, and every minute. It steps aside for all that it does
+ * not know (placement.ts), and for the whole host while a pass fails.
  *
  * The cache holds no state of Heddle. It forgets all flows after each change that this process makes to the kernel, before
  * the author of the change continues, and shortly after others change links or routes.
@@ -9,15 +10,26 @@
  */
 import type { Ip } from "../../base/addr/index.ts";
 import { type Clock, every } from "../../base/clock/index.ts";
-import { FabricError } from "../../base/errors/index.ts";
+import { forEachEvent } from "../../base/defects/index.ts";
+import { FabricError, isFabricError, messageOf } from "../../base/errors/index.ts";
 import type { Kernel, KernelEvent, KernelTopic, TrafficControl } from "../../kernel/index.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
-import { Attachments } from "./attachments.ts";
-import { type FormerSettings, relaxConntrack, type SettingChange } from "./conntrack-settings.ts";
+import { Attachments, linkHooks } from "./attachments.ts";
+import {
+  type FormerSettings,
+  readTimeouts,
+  relaxConntrack,
+  restoreObsoleteSettings,
+  type SettingChange,
+  type Settings,
+} from "./conntrack-settings.ts";
+import { type FirewallReading, FirewallWatch } from "./firewall-watch.ts";
 import { type CacheCounts, FlowCache } from "./flow-cache.ts";
+import { type HostFacts, readHostFacts } from "./host-facts.ts";
 import { fastPathLimits } from "./limits.ts";
 import { type Placement, planPlacement } from "./placement.ts";
 import { fastPathTable, tableScript } from "./table.ts";
+import { TrackedFlows } from "./tracked-flows.ts";
 
 export interface FastPathOptions {
   readonly kernel: Kernel;
@@ -25,11 +37,14 @@ export interface FastPathOptions {
   readonly former: FormerSettings;
   /** Returns the node's current underlay addresses. */
   underlay(): readonly Ip[];
+  readonly readFirewall: () => Promise<FirewallReading>;
   onChanged(settings: readonly SettingChange[]): void;
 }
 
-export interface FastPathStatus extends CacheCounts, Pick<Placement, "uplinks" | "containers" | "shaped"> {
-  /** False while the table or the settings are missing. */
+export interface FastPathStatus
+  extends CacheCounts,
+    Pick<Placement, "uplinks" | "containers" | "shaped" | "unknowns"> {
+  /** False while all packets take the normal path. */
   readonly isActive: boolean;
   /** The refusals in the last pass. */
   readonly problems: readonly KernelFailure[];
@@ -44,13 +59,20 @@ export class FastPath {
   readonly #control: TrafficControl;
   readonly #cache: FlowCache;
   readonly #attachments: Attachments;
+  readonly #firewall: FirewallWatch;
+  readonly #tracked: TrackedFlows;
   readonly #stopping = new AbortController();
+  #facts: HostFacts | undefined;
   #placement: Placement | undefined;
   #problems: readonly KernelFailure[] = [];
-  /** The table and the settings are in place. */
-  #isPrepared = false;
-  #isTableStale = true;
-  #lastPass: Promise<void> = Promise.resolve();
+  #isActive = false;
+  /** The script of the table in the kernel; undefined if somebody may have changed that. */
+  #table: string | undefined;
+  /** The number of offered packets at the last watch. */
+  #packets = 0;
+  #hasSkipped = false;
+  #failedWatches = 0;
+  #lastWork: Promise<void> = Promise.resolve();
 
   /** Resolves after the first pass. @throws KERNEL_REFUSED if this kernel cannot run the cache; nothing has changed then */
   static async start(options: FastPathOptions): Promise<FastPath> {
@@ -64,98 +86,170 @@ export class FastPath {
       links.map(({ index }) => index),
     );
     const fastPath = new FastPath(options, control, cache);
-    await fastPath.#pass();
+    await fastPath.#inTurn(async () => {
+      await fastPath.#firewall.start();
+      await fastPath.#pass();
+    });
     return fastPath;
   }
 
   private constructor(options: FastPathOptions, control: TrafficControl, cache: FlowCache) {
     const { kernel, clock } = options;
     const { signal } = this.#stopping;
+    const pass = () => this.#inTurn(() => this.#pass());
     this.#options = options;
     this.#control = control;
     this.#cache = cache;
-    this.#attachments = new Attachments(control, (hook) => this.#cache.program(hook));
-    const unsubscribe = kernel.onWritten?.(() => this.#cache.forget());
-    const checks = every(fastPathLimits.fastPathCheckMs, clock, () => {
-      this.#attachments.verify();
-      return this.#pass();
+    this.#attachments = new Attachments(control, (hook) => cache.program(hook));
+    this.#tracked = new TrackedFlows(cache, kernel, signal);
+    this.#firewall = new FirewallWatch({
+      kernel,
+      control,
+      clock,
+      signal,
+      read: options.readFirewall,
+      onChange: pass,
     });
+    const unsubscribe = kernel.onWritten?.(() => cache.forget());
+    const timers = [
+      every(fastPathLimits.fastPathWatchMs, clock, () => this.#inTurn(() => this.#watch())),
+      every(fastPathLimits.fastPathCheckMs, clock, () => {
+        this.#attachments.verify();
+        this.#firewall.doubt();
+        return pass();
+      }),
+      every(fastPathLimits.fastPathSweepMs, clock, () =>
+        this.#tracked.sweep().catch((error) => this.#fail(error)),
+      ),
+    ];
     signal.addEventListener("abort", () => {
       unsubscribe?.();
-      checks.cancel();
+      for (const timer of timers) timer.cancel();
     });
-    void this.#follow(kernel.events([...passTopics, "route", "rule"], signal));
+    const events = kernel.events([...passTopics, "route", "rule"], signal);
+    forEachEvent("follow the host for the fast path", events, (event) => this.#onEvent(event));
   }
 
   get status(): FastPathStatus {
-    const { uplinks = [], containers = 0, shaped = [] } = this.#placement ?? {};
-    const counts = this.#cache.counts();
-    return { ...counts, uplinks, containers, shaped, isActive: this.#isPrepared, problems: this.#problems };
+    const { uplinks = [], containers = 0, shaped = [], unknowns = [] } = this.#placement ?? {};
+    const { hits, misses } = this.#cache.counts();
+    return {
+      hits,
+      misses,
+      uplinks,
+      containers,
+      shaped,
+      unknowns,
+      isActive: this.#isActive,
+      problems: this.#problems,
+    };
   }
 
   async stop(): Promise<void> {
     this.#stopping.abort();
-    await this.#lastPass;
+    await this.#lastWork;
     this.#cache.close();
   }
 
-  async #follow(events: AsyncIterable<KernelEvent>): Promise<void> {
-    for await (const event of events) {
-      this.#cache.forget();
-      const has = (topic: KernelTopic) => event.kind === "overrun" || event.topics.has(topic);
-      this.#isTableStale ||= event.kind === "changed" && event.topics.has(tableTopic);
-      if (!passTopics.some(has)) continue;
-      await this.#pass();
-      await new Promise<void>((resolve) =>
-        this.#options.clock.setTimer(fastPathLimits.fastPathPauseMs, resolve),
-      );
-    }
+  async #onEvent(event: KernelEvent): Promise<void> {
+    this.#cache.forget();
+    const has = (topic: KernelTopic) => event.kind === "overrun" || event.topics.has(topic);
+    if (has(tableTopic)) this.#table = undefined;
+    if (has("link")) this.#firewall.onLinksChanged();
+    if (!passTopics.some(has)) return;
+    await this.#inTurn(() => this.#pass());
+    await new Promise<void>((resolve) =>
+      this.#options.clock.setTimer(fastPathLimits.fastPathPauseMs, resolve),
+    );
   }
 
-  /** Runs after the current pass. */
-  #pass(): Promise<void> {
-    this.#lastPass = this.#lastPass.then(async () => {
-      if (this.#stopping.signal.aborted) return;
-      try {
-        await this.#prepare();
-        this.#problems = await this.#place();
-      } catch (error) {
-        this.#problems = [problemOf("fast path", error)];
-      }
+  /** Runs after the current work. */
+  #inTurn(work: () => Promise<void>): Promise<void> {
+    const done = this.#lastWork.then(async () => {
+      if (!this.#stopping.signal.aborted) await work().catch((error) => this.#fail(error));
     });
-    return this.#lastPass;
+    // The caller reports a defect, and later work goes on.
+    this.#lastWork = done.catch(() => undefined);
+    return done;
   }
 
-  /** The table comes first, because its rules load conntrack. */
-  async #prepare(): Promise<void> {
-    const { kernel, former, onChanged } = this.#options;
+  #fail(error: unknown): void {
+    this.#facts = undefined;
+    this.#setActive(false);
+    // The row must not stay `ok`, whatever the error is.
+    const failure = isFabricError(error) ? error : new FabricError("KERNEL_REFUSED", messageOf(error));
+    this.#problems = [problemOf("fast path", failure)];
+    if (failure !== error) throw error;
+  }
+
+  #setActive(isActive: boolean): void {
+    this.#isActive = isActive;
+    this.#cache.setAside(!isActive);
+  }
+
+  /** Looks for the changes that Linux does not announce. */
+  async #watch(): Promise<void> {
+    // After a failure, the pauses between the passes double.
+    if (!this.#facts) return Number.isInteger(Math.log2(++this.#failedWatches)) ? this.#pass() : undefined;
+    const { hits, misses, doubted } = this.#cache.counts();
+    const hasTraffic = hits + misses !== this.#packets;
+    this.#packets = hits + misses;
+    await this.#tracked.correctTimeouts(doubted);
+    // An idle host looks only every second time.
+    this.#hasSkipped = !hasTraffic && !this.#hasSkipped;
+    if (this.#hasSkipped) return;
+    this.#firewall.watch();
+    // The programs cost two system calls per link.
+    const isCurrent = (!hasTraffic || this.#attachments.verify()) && (await this.#facts.isCurrent());
+    if (!isCurrent) await this.#pass();
+  }
+
+  async #pass(): Promise<void> {
+    const { kernel, former, underlay, onChanged } = this.#options;
+    const isOwn = (id: number) => linkHooks.some((hook) => this.#cache.program(hook).id === id);
+    const facts = await readHostFacts(kernel, this.#control, this.#firewall, underlay(), isOwn);
+    const placement = planPlacement(facts);
+    const isKnown = placement.unknowns.every(({ reach }) => reach.kind !== "host");
+    if (!isKnown) this.#setActive(false);
+    // The table comes first, because its rules load conntrack.
+    await this.#offer(placement);
+    const changes = await relaxConntrack(kernel, former);
+    if (changes.length > 0) onChanged(changes);
+    this.#cache.setTunnel(placement.tunnel, await kernel.sysctl(["ipv4", "ip_local_port_range"]));
+    const problems = await this.#attachments.apply(facts.links, placement.served, this.#stopping.signal);
+    if (this.#stopping.signal.aborted) return;
+    await this.#handOver(facts, placement);
+    const restore = async (settings: Settings) =>
+      (await import("./removal.ts")).restoreSettings(kernel, settings, false);
+    if (await restoreObsoleteSettings(former, restore)) await this.#offer(placement);
+    this.#setActive(isKnown);
+    this.#facts = facts;
+    this.#failedWatches = 0;
+    this.#placement = placement;
+    this.#problems = problems;
+  }
+
+  /** At the start, an earlier agent may have served any link. */
+  async #handOver({ links }: HostFacts, { served, offered }: Placement): Promise<void> {
+    const left = links.filter(
+      ({ index }) => !served.has(index) && (this.#placement?.served.has(index) ?? true),
+    );
+    if (left.length > 0) await this.#tracked.handOver(new Set(left.map(({ index }) => index)));
+    // A new uplink has carried packets before it got the programs.
+    if (offered.others.some((name) => this.#placement?.offered.others.includes(name) === false))
+      await this.#tracked.distrust();
+  }
+
+  async #offer({ offered }: Placement): Promise<void> {
+    const { kernel } = this.#options;
+    const script = tableScript(offered, (await readTimeouts(kernel)).settledAboveSeconds);
+    if (script === this.#table) return;
+    this.#table = script;
     try {
-      if (this.#isTableStale || !this.#isPrepared) {
-        this.#isTableStale = false;
-        await kernel.nftApply(tableScript());
-      }
-      const changes = await relaxConntrack(kernel, former);
-      if (changes.length > 0) onChanged(changes);
-      this.#isPrepared = true;
+      await kernel.nftApply(script);
     } catch (error) {
-      this.#isPrepared = false;
+      this.#table = undefined;
       throw error;
     }
-  }
-
-  async #place(): Promise<readonly KernelFailure[]> {
-    const { kernel, underlay } = this.#options;
-    const links = await kernel.links();
-    const addresses = await kernel.addresses();
-    const placement = planPlacement({
-      links,
-      addresses,
-      qdiscs: this.#control.qdiscs(),
-      underlay: underlay(),
-    });
-    this.#cache.setTunnel(placement.tunnel, await kernel.sysctl(["ipv4", "ip_local_port_range"]));
-    const problems = await this.#attachments.apply(links, placement, this.#stopping.signal);
-    this.#placement = placement;
-    return problems;
   }
 }

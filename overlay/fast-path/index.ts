@@ -1,6 +1,7 @@
 /** The fast path: a BPF cache that repeats the verdicts of nftables for established flows. Its code is loaded on demand. */
 export type { FormerSettings } from "./conntrack-settings.ts";
 export type { FastPathStatus } from "./fast-path.ts";
+export type { Unknown as FastPathUnknown } from "./placement.ts";
 export { fastPathTable } from "./table.ts";
 
 export const loadFastPath = () => import("./fast-path.ts");

@@ -37,7 +37,14 @@ test("the object is what `npm run generate` makes: byte for byte with the same c
 test("the reader finds programs and maps, and every use of a map names one of them", () => {
   const { maps, programs } = readObjectFile(committed);
   expect(outlineOf(committed).programs).toEqual(["heddle_arrive", "heddle_leave"]);
-  expect(maps).toContainEqual({ name: "settings", type: 2, keyBytes: 4, valueBytes: 24, entriesMax: 1 });
+  expect(maps).toContainEqual({
+    name: "settings",
+    type: 2,
+    keyBytes: 4,
+    valueBytes: 32,
+    entriesMax: 1,
+    flags: 0,
+  });
   const used = new Set(programs.flatMap(({ mapUses }) => mapUses.map(({ map }) => map)));
   expect(used).toEqual(new Set(maps.map(({ name }) => name)));
 });

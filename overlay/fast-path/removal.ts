@@ -4,8 +4,8 @@ import { cidrFirst } from "../../base/addr/index.ts";
 import { type Kernel, mainTable, refusedErrno } from "../../kernel/index.ts";
 import { isHostEnd, routeProtocol } from "../entry/ownership.ts";
 import { deleteTable } from "../nft/ruleset.ts";
+import { linkHooks } from "./attachments.ts";
 import { applyChanges, changesTo, type Settings } from "./conntrack-settings.ts";
-import { linkHooks } from "./placement.ts";
 import { fastPathTable } from "./table.ts";
 
 /** Returns the steps, one line per step; without `isDryRun` it also takes them. @throws KERNEL_REFUSED, KERNEL_NFT_REFUSED */
@@ -50,7 +50,8 @@ async function removeTable(kernel: Kernel, isDryRun: boolean): Promise<readonly 
   return [`nft delete table ${family} ${name}`];
 }
 
-async function restoreSettings(
+/** Returns the steps. The programs that needed the settings must be gone. @throws KERNEL_REFUSED */
+export async function restoreSettings(
   kernel: Kernel,
   former: Settings,
   isDryRun: boolean,

@@ -18,6 +18,7 @@ import {
   type Ip,
 } from "../../base/addr/index.ts";
 import type { Clock, Timer } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import type { FlowFilter, Kernel } from "../../kernel/index.ts";
 import type { NodeDesired, PublishedPort } from "../desired.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
@@ -179,7 +180,10 @@ export class FlowSweeper {
     const dueMs = Math.max(nowMs + delayMs, this.#pausedUntilMs);
     if (this.#next && this.#next.dueMs <= dueMs) return;
     this.#next?.timer.cancel();
-    this.#next = { dueMs, timer: clock.setTimer(dueMs - nowMs, () => void this.#sweep()) };
+    this.#next = {
+      dueMs,
+      timer: clock.setTimer(dueMs - nowMs, () => detach("end refused flows", this.#sweep())),
+    };
   }
 
   /** Starts the pending sweep, unless another caller has just done so. */

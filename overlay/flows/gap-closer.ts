@@ -8,6 +8,7 @@
  */
 import type { Ip } from "../../base/addr/index.ts";
 import type { Clock, Timer } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import type { Flow, Kernel } from "../../kernel/index.ts";
 import type { FabricNetwork } from "../desired.ts";
 import { startRecording } from "../nft/refusals.ts";
@@ -168,7 +169,7 @@ export class GapCloser {
     }
     this.#removeIn(elements.reduce((last, { untilMs }) => Math.max(last, untilMs), 0) - nowMs);
     // The row `flow log` reports a kernel that cannot record.
-    void startRecording(kernel, endedTable);
+    detach("record ended connections", startRecording(kernel, endedTable));
   }
 
   #removeIn(delayMs: number): void {

@@ -3,10 +3,11 @@
  * it describes, so a crash in between restores a value that is already in place.
  */
 import { type Family, hostCidr } from "../../base/addr/index.ts";
-import { type KernelOperation, localTable } from "../../kernel/index.ts";
-import { gateway4, isDevice, isHostEnd, routeProtocol } from "../entry/ownership.ts";
+import { type KernelOperation, type Link, localTable } from "../../kernel/index.ts";
+import { gateway4, isDevice, isHostEnd, isOurs, routeProtocol } from "../entry/ownership.ts";
 import { entryOperation, type TableEntry } from "../entry/table-entry.ts";
 import type { NodeObserved } from "../observed/observed.ts";
+import { wireguardPrefix } from "../wireguard/link.ts";
 import {
   families,
   familyOfKey,
@@ -107,7 +108,8 @@ export function planRemoval(observed: Pick<NodeObserved, "links" | "entries">): 
     .filter((entry) => entry.kind === "rule")
     .sort((a, b) => b.rule.priority - a.rule.priority);
   const routes = entries.filter((entry) => entry.kind === "route");
-  const links = observed.links.filter((link) => isHostEnd(link) || isDevice(link));
+  const isMeshLink = (link: Link) => link.name.startsWith(wireguardPrefix) && isOurs(link);
+  const links = observed.links.filter((link) => isHostEnd(link) || isDevice(link) || isMeshLink(link));
   return [
     ...[...rules, ...routes].map((entry) => entryOperation("delete", entry)),
     ...links.map((link): KernelOperation => ({ op: "link.delete", link: link.index })),

@@ -231,6 +231,17 @@ describe("a host that joins the fabric", () => {
     expect(keys.map((key) => `${key} ${host.get(key)}`)).toEqual(before);
   });
 
+  test("completes or purges the links that a killed agent has left without their alias", async () => {
+    host = new Host();
+    const tunnel = "heddlewg0123abc";
+    host.run(`ip link add heddle0 type vxlan id 1 dstport 4789; ip tuntap add ${tunnel} mode tun`);
+    const reconciler = await host.join();
+    expect(host.run("ip link show heddle0")).toContain("alias heddle:vxlan");
+    expect(["up1", tunnel].map((link) => host.get(`ipv6/conf/${link}/accept_ra`))).toEqual(["2", "1"]);
+    expect((await reconciler.purge()).problems).toEqual([]);
+    expect(host.run("ip link")).not.toContain("heddle");
+  });
+
   const changes: readonly (readonly [what: string, command: string])[] = [
     ["udev, as RHEL 9 applies sysctl.d to new links", "sysctl -qw net.ipv4.conf.heddle0.rp_filter=1"],
     ["udev on every link", "sysctl -qw net.ipv4.conf.all.rp_filter=1"],

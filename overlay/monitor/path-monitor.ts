@@ -7,6 +7,7 @@
  */
 import type { Ip } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { refusedErrno, type SynSocket, type Traffic } from "../../kernel/index.ts";
 import { probePorts } from "../path/path-prober.ts";
 import type { BudgetSource } from "../path/probe-budget.ts";
@@ -274,9 +275,12 @@ export class PathMonitor {
     }
     // EPERM can come from the host's firewall, or from our own table, which refuses an address that has no route.
     if (target.errno === "EPERM")
-      void this.#options.isUnassigned(destination).then((isUnassigned) => {
-        if (isUnassigned && target.errno === "EPERM") target.errno = "EHOSTUNREACH";
-      });
+      detach(
+        "judge a lost probe",
+        this.#options.isUnassigned(destination).then((isUnassigned) => {
+          if (isUnassigned && target.errno === "EPERM") target.errno = "EHOSTUNREACH";
+        }),
+      );
   }
 
   #conclude(target: Target): void {

@@ -15,7 +15,6 @@ import {
   linkForwarder,
   type ObservedSettings,
 } from "../host/forwarding.ts";
-import { containerProbeMarks } from "../path/probe-marks.ts";
 import { wireguardPrefix } from "../wireguard/index.ts";
 import type { HostFacts } from "./host-facts.ts";
 import { refuse } from "./refusals.ts";
@@ -55,11 +54,9 @@ export function transitLinks(
   const ofHost = links.filter(
     (each) =>
       !isOurs(each) &&
-      !isHostEnd(each) &&
       !containerEnds.has(each.name) &&
       !bridges.has(each.masterIndex ?? 0) &&
-      each.name !== "lo" &&
-      each.name !== containerProbeMarks.link,
+      each.name !== "lo",
   );
   const ipv6 = hostForwarder(6, sysctls);
   const closesIpv6 = ipv6 === "heddle" || (ipv6 === "nobody" && forwardedFamilies(desired).includes(6));

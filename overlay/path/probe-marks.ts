@@ -2,7 +2,9 @@
  * The fields by which nftables recognises the probes of monitor/ and their answers. They follow from the names of the two
  * nodes, so a relay or a gateway forwards the probes of others, and no rule depends on a block. Releases must agree on them.
  */
+
 import { hash } from "node:crypto";
+import { probeLink } from "../entry/ownership.ts";
 
 export interface ProbeMarks {
   /** The TCP window of probes to the node. */
@@ -27,7 +29,7 @@ export const specialAcks = {
 /** The marks of the container probes. */
 export const containerProbeMarks = {
   /** Name of the probe link. It looks like that of a container's link, so firewalls treat both alike. */
-  link: "hdprobe",
+  link: probeLink,
   logGroup: 7274,
   /** The priority by which the policies recognise a packet that the node's table is certain to drop. */
   tag: "7274:0",

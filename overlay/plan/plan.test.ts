@@ -7,7 +7,7 @@ import { dualStackNetwork, endpointSpec } from "../../test/fixtures/overlay-node
 import type { NodeDesired, RemoteNode } from "../desired.ts";
 import { attachEndpoint } from "../endpoint/attach.ts";
 import type { AttachedEndpoint } from "../endpoint/spec.ts";
-import { observeSysctls } from "../host/sysctls.ts";
+import { observeSysctls, valuesBefore } from "../host/sysctls.ts";
 import { type NodeObserved, observe } from "../observed/observed.ts";
 import { PathCache } from "../observed/path-cache.ts";
 import { designNode } from "./design.ts";
@@ -434,6 +434,28 @@ describe("planNode", () => {
       "sysctl -w net/ipv6/conf/all/forwarding=72",
       "sysctl -w net/ipv6/conf/lo/forwarding=0",
     ]);
+  });
+
+  test.each([
+    ["heddlewg0123abc", false],
+    ["heddlepr0123abc", false],
+    ["hd0123456789ab", false],
+    ["hp0123456789ab", false],
+    ["hdbr0123456789", false],
+    ["hdvx0123456789", false],
+    ["hdpeers", false],
+    ["hdprobe", true],
+  ])("does not take %s for a link of the host while it has no alias", async (name, up) => {
+    const kernel = await host();
+    for (const each of [name, "hdmi0"]) {
+      kernel.addDevice(each, { up });
+      await done(kernel, [{ op: "sysctl.put", path: ["ipv6", "conf", each, "accept_ra"], value: "1" }]);
+    }
+    const lines = await words(kernel, await planOn(kernel, nodeWith({})));
+    expect(lines.filter((line) => line.includes(name))).toEqual([]);
+    expect(lines).toContain("sysctl -w net/ipv6/conf/hdmi0/accept_ra=2");
+    const saved = valuesBefore(["ipv6", "conf", name, "accept_ra"], await see(kernel, nodeWith({})));
+    expect(saved).toEqual([]);
   });
 
   test("skips IPv6 on a kernel without it, and programs all of IPv4", async () => {

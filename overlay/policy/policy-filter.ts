@@ -9,6 +9,7 @@
  */
 import type { Ip } from "../../base/addr/index.ts";
 import { type Clock, pause, type Timer } from "../../base/clock/index.ts";
+import { detach, forEachEvent } from "../../base/defects/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
 import type { Kernel, NftTopic } from "../../kernel/index.ts";
@@ -145,7 +146,8 @@ export class PolicyFilter {
 
   /** Starts to repair changes by other programs. */
   follow(): void {
-    void this.#follow(this.#options.kernel.events([policyTopic, segmentTopic], this.#stopped.signal));
+    const events = this.#options.kernel.events([policyTopic, segmentTopic], this.#stopped.signal);
+    forEachEvent("repair the rules of policies", events, () => this.#repair());
   }
 
   /**
@@ -190,14 +192,12 @@ export class PolicyFilter {
     return this.#running;
   }
 
-  async #follow(events: AsyncIterable<unknown>): Promise<void> {
-    for await (const _ of events) {
-      this.#isStale = true;
-      this.#isDamaged = true;
-      // The status reports a failure, and the pass has scheduled another.
-      await this.update().catch(() => undefined);
-      await pause(this.#options.clock, repairPauseMs, this.#stopped.signal);
-    }
+  async #repair(): Promise<void> {
+    this.#isStale = true;
+    this.#isDamaged = true;
+    // The status reports a failure, and the pass has scheduled another.
+    await this.update().catch(() => undefined);
+    await pause(this.#options.clock, repairPauseMs, this.#stopped.signal);
   }
 
   async #pass(): Promise<void> {
@@ -224,7 +224,12 @@ export class PolicyFilter {
       this.#isDamaged ||= isRepair;
       this.#problem = problemOf(`nft table ${policyTableName}`, error);
       if (!this.#stopped.signal.aborted)
-        this.#retry = clock.setTimer(filterRetryMs, () => void this.update().catch(() => undefined));
+        this.#retry = clock.setTimer(filterRetryMs, () =>
+          detach(
+            "repair the policies' rules",
+            this.update().catch(() => undefined),
+          ),
+        );
       throw error;
     }
   }

@@ -8,6 +8,7 @@
  */
 import type { Ip } from "../../base/addr/index.ts";
 import { type Clock, systemClock, type Timer } from "../../base/clock/index.ts";
+import { detach, forEachEvent } from "../../base/defects/index.ts";
 import type { Kernel, KernelEvent, KernelTopic } from "../../kernel/index.ts";
 import type { NodeDesired } from "../desired.ts";
 import { checkEndpoint } from "../endpoint/check.ts";
@@ -199,7 +200,8 @@ export class Reconciler {
   start(): void {
     if (this.#running) return;
     this.#running = new AbortController();
-    void this.#follow(this.#kernel.events(topics, this.#running.signal));
+    const events = this.#kernel.events(topics, this.#running.signal);
+    forEachEvent("follow the kernel's changes", events, (event) => this.#onEvent(event));
     this.#armFullDump();
     this.#schedule(0);
   }
@@ -213,7 +215,7 @@ export class Reconciler {
   setDesired(desired: NodeDesired, isApplied = false): void {
     this.#desired = desired;
     this.#isBehind = true;
-    void this.#lease.follow(desired);
+    detach("reconcile the kernel's state", this.#lease.follow(desired));
     this.#attachments.confirm(desired.endpoints);
     this.#pace.forgive();
     if (isApplied) this.churn.note();
@@ -305,21 +307,19 @@ export class Reconciler {
     await this.#attachments.flush();
   }
 
-  async #follow(events: AsyncIterable<KernelEvent>): Promise<void> {
-    for await (const event of events) {
-      if (event.kind === "overrun") this.#thoroughNext = true;
-      else {
-        this.#pass.changed(event.unlisted);
-        // A running pass may add desired entries, so the changes are judged after it.
-        const isIrrelevant = async () => this.#pass.areIrrelevant(event.entries);
-        if (event.unlisted.size === 0 && (await this.#inTurn(isIrrelevant))) continue;
-        if (event.entries.length > 0) await this.#inTurn(() => this.#putBack(event));
-      }
-      this.#scheduleOnChange(
-        event.kind === "changed" &&
-          !event.topics.values().some((topic) => topic === "rule" || topic.startsWith("nft ")),
-      );
+  async #onEvent(event: KernelEvent): Promise<void> {
+    if (event.kind === "overrun") this.#thoroughNext = true;
+    else {
+      this.#pass.changed(event.unlisted);
+      // A running pass may add desired entries, so the changes are judged after it.
+      const isIrrelevant = async () => this.#pass.areIrrelevant(event.entries);
+      if (event.unlisted.size === 0 && (await this.#inTurn(isIrrelevant))) return;
+      if (event.entries.length > 0) await this.#inTurn(() => this.#putBack(event));
     }
+    this.#scheduleOnChange(
+      event.kind === "changed" &&
+        !event.topics.values().some((topic) => topic === "rule" || topic.startsWith("nft ")),
+    );
   }
 
   /** Shortens an outage; the next pass checks everything. Leaves entries alone that another program keeps changing. */
@@ -366,10 +366,13 @@ export class Reconciler {
     if (this.#next && this.#next.dueMs <= dueMs) return;
     this.#next?.timer.cancel();
     const timer = this.#clock.setTimer(delayMs, () => {
-      void this.#inTurn(async () => {
-        this.#next = undefined;
-        if (this.#running) await this.#run(this.#thoroughNext);
-      });
+      detach(
+        "reconcile the kernel's state",
+        this.#inTurn(async () => {
+          this.#next = undefined;
+          if (this.#running) await this.#run(this.#thoroughNext);
+        }),
+      );
     });
     this.#next = { dueMs, timer };
   }

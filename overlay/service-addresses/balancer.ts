@@ -10,6 +10,7 @@
 
 import type { Cidr } from "../../base/addr/index.ts";
 import { Backoff, type Clock, Runner, type Timer } from "../../base/clock/index.ts";
+import { forEachEvent } from "../../base/defects/index.ts";
 import { withFix } from "../../base/errors/index.ts";
 import type { Kernel, NftTopic } from "../../kernel/index.ts";
 import { nftFamily } from "../entry/ownership.ts";
@@ -96,7 +97,11 @@ export class ServiceBalancer {
   /** Starts to change the kernel, and to restore the table after changes by other programs. */
   start(): void {
     this.#isStarted = true;
-    void this.#follow();
+    forEachEvent(
+      "repair the rules of service addresses",
+      this.#kernel.events([topic], this.#ending.signal),
+      () => this.#workIn(Math.max(0, this.#writtenAtMs + restoreMs - this.#clock.monotonicMs())),
+    );
     this.#runner.request();
   }
 
@@ -123,12 +128,6 @@ export class ServiceBalancer {
     this.#ending.abort();
     this.#timer?.cancel();
     await this.#runner.close();
-  }
-
-  async #follow(): Promise<void> {
-    for await (const _ of this.#kernel.events([topic], this.#ending.signal)) {
-      this.#workIn(Math.max(0, this.#writtenAtMs + restoreMs - this.#clock.monotonicMs()));
-    }
   }
 
   /** Writes the whole table after the delay. */

@@ -45,6 +45,7 @@ const docker = [
 ];
 
 const conntrack = need("conntrack", "conntrack", "lists tracked connections");
+const ipset = need("ipset", "ipset", "creates the sets that rules of iptables look up");
 
 const wireguard = [
   need("wireguard-go", "wireguard-go", "runs WireGuard where the kernel has none"),
@@ -122,6 +123,7 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
     need("git", "git", "builds earlier releases from the history"),
     need("frr", "vtysh", "is a second BGP router"),
     conntrack,
+    ipset,
     need("zbar-tools", "zbarimg", "reads the QR codes of peers"),
     need("age", "age", "encrypts backups"),
     need("rclone", "rclone", "copies backups to another place"),
@@ -133,6 +135,8 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
     ...wireguard,
     ...compiler,
     conntrack,
+    iptables,
+    ipset,
     need("xz-utils", "xz", "unpacks the kernel's modules"),
     need("qemu-system-x86", "qemu-system-x86_64", "boots a kernel of Debian"),
   ],

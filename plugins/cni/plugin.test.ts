@@ -1,8 +1,9 @@
 /** The protocol from a runtime's view: requests in, status and JSON out, on top of the in-memory node. */
 import fc from "fast-check";
-import { beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { parseCidr } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
+import { onDefect } from "../../base/defects/index.ts";
 import { type EndpointRig, endpointRig, rigNetns, traces } from "../../test/lab/endpoint-rig.ts";
 import type { CniAnswer } from "./answer.ts";
 import { CniPlugin, type CniPluginOptions } from "./plugin.ts";
@@ -730,4 +731,13 @@ describe("any input", () => {
       ),
     );
   });
+});
+
+test("a defect fails only its call, and is reported", async () => {
+  const defects = vi.fn();
+  onTestFinished(onDefect(defects));
+  vi.spyOn(rig.endpoints, "attach").mockRejectedValueOnce(new TypeError("planted"));
+  expect(await run("ADD")).toMatchObject({ status: 1, stdout: expect.stringContaining("planted") });
+  await add();
+  expect(defects.mock.calls).toMatchObject([[{ action: "answer a CNI call" }]]);
 });

@@ -7,6 +7,7 @@
 
 import { cidrFamily } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
+import { isDefect, reportDefect } from "../../base/defects/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../base/errors/index.ts";
 import { containerName } from "../endpoint/container-name.ts";
 import { withinDeadline } from "../endpoint/deadline.ts";
@@ -86,6 +87,7 @@ export class CniPlugin {
       return await this.#run(environment, stdin, version);
     } catch (error) {
       failure = error;
+      if (isDefect(error)) reportDefect("answer a CNI call", error);
       const refused = isFabricError(error) && error.code.startsWith("CNI_");
       const unavailable = environment?.command === "STATUS" && !refused;
       return unavailable ? unavailableAnswer(version, error) : failureAnswer(version, error);

@@ -6,10 +6,13 @@
  */
 import { createServer, type Server, type Socket } from "node:net";
 import type { Clock } from "../../base/clock/index.ts";
+import { detach, guardServer } from "../../base/defects/index.ts";
 import { listenPrivately, removeSocket } from "../unix-socket.ts";
 import { type CniAnswer, cniErrorNumbers, errorAnswer } from "./answer.ts";
 import { requestBytesMax } from "./shim/program.ts";
 import { newestCniVersion } from "./version.ts";
+
+const action = "answer a CNI call";
 
 export const cniServerLimits = {
   /** Concurrent calls; further ones return error 11. */
@@ -40,7 +43,10 @@ export class CniServer {
   private constructor(options: CniServerOptions) {
     this.#options = options;
     this.#limits = { ...cniServerLimits, ...options.limits };
-    this.#server = createServer({ allowHalfOpen: true }, (socket) => this.#serve(socket));
+    this.#server = guardServer(
+      action,
+      createServer({ allowHalfOpen: true }, (socket) => this.#serve(socket)),
+    );
   }
 
   /** @throws CNI_SOCKET_IN_USE when another agent listens there or the path is not a socket, FILES_DIRECTORY_FAILED */
@@ -85,7 +91,10 @@ export class CniServer {
     socket.on("end", () => {
       timer.cancel();
       if (bytes > requestBytesMax) return;
-      void this.#options.answer(Buffer.concat(parts)).then((answer) => this.#send(socket, answer));
+      const answering = this.#options
+        .answer(Buffer.concat(parts))
+        .then((answer) => this.#send(socket, answer));
+      detach(action, answering, () => socket.destroy());
     });
   }
 

@@ -7,6 +7,7 @@
  * that may be another container's by then. If the disk refuses the write, the entry is only in memory.
  */
 import { existsSync } from "node:fs";
+import { detach } from "../../base/defects/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
 import { hostInterfaceName } from "../../overlay/index.ts";
 import { parseRecord, putRecord, type Store, type Write } from "../../store/index.ts";
@@ -69,7 +70,8 @@ export class CutOffEndpoints {
   }
 
   names(): string[] {
-    for (const [key, { netns }] of this.#lost) if (!this.#mayRun(netns)) void this.#forget(key);
+    for (const [key, { netns }] of this.#lost)
+      if (!this.#mayRun(netns)) detach("forget a disconnected container", this.#forget(key));
     return [...this.#lost.values()].map(({ name }) => name);
   }
 

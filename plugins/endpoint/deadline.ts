@@ -4,6 +4,7 @@
  */
 
 import type { Clock } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
 
@@ -26,6 +27,14 @@ export function withinDeadline<T>(
       );
     };
     const timer = Promise.resolve(begins).then(() => clock.setTimer(deadlineMs, expire));
-    work.then(resolve, reject).finally(() => void timer.then((set) => set.cancel()));
+    work
+      .then(resolve)
+      .catch(reject)
+      .finally(() =>
+        detach(
+          "cancel a deadline",
+          timer.then((set) => set.cancel()),
+        ),
+      );
   });
 }

@@ -4,6 +4,8 @@
  *
  * Cost: two commits, of which the caller waits for one.
  */
+
+import { detach } from "../../base/defects/index.ts";
 import { hostInterfaceName } from "../../overlay/index.ts";
 import type { EndpointRef } from "./endpoint.ts";
 import type { EndpointJournal } from "./journal.ts";
@@ -70,7 +72,12 @@ export class Detacher {
         ...(link?.routing && { routing: link.routing }),
       };
       // Its errors are caught below.
-      await links.detach(target, () => void release().catch(() => undefined));
+      await links.detach(target, () =>
+        detach(
+          "release a container's address",
+          release().catch(() => undefined),
+        ),
+      );
     }
     flows?.end(leased);
     try {

@@ -3,6 +3,7 @@
  * list is not stored: after a restart the agent finds the same endpoints by their missing interfaces.
  */
 import type { Clock, Timer } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import type { EndpointRef } from "./endpoint.ts";
 
 /** Delay between two attempts. */
@@ -22,7 +23,7 @@ export class PendingDetachments {
 
   add({ containerId, ifname }: EndpointRef): void {
     this.#refs.set(`${containerId}/${ifname}`, { containerId, ifname });
-    this.#timer ??= this.#clock.setTimer(retryMs, () => void this.#retry());
+    this.#timer ??= this.#clock.setTimer(retryMs, () => detach("detach a container", this.#retry()));
   }
 
   /** Awaits the last write of a detachment in the background, and retries it when it fails. */

@@ -1,5 +1,6 @@
 /** podman's calls against the in-memory node: arguments and JSON in, JSON out. */
-import { beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { onDefect } from "../../base/defects/index.ts";
 import { type EndpointRig, endpointRig, rigNetns, traces } from "../../test/lab/endpoint-rig.ts";
 import type { Podman } from "./container-settings.ts";
 import { NetavarkPlugin } from "./plugin.ts";
@@ -220,4 +221,13 @@ test.each([
   ["no container", ["setup", rigNetns], {}, /container_id/],
 ])("%s is an error in one sentence", async (_, words, input, says) => {
   expect(await call(words, input)).toEqual({ status: 1, answer: { error: expect.stringMatching(says) } });
+});
+
+test("a defect fails only its call, and is reported", async () => {
+  const defects = vi.fn();
+  onTestFinished(onDefect(defects));
+  vi.spyOn(rig.endpoints, "attach").mockRejectedValueOnce(new TypeError("planted"));
+  expect(await setup()).toMatchObject({ status: 1, answer: { error: "planted" } });
+  expect(await setup()).toMatchObject({ status: 0 });
+  expect(defects.mock.calls).toMatchObject([[{ action: "answer a call of netavark" }]]);
 });

@@ -9,6 +9,7 @@
 
 import type * as z from "zod";
 import { familyOf } from "../../base/addr/index.ts";
+import { isDefect, reportDefect } from "../../base/defects/index.ts";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { type AttachedEndpoint, prefixOf } from "../../overlay/index.ts";
 import type { CniAnswer } from "../cni/answer.ts";
@@ -53,6 +54,7 @@ export class NetavarkPlugin {
       const result = await this.#run(Buffer.from(request).toString());
       return { status: 0, stdout: result === undefined ? "" : `${JSON.stringify(result)}\n` };
     } catch (error) {
+      if (isDefect(error)) reportDefect("answer a call of netavark", error);
       return errorAnswer(messageOf(error));
     }
   }

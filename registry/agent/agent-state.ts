@@ -309,7 +309,7 @@ export class AgentState {
     const records = checks.map(({ record }) => record);
     const sync = { full: false, services, checks: records, removedServices, removedChecks };
     const delta = { revision: this.#revision, sync, started, stopped: removedChecks };
-    this.#listeners.notify(delta);
+    this.#listeners.notifyOrThrow(delta);
   }
 
   /** Also keeps the running TTL, unless the definition has changed. */

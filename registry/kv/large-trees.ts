@@ -1,5 +1,5 @@
 /**
- * Bounds recursive deletions. Every server applies a revision without a pause, and etcd serves nobody while it deletes a
+ * Bounds recursive deletions, and the recursive reads of a transaction. Every server applies a revision without a pause, and etcd serves nobody while it deletes a
  * range. A large folder is therefore deleted in parts, between which other clients are served. Where a deletion must be one
  * revision, it has a limit, above which the servers could not renew the leases of nodes and sessions in time.
  */
@@ -9,8 +9,10 @@ import type { RegistryReads } from "../reads.ts";
 
 /** Keys up to which a recursive deletion is one revision. A larger folder is deleted in parts. */
 export const treeWholeKeysMax = 20_000;
-/** Keys that a transaction deletes recursively. The limit also holds for a folder that keeps a history. */
+/** Keys that a transaction deletes recursively, or reads so. The limit also holds for deleting a folder that keeps a history. */
 export const treeKeysMax = 250_000;
+/** Values that a transaction reads recursively if it also writes. */
+export const treeReadBytesMax = 64 * 1024 * 1024;
 
 const partKeysMax = 5000;
 const partPrefixesMax = 64;
@@ -67,5 +69,30 @@ export function assertDeletable(registry: Pick<RegistryReads, "kvList">, prefixe
           details: { limit: "treeKeysMax", max: treeKeysMax },
         },
       );
+  }
+}
+
+/** A folder counts as often as it is read. Only a read from the store copies the values. @throws REGISTRY_TXN_TOO_LARGE */
+export function assertReadable(
+  registry: Pick<RegistryReads, "kvList">,
+  prefixes: readonly string[],
+  source: "memory" | "store",
+): void {
+  let keys = 0;
+  let bytes = 0;
+  for (const prefix of prefixes) {
+    const entries = registry.kvList(prefix, treeKeysMax - keys + 1);
+    keys += entries.length;
+    if (source === "store") bytes = entries.reduce((sum, { value }) => sum + value.length, bytes);
+    if (keys <= treeKeysMax && bytes <= treeReadBytesMax) continue;
+    const [limit, max, unit] =
+      keys > treeKeysMax
+        ? ["treeKeysMax", treeKeysMax, "keys"]
+        : ["treeReadBytesMax", treeReadBytesMax, "bytes"];
+    throw new FabricError(
+      "REGISTRY_TXN_TOO_LARGE",
+      `read ${JSON.stringify(prefix.slice(0, 64))} recursively: the transaction would read more than ${max} ${unit}`,
+      { fix: "read the folder with GET /v1/kv/PREFIX?recurse", details: { limit, max } },
+    );
   }
 }

@@ -9,6 +9,7 @@
  * - A write is sent again only if its group certainly wrote nothing. It is then sent alone, and gets its own result.
  */
 import type { Clock, Timer } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import type { Compare, Store, Txn, TxnResult } from "../../store/index.ts";
 import { kvKey } from "../keys.ts";
@@ -72,7 +73,7 @@ export class WriteGroups {
     return new Promise((resolve, reject) => {
       const write = { key, txn, resolve, reject };
       if (this.#inFlight || this.#next) this.#join(write, bytes);
-      else void this.#send([write]);
+      else detach("write a group of keys", this.#send([write]));
     });
   }
 
@@ -116,7 +117,7 @@ export class WriteGroups {
     for (const write of group.writes.values())
       if (this.#mayShare(write.key, write.txn)) writes.push(write);
       else this.#sendAlone(write);
-    if (writes.length > 0) void this.#send(writes);
+    if (writes.length > 0) detach("write a group of keys", this.#send(writes));
   }
 
   async #send(writes: readonly Waiting[]): Promise<void> {

@@ -6,6 +6,7 @@
  */
 import { type Family, familyOf, type Ip, type IpRange } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
+import { guarded } from "../../base/defects/index.ts";
 import { FabricError, type Fault } from "../../base/errors/index.ts";
 import { again, putRecord, retry, type Store, type Write } from "../../store/index.ts";
 import { underlayOf } from "../catalog/displacement.ts";
@@ -56,7 +57,9 @@ export class PublicAddressBook {
 
   /** Calls the listener after ranges or addresses have changed. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void {
-    return this.#options.registry.publicAddresses.onChange(() => queueMicrotask(listener));
+    return this.#options.registry.publicAddresses.onChange(() =>
+      queueMicrotask(guarded("update the public addresses", listener)),
+    );
   }
 
   /**

@@ -7,14 +7,14 @@
  */
 
 import { createRequire } from "node:module";
-import { extname } from "node:path";
 import type { RE2JS } from "re2js";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
+import { ownFile } from "../../base/files/index.ts";
 import { regexStepsMax, stepsOf } from "./pattern-steps.ts";
 
 /** Synchronous, because names are resolved and responses filtered in one step. */
 const require = createRequire(import.meta.url);
-const engineFile = `./re2${extname(import.meta.filename)}`;
+let engine: typeof import("./re2.ts") | undefined;
 
 export class LinearRegex {
   readonly #compiled: RE2JS;
@@ -23,7 +23,7 @@ export class LinearRegex {
   constructor(pattern: string) {
     if (stepsOf(pattern) > regexStepsMax)
       throw invalidPattern(`error parsing regexp: it needs more than ${regexStepsMax} steps`);
-    const engine: typeof import("./re2.ts") = require(engineFile);
+    engine ??= require(ownFile(import.meta, "re2.ts")) as typeof import("./re2.ts");
     try {
       this.#compiled = engine.RE2JS.compile(pattern);
     } catch (cause) {

@@ -12,6 +12,7 @@
  * Cost: one watch. The records are read at the start, and when a pulse has stayed away.
  */
 import { allowanceMs, type Clock, every, Runner, type Timer } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { follow, readAll, type Store, type StoreItem, type WatchBatch } from "../../store/index.ts";
 import { decodeLive } from "../catalog/change-time.ts";
 import { livePrefix, pulseKey, pulsesPrefix, serversPrefix } from "../keys.ts";
@@ -62,14 +63,17 @@ export class Reaper {
     });
     this.#noteStall();
     this.#sampling = every(storeProbeMs / 2, clock, () => this.#noteStall());
-    void follow(store, {
-      prefix: pulsesPrefix,
-      clock,
-      signal: this.#ending.signal,
-      resumes: true,
-      load: () => this.#load(),
-      apply: (batch) => this.#apply(batch),
-    });
+    detach(
+      "follow the servers",
+      follow(store, {
+        prefix: pulsesPrefix,
+        clock,
+        signal: this.#ending.signal,
+        resumes: true,
+        load: () => this.#load(),
+        apply: (batch) => this.#apply(batch),
+      }),
+    );
   }
 
   revokeAt(lease: string, dueMs: number): void {
@@ -80,7 +84,7 @@ export class Reaper {
   close(): void {
     this.#ending.abort();
     this.#sampling.cancel();
-    void this.#runner.close();
+    this.#runner.stop();
   }
 
   async #load(): Promise<number> {

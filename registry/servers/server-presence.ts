@@ -3,7 +3,7 @@
  * the server's pulse, so that it disappears when the server dies or loses the store. An embedded store has one server,
  * which replaces the record of its predecessor and writes nothing more.
  */
-import { type Clock, nextPassMs, pause, waitAtMost } from "../../base/clock/index.ts";
+import { Attempts, type Clock, nextPassMs, pause, waitAtMost } from "../../base/clock/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import { putRecord, type Store } from "../../store/index.ts";
 import { serverKey, serversPrefix } from "../keys.ts";
@@ -46,12 +46,13 @@ export class ServerPresence {
   #ending = new AbortController();
   #running: Promise<void> = Promise.resolve();
   #lease: PresenceLease | undefined;
-  #isFailing = false;
+  readonly #attempts: Attempts;
   #isShared: boolean;
   #server: ServerRecord | undefined;
 
   constructor(options: ServerPresenceOptions) {
     this.#options = options;
+    this.#attempts = new Attempts({ action: "list this server in the catalog", clock: options.clock });
     this.#isShared = options.shared;
   }
 
@@ -62,6 +63,7 @@ export class ServerPresence {
   async announce(server: ServerRecord): Promise<void> {
     this.#server = server;
     this.#ending.abort();
+    this.#attempts.reset();
     this.#ending = new AbortController();
     const { signal } = this.#ending;
     const first = this.#running.then(() => this.#attempt(server));
@@ -85,7 +87,7 @@ export class ServerPresence {
 
   async #repeat(server: ServerRecord, signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
-    while (this.#isShared || this.#isFailing) {
+    while (this.#isShared || this.#attempts.failures > 0) {
       await pause(clock, nextPassMs(clock, renewEveryMs), signal);
       if (signal.aborted) return;
       await this.#attempt(server);
@@ -95,10 +97,11 @@ export class ServerPresence {
   async #attempt(server: ServerRecord): Promise<void> {
     try {
       await this.#write(server);
-      this.#isFailing = false;
+      this.#attempts.reset();
     } catch (error) {
-      if (!this.#isFailing) this.#options.onFailure(error);
-      this.#isFailing = true;
+      if (this.#ending.signal.aborted) return;
+      if (this.#attempts.failures === 0) this.#options.onFailure(error);
+      this.#attempts.failed(error);
     }
   }
 

@@ -105,7 +105,7 @@ export class ServerPulse {
 
   /** Leaves the key to its TTL, which gives the agents time to reach another server. */
   close(): void {
-    void this.#renewals.close();
+    this.#renewals.stop();
     this.#reaper?.close();
   }
 

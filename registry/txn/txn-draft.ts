@@ -10,11 +10,16 @@ import type { Indexes } from "../model.ts";
 const pendingIndex = -1;
 
 export class TxnDraft {
+  readonly isReadOnly: boolean;
   readonly #compares = new Map<string, Compare>();
   readonly #operations: Operation[] = [];
   /** Store key → its value after this transaction. */
   readonly #written = new Map<string, object | undefined>();
   readonly #deletedPrefixes: string[] = [];
+
+  constructor(isReadOnly: boolean) {
+    this.isReadOnly = isReadOnly;
+  }
 
   /** Returns the entry that an operation sees at this point; `current` is the registry's current entry. */
   see<T extends Indexes>(key: string, current: T | undefined): T | undefined {

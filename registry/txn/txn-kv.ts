@@ -52,6 +52,8 @@ export function stepKv(registry: RegistryReads, draft: TxnDraft, operation: KvOp
     case "get-or-empty":
       return current() ? shown(draft, key) : () => [{ kind: "kv", entry: absent(key) }];
     case "get-tree": {
+      // Such a transaction is answered from memory, whose entries need no copy.
+      if (draft.isReadOnly) return () => registry.kvList(key).map((entry) => ({ kind: "kv", entry }));
       const items = draft.range(storeKey);
       return (results) => items(results).flatMap((item) => outcome(item, false));
     }

@@ -1,7 +1,7 @@
 /** Answers the reads of a transaction from the registry's memory, in the form in which the store would. */
 import type { Operation, OperationResult, StoreItem } from "../../store/index.ts";
 import { encodeCheck, encodeNode, encodeService } from "../codec.ts";
-import { kvKey, kvPrefix, parseKey } from "../keys.ts";
+import { parseKey } from "../keys.ts";
 import { encodeKv } from "../kv/kv-codec.ts";
 import type { Indexes } from "../model.ts";
 import type { RegistryReads } from "../reads.ts";
@@ -11,16 +11,9 @@ export function isReadOnlyTxn(operations: readonly TxnOperation[]): boolean {
   return operations.every(({ verb }) => verb.startsWith("get") || verb.startsWith("check-"));
 }
 
-/** `read` is a `get`, or a `range` of the key/value store. */
+/** `read` is a `get`. */
 export function readFromMemory(registry: RegistryReads, read: Operation): OperationResult {
-  if ("prefix" in read) {
-    const entries = registry.kvList(read.prefix.slice(kvPrefix.length));
-    return {
-      op: "range",
-      items: entries.flatMap((entry) => itemOf(kvKey(entry.key), entry, encodeKv) ?? []),
-    };
-  }
-  const item = find(registry, read.key);
+  const item = "key" in read ? find(registry, read.key) : undefined;
   return { op: "get", ...(item && { item }) };
 }
 

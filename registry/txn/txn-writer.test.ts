@@ -58,3 +58,23 @@ test("an absent key that is created meanwhile no longer counts as absent", async
   expect(errors).toEqual([{ at: 0, what: 'key "a" exists' }]);
   expect(registry.kv("b")).toBeUndefined();
 });
+
+test("get-tree copies no value in a transaction that only reads, and has limits", async () => {
+  const { registry, writer } = await disturbed(async () => undefined);
+  for (const key of ["big/a", "big/b", "big/c"]) await writer.kvPut(key, Buffer.alloc(500_000));
+  const trees = (key: string) => Array.from({ length: 63 }, () => kv("get-tree", key));
+  const { outcomes } = await writer.txn(trees("big/"));
+  expect(outcomes).toHaveLength(3 * 63);
+  expect(outcomes[0]?.entry === registry.kv("big/a")).toBe(true);
+  await expect(writer.txn([...trees("big/"), kv("set", "b")])).rejects.toMatchObject({
+    details: { limit: "treeReadBytesMax" },
+  });
+  expect(registry.kv("b")).toBeUndefined();
+  const refuse = () => {
+    throw new Error("no rights");
+  };
+  await expect(writer.txn([...trees("big/"), kv("set", "b")], refuse)).rejects.toThrow("no rights");
+  for (let n = 0; n < 64; n++)
+    await writer.txn(Array.from({ length: 64 }, (_, at) => kv("set", `many/${n}/${at}`)));
+  await expect(writer.txn(trees("many/"))).rejects.toMatchObject({ details: { limit: "treeKeysMax" } });
+});

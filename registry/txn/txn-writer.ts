@@ -7,13 +7,13 @@ import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { again, type OperationResult, retry, type Store } from "../../store/index.ts";
 import { assertKey, assertRoom, assertValue } from "../kv/kv-writer.ts";
-import { assertDeletable } from "../kv/large-trees.ts";
+import { assertDeletable, assertReadable } from "../kv/large-trees.ts";
 import type { RegistryReads } from "../reads.ts";
 import { contention } from "../transaction.ts";
 import { stepCheck, stepNode, stepService } from "./txn-catalog.ts";
 import { TxnDraft } from "./txn-draft.ts";
 import { type Step, stepKv } from "./txn-kv.ts";
-import { readFromMemory } from "./txn-memory.ts";
+import { isReadOnlyTxn, readFromMemory } from "./txn-memory.ts";
 import { type TxnAnswer, type TxnError, type TxnOperation, txnOperationsMax } from "./txn-model.ts";
 
 export class TxnWriter {
@@ -32,11 +32,18 @@ export class TxnWriter {
   /** @throws REGISTRY_TXN_TOO_LARGE, REGISTRY_KEY_INVALID, REGISTRY_VALUE_TOO_LARGE, REGISTRY_CONTENDED, STORE_LIMIT */
   async run(operations: readonly TxnOperation[], authorize?: () => void): Promise<TxnAnswer> {
     assertAcceptable(operations, this.#valueBytesMax);
-    assertRoom(this.#registry, operations.flatMap(valueWritten));
-    assertDeletable(this.#registry, operations.flatMap(treeDeleted));
+    const trees = treesOf(operations, "get-tree");
+    if (trees.length > 0 && isReadOnlyTxn(operations)) {
+      await this.#registry.barrier();
+      return this.read(operations, authorize);
+    }
     let isSure = false;
     return retry<TxnAnswer>(contention(`run a transaction of ${operations.length} operations`), async () => {
+      // The rights come first, because the error of a limit tells how much is stored.
       authorize?.();
+      assertRoom(this.#registry, operations.flatMap(valueWritten));
+      assertDeletable(this.#registry, treesOf(operations, "delete-tree"));
+      assertReadable(this.#registry, trees, "store");
       const { txn, errors, outcomesOf } = plan(this.#registry, operations, this.#clock.wallMs());
       if (errors.length > 0) {
         if (isSure) return { revision: this.#registry.index, outcomes: [], errors };
@@ -57,6 +64,7 @@ export class TxnWriter {
     assertAcceptable(operations, this.#valueBytesMax);
     authorize?.();
     const registry = this.#registry;
+    assertReadable(registry, treesOf(operations, "get-tree"), "memory");
     const { txn, errors, outcomesOf } = plan(registry, operations, this.#clock.wallMs());
     if (errors.length > 0) return { revision: registry.index, outcomes: [], errors };
     const results = txn.success.map((read) => readFromMemory(registry, read));
@@ -70,12 +78,12 @@ function valueWritten(operation: TxnOperation) {
     : [];
 }
 
-function treeDeleted(operation: TxnOperation): readonly string[] {
-  return operation.kind === "kv" && operation.verb === "delete-tree" ? [operation.key] : [];
+function treesOf(operations: readonly TxnOperation[], verb: "get-tree" | "delete-tree"): readonly string[] {
+  return operations.flatMap((each) => (each.kind === "kv" && each.verb === verb ? each.key : []));
 }
 
 function plan(registry: RegistryReads, operations: readonly TxnOperation[], nowMs: number) {
-  const draft = new TxnDraft();
+  const draft = new TxnDraft(isReadOnlyTxn(operations));
   const steps = operations.map((operation) => planStep(registry, draft, operation, nowMs));
   return {
     txn: draft.txn(),

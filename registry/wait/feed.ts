@@ -1,12 +1,13 @@
 /**
  * Keeps a reducer in step with the store. It loads everything once, then follows the watch. After a lost connection
- * it resumes at the same revision; after STORE_COMPACTED it loads again.
+ * it resumes at the same revision; after STORE_COMPACTED, or a batch that it could not apply, it loads again.
  *
  * There is one watch over the whole store, not one per prefix. The process therefore sees all its own writes, and
  * "applied up to revision R" is well defined. The pages of a load have different revisions. The watch starts after
  * the first page, and changes that a later page already contains are recognised by their revision.
  */
-import { Backoff, type Clock } from "../../base/clock/index.ts";
+import { Attempts, Backoff, type Clock, pause } from "../../base/clock/index.ts";
+import { isDefect } from "../../base/defects/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import { readAll, type Store, type StoreItem, type WatchBatch } from "../../store/index.ts";
 import { aclPrefixes } from "../acl/acl-codec.ts";
@@ -77,30 +78,33 @@ export async function follow(
   signal: AbortSignal,
 ): Promise<void> {
   const { store, clock, random } = options;
-  let applied = loaded;
+  /** Undefined while the target needs a load. A batch that has failed may be applied in part. */
+  let applied: number | undefined = loaded;
   const backoff = new Backoff(retryMinMs, retryMaxMs);
+  const attempts = new Attempts({ action: "update the registry from the store", clock });
   while (!signal.aborted) {
     try {
-      await store.range(livePrefix, { limit: 1, keysOnly: true });
+      if (applied === undefined) applied = await loadFrom(store, target);
+      else await store.range(livePrefix, { limit: 1, keysOnly: true });
       target.following(true);
+      attempts.reset();
       for await (const batch of store.watch("", applied + 1, signal)) {
+        applied = undefined;
         target.apply(batch);
         applied = batch.revision;
         backoff.reset();
       }
-      if (signal.aborted) return;
-      target.following(false);
     } catch (error) {
-      if (signal.aborted) return;
-      if (isFabricError(error, "STORE_COMPACTED")) {
-        const reloaded = await loadFrom(store, target).catch(() => undefined);
-        if (reloaded !== undefined) {
-          applied = reloaded;
-          continue;
-        }
+      if (applied !== undefined && isFabricError(error, "STORE_COMPACTED")) {
+        applied = undefined;
+        continue;
       }
-      target.following(false);
+      // The row `store` reports a lost watch.
+      if (applied === undefined || isDefect(error)) attempts.failed(error);
     }
-    await clock.sleep(backoff.nextMs() * (0.5 + random() / 2), signal).catch(() => undefined);
+    if (signal.aborted) break;
+    target.following(false);
+    await pause(clock, backoff.nextMs() * (0.5 + random() / 2), signal);
   }
+  attempts.reset();
 }

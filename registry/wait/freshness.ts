@@ -10,6 +10,7 @@
  */
 
 import { allowanceMs, type Clock, nextPassMs, pause, RoundTrip, type Timer } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
 import { type RangeOptions, RevisionWaiters, SharedRound, type Store } from "../../store/index.ts";
@@ -58,7 +59,11 @@ export class Freshness {
   constructor(options: FreshnessOptions) {
     this.#options = options;
     this.#isShared = options.shared === true;
-    if (options.shared instanceof Promise) void options.shared.then(() => this.#share());
+    if (options.shared instanceof Promise)
+      detach(
+        "probe the store",
+        options.shared.then(() => this.#share()),
+      );
     this.#confirmedAtMs = options.clock.monotonicMs();
     options.ending.addEventListener("abort", () => {
       this.#silence?.cancel();
@@ -131,7 +136,7 @@ export class Freshness {
   #share(): void {
     if (this.isAlwaysCurrent) this.#confirmedAtMs = this.#options.clock.monotonicMs();
     this.#isShared = true;
-    void this.probe();
+    detach("probe the store", this.probe());
   }
 
   #timeoutMs(): number {
@@ -163,7 +168,7 @@ export class Freshness {
       late.abort(this.#unconfirmed());
       reject(late.signal.reason);
     });
-    work(late.signal).then(resolve, reject);
+    work(late.signal).then(resolve).catch(reject);
     return promise.finally(() => timer.cancel());
   }
 

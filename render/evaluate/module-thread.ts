@@ -3,6 +3,7 @@
  * files, because Node imports a file only once.
  */
 import { parentPort, workerData } from "node:worker_threads";
+import { detach } from "../../base/defects/index.ts";
 import type { Render } from "../author.ts";
 import { evaluate, type Failure, type Outcome } from "./evaluate.ts";
 import { importModule } from "./import-module.ts";
@@ -35,4 +36,4 @@ async function answer(data: ModuleRequest): Promise<void> {
   parentPort?.postMessage({ outcome, files: [...sources.keys()] } satisfies ModuleReply);
 }
 
-parentPort?.on("message", (data: ModuleRequest) => void answer(data));
+parentPort?.on("message", (data: ModuleRequest) => detach("evaluate a template", answer(data)));

@@ -31,7 +31,7 @@ export function readFabric(data: FabricData): { readonly fabric: Fabric; readonl
       return items.map(nodeOf).toSorted((a, b) => compare(a.name, b.name));
     },
     datacenters: () => reads.datacenters() ?? [],
-    warn: (message) => void reads.warnings.add(String(message)),
+    warn: (message) => reads.warnings.add(String(message)),
     quote: { haproxy: quoteHaproxy, haproxyFormat: quoteHaproxyFormat, nginx: quoteNginx },
   };
   return { fabric, reads };

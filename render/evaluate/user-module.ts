@@ -4,10 +4,11 @@
  */
 
 import { statSync } from "node:fs";
-import { extname } from "node:path";
 import { Worker } from "node:worker_threads";
 import type { Clock, Timer } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { messageOf } from "../../base/errors/index.ts";
+import { ownFile } from "../../base/files/index.ts";
 import { renderLimits } from "../limits.ts";
 import type { Outcome } from "./evaluate.ts";
 import type { ModuleReply } from "./protocol.ts";
@@ -50,8 +51,7 @@ export class UserModule {
   }
 
   #start(): Worker {
-    const url = new URL(`./module-thread${extname(import.meta.filename)}`, import.meta.url);
-    const thread = new Worker(url, {
+    const thread = new Worker(ownFile(import.meta, "module-thread.ts"), {
       workerData: { path: this.#path },
       stdout: true,
       execArgv: ["--disable-warning=ExperimentalWarning"],
@@ -63,7 +63,7 @@ export class UserModule {
   }
 
   #end(): void {
-    void this.#thread?.terminate();
+    detach("end the template's thread", this.#thread?.terminate());
     this.#thread = undefined;
   }
 

@@ -7,6 +7,7 @@
 
 import type { ApiClient } from "../../api/index.ts";
 import { Backoff, type Clock, pause } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { renderLimits } from "../limits.ts";
 import { readEvents } from "./events.ts";
 import { followHost, systemLookup } from "./follow-host.ts";
@@ -64,7 +65,7 @@ export class FabricFollower {
       if (this.#followed.has(id)) continue;
       const followed: Followed = { stop: new AbortController() };
       this.#followed.set(id, followed);
-      void this.#run(query, followed);
+      detach("follow the fabric", this.#run(query, followed));
     }
   }
 

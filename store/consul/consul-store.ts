@@ -15,6 +15,7 @@
  */
 import { randomUUID } from "node:crypto";
 import { type Clock, systemClock } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { Quota } from "../../base/queue/index.ts";
 import { checkItems, checkTxn, defaultStoreLimits, newLease, type StoreLimits } from "../core/limits.ts";
@@ -130,7 +131,9 @@ export class ConsulStore implements Store {
     this.#leases = new LeaseKeys(parts);
     this.#judge = expireLeases({
       ...shared,
-      end: async (lease) => void (await this.#appender.append(this.#replica, { kind: "end", lease })),
+      end: async (lease) => {
+        await this.#appender.append(this.#replica, { kind: "end", lease });
+      },
     });
   }
 
@@ -265,7 +268,7 @@ export class ConsulStore implements Store {
     this.#isRolledBack = true;
     this.#appender.end();
     this.#holds.close();
-    void this.#rename();
+    detach("rename a restored store", this.#rename());
   }
 
   async #rename(): Promise<void> {

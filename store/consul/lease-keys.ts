@@ -4,6 +4,8 @@
  *
  * Always holds: a renewal never revives an ended lease, since it only changes a key that exists.
  */
+
+import { detach } from "../../base/defects/index.ts";
 import type { ConsulApi } from "./consul-api.ts";
 import type { LogKeys } from "./log-keys.ts";
 
@@ -41,7 +43,7 @@ export class LeaseKeys {
       const waiting = this.#queue.get(id);
       if (waiting) waiting.push({ resolve, reject });
       else this.#queue.set(id, [{ resolve, reject }]);
-      if (!this.#running) void this.#run();
+      if (!this.#running) detach("update the keys of leases", this.#run());
     });
   }
 

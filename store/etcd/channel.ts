@@ -16,8 +16,9 @@ import {
 import { connect as connectTcp, isIP, type Socket, type TcpNetConnectOpts } from "node:net";
 import { connect as connectTls, type SecureContext } from "node:tls";
 import { Backoff } from "../../base/clock/index.ts";
+import { guardEvents } from "../../base/defects/index.ts";
 import { messageOf } from "../../base/errors/index.ts";
-import { CallSessions } from "../../base/grpc/index.ts";
+import { CallSessions, outliveStreams } from "../../base/grpc/index.ts";
 import { unreachable } from "./call-failure.ts";
 import type { EtcdLimits } from "./limits.ts";
 
@@ -123,7 +124,7 @@ export class Channel {
       this.#settle(messageOf(error instanceof AggregateError ? error.errors.at(-1) : error));
       this.#retry = setTimeout(() => this.#attempt(), this.#backoff.nextMs()).unref();
     };
-    socket.unref();
+    guardEvents("connect to etcd", socket).unref();
     socket.on("error", fail).once("close", () => fail("the member closed the connection"));
     socket.once(this.#tls ? "secureConnect" : "connect", () => {
       const session = connectHttp2(`${this.#tls ? "https" : "http"}://etcd`, {
@@ -132,7 +133,7 @@ export class Channel {
         // The windows keep their 64 KiB. On a slow path, more would hold up the read that tells it from a broken one.
         settings: { enablePush: false },
       });
-      session.on("error", fail);
+      guardEvents("connect to etcd", outliveStreams(session)).on("error", fail);
       // TLS 1.3 refuses the client's certificate only after the handshake, so the settings are the first proof.
       session.once("remoteSettings", () => this.#attempts.includes(socket) && this.#use(session, socket));
     });

@@ -15,6 +15,7 @@
  */
 import { randomUUID } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
+import { detach } from "../../base/defects/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { Quota } from "../../base/queue/index.ts";
 import { LeaseTimers } from "../core/lease-timers.ts";
@@ -108,7 +109,7 @@ export class EtcdStore implements Store {
         limits: parts.etcdLimits,
         currentRevision: () => this.#quietRevision(),
         onMarker: (modRevision) => restorer.saw(modRevision),
-        onRecord: (record) => void this.#isOurs(record),
+        onRecord: (record) => this.#isOurs(record),
       },
       identity.revision + 1,
     );
@@ -264,11 +265,14 @@ export class EtcdStore implements Store {
     const { members, voters } = await probeMembers(cluster, space.storeKey, timeoutMs);
     if (voters !== undefined && voters.join() !== this.#notedMembers) {
       this.#notedMembers = voters.join();
-      void noteMembers(cluster, space, this.id)
-        .catch(() => false)
-        .then((isNoted) => {
-          if (!isNoted) this.#notedMembers = "";
-        });
+      detach(
+        "record the members of etcd",
+        noteMembers(cluster, space, this.id)
+          .catch(() => false)
+          .then((isNoted) => {
+            if (!isNoted) this.#notedMembers = "";
+          }),
+      );
     }
     return members;
   }
@@ -307,7 +311,9 @@ export class EtcdStore implements Store {
   #noteTerm(record: KeyValue, header: ResponseHeader): void {
     const { cluster, space, clock } = this.#parts;
     // Deferred: the write needs the admission of a member, which is still in progress here.
-    clock.setTimer(0, () => void noteProgress(cluster, space, record, header));
+    clock.setTimer(0, () =>
+      detach("record the progress of etcd", noteProgress(cluster, space, record, header)),
+    );
   }
 
   /** etcd holds another store now, which gets its own id. */
@@ -317,8 +323,8 @@ export class EtcdStore implements Store {
     this.#isRolledBack = true;
     this.#parts.cluster.abandon();
     this.#hub.interrupt(rolledBack("watch the store", false));
-    void this.#feed.close();
-    void this.#rename();
+    detach("end the watch of etcd", this.#feed.close());
+    detach("rename a restored store", this.#rename());
   }
 
   async #rename(): Promise<void> {

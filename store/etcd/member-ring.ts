@@ -88,11 +88,10 @@ export class MemberRing {
     if (!checkFirst || !first || first === this.#current || clock.monotonicMs() < this.#nextCheckMs) return;
     this.#nextCheckMs = clock.monotonicMs() + limits.returnAfterMs;
     first.admitted = false;
-    checkFirst(first).then(
-      () => {
+    checkFirst(first)
+      .then(() => {
         this.#current = first;
-      },
-      () => undefined,
-    );
+      })
+      .catch(() => undefined);
   }
 }

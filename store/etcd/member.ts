@@ -6,6 +6,7 @@
  */
 import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from "node:http2";
 import type { SecureContext } from "node:tls";
+import { guardEvents } from "../../base/defects/index.ts";
 import { isFabricError, messageOf } from "../../base/errors/index.ts";
 import { encodeFrame, FrameReader, fromHeaders, statusCode } from "../../base/grpc/index.ts";
 import { CallFailure, OversizedReply } from "./call-failure.ts";
@@ -99,7 +100,9 @@ export class Member {
       return { write: () => undefined, cancel: () => clearImmediate(failing) };
     }
     return {
-      write: (message) => void (http2.closed || http2.write(encodeFrame(call.encode(message)))),
+      write: (message) => {
+        if (!http2.closed) http2.write(encodeFrame(call.encode(message)));
+      },
       cancel: this.#read(http2, call, reader),
     };
   }
@@ -145,6 +148,7 @@ export class Member {
     };
     const finish = () => isOver || end(failureIn(headers));
     this.#channel.count(1);
+    guardEvents("read an answer of etcd", http2);
     http2.on("response", keep).on("trailers", keep).on("error", fail).on("end", finish).on("close", finish);
     http2.on("data", (chunk: Buffer) => {
       let replies: readonly Output[] = [];

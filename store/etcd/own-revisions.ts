@@ -8,6 +8,7 @@
  */
 import { create } from "@bufbuild/protobuf";
 import type { Clock } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { restoring } from "../core/replacement.ts";
 import type { WatchHub } from "../core/watch-hub.ts";
 import { unavailable } from "./call-failure.ts";
@@ -68,7 +69,7 @@ export class OwnRevisions {
         ? restoring(action)
         : unavailable(action, `the watch did not reach revision ${revision} in time`);
     const timers = [
-      clock.setTimer(fenceAfterMs, () => void this.#fence()),
+      clock.setTimer(fenceAfterMs, () => detach("confirm a revision of etcd", this.#fence())),
       clock.setTimer(limits.suspectAfterMs, () => feed.suspect()),
       clock.setTimer(limits.requestTimeoutMs, () => over.abort(late())),
     ];

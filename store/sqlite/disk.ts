@@ -4,10 +4,10 @@
  * Always holds: each commit gets exactly one reply, even when the thread fails. The thread keeps the process alive only
  * while a caller waits for a reply.
  */
-import { extname } from "node:path";
 import { Worker } from "node:worker_threads";
+import { detach } from "../../base/defects/index.ts";
 import { FabricError, faultOfMessage } from "../../base/errors/index.ts";
-import { announceRestoration } from "../../base/files/index.ts";
+import { announceRestoration, ownFile } from "../../base/files/index.ts";
 import type { CommitOutcome, Disk } from "./group-commit.ts";
 import type { MoveMarker } from "./move-marker.ts";
 import type { Changes, DiskOptions, DiskReply, DiskRequest, ItemRow, Opened } from "./protocol.ts";
@@ -34,16 +34,14 @@ export async function withDiskThreads<T>(count: number, work: () => Promise<T>):
   try {
     return await work();
   } finally {
-    for (const thread of spareThreads) void thread.terminate();
+    for (const thread of spareThreads) detach("end a disk thread", thread.terminate());
     spareThreads.clear();
   }
 }
 
 function newThread(): Worker {
   // Options of the main thread, such as a test runner's loader, do not apply to this thread.
-  return new Worker(new URL(`./disk-thread${extname(import.meta.filename)}`, import.meta.url), {
-    execArgv: [],
-  });
+  return new Worker(ownFile(import.meta, "disk-thread.ts"), { execArgv: [] });
 }
 
 export class WorkerDisk implements Disk {

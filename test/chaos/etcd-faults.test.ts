@@ -52,10 +52,11 @@ class Traffic {
     this.#ending.abort();
     await this.#running;
     const last = await write(this.#store, put("last", ""));
-    await waitFor("the watch to end", () => this.seen.at(-1)?.revision === last.revision || undefined);
+    // An ambiguous write may take effect at any later time, for example when TCP repeats it to a member that is back.
+    const { items, revision: readAt } = await this.#store.range("n/");
+    await waitFor("the watch to reach the read", () => (this.seen.at(-1)?.revision ?? 0) >= readAt);
     this.#stopWatch.abort();
     await this.#watching;
-    const { items } = await this.#store.range("n/");
     const there = new Map(items.map((item) => [item.key, item.modRevision]));
     for (const [key, revision] of this.acknowledged) expect([key, there.get(key)]).toEqual([key, revision]);
     expect([...this.refused].filter((key) => there.has(key))).toEqual([]);
@@ -64,9 +65,11 @@ class Traffic {
     );
     expect(unexplained).toEqual([]);
     // The watch matches the store exactly, in revision order, without gaps or duplicates.
-    const watched = this.seen.flatMap(({ events }) =>
-      events.flatMap((event) => (event.kind === "put" ? [[event.item.key, event.item.modRevision]] : [])),
-    );
+    const watched = this.seen
+      .filter(({ revision }) => revision <= readAt)
+      .flatMap(({ events }) =>
+        events.flatMap((event) => (event.kind === "put" ? [[event.item.key, event.item.modRevision]] : [])),
+      );
     const expected = [...there, ["last", last.revision] as const].toSorted((a, b) => a[1] - b[1]);
     expect(watched).toEqual(expected);
   }

@@ -12,6 +12,7 @@ import { fastPathAttached } from "../lab/fast-path.ts";
 import { commandPoll } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
 import { addressesOf as addressesIn, TestCluster } from "../lab/test-cluster.ts";
+import { allKnown, unknownRulesOn } from "../lab/unknown-rules.ts";
 import { addressesOf, forward, serve, sh } from "./machines.ts";
 
 interface Node {
@@ -101,6 +102,10 @@ async function setRoutedClients(network: string, setting: string): Promise<void>
   heddle("network", "update", network, "--routed-clients", setting);
   await allApplied(h1.host);
 }
+
+test("the fast path knows the rules of both backends, and those that Heddle adds", async () => {
+  for (const { host } of [h1, h2, h3]) expect(await unknownRulesOn(host)).toMatchObject(allKnown);
+});
 
 test("a node without containers reaches those of the other nodes, and its clients do not", async () => {
   await reaches(h3.host, [...on1, ...on2]);

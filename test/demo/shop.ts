@@ -11,6 +11,7 @@ import { type Background, ready, waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
+import { joinLine } from "../lab/start.ts";
 
 const services = {
   proxy: { port: 80, hosts: ["h1"], calls: ["web"] },
@@ -49,12 +50,7 @@ export class Shop {
     await waitFor("etcd", () => this.h1.run(["curl", "-sf", `${this.#etcd}/health`]).includes("true"));
     for (const host of this.hosts) await this.startServer(host);
     const { token } = JSON.parse(this.heddle("token", "create", "--uses", "3", "--json"));
-    const joining = [
-      "--join-token",
-      token,
-      "--server",
-      ...this.hosts.map(({ address }) => `${address}:8502`),
-    ];
+    const joining = joinLine(this.hosts, token);
     await Promise.all(
       this.hosts.map((host) => ready(startProcess(host, "agent", "--no-docker", ...joining))),
     );

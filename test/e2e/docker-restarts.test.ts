@@ -1,5 +1,6 @@
 /**
- * Kills the agent at each step of a container's lifecycle on its host, and the server and the engine at some.
+ * Kills the agent at each step of a container's lifecycle on its host, and the server and the engine at some;
+ * test/long/docker-restart-steps.test.ts has their other steps.
  * Also covers calls that Docker gave up on, and operation without a server.
  */
 import { join } from "node:path";

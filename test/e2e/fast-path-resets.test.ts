@@ -1,11 +1,11 @@
-/** Conntrack misses the packets that the fast path forwards. It must still close reset connections, and keep live ones. */
-import { afterAll, beforeAll, expect, test } from "vitest";
+/** Conntrack misses the packets that the fast path forwards. It must still forget ended connections, and keep live ones. */
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
-import { countUncached, tcpFlows, trackedConnections } from "../lab/fast-path.ts";
+import { countUncached, type TrackedConnection, tcpFlows, trackedConnections } from "../lab/fast-path.ts";
 import { assertSurvivesStrayResets } from "../lab/stray-resets.ts";
 import { addressesOf, type Member, TestCluster } from "../lab/test-cluster.ts";
 
-const ports = { reset: 9000, idle: 9001 } as const;
+const ports = { reset: 9000, idle: 9001, halfClosed: 9002, leftOut: 9003 } as const;
 
 let cluster: TestCluster;
 let client: Member;
@@ -29,23 +29,153 @@ beforeAll(async () => {
   for (const host of cluster.hosts) {
     // Closed entries stay visible on a slow machine.
     host.run(["sysctl", "-qw", "net.netfilter.nf_conntrack_tcp_timeout_close=600"]);
-    await cluster.fabric.agent(host).killHard();
   }
 });
 afterAll(() => cluster?.dispose());
 
 const tracked = (port: number) => cluster.hosts.flatMap((host) => trackedConnections(host, port));
 
-test("cached connections that end by a reset are closed in conntrack, without an agent", async () => {
-  const uncached = countUncached(cluster.hosts, ports.reset);
-  for (const address of addressesOf(server.result)) {
-    const resets = await client.container.runAsync([...tcpFlows, "reset", address, `${ports.reset}`, "6"]);
-    expect(resets).toMatchObject({ status: 0, stderr: "" });
-  }
-  // 12 connections, two hosts, and 512 packets each.
-  expect(uncached()).toBeLessThan((12 * 2 * 512) / 2);
-  await expect.poll(() => tracked(ports.reset).map(({ state }) => state)).toEqual(Array(24).fill("CLOSE"));
+const chatter = [process.execPath, new URL("../lab/tcp-chatter.ts", import.meta.url).pathname];
+const count = 60;
+const waitMs = 60_000;
+
+/** Waits until each entry of both hosts has had this fate. A retransmission makes its entry last again for a moment. */
+async function expectAll(port: number, fate: string): Promise<void> {
+  const fateOf = ({ state, timeoutSeconds }: TrackedConnection) =>
+    state === "ESTABLISHED" ? (timeoutSeconds > 300 ? "days" : "minutes") : state;
+  const seen = new Set<string>();
+  const others = () => {
+    if (fate !== "minutes") seen.clear();
+    const entries = cluster.hosts.flatMap((host) =>
+      trackedConnections(host, port).map(
+        (entry) => [`${host.name} ${entry.clientPort}`, fateOf(entry)] as const,
+      ),
+    );
+    for (const [name] of entries.filter(([, actual]) => actual === fate)) seen.add(name);
+    return { count: entries.length, others: entries.filter(([name]) => !seen.has(name)) };
+  };
+  await expect.poll(others, { timeout: waitMs, interval: 300 }).toEqual({ count: 2 * count, others: [] });
+}
+
+/** Returns a function that removes the rule again. */
+function filter({ container }: Member, hook: string, rule: string): () => void {
+  container.run([
+    "nft",
+    `table inet trouble { chain lose { type filter hook ${hook} priority 0; ${rule}; }; }`,
+  ]);
+  const remove = () => void container.run(["nft", "flush ruleset"]);
+  onTestFinished(remove);
+  return remove;
+}
+
+/** Resolves when the connections have sent all, over a way that loses some packets. */
+async function chatted(port: number, address: string) {
+  const serving = server.container.start([...chatter, "serve", `${port}`]);
+  await waitFor("the server", () => serving.stdout !== "");
+  const restores = [client, server].map((end) =>
+    filter(end, "input", "tcp flags & syn == 0 numgen random mod 200 0 drop"),
+  );
+  const calling = client.container.start([...chatter, "call", address, `${port}`, `${port}`, `${count}`]);
+  await waitFor(
+    "the end of all data",
+    () => calling.stdout !== "" && serving.stdout.endsWith("!".repeat(count)),
+  );
+  for (const restore of restores) restore();
+  return { serving, calling };
+}
+
+describe.each([4, 6])("connections of IPv%i with random histories", (family) => {
+  const addressOf = () => addressesOf(server.result)[family === 4 ? 0 : 1] ?? "";
+
+  test("stay for days while idle, for minutes while a peer is gone, and close at a reset", async () => {
+    const port = 9100 + family;
+    const { serving, calling } = await chatted(port, addressOf());
+    await expectAll(port, "days");
+    for (const [gone, sender] of [
+      [client, serving],
+      [server, calling],
+    ] as const) {
+      // Keepalives of the vanished side would be signs of life.
+      const restore = filter(gone, "output", "meta l4proto tcp drop");
+      sender.kill("SIGUSR2");
+      await expectAll(port, "minutes");
+      restore();
+      await expectAll(port, "days");
+    }
+    calling.kill("SIGHUP");
+    await expectAll(port, "CLOSE");
+  }, 240_000);
 });
 
-test("an idle connection to a service address keeps its entries, also after stray resets", () =>
-  assertSurvivesStrayResets(client, server, serviceAddress, ports.idle));
+test("the agent repairs the entries of idle connections if the host drops the ACKs for conntrack", async () => {
+  const rule = "meta pkttype multicast meta l4proto tcp counter drop";
+  for (const host of cluster.hosts) {
+    host.run([
+      "nft",
+      `table inet early { chain raw { type filter hook prerouting priority raw; ${rule}; }; }`,
+    ]);
+    onTestFinished(() => void host.run(["nft", "delete table inet early"]));
+  }
+  const { calling } = await chatted(9300, server.ipv4);
+  expect(client.host.run(["nft", "list table inet early"])).not.toContain("packets 0 ");
+  calling.kill("SIGWINCH");
+  await expectAll(9300, "days");
+  calling.kill("SIGHUP");
+});
+
+async function idleConnection(port: number) {
+  const connection = client.container.start([...tcpFlows, "idle", server.ipv4, `${port}`]);
+  await waitFor("the first exchanges", () => connection.stdout === "idle\n");
+  return connection;
+}
+
+test("conntrack sees the ACK of a half-closed connection's FIN", async () => {
+  (await idleConnection(ports.halfClosed)).kill("SIGHUP");
+  const states = () => tracked(ports.halfClosed).map(({ state }) => state);
+  await expect.poll(states, { timeout: waitMs }).toEqual(["CLOSE_WAIT", "CLOSE_WAIT"]);
+});
+
+test("keepalives do not shorten a connection after the cache has left out the link of its answers", async () => {
+  await idleConnection(ports.leftOut);
+  const { host } = server;
+  const [link = ""] = /hd[0-9a-f]{12}/.exec(host.run(["ip", "route", "get", server.ipv4])) ?? [];
+  const shaped = () => cluster.fabric.component(host, "fast path")?.details?.["shaped"];
+  host.run(["tc", "qdisc", "add", "dev", link, "clsact"]);
+  await expect.poll(shaped, { timeout: waitMs }).toEqual([link]);
+  // The agent looks every two seconds, and a keepalive and its answer pass every second.
+  const uncached = countUncached([host], ports.leftOut);
+  const timeouts: number[] = [];
+  await waitFor("five keepalives", () => {
+    timeouts.push(...trackedConnections(host, ports.leftOut).map(({ timeoutSeconds }) => timeoutSeconds));
+    return uncached() >= 10;
+  });
+  expect(Math.min(...timeouts)).toBeGreaterThan(300);
+  host.run(["tc", "qdisc", "delete", "dev", link, "clsact"]);
+  await expect.poll(shaped, { timeout: waitMs }).toEqual([]);
+});
+
+describe("without an agent", () => {
+  beforeAll(async () => {
+    for (const host of cluster.hosts) await cluster.fabric.agent(host).killHard();
+  });
+
+  test("idle connections with random histories stay for days", async () => {
+    const { calling } = await chatted(9200, server.ipv4);
+    await expectAll(9200, "days");
+    calling.kill("SIGHUP");
+  });
+
+  test("cached connections that end by a reset are closed in conntrack", async () => {
+    const uncached = countUncached(cluster.hosts, ports.reset);
+    for (const address of addressesOf(server.result)) {
+      const resets = await client.container.runAsync([...tcpFlows, "reset", address, `${ports.reset}`, "6"]);
+      expect(resets).toMatchObject({ status: 0, stderr: "" });
+    }
+    // 12 connections, two hosts, and 512 packets each.
+    expect(uncached()).toBeLessThan((12 * 2 * 512) / 2);
+    await expect.poll(() => tracked(ports.reset).map(({ state }) => state)).toEqual(Array(24).fill("CLOSE"));
+  });
+
+  test("an idle connection to a service address keeps its entries, also after stray resets", () =>
+    assertSurvivesStrayResets(client, server, serviceAddress, ports.idle));
+});

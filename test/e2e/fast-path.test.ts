@@ -144,8 +144,8 @@ describe("established flows take the fast path, and their data arrives intact", 
     async (family) => {
       const address = family === 4 ? servers.vxlan.ipv4 : ipv6Of(servers.vxlan);
       await reaches(client, address);
-      // No SYN belongs to a cached flow. Its flag is this many bits behind the outer UDP header.
-      const outer = `udp dport 4789 @th,${family === 4 ? 504 : 664},8 == 2`;
+      // No SYN belongs to a cached flow. It is known by its length, because the cache steps aside for a rule on the payload.
+      const outer = `udp dport 4789 ip length ${family === 4 ? 110 : 130}`;
       const rules = { input: outer, output: outer, forward: `tcp dport ${port} tcp flags == syn` };
       const chains = Object.entries(rules).map(
         ([hook, rule]) => `chain ${hook} { type filter hook ${hook} priority 0; ${rule} counter; };`,
@@ -206,9 +206,9 @@ describe("established flows take the fast path, and their data arrives intact", 
   });
 });
 
-test("the start names the settings that it changes, and the status shows the hit rate", () => {
-  for (const name of settingNames)
-    expect(cluster.fabric.agent(h1).stderr).toContain(`nf_conntrack_tcp_${name} from`);
+test("the start names the one setting that it changes, and the status shows the hit rate", () => {
+  expect(cluster.fabric.agent(h1).stderr).toContain("nf_conntrack_tcp_be_liberal from");
+  expect(settingsOf(h1)).toBe(formerSettings.replace("0", "1"));
   expect(cluster.fabric.component(h1, "fast path")).toMatchObject({
     state: "ok",
     summary: expect.stringMatching(

@@ -10,6 +10,7 @@ import { Fabric } from "../lab/fabric.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
 import { type LoadedCode, recordLoadedCode } from "../lab/loaded-code.ts";
+import { joinLine } from "../lab/start.ts";
 
 /** Code that only its first use may load, by the start of its path. */
 const lazy = [
@@ -38,6 +39,7 @@ const lazy = [
   "features/sets/routes.ts",
   "features/sets/sets.ts",
   "features/trace/hops/",
+  "host/firewalls/known/walk.ts",
   "node_modules/@grpc/",
   "node_modules/@peculiar/",
   "node_modules/find-my-way/",
@@ -89,7 +91,7 @@ beforeAll(async () => {
   await fabric.startServer();
   const { token } = fabric.ask(server, "token", "create") as { token: string };
   await Promise.all([
-    start(lab.addHost("a", 1), "agent", "--server", `${server.address}:8502`, "--join-token", token),
+    start(lab.addHost("a", 1), "agent", ...joinLine([server], token)),
     start(lab.addHost("u", 1), "up"),
   ]);
 });

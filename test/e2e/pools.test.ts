@@ -4,6 +4,7 @@ import { cidrOverlaps, parseCidr } from "../../base/addr/index.ts";
 import { ready, run, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
+import { startAgent } from "../lab/start.ts";
 
 /** A client behind the hosts' router. */
 const client = "10.143.70.4";
@@ -55,7 +56,7 @@ describe("a host that joins a fabric whose pool it uses a part of", () => {
     h2.run(["ip", "route", "add", "10.143.70.0/24", "via", "10.77.2.1"]);
     h1.run(h1.heddle("network", "create", "shop", "--pool", pool));
     const { token } = JSON.parse(h1.run(h1.heddle("token", "create", "--json"))) as { token: string };
-    await started(h2, "agent", "--server", `${h1.address}:8502`, "--join-token", token);
+    await startAgent(h2, { servers: [h1], token });
     const { summary, cure } = await waitFor("the range to be reported", () => {
       const { stdout } = h2.tryRun([...h2.heddle("doctor", "--json"), "--data-dir", h2.dataDir]);
       const { obstacles } = JSON.parse(stdout) as {

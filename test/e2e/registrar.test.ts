@@ -3,13 +3,14 @@
  * go. Each test begins without containers. The first test starts the agent.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { ready, waitFor } from "../lab/command.ts";
+import { waitFor } from "../lab/command.ts";
 import { createNetwork } from "../lab/docker-fabric.ts";
 import { Engine, image } from "../lab/engine.ts";
 import { Fabric } from "../lab/fabric.ts";
 import { Lab } from "../lab/lab.ts";
 import { askApi } from "../lab/local-api.ts";
 import { earlierRelease, programOf } from "../lab/releases.ts";
+import { startAgent } from "../lab/start.ts";
 
 const lab = new Lab();
 const host = lab.addHost("h1", 1);
@@ -84,16 +85,8 @@ const routed = ["-l", "traefik.enable=true"];
 
 test("an upgrade from 0.6.0 withdraws variables, the output of a HEALTHCHECK and addresses that every host has", async () => {
   const { token } = askApi<{ token: string }>(host, "tokens", { prefer: "server", body: {} });
-  const joining = ["--node", host.name, "--server", `${host.address}:8502`, "--join-token", token, "--json"];
-  const places = ["--data-dir", host.dataDir, "--run-dir", host.runDir];
-  const earlier = host.start([
-    programOf(earlierRelease("0.6.0")),
-    "agent",
-    ...joining,
-    ...places,
-    ...agentOptions,
-  ]);
-  await ready(earlier);
+  const program = programOf(earlierRelease("0.6.0"));
+  const earlier = await startAgent(host, { servers: [host], token, program, options: agentOptions });
   const health = ["--health-cmd", "/bin/echo private-output", "--health-interval", "500ms"];
   container("routed", "-p", "8081:80", ...routed, "-e", "SERVICE_ROLE=private-role", ...health);
   container("labelled", "-p", "8082:80", ...web, "-e", "SERVICE_USER=private-user");

@@ -6,6 +6,7 @@ import { type Background, waitFor } from "../lab/command.ts";
 import { commandPoll } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
+import { joinLine } from "../lab/start.ts";
 import { joined } from "./conditions.ts";
 
 const lab = new Lab();
@@ -34,7 +35,7 @@ beforeAll(async () => {
   writeFileSync(rootFile, `${root}\n`);
   up = await start(h1, "up", "--acl", "deny", "--acl-initial-token-file", rootFile, "--grpc", server);
   const { token } = JSON.parse(h1.run(h1.heddle("token", "create", "--json"))) as { token: string };
-  agent = await start(h2, "agent", "--server", server, "--join-token", token);
+  agent = await start(h2, "agent", ...joinLine([h1], token));
 });
 afterAll(() => lab.dispose());
 

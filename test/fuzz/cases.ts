@@ -14,6 +14,8 @@ export interface FuzzSubject {
   run(random: Random): void | Promise<void>;
   /** Event counts, which show that the cases reach the intended paths. */
   counts(): Readonly<Record<string, number>>;
+  /** A case that takes longer counts as hanging. */
+  readonly caseMsMax?: number;
 }
 
 export interface FuzzOptions {
@@ -32,8 +34,8 @@ export interface FuzzReport {
   readonly failures: readonly string[];
 }
 
-/** A case that takes longer counts as hanging. Much longer than any case needs on a busy machine. */
-const caseMsMax = 20_000;
+/** Much longer than any case needs on a busy machine. */
+const caseMsDefault = 20_000;
 const pollMs = 500;
 /** Allows for caches and compiled code. A leak of 64 bytes per case exceeds it within a million cases. */
 const grownBytesMax = 32 << 20;
@@ -43,7 +45,9 @@ const doneWord = 1;
 export async function fuzzCases(subject: FuzzSubject, options: FuzzOptions): Promise<FuzzReport> {
   const { count, seed } = options;
   const progress = new Int32Array(new SharedArrayBuffer(8));
-  const watchdog = new Worker(new URL(import.meta.url), { workerData: { progress } });
+  const watchdog = new Worker(new URL(import.meta.url), {
+    workerData: { progress, caseMsMax: subject.caseMsMax ?? caseMsDefault },
+  });
   watchdog.unref();
   const startMs = performance.now();
   const warmAt = Math.floor(count / 10);
@@ -86,7 +90,7 @@ function usedBytes(): number {
   return heapUsed + external;
 }
 
-function watch(progress: Int32Array): void {
+function watch(progress: Int32Array, caseMsMax: number): void {
   let last = -1;
   let sinceMs = performance.now();
   setInterval(() => {
@@ -99,4 +103,5 @@ function watch(progress: Int32Array): void {
   }, pollMs);
 }
 
-if (!isMainThread && workerData?.progress instanceof Int32Array) watch(workerData.progress);
+if (!isMainThread && workerData?.progress instanceof Int32Array)
+  watch(workerData.progress, workerData.caseMsMax);

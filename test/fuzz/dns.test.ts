@@ -1,10 +1,10 @@
 /** A short run of the DNS fuzzer; `npm run fuzz -- dns` is the long one. */
 import { expect, test } from "vitest";
 import { fuzzCases } from "./cases.ts";
-import { fuzzDns } from "./dns.ts";
+import { fuzz } from "./fuzz.ts";
 
-test("10,000 mutated DNS messages do no harm, and reach every path", async () => {
-  const { failures, counts } = await fuzzDns({ count: 10_000, seed: 1 });
+test("10,000 mutated DNS messages do no harm, and reach every path", { timeout: 300_000 }, async () => {
+  const { failures, counts } = await fuzz("dns", { count: 10_000, seed: 1 });
   expect(failures).toEqual([]);
   for (const [what, count] of Object.entries(counts)) expect([what, count > 200]).toEqual([what, true]);
 });

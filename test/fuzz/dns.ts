@@ -7,6 +7,7 @@
  * - general path: every query with a header gets exactly one reply, with its ID and within the requested
  *   size. Nothing is ever thrown.
  * - fast path: its replies equal those of the general path, except for the order of the answers.
+ * - the running agent gets every message too, and still answers a valid query after it.
  * - TCP framing: the same messages come out however the stream is split.
  */
 import { deepStrictEqual } from "node:assert";
@@ -31,6 +32,7 @@ import { ManualClock } from "../fakes/manual-clock.ts";
 import { MemoryCatalog } from "../fakes/memory-catalog.ts";
 import { testResolver } from "../fixtures/resolver.ts";
 import { type FuzzOptions, type FuzzReport, type FuzzSubject, fuzzCases } from "./cases.ts";
+import { openAgentDns } from "./dns-agent.ts";
 import { mutate, type Random } from "./mutate.ts";
 
 const client = { ip: parseIp("192.0.2.1"), transport: "udp" as const };
@@ -60,10 +62,10 @@ const words = [
 ];
 
 export async function fuzzDns(options: FuzzOptions): Promise<FuzzReport> {
-  return fuzzCases(await dnsSubject(), options);
+  return fuzzCases(await dnsSubject(options.seed), options);
 }
 
-export async function dnsSubject(): Promise<FuzzSubject> {
+async function dnsSubject(seed: number): Promise<FuzzSubject> {
   const counts = {
     malformed: 0,
     decoded: 0,
@@ -75,9 +77,10 @@ export async function dnsSubject(): Promise<FuzzSubject> {
   };
   const { general, replies, view } = await makeServer();
   const corpus = [...queries(), ...(await repliesOf(general))].map((bytes) => Buffer.from(bytes));
+  const agent = await openAgentDns(corpus, words, seed);
 
   return {
-    counts: () => counts,
+    counts: () => ({ ...counts, ...agent.counts }),
     async run(random) {
       const original = picked(random, corpus);
       const bytes = random(4) === 0 ? original : mutate(original, random, corpus, words);
@@ -92,6 +95,7 @@ export async function dnsSubject(): Promise<FuzzSubject> {
       if (reply) counts["general replies"]++;
       if (checkFast(bytes, reply, random)) counts["fast replies"]++;
       if (random(8) === 0) counts["framed messages"] += checkFrames(random, corpus);
+      await agent.send(bytes, random);
     },
   };
 

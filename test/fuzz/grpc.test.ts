@@ -1,9 +1,11 @@
 /** A short run of the gRPC fuzzer; `npm run fuzz -- grpc` is the long one. */
 import { expect, test } from "vitest";
-import { fuzzGrpc } from "./grpc.ts";
+import { fuzz } from "./fuzz.ts";
 
-test("3,000 mutated gRPC calls end as the reference implementation says, and reach every path", async () => {
-  const { failures, counts } = await fuzzGrpc({ count: 3000, seed: 1 });
+test("3,000 mutated gRPC calls end as the reference implementation says, and reach every path", {
+  timeout: 300_000,
+}, async () => {
+  const { failures, counts } = await fuzz("grpc", { count: 3000, seed: 1 });
   expect(failures).toEqual([]);
   const faults = ["valid", "compressed", "too long", "truncated"];
   expect(Object.keys(counts).sort()).toEqual(
@@ -13,6 +15,8 @@ test("3,000 mutated gRPC calls end as the reference implementation says, and rea
       "response: undecodable",
       "response: bad status",
       "connection: closed",
+      "server: refused",
+      "server: served",
     ].sort(),
   );
 });

@@ -1,6 +1,6 @@
 /**
  * Feeds mutated data to both ends of the gRPC between agents and servers (control/grpc). The other end is plain
- * node:http2, on Unix sockets in a temporary directory.
+ * node:http2, on Unix sockets in a temporary directory. `grpc-server.ts` adds calls to the running server.
  *
  * Always holds: every call ends. It succeeds exactly if the reference implementation reads its whole body and its
  * status is OK, and then with the same messages. Otherwise it fails with a FabricError, and its connection stays usable.
@@ -23,7 +23,8 @@ import { cancellationsPerSecond } from "../../control/grpc/limits.ts";
 import type { MessageStream } from "../../control/grpc/message-stream.ts";
 import type { AgentMessage } from "../../control/proto/gen/fabric_pb.ts";
 import { encodeError, fromServiceError } from "../../control/wire-error.ts";
-import { type FuzzOptions, type FuzzReport, fuzzCases } from "./cases.ts";
+import { type FuzzReport, fuzzCases } from "./cases.ts";
+import type { DriverOptions } from "./fuzzed-fabric.ts";
 import {
   agentFrames,
   messageMaxBytes,
@@ -32,6 +33,7 @@ import {
   readBody,
   serverFrames,
 } from "./grpc-corpus.ts";
+import { openServerCalls } from "./grpc-server.ts";
 import { mutate, pick, type Random } from "./mutate.ts";
 
 const method = controlService.session;
@@ -44,16 +46,19 @@ interface Target {
   close(): Promise<void>;
 }
 
-export async function fuzzGrpc(options: FuzzOptions): Promise<FuzzReport> {
+export async function fuzzGrpc(options: DriverOptions): Promise<FuzzReport> {
   const directory = await mkdtemp(join(tmpdir(), "heddle-fuzz-"));
   const targets = [
     await requestTarget(join(directory, "requests")),
     await responseTarget(join(directory, "responses")),
     await connectionTarget(join(directory, "connections")),
   ];
+  const callServer = await openServerCalls(options);
   const counts: Record<string, number> = {};
   const run = async (random: Random) => {
-    const outcome = await pick(random, [readFrames, ...targets.map((target) => target.run)])(random);
+    const outcome = await pick(random, [readFrames, callServer, ...targets.map((target) => target.run)])(
+      random,
+    );
     counts[outcome] = (counts[outcome] ?? 0) + 1;
   };
   try {

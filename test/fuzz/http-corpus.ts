@@ -11,6 +11,7 @@ export const httpSeeds: readonly Buffer[] = [
   send("PUT", "/v1/kv/a/b?cas=0&flags=42", "value"),
   send("PUT", "/v1/catalog/register", `{"Node":"x","Address":"192.0.2.1","Service":${service}}`),
   send("PUT", "/v1/session/create", '{"Node":"x","TTL":"10s","Checks":[]}'),
+  send("PUT", "/v1/agent/service/register", service),
   send("PUT", "/v1/txn", operations),
   send("POST", "/v1/query", '{"Name":"q","Service":{"Service":"web","Tags":["!a"]}}'),
   send("PUT", "/v1/event/fire/deploy?service=web", "payload"),

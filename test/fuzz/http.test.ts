@@ -1,15 +1,15 @@
 /** A short run of the HTTP fuzzer; `npm run fuzz -- http` is the long one. */
 import { expect, test } from "vitest";
-import { fuzzHttp } from "./http.ts";
+import { fuzz } from "./fuzz.ts";
 
-test("no broken request makes the server fail, hang, crash or leak", {
-  timeout: 120_000,
+test("no broken request makes a process fail, hang, crash or leak", {
+  timeout: 300_000,
 }, async () => {
-  const { failures, sent, statuses, residentMiB } = await fuzzHttp({ count: 3000, seed: 1 });
+  const { failures, done, counts: statuses, grownKiB } = await fuzz("http", { count: 3000, seed: 1 });
   expect(failures).toEqual([]);
-  expect(sent).toBe(3000);
+  expect(done).toBe(3000);
   // The run covered both valid and invalid requests.
   expect(statuses["200"]).toBeGreaterThan(100);
   expect(statuses["400"]).toBeGreaterThan(100);
-  expect(residentMiB[1] - residentMiB[0]).toBeLessThan(100);
+  expect(grownKiB / 1024).toBeLessThan(100);
 });

@@ -1,73 +1,48 @@
 /**
- * Sends mutated HTTP requests to a running server, each on its own connection, which the server must close.
- * The server may refuse any request, but must not return an internal error, hang, crash or leak.
+ * Sends mutated HTTP requests to the running server and agent, each on its own connection, which they must close.
+ * They may refuse any request, but must not return an internal error, hang, crash or leak.
  */
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { connect } from "node:net";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { Background, waitFor } from "../lab/command.ts";
-import { heddleCommand } from "../lab/heddle.ts";
+import { waitFor } from "../lab/command.ts";
+import type { FuzzReport } from "./cases.ts";
+import type { DriverOptions } from "./fuzzed-fabric.ts";
+import { agentHttpPort, serverHttpPort } from "./fuzzed-fabric.ts";
 import { httpSeeds, httpWords } from "./http-corpus.ts";
-import { mutate, type Random, seeded } from "./mutate.ts";
+import { mutate, pick, type Random, seeded } from "./mutate.ts";
 
-export interface HttpFuzzOptions {
-  readonly count: number;
-  readonly seed: number;
-}
-
-export interface HttpFuzzResult {
-  readonly sent: number;
-  /** Response count per status. */
-  readonly statuses: Readonly<Record<string, number>>;
-  /** Failure descriptions, with the input in base64. */
-  readonly failures: readonly string[];
-  /** Resident memory of the process, after a tenth of the run and at its end. */
-  readonly residentMiB: readonly [number, number];
-}
-
-const port = 18_580;
 const concurrency = 32;
 const timeoutMs = 15_000;
 const failuresMax = 10;
 
-export async function fuzzHttp({ count, seed }: HttpFuzzOptions): Promise<HttpFuzzResult> {
-  const directory = mkdtempSync(join(tmpdir(), "heddle-fuzz-"));
-  const server = await start(directory);
+/** The counts are those of the statuses, and the memory is that of both processes. Failures have their input in base64. */
+export async function fuzzHttp({ count, seed, serverPid, agentPid }: DriverOptions): Promise<FuzzReport> {
   const random = seeded(seed);
   const run = { sent: 0, statuses: {} as Record<string, number>, failures: [] as string[] };
-  let earlyMiB = residentMiB(server);
+  const usedKiB = () => residentKiB(serverPid) + residentKiB(agentPid);
+  const idleWaiters = await waiters();
+  const startMs = performance.now();
+  let earlyKiB = usedKiB();
+  let slowestMs = 0;
   const worker = async () => {
-    while (run.sent < count && run.failures.length < failuresMax && server.running) {
+    while (run.sent < count && run.failures.length < failuresMax) {
       run.sent++;
-      if (run.sent === Math.ceil(count / 10)) earlyMiB = residentMiB(server);
+      if (run.sent === Math.ceil(count / 10)) earlyKiB = usedKiB();
+      const sentMs = performance.now();
       await one(random, run);
+      slowestMs = Math.max(slowestMs, Math.round(performance.now() - sentMs));
     }
   };
-  try {
-    await Promise.all(Array.from({ length: concurrency }, worker));
-    if (!server.running) run.failures.push(`the server ended: ${server.stderr}`);
-    else await assertIdle(run.failures);
-    return { ...run, residentMiB: [earlyMiB, residentMiB(server)] };
-  } finally {
-    await server.stop();
-    const defects = server.stderr.split("\n").filter((line) => line.includes('"request failed"'));
-    run.failures.push(...defects.slice(0, failuresMax));
-    rmSync(directory, { recursive: true, force: true });
-  }
+  await Promise.all(Array.from({ length: concurrency }, worker));
+  await assertIdle(idleWaiters, run.failures);
+  const seconds = Math.round((performance.now() - startMs) / 1000);
+  const { sent: done, statuses: counts, failures } = run;
+  return { done, seconds, slowestMs, grownKiB: usedKiB() - earlyKiB, counts, failures };
 }
 
-async function start(directory: string): Promise<Background> {
-  const places = ["--run-dir", join(directory, "run"), "--data-dir", join(directory, "data")];
-  const listen = ["--http", `127.0.0.1:${port}`, "--grpc", "127.0.0.1:18582", "--store", "memory"];
-  const server = new Background(heddleCommand("server", ...places, ...listen, "--json"));
-  await waitFor("heddle server", () => server.stdout.includes("\n") || !server.running || undefined);
-  return server;
-}
-
-function residentMiB({ pid, running }: Background): number {
-  if (!running) return Number.NaN;
-  return Math.round(Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]) / 1024);
+function residentKiB(pid: number): number {
+  return Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]);
 }
 
 /** Writes the request, half-closes the connection and waits for the server to close it. */
@@ -75,10 +50,11 @@ function one(
   random: Random,
   run: { statuses: Record<string, number>; readonly failures: string[] },
 ): Promise<void> {
-  const bytes = mutate(httpSeeds[random(httpSeeds.length)] ?? Buffer.alloc(0), random, httpSeeds, httpWords);
+  const valid = httpSeeds[random(httpSeeds.length)] ?? Buffer.alloc(0);
+  const bytes = random(8) === 0 ? valid : mutate(valid, random, httpSeeds, httpWords);
   return new Promise((resolve) => {
     let answer = "";
-    const socket = connect({ host: "127.0.0.1", port });
+    const socket = connect({ host: "127.0.0.1", port: pick(random, [serverHttpPort, agentHttpPort]) });
     const fail = (what: string) => run.failures.push(`${what}: ${bytes.toString("base64")}`);
     const late = setTimeout(() => {
       fail("the connection was not closed");
@@ -95,17 +71,25 @@ function one(
       if (answer.includes("Internal error: see the log")) fail("an internal server error");
       resolve();
     });
-    socket.end(bytes);
+    // Half-closing cancels a request that waits for the disk or for a server.
+    if (bytes === valid) socket.once("data", () => socket.end()).write(bytes);
+    else socket.end(bytes);
   });
 }
 
-/** Asserts that no waiter is left. */
-async function assertIdle(failures: string[]): Promise<void> {
-  const waiters = async () => {
-    const answer = await fetch(`http://127.0.0.1:${port}/v1/heddle/status`);
-    return ((await answer.text()).match(/"waiters":(\d+)/) ?? [])[1] === "0" || undefined;
+async function waiters(): Promise<number> {
+  const text = await (await fetch(`http://127.0.0.1:${serverHttpPort}/v1/heddle/status`)).text();
+  return Number(/"waiters":(\d+)/.exec(text)?.[1]);
+}
+
+/** Asserts that no waiter is left, apart from those of the fabric itself. */
+async function assertIdle(idleWaiters: number, failures: string[]): Promise<void> {
+  const isIdle = async () => {
+    const count = await waiters();
+    assert(count <= idleWaiters, `${count} instead of ${idleWaiters}`);
+    return true;
   };
-  await waitFor("waiting requests to be given up", waiters).catch((error: unknown) =>
+  await waitFor("waiting requests to be given up", isIdle).catch((error: unknown) =>
     failures.push(String(error)),
   );
 }

@@ -1,38 +1,35 @@
 /**
- * `npm run fuzz -- SUBJECT [--count N] [--seed N]`: runs hundreds of thousands of malformed inputs in a
- * sandbox. Exits with 1 on a failure; the seed and the input are printed.
+ * `npm run fuzz -- NAME [--count N] [--seed N]`: a long run of one fuzzer, in a sandbox. Exits with 1 on a failure; the
+ * seed and the input are printed.
  */
 import { parseArgs } from "node:util";
+import { bundle } from "../../cli/bundle/build.ts";
+import { installFor } from "../../packaging/setup/packages.ts";
+import { projectRoot } from "../rules/source-files.ts";
 import { insideSandbox, runInSandbox } from "../world.ts";
-
-interface Options {
-  readonly count: number;
-  readonly seed: number;
-}
-
-const subjects: Readonly<
-  Record<string, (options: Options) => Promise<{ readonly failures: readonly string[] }>>
-> = {
-  dns: async (options) => (await import("./dns.ts")).fuzzDns(options),
-  grpc: async (options) => (await import("./grpc.ts")).fuzzGrpc(options),
-  http: async (options) => (await import("./http.ts")).fuzzHttp(options),
-};
+import { type Fuzzer, fuzz, longCounts } from "./fuzz.ts";
 
 async function main(): Promise<number> {
   const { positionals, values } = parseArgs({
     allowPositionals: true,
-    options: { count: { type: "string", default: "100000" }, seed: { type: "string" } },
+    options: { count: { type: "string" }, seed: { type: "string" } },
   });
-  const fuzz = subjects[positionals[0] ?? ""];
-  const options = { count: Number(values.count), seed: Number(values.seed ?? Date.now() % 2 ** 32) };
-  if (!fuzz || positionals.length !== 1 || !Number.isInteger(options.count + options.seed)) {
-    process.stderr.write(`usage: npm run fuzz -- SUBJECT [--count N] [--seed N]\n`);
-    process.stderr.write(`subjects: ${Object.keys(subjects).join(", ")}\n`);
+  const name = positionals.join() as Fuzzer;
+  const count = Number(values.count ?? longCounts[name]);
+  const options = { count, seed: Number(values.seed ?? Date.now() % 2 ** 31) };
+  if (!Object.hasOwn(longCounts, name) || !Number.isInteger(options.count + options.seed)) {
+    process.stderr.write(`usage: npm run fuzz -- NAME [--count N] [--seed N]\n`);
+    process.stderr.write(`names: ${Object.keys(longCounts).join(", ")}\n`);
     return 2;
   }
-  if (!insideSandbox())
+  if (!insideSandbox()) {
+    installFor("test");
+    await bundle(projectRoot);
     return runInSandbox([process.execPath, import.meta.filename, ...process.argv.slice(2)]);
-  const result = await fuzz(options);
+  }
+  // A failure of the lab's ending has no report that could name the seed.
+  process.stderr.write(`seed ${options.seed}\n`);
+  const result = await fuzz(name, options);
   process.stdout.write(`${JSON.stringify({ ...options, ...result }, undefined, 2)}\n`);
   return result.failures.length > 0 ? 1 : 0;
 }

@@ -3,12 +3,13 @@ import { afterEach, describe, expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { firewall } from "../../host/doctor/checks/firewall.ts";
 import { defaultUses } from "../../host/doctor/uses.ts";
-import { type HostView, inspect, readRateLimits, systemHost } from "../../host/index.ts";
+import { inspect } from "../../host/index.ts";
 import { waitFor } from "../lab/command.ts";
 import { commandPoll } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
 import { enableUfw, startFirewalld } from "../lab/root/services.ts";
 import { difference } from "../lab/test-cluster.ts";
+import { allKnown, unknownRulesOn, viewOf } from "../lab/unknown-rules.ts";
 import { Trial } from "./trial.ts";
 
 interface Kind {
@@ -71,6 +72,7 @@ describe("a host with a firewall", () => {
         .toContain(`${found?.summary}\n  fix   ${found?.cure}\n`);
       expect(trial.doctor("--fix")).toMatchObject({ status: 0, obstacles: [] });
       await trial.works();
+      expect(await unknownRulesOn(own)).toMatchObject(allKnown);
 
       await trial.leave();
       await trial.connectionWorks();
@@ -103,17 +105,9 @@ describe("a host with a firewall", () => {
       trial = new Trial();
       const { own } = trial;
       await start(own);
-      const output = (command: readonly string[]) => {
-        const { status, stdout } = own.tryRun(command);
-        return status === 0 ? stdout : undefined;
-      };
-      const host: HostView = {
-        ...systemHost(),
-        run: async (command) => output(command),
-        read: (path) => output(["cat", path]),
-      };
+      const host = viewOf(own);
       // No stock rule keeps the fast path off.
-      expect(await readRateLimits(host)).toEqual({ limits: [], unread: [] });
+      expect(await unknownRulesOn(own)).toMatchObject(allKnown);
       const cidr = parseCidr("10.72.0.0/16");
       const uses = {
         ...defaultUses(own.dataDir),
@@ -127,6 +121,7 @@ describe("a host with a firewall", () => {
       expect(found?.fix).toContain(cidr);
       own.run(["sh", "-ec", found?.fix ?? ""]);
       expect(await problems()).toEqual([]);
+      expect(await unknownRulesOn(own)).toMatchObject(allKnown);
       if (name !== "ufw") return;
       own.run(["ufw", "reload"]);
       expect(await problems()).toEqual([]);
@@ -180,5 +175,6 @@ describe("a host with a firewall", () => {
     for (const { cure } of obstacles) own.run(["sh", "-ec", cure]);
     expect(trial.doctor()).toMatchObject({ status: 0, obstacles: [] });
     await trial.works();
+    expect(await unknownRulesOn(own)).toMatchObject(allKnown);
   });
 });

@@ -8,6 +8,7 @@ import { type Background, type Finished, ready, waitFor } from "../lab/command.t
 import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
+import { launchAgent, launchServer } from "../lab/start.ts";
 import { ipv4Of } from "../lab/test-cluster.ts";
 
 /** A container with its address. */
@@ -76,8 +77,11 @@ export class Trial {
   /** Starts the server's host, without an agent elsewhere. */
   async up(...options: readonly string[]): Promise<void> {
     const host = this.#server;
-    const listen = ["--grpc", "0.0.0.0:8502", "--node", host.name];
-    this.#up = host.start(host.heddle("up", "--data-dir", host.dataDir, "--json", ...listen, ...options));
+    this.#up = launchServer(host, {
+      role: "up",
+      grpc: "0.0.0.0:8502",
+      options: ["--node", host.name, ...options],
+    });
     await ready(this.#up);
   }
 
@@ -86,8 +90,7 @@ export class Trial {
     const server = this.#server;
     const host = this.#joining;
     const { token } = JSON.parse(server.run(server.heddle("token", "create", "--json"))) as { token: string };
-    const where = ["--server", `${server.address}:8502`, "--join-token", token, "--node", host.name];
-    this.#agent = host.start(host.heddle("agent", "--data-dir", host.dataDir, "--json", ...where));
+    this.#agent = launchAgent(host, { servers: [server], token });
     await ready(this.#agent);
   }
 

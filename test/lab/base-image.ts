@@ -7,6 +7,7 @@ import {
   copyFileSync,
   cpSync,
   existsSync,
+  globSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -25,6 +26,9 @@ import { compiledEtcd } from "./compiled-etcd.ts";
 const programs = [
   ..."sh cat cut env dirname head kill ln mkdir mount mv readlink rm sed seq sleep".split(" "),
   ..."bird chown curl haproxy nft nsenter unshare".split(" "),
+  ...["ip", "ip6"].flatMap((family) =>
+    ["nft", "nft-save", "legacy-save"].map((end) => `${family}tables-${end}`),
+  ),
 ];
 
 /** Imports the image into the engine at the socket. */
@@ -47,6 +51,9 @@ export function writeBaseRoot(root: string): void {
     mkdirSync(join(root, each), { recursive: true });
   symlinkSync("/run", join(root, "var/run"));
   for (const program of programs) copyProgram(root, program);
+  // iptables loads its matches and targets from this folder.
+  for (const folder of globSync("/usr/lib/*/xtables"))
+    cpSync(folder, join(root, folder), { recursive: true, verbatimSymlinks: true });
   mkdirSync(dirname(join(root, packagedEtcd)), { recursive: true });
   copyFileSync(join(compiledEtcd.path, "etcd"), join(root, packagedEtcd));
   for (const table of ["/etc/protocols", "/etc/services"]) cpSync(table, join(root, table));

@@ -20,6 +20,7 @@ import { type Background, ready, waitFor } from "./command.ts";
 import type { Container } from "./container.ts";
 import type { Host } from "./host.ts";
 import { componentsOf } from "./local-api.ts";
+import { launchAgent, startServer } from "./start.ts";
 
 const networks = {
   plain: ["--pool", "10.90.0.0/16", "fd90::/64"],
@@ -56,8 +57,7 @@ export class CloudFabric {
 
   async start(agentOptions: readonly string[] = ["--wireguard-go"]): Promise<void> {
     const { a1 } = this.hosts;
-    const listen = ["--grpc", `${a1.address}:${openPorts.tcp}`, "--http", "127.0.0.1:8510"];
-    await ready(a1.start(a1.heddle("server", ...listen, "--data-dir", a1.dataDir, "--json")));
+    await startServer(a1, { grpc: `${a1.address}:${openPorts.tcp}`, options: ["--http", "127.0.0.1:8510"] });
     this.#token = JSON.parse(a1.run(a1.heddle("token", "create", "--uses", "100", "--json"))).token;
     for (const [name, options] of Object.entries(networks))
       a1.run(a1.heddle("network", "create", name, ...options, "--policy", "open"));
@@ -80,19 +80,11 @@ export class CloudFabric {
     const role = cloud
       ? ["--public-address", cloud.publicAddress, ...(cloud === this.a ? [] : ["--relay"])]
       : [];
-    const joining = ["--node", host.name, "--server", this.a.publicAddress, "--join-token", this.#token];
-    const agent = host.start(
-      host.heddle(
-        "agent",
-        ...joining,
-        ...role,
-        ...options,
-        "--data-dir",
-        host.dataDir,
-        "--no-docker",
-        "--json",
-      ),
-    );
+    const agent = launchAgent(host, {
+      servers: [this.a.publicAddress],
+      token: this.#token,
+      options: [...role, ...options, "--no-docker"],
+    });
     this.#agents.set(host, agent);
     await ready(agent);
     await waitFor(`${host.name} to join`, () => this.component(host, "server")?.state === "ok");

@@ -1,10 +1,14 @@
 /**
  * Runs programs for tests, to completion (`run`) or in the background (`start`). Keeps a bounded amount of
- * output.
+ * output. A Heddle process in the background is also judged by health/process-health.ts.
  */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { rmSync } from "node:fs";
 import { messageOf } from "../../base/errors/index.ts";
 import { freeze } from "./freeze.ts";
+import { findLeak } from "./health/descriptors.ts";
+import { Health, ProcessJudge, witnessPath } from "./health/process-health.ts";
+import { heddleCommand } from "./heddle.ts";
 import { OutputFile } from "./output-file.ts";
 
 // Both are generous for busy machines; neither is a limit under test.
@@ -55,11 +59,30 @@ export async function runAsync(command: readonly string[], options: RunOptions =
   return { status, stdout: background.stdout, stderr: background.stderr };
 }
 
+/** Returns the program if the command runs `heddle up`, `agent` or `server`, other than that of an earlier release. */
+function heddleIn(command: readonly string[]): string | undefined {
+  return command.find(
+    (word, index) =>
+      /(?:^|\/)heddle$/.test(word) &&
+      !/\/release-\d[^/]*\/cli\/heddle$/.test(word) &&
+      ["up", "agent", "server"].includes(command[index + 1] ?? ""),
+  );
+}
+
+/** Many tests kill a process several times, and then expect a status without problems. A test of crashes sends the signal itself. */
+function forgetCrashes(command: readonly string[], heddle: string): void {
+  const role = command[command.indexOf(heddle) + 1];
+  const at = command.lastIndexOf("--run-dir");
+  if (at >= 0) rmSync(`${command[at + 1]}/${role}.crashes`, { force: true });
+}
+
 /** A program in the background. */
 export class Background {
   readonly #child: ChildProcess;
   readonly #stdout = new OutputFile();
-  readonly #stderr = new OutputFile();
+  readonly #stderr: OutputFile;
+  readonly #health: Health | undefined;
+  readonly #sent = new Set<string>();
   readonly command: string;
   /** Exit status, 128 when a signal ended it. */
   readonly ended: Promise<number>;
@@ -68,8 +91,18 @@ export class Background {
   constructor(command: readonly string[], env: Readonly<Record<string, string>> = {}) {
     const [program = "", ...args] = command;
     this.command = command.join(" ");
+    const heddle = heddleIn(command);
+    const health = heddle === undefined ? undefined : new Health(this.command, () => this.#observe());
+    const judge = health && new ProcessJudge((fault) => health.add(fault));
+    this.#health = health;
+    this.#stderr = new OutputFile((text) => judge?.read(text));
+    const variables = { ...process.env, ...env };
+    // Another copy of Heddle may run where the witness is not visible.
+    if (heddle === heddleCommand()[0])
+      variables["NODE_OPTIONS"] =
+        `${variables["NODE_OPTIONS"] ?? ""} --require ${JSON.stringify(witnessPath)}`;
     this.#child = spawn(program, args, {
-      env: { ...process.env, ...env },
+      env: variables,
       stdio: ["ignore", this.#stdout.fd, this.#stderr.fd],
     });
     this.ended = new Promise((resolve) => {
@@ -78,12 +111,22 @@ export class Background {
         for (const output of [this.#stdout, this.#stderr]) output.close();
         resolve(status);
       };
-      this.#child.once("close", (status) => end(status ?? 128));
+      this.#child.once("close", (status, signal) => {
+        if (heddle && signal === "SIGKILL" && this.#sent.has(signal)) forgetCrashes(command, heddle);
+        end(status ?? 128);
+        if (signal === null) judge?.ended({ status: status ?? 128 }, this.stdout);
+        else if (!this.#sent.has(signal)) judge?.ended({ signal }, this.stdout);
+      });
       this.#child.once("error", (error) => {
         this.#stderr.add(error.message);
         end(127);
       });
     });
+  }
+
+  /** Declares that the test provokes a fault of this Heddle process on purpose, such as `/^ended by SIGKILL/`. */
+  expectFault(pattern: RegExp): void {
+    this.#health?.expect(pattern);
   }
 
   get stdout(): string {
@@ -104,12 +147,15 @@ export class Background {
 
   kill(signal: NodeJS.Signals): void {
     if (!this.#running) return;
+    this.#sent.add(signal);
     if (signal === "SIGSTOP") freeze(this.pid);
     else this.#child.kill(signal);
   }
 
   /** Sends SIGTERM, then SIGKILL after `graceMs`. */
   async stop(graceMs = 8_000): Promise<number> {
+    const search = this.#searchLeak();
+    if (search) await search;
     this.kill("SIGTERM");
     const timer = setTimeout(() => this.kill("SIGKILL"), graceMs);
     const status = await this.ended;
@@ -119,8 +165,21 @@ export class Background {
 
   /** Sends SIGKILL and waits for the exit. */
   async killHard(): Promise<void> {
+    const search = this.#searchLeak();
+    if (search) await search;
     this.kill("SIGKILL");
     await this.ended;
+  }
+
+  async #observe(): Promise<void> {
+    await this.#searchLeak();
+    this.#stderr.read();
+  }
+
+  /** Returns undefined unless descriptors look leaked. Tests rely on a signal that is sent before their next statement. */
+  #searchLeak(): Promise<void> | undefined {
+    if (!this.#health || !this.#running) return undefined;
+    return findLeak(this.pid)?.then((leak) => (leak ? this.#health?.add(leak) : undefined));
   }
 }
 

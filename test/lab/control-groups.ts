@@ -3,7 +3,7 @@
  * sandbox. Therefore all of them are below two groups per sandbox, an ordinary and a preferred one, which a process outside
  * removes when the sandbox has ended, also after SIGKILL.
  */
-import { execFileSync, spawn } from "node:child_process";
+import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
 
 const groupVariable = "HEDDLE_TEST_CONTROL_GROUP";
@@ -79,6 +79,17 @@ for hierarchy in $hierarchies; do
 done`;
   const [program = "", ...options] = inOwnMounts;
   execFileSync(program, [...options, "sh", "-ec", join]);
+}
+
+/** Returns false if new groups get no `cpu` controller, so that `joinPreferredGroup` has no effect. */
+export function canPreferGroups(): boolean {
+  const probe = `${mountHierarchies}
+for hierarchy in $hierarchies; do
+  if [ -e $hierarchy/cpu.shares ] || grep -qsw cpu $hierarchy/cgroup.subtree_control; then exit 0; fi
+done
+exit 1`;
+  const [program = "", ...options] = inOwnMounts;
+  return spawnSync(program, [...options, "sh", "-ec", probe]).status === 0;
 }
 
 /** Returns a command that waits for the processes of a group of this sandbox to end, and removes it. */

@@ -5,6 +5,7 @@ import { apiSockets } from "../../daemon/index.ts";
 import { type Cloud, type Clouds, openPorts } from "./clouds.ts";
 import { type Background, ready } from "./command.ts";
 import type { Host } from "./host.ts";
+import { joinLine } from "./start.ts";
 
 export class Datacenter {
   readonly name: string;
@@ -45,7 +46,7 @@ export class Datacenter {
   async addAgent(): Promise<Host> {
     const host = this.cloud.addHost();
     const { token } = await this.api.createToken({});
-    await this.#start(host, "agent", "--server", this.#grpc, "--join-token", token);
+    await this.#start(host, "agent", ...joinLine([this.#grpc], token));
     return host;
   }
 

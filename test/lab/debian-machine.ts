@@ -3,11 +3,22 @@
  * of the base system. It sees no outside processes and can change only the kernel's network settings.
  */
 import { randomBytes } from "node:crypto";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import type { CacheEntry } from "./cache.ts";
 import { type Background, type Finished, type RunOptions, run, tryRun, waitFor } from "./command.ts";
+import { findLeak, unlessGone } from "./health/descriptors.ts";
+import { faultsInJournal, journalQuery, units } from "./health/journal.ts";
+import { Health, witnessPath } from "./health/process-health.ts";
 import type { Host } from "./host.ts";
 
 /** systemd units that would change settings of the real machine. */
@@ -20,6 +31,10 @@ const stockSettings = [
   "net.ipv4.conf.all.rp_filter=2",
   "net.ipv4.conf.default.rp_filter=2",
 ];
+
+const witnessCopy = "/usr/local/lib/module-witness.cjs";
+/** With this folder, the journal outlasts a boot. */
+const journalFolder = "/var/log/journal";
 
 /** Generous: Docker alone takes more than a minute to start while a plugin is missing. */
 const bootMs = 240_000;
@@ -60,6 +75,7 @@ export class DebianMachine {
   readonly host: Host;
   readonly #directory = mkdtempSync(join(tmpdir(), "heddle-debian-"));
   readonly #groups: string;
+  readonly #health: Health;
   #process: Background | undefined;
 
   constructor(host: Host, { path: base }: CacheEntry) {
@@ -79,6 +95,20 @@ export class DebianMachine {
     const timers = join(this.root, "etc/systemd/system/timer.d");
     mkdirSync(timers);
     writeFileSync(join(timers, "never.conf"), "[Timer]\nOnCalendar=\nOnCalendar=2199-01-01\n");
+    this.#health = new Health(`Heddle's units on ${host.name}`);
+    // A default of systemd leaves the package's units as they are.
+    const defaults = join(this.root, "etc/systemd/system.conf.d");
+    for (const folder of [defaults, join(this.root, journalFolder)]) mkdirSync(folder, { recursive: true });
+    copyFileSync(witnessPath, join(this.root, witnessCopy));
+    writeFileSync(
+      join(defaults, "witness.conf"),
+      `[Manager]\nDefaultEnvironment=NODE_OPTIONS=--require=${witnessCopy}\n`,
+    );
+  }
+
+  /** Declares that the test provokes a fault of Heddle's units on purpose, such as `/^ended by SIGKILL/`. */
+  expectFault(pattern: RegExp): void {
+    this.#health.expect(pattern);
   }
 
   /**
@@ -109,6 +139,7 @@ export class DebianMachine {
 
   /** Stops all units in order. */
   async shutDown(): Promise<void> {
+    await this.#searchLeaks();
     this.tryRun(["systemctl", "--no-block", "poweroff"]);
     await this.#process?.ended;
     await this.cutPower();
@@ -116,6 +147,7 @@ export class DebianMachine {
 
   /** Kills all processes at once. Files keep what was written to them, flushed or not. */
   async cutPower(): Promise<void> {
+    await this.#searchLeaks();
     await this.#process?.killHard();
     if (!existsSync(this.#groups)) return;
     // A cgroup can be removed only when it is empty. The kernel kills its processes when PID 1 exits.
@@ -125,9 +157,37 @@ export class DebianMachine {
 
   async dispose(): Promise<void> {
     await this.cutPower();
+    if (this.#process) this.#judgeJournal();
+    this.#process = undefined;
     for (const mounted of [this.root, join(this.#directory, "groups"), this.#directory])
       tryRun(["umount", "--lazy", mounted]);
     rmSync(this.#directory, { recursive: true, force: true });
+  }
+
+  async #searchLeaks(): Promise<void> {
+    for (const unit of units) {
+      const group = join(this.#groups, "system.slice", unit, "cgroup.procs");
+      // The group also has etcd, BIRD and the scripts of checks.
+      for (const pid of unlessGone(() => readFileSync(group, "utf8").match(/\d+/g)) ?? []) {
+        if (unlessGone(() => readFileSync(`/proc/${pid}/comm`, "utf8")) !== "heddle\n") continue;
+        const leak = await findLeak(Number(pid));
+        if (leak) this.#health.add(leak);
+      }
+    }
+  }
+
+  /** Reads the entries of all boots with the machine's own program, because the machine may be switched off. */
+  #judgeJournal(): void {
+    const script = 'mount -t proc proc "$0/proc"; exec chroot "$0" journalctl "$@"';
+    const inMachine = ["unshare", "--mount", "sh", "-ec", script, this.root];
+    const { status, stdout, stderr } = tryRun([
+      ...inMachine,
+      `--directory=${journalFolder}`,
+      ...journalQuery,
+    ]);
+    if (status !== 0 || stderr.includes("No journal files"))
+      this.#health.add(`have no readable journal: ${stderr}`);
+    for (const fault of faultsInJournal(stdout)) this.#health.add(fault);
   }
 
   #folder(name: string): string {

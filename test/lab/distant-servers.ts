@@ -5,6 +5,7 @@ import { DistantLab } from "./distant-lab.ts";
 import { GrownFabric } from "./grown-fabric.ts";
 import type { Host } from "./host.ts";
 import { askApi } from "./local-api.ts";
+import { joinLine } from "./start.ts";
 
 export const publicly = ({ publicAddress = "" }: Host) => ["--public-address", publicAddress];
 
@@ -51,7 +52,7 @@ export class DistantServers extends GrownFabric {
   /** Returns the options of a join through the server at this address. */
   through(by: Host, address = by.publicAddress): readonly string[] {
     const { token } = askApi<{ token: string }>(by, "tokens", { body: { role: "server" } });
-    return ["--server", `${address}:8502`, "--join-token", token];
+    return joinLine([`${address}:8502`], token);
   }
 
   /** Returns the error with which a start ends. */

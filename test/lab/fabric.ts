@@ -7,8 +7,8 @@ import { type Background, ready } from "./command.ts";
 import { fastPathAttached } from "./fast-path.ts";
 import type { Host } from "./host.ts";
 import { askApi, componentOf } from "./local-api.ts";
+import { launchAgent, launchServer } from "./start.ts";
 
-const grpcPort = 8502;
 const serverHttp = "127.0.0.1:8510";
 
 /** The base class of the fabric with one server and of the production fabric (`production-fabric.ts`). */
@@ -81,48 +81,22 @@ export class Fabric extends LabFabric {
   async startServer(...options: readonly string[]): Promise<Background> {
     const host = this.serverHost;
     const store = `sqlite:${join(host.dataDir, "store.sqlite")}`;
-    const listen = ["--grpc", `${host.address}:${grpcPort}`, "--http", serverHttp];
-    this.#server = host.start(
-      this.#heddle(
-        host,
-        "server",
-        "--store",
-        store,
-        ...listen,
-        "--data-dir",
-        host.dataDir,
-        "--json",
-        ...options,
-      ),
-    );
+    this.#server = launchServer(host, {
+      program: this.programOf(host),
+      options: ["--store", store, "--http", serverHttp, ...options],
+    });
     await ready(this.#server);
     return this.#server;
   }
 
   async startAgent(host: Host, ...options: readonly string[]): Promise<Background> {
-    const server = `${this.serverHost.address}:${grpcPort}`;
-    const token = this.#token();
-    const agent = host.start(
-      this.#heddle(
-        host,
-        "agent",
-        "--node",
-        host.name,
-        "--server",
-        server,
-        "--join-token",
-        token,
-        "--data-dir",
-        host.dataDir,
-        "--json",
-        ...options,
-      ),
-    );
+    const program = this.programOf(host);
+    const agent = launchAgent(host, { servers: [this.serverHost], token: this.#token(), program, options });
     this.#agents.set(host, agent);
     await ready(agent);
     const inheritsFastPath =
       process.env["HEDDLE_FAST_PATH"] === "true" && !options.includes("--no-fast-path");
-    if (inheritsFastPath && !this.programOf(host)) await fastPathAttached(host);
+    if (inheritsFastPath && !program) await fastPathAttached(host);
     return agent;
   }
 
@@ -135,11 +109,6 @@ export class Fabric extends LabFabric {
     const agent = this.#agents.get(host);
     if (!agent) throw new Error(`no agent was started on ${host.name}`);
     return agent;
-  }
-
-  #heddle(host: Host, ...args: readonly string[]): string[] {
-    const program = this.programOf(host);
-    return program ? [program, ...args, "--run-dir", host.runDir] : host.heddle(...args);
   }
 
   /** The join token for all nodes, created when the first agent starts. */

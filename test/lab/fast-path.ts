@@ -15,6 +15,7 @@ export const tcpFlows = [process.execPath, join(import.meta.dirname, "tcp-flows.
 export interface TrackedConnection {
   readonly state: string;
   readonly timeoutSeconds: number;
+  readonly clientPort: number;
 }
 
 /** Resolves when both programs are on the host's uplink. */
@@ -55,8 +56,11 @@ export function countUncached(hosts: readonly Host[], port: number): () => numbe
 /** Returns conntrack's entries of the TCP connections to a port. */
 export function trackedConnections(host: Host, port: number): TrackedConnection[] {
   const listed = host.run(["conntrack", "-L", "-p", "tcp", "--dport", `${port}`]);
-  return [...listed.matchAll(/^tcp +6 (\d+) (\w+)/gm)].map(([, seconds, state = ""]) => ({
-    state,
-    timeoutSeconds: Number(seconds),
-  }));
+  return [...listed.matchAll(/^tcp +6 (\d+) (\w+) .*? sport=(\d+)/gm)].map(
+    ([, seconds, state = "", clientPort]) => ({
+      state,
+      timeoutSeconds: Number(seconds),
+      clientPort: Number(clientPort),
+    }),
+  );
 }

@@ -3,11 +3,12 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "vitest";
 import { featureOf, type UndoneCapability } from "../../control/index.ts";
-import { ready, waitFor } from "./command.ts";
+import { waitFor } from "./command.ts";
 import { askApi } from "./local-api.ts";
 import type { HostName, MixedFabric } from "./mixed-fabric.ts";
 import type { EarlierRelease } from "./releases.ts";
 import { pathBecomes } from "./site-traffic.ts";
+import { launchAgent, startServer } from "./start.ts";
 
 /** Returns the name for a placeholder in the printed step, if that has one. */
 type Switch = (fabric: MixedFabric) => unknown;
@@ -51,8 +52,7 @@ const switches: Readonly<Record<Exclude<UndoneCapability, "cluster-policies">, S
   async links(fabric) {
     const host = fabric.lab.addHost("far", 1);
     const address = `${host.address}:8502`;
-    const options = ["--datacenter", "dc2", "--grpc", address, "--data-dir", host.dataDir, "--json"];
-    await ready(host.start(host.heddle("server", ...options)));
+    await startServer(host, { options: ["--datacenter", "dc2"] });
     const { token } = JSON.parse(host.run(host.heddle("token", "create", "--datacenter", "dc1", "--json")));
     fabric.heddle("s1", "link", "add", "dc2", "--server", address, "--token", token);
     return "dc2";
@@ -80,17 +80,7 @@ const switches: Readonly<Record<Exclude<UndoneCapability, "cluster-policies">, S
   async "ephemeral-nodes"(fabric) {
     const { id, token } = JSON.parse(fabric.heddle("s1", "token", "create", "--ephemeral", "--json"));
     const host = fabric.lab.addHost("worker", 1);
-    const joining = [
-      "--node",
-      "worker",
-      "--server",
-      `${fabric.host("s1").address}:8502`,
-      "--join-token",
-      token,
-    ];
-    const agent = host.start(
-      host.heddle("agent", ...joining, "--no-docker", "--data-dir", host.dataDir, "--json"),
-    );
+    const agent = launchAgent(host, { servers: [fabric.host("s1")], token, options: ["--no-docker"] });
     const worker = () =>
       askApi<{ name: string; alive: boolean }[]>(fabric.host("s1"), "nodes").find(
         ({ name }) => name === "worker",

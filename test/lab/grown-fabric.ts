@@ -8,6 +8,7 @@ import { findProcess, sendSignal } from "../../base/process/index.ts";
 import { stopEtcd } from "../../daemon/server/replication/member/member-host.ts";
 import { type Background, ready } from "./command.ts";
 import type { Host } from "./host.ts";
+import { joinLine, launchServer } from "./start.ts";
 
 export class GrownFabric {
   /** The hosts that run another program than this release. */
@@ -35,7 +36,7 @@ export class GrownFabric {
 
   async joinOptions(by: Host): Promise<readonly string[]> {
     const { token } = await this.api(by).createToken({ role: "server" });
-    return ["--server", `${by.address}:8502`, "--join-token", token];
+    return joinLine([by], token);
   }
 
   /** Starts or restarts a server, and resolves when it answers. */
@@ -66,17 +67,13 @@ export class GrownFabric {
   /** Does not wait. */
   launch(host: Host, ...options: readonly string[]): Background {
     const own = this.#role === "up" ? ["--no-docker"] : ["--http", "127.0.0.1:8510"];
-    const flags = [
-      "--grpc",
-      `${this.#listen ?? host.address}:8502`,
-      "--data-dir",
-      host.dataDir,
-      "--json",
-      ...own,
-      ...options,
-    ];
-    const [current = "", ...args] = host.heddle(this.#role, ...flags);
-    const process = host.start([...this.machine(host), this.programs.get(host) ?? current, ...args]);
+    const process = launchServer(host, {
+      role: this.#role,
+      grpc: `${this.#listen ?? host.address}:8502`,
+      prefix: this.machine(host),
+      program: this.programs.get(host),
+      options: [...own, ...options],
+    });
     this.#processes.set(host, process);
     return process;
   }

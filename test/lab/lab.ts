@@ -13,6 +13,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { requireSandbox } from "../world.ts";
 import { run, tryRun } from "./command.ts";
+import { assertHealthy } from "./health/process-health.ts";
 import { Host } from "./host.ts";
 import { type HostRoot, openHostRoot } from "./root/host-root.ts";
 
@@ -187,6 +188,7 @@ export class Lab {
     return addresses;
   }
 
+  /** @throws after the removal, if a Heddle process has not stayed healthy */
   async dispose(): Promise<void> {
     for (const host of [...this.#hosts, this.router]) await host.dispose();
     for (const host of this.#hosts) {
@@ -198,6 +200,7 @@ export class Lab {
     }
     tryRun(["ip", "netns", "delete", `${this.#prefix}${core}`]);
     rmSync(this.directory, { recursive: true, force: true });
+    await assertHealthy();
   }
 
   /** Creates a host without any link, for a laboratory that brings its own cables. */

@@ -13,6 +13,7 @@ import type { Host } from "./host.ts";
 import { Lab } from "./lab.ts";
 import { componentsOf } from "./local-api.ts";
 import { type EarlierRelease, programOf } from "./releases.ts";
+import { type AgentSpec, launchAgent, launchServer } from "./start.ts";
 import { difference } from "./test-cluster.ts";
 
 export const current = { version: currentVersion };
@@ -132,14 +133,12 @@ export class MixedFabric {
     machine.release = release;
     const { host } = machine;
     const isServer = this.servers.includes(name);
-    const role = isServer
-      ? ["server", "--grpc", `${host.address}:8502`, ...this.#serverOptions]
-      : this.#agentArgs(name);
     if (machine.process) this.#logs.push(`── ${machine.process.command}\n${machine.process.stderr}`);
-    const added = isServer && machine.release === current ? this.newServerOptions : [];
-    const process = host.start(
-      this.#command(name, [...role, ...added, "--data-dir", host.dataDir, "--json"]),
-    );
+    const program = "commit" in release ? programOf(release) : undefined;
+    const added = release === current ? this.newServerOptions : [];
+    const process = isServer
+      ? launchServer(host, { program, options: [...this.#serverOptions, ...added] })
+      : launchAgent(host, { program, ...this.#agentSpec(name) });
     machine.process = process;
     await ready(process);
     if (isServer) return;
@@ -189,22 +188,12 @@ export class MixedFabric {
     await this.lab.dispose();
   }
 
-  #agentArgs(name: HostName): string[] {
-    const servers = this.servers.map((server) => `${this.host(server).address}:8502`);
+  #agentSpec(name: HostName): AgentSpec {
+    const servers = this.servers.map((server) => this.host(server));
     // Each agent prefers another server, so that both have an agent.
     if (name === "h2") servers.reverse();
     const wireguard = this.#machine(name).release.version === "0.1.0" ? [] : ["--wireguard-go"];
-    return [
-      "agent",
-      "--node",
-      name,
-      "--no-docker",
-      "--join-token",
-      this.#token,
-      ...wireguard,
-      "--server",
-      ...servers,
-    ];
+    return { servers, token: this.#token, options: ["--no-docker", ...wireguard] };
   }
 
   async #connected(name: HostName): Promise<void> {

@@ -17,11 +17,14 @@ export class OutputFile {
   readonly fd: number;
   readonly #decoder = new StringDecoder("utf8");
   readonly #chunk = Buffer.alloc(64 * 1024);
+  readonly #onText: ((text: string) => void) | undefined;
   #position = 0;
   #kept = "";
   #open = true;
 
-  constructor() {
+  /** `onText` gets all output, also that which `text` no longer has. */
+  constructor(onText?: (text: string) => void) {
+    this.#onText = onText;
     const path = join(tmpdir(), `heddle-output-${process.pid}-${fileCount++}`);
     this.fd = openSync(path, "ax+", 0o600);
     unlinkSync(path);
@@ -29,23 +32,29 @@ export class OutputFile {
 
   /** The output so far, or its tail if it is long. */
   get text(): string {
+    this.read();
+    return this.#kept;
+  }
+
+  /** Reads what the program has written since the last call. */
+  read(): void {
     while (this.#open) {
       const length = readSync(this.fd, this.#chunk, 0, this.#chunk.length, this.#position);
       if (length === 0) break;
       this.#position += length;
       this.add(this.#decoder.write(this.#chunk.subarray(0, length)));
     }
-    return this.#kept;
   }
 
   add(text: string): void {
     this.#kept = (this.#kept + text).slice(-keptMax);
+    this.#onText?.(text);
   }
 
   /** Closes the file after the program has exited. `text` remains available. */
   close(): void {
     if (!this.#open) return;
-    void this.text;
+    this.read();
     this.#open = false;
     closeSync(this.fd);
   }

@@ -18,6 +18,7 @@ const commits = {
   "0.6.0": "ca12d54c27a883c2f72ff75587aa1471a694da6c",
   "0.7.0": "6701313313e1aa6cff7aa4868270a4c610dd162d",
   "0.8.0": "1d7ad2f306a871da99a180db6736ae0a925fdcf7",
+  "0.9.0": "bb31ff5b97f750f95345f2f41bf0f654271c043a",
 } as const;
 
 export interface EarlierRelease {
@@ -35,7 +36,7 @@ export function earlierRelease(version: EarlierRelease["version"]): EarlierRelea
 }
 
 /** The latest release before this checkout. */
-export const previous = earlierRelease("0.8.0");
+export const previous = earlierRelease("0.9.0");
 
 /** Returns the path of the release's `heddle` command. */
 export function programOf(release: EarlierRelease): string {

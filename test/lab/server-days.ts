@@ -19,6 +19,7 @@ import { heddleCommand } from "./heddle.ts";
 import type { Host } from "./host.ts";
 import { Lab } from "./lab.ts";
 import { PingStream } from "./ping-stream.ts";
+import { launchAgent } from "./start.ts";
 
 const containersMax = 200;
 const settleMs = 90_000;
@@ -215,8 +216,7 @@ export class ServerDays implements AsyncDisposable {
   }
 
   async #startAgent(node: Host, server: Host, ...more: readonly string[]): Promise<void> {
-    const options = ["--node", node.name, "--no-docker", "--data-dir", node.dataDir, "--json", ...more];
-    const agent = node.start(node.heddle("agent", "--server", `${server.address}:8502`, ...options));
+    const agent = launchAgent(node, { servers: [server], options: ["--no-docker", ...more] });
     this.#agents.set(node, agent);
     this.#agentLogs.push(() => `── ${node.name}\n${agent.stderr}`);
     await ready(agent, settleMs);

@@ -3,7 +3,8 @@
  *
  *   node tcp-flows.ts serve PORT                  returns all data, and resets a connection that sends "!"
  *   node tcp-flows.ts reset ADDRESS PORT COUNT    opens so many connections, which end by each kind of reset in turn
- *   node tcp-flows.ts idle ADDRESS PORT           prints "idle" and sends only keepalives; works again after each SIGUSR2
+ *   node tcp-flows.ts idle ADDRESS PORT           prints "idle" and sends only keepalives; works again after each SIGUSR2,
+ *                                                 and closes its half at SIGHUP
  */
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
@@ -35,7 +36,9 @@ async function work(socket: Socket): Promise<void> {
 const [mode, first = "", second = "", third = ""] = process.argv.slice(2);
 const open = () => connect({ host: first, port: Number(second), noDelay: true });
 if (mode === "serve") {
-  createServer({ noDelay: true }, serve).listen(Number(first), "::", () => process.stdout.write("ready\n"));
+  createServer({ noDelay: true, allowHalfOpen: true }, serve).listen(Number(first), "::", () =>
+    process.stdout.write("ready\n"),
+  );
 } else if (mode === "reset") {
   for (let number = 0; number < Number(third); number++) {
     const socket = open();
@@ -49,5 +52,6 @@ if (mode === "serve") {
   const socket = open().setKeepAlive(true, keepaliveMs);
   const workAndPause = () => work(socket).then(() => process.stdout.write("idle\n"));
   process.on("SIGUSR2", () => void workAndPause());
+  process.on("SIGHUP", () => socket.setKeepAlive(false).end());
   await workAndPause();
 }

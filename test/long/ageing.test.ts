@@ -1,12 +1,12 @@
 /**
- * Real processes live through three healthy days, the end of an authority, wrong clocks, months of outages and ten years. Nobody runs a
+ * Real processes live through a healthy week, the end of an authority, wrong clocks, months of outages and ten years. Nobody runs a
  * command, except the fix of the one warning. The tests follow each other in one history.
  */
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import type { FabricStatus } from "../../api/index.ts";
-import { AgedFabrics, healthyHours } from "../lab/ageing/aged-fabrics.ts";
+import { AgedFabrics } from "../lab/ageing/aged-fabrics.ts";
 import { type AgeingLab, dayMs, hourMs } from "../lab/ageing/ageing-lab.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
@@ -19,11 +19,12 @@ const poll = { interval: 1000, timeout: 60_000 };
 const healthyStepMs = 7 * hourMs;
 const outageMs = 30 * dayMs;
 /** The warning begins at 90 days. */
-const authorityLeftMs = 100 * dayMs;
+const authorityLeftMs = 110 * dayMs;
 let fabrics: AgedFabrics;
 let lab: AgeingLab;
 
 const named = (...names: readonly string[]) => fabrics.hosts.filter(({ name }) => names.includes(name));
+const others = (hosts: readonly Host[]) => fabrics.hosts.filter((host) => !hosts.includes(host));
 const onEach = (hosts: readonly Host[], act: (host: Host) => Promise<void>) => Promise.all(hosts.map(act));
 const isOfAuthority = (problem: string) => problem.includes("certificate authority");
 
@@ -41,7 +42,7 @@ beforeAll(async () => {
 beforeEach(({ onTestFailed }) => onTestFailed(() => void process.stderr.write(fabrics.logs())));
 afterAll(() => fabrics?.dispose(), 60_000);
 
-test("three days pass, and half of all stream ids, without a failed request, stream, lock or packet", async () => {
+test("a week passes, and half of all stream ids, without a failed request, stream, lock or packet", async () => {
   const [near, far] = fabrics.members as [Member, Member];
   const program = join(import.meta.dirname, "../lab/ageing/steady-client.ts");
   const clients = named("n1", "s2", "h2").map((host) => {
@@ -67,11 +68,12 @@ test("three days pass, and half of all stream ids, without a failed request, str
   await allSucceed();
   const before = connections();
   const ofLinks = fabrics.cluster.fabric.servers.map((host) => [host, socketsOf(host)] as const);
-  for (let hours = 0; hours < healthyHours; hours += healthyStepMs / hourMs) {
+  for (let hours = 0; hours < 7 * 24; hours += healthyStepMs / hourMs) {
     await lab.move(fabrics.hosts, { wallMs: healthyStepMs });
     await expect.poll(() => fabrics.unfitCertificates(healthyStepMs + hourMs / 2), poll).toEqual([]);
-    await lab.move(fabrics.hosts, { timersMs: healthyStepMs, wears: hours === 14 || hours === 49 ? 1 : 0 });
-    expect(failures(), `before hour ${hours + 7}`).toEqual([]);
+    await lab.move(fabrics.hosts, { timersMs: healthyStepMs, wears: hours % 70 === 35 ? 1 : 0 });
+    const losses = fabrics.logs().match(/.*"msg":"disconnected".*/g) ?? [];
+    expect(failures(), [`before hour ${hours + 7}`, ...losses.slice(-3)].join("\n")).toEqual([]);
   }
   await allSucceed();
   await pings.flows();
@@ -82,7 +84,7 @@ test("three days pass, and half of all stream ids, without a failed request, str
     expect(socketsOf(host).filter((socket) => first.includes(socket))).toHaveLength(1);
   await pings.stop();
   for (const { running } of clients) await running.killHard();
-  await fabrics.well("after three days");
+  await fabrics.well("after a week");
 }, 600_000);
 
 test("a server accepts a node's certificate only within its life", async () => {
@@ -101,11 +103,11 @@ test("a server accepts a node's certificate only within its life", async () => {
 
 test("the status warns months before the authority ends, and its fix is all that a person must do", async () => {
   const { h1 } = fabrics;
-  await lab.move(fabrics.hosts, { wallMs: 40 * dayMs, timersMs: 40 * dayMs });
-  await fabrics.well("40 days later", isOfAuthority);
+  await lab.move(fabrics.hosts, { wallMs: outageMs, timersMs: outageMs });
+  await fabrics.well("a month later", isOfAuthority);
   expect(askApi<FabricStatus>(h1, "status/fabric").problems).toMatchObject([
     {
-      summary: expect.stringMatching(/authority expires in 5\d days/),
+      summary: expect.stringMatching(/authority expires in [78]\d days/),
       fix: expect.stringContaining("heddle ca rotate"),
     },
   ]);
@@ -113,21 +115,68 @@ test("the status warns months before the authority ends, and its fix is all that
   await fabrics.well("after the rotation");
 }, 300_000);
 
-// Each fault has one case, and each group has a wrong clock and an outage. The two fabrics take their turns together,
-// and so do servers and nodes. The two outages also pass the end of the first authority.
-describe("after a fault", { timeout: 240_000 }, () => {
-  const hasNoticed = (host: Host) => {
-    if (JSON.stringify(askApi(host, "status")).includes("certificate-invalid")) return true;
-    const [shown] = fabrics.handshakes(host, [`${host.address}:8501`]);
-    return Math.abs((shown?.fromMs ?? 0) - lab.wallMs(host)) < dayMs;
-  };
-  async function noticed(hosts: readonly Host[]): Promise<void> {
-    for (const host of hosts)
-      await waitFor(`${host.name} to have certificates for the wrong time, or a status that says so`, () =>
-        hasNoticed(host),
-      );
-  }
+function hasNoticed(host: Host): boolean {
+  if (JSON.stringify(askApi(host, "status")).includes("certificate-invalid")) return true;
+  const [shown] = fabrics.handshakes(host, [`${host.address}:8501`]);
+  return Math.abs((shown?.fromMs ?? 0) - lab.wallMs(host)) < dayMs;
+}
 
+async function noticed(hosts: readonly Host[]): Promise<void> {
+  for (const host of hosts)
+    await waitFor(`${host.name} to have certificates for the wrong time, or a status that says so`, () =>
+      hasNoticed(host),
+    );
+}
+
+// The two fabrics take their turns together. These months also pass the end of the first authority.
+describe.each([
+  ["a server of each fabric", ["s1", "h1"]],
+  ["the nodes", ["n1", "h2"]],
+  ["all machines", ["s1", "s2", "s3", "n1", "h1", "h2"]],
+])("%s", { timeout: 240_000 }, (_, names) => {
+  const passElsewhere = () => lab.move(others(named(...names)), { wallMs: outageMs, timersMs: outageMs });
+
+  test.each([
+    ["20 days ahead", 20 * dayMs],
+    ["three years behind", -1095 * dayMs],
+  ])("recover from a clock that is %s", async (_, wallMs) => {
+    const hosts = named(...names);
+    await lab.move(hosts, { wallMs });
+    await noticed(hosts);
+    if (hosts.length === fabrics.hosts.length)
+      await expect.poll(() => fabrics.unfitCertificates(0), poll).toEqual([]);
+    await lab.move(hosts, { wallMs: -wallMs });
+    await fabrics.well("after the correction");
+  });
+
+  test("recover from a suspend of 30 days", async () => {
+    const hosts = named(...names);
+    for (const host of hosts) fabrics.signal(host, "SIGSTOP");
+    await Promise.all([lab.move(hosts, { wallMs: outageMs, uptimeMs: outageMs }), passElsewhere()]);
+    for (const host of hosts) fabrics.signal(host, "SIGCONT");
+    await fabrics.well("after the suspend");
+  });
+
+  test("recover from 30 days without a network", async () => {
+    const hosts = named(...names);
+    const repairs = hosts.map((host) => lab.cutOff(host));
+    const passed = { wallMs: outageMs, uptimeMs: outageMs, timersMs: outageMs };
+    await Promise.all([lab.move(hosts, passed), passElsewhere()]);
+    for (const repair of repairs) repair();
+    await fabrics.well("after the outage");
+  });
+
+  test("recover from 30 days without power, and a start with a clock that is two hours ahead", async () => {
+    const hosts = named(...names);
+    await onEach(hosts, (host) => fabrics.switchOff(host));
+    await Promise.all([lab.move(hosts, { wallMs: outageMs + 2 * hourMs }), passElsewhere()]);
+    await onEach(hosts, (host) => fabrics.switchOn(host));
+    await lab.move(hosts, { wallMs: -2 * hourMs });
+    await fabrics.well("after the start");
+  });
+});
+
+describe("two faults at once", { timeout: 240_000 }, () => {
   test("a server of each fabric recovers from a clock that is 20 days ahead, and the nodes from one that is three years behind", async () => {
     const servers = named("s1", "h1");
     const nodes = named("n1", "h2");
@@ -139,14 +188,6 @@ describe("after a fault", { timeout: 240_000 }, () => {
     await move(1);
     await noticed([...servers, ...nodes]);
     await move(-1);
-    await fabrics.well("after the correction");
-  });
-
-  test("all machines recover from a clock that is three years behind", async () => {
-    await lab.move(fabrics.hosts, { wallMs: -1095 * dayMs });
-    await noticed(fabrics.hosts);
-    await expect.poll(() => fabrics.unfitCertificates(0), poll).toEqual([]);
-    await lab.move(fabrics.hosts, { wallMs: 1095 * dayMs });
     await fabrics.well("after the correction");
   });
 
@@ -164,21 +205,15 @@ describe("after a fault", { timeout: 240_000 }, () => {
     for (const repair of repairs) repair();
     await fabrics.well("after the outage");
   });
-
-  test("all machines recover from 30 days without power, and a start with a clock that is two hours ahead", async () => {
-    const { hosts } = fabrics;
-    await onEach(hosts, (host) => fabrics.switchOff(host));
-    await lab.move(hosts, { wallMs: outageMs + 2 * hourMs });
-    await onEach(hosts, (host) => fabrics.switchOn(host));
-    await lab.move(hosts, { wallMs: -2 * hourMs });
-    await fabrics.well("after the start");
-  });
 });
 
-test("the rest of ten years passes in one step, and needs only the rotations that the status asks for", async () => {
+test("the rest of ten years passes in long steps, and needs only the rotations that the status asks for", async () => {
   const pass = (ms: number) => lab.move(fabrics.hosts, { wallMs: ms, timersMs: ms });
-  // The production fabric's authority then has 30 days left, and that of dc2 up to 73.
-  await pass(Date.now() + 3620 * dayMs - lab.wallMs(fabrics.h1));
+  // The production fabric's authority then has 30 days left, and that of dc2 up to 67.
+  const stepMs = (Date.now() + 3620 * dayMs - lab.wallMs(fabrics.h1)) / 2;
+  await pass(stepMs);
+  await fabrics.well("after five years");
+  await pass(stepMs);
   await fabrics.well("in the tenth year", isOfAuthority);
   expect(fabrics.problems().filter(isOfAuthority)).toHaveLength(2);
   await onEach(named("s1", "h1"), rotate);

@@ -60,6 +60,11 @@ describe("a server over etcd with an agent beside it, and a second host", () => 
     }
   }
 
+  async function cutPower(): Promise<void> {
+    showLogsOnFailure(first, second);
+    await Promise.all([first.cutPower(), second.cutPower()]);
+  }
+
   test("server and agent share one configuration file, and the agent gets the HTTP port", () => {
     showLogsOnFailure(first);
     const server = `${first.host.address}:8502`;
@@ -114,10 +119,15 @@ describe("a server over etcd with an agent beside it, and a second host", () => 
     await expectEverythingBack();
   });
 
+  test("they are back after a power cut when the server boots first", async () => {
+    await cutPower();
+    await hosts.powerOn(first);
+    await hosts.powerOn(second);
+    await expectEverythingBack();
+  });
+
   test("a host boots without its server, assigns no address, and says which containers wait", async () => {
-    showLogsOnFailure(first, second);
-    first.sh("systemctl disable etcd");
-    await Promise.all([first.cutPower(), second.cutPower()]);
+    await cutPower();
     await hosts.powerOn(second);
     expect(running(second)).toBe("local");
     const waiting = () => component(second, "docker-driver")?.details?.["waiting"];
@@ -129,16 +139,23 @@ describe("a server over etcd with an agent beside it, and a second host", () => 
     expect(second.sh("ls /sys/class/net")).not.toMatch(/^hd/m);
   });
 
-  test("the containers start when the server is back and its store starts last, also after a restart of the agent", async () => {
+  test("the containers start when the server is back, also after a restart of the agent", async () => {
     showLogsOnFailure(first, second);
+    second.sh("systemctl restart heddle-agent");
     await hosts.powerOn(first);
-    first.sh("systemctl restart heddle-agent");
+    await expectEverythingBack();
+  });
+
+  test("they are back after a power cut when the store starts last", async () => {
+    first.sh("systemctl disable etcd");
+    await cutPower();
+    await Promise.all([hosts.powerOn(second), hosts.powerOn(first)]);
     expect([running(first), running(second)]).toEqual(["", "local"]);
     first.sh("systemctl start etcd");
     await expectEverythingBack();
   });
 
-  test("the addresses of the containers from before the power cut are released", async () => {
+  test("the addresses of the containers from before the power cuts are released", async () => {
     const leases = () => second.sh("heddle ipam show").match(/^10\.50\.\S+ +shop +(?!\(this node)\S/gm) ?? [];
     await expect.poll(leases, { interval: 1000 }).toHaveLength(2);
   });
@@ -216,9 +233,18 @@ describe("one host with heddle.service", () => {
     await expectPage();
   });
 
-  test("on other hardware it serves nothing until the operator confirms the move, and then starts what Docker has given up", async () => {
+  test("it is back when Docker has given up before the agent starts", async () => {
     showLogsOnFailure(host);
     host.sh("systemctl disable heddle");
+    await host.cutPower();
+    await hosts.powerOn(host);
+    expect(running(host)).toBe("");
+    host.sh("systemctl start heddle");
+    await expectPage();
+  });
+
+  test("on other hardware it serves nothing until the operator confirms the move", async () => {
+    showLogsOnFailure(host);
     await host.cutPower();
     host.write("etc/machine-id", `${"1".repeat(32)}\n`);
     await hosts.powerOn(host);
@@ -274,6 +300,7 @@ describe("one host with heddle.service", () => {
 });
 
 async function expectRestart(host: PackagedHost, unit: string): Promise<void> {
+  host.expectFault(/^ended by SIGKILL/);
   host.sh(`systemctl kill --kill-who=main --signal=KILL ${unit}`);
   await waitFor("a new process", () => host.property(unit, "NRestarts") === "1");
   await waitFor("the unit", () => host.property(unit, "ActiveState") === "active");

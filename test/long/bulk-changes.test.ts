@@ -115,7 +115,7 @@ afterAll(async () => {
   await lab.dispose();
 });
 
-function bulkChanges(Behavior: "release" | "delete"): void {
+function bulkChanges(): void {
   test("a folder is deleted", slow, async () => {
     await beside("delete a folder", () => send("DELETE", "kv/jobs/?recurse"));
     await expectEverywhere("kv/jobs/?keys", 0);
@@ -131,7 +131,7 @@ function bulkChanges(Behavior: "release" | "delete"): void {
     await expectEverywhere("kv/jobs/?keys", 1);
   });
 
-  test(`a session with many locks ends with ${Behavior}`, slow, async () => {
+  test.for(["release", "delete"])("a session with many locks ends with %s", slow, async (Behavior) => {
     const Session = await createSession({ Behavior });
     await write(locks, (at) => ({ KV: { Verb: "lock", Key: `${Behavior}/${at}`, Session } }));
     await beside(`end a session with ${Behavior}`, () => send("PUT", `session/destroy/${Session}`));
@@ -176,7 +176,7 @@ function bulkChanges(Behavior: "release" | "delete"): void {
   });
 }
 
-describe("on SQLite", () => bulkChanges("delete"));
+describe("on SQLite", bulkChanges);
 
 test("a large store moves to etcd", slow, async () => {
   await restore();
@@ -190,7 +190,7 @@ test("a large store moves to etcd", slow, async () => {
   await expectEverywhere("kv/jobs/?keys", keys);
 });
 
-describe("on three servers", () => bulkChanges("release"));
+describe("on three servers", bulkChanges);
 
 test("a machine with many services is lost and forgotten", slow, async () => {
   const lost = servers.pop() ?? expect.fail("no server");

@@ -1,8 +1,4 @@
-/**
- * Tracked flows on two nodes, judged by clients that never pause. The host `outside` is no node.
- *
- * The nodes start without the fast path, because it turns off Linux's check of the TCP window. The later tests run with it.
- */
+/** Tracked flows on two nodes, judged by clients that never pause. The host `outside` is no node. */
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Flow, openKernel } from "../../kernel/index.ts";
@@ -22,10 +18,9 @@ let cluster: TestCluster;
 let h1: Host;
 let h2: Host;
 let outside: Host;
-let agentOptions = ["--no-docker", "--no-fast-path"];
 
 beforeAll(async () => {
-  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 1 }, agent: () => agentOptions });
+  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 1 }, agent: () => ["--no-docker"] });
   h1 = cluster.host("h1");
   h2 = cluster.host("h2");
   outside = cluster.lab.addHost("outside", 1);
@@ -140,109 +135,6 @@ async function register(
 
 const applyPolicy = (name: string, spec: object) => cluster.fabric.applyPolicy(name, spec);
 
-describe("a TCP segment outside of the window", () => {
-  let client: Workload;
-  let server: Workload;
-  let service: readonly string[];
-  let lanClient: Workload;
-  let lanServer: Workload;
-  let lanService = "";
-
-  beforeAll(async () => {
-    client = await attach(h1);
-    server = await attach(h2, "", [{ hostPort: 9001, containerPort: echoPort, protocol: "tcp" }]);
-    lanClient = await attachToLan(h1);
-    lanServer = await attachToLan(h2);
-    for (const on of [server.container, lanServer.container, outside])
-      await serve(on, [...echo, "serve", `${echoPort}`]);
-    service = await register("echo", echoPort, [server]);
-    [lanService = ""] = await register("lan-echo", echoPort, [lanServer]);
-    outside.run(["ip", "route", "add", lanService, "via", h1.address]);
-  });
-
-  async function continues(connection: Background): Promise<void> {
-    const { length } = connection.stdout;
-    await waitFor("data", () => connection.stdout.length > length + 10 || !connection.running);
-    expect(connection.running, connection.stderr).toBe(true);
-  }
-
-  /** Changes two segments of the sender. Their numbers are half the range apart, so one is ahead of the window. */
-  async function survives(connection: Background, sender: Container | Host): Promise<void> {
-    await continues(connection);
-    const stray = (sequence: number) =>
-      `tcp flags psh limit rate 1/day burst 1 packets counter tcp sequence set ${sequence} accept`;
-    const rules = `type filter hook output priority 0; ${stray(7)}; ${stray(2 ** 31 + 7)};`;
-    sender.run(["nft", `table inet stray { chain out { ${rules} }; }`]);
-    const changed = () => sender.run(["nft", "list table inet stray"]).match(/counter packets 1 /g)?.length;
-    await waitFor("both segments", () => changed() === 2 || !connection.running);
-    sender.run(["nft", "delete table inet stray"]);
-    await continues(connection);
-  }
-
-  function endsNoConnection(): void {
-    test.each([
-      ["a service address", () => [client.container, service[0], echoPort, server.container] as const],
-      [
-        "a service address of IPv6",
-        () => [client.container, service[1], echoPort, server.container] as const,
-      ],
-      ["a host outside", () => [client.container, outside.address, echoPort, outside] as const],
-      ["a published port", () => [outside, h2.address, 9001, server.container] as const],
-    ])("does not end a connection to %s, whichever end sends it", async (_what, ends) => {
-      const [from, address = "", port, to] = ends();
-      const connection = from.start([...echo, "connect", address, `${port}`]);
-      for (const sender of [to, from]) await survives(connection, sender);
-      await connection.killHard();
-    });
-
-    test("does not end the connections of a layer-2 network either", async () => {
-      for (const [client, to, server] of [
-        [lanClient.container, lanService, lanServer.container],
-        [lanClient.container, outside.address, outside],
-        [outside, lanService, lanServer.container],
-      ] as const) {
-        const connection = client.start([...echo, "connect", to, `${echoPort}`]);
-        for (const sender of [server, client]) await survives(connection, sender);
-        await connection.killHard();
-      }
-    });
-  }
-
-  describe("without the fast path", () => {
-    endsNoConnection();
-
-    test("is not mistaken for the segments of a connection whose replies take another route", async () => {
-      h1.run(["sysctl", "-qw", "net.ipv4.ip_forward=1"]);
-      // h1 forwards to the link on which the packets arrived, and would redirect the client.
-      outside.run([
-        "sysctl",
-        "-qw",
-        "net.ipv4.conf.all.accept_redirects=0",
-        "net.ipv4.conf.eth0.accept_redirects=0",
-      ]);
-      const far = cluster.lab.addHost("far", 2);
-      await serve(far, [...echo, "serve", `${echoPort}`]);
-      outside.run(["ip", "route", "add", far.address, "via", h1.address]);
-      await continues(outside.start([...echo, "connect", far.address, `${echoPort}`]));
-      expect(await flowsOf(h1, (flow) => flow.original.destination === far.address)).toMatchObject([
-        { isReplied: false },
-      ]);
-    });
-  });
-
-  describe("with the fast path", () => {
-    beforeAll(async () => {
-      agentOptions = ["--no-docker"];
-      await Promise.all(cluster.hosts.map((host) => cluster.fabric.agent(host).stop()));
-      await Promise.all(cluster.hosts.map((host) => cluster.startAgent(host)));
-      await cluster.connected();
-      await allApplied(h1);
-    });
-
-    endsNoConnection();
-  });
-});
-
 describe("a published UDP port", () => {
   const published = [{ hostPort: 5140, containerPort: whoPort, protocol: "udp" }];
   let clients: readonly Background[];
@@ -282,6 +174,85 @@ describe("a published UDP port", () => {
     for (const client of clients) await answered(client, "host");
     await answered(foreign, "other", 20);
     for (const client of [foreign, ...clients]) await client.killHard();
+  });
+});
+
+describe("a TCP segment outside of the window", () => {
+  let client: Workload;
+  let server: Workload;
+  let service: readonly string[];
+
+  beforeAll(async () => {
+    client = await attach(h1);
+    server = await attach(h2, "", [{ hostPort: 9001, containerPort: echoPort, protocol: "tcp" }]);
+    for (const on of [server.container, outside]) await serve(on, [...echo, "serve", `${echoPort}`]);
+    service = await register("echo", echoPort, [server]);
+  });
+
+  async function continues(connection: Background): Promise<void> {
+    const { length } = connection.stdout;
+    await waitFor("data", () => connection.stdout.length > length + 10 || !connection.running);
+    expect(connection.running, connection.stderr).toBe(true);
+  }
+
+  /** Changes two segments of the sender. Their numbers are half the range apart, so one is ahead of the window. */
+  async function survives(connection: Background, sender: Container | Host): Promise<void> {
+    await continues(connection);
+    const stray = (sequence: number) =>
+      `tcp flags psh limit rate 1/day burst 1 packets counter tcp sequence set ${sequence} accept`;
+    const rules = `type filter hook output priority 0; ${stray(7)}; ${stray(2 ** 31 + 7)};`;
+    sender.run(["nft", `table inet stray { chain out { ${rules} }; }`]);
+    const changed = () => sender.run(["nft", "list table inet stray"]).match(/counter packets 1 /g)?.length;
+    await waitFor("both segments", () => changed() === 2 || !connection.running);
+    sender.run(["nft", "delete table inet stray"]);
+    await continues(connection);
+  }
+
+  test.each([
+    ["a service address", () => [client.container, service[0], echoPort, server.container] as const],
+    ["a service address of IPv6", () => [client.container, service[1], echoPort, server.container] as const],
+    ["a host outside", () => [client.container, outside.address, echoPort, outside] as const],
+    ["a published port", () => [outside, h2.address, 9001, server.container] as const],
+  ])("does not end a connection to %s, whichever end sends it", async (_what, ends) => {
+    const [from, address = "", port, to] = ends();
+    const connection = from.start([...echo, "connect", address, `${port}`]);
+    for (const sender of [to, from]) await survives(connection, sender);
+    await connection.killHard();
+  });
+
+  test("does not end the connections of a layer-2 network either", async () => {
+    const from = await attachToLan(h1);
+    const instance = await attachToLan(h2);
+    await serve(instance.container, [...echo, "serve", `${echoPort}`]);
+    const [address = ""] = await register("lan-echo", echoPort, [instance]);
+    outside.run(["ip", "route", "add", address, "via", h1.address]);
+    for (const [client, to, server] of [
+      [from.container, address, instance.container],
+      [from.container, outside.address, outside],
+      [outside, address, instance.container],
+    ] as const) {
+      const connection = client.start([...echo, "connect", to, `${echoPort}`]);
+      for (const sender of [server, client]) await survives(connection, sender);
+      await connection.killHard();
+    }
+  });
+
+  test("is not mistaken for the segments of a connection whose replies take another route", async () => {
+    h1.run(["sysctl", "-qw", "net.ipv4.ip_forward=1"]);
+    // h1 forwards to the link on which the packets arrived, and would redirect the client.
+    outside.run([
+      "sysctl",
+      "-qw",
+      "net.ipv4.conf.all.accept_redirects=0",
+      "net.ipv4.conf.eth0.accept_redirects=0",
+    ]);
+    const far = cluster.lab.addHost("far", 2);
+    await serve(far, [...echo, "serve", `${echoPort}`]);
+    outside.run(["ip", "route", "add", far.address, "via", h1.address]);
+    await continues(outside.start([...echo, "connect", far.address, `${echoPort}`]));
+    expect(await flowsOf(h1, (flow) => flow.original.destination === far.address)).toMatchObject([
+      { isReplied: false },
+    ]);
   });
 });
 

@@ -65,6 +65,7 @@ describe.each(["heddle-agent", "heddle"] as const)("%s", (unit) => {
   });
 
   test("after kill -9, the queries that were waiting get their answers", async () => {
+    machine().expectFault(/^ended by SIGKILL/);
     const faults = await faultsDuring(`systemctl kill -s KILL --kill-who=main ${unit}`);
     // The process may have taken one query of each listener with it.
     expect(faults.split("\n").length - 1, faults).toBeLessThanOrEqual(2);

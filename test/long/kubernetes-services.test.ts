@@ -5,6 +5,7 @@ import { afterAll, beforeAll, beforeEach, expect, onTestFailed, test } from "vit
 import { poll, ServicesLab, type TestPod } from "../lab/kubernetes-services.ts";
 import { componentsOf } from "../lab/local-api.ts";
 import { programs } from "../lab/programs.ts";
+import { allKnown, unknownRulesOn } from "../lab/unknown-rules.ts";
 
 const rig = new ServicesLab();
 const { h1, h2, h3, client, east, west, fabric } = rig;
@@ -54,6 +55,11 @@ beforeAll(async () => {
 }, 400_000);
 beforeEach(() => onTestFailed(() => void process.stderr.write(fabric.logs().slice(-8000))));
 afterAll(() => rig.dispose(), 60_000);
+
+test("the fast path knows the rules of kube-proxy", async () => {
+  await expect.poll(() => h1.run(["nft", "list", "ruleset"]), poll).toMatch(/kube-proxy|KUBE-FORWARD/);
+  expect(await unknownRulesOn(h1)).toMatchObject(allKnown);
+});
 
 test("labelled Services have their ready pods in DNS and in render, apart by namespace", async () => {
   createService("shop/web", { labels: synced }, { ipFamilyPolicy: "RequireDualStack" });

@@ -9,7 +9,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { BgpRouter } from "../lab/bgp-router.ts";
-import { ready, run, tryRun } from "../lab/command.ts";
+import { run, tryRun } from "../lab/command.ts";
 import { Engine, image } from "../lab/engine.ts";
 import type { Host } from "../lab/host.ts";
 import { Cluster, podRanges } from "../lab/kubernetes/cluster.ts";
@@ -22,6 +22,7 @@ import { Lab } from "../lab/lab.ts";
 import { OutsideNames, outsideGreeting, outsideServer } from "../lab/outside-names.ts";
 import { PingStream } from "../lab/ping-stream.ts";
 import { programs } from "../lab/programs.ts";
+import { startAgent } from "../lab/start.ts";
 import { projectRoot } from "../rules/source-files.ts";
 
 const examples = join(projectRoot, "examples/kubernetes");
@@ -342,16 +343,8 @@ describe("policies and names", () => {
     const docker = new Engine(host);
     engine = docker;
     const { token } = JSON.parse(heddle("token", "create", "--json")) as { token: string };
-    const fabric = ["--node", host.name, "--server", `${node1.address}:8502`, "--join-token", token];
-    const places = [
-      "--data-dir",
-      host.dataDir,
-      "--docker",
-      docker.socketPath,
-      "--docker-plugin-dir",
-      docker.pluginDir,
-    ];
-    await ready(host.start(host.heddle("agent", ...fabric, ...places, "--json")));
+    const options = ["--docker", docker.socketPath, "--docker-plugin-dir", docker.pluginDir];
+    await startAgent(host, { servers: [`${node1.address}:8502`], token, options });
     await docker.start();
     docker.loadImage();
     heddle("network", "create", "shop", "--pool", "10.90.0.0/16", "--policy", "open");

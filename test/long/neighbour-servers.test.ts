@@ -209,6 +209,8 @@ describe("three servers at three providers, in one history", () => {
     await expect.poll(() => rollbackRefusal(s3, withoutKeys.version), rarely).toBe("");
 
     const gateway = fabric.lab.gatewayOf(s3);
+    // A packet from outside would otherwise revive its connection with the old address, and the members would still answer.
+    gateway.run(["sysctl", "-qw", "net.netfilter.nf_conntrack_tcp_loose=0"]);
     const leaveAs = (address: string) => {
       const input = `delete element ip gateway outward { ${s3.address} }
       add element ip gateway outward { ${s3.address} : ${address} }\n`;
@@ -218,6 +220,7 @@ describe("three servers at three providers, in one history", () => {
     leaveAs("203.0.113.42");
     await says("let its NAT translate both directions to one address");
     leaveAs("203.0.113.41");
+    gateway.run(["sysctl", "-qw", "net.netfilter.nf_conntrack_tcp_loose=1"]);
     await isBack();
   }, 600_000);
 

@@ -23,6 +23,7 @@ import {
 import { PingStream } from "../lab/ping-stream.ts";
 import { earlierRelease, programOf } from "../lab/releases.ts";
 import { startResolved } from "../lab/root/services.ts";
+import { startAgent } from "../lab/start.ts";
 
 vi.setConfig({ testTimeout: 240_000 });
 
@@ -251,9 +252,8 @@ test("a node of release 0.5.0 prevents new peers, and stays closed to the presen
     prefer: "server",
     body: { uses: 1, ttlMs: 600_000 },
   });
-  const joining = ["--node", "old", "--server", `${other.address}:8502`, "--join-token", token];
-  const places = ["--data-dir", old.dataDir, "--run-dir", old.runDir, "--no-docker", "--json"];
-  await ready(old.start([programOf(earlierRelease("0.5.0")), "agent", ...joining, ...places]));
+  const program = programOf(earlierRelease("0.5.0"));
+  await startAgent(old, { servers: [other], token, program, options: ["--no-docker"] });
   await waitFor(
     "the row",
     () => componentOf(gateway, "peers")?.summary.includes("containers of old"),

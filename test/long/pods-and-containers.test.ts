@@ -7,7 +7,6 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, beforeEach, expect, onTestFailed, test } from "vitest";
 import type { ProcessStatus } from "../../api/index.ts";
-import { ready } from "../lab/command.ts";
 import { Datagrams } from "../lab/datagrams.ts";
 import { commandPoll } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
@@ -15,6 +14,7 @@ import { componentsOf } from "../lab/local-api.ts";
 import { type Attached, PodFabric, podPools } from "../lab/pod-fabric.ts";
 import { programs } from "../lab/programs.ts";
 import { earlierRelease, programOf } from "../lab/releases.ts";
+import { startAgent } from "../lab/start.ts";
 
 const poll = { interval: 20, timeout: 60_000 };
 /** A probe that takes longer counts as refused, so each refusal is checked beside a probe that passes. */
@@ -125,9 +125,8 @@ test("an agent of release 0.3.0 ignores the cluster's policies, and no status co
     "--json",
   ];
   const { token } = fabric.ask(h1, "token", "create") as { token: string };
-  const joining = ["--node", "h3", "--server", `${h1.address}:8502`, "--join-token", token];
-  const agent = h3.start(earlier("agent", ...joining, "--no-docker", "--data-dir", h3.dataDir));
-  await ready(agent);
+  const [program] = earlier();
+  const agent = await startAgent(h3, { servers: [h1], token, program, options: ["--no-docker"] });
   const faults = (rows: ProcessStatus["components"]) => rows.filter(({ state }) => state !== "ok");
   await expect.poll(() => faults(rowsOf(h3, earlier("status"))), { ...poll, ...commandPoll }).toEqual([]);
   h3.run(earlier("cni", "install", "--bin-dir", h3.binDir, "--conf-dir", h3.confDir));

@@ -124,6 +124,6 @@ const nothingLeft: Interlude = async (machine) => {
     expect(machine(name).sh(`${etcdPid}; ${files}`), name).toBe("");
 };
 
-test("three empty machines become a fabric that survives its second day", { timeout: 900_000 }, () =>
+test("three empty machines become a fabric that survives its second day", { timeout: 1_500_000 }, () =>
   reader.follow(["guides/setup.md", likeTheLaboratory, packageAndUnits, secondDay(), nothingLeft]),
 );

@@ -161,8 +161,8 @@ function versions(): Readonly<Record<string, string | undefined>> {
 }
 
 /**
- * Upgrades all hosts, and turns on the features of the next release. The rollback must then be refused with steps after which
- * it is accepted, first on one node and then on all hosts.
+ * Upgrades all hosts, and turns on the features of the next release. If it has any, the rollback must be refused with steps
+ * after which it is accepted, first on one node and then on all hosts.
  */
 async function upgradeAndRollBack(
   release: EarlierRelease,
@@ -181,7 +181,7 @@ async function upgradeAndRollBack(
   await expectNewContainersTalk("auto");
   const features = await turnOnNextFeatures(fabric, release);
   await expectUndisturbed("the new features");
-  await wayBack(fabric, release, features);
+  if (features.size > 0) await wayBack(fabric, release, features);
   for (const name of [...fabric.agents, ...fabric.servers])
     await step(name, release, "--rollback", release.version);
   await expectNewContainersTalk("auto");
@@ -287,7 +287,7 @@ describe("an upgrade and its rollback lose no packet", () => {
     await start(previous, allBackends, { hasAcls: true });
     const fence = async () => {
       const hasFence = () => fabric.host("h2").run(["nft", "list", "ruleset"]).includes("set node_lease");
-      await expect.poll(hasFence).toBe(versions()["h2"] === current.version);
+      await expect.poll(hasFence).toBe(true);
     };
     await upgradeAndRollBack(previous, "s1 h1 h2", [await addPolicy(), await addService(), fence]);
   });

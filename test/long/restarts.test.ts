@@ -8,6 +8,7 @@ import { Background, ready, waitFor } from "../lab/command.ts";
 import { heddleCommand } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
+import { joinLine } from "../lab/start.ts";
 
 let lab: Lab;
 let s1: Host;
@@ -24,7 +25,7 @@ function serverCommand(): readonly string[] {
 }
 
 function agentCommand(): readonly string[] {
-  const joining = ["--server", `${s1.address}:8502`, "--join-token", `@${joinToken()}`];
+  const joining = joinLine([s1], `@${joinToken()}`);
   return h1.heddle("agent", "--node", "h1", "--no-docker", ...joining, "--data-dir", h1.dataDir, "--json");
 }
 

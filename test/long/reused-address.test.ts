@@ -7,7 +7,7 @@ import { Fabric } from "../lab/fabric.ts";
 import type { Host } from "../lab/host.ts";
 import { askApi } from "../lab/local-api.ts";
 import { earlierRelease, programOf } from "../lab/releases.ts";
-import { keepPinging, loseTunnels, settleMs, talk } from "../lab/site-traffic.ts";
+import { keepPinging, settleMs, talk } from "../lab/site-traffic.ts";
 import { ipv4Of, type Member, TestCluster } from "../lab/test-cluster.ts";
 
 /** The last release that probes the private addresses of other sites. */
@@ -31,7 +31,7 @@ async function open(hosts: readonly string[], earlier: string, networks: readonl
   onTestFailed(() => void process.stderr.write(cluster.fabric.logs()));
   onTestFinished(async () => {
     for (const host of cluster.hosts) {
-      await loseTunnels(cluster, host);
+      await cluster.fabric.agent(host).killHard();
       // BIRD outlives its agent.
       const pid = birdPid(host.runDir);
       if (pid) process.kill(pid);

@@ -12,6 +12,7 @@ import { GrownFabric } from "../lab/grown-fabric.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
 import { commandIn, ServerDays } from "../lab/server-days.ts";
+import { joinLine } from "../lab/start.ts";
 
 /** The servers come in random order. */
 type Day = (days: ServerDays, a: Host, b: Host, c: Host, random: Random) => Promise<void>;
@@ -26,7 +27,7 @@ function shuffled<T>(items: readonly T[], random: Random): T[] {
 
 async function joinByAdvice(days: ServerDays, host: Host, by: Host, advice: string): Promise<void> {
   const { token } = JSON.parse(await days.run(by, `${advice} --json`)) as { token: string };
-  await days.fabric.start(host, "--server", `${by.address}:8502`, "--join-token", token);
+  await days.fabric.start(host, ...joinLine([by], token));
 }
 
 /** Waits until `heddle status` prints the text. The command fails for a moment while a removed server stops. */
@@ -310,7 +311,7 @@ test("two servers without agents, on hosts with only IPv6, follow their addresse
   move(learner, "b1");
   await fabric.start(voter);
   const { token } = await fabric.api(voter).createToken({ role: "server" });
-  await fabric.start(learner, "--server", `[${addresses.get(voter)}]:8502`, "--join-token", token);
+  await fabric.start(learner, ...joinLine([`[${addresses.get(voter)}]:8502`], token));
   await expectFound();
   move(voter, "a2");
   await expectFound();

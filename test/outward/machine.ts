@@ -14,6 +14,7 @@ import { compiledDocker } from "../lab/compiled-runtimes.ts";
 import { Engine, image } from "../lab/engine.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
+import { launchAgent } from "../lab/start.ts";
 import type { Survey, View } from "./observer.ts";
 import { dnsmasq, nameServers, startOutside } from "./outside.ts";
 
@@ -123,16 +124,7 @@ export class Machine {
     const { host } = this;
     const other = this.lab.addHost("other", 2);
     const { token } = JSON.parse(host.run(host.heddle("token", "create", "--json"))) as { token: string };
-    const joining = [
-      "--server",
-      "192.0.2.10:8502",
-      "--join-token",
-      token,
-      "--node",
-      other.name,
-      "--no-docker",
-    ];
-    const agent = other.start(other.heddle("agent", "--data-dir", other.dataDir, ...joining));
+    const agent = launchAgent(other, { servers: ["192.0.2.10:8502"], token, options: ["--no-docker"] });
     const shown = ["ip", "-6", "address", "show", "heddle0", "scope", "global"];
     await waitFor("the node's own addresses", () => host.run(shown).includes("inet6"));
     await agent.stop();

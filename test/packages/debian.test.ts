@@ -6,12 +6,13 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { buildEtcdDebian, pinnedEtcd } from "../../packaging/etcd-package.ts";
-import { ready, run, waitFor } from "../lab/command.ts";
+import { run, waitFor } from "../lab/command.ts";
 import { DebianMachine } from "../lab/debian-machine.ts";
 import { debianPackage } from "../lab/debian-package.ts";
 import { minimalDebian } from "../lab/debian-root.ts";
 import { Lab } from "../lab/lab.ts";
 import { etcdPackage } from "../lab/packaged-etcd.ts";
+import { startServer } from "../lab/start.ts";
 import { projectRoot } from "../rules/source-files.ts";
 
 const lab = new Lab();
@@ -137,6 +138,7 @@ test("a purge right after the last container's removal leaves no file, route, ru
   heddle("cni", "install", "--network", "shop");
   const { holder } = attachContainer();
   // The kill comes before the agent deletes the interface, and the next agent leaves it for 30 s.
+  debian.expectFault(/^ended by SIGKILL/);
   const kill = 'kill -9 "$agent"; while [ -e "/proc/$agent" ]; do sleep 0.1; done; systemctl restart heddle';
   debian.run(["sh", "-ec", `agent=$(systemctl show -P MainPID heddle)\n${cniCall("DEL", holder)}\n${kill}`]);
   expect(host.snapshot()).not.toEqual(network);
@@ -282,9 +284,7 @@ test("a purge removes the settings of init, and keeps the files of other program
 
 test("join leaves no trace of a refused token, continues after a kill, and readmits a revoked node", async () => {
   const server = lab.addHost("server", 1);
-  await ready(
-    server.start(server.heddle("server", "--grpc", "0.0.0.0:8502", "--data-dir", server.dataDir, "--json")),
-  );
+  await startServer(server, { grpc: "0.0.0.0:8502" });
   const token = (...args: readonly string[]): { id: string; join: string } =>
     JSON.parse(server.run(server.heddle("token", "create", "--json", ...args)));
   apt("install", "/srv/heddle.deb");

@@ -20,7 +20,7 @@ import manifest from "../../package.json" with { type: "json" };
 import { missingAssets } from "../../packaging/release/assets.ts";
 import { run, tryRun } from "../lab/command.ts";
 import { programs } from "../lab/programs.ts";
-import { tiers } from "../planned-files.ts";
+import { tiers } from "../plan.ts";
 import { listPaths, projectRoot } from "../rules/source-files.ts";
 
 const { actionlint, helm } = programs("actionlint", "helm");

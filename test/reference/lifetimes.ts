@@ -57,14 +57,14 @@ const ofTrust = [
     time(trust.nodeCertificateMs),
     "It is [renewed](../operations/certificates.md) before, or as soon as a wrong clock makes it invalid. Connections stay open.",
     "test/long/ageing",
-    "three days pass, and half of all stream ids, without a failed request, stream, lock or packet",
+    "a week passes, and half of all stream ids, without a failed request, stream, lock or packet",
   ),
   row(
     "the certificates of a server, and of HTTPS and DNS over TLS",
     `${time(tlsListenerLimits.serverCertificateMs)} and ${time(trust.servingCertificateMs)}`,
     "The same.",
     "test/long/ageing",
-    "three days pass, and half of all stream ids, without a failed request, stream, lock or packet",
+    "a week passes, and half of all stream ids, without a failed request, stream, lock or packet",
   ),
   row(
     "the spare certificate with which the agent of a server reaches the other servers",
@@ -359,7 +359,7 @@ const ofCounters = [
     "keeps revisions exact up to 2^53",
   ),
   row(
-    "numbers of netlink requests, of forwarded requests, and of the fast path's resets",
+    "numbers of netlink requests, of forwarded requests, and of the fast path's generations",
     "2^32",
     "They begin again at 1.",
     "base/queue/next-id",

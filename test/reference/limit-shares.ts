@@ -30,7 +30,10 @@ const withoutShare = [
     "`sessions`, `services`, `checks`, `kvTotalBytesMax` and other limits of stored records",
     "A record has no owner, and cannot be taken back without breaking a lock or losing data. [ACLs](../guides/acl.md) decide who may create one.",
   ],
-  ["`probesInFlightMax`, `scriptsInFlightMax`", "Nothing is refused: each check waits for its turn."],
+  [
+    "`probesInFlightMax`, `scriptsInFlightMax`",
+    "Nothing is refused: each check waits for its turn, and a slow run soon gives up its place.",
+  ],
   [
     "bodies in flight, `pipelinedMax`, `tcpInflightPerConnectionMax`, blocking queries with `?hash`",
     "They are limited per connection, and connections have shares.",

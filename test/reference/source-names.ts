@@ -110,7 +110,7 @@ export function rulePriorities(): string[] {
 export function sysctls(): string[] {
   const overlay = below("overlay/");
   return [
-    ...find(overlay, /"ipv[46]\/(\w+)"/g, /\b(nf_conntrack_\w+):/g),
+    ...find(overlay, /"ipv[46]\/(\w+)"/g, /"(nf_conntrack_\w+|bridge-nf-[\w-]+)"/g),
     ...findWithin(overlay, /\[["`]ipv(?:[46]|\$\{family\})["`],(.*?)\]/g, /"(?!(?:conf|neigh|all)")(\w+)"/g),
   ];
 }

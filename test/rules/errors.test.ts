@@ -5,9 +5,14 @@ import { errorCodes } from "../../base/errors/index.ts";
 import { problemCodes } from "../../base/problems/index.ts";
 import { productFiles } from "./source-files.ts";
 
-test("every code of a problem is used in the product", () => {
+/** Nodes of earlier releases still report these. */
+const ofEarlierReleases = ["host-rate-limits"];
+
+test("every code of a problem is used in the product, except those of earlier releases", () => {
   const files = productFiles().filter(({ path }) => !path.startsWith("base/problems/"));
-  expect(problemCodes.filter((code) => !files.some(({ text }) => text.includes(`"${code}"`)))).toEqual([]);
+  expect(problemCodes.filter((code) => !files.some(({ text }) => text.includes(`"${code}"`)))).toEqual(
+    ofEarlierReleases,
+  );
 });
 
 describe("error codes", () => {

@@ -54,6 +54,13 @@ describe("files", () => {
     expect(others.map(({ path }) => path).toSorted()).toEqual(exempt);
   });
 
+  test("every HTTP/2 session outlives its streams", () => {
+    const opens = /import \{[^}]*\b(connect|create(Secure)?Server)\b[^}]*\} from "node:http2"/;
+    const users = productFiles().filter(({ text }) => opens.test(text));
+    expect(users).not.toEqual([]);
+    expect(users.filter(({ text }) => !text.includes("outliveStreams(")).map(({ path }) => path)).toEqual([]);
+  });
+
   test("no file contains conflict markers, even reformatted ones", () => {
     const marks = /^[| ]*(?:<{7}|>{7}|(?:> ){6}>)(?: |$)/m;
     const found = listFiles().filter(({ text }) => marks.test(text));

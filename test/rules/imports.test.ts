@@ -26,6 +26,7 @@ const layers: readonly (readonly string[])[] = [
     "base/search",
     "base/text",
   ],
+  ["base/defects"],
 ];
 
 /** npm packages and Node modules that only some folders may import, with the reason. */

@@ -1,4 +1,4 @@
-/** Checks the table of tiers in test/plan.ts, and the constant of the previous release. */
+/** Checks the tiers of test/plan.ts, and the constant of the previous release. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
@@ -6,41 +6,44 @@ import { createProgram } from "../../cli/program.ts";
 import manifest from "../../package.json" with { type: "json" };
 import { longBesideShort, spreadAmong } from "../file-order.ts";
 import { previous } from "../lab/releases.ts";
-import { plannedFiles } from "../plan.ts";
-import { minutesOf, type Plan, tiers, withTiers } from "../planned-files.ts";
+import { namedPaths, plannedFiles, shares } from "../plan.ts";
 import { prerequisitesOf, programsOf } from "../prerequisites.ts";
-import { withSeconds } from "../recorded-seconds.ts";
-import { readBy } from "../tested-tree.ts";
+import type { TestFile } from "../test-files.ts";
 import { tiersNamed } from "../tiers.ts";
 import { projectRoot } from "./source-files.ts";
 
-/**
- * By the clock, `npm test` has 5 minutes with its installation, `.ci/run` has 65 with an empty cache, and all tiers have 120
- * with a full one. The rows count neither the start of a file, nor the checks, nor the builds of the cache.
- */
-const minutesMax = { quick: 3, landingAndShare: 37, all: 115 };
 const files = plannedFiles();
 
-describe("the table of tiers", () => {
-  const tiersOf = (paths: readonly string[], rows: Partial<Plan>) =>
-    withTiers(
-      files.filter(({ path }) => paths.includes(path)),
-      rows as Plan,
-    ).map(({ tier, seconds }) => [tier, seconds]);
-  const system = "test/e2e/cni.test.ts";
-  const unit = "base/clock/deadlines.test.ts";
+describe("the plan", () => {
+  const tiersOf = (paths: readonly string[], seconds = {}) => {
+    const made = paths.map((path) => ({ path, isUnit: !path.startsWith("test/") }) as TestFile);
+    return Object.fromEntries(plannedFiles(made, seconds).map(({ path, tier }) => [path, tier]));
+  };
 
-  test("gives a file the tier of its row, and a unit test without a row the tier quick", () => {
-    expect(tiersOf([system, unit], { share2: [[7, system]] })).toEqual([
-      ["quick", 0],
-      ["share2", 7],
-    ]);
+  test("gives a new file the tier of its folder", () => {
+    expect(tiersOf(["dns/new.test.ts", "test/e2e/new.test.ts", "test/long/new.test.ts"])).toEqual({
+      "dns/new.test.ts": "quick",
+      "test/e2e/new.test.ts": "landing",
+      "test/long/new.test.ts": expect.stringMatching(/^share\d$/),
+    });
   });
 
-  test("refuses a file without a tier, a file with two, and a row without a file", () => {
-    expect(() => tiersOf([system], {})).toThrow(`${system} has no tier`);
-    expect(() => tiersOf([system], { quick: [[1, system]], landing: [[1, system]] })).toThrow("several rows");
-    expect(() => tiersOf([], { quick: [[1, system]] })).toThrow("does not exist");
+  test("divides the long files evenly, and moves none for a new or a deleted file", () => {
+    const paths = [...shares, ...shares].map((_, index) => `test/long/${index}.test.ts`);
+    const seconds = Object.fromEntries(paths.map((path, index) => [path, 10 + index]));
+    const divided = tiersOf(paths, seconds);
+    const sums = shares.map((share) =>
+      paths.reduce((sum, path) => sum + (divided[path] === share ? (seconds[path] ?? 0) : 0), 0),
+    );
+    expect(new Set(sums).size).toBe(1);
+    const kept = paths.slice(1);
+    expect(tiersOf(["test/long/new.test.ts", ...kept], seconds)).toMatchObject(
+      Object.fromEntries(kept.map((path) => [path, divided[path]])),
+    );
+  });
+
+  test("names only files that exist", () => {
+    expect(namedPaths.filter((named) => !files.some(({ path }) => path === named))).toEqual([]);
   });
 
   test("has no file in quick that is timed or needs the cache", () => {
@@ -57,20 +60,6 @@ describe("the table of tiers", () => {
     expect(alone).toHaveLength(1);
     expect(files.filter(({ company, tier }) => company === "idle" && tier !== alone[0]?.tier)).toEqual([]);
   });
-
-  test("keeps `npm test`, each landing and all tests within its minutes", () => {
-    expect(minutesOf(files, "quick")).toBeLessThanOrEqual(minutesMax.quick);
-    for (const share of tiersNamed("shares"))
-      expect(minutesOf(files, "landing", share), share).toBeLessThanOrEqual(minutesMax.landingAndShare);
-    expect(minutesOf(files, ...tiers)).toBeLessThanOrEqual(minutesMax.all);
-  });
-
-  test("takes measured seconds, and a row for a unit test that has become slow", () => {
-    const table = (quick: string, timed: number) =>
-      `  quick: [\n${quick}  ],\n  share1: [[${timed}, "a", "timed"], [5, "b"]]`;
-    const measured = new Map(Object.entries({ a: 12, slow: 2, fast: 1 }));
-    expect(withSeconds(table("", 9), measured)).toBe(table('    [2, "slow"],\n', 12));
-  });
 });
 
 test("long files run beside short ones, and preferred files far from each other", () => {
@@ -80,21 +69,8 @@ test("long files run beside short ones, and preferred files far from each other"
   expect(spreadAmong([], [2, 0], secondsOf)).toEqual([2, 0]);
 });
 
-test("a landing runs one of at most five shares", () => {
-  expect(tiersNamed("shares").length).toBeLessThanOrEqual(5);
-  expect(tiersNamed("shares")).toContain(tiersNamed("share")[0]);
-});
-
-test.each([
-  ["SECURITY.md", "overlay/nft/source-table.test.ts"],
-  ["docs/guides/setup.md", "test/long/production.test.ts"],
-  ["docs/tutorials/haproxy.md", "test/long/tutorials.test.ts"],
-  ["docs/reference/metrics.md", "test/conformance/prometheus.test.ts"],
-  ["README.md", "test/long/readme-machines.test.ts"],
-])("a change of %s voids the result of %s, and few others", (page, reader) => {
-  const readers = files.filter((file) => readBy(file, [page]).length > 0).map(({ path }) => path);
-  expect(readers).toContain(reader);
-  expect(readers.length).toBeLessThan(15);
+test("test/landing-share names a share", () => {
+  expect(shares).toContain(tiersNamed("share")[0]);
 });
 
 test("the previous release is the changelog's latest before this version, and a node can return to it", () => {

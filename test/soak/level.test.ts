@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { judgeLevel, lowest } from "./level.ts";
+import { judgeLevel } from "./level.ts";
 
 test.each<[string, boolean, (at: number) => number]>([
   ["a constant", true, () => 100],
@@ -10,15 +10,4 @@ test.each<[string, boolean, (at: number) => number]>([
 ])("%s is level: %s", (_, isLevel, valueAt) => {
   const series = Array.from({ length: 100 }, (_each, at) => valueAt(at));
   expect(judgeLevel(series, () => 5).isLevel).toBe(isLevel);
-});
-
-test("a heap whose peaks grow is level, and one whose low points grow is not", () => {
-  const judge = (valueAt: (at: number) => number) =>
-    judgeLevel(
-      Array.from({ length: 100 }, (_, at) => valueAt(at)),
-      () => 5,
-      lowest,
-    ).isLevel;
-  expect(judge((at) => 100 + (at % 5) * at)).toBe(true);
-  expect(judge((at) => 100 + (at % 5) * 50 + at)).toBe(false);
 });

@@ -10,16 +10,18 @@ export interface Level {
   readonly isLevel: boolean;
 }
 
-export const lowest = (values: readonly number[]): number => Math.min(...values);
+type GrowthMax = (before: number) => number;
 
-/** `growthMax` returns the growth that still counts as level, and `typical` the value that stands for a quarter. */
-export function judgeLevel(
-  series: readonly number[],
-  growthMax: (before: number) => number,
-  typical: typeof lowest = median,
-): Level {
+/** `growthMax` returns the growth that still counts as level. */
+export function judgeLevel(series: readonly number[], growthMax: GrowthMax): Level {
   const quarter = Math.max(1, Math.floor(series.length / 4));
-  const before = typical(series.slice(-2 * quarter, -quarter));
-  const after = typical(series.slice(-quarter));
+  return judgeSecondHalf(series.slice(-2 * quarter), growthMax);
+}
+
+/** The same for a series that covers only the second half of the run. */
+export function judgeSecondHalf(series: readonly number[], growthMax: GrowthMax): Level {
+  const quarter = Math.floor(series.length / 2);
+  const before = median(series.slice(0, quarter));
+  const after = median(series.slice(quarter));
   return { before, after, isLevel: after - before <= growthMax(before) };
 }

@@ -1,7 +1,11 @@
 /** Runs the workloads against a fabric, samples the processes, and judges the run. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fastPathAttached } from "../lab/fast-path.ts";
-import { judgeLevel, type Level, lowest } from "./level.ts";
+import { type Collector, createCollector } from "./collector.ts";
+import { judgeLevel, judgeSecondHalf, type Level } from "./level.ts";
 import { apiOf, openSoaked, type Soaked, type SoakedProcess } from "./soaked-fabric.ts";
 import { type Usage, usageOf } from "./usage.ts";
 import { openWorkloads, type Workload } from "./workloads.ts";
@@ -17,44 +21,53 @@ export interface SoakOptions {
   readonly isProduction: boolean;
   readonly isLight: boolean;
   readonly hasFastPath: boolean;
-  /** Shows that the load would fill conntrack without overlay/fast-path/bpf/resets.h. */
-  readonly isControl: boolean;
 }
 
 interface Sampled extends SoakedProcess {
-  readonly samples: (Usage & { readonly heapMib: number | undefined })[];
+  readonly samples: Usage[];
+  /** Heddle's processes only. `uncollectedMib` is the memory just before the collection. */
+  readonly retained: {
+    readonly heapMib: number;
+    readonly memoryMib: number;
+    readonly uncollectedMib: number;
+  }[];
 }
 
 const mib = 1024 * 1024;
 const sampleCount = 300;
 /** A short run takes fewer samples, so that they add little to its load. */
 const sampleEveryMinMs = 4000;
+/** All are in the second half of the run, so the first half shows how much garbage a process keeps. */
+const collectionCount = 10;
+/** Maximum ratio of the memory before a collection to that after it. */
+const garbageFactorMax = 2;
 const linesMax = 30;
 const memoryGrowthShareMax = 0.05;
 /** A database grows in steps, which are large beside a small store. */
 const storeStepMib = 1;
 const descriptorGrowthMax = 3;
 const flowGrowthShareMax = 0.05;
-/** Drops the fast path's packets for conntrack before conntrack sees them. */
-const controlTable =
-  "table inet control { chain early { type filter hook prerouting priority -250; meta priority 7273:1 meta l4proto tcp drop; }; }";
 
 export async function soak(options: SoakOptions, print: (line: string) => void): Promise<readonly Verdict[]> {
-  const { minutes, hasFastPath, isControl, isLight } = options;
+  const { minutes, hasFastPath, isLight } = options;
   const agent = () => ["--no-docker", ...(hasFastPath ? ["--fast-path"] : [])];
+  const directory = mkdtempSync(join(tmpdir(), "heddle-soak-"));
+  const collector = createCollector(directory);
+  process.env["NODE_OPTIONS"] = collector.nodeOptions;
   const soaked = await openSoaked(options.isProduction, agent);
   const { cluster } = soaked;
   try {
     for (const host of cluster.hosts) {
       if (hasFastPath) await fastPathAttached(host);
-      if (isControl) host.run(["nft", controlTable]);
     }
-    const processes = soaked.processes.map((each): Sampled => ({ ...each, samples: [] }));
+    const processes = soaked.processes.map((each): Sampled => ({ ...each, samples: [], retained: [] }));
     const ending = new AbortController();
     const running = (await openWorkloads(cluster, isLight)).map((workload) => repeat(workload, ending));
-    const stored = await sample(soaked, processes, minutes, ending.signal, print).catch((error: unknown) => {
-      print(`sampling has failed: ${String(error)}`);
-    });
+    const stored = await sample(soaked, processes, collector, minutes, ending.signal, print).catch(
+      (error: unknown) => {
+        print(`sampling has failed: ${String(error)}`);
+      },
+    );
     ending.abort();
     const verdicts = [...(await Promise.all(running)), ...processes.flatMap(judgeLog)];
     if (!stored) return [...verdicts, { subject: "duration", isMet: false, summary: "the run ended early" }];
@@ -67,6 +80,7 @@ export async function soak(options: SoakOptions, print: (line: string) => void):
     ];
   } finally {
     await cluster.dispose();
+    rmSync(directory, { recursive: true });
   }
 }
 
@@ -87,6 +101,7 @@ async function repeat(workload: Workload, ending: AbortController): Promise<Verd
 async function sample(
   soaked: Soaked,
   processes: readonly Sampled[],
+  collector: Collector,
   minutes: number,
   signal: AbortSignal,
   print: (line: string) => void,
@@ -95,15 +110,27 @@ async function sample(
   printRow(["minute", "process", "heap MiB", "memory MiB", "open files", "flows", "CPU s", "store MiB"]);
   const total = Math.min(sampleCount, Math.floor((minutes * 60_000) / sampleEveryMinMs));
   const stored: number[] = [];
+  const collectsAt = new Set(
+    Array.from(
+      { length: collectionCount },
+      (_, at) => total - Math.floor((at * total) / (2 * collectionCount)),
+    ),
+  );
   const startMs = performance.now();
   for (let count = 1; count <= total; count++) {
     await sleep(Math.max(0, startMs + (count * minutes * 60_000) / total - performance.now()));
     if (signal.aborted) return undefined;
     const storeMib = (await soaked.storeBytes()) / mib;
     stored.push(storeMib);
-    for (const [at, { name, pid, heapBytes, samples }] of processes.entries()) {
+    for (const [at, { name, pid, heapBytes, program, samples, retained }] of processes.entries()) {
       const usage = { ...usageOf(pid), heapMib: heapBytes && (await heapBytes()) / mib };
       samples.push(usage);
+      if (program && collectsAt.has(count)) {
+        const heapMib = (await collector.collect(pid)) / mib;
+        const { memoryMib } = usageOf(pid);
+        retained.push({ heapMib, memoryMib, uncollectedMib: usage.memoryMib });
+        printRow(["collected", name, heapMib.toFixed(1), memoryMib.toFixed(1)]);
+      }
       if (count % Math.ceil(total / linesMax) !== 0) continue;
       printRow([
         ((count * minutes) / total).toFixed(1),
@@ -120,19 +147,25 @@ async function sample(
   return stored;
 }
 
-function judgeUsage({ name, samples, program }: Sampled): Verdict[] {
-  const seriesOf = (field: keyof (typeof samples)[number]) => samples.map((each) => each[field] ?? 0);
+function judgeUsage({ name, samples, retained, program }: Sampled): Verdict[] {
+  const seriesOf = (field: keyof Usage) => samples.map((each) => each[field]);
+  const retainedOf = (field: keyof (typeof retained)[number]) => retained.map((each) => each[field]);
   const ofMemory = (before: number) => before * memoryGrowthShareMax;
   const levels = {
-    // The heap is read without a collection, so only its low points show what is in use.
-    ...(program && { "heap in MiB": judgeLevel(seriesOf("heapMib"), ofMemory, lowest) }),
-    "memory in MiB": judgeLevel(seriesOf("memoryMib"), ofMemory),
+    ...(program && { "heap in MiB": judgeSecondHalf(retainedOf("heapMib"), ofMemory) }),
+    "memory in MiB": program
+      ? judgeSecondHalf(retainedOf("memoryMib"), ofMemory)
+      : judgeLevel(seriesOf("memoryMib"), ofMemory),
     "open files": judgeLevel(seriesOf("descriptors"), () => descriptorGrowthMax),
     ...(program && {
       "tracked flows": judgeLevel(seriesOf("trackedFlows"), (before) => before * flowGrowthShareMax),
     }),
   };
-  return Object.entries(levels).map(([resource, level]) => verdictOf(`${name} ${resource}`, level));
+  const verdicts = Object.entries(levels).map(([resource, level]) => verdictOf(`${name} ${resource}`, level));
+  if (!program) return verdicts;
+  const factor = Math.max(...retained.map((each) => each.uncollectedMib / each.memoryMib));
+  const summary = `at most ${factor.toFixed(2)} times the retained memory`;
+  return [...verdicts, { subject: `${name} with garbage`, isMet: factor <= garbageFactorMax, summary }];
 }
 
 function verdictOf(subject: string, { before, after, isLevel }: Level): Verdict {

@@ -1,4 +1,5 @@
 /** A kernel of Debian for the virtual machine. Its package is unpacked into a cache, never installed. */
+import { hash } from "node:crypto";
 import { existsSync, mkdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { cacheFolder } from "../lab/cache.ts";
@@ -9,6 +10,9 @@ export interface DebianKernel {
   /** The content of /lib/modules. */
   readonly modules: string;
 }
+
+/** The first is Debian 12's later kernel. */
+export const defaultKernels = ["linux-image-6.12-amd64", "linux-image-amd64"];
 
 const unpackMaxMs = 600_000;
 /** Those of networks, and of the file system by which the machine reads the host's programs. */
@@ -32,6 +36,11 @@ const moduleFolders = [
   "drivers/net/vxlan",
   "drivers/net/veth.ko",
   "drivers/net/dummy.ko",
+  "drivers/net/bonding",
+  "drivers/net/ipvlan/ipvlan.ko",
+  "drivers/net/macvlan.ko",
+  "net/tls",
+  "net/xfrm",
 ];
 
 /** Takes the first of the metapackages, such as `linux-image-amd64`, that apt knows. */
@@ -42,7 +51,8 @@ export function debianKernel(metapackages: readonly string[]): DebianKernel {
     throw new Error(
       `find a kernel: apt knows no metapackage ${metapackages.join(" or ")}; run apt-get update`,
     );
-  const root = join(cacheFolder, name);
+  // A copy that was unpacked for a shorter list would lack modules.
+  const root = join(cacheFolder, `${name}-${hash("sha256", moduleFolders.join()).slice(0, 12)}`);
   if (!existsSync(root)) unpack(name, root);
   return { image: join(root, `boot/vmlinuz-${release}`), modules: join(root, "lib/modules") };
 }

@@ -4,12 +4,18 @@ import { randomBytes } from "node:crypto";
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { release, tmpdir } from "node:os";
 import { join } from "node:path";
+import { run } from "../../kernel/bpf/commands.ts";
+import { fixedCopy } from "../../kernel/libc/bpf.ts";
+import { closeDescriptor } from "../../kernel/libc/libc.ts";
 import { waitFor } from "../lab/command.ts";
 import { countUncached, kernelHasTcx as hasTcx, tcpFlows, trackedConnections } from "../lab/fast-path.ts";
 import { assertSurvivesStrayResets } from "../lab/stray-resets.ts";
 import { addressesOf, difference, TestCluster } from "../lab/test-cluster.ts";
 
 const ports = { download: 8080, reset: 9000, idle: 9001 } as const;
+/** BPF_PROG_TYPE_LWT_IN, and `r0 = 0; exit`. */
+const lwtIn = 10;
+const returnsZero = "b7000000000000009500000000000000";
 const passed = (title: string) => process.stdout.write(`ok on Linux ${release()}: ${title}\n`);
 
 const cluster = await TestCluster.open({
@@ -60,6 +66,40 @@ if (hasTcx) {
     ports.idle,
   );
   passed("an idle connection to a service address keeps its translation after stray resets");
+
+  const ends = `src ${client.host.address} dst ${server.host.address}`;
+  const template = `${ends} proto esp reqid 1 mode tunnel`;
+  const keys = `enc 'cbc(aes)' 0x${"11".repeat(16)} auth 'hmac(sha256)' 0x${"22".repeat(16)}`;
+  for (const [{ host }, direction] of [
+    [client, "out"],
+    [server, "in"],
+  ] as const) {
+    host.run(["sh", "-ec", `ip xfrm state add ${ends} proto esp spi 7 reqid 1 mode tunnel ${keys}`]);
+    host.run([
+      "sh",
+      "-ec",
+      `ip xfrm policy add ${ends} proto udp dport 4789 dir ${direction} tmpl ${template}`,
+    ]);
+  }
+  const decrypted = countUncached([server.host], ports.idle);
+  client.container.run([...tcpFlows, "reset", server.ipv4, `${ports.idle}`, "1"]);
+  assert.ok(decrypted() >= 512, `only ${decrypted()} packets took the normal path`);
+  server.host.run(["nft", `delete table inet uncached${ports.idle}`]);
+  for (const host of cluster.hosts) host.run(["sh", "-ec", "ip xfrm policy flush; ip xfrm state flush"]);
+  passed("VXLAN that IPsec has decrypted is not cached");
+
+  // Such a program counts for the whole machine, so no test of the suite may load one.
+  const row = () => cluster.fabric.component(client.host, "fast path")?.summary ?? "";
+  const program = run("load a program for routes", "loadProgram", {
+    type: lwtIn,
+    instructions: 2,
+    code: fixedCopy(Buffer.from(returnsZero, "hex")),
+    licence: fixedCopy(Buffer.from("Apache-2.0\0")),
+  });
+  await waitFor("the cache to step aside", () => /^not active.*the BPF program/.test(row()));
+  closeDescriptor(program);
+  await waitFor("the cache to return", () => row().startsWith("active"));
+  passed("the cache steps aside while the machine has a BPF program for routes");
 }
 
 const { host, container } = server;

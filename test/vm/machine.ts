@@ -11,21 +11,35 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writ
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { build, type Plugin } from "esbuild";
+import { shellWord } from "../../base/text/index.ts";
 import { run } from "../lab/command.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import type { DebianKernel } from "./debian-kernel.ts";
 
 const runMaxMs = 60 * 60_000;
 const passed = "all programs passed";
-const shared = ["/usr", "/etc", projectRoot, dirname(process.execPath)];
+const alwaysShared = ["/usr", "/etc", projectRoot, dirname(process.execPath)];
 const hardware =
   "-accel tcg -icount shift=0 -cpu max -m 2500 -nic none -display none -serial stdio -no-reboot";
 
+export interface Extras {
+  /** Further folders of the host that the machine can read. */
+  readonly folders?: readonly string[];
+  /** Every program gets it. */
+  readonly argument?: string;
+}
+
 /** Runs the programs of this folder in turn and prints their output. Returns false if one of them fails. */
-export async function runInMachine(kernel: DebianKernel, programs: readonly string[]): Promise<boolean> {
+export async function runInMachine(
+  kernel: DebianKernel,
+  programs: readonly string[],
+  { folders = [], argument = "" }: Extras = {},
+): Promise<boolean> {
+  const shared = [...alwaysShared, ...folders];
   const directory = mkdtempSync(join(tmpdir(), "heddle-vm-"));
   try {
-    await fillRoot(join(directory, "root"), kernel, programs);
+    await fillRoot(join(directory, "root"), kernel, programs, shared);
+    writeFileSync(join(directory, "root/init"), initScript(programs, shared, argument), { mode: 0o755 });
     run(["sh", "-ec", 'cd "$0/root"; find . | busybox cpio -o -H newc > ../initrd', directory]);
     const args = [
       ...hardware.split(" "),
@@ -53,7 +67,12 @@ export async function runInMachine(kernel: DebianKernel, programs: readonly stri
   }
 }
 
-async function fillRoot(root: string, kernel: DebianKernel, programs: readonly string[]): Promise<void> {
+async function fillRoot(
+  root: string,
+  kernel: DebianKernel,
+  programs: readonly string[],
+  shared: readonly string[],
+): Promise<void> {
   for (const folder of ["proc", "sys", "dev", "run", "tmp", "var", "lib", ...shared])
     mkdirSync(join(root, folder), { recursive: true });
   for (const folder of ["bin", "sbin", "lib64", "lib/x86_64-linux-gnu"])
@@ -63,7 +82,6 @@ async function fillRoot(root: string, kernel: DebianKernel, programs: readonly s
   cpSync(run(["sh", "-c", "command -v busybox"]).trim(), join(root, "busybox"));
   symlinkSync("busybox", join(root, "modprobe"));
   cpSync(kernel.modules, join(root, "lib/modules"), { recursive: true });
-  writeFileSync(join(root, "init"), initScript(programs), { mode: 0o755 });
   // Stripping the types of each file would cost the machine more than the tests.
   await build({
     entryPoints: programs.map((name) => join(import.meta.dirname, `${name}.ts`)),
@@ -78,7 +96,7 @@ async function fillRoot(root: string, kernel: DebianKernel, programs: readonly s
 }
 
 /** The machine is a sandbox, as test/world.ts means it. */
-function initScript(programs: readonly string[]): string {
+function initScript(programs: readonly string[], shared: readonly string[], argument: string): string {
   const options = "trans=virtio,version=9p2000.L,ro,cache=loose,msize=512000";
   return `#!/busybox sh
 /busybox mount -t proc proc /proc
@@ -91,7 +109,7 @@ for module in virtio_pci 9pnet_virtio 9p; do /modprobe $module; done
 ${shared.map((path, index) => `/busybox mount -t 9p -o ${options} share${index} '${path}'`).join("\n")}
 export PATH='${dirname(process.execPath)}':/usr/sbin:/usr/bin HEDDLE_TEST_WORLD=1
 /usr/bin/ip link set lo up
-${programs.map((name) => `node /${name}.mjs`).join(" && ")} && echo ${passed}
+${programs.map((name) => `node /${name}.mjs ${shellWord(argument)}`).join(" && ")} && echo ${passed}
 /busybox reboot -f
 `;
 }

@@ -4,23 +4,22 @@ import { messageOf } from "../../base/errors/index.ts";
 import { bundle } from "../../cli/bundle/build.ts";
 import { installFor } from "../../packaging/setup/packages.ts";
 import { projectRoot } from "../rules/source-files.ts";
-import { debianKernel } from "./debian-kernel.ts";
+import { debianKernel, defaultKernels } from "./debian-kernel.ts";
 import { runInMachine } from "./machine.ts";
 
-const tests = ["wireguard", "fast-path", "peers"];
+const tests = ["wireguard", "fast-path", "compare", "peers"];
 const programs = [...tests, "wireguard-speed"];
-/** The first is Debian 12's later kernel. */
-const kernels = ["linux-image-6.12-amd64", "linux-image-amd64"];
 const usage = `usage: npm run test:vm -- [--kernel METAPACKAGE] [PROGRAM…]
 
-Boots a kernel of Debian under QEMU and runs programs in it, by default the first three. Needs root.
+Boots a kernel of Debian under QEMU and runs programs in it, by default the first four. Needs root.
 
   wireguard        the kernel's WireGuard device, and a mesh of two members
   fast-path        two nodes with --fast-path; before Linux 6.6, its fallback
+  compare          random hosts with VLANs and bonds, with and without the fast path
   peers            a peer behind NAT and its gateway
   wireguard-speed  instructions of the kernel's WireGuard through Heddle, beside the same tunnel by hand
 
-  --kernel METAPACKAGE  default: ${kernels.join(", or else ")}
+  --kernel METAPACKAGE  default: ${defaultKernels.join(", or else ")}
 
 Example: npm run test:vm -- --kernel linux-image-amd64 fast-path`;
 
@@ -34,7 +33,7 @@ async function main(): Promise<number> {
     return values.help ? 0 : 2;
   }
   installFor("vm");
-  const kernel = debianKernel(values.kernel ? [values.kernel] : kernels);
+  const kernel = debianKernel(values.kernel ? [values.kernel] : defaultKernels);
   await bundle(projectRoot);
   return (await runInMachine(kernel, positionals.length > 0 ? positionals : tests)) ? 0 : 1;
 }

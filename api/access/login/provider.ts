@@ -29,7 +29,7 @@ export function readProvider(config: BodyFields, urlField: string, caField: stri
   if (!ca) return { url };
   if (!url.startsWith("https:")) throw invalidMethod(`${urlField} must be an HTTPS URL if ${caField} is set`);
   try {
-    void new X509Certificate(ca);
+    new X509Certificate(ca);
   } catch {
     throw invalidMethod(`${caField} must be a certificate in PEM format`);
   }

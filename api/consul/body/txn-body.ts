@@ -11,6 +11,7 @@ import {
   type TxnOutcome,
 } from "../../../registry/index.ts";
 import type { ContentReads } from "../../access/guarded-reads.ts";
+import { type ListBody, listBody } from "../../blocking/list-body.ts";
 import { BodyFields } from "../../http/body-fields.ts";
 import { badRequest } from "../../http/query.ts";
 import { checkJson, nodeJson, orNull, serviceJson } from "../json/consul-json.ts";
@@ -26,10 +27,15 @@ export function readTxn(body: Uint8Array, registry: ContentReads): TxnOperation[
  * Returns JSON text directly, because flags are unsigned 64-bit numbers that JSON.stringify cannot represent. Either
  * the results or the errors are `null`, as in Consul: clients test `if (Errors)`.
  */
-export function txnJson({ outcomes, errors }: TxnAnswer): string {
+export function txnJson({ outcomes, errors }: TxnAnswer): string | ListBody {
   const shown = errors.map(({ at, what }) => ({ OpIndex: at, What: what }));
   if (shown.length > 0) return `{"Results":null,"Errors":${JSON.stringify(shown)}}`;
-  return `{"Results":[${outcomes.map(outcomeJson).join(",")}],"Errors":null}`;
+  return listBody(outcomes, {
+    open: '{"Results":[',
+    item: outcomeJson,
+    separator: ",",
+    close: '],"Errors":null}',
+  });
 }
 
 function readOperation(operation: BodyFields, registry: ContentReads): TxnOperation {

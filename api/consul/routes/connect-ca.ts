@@ -6,6 +6,7 @@
  */
 import { createHash, X509Certificate } from "node:crypto";
 import type { Clock } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { type ReadContext, readHeaders } from "../../blocking/blocking.ts";
 import { boundedWaitMs } from "../../blocking/long-polls.ts";
 import { readMode, waitSignal } from "../../blocking/read-mode.ts";
@@ -75,7 +76,11 @@ async function revisionAfterWait(
   if (!index) return backend.revision();
   signal.throwIfAborted();
   const { promise, resolve, reject } = Promise.withResolvers<void>();
-  const compare = () => void backend.revision().then((revision) => revision > index && resolve(), reject);
+  const compare = () =>
+    detach(
+      "watch the certificate authority",
+      backend.revision().then((revision) => revision > index && resolve(), reject),
+    );
   const unsubscribe = backend.onChange(compare);
   const timer = clock.setTimer(waitMs, resolve);
   const onAbort = () => reject(signal.reason);

@@ -6,6 +6,7 @@ import { canonicalUuid, queryTopic, runQuery } from "../../../registry/index.ts"
 import { isNamed } from "../../access/guarded-reads.ts";
 import type { RouteBackends } from "../../access/route-backends.ts";
 import { blockingRead, marked, type ReadContext, readHeaders } from "../../blocking/blocking.ts";
+import { jsonAroundList, jsonList } from "../../blocking/json-list.ts";
 import { assertDatacenter, readMode, refuseUnsupported } from "../../blocking/read-mode.ts";
 import { BodyFields } from "../../http/body-fields.ts";
 import { originOf } from "../../http/origin.ts";
@@ -32,7 +33,7 @@ export function queryRoutes(context: ReadContext, backends: RouteBackends): read
 
   const list = (call: Call) =>
     blockingRead(context, call, { kind: "queries" }, (headers, reads) =>
-      json(call, reads.queries().map(queryJson), headers),
+      jsonList(call, reads.queries(), queryJson, headers),
     );
 
   const read = (call: Call) => {
@@ -75,17 +76,18 @@ export function queryRoutes(context: ReadContext, backends: RouteBackends): read
       random,
     });
     const headers = readHeaders(context, registry.indexOf(queryTopic(query)), mode);
-    const answer = {
+    const shown = instances.slice(0, limit || instances.length).map(addressedInstance(reads));
+    const answer = (Nodes: readonly unknown[]) => ({
       Service: query.service,
-      Nodes: instances
-        .slice(0, limit || instances.length)
-        .map(addressedInstance(reads))
-        .map(instanceJson),
+      Nodes,
       DNS: queryJson(query).DNS,
       Datacenter: reads.datacenter,
       Failovers: failovers,
-    };
-    return marked(json(call, answer, { ...headers, ...remote?.headers }), reads);
+    });
+    return marked(
+      jsonAroundList(call, answer, shown, instanceJson, { ...headers, ...remote?.headers }),
+      reads,
+    );
   };
 
   const explain = (call: Call, nameOrId: string) => {

@@ -11,8 +11,8 @@ export const healthCodes = [
    */
   "HEALTH_CHECK_NOT_MANUAL",
   /**
-   * The definition of a check is not valid: it has no target, a port or a time out of range, or a warning
-   * threshold above the critical one. The previous check with this ID continues.
+   * The definition of a check is not valid: it has no target, a port or a time out of range, a warning
+   * threshold above the critical one, or a value that cannot be sent, such as a header with a line end. The previous check with this ID continues.
    * Fix: Correct the definition and register it again.
    */
   "HEALTH_INVALID_CHECK",
@@ -22,7 +22,7 @@ export const healthCodes = [
    */
   "HEALTH_LIMIT",
   /**
-   * The target of an HTTP check closed the connection without a response, or tried to switch protocols. The output
+   * The target of a check closed the connection without a response, or sent an invalid or too long one. The output
    * of the check shows it.
    * Fix: Check the target.
    */

@@ -103,15 +103,16 @@ export const ipamCodes = [
    */
   "IPAM_RECOVERING",
   /**
-   * Two nodes hold the same address, or two networks overlap, so the recovery cannot finish. Nothing was changed.
-   * The message names both.
+   * Two nodes hold the same address, or a node reports a pool or a lease that has been replaced, so the recovery
+   * cannot finish. The message names the nodes.
    * Fix: Decide which containers are right and stop the others. Then run `heddle recover finish --gone NODE` for
    * the node that you stopped.
    */
   "IPAM_RECOVERY_CONFLICT",
   /**
    * This step of a recovery is not possible now. No recovery is running, or some nodes have not reported their
-   * addresses yet. Servers also refuse a node with this code if its containers have addresses from another store.
+   * addresses yet. Servers also refuse a node with this code if its containers have addresses from another store,
+   * and a tenant's machine that knows a later state of their store.
    * Fix: Wait for the reports. If no container of a missing node runs, confirm that with `heddle recover finish
    * --gone NODE`. For a refused node, restore the lost store or run `heddle recover begin`; `heddle recover cancel
    * --gone NODE` admits the node and disconnects its containers.

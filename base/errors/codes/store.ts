@@ -78,7 +78,7 @@ export const storeCodes = [
    */
   "STORE_MOVE_REFUSED",
   /**
-   * A node has met a server whose store is outdated, because the quorum was recovered without that server. The node
+   * A node has met a server whose store is outdated, because the quorum was recovered without that server, or because its store is a copy from before the move to etcd. The node
    * tries the other servers.
    * Fix: Stop the outdated server, and join it again with a new token.
    */

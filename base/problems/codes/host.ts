@@ -22,7 +22,7 @@ export const hostProblems = {
   "host-dns-redirect": {},
   /** A rule of another program changes the source of traffic between containers. */
   "host-masquerade": {},
-  /** The fast path takes packets past a rate limit of the host's firewall. */
+  /** On a node of release 0.9.0, the fast path takes packets past a rate limit of the host's firewall. Later releases step aside instead. */
   "host-rate-limits": {},
   /** An earlier release has made the host a router for other machines. */
   "host-forwarding": {},

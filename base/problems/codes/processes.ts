@@ -22,6 +22,14 @@ export const processProblems = {
   "file-gone": { isForDoctor: true },
   /** A background task keeps failing. */
   "work-failing": { isForDoctor: true },
+  /** The process has crashed at least three times within 24 hours, and last within 10 minutes. */
+  "process-crashing": { isForDoctor: true, isImmediate: true },
+  /** The process has contained an internal error within the last 10 minutes, or one that may have left work unfinished. */
+  "process-defect": { isForDoctor: true },
+  /** The process has crashed or has refused its start under systemd, and does not run. Only `heddle doctor` can report this. */
+  "process-ended": {},
+  /** The name of the datacenter cannot be part of a DNS name. */
+  "datacenter-invalid": { isForDoctor: true },
   /** The process runs, but does not answer `heddle doctor`. */
   "process-silent": {},
   /** A row of the process has been `starting` for 8 s. */

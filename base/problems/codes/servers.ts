@@ -56,7 +56,7 @@ export const serverProblems = {
   "etcd-data-lost": { isForDoctor: true },
   /** This server is no longer a member. */
   "etcd-removed": { isForDoctor: true },
-  /** Another server has recovered the quorum without this one. */
+  /** Another server has recovered the quorum without this one, or this one has a copy of the store from before its move to etcd. */
   "etcd-replaced": { isForDoctor: true },
   /** This server is joining. */
   "etcd-joining": { isForDoctor: true },
@@ -88,6 +88,12 @@ export const serverProblems = {
   "settings-differ": {},
   /** The servers collect the address plan from the nodes, and admit none meanwhile. */
   "recovery-running": {},
+  /** A node has shown that the store was restored from an older copy, so the servers have begun a recovery. */
+  "store-older": {},
+  /** Machines of tenants know a later state of the store, which may be an older copy. Only they are refused. */
+  "tenant-nodes-newer": {},
+  /** Ephemeral machines that the fabric has forgotten cannot join again with their token. */
+  "nodes-shut-out": {},
   /** Nodes are refused, because their containers have addresses from another store. */
   "nodes-of-other-store": {},
   /** A regular backup has failed. */

@@ -5,6 +5,7 @@
  * was created for a datacenter yields a link's certificate.
  */
 import { create } from "@bufbuild/protobuf";
+import { detach } from "../../../base/defects/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { compareText } from "../../../base/text/index.ts";
 import type { GrpcServer } from "../../grpc/grpc-server.ts";
@@ -46,9 +47,12 @@ export class Exporter {
     links.serve(linkService.follow, (call) => {
       onSession(call.caller.address);
       this.#sessions += 1;
-      void this.#follow(call)
-        .catch((error: unknown) => call.fail(error))
-        .finally(() => this.#sessions--);
+      detach(
+        "export services over a link",
+        this.#follow(call)
+          .catch((error: unknown) => call.fail(error))
+          .finally(() => this.#sessions--),
+      );
     });
   }
 
@@ -94,7 +98,11 @@ export class Exporter {
     }
     this.#catalog ??= new ExportedCatalog(registry, records, clock);
     // After a failure, links learn of the change with the next session or renewal.
-    const describe = () => void this.#describe().catch(() => undefined);
+    const describe = () =>
+      detach(
+        "export services over a link",
+        this.#describe().catch(() => undefined),
+      );
     this.#stopDescribing ??= [
       issuer.authorities.onChange(describe),
       registry.onChange(() => JSON.stringify(this.#servers()) !== this.#described && describe()),

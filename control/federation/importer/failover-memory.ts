@@ -4,6 +4,8 @@
  * `failoverRememberMs` after its last instance, by the wall clock and by the servers' running time. Every server does
  * this work; equal records are not written again.
  */
+
+import { detach } from "../../../base/defects/index.ts";
 import { failoverPolicyOf } from "../../../registry/index.ts";
 import { RunningTime, SharedRound } from "../../../store/index.ts";
 import { RefreshPace } from "../../server/views/refresh-pace.ts";
@@ -26,7 +28,7 @@ export class FailoverMemory {
     this.#context = context;
     this.#pace = new RefreshPace(clock, () => {
       for (const name of this.#dirty) if (this.#isSaved(name)) this.#dirty.delete(name);
-      if (this.#dirty.size > 0) void rounds.join();
+      if (this.#dirty.size > 0) detach("save the state of failovers", rounds.join());
     });
     this.close = registry.onChange(({ topics }) => this.#mark(servicesIn(topics)));
     this.#mark([...registry.serviceNames().keys(), ...records.failovers.keys()]);

@@ -4,6 +4,7 @@
  */
 import { create } from "@bufbuild/protobuf";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import type { ClientCall } from "../../grpc/client-call.ts";
 import type { GrpcClient } from "../../grpc/grpc-client.ts";
@@ -45,7 +46,10 @@ export class ImportSession {
       silence.cancel();
       silence = arm();
     };
-    void this.barrier(replica.resume()).then(() => this.#keepConfirming());
+    detach(
+      "confirm a link",
+      this.barrier(replica.resume()).then(() => this.#keepConfirming()),
+    );
     try {
       for await (const { kind } of this.#call.messages()) {
         silence.cancel();
@@ -79,7 +83,7 @@ export class ImportSession {
     const roundTripMs = clock.monotonicMs() - sentAtMs;
     onConfirmed(sentAtMs, roundTripMs);
     const delayMs = Math.max(0, limits.linkHeartbeatMs - roundTripMs);
-    this.#timer = clock.setTimer(delayMs, () => void this.#keepConfirming());
+    this.#timer = clock.setTimer(delayMs, () => detach("confirm a link", this.#keepConfirming()));
   }
 
   async #heartbeat(): Promise<boolean> {

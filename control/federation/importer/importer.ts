@@ -1,5 +1,5 @@
 /** All links of one server: it starts and stops them as the store says, orders them, and gives them the local ranges. */
-import { every, type Timer } from "../../../base/clock/index.ts";
+import { Runner } from "../../../base/clock/index.ts";
 import type { FederationContext } from "../federation-context.ts";
 import type { LocalRanges } from "./border.ts";
 import { byDistance } from "./distance.ts";
@@ -13,7 +13,7 @@ export class Importer {
   /** Nearest first. */
   #links: readonly Link[] = [];
   #ranges: LocalRanges;
-  readonly #timer: Timer;
+  readonly #updates: Runner;
   #isClosed = false;
 
   /** @throws STORE_UNAVAILABLE */
@@ -32,12 +32,17 @@ export class Importer {
         listener.measured();
       },
     };
-    this.#timer = every(context.limits.linkRangesMs, context.clock, async () => {
-      await this.#memory.sweep();
-      return this.#refreshRanges().catch((error: unknown) =>
-        context.log({ kind: "linkUpdateFailed", error }),
-      );
+    this.#updates = new Runner({
+      action: "update the ranges of links",
+      clock: context.clock,
+      intervalMs: context.limits.linkRangesMs,
+      pass: async () => {
+        await this.#memory.sweep();
+        await this.#refreshRanges();
+      },
+      onFailure: (error) => context.log({ kind: "linkUpdateFailed", error }),
     });
+    this.#updates.start();
   }
 
   /** Nearest first; broken links come last. */
@@ -73,7 +78,7 @@ export class Importer {
 
   close(): void {
     this.#isClosed = true;
-    this.#timer.cancel();
+    this.#updates.stop();
     this.#memory.close();
     for (const link of this.#links) link.close();
   }

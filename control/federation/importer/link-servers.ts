@@ -96,8 +96,8 @@ export class LinkServers {
   }
 
   close(): void {
-    void this.#probing.close();
-    void this.#saving.close();
+    this.#probing.stop();
+    this.#saving.stop();
   }
 
   #reachedAt(server: ServerPlace): string | undefined {

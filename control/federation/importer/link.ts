@@ -8,6 +8,7 @@
 import { setMaxListeners } from "node:events";
 import { type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 import { lengthened, pause, RoundTrip, type Timer } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
 import type { LinkedDatacenter, RegistryReads } from "../../../registry/index.ts";
 import { SharedRound } from "../../../store/index.ts";
@@ -111,7 +112,7 @@ export class Link implements LinkedDatacenter {
       renew: async () => this.#session && this.#renew(this.#server),
     });
     this.#working.abort();
-    void this.#run();
+    detach("keep a link to a datacenter", this.#run());
   }
 
   get catalog(): RegistryReads | undefined {
@@ -181,7 +182,7 @@ export class Link implements LinkedDatacenter {
     this.#ending.abort();
     this.#timer?.cancel();
     this.#client?.close();
-    void this.#keeper.close();
+    this.#keeper.stop();
     this.#servers.close();
     this.#attempted.resolve();
   }
@@ -219,7 +220,8 @@ export class Link implements LinkedDatacenter {
     try {
       await client.reached(limits.linkSilenceMs).catch((error: unknown) => {
         // A server closes the connection of an expired or revoked certificate without a reason. Renewal reveals it.
-        if (client.remoteAddress !== undefined) void this.#renew(server);
+        if (client.remoteAddress !== undefined)
+          detach("renew the certificate of a link", this.#renew(server));
         throw error;
       });
       await this.#noteAddress(server, client.remoteAddress);
@@ -250,7 +252,8 @@ export class Link implements LinkedDatacenter {
     this.#shortestTrip.note(roundTripMs);
     this.#listener.measured();
     this.#attempted.resolve();
-    if (this.certificate.isOutdatedBy(this.#replica.about)) void this.#renew(server);
+    if (this.certificate.isOutdatedBy(this.#replica.about))
+      detach("renew the certificate of a link", this.#renew(server));
   }
 
   async #renew(server: string): Promise<void> {

@@ -93,14 +93,14 @@ class Batches {
       return;
     }
     this.#open.set(id, request);
-    this.#context.handle(request).then(
-      (response) => (request.isCancelled ? abandon(response) : this.#answer(id, request, response)),
-      (error: unknown) => {
+    this.#context
+      .handle(request)
+      .then((response) => (request.isCancelled ? abandon(response) : this.#answer(id, request, response)))
+      .catch((error: unknown) => {
         if (request.isCancelled) return;
         this.take(id);
         this.#refuse(id, error);
-      },
-    );
+      });
   }
 
   #answer(id: number, request: Batched, response: ServedResponse): void {

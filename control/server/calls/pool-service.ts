@@ -3,16 +3,20 @@ import type {
   BlockClaim,
   ClaimBlockRequest,
   ClaimStaticRequest,
+  Concession,
   HeldClaim,
   NodeLease,
+  Reporter,
   StaticClaim,
+  Testimony,
+  UnconfirmedClaim,
 } from "../../../ipam/index.ts";
 
 export interface PoolService {
   /** @throws IPAM_RECOVERING */
-  joinNode(node: string, previousEpoch?: number, storeId?: string): Promise<NodeLease>;
+  joinNode(node: string, previousEpoch?: number, storeId?: string, testimony?: Testimony): Promise<NodeLease>;
   /** Returns those claims that the store does not have in this epoch. */
-  unconfirmed(node: string, epoch: number, held: readonly HeldClaim[]): Promise<readonly HeldClaim[]>;
+  unconfirmed(node: string, epoch: number, held: readonly HeldClaim[]): Promise<readonly UnconfirmedClaim[]>;
   /** @throws IPAM_STALE_EPOCH */
   renewNode(node: string, epoch: number): Promise<NodeLease>;
   /** @throws IPAM_STALE_EPOCH */
@@ -29,5 +33,10 @@ export interface PoolService {
   releaseStatic(claim: StaticClaim): Promise<void>;
   relinquish(node: string, epoch: number): Promise<void>;
   /** Records a node's inventory while the address plan is recovered. @throws IPAM_RECOVERY_STATE, IPAM_REQUEST_INVALID */
-  restate(node: string, inventory: string, record: unknown): Promise<void>;
+  restate(
+    node: string,
+    inventory: string,
+    record: unknown,
+    reporter?: Reporter,
+  ): Promise<Concession | undefined>;
 }

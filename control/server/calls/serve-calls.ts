@@ -1,4 +1,6 @@
 /** Registers every call that an agent may make outside of its session on a gRPC server. */
+
+import { detach } from "../../../base/defects/index.ts";
 import { controlService, type UnaryInput, type UnaryName, type UnaryOutput } from "../../control-service.ts";
 import type { GrpcServer } from "../../grpc/grpc-server.ts";
 import type { ServedMethod } from "../../grpc/server-call.ts";
@@ -33,5 +35,7 @@ export function serveCalls(grpc: GrpcServer, context: CallsContext): void {
   const http = { handle, calls, log: (error: unknown) => log("http", error) };
   const batches = new HttpBatchService(http);
   grpc.serve(controlService.httpBatches, (call) => batches.serve(call));
-  grpc.serve(controlService.httpStream, (call) => void serveHttpStream(http, batches, call));
+  grpc.serve(controlService.httpStream, (call) =>
+    detach("answer a forwarded HTTP request", serveHttpStream(http, batches, call)),
+  );
 }

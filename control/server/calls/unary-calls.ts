@@ -22,6 +22,7 @@ import {
   HttpResponseSchema,
   ReleaseReplySchema,
   type ReleaseRequest,
+  RestateReplySchema,
 } from "../../proto/gen/fabric_pb.ts";
 import { nodeRecordOf, readHello } from "../session/read-hello.ts";
 import type { CallCount } from "./call-count.ts";
@@ -34,6 +35,8 @@ export interface UnaryContext {
   /** Passes a question to the agent of a node. @throws CONTROL_NODE_UNREACHED, CONTROL_LIMIT, CONTROL_TIMEOUT */
   readonly ask: (target: string, json: string, caller: string) => Promise<string>;
   readonly tenantOfNode: (node: string) => string | undefined;
+  /** Returns the epoch in the catalog. */
+  readonly epochOfNode: (node: string) => number | undefined;
   readonly datacenter: string;
   readonly calls: CallCount;
 }
@@ -53,6 +56,7 @@ export function unaryCalls({
   http,
   ask,
   tenantOfNode,
+  epochOfNode,
   datacenter,
   calls,
 }: UnaryContext): UnaryCalls {
@@ -107,8 +111,13 @@ export function unaryCalls({
     restate: counted<"restate">(async ({ node, hello, statement }, _signal, tenant) => {
       const agent = { ...readHello(hello ?? create(HelloSchema)), ...(tenant && { tenant }) };
       if (agent.name !== node) throw foreignInventory(node);
-      await pools.restate(node, statement, nodeRecordOf(agent, datacenter, Number(hello?.epoch ?? 0)));
-      return create(ReleaseReplySchema);
+      const record = nodeRecordOf(agent, datacenter, Number(hello?.epoch ?? 0));
+      const concession = await pools.restate(node, statement, record, {
+        tenant,
+        renewal: Number(hello?.renewal ?? 0),
+        catalogEpoch: epochOfNode(node),
+      });
+      return create(RestateReplySchema, { concession: concession ? JSON.stringify(concession) : "" });
     }),
     askNode: counted<"askNode">(async ({ node, target, json }, _signal, tenant) => {
       if (tenant !== undefined && tenantOfNode(target) !== tenant) throw outsideOfTenant(target, tenant);

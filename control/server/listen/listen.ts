@@ -11,6 +11,7 @@ import { chmod, lstat, rm } from "node:fs/promises";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { isIp, isLoopback, parseIp } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
+import { guardServer } from "../../../base/defects/index.ts";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import { keepSocket } from "../../../base/files/index.ts";
 import {
@@ -83,13 +84,16 @@ async function bind(
 ) {
   const sockets = new Set<Socket>();
   const isTcp = "port" in place;
-  const server = createServer({ noDelay: true, pauseOnConnect: isTcp }, (socket) => {
-    sockets.add(socket);
-    socket.on("close", () => sockets.delete(socket));
-    const enter = () => grpc.connect(socket);
-    if (isTcp) admission.arrive(socket, enter);
-    else enter();
-  });
+  const server = guardServer(
+    "accept a connection of an agent",
+    createServer({ noDelay: true, pauseOnConnect: isTcp }, (socket) => {
+      sockets.add(socket);
+      socket.on("close", () => sockets.delete(socket));
+      const enter = () => grpc.connect(socket);
+      if (isTcp) admission.arrive(socket, enter);
+      else enter();
+    }),
+  );
   await once(server.listen({ ...place, backlog: acceptQueueMax }), "listening");
   if (!isTcp) keepSocket(server, place.path);
   const close = async () => {

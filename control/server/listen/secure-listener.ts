@@ -6,6 +6,7 @@
 import { create } from "@bufbuild/protobuf";
 import type { Ip } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import type { NodeRecord, RegistryReads } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
@@ -35,7 +36,12 @@ import type { JoiningServer } from "../../trust/server-admission.ts";
 import { checkServerToken, spendServerToken } from "../../trust/server-tokens.ts";
 import { namesOfNode } from "../../trust/serving-names.ts";
 import { successionsSince } from "../../trust/succession.ts";
-import { type Admission, TlsListener, tlsListenerLimits } from "../../trust/tls-listener.ts";
+import {
+  type Admission,
+  TlsListener,
+  type TlsListenerOptions,
+  tlsListenerLimits,
+} from "../../trust/tls-listener.ts";
 import { readNodeName } from "../session/read-hello.ts";
 
 /** Connections beside those of agents, for links and enrollments. */
@@ -62,6 +68,7 @@ export interface SecureListenerOptions {
   readonly admitServer: ((joining: JoiningServer) => Promise<string> | undefined) | undefined;
   /** Returns the answer to a server that does not reach this one's member of etcd; undefined for any other caller. */
   readonly answerMember: ((json: string, source: Ip) => Promise<string | undefined> | undefined) | undefined;
+  readonly onEphemeralRefused?: TlsListenerOptions["onEphemeralRefused"];
   readonly registry: Pick<RegistryReads, "node" | "servers">;
   readonly store: Store;
   readonly admission: Admission;
@@ -117,6 +124,7 @@ export async function listenSecurely(
       },
       clock,
       onRefused: (peer, why) => log({ kind: "peerRefused", address: peer, why }),
+      onEphemeralRefused: (node) => options.onEphemeralRefused?.(node),
       onUncertified: (error) => log({ kind: "certifyFailed", error }),
     });
   } catch (error) {
@@ -124,7 +132,7 @@ export async function listenSecurely(
     throw error;
   }
   const bound = listener;
-  const stop = trust.authorities.onChange(() => void bound.renew());
+  const stop = trust.authorities.onChange(() => detach("renew the server's certificate", bound.renew()));
   return {
     address: `${address.slice(0, address.lastIndexOf(":"))}:${bound.port}`,
     close: async () => {

@@ -315,11 +315,21 @@ export class Session implements Due, MessageReader<AgentMessage> {
     }
     const { storeId } = hello;
     const previousEpoch = storeId !== "" && hello.epoch > 0n ? Number(hello.epoch) : undefined;
+    const checking = pools.unconfirmed(
+      agent.name,
+      previousEpoch ?? 0,
+      previousEpoch === undefined ? [] : held,
+    );
     const [nodeLease, unconfirmed] = await Promise.all([
       previousEpoch === undefined
         ? pools.joinNode(agent.name)
-        : pools.joinNode(agent.name, previousEpoch, storeId),
-      pools.unconfirmed(agent.name, previousEpoch ?? 0, previousEpoch === undefined ? [] : held),
+        : pools.joinNode(agent.name, previousEpoch, storeId, {
+            renewal: Number(hello.renewal),
+            unconfirmed: checking,
+            isOfTenant: agent.tenant !== undefined,
+            isStoreShared: hello.storeIsShared,
+          }),
+      checking,
     ]);
     const isTakenOver =
       storeId !== store.id && nodeLease.epoch === previousEpoch && nodeLease.madeIn === storeId;
@@ -358,6 +368,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
           sequence,
           epoch: BigInt(epoch),
           reclaimAfterMs: BigInt(reclaimAfterMs),
+          renewal: BigInt(renewed.renewal),
         });
         this.#sendQueue.send("renewed", { case: "renewed", value });
       },
@@ -371,7 +382,10 @@ export class Session implements Due, MessageReader<AgentMessage> {
     const value = welcomeOf(this.#context, promisedTo(agent.release, nodeLease), {
       takenOver: isTakenOver,
       // In a new epoch, the node claims everything again.
-      unconfirmed: nodeLease.epoch === previousEpoch ? unconfirmed.map(({ prefix }) => prefix) : [],
+      unconfirmed:
+        nodeLease.epoch === previousEpoch
+          ? unconfirmed.flatMap(({ prefix, lacksNetwork }) => (lacksNetwork ? [] : prefix))
+          : [],
     });
     this.#sendQueue.send("welcome", { case: "welcome", value });
     this.#reportStoreLost(live);

@@ -20,7 +20,7 @@ export interface WelcomingServer {
 
 export function welcomeOf(
   { server, version, registry, store, limits, table }: WelcomingServer,
-  { epoch, reclaimAfterMs }: NodeLease,
+  { epoch, reclaimAfterMs, renewal }: NodeLease,
   ofHello: Pick<Welcome, "takenOver" | "unconfirmed">,
 ): Welcome {
   return create(WelcomeSchema, {
@@ -33,6 +33,7 @@ export function welcomeOf(
     heartbeatIntervalMs: heartbeatIntervalMs(table.size, limits),
     deadAfterMs: limits.deadAfterMs,
     reclaimAfterMs: BigInt(reclaimAfterMs),
+    renewal: BigInt(renewal),
     ...ofHello,
     capabilities: [...capabilities],
   });

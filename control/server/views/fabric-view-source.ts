@@ -8,6 +8,7 @@
  */
 
 import type { Clock } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { parseJson } from "../../../base/text/index.ts";
 import { bgpPeersPrefix } from "../../../bgp/index.ts";
 import { ipamKeys } from "../../../ipam/index.ts";
@@ -73,10 +74,13 @@ export function fabricViewSource(store: Store, clock: Clock): ViewSource {
         waiters.reached(applied);
         return applied;
       };
-      void follow(
-        store,
-        { prefix: "", clock, signal: ending.signal, load: reload, apply, resumes: true },
-        applied,
+      detach(
+        "follow the fabric's view",
+        follow(
+          store,
+          { prefix: "", clock, signal: ending.signal, load: reload, apply, resumes: true },
+          applied,
+        ),
       );
       return {
         caughtUp: async (revision, signal) =>

@@ -8,6 +8,8 @@
  * Limits: a path with more than `viewKeysMax` keys yields one item that reports this; a value larger than
  * `viewKeyBytesMax` is omitted.
  */
+
+import { guarded } from "../../../base/defects/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { type KvEntry, type RegistryReads, topicKey } from "../../../registry/index.ts";
 import type { ControlServerLimits } from "../../limits.ts";
@@ -34,7 +36,7 @@ export function keyViewSource(registry: RegistryReads, limits: KeyLimits): ViewS
     for (const topic of topics)
       if (topic.startsWith(kvTopic))
         for (const path of pathsOf(topic.slice(kvTopic.length))) if (openPaths.has(path)) dirty.add(path);
-    if (wasClean && dirty.size > 0) setImmediate(refresh);
+    if (wasClean && dirty.size > 0) setImmediate(guarded("update a view of keys", refresh));
   });
   return {
     prefix: "keys/",

@@ -1,5 +1,6 @@
 /** The view `peers/<node>`: the private key and the peers of one gateway. Only that node may subscribe to it. */
 import type { Clock } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { wireguardPeerKeys } from "../../../registry/index.ts";
 import {
   follow,
@@ -40,7 +41,10 @@ export async function openWireguardPeersView(
     sink.change(revision, new Map(puts), deletes);
     reach(revision);
   };
-  void follow(store, { prefix, clock, signal: ending.signal, load, apply, resumes: true }, await load());
+  detach(
+    "follow the view of peers",
+    follow(store, { prefix, clock, signal: ending.signal, load, apply, resumes: true }, await load()),
+  );
   return {
     // The requested revision may belong to a key outside of the prefix, which this watch never sees. The view therefore
     // waits for the revision of its own item.

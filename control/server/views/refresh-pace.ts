@@ -5,6 +5,7 @@
  * Changes in between are computed once.
  */
 import type { Clock } from "../../../base/clock/index.ts";
+import { guarded } from "../../../base/defects/index.ts";
 
 const pauseFactor = 4;
 export const refreshPauseMaxMs = 500;
@@ -17,7 +18,7 @@ export class RefreshPace {
 
   constructor(clock: Clock, refresh: () => void) {
     this.#clock = clock;
-    this.#refresh = refresh;
+    this.#refresh = guarded("update a view", refresh);
   }
 
   /** Schedules a refresh; further calls until it runs have no effect. */

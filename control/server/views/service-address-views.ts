@@ -44,7 +44,7 @@ export function serviceAddressViewSources(registry: RegistryReads, clock: Clock)
         await registry.applied(revision, signal);
         if (dirty.size > 0) await pace.settled();
       },
-      close: () => void open.delete(view),
+      close: () => open.delete(view),
     };
   }
 

@@ -8,6 +8,8 @@
  * Always holds: the revision never goes back; an update without an effect is not recorded as a change; `digest` is the
  * digest of `items`; the history is consecutive up to `#change`.
  */
+
+import { guarded } from "../../../base/defects/index.ts";
 import { addDigest, emptyDigest, itemDigest, subtractDigest } from "../../digest.ts";
 import type { ControlServerLimits } from "../../limits.ts";
 import { encodeItems, encodeUnchanged, type ViewContent } from "./view-encoding.ts";
@@ -25,6 +27,8 @@ interface Change {
 export interface ViewListener {
   changed(): void;
 }
+
+const tell = guarded("send a view", (listener: ViewListener) => listener.changed());
 
 type Parts = readonly Uint8Array[];
 
@@ -153,7 +157,7 @@ export class SharedView implements ViewSink {
         this.#endRound();
         return;
       }
-      listener.changed();
+      tell(listener);
     }
     setImmediate(() => this.#notify(round));
   }

@@ -2,6 +2,8 @@
  * The view `trust`: the authorities that agents must trust, and which of them signs. It has one item, or none if the
  * authority is lost.
  */
+
+import { detach } from "../../../base/defects/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { CertificateIssuer } from "../../trust/certificate-issuer.ts";
@@ -24,7 +26,12 @@ export function trustViewSource(trust: CertificateIssuer, store: Pick<Store, "ra
       await load();
       // If loading fails, the next change loads everything again. At the latest, an agent learns of the change when it
       // renews its certificate.
-      const stop = trust.authorities.onChange(() => void load().catch(() => undefined));
+      const stop = trust.authorities.onChange(() =>
+        detach(
+          "load the view of authorities",
+          load().catch(() => undefined),
+        ),
+      );
       return { caughtUp: async () => undefined, close: stop };
     },
   };

@@ -4,6 +4,7 @@
  * first, and none of them prevents another view from being opened.
  */
 import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import type { ControlServerLimits } from "../../limits.ts";
 import { unknownView } from "./catalog-view-sources.ts";
@@ -113,9 +114,12 @@ export class ViewHub {
     slot.linger?.cancel();
     if (this.#lingering.get(name) === slot) this.#lingering.delete(name);
     if (this.#slots.get(name) === slot) this.#slots.delete(name);
-    slot.opening.then(
-      ({ feed }) => feed.close(),
-      () => undefined,
+    detach(
+      "open a view",
+      slot.opening.then(
+        ({ feed }) => feed.close(),
+        () => undefined,
+      ),
     );
   }
 }

@@ -1,4 +1,6 @@
 /** Lets an ephemeral node join again when a server rejects its certificate, as it does after the node was forgotten. */
+
+import { detach } from "../../../base/defects/index.ts";
 import { type Fault, faultOf } from "../../../base/errors/index.ts";
 import { type AgentTrust, type ControlEvent, isPassingRefusal, isRejection } from "../../../control/index.ts";
 import type { Log } from "../../process/log.ts";
@@ -29,7 +31,7 @@ export class EphemeralReturn {
   follow(event: ControlEvent): void {
     if (event.kind === "connected") this.#refusal = undefined;
     if (event.kind === "refused" && this.#trust.isEphemeral && isRejection(event.error) && !this.#isAsking)
-      void this.#join(event.address);
+      detach("join again as an ephemeral node", this.#join(event.address));
   }
 
   async #join(server: string): Promise<void> {

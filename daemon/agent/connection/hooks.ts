@@ -50,6 +50,7 @@ interface LeaseHooks
       | "knownNodeLease"
       | "heldClaims"
       | "inventory"
+      | "onConcession"
       | "hasContainers"
       | "nodeCount"
       | "onJoined"
@@ -57,6 +58,8 @@ interface LeaseHooks
       | "onEmptyBlocksWanted"
     >
   > {
+  /** Called repeatedly while the connected server has this store on etcd or Consul. */
+  onSharedStore(storeId: string): void;
   /** Returns true if the node can serve containers without a server. */
   worksAlone(): boolean;
 }

@@ -12,6 +12,7 @@ import { hash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { ApiHandler, ApiResponse, RightsAnswer } from "../../../api/index.ts";
 import { Backoff, type Clock, pause, type Timer, waitAtMost } from "../../../base/clock/index.ts";
+import { isDefect, reportDefect } from "../../../base/defects/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import { allRights, hasExpired, noRights, Rights, unknownSecret } from "../../../registry/index.ts";
@@ -150,7 +151,8 @@ export class NodeRights {
         if (index > 0) backoff.reset();
       } catch (error) {
         index = 0;
-        if (!isFabricError(error, "CONTROL_UNAVAILABLE") && !until.aborted) log(error);
+        if (isDefect(error)) reportDefect("follow the node's rights", error);
+        else if (!isFabricError(error, "CONTROL_UNAVAILABLE") && !until.aborted) log(error);
       } finally {
         stop();
       }

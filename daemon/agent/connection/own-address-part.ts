@@ -63,7 +63,7 @@ export const ownAddressPart = agentPart({
         teardown.add("check of the public address", () => {
           for (const stop of stops) stop();
           // A call may wait for a server that is down.
-          void runner.close();
+          runner.stop();
         });
         follow();
       },

@@ -15,7 +15,12 @@ import {
   routesTo,
   storeViewCache,
 } from "../../../control/index.ts";
-import { directoryReportShape, readReport, type ServerDirectory } from "../../process/status/shares.ts";
+import {
+  directoryReportShape,
+  readReport,
+  type ServerDirectory,
+  serverReportShape,
+} from "../../process/status/shares.ts";
 import { type AgentContext, agentPart } from "../agent-part.ts";
 import { journalPart, nodePart, underlayPart } from "../node/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
@@ -93,6 +98,12 @@ export const connectionPart = agentPart({
     const published = withRecords(registrations, parts.hooks, recordChanges);
     const returning =
       trust && new EphemeralReturn(trust, log, () => client.state.connected || client.rejoin());
+    // The report can precede the end of the join, and the store can move to etcd during a session.
+    const noteSharedStore = () => {
+      const { connected, welcome, serverReport } = client.state;
+      if (connected && welcome && readReport(serverReportShape, serverReport)?.redundancy)
+        lease()?.onSharedStore(welcome.storeId);
+    };
     const client: ControlClient = new ControlClient({
       servers,
       limits: options.limits?.controlClient ?? {},
@@ -111,10 +122,12 @@ export const connectionPart = agentPart({
       knownNodeLease: () => lease()?.knownNodeLease(),
       heldClaims: () => lease()?.heldClaims() ?? [],
       inventory: () => lease()?.inventory(),
+      onConcession: async (concession) => await lease()?.onConcession(concession),
       hasContainers: () => lease()?.hasContainers() ?? false,
       nodeCount: () => lease()?.nodeCount() ?? 0,
       onJoined: async (welcome) => await lease()?.onJoined(welcome),
       onReport: (address, json) => {
+        noteSharedStore();
         const directory = readReport(directoryReportShape, json)?.directory;
         if (!directory) return;
         if (isSocket(address)) besideOwn = otherServers(directory, underlay.addresses);
@@ -131,6 +144,7 @@ export const connectionPart = agentPart({
       cache,
       log: (event) => {
         logEvent(event);
+        if (event.kind === "connected") noteSharedStore();
         servers.follow(event);
         failover.follow(event);
         returning?.follow(event);

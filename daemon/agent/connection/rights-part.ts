@@ -1,4 +1,6 @@
 /** The parts for the rights of ACL tokens, and for the server of the same process, which then decides them. */
+
+import { detach } from "../../../base/defects/index.ts";
 import { forwardDuringRecovery, forwardTo } from "../../process/http/forwarding.ts";
 import { LiveSetting } from "../../process/live-setting.ts";
 import type { LocalServer } from "../../server/local-server.ts";
@@ -38,7 +40,10 @@ export const rightsPart = agentPart({
         teardown.add("rights of the server", known.mirror(rightsBeside(api.acl, registry, tokens.forDns)));
       },
     };
-    return { value, start: () => void (startServer || known.follow()) };
+    return {
+      value,
+      start: () => detach("follow the node's rights", startServer ? undefined : known.follow()),
+    };
   },
 });
 

@@ -9,8 +9,9 @@
  */
 import { existsSync } from "node:fs";
 import { type ComponentStatus, problemRows, statusRow } from "../../../api/index.ts";
-import type { Cidr } from "../../../base/addr/index.ts";
+import { type Cidr, cidrContains } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { faultOfMessage, prefixed } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import { problemOfFault } from "../../../base/problems/index.ts";
@@ -19,6 +20,7 @@ import type { JoinedNodeLease, ServerWelcome, ViewHandle } from "../../../contro
 import {
   type BlockSource,
   type BootClock,
+  type Concession,
   type EmptyBlocksRequest,
   NodeIpam,
   storeLeaseJournal,
@@ -55,7 +57,7 @@ import { endpointTenants, openEndpoints } from "./node-endpoints.ts";
 import { nodeInventory } from "./node-inventory.ts";
 import { type NodePath, nodePaths, nodePathsMax } from "./node-paths.ts";
 
-const cutOffCause = "as the node lost its data directory or its node lease";
+const cutOffCause = "as the node lost its data directory, or the address has another owner";
 
 const cutOffWarning = `removed the interface of a running container, ${cutOffCause}; recreate the container`;
 
@@ -188,11 +190,17 @@ export class Dataplane {
     registrations.onChange(() => {
       if (this.#isDraining !== this.#isInMaintenance) this.apply();
     });
-    fabric.onChange(() => this.apply());
+    fabric.onChange(() => {
+      this.#dropClaimedByOthers();
+      this.apply();
+    });
     // Empty content is no change.
-    fabric.whenReady().then(
-      () => this.apply(),
-      () => undefined,
+    detach(
+      "apply the first view",
+      fabric.whenReady().then(
+        () => this.apply(),
+        () => undefined,
+      ),
     );
   }
 
@@ -283,6 +291,7 @@ export class Dataplane {
   async joined(welcome: ServerWelcome): Promise<void> {
     await this.nodeLease.joined(welcome);
     this.#isJoined = true;
+    this.#dropClaimedByOthers();
     this.apply();
   }
 
@@ -292,14 +301,21 @@ export class Dataplane {
     return current && nodeInventory(this.#options.self.name, current, this.ipam, this.view);
   }
 
+  /** Gives up claims and addresses that another node has. @throws IPAM_UNAVAILABLE */
+  async concede(concession: Concession): Promise<void> {
+    await this.nodeLease.concede(concession);
+    this.apply();
+  }
+
   /** Handles a renewal of this node's lease. A node that had left the fabric returns to it. */
-  async renewed({ sentAtMs, epoch, reclaimAfterMs }: JoinedNodeLease): Promise<void> {
-    const saved = this.ipam.renewed(sentAtMs, epoch, reclaimAfterMs);
+  async renewed(renewal: JoinedNodeLease): Promise<void> {
+    const saved = this.ipam.renewed(renewal.sentAtMs, renewal.epoch, renewal.reclaimAfterMs);
+    this.nodeLease.noteRenewal(renewal);
     const leaseEndMs = this.#leaseEndMs();
     if (!this.#isMember || this.#hasFence !== (leaseEndMs !== undefined)) this.apply();
     else if (this.#isRunning && leaseEndMs !== undefined) {
       for (const part of this.#options.hooks) part.leased?.(leaseEndMs);
-      void this.reconciler.renewLease(leaseEndMs);
+      detach("renew the node lease in the kernel", this.reconciler.renewLease(leaseEndMs));
     }
     await saved;
   }
@@ -322,6 +338,24 @@ export class Dataplane {
       }),
       ...cutOffComponents(this.endpoints.cutOff.names()),
     ];
+  }
+
+  /** An address that the servers have refused without naming an owner stays until another node claims it. */
+  #dropClaimedByOthers(): void {
+    const { self, log } = this.#options;
+    const unclaimed = this.#isJoined ? this.ipam.unclaimedLeases() : [];
+    if (unclaimed.length === 0) return;
+    const claims = [...this.view.prefixes].flatMap(([node, prefixes]) =>
+      prefixes.map(({ cidr }) => ({ node, cidr })),
+    );
+    const taken = unclaimed.filter(({ ip }) => {
+      const owners = claims.filter(({ cidr }) => cidrContains(cidr, ip));
+      return owners.length > 0 && owners.every(({ node }) => node !== self.name);
+    });
+    if (taken.length === 0) return;
+    this.concede({ prefixes: [], taken }).catch((error: unknown) =>
+      log.error({ error }, "give up addresses that another node has claimed"),
+    );
   }
 
   /** Undefined for the only machine of a fabric: nobody can take its addresses, however long Heddle is stopped. */

@@ -17,6 +17,7 @@ const lease = (ip: string) => ({
 
 function facts(leases: readonly string[]): IpamFacts {
   return {
+    unclaimedLeases: () => [],
     epoch: () => 4,
     fenceStatus: () => ({ kind: "open", epoch: 4, untilMs: 1000 }),
     leases: () => leases.map(lease),

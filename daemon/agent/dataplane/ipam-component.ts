@@ -1,7 +1,7 @@
 /**
  * The node's addresses, as in `heddle status`. The node's own claims are compared with those known to the servers. A
  * claim missing there can be assigned to another node at any time. Apart from the moment until a new claim is visible,
- * this happens only when the servers' store was restored from an older copy. The claims of a removed network do not count.
+ * this happens only after a restore, or if the servers have refused the claim. The claims of a removed network do not count.
  */
 
 import { type ComponentStatus, statusRow } from "../../../api/index.ts";
@@ -13,7 +13,7 @@ import { isNodeAddress } from "./node-address.ts";
 
 export type IpamFacts = Pick<
   NodeIpam,
-  "epoch" | "fenceStatus" | "leases" | "leaseTime" | "remains" | "shortages" | "status"
+  "epoch" | "fenceStatus" | "leases" | "leaseTime" | "remains" | "shortages" | "status" | "unclaimedLeases"
 >;
 
 /** `claimed` has this node's prefixes from the fabric view; undefined while the view is not up to date. */
@@ -39,7 +39,9 @@ export function ipamComponent(ipam: IpamFacts, claimed: readonly Cidr[] | undefi
   if (lost.length > 0) {
     const summary = `the servers do not know the blocks ${lost.join(", ")} of this node`;
     const fix =
-      "if this persists, their store or this node's disk was restored from an older copy: run `heddle node forget` for this node";
+      ipam.unclaimedLeases().length === 0
+        ? "if this persists, their store or this node's disk was restored from an older copy: run `heddle node forget` for this node"
+        : "remove the containers that `heddle ipam show` lists with these addresses";
     return statusRow("ipam", [{ code: "blocks-unknown", summary, fix }], { details });
   }
   const shortages = ipam.shortages();

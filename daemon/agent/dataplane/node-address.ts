@@ -10,14 +10,20 @@
 
 import { type Family, familyOf, type Ip } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
-import { familiesOf, type LeaseOwner, type NetworkRecord, type NodeIpam } from "../../../ipam/index.ts";
+import {
+  familiesOf,
+  type LeaseOwner,
+  type NetworkRecord,
+  type NodeIpam,
+  nodeOwnerId,
+} from "../../../ipam/index.ts";
 import { backendOf, vxlanDevice } from "../../../overlay/index.ts";
 import { tenantOfNetwork } from "../../../policy/index.ts";
 import type { Log } from "../../process/log.ts";
 
-/** No container has this id, because runtimes use neither slashes nor colons. */
-const owner: LeaseOwner = { containerId: "heddle:node", ifname: vxlanDevice };
+const owner: LeaseOwner = { containerId: nodeOwnerId, ifname: vxlanDevice };
 
 export function isNodeAddress(lease: { readonly owner: LeaseOwner }): boolean {
   return lease.owner.containerId === owner.containerId;
@@ -66,9 +72,16 @@ export class NodeAddress {
   }
 
   reconcile(): void {
-    if (this.#hasRemains()) void this.#run(() => this.#releaseRemains());
+    if (this.#hasRemains())
+      detach(
+        "update the node's own address",
+        this.#run(() => this.#releaseRemains()),
+      );
     if (this.#isNeeded && this.#retry === undefined && this.#missing().size > 0)
-      void this.#run(() => this.#take());
+      detach(
+        "update the node's own address",
+        this.#run(() => this.#take()),
+      );
   }
 
   /** Releases the address in a network that is being deleted. Resolves when the journal is updated. */

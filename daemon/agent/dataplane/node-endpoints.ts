@@ -34,6 +34,7 @@ interface NodeEndpointsOptions {
   readonly tenants: EndpointTenants;
   readonly hooks: readonly DataplaneHooks[];
   readonly onPublished: () => Promise<void>;
+  readonly netnsExists?: (path: string) => boolean;
 }
 
 type Addresses = Pick<NodeIpam, "allocate" | "release" | "leasesOf" | "leaseAt" | "assertCanAllocate">;
@@ -63,6 +64,7 @@ export async function openEndpoints(options: NodeEndpointsOptions): Promise<Endp
     },
     store: journal,
     bootId: readBootId(),
+    ...(options.netnsExists && { netnsExists: options.netnsExists }),
     clock,
     mtu: async (name) =>
       containerMtu(

@@ -10,17 +10,18 @@ export function nodeInventory(
   view: FabricView,
 ): string {
   const hasLeft = ipam.fenceStatus().kind !== "open";
-  const { reclaimAfterMs, ...claims } = ipam.holdings();
   const { networks, nodes, prefixes } = view;
   // A node outside of the fabric has no agent that could report an inventory.
   const others = [...nodes.values()].flatMap(({ name, fabric }) => (fabric ? [name] : []));
   return encodeInventory({
     ...nodeLease,
     node,
-    reclaimAfterMs,
     hasLeft,
-    ...(hasLeft ? { blocks: [], statics: [] } : claims),
-    networks: hasLeft ? [] : [...networks.values()],
+    ...ipam.holdings(),
+    used: ipam
+      .leases()
+      .map(({ network, ip, owner, allocatedAtMs }) => ({ network, ip, owner, allocatedAtMs })),
+    networks: [...networks.values()],
     peers: nodesAfter(node, [...others, ...prefixes.keys()]),
   });
 }

@@ -1,6 +1,7 @@
 /** The part with the node's addresses, endpoints and kernel state. It also keeps the node lease. */
 import { counter, gauge, type Metric } from "../../../api/index.ts";
 import { parseVni } from "../../../base/addr/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { controlBlockSource, isSocket, relinquishNodeLease } from "../../../control/index.ts";
 import type { NodeIpam } from "../../../ipam/index.ts";
 import { type HostStateJournal, Reconciler } from "../../../overlay/index.ts";
@@ -98,23 +99,28 @@ export const dataplanePart = agentPart({
       status: () => dataplane.components(),
       metrics: () => dataplaneMetrics(dataplane),
       lease: {
-        knownNodeLease: () => dataplane.nodeLease.current,
+        knownNodeLease: () => dataplane.nodeLease.stated,
+        onSharedStore: (storeId) => dataplane.nodeLease.noteSharedStore(storeId),
         heldClaims: () => dataplane.ipam.heldClaims(),
         worksAlone: () => dataplane.worksAlone,
         inventory: () => dataplane.inventory(),
-        // After a reboot or the end of the node lease, the endpoints in the journal have no valid address.
+        onConcession: (concession) => dataplane.concede(concession),
         hasContainers: () =>
-          dataplane.ipam.fenceStatus().kind === "open" && dataplane.endpoints.list().length > 0,
+          dataplane.endpoints.list().some((each) => !dataplane.endpoints.isOfEarlierBoot(each)),
         nodeCount: () => dataplane.view.nodes.size,
         onJoined: (welcome) => dataplane.joined(welcome),
         onRenewed: (lease) =>
-          void dataplane
-            .renewed(lease)
-            .catch((error: unknown) => log.error({ error }, "renew the node lease")),
+          detach(
+            "renew the node lease",
+            dataplane.renewed(lease).catch((error: unknown) => log.error({ error }, "renew the node lease")),
+          ),
         onEmptyBlocksWanted: (request) =>
-          void dataplane
-            .surrender(request)
-            .catch((error: unknown) => log.warn({ error, ...request }, "release empty blocks")),
+          detach(
+            "release empty blocks",
+            dataplane
+              .surrender(request)
+              .catch((error: unknown) => log.warn({ error, ...request }, "release empty blocks")),
+          ),
       },
     };
   },

@@ -7,6 +7,7 @@
 import { type ComponentStatus, type Metric, problemRows, statusRow } from "../../../api/index.ts";
 import { type Cidr, cidrContains, hostCidr, type Ip, isLoopback } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { faultOf, isFabricError, prefixed } from "../../../base/errors/index.ts";
 import { type Problem, problemOfFault } from "../../../base/problems/index.ts";
 import { someOf } from "../../../base/text/index.ts";
@@ -219,7 +220,9 @@ export class DnsService {
       // The agent adds this address itself, so the error's advice to add it would mislead.
       const isMissing = isFabricError(error) && error.details["errno"] === "EADDRNOTAVAIL";
       this.#gatewayProblem = isMissing ? untilJoined : error;
-      this.#retry = this.#options.clock.setTimer(retryMs, () => void this.serveContainers());
+      this.#retry = this.#options.clock.setTimer(retryMs, () =>
+        detach("serve DNS to containers", this.serveContainers()),
+      );
     }
   }
 

@@ -1,5 +1,6 @@
 /** The parts for names: the agent's views of the catalog, and the DNS listeners that answer from them. */
 import type { Ip } from "../../../base/addr/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { socketKeeper } from "../../../base/files/index.ts";
 import { DampedCatalog, dampingDefaults, dnsLimitDefaults } from "../../../dns/index.ts";
 import { containerNetworks } from "../../../plugins/index.ts";
@@ -169,7 +170,11 @@ function watchHiddenNames(rights: RightsNow, { log, teardown }: AgentContext): (
     if (reason && reason !== previous) log.warn({}, `DNS returns no service: ${reason}`);
   };
   // Unknown rights hide nothing: queries fail, and a change follows.
-  const refresh = () => void update().catch(() => undefined);
+  const refresh = () =>
+    detach(
+      "update the DNS settings",
+      update().catch(() => undefined),
+    );
   teardown.add("hidden names", rights.onChange(refresh));
   refresh();
   return () => reason;

@@ -1,15 +1,9 @@
 /** The parts that watch the host: the address ranges that it uses, its problems, and the open files of the process. */
 import type { Cidr } from "../../../base/addr/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
 import { serviceAddressesView, serviceRangesItem } from "../../../control/index.ts";
-import {
-  type HostUses,
-  plannedUndo,
-  serviceRangesName,
-  systemHost,
-  undoFixes,
-  yieldTo,
-} from "../../../host/index.ts";
+import { type HostUses, serviceRangesName, systemHost, undoHostFixes, yieldTo } from "../../../host/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
 import { openDescriptorWatch } from "../../process/descriptor-watch.ts";
 import { agentPart } from "../agent-part.ts";
@@ -101,12 +95,12 @@ export const hostWatchPart = agentPart({
     ];
     const changes = followFirewallChanges({ marks, check: () => watch.pollAgain(), clock });
     teardown.add("firewall changes", () => changes.cancel());
-    ranges.onChange(() => void watch.poll());
-    probes?.onChange(() => void watch.pollAgain());
+    ranges.onChange(() => detach("check the host", watch.poll()));
+    probes?.onChange(() => detach("check the host", watch.pollAgain()));
     return { serve: () => watch.start(), status: async (reason) => [await watch.status(reason)] };
   },
   // Reverts the fixes of `heddle doctor`.
-  purge: ({ dataDir }) => ({ undo: (isDryRun) => (isDryRun ? plannedUndo(dataDir) : undoFixes(dataDir)) }),
+  purge: ({ dataDir }) => ({ undo: (isDryRun) => undoHostFixes(dataDir, isDryRun) }),
 });
 
 /** Returns undefined if Linux does not answer, for example without free file descriptors. */

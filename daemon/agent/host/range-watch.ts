@@ -11,6 +11,7 @@
 
 import { cidrContainsCidr } from "../../../base/addr/index.ts";
 import { type Clock, Runner } from "../../../base/clock/index.ts";
+import { forEachEvent } from "../../../base/defects/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import {
   addressesInUse,
@@ -100,9 +101,9 @@ export class RangeWatch {
   /** Watches until `close`. */
   follow(churn: { readonly delayMs: number } = { delayMs: 0 }): void {
     const events = this.#options.kernel.events(["address", "route"], this.#ending.signal);
-    void (async () => {
-      for await (const _ of events) this.#runner.requestIn(Math.max(paceMs, churn.delayMs));
-    })();
+    forEachEvent("watch the host's ranges", events, () =>
+      this.#runner.requestIn(Math.max(paceMs, churn.delayMs)),
+    );
     this.#runner.start();
   }
 

@@ -1,5 +1,6 @@
 /** The row `routing`. A node without containers and without other nodes does not load its checks. */
 import { type ComponentStatus, problemRows } from "../../../api/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { isNodeGateway } from "../../../plugins/index.ts";
 import type { Log } from "../../process/log.ts";
 import type { Dataplane } from "../dataplane/dataplane.ts";
@@ -41,11 +42,14 @@ export function routingRow({
     if (watch) return problemRows("routing", await watch.findings().catch(skip));
     if (isOpening || (dataplane.view.nodes.size < 2 && containers().length === 0)) return [];
     isOpening = true;
-    void open()
-      .catch(skip)
-      .finally(() => {
-        isOpening = false;
-      });
+    detach(
+      "watch the host's routing",
+      open()
+        .catch(skip)
+        .finally(() => {
+          isOpening = false;
+        }),
+    );
     return [];
   };
 }

@@ -4,6 +4,7 @@
  */
 import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import { type Clock, type Timer, waitAtMost } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
 import { type CheckReport, type HostUses, type HostView, inspect } from "../../../host/index.ts";
 import type { Log } from "../../process/log.ts";
@@ -47,7 +48,7 @@ export class HostWatch {
     const ageMs = clock.monotonicMs() - (this.#polledAtMs ?? Number.NEGATIVE_INFINITY);
     const isOld = ageMs > hostPollAgeMs;
     const hasProblem = this.#known.size > 0;
-    if (reason === "report" && isOld && hasProblem) void this.poll();
+    if (reason === "report" && isOld && hasProblem) detach("check the host", this.poll());
     // A known problem may have just been fixed.
     if (reason === "request" && (isOld || hasProblem)) await waitAtMost(clock, hostPollWaitMs, this.poll());
     const problems = this.#reports
@@ -71,7 +72,10 @@ export class HostWatch {
   #schedulePoll(delayMs: number): void {
     if (this.#isStopped) return;
     this.#timer = this.#options.clock.setTimer(delayMs, () => {
-      void this.poll().then(() => this.#schedulePoll(hostWatchLimits.hostPollMs));
+      detach(
+        "check the host",
+        this.poll().then(() => this.#schedulePoll(hostWatchLimits.hostPollMs)),
+      );
     });
   }
 

@@ -8,11 +8,12 @@ const shrunkBytes = 40 * 2 ** 20;
 
 function started() {
   const clock = new ManualClock();
-  const state = { rss: 60 * 2 ** 20, heapUsed: 20 * 2 ** 20, cpuMs: 0, shrinks: 0 };
+  const state = { rss: 60 * 2 ** 20, heapUsed: 20 * 2 ** 20, cpuMs: 0, shrinks: 0, trims: 0 };
   const timer = shrinkWhenIdle(
     {
       cpuMs: () => state.cpuMs,
       memory: () => state,
+      trim: () => state.trims++,
       shrink() {
         state.shrinks++;
         state.rss = shrunkBytes;
@@ -32,13 +33,13 @@ test("shrinkWhenIdle() shrinks in the first quiet moment, and not again without 
   expect(state.shrinks).toBe(1);
 });
 
-test("shrinkWhenIdle() waits while the process is busy", async () => {
+test("shrinkWhenIdle() only trims while the process is busy", async () => {
   const { clock, state } = started();
   for (let round = 0; round < 60; round++) {
     state.cpuMs += quietCpuMsMax + 1;
     await clock.advance(quietMs);
   }
-  expect(state.shrinks).toBe(0);
+  expect([state.shrinks, state.trims]).toEqual([0, 2]);
   await clock.advance(quietMs);
   expect(state.shrinks).toBe(1);
 });

@@ -14,6 +14,7 @@ export const memoryPart = agentPart({
           return (user + system) / 1000;
         },
         memory: () => process.memoryUsage(),
+        trim: trimMalloc,
         shrink() {
           const fromMs = clock.monotonicMs();
           shrinkHeap();

@@ -11,6 +11,8 @@ import { openStore, parseRecord, putRecord, readKeys, type Store } from "../../.
 const fileName = "agent.sqlite";
 const hostStateKey = "host-state";
 const planKey = "address-plan";
+const renewalKey = "renewal";
+const sharedStoreKey = "shared-store";
 /** Prefix of the node allocator's leases. */
 export const leasesPrefix = "leases/";
 
@@ -52,6 +54,30 @@ export function knownPlan(store: Store): Promise<string | undefined> {
 
 export function rememberPlan(store: Store, storeId: string): Promise<void> {
   return writeJson(store, planKey, storeId);
+}
+
+/** The last renewal of a node lease that the agent knows. An older one only makes the node a weaker witness. */
+export interface KnownRenewal {
+  readonly storeId: string;
+  readonly epoch: number;
+  readonly renewal: number;
+}
+
+export function knownRenewal(store: Store): Promise<KnownRenewal | undefined> {
+  return readJson<KnownRenewal>(store, renewalKey);
+}
+
+export function rememberRenewal(store: Store, renewal: KnownRenewal): Promise<void> {
+  return writeJson(store, renewalKey, renewal);
+}
+
+/** Returns the id of the last store that the agent has seen on etcd or Consul. */
+export function knownSharedStore(store: Store): Promise<string | undefined> {
+  return readJson<string>(store, sharedStoreKey);
+}
+
+export function rememberSharedStore(store: Store, storeId: string): Promise<void> {
+  return writeJson(store, sharedStoreKey, storeId);
 }
 
 /** Returns undefined when the key does not exist. */

@@ -225,3 +225,15 @@ test("a detach by name succeeds while the node lease ends", async () => {
   await Promise.all([joining, endpoints.detach(request)]);
   expect([attachedAddresses(), endpoints.list()]).toEqual([[], []]);
 });
+
+test("the node states that its store is shared, also after a restart, and only for that store", async () => {
+  await nodeLease.joined(await welcome());
+  expect(nodeLease.stated?.isStoreShared).toBeUndefined();
+  nodeLease.noteSharedStore("s1");
+  await clock.advance(0);
+  const log = {} as never;
+  const restarted = await NodeLeaseHolder.open({ journal, clock, ipam, endpoints, relinquish, log });
+  expect(restarted.stated?.isStoreShared).toBe(true);
+  await nodeLease.joined(await welcome("s2"));
+  expect(nodeLease.stated?.isStoreShared).toBeUndefined();
+});

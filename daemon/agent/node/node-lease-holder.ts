@@ -11,12 +11,21 @@
  * Always holds: welcomes are processed one at a time, in order of arrival, so that store and epoch belong together.
  */
 import type { Clock } from "../../../base/clock/index.ts";
-import type { ServerWelcome } from "../../../control/index.ts";
-import type { NodeIpam } from "../../../ipam/index.ts";
+import { detach } from "../../../base/defects/index.ts";
+import type { JoinedNodeLease, ServerWelcome } from "../../../control/index.ts";
+import type { Concession, NodeIpam } from "../../../ipam/index.ts";
 import type { EndpointService } from "../../../plugins/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { Log } from "../../process/log.ts";
-import { knownPlan, rememberPlan } from "./agent-journal.ts";
+import {
+  type KnownRenewal,
+  knownPlan,
+  knownRenewal,
+  knownSharedStore,
+  rememberPlan,
+  rememberRenewal,
+  rememberSharedStore,
+} from "./agent-journal.ts";
 
 /**
  * Quarantine of an earlier node lease's addresses before other nodes may get them; also the delay between attempts to release
@@ -38,6 +47,9 @@ export interface NodeLeaseHolderOptions {
 export class NodeLeaseHolder {
   readonly #options: NodeLeaseHolderOptions;
   #plan: string | undefined;
+  #renewal: KnownRenewal | undefined;
+  #sharedStore: string | undefined;
+  #isSharedStoreSaved = true;
   #following: Promise<void> = Promise.resolve();
   /** Earlier node leases of the current plan whose blocks are still claimed. */
   readonly #owed = new Set<number>();
@@ -46,7 +58,10 @@ export class NodeLeaseHolder {
   #isEntering = false;
 
   static async open(options: NodeLeaseHolderOptions): Promise<NodeLeaseHolder> {
-    return new NodeLeaseHolder(options, await knownPlan(options.journal));
+    const holder = new NodeLeaseHolder(options, await knownPlan(options.journal));
+    holder.#renewal = await knownRenewal(options.journal);
+    holder.#sharedStore = await knownSharedStore(options.journal);
+    return holder;
   }
 
   private constructor(options: NodeLeaseHolderOptions, plan: string | undefined) {
@@ -58,6 +73,51 @@ export class NodeLeaseHolder {
   get current(): { readonly storeId: string; readonly epoch: number } | undefined {
     const epoch = this.#options.ipam.epoch();
     return epoch === undefined || this.#plan === undefined ? undefined : { storeId: this.#plan, epoch };
+  }
+
+  /** Like `current`, with its last known renewal or 0. That number, or `isStoreShared`, shows a server that its store is old. */
+  get stated(): (KnownRenewal & { readonly isStoreShared?: true }) | undefined {
+    const { current } = this;
+    const { storeId, epoch, renewal = 0 } = this.#renewal ?? {};
+    return (
+      current && {
+        ...current,
+        renewal: storeId === current.storeId && epoch === current.epoch ? renewal : 0,
+        ...(this.#sharedStore === current.storeId && { isStoreShared: true }),
+      }
+    );
+  }
+
+  /** Notes at once that this store is on etcd or Consul, and saves that without delaying the caller. */
+  noteSharedStore(storeId: string): void {
+    if (this.#sharedStore === storeId && this.#isSharedStoreSaved) return;
+    const { journal, log } = this.#options;
+    this.#sharedStore = storeId;
+    this.#isSharedStoreSaved = true;
+    rememberSharedStore(journal, storeId).catch((error: unknown) => {
+      this.#isSharedStoreSaved = false;
+      log.debug({ error }, "save that the store is shared; the server's next report tries again");
+    });
+  }
+
+  /** Notes the number of a renewal at once, and saves it without delaying the caller. */
+  noteRenewal({ epoch, renewal = 0 }: JoinedNodeLease): void {
+    const { stated } = this;
+    if (stated?.epoch !== epoch || renewal <= stated.renewal) return;
+    const { journal, log } = this.#options;
+    this.#renewal = { storeId: stated.storeId, epoch, renewal };
+    rememberRenewal(journal, this.#renewal).catch((error: unknown) =>
+      log.debug({ error }, "save the number of the renewal; the next renewal tries again"),
+    );
+  }
+
+  /** Gives up claims and addresses that another node has, with their endpoints. @throws IPAM_UNAVAILABLE */
+  async concede(concession: Concession): Promise<void> {
+    try {
+      await this.#options.ipam.concede(concession);
+    } finally {
+      if (concession.taken.length > 0) await this.clear();
+    }
   }
 
   /** Resolves when the node has entered the node lease of the welcome. @throws IPAM_UNAVAILABLE */
@@ -87,6 +147,7 @@ export class NodeLeaseHolder {
     this.#owed.delete(epoch);
     if (earlier[0] !== epoch || lost.length > 0 || hasFailed) await this.clear();
     await ipam.renewed(sentAtMs, epoch, reclaimAfterMs);
+    this.noteRenewal(welcome);
   }
 
   /** Detaches endpoints without a lease, and retries until all are detached. */
@@ -101,7 +162,7 @@ export class NodeLeaseHolder {
       this.#retrying = true;
       clock.setTimer(detachRetryMs, () => {
         this.#retrying = false;
-        void this.clear();
+        detach("clear the node lease", this.clear());
       });
     }
   }

@@ -30,7 +30,7 @@ export async function purgeParts(
   { dataDir, runDir, isDryRun, kernelSteps }: PurgeRun,
 ): Promise<readonly string[]> {
   const problems: KernelFailure[] = [];
-  const report = (found: readonly KernelFailure[]) => void problems.push(...found);
+  const report = (found: readonly KernelFailure[]) => problems.push(...found);
   const attempt = async <T>(what: string, step: () => T): Promise<Awaited<T> | undefined> => {
     try {
       return await step();

@@ -10,6 +10,7 @@
  */
 import { familyOf, type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import {
   type BalancedServiceItem,
@@ -131,7 +132,7 @@ export class OwnRecords {
 
   #follow({ connected, storeSilentMs }: Contact): void {
     if (connected && storeSilentMs === undefined) {
-      if (!this.#handOver) void this.#handOverToViews();
+      if (!this.#handOver) detach("hand the node's records over to the views", this.#handOverToViews());
       return;
     }
     this.#handOver?.timer?.cancel();

@@ -14,17 +14,19 @@ async function setUp() {
   const requests: ApiRequest[] = [];
   let index = 1;
   let reachable = true;
+  let isRefused = false;
   let checks: object[] = [];
   let wake: () => void = () => undefined;
   const ask = async (request: ApiRequest) => {
     requests.push(request);
     const seen = Number(/index=(\d+)/.exec(request.target)?.[1] ?? -1);
-    while (seen === index && reachable)
+    while (seen === index && reachable && !isRefused)
       await new Promise<void>((resolve, reject) => {
         wake = resolve;
         request.signal?.addEventListener("abort", () => reject(request.signal?.reason as Error));
       });
     if (!reachable) throw new Error("no server");
+    if (isRefused) return { status: 403, headers: {}, body: "ACL not found" };
     const body = request.target.startsWith("/v1/health/") ? checks : { Services: [{ ID: "db" }] };
     return { status: 200, headers: { "x-consul-index": String(index) }, body: JSON.stringify(body) };
   };
@@ -46,7 +48,11 @@ async function setUp() {
     reachable = !lost;
     wake();
   };
-  return { state, clock, follow, says, lose, requests };
+  const refuse = (refused: boolean) => {
+    isRefused = refused;
+    wake();
+  };
+  return { state, clock, follow, says, lose, refuse, requests };
 }
 
 describe("an alias of its own node", () => {
@@ -122,6 +128,20 @@ describe("an alias of another node", () => {
     await clock.advance(5000);
     await until(() => reports.length === 2);
     expect(reports.at(-1)).toContain("critical");
+  });
+
+  test("is critical while the servers refuse the agent's token", async () => {
+    const { follow, says, refuse, clock } = await setUp();
+    says("passing");
+    const { reports } = follow({ node: "n2", service: "db" });
+    await until(() => reports.length === 1);
+    refuse(true);
+    await until(() => reports.length === 2);
+    expect(reports.at(-1)).toMatch(/^critical: .*the agent's token may not read it/);
+    refuse(false);
+    await clock.advance(5000);
+    await until(() => reports.length === 3);
+    expect(reports.at(-1)).toBe("passing: All checks passing.");
   });
 
   test("is critical beyond the maximum number of nodes", async () => {

@@ -1,14 +1,15 @@
 /**
  * The status of alias checks. For an alias on this node, the agent's own checks apply immediately. For an alias of
  * another node, one blocking query per node follows that node's checks at a server, whatever the number of aliases.
- * While no server can be reached, an alias keeps its status.
+ * While no server can be reached, an alias keeps its status. While the servers refuse the agent's token, it is critical.
  *
  * A check of the node counts for all its services, because its failure makes all of them unavailable. The worst status
  * applies.
  */
 import { text } from "node:stream/consumers";
 import { type ApiHandler, isByteStream } from "../../../api/index.ts";
-import { type Clock, pause } from "../../../base/clock/index.ts";
+import { type Clock, pause, type Timer } from "../../../base/clock/index.ts";
+import { detach, guarded, isDefect, reportDefect } from "../../../base/defects/index.ts";
 import type { AliasSource } from "../../../health/index.ts";
 import { type AgentState, type CheckStatus, worstStatus } from "../../../registry/index.ts";
 
@@ -24,6 +25,9 @@ export interface AliasOptions {
 export const aliasNodesMax = 64;
 const waitText = "60s";
 const retryMs = 5000;
+/** Aliases on this node may follow each other in a circle. After this many rounds of updates, the rest waits. */
+const roundsMax = 4;
+const nextRoundsMs = 1000;
 
 interface SeenCheck {
   readonly id: string;
@@ -35,9 +39,17 @@ interface SeenCheck {
 }
 
 interface Seen {
-  readonly checks: readonly SeenCheck[];
+  /** By service, because every alias looks at each change. */
+  readonly checks: ReadonlyMap<string, readonly SeenCheck[]>;
   /** Undefined if the node is not in the catalog, or the agent's token may not read it. */
-  readonly serviceIds: readonly string[] | undefined;
+  readonly serviceIds: ReadonlySet<string> | undefined;
+}
+
+function seenOf(checks: readonly SeenCheck[], serviceIds: readonly string[] | undefined): Seen {
+  return {
+    checks: Map.groupBy(checks, ({ serviceId }) => serviceId),
+    serviceIds: serviceIds && new Set(serviceIds),
+  };
 }
 
 interface Follower {
@@ -62,7 +74,7 @@ export function aliasSource({ node: ownNode, state, clock, ask }: AliasOptions):
     };
     if (!remotes.has(node)) {
       remotes.set(node, remote);
-      void watchNode(node, remote, ask, clock);
+      detach("follow the node of an alias check", watchNode(node, remote, ask, clock));
     }
     remote.followers.add(follower);
     if (remote.seen) follower.update(remote.seen);
@@ -74,21 +86,12 @@ export function aliasSource({ node: ownNode, state, clock, ask }: AliasOptions):
     };
   };
 
-  const followLocal = (follower: Follower): (() => void) => {
-    const update = () =>
-      follower.update({
-        checks: state.checks().map(({ record }) => record),
-        serviceIds: state.services().map(({ id }) => id),
-      });
-    update();
-    return state.onChange(update);
-  };
+  const followLocal = localFollowers(state, clock);
 
   return (checkId, alias, report) => {
     let last: Verdict | undefined;
     const update = (seen: Seen) => {
-      const others = { ...seen, checks: seen.checks.filter(({ id }) => id !== checkId) };
-      const verdict = judge(others, alias.node ?? ownNode, alias.service);
+      const verdict = judge(seen, checkId, alias.node ?? ownNode, alias.service);
       if (verdict.status === last?.status && verdict.output === last.output) return;
       last = verdict;
       report(verdict.status, verdict.output);
@@ -104,20 +107,78 @@ export function aliasSource({ node: ownNode, state, clock, ask }: AliasOptions):
   };
 }
 
+/**
+ * Returns the function that subscribes an alias to this node's checks. The report of an alias is itself a change of those
+ * checks, so updates run in a loop and never inside each other.
+ */
+function localFollowers(state: AgentState, clock: Clock): (follower: Follower) => () => void {
+  const followers = new Set<Follower>();
+  let unsubscribe: (() => void) | undefined;
+  let seen: Seen | undefined;
+  let isUpdating = false;
+  let changes = 0;
+  let later: Timer | undefined;
+  const update = (follower: Follower) => {
+    seen ??= seenOf(
+      state.checks().map(({ record }) => record),
+      state.services().map(({ id }) => id),
+    );
+    follower.update(seen);
+  };
+  const onChange = () => {
+    seen = undefined;
+    changes += 1;
+    if (isUpdating) return;
+    later?.cancel();
+    isUpdating = true;
+    try {
+      for (let round = 0; round < roundsMax; round++) {
+        const before = changes;
+        for (const follower of followers) update(follower);
+        if (changes === before) return;
+      }
+      later = clock.setTimer(nextRoundsMs, guarded("update alias checks", onChange));
+    } finally {
+      isUpdating = false;
+    }
+  };
+  return (follower) => {
+    unsubscribe ??= state.onChange(onChange);
+    followers.add(follower);
+    // The registration of the alias may not have reached `onChange` yet.
+    seen = undefined;
+    update(follower);
+    return () => {
+      followers.delete(follower);
+      if (followers.size > 0) return;
+      later?.cancel();
+      unsubscribe?.();
+      unsubscribe = undefined;
+    };
+  };
+}
+
 interface Verdict {
   readonly status: CheckStatus;
   readonly output: string;
 }
 
 /** Returns the status, with Consul's texts as output. */
-export function judge({ checks, serviceIds }: Seen, node: string, service: string | undefined): Verdict {
+function judge(
+  { checks, serviceIds }: Seen,
+  ownId: string,
+  node: string,
+  service: string | undefined,
+): Verdict {
   if (!serviceIds)
     return {
       status: "critical",
       output: `Node ${node} does not exist, or the agent's token may not read it`,
     };
-  const counted = checks.filter(({ serviceId }) => serviceId === "" || serviceId === service);
-  if (service !== undefined && !serviceIds.includes(service))
+  const counted = [...new Set(["", service ?? ""])]
+    .flatMap((serviceId) => checks.get(serviceId) ?? [])
+    .filter(({ id }) => id !== ownId);
+  if (service !== undefined && !serviceIds.has(service))
     return { status: "critical", output: `Service ${service} could not be found on node ${node}` };
   const status = worstStatus(counted);
   const failing = counted.find((check) => check.status === status && status !== "passing");
@@ -129,27 +190,35 @@ export function judge({ checks, serviceIds }: Seen, node: string, service: strin
 async function watchNode(node: string, remote: RemoteNode, ask: ApiHandler, clock: Clock): Promise<void> {
   const { signal } = remote.stop;
   const name = encodeURIComponent(node);
-  const get = async (target: string) => {
-    const answer = await ask({ method: "GET", target, headers: {}, body: new Uint8Array(0), signal });
-    if (answer.status !== 200) return undefined;
-    // Forwarded responses have header names in lower case.
-    const index = answer.headers["X-Consul-Index"] ?? answer.headers["x-consul-index"];
-    const body = isByteStream(answer.body) ? await text(answer.body) : String(answer.body);
-    return { json: JSON.parse(body) as unknown, index };
+  const show = (seen: Seen) => {
+    remote.seen = seen;
+    for (const { update } of remote.followers) update(seen);
   };
   let index = "0";
+  const get = async (target: string) => {
+    const answer = await ask({ method: "GET", target, headers: {}, body: new Uint8Array(0), signal });
+    if (answer.status === 403) {
+      index = "0";
+      show(seenOf([], undefined));
+    }
+    if (answer.status !== 200) return undefined;
+    // Forwarded responses have header names in lower case.
+    const nextIndex = answer.headers["X-Consul-Index"] ?? answer.headers["x-consul-index"];
+    const body = isByteStream(answer.body) ? await text(answer.body) : String(answer.body);
+    return { json: JSON.parse(body) as unknown, nextIndex };
+  };
   while (!signal.aborted) {
     try {
       const services = await get(`/v1/catalog/node-services/${name}?index=${index}&wait=${waitText}`);
       const checks = services && (await get(`/v1/health/node/${name}`));
       if (services && checks) {
-        index = services.index ?? "0";
-        remote.seen = { serviceIds: readServices(services.json), checks: readChecks(checks.json) };
-        for (const { update } of remote.followers) update(remote.seen);
+        index = services.nextIndex ?? "0";
+        show(seenOf(readChecks(checks.json), readServices(services.json)));
         continue;
       }
-    } catch {
-      // No server can be reached, so the last status stays.
+    } catch (error) {
+      // Otherwise no server can be reached, which has its own row in the status.
+      if (isDefect(error)) reportDefect("follow the node of an alias check", error);
     }
     await pause(clock, retryMs, signal);
   }

@@ -228,3 +228,22 @@ test("a file that takes the node beyond its limit is refused as a whole, and its
   await expect(backend.reload?.()).rejects.toThrow(/b\.hcl, line 4096: the node would exceed servicesMax/);
   expect(ids()).toEqual(["kept", "later", "web"]);
 });
+
+test("a check with a value that cannot be sent is critical and reported, and its service is registered", async () => {
+  const { start, write, noticed } = host();
+  const withMethod = (method: string) =>
+    JSON.stringify({
+      service: { name: "web", check: { http: "http://127.0.0.1:1/", method, interval: "1h" } },
+    });
+  write("web.json", withMethod("G T"));
+  const { state, ids, components } = await start();
+  expect(ids()).toEqual(["web"]);
+  const cause = expect.stringContaining('its method "G T" is not valid');
+  expect(state.check("service:web")?.record).toMatchObject({ status: "critical", output: cause });
+  expect(components()).toMatchObject([{ name: "definitions", summary: cause }]);
+  write("web.json", withMethod("HEAD"));
+  await noticed(() => components()[0]?.state === "ok");
+  write("web.json", withMethod("G T"));
+  await noticed(() => components()[0]?.state !== "ok");
+  expect(state.check("service:web")?.definition.probe).toMatchObject({ method: "HEAD" });
+});

@@ -9,10 +9,11 @@
 
 import { type AgentBackend, type ComponentStatus, locatedError, statusRow } from "../../../api/index.ts";
 import { type Clock, every, type Timer } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { FabricError, faultOf, messageOf } from "../../../base/errors/index.ts";
 import { problemOfFault } from "../../../base/problems/index.ts";
 import { KeyedQueue } from "../../../base/queue/index.ts";
-import { count } from "../../../base/text/index.ts";
+import { count, formatDuration } from "../../../base/text/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { ProcessLimits } from "../../process/limits.ts";
 import type { Log } from "../../process/log.ts";
@@ -29,6 +30,7 @@ import { type ReadFile, readFolder, signatureOf } from "./read-folder.ts";
 /** Interval at which that directory is checked. A change applies when it has stayed the same for one interval. */
 export const definitionPollMs = 1000;
 
+const hungAfterMs = 30_000;
 const originsKey = "definition-files";
 
 export interface DefinitionFolderOptions {
@@ -123,7 +125,7 @@ export class DefinitionFolder {
     await this.#queue.idle();
   }
 
-  readonly #onHangup = () => void this.#readAll();
+  readonly #onHangup = () => detach("read the definition files", this.#readAll());
 
   #follow(): void {
     process.on("SIGHUP", this.#onHangup);
@@ -134,7 +136,14 @@ export class DefinitionFolder {
   }
 
   async #poll(): Promise<void> {
-    const now = await signatureOf(this.#options.folder).catch(String);
+    const { folder, clock } = this.#options;
+    const late = clock.setTimer(hungAfterMs, () => {
+      const summary = `read ${folder}: the file system has not answered for ${formatDuration(hungAfterMs)}`;
+      this.#report([new FabricError("FILES_READ_FAILED", summary, { fix: "check its mount" })]);
+      this.#read = "";
+    });
+    const now = await signatureOf(folder, this.#seen).catch(String);
+    late.cancel();
     const isSettled = now === this.#seen;
     this.#seen = now;
     if (isSettled && now !== this.#read) await this.#readAll();
@@ -183,9 +192,15 @@ export class DefinitionFolder {
       for (const { definition, subjects } of plan.register) {
         try {
           await this.#releaseChecks({ definition, subjects });
+          const onFlawedCheck = (error: Error) => {
+            problems.push(locatedError(error, definition));
+            for (const subject of subjects) origins.set(subject, { path: definition.path, digest: "" });
+          };
+          // A mistake in an edit leaves the previous definition running.
+          const options = subjects.some((subject) => ids.has(subject)) ? {} : { onFlawedCheck };
           if (definition.kind === "service")
-            await registrations.registerService(definition.service, { replaceChecks: false });
-          else await registrations.registerCheck(definition.check, definition.serviceId);
+            await registrations.registerService(definition.service, { replaceChecks: false, ...options });
+          else await registrations.registerCheck(definition.check, definition.serviceId, options);
         } catch (error) {
           problems.push(locatedError(error, definition));
           for (const subject of subjects) {

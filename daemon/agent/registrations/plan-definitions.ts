@@ -75,10 +75,14 @@ export function planDefinitions({
     }
     for (const subject of subjects) {
       const other = desired.get(subject);
-      if (other) return void problems.push(refused(definition, subject, `${other.path} also defines it`));
+      if (other) {
+        problems.push(refused(definition, subject, `${other.path} also defines it`));
+        return;
+      }
       if (isRegistered(subject) && !origins.has(subject)) {
         isBlocked = true;
-        return void problems.push(refused(definition, subject, "another program of this node registered it"));
+        problems.push(refused(definition, subject, "another program of this node registered it"));
+        return;
       }
     }
     const service: Subject = `service ${definition.kind === "check" ? definition.serviceId : ""}`;
@@ -88,7 +92,8 @@ export function planDefinitions({
         "REGISTRY_SERVICE_NOT_FOUND",
         `no service has the ID of service_id, ${service.slice(8)}`,
       );
-      return void problems.push(locatedError(why, definition));
+      problems.push(locatedError(why, definition));
+      return;
     }
     const origin = { path, digest: digestOf(definition) };
     const isSame = subjects.every((subject) => origins.get(subject)?.digest === origin.digest);

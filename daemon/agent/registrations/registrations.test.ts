@@ -95,3 +95,47 @@ test("a check in the journal of the first release runs, and its entry keeps its 
   const written = JSON.parse(Buffer.from((await store.range(key)).items[0]?.value ?? []).toString());
   expect(written.definition).toEqual(JSON.parse(entry).definition);
 });
+
+const flawed = {
+  kind: "http",
+  url: "http://127.0.0.1:1/",
+  headers: { A: ["b\n"] },
+  intervalMs: 1000,
+} as const;
+
+test("a stored check that is now refused is critical with the cause, and its service stays", async () => {
+  const store = new MemoryStore();
+  const clock = new ManualClock();
+  const first = await agent(store, clock);
+  const check = {
+    id: "beat",
+    status: "passing",
+    probe: flawed,
+    deregisterCriticalServiceAfterMs: 1,
+  } as const;
+  const service = { name: "web", checks: [check] };
+  await expect(first.backend.registerService(service, { replaceChecks: true })).rejects.toThrow("header A");
+  await first.close();
+  await first.state.registerService(service, true);
+  const { status, state } = await agent(store, clock);
+  await clock.advance(3_600_000);
+  expect(status()).toMatchObject({
+    status: "critical",
+    output: expect.stringContaining("header A has a line end"),
+  });
+  expect(state.service("web")).toBeDefined();
+});
+
+test("aliases that follow each other in a circle fail only themselves", async () => {
+  const { backend, state, status } = await agent(new MemoryStore(), new ManualClock());
+  await backend.registerCheck({ ...ttlCheck, status: "passing" }, "");
+  for (let count = 0; count < 200; count++)
+    await state.registerCheck(
+      { id: `a${count}`, status: "passing", probe: { kind: "alias", node: "n1" } },
+      "",
+    );
+  await backend.setCheck("beat", "critical", "down");
+  expect(state.checks().filter(({ record }) => record.status !== "critical")).toEqual([]);
+  await backend.setCheck("beat", "passing", "up");
+  expect(status()).toMatchObject({ status: "passing" });
+});

@@ -6,7 +6,7 @@
 
 import { type AgentBackend, type ApiHandler, type ComponentStatus, problemRows } from "../../../api/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
-import { FabricError, prefixed } from "../../../base/errors/index.ts";
+import { FabricError, messageOf, prefixed } from "../../../base/errors/index.ts";
 import { problemOfFault } from "../../../base/problems/index.ts";
 import { count } from "../../../base/text/index.ts";
 import {
@@ -99,7 +99,9 @@ export async function openRegistrations(options: RegistrationsOptions): Promise<
     try {
       runner.put(check, isResumed ? { setAgoMs, output: record.output } : undefined);
     } catch (error) {
-      log.error({ error, check: record.id }, "check cannot run; its last status stays");
+      log.warn({ error, check: id }, "check cannot run, and is critical");
+      runner.remove(id);
+      state.setStatus(id, "critical", messageOf(error));
     }
   };
   for (const check of state.checks()) start(check, true);
@@ -202,19 +204,23 @@ function syncComponents(
 }
 
 function agentBackend(state: AgentState, runner: HealthRunner): AgentBackend {
-  const accept = (check: CheckDefinition, serviceId: string) =>
-    runner.assertAccepts({ ...check, id: check.id || check.name || `service:${serviceId}`, serviceId });
+  const accept = (check: CheckDefinition, serviceId: string, onFlaw?: (error: Error) => void) =>
+    runner.assertAccepts(
+      { ...check, id: check.id || check.name || `service:${serviceId}`, serviceId },
+      onFlaw,
+    );
   return {
     services: () => state.services(),
     checks: () => state.checks().map(({ record }) => record),
     onChange: (listener) => state.onChange(() => listener()),
-    async registerService(definition, { replaceChecks }) {
-      for (const check of definition.checks ?? []) accept(check, definition.id ?? definition.name);
+    async registerService(definition, { replaceChecks, onFlawedCheck }) {
+      for (const check of definition.checks ?? [])
+        accept(check, definition.id ?? definition.name, onFlawedCheck);
       await state.registerService(definition, replaceChecks);
     },
     deregisterService: (id) => state.deregisterService(id),
-    async registerCheck(definition, serviceId) {
-      accept(definition, serviceId);
+    async registerCheck(definition, serviceId, options) {
+      accept(definition, serviceId, options?.onFlawedCheck);
       await state.registerCheck(definition, serviceId);
     },
     deregisterCheck: (id) => state.deregisterCheck(id),

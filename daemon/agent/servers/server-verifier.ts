@@ -6,6 +6,7 @@
  * time that grows with the fabric.
  */
 import { backoffMs, type Clock, type Timer } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { messageOf } from "../../../base/errors/index.ts";
 import { learningLimits, reportLimits } from "../../process/limits.ts";
 import type { UnreachableServer } from "../../process/status/shares.ts";
@@ -80,7 +81,9 @@ export class ServerVerifier {
 
   #schedule(address: string, candidate: Candidate, delayMs: number): void {
     candidate.timer?.cancel();
-    candidate.timer = this.#options.clock.setTimer(delayMs, () => void this.#attempt(address, candidate));
+    candidate.timer = this.#options.clock.setTimer(delayMs, () =>
+      detach("verify a learned server", this.#attempt(address, candidate)),
+    );
   }
 
   async #attempt(address: string, candidate: Candidate): Promise<void> {

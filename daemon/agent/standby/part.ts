@@ -44,7 +44,7 @@ export const standbyPart = agentPart({
         const stop = servers.onChange(begin);
         teardown.add("standby servers", () => {
           stop();
-          void runner.close();
+          runner.stop();
         });
       },
       report: () => (standby.unreachable.length > 0 ? { [standbyShare]: standby.unreachable } : {}),

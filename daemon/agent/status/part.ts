@@ -6,6 +6,7 @@
 import { statSync } from "node:fs";
 import { type ApiOptions, problemRows } from "../../../api/index.ts";
 import { every } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { observationLimits, reportLimits } from "../../process/limits.ts";
 import { clockRow } from "../../process/status/clocks.ts";
 import { RowWatch } from "../../process/status/row-watch.ts";
@@ -48,10 +49,14 @@ export const statusPart = agentPart({
       const rows = (await parts.status("report")).filter(({ name }) => !ofServers.includes(name));
       // The margin keeps a difference at the limit from causing one renewal after another.
       if (clocks.share && !clocks.share.difference)
-        void trust?.clocksAgree(1.25 * observationLimits.clockDifferenceMaxMs);
+        detach(
+          "renew the node's certificate",
+          trust?.clocksAgree(1.25 * observationLimits.clockDifferenceMaxMs),
+        );
       const failing = watch.update(rows, clock.wallMs());
       // A row counts from its second reading. A report before that would call a node well that is not.
-      if (++readings === 1 && rows.some(({ state }) => state === "degraded" || state === "failed")) return;
+      const isUnwell = rows.some(({ state }) => state === "degraded" || state === "failed");
+      if (++readings === 1 && isUnwell && failing.length === 0) return;
       share = nodeStatus(rows, failing, trust?.untilMs);
       const current = JSON.stringify([share, clocks.share]);
       if (current !== announced) connection.reportChanged();
@@ -79,7 +84,7 @@ export const statusPart = agentPart({
       serve() {
         const timer = every(reportLimits.reportEveryMs, clock, read);
         teardown.add("status report", () => timer.cancel());
-        void read();
+        detach("report the node's status", read());
       },
       report: () => ({
         ...(share && { [statusShare]: share }),

@@ -1,4 +1,6 @@
 /** The part that keeps this node's registrations in line with the tenants. Without tenants it only compares a digest. */
+
+import { detach } from "../../../base/defects/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import { isInternal, tenantMeta } from "../../../registry/index.ts";
 import { agentPart } from "../agent-part.ts";
@@ -48,7 +50,11 @@ export const tenantServicesPart = agentPart({
     return {
       /** `onChange` reports changes of the tenants, their quotas and pools, and the set of networks. */
       value: { onChange: (listener: () => void) => changes.add(listener) },
-      start: () => void fabric.whenConfirmed().then(follow, () => undefined),
+      start: () =>
+        detach(
+          "follow the tenants' services",
+          fabric.whenConfirmed().then(follow, () => undefined),
+        ),
       tenantProblems: () =>
         [...refused()].flatMap(([id, { summary, fix = "register it again" }]) => {
           const service = state.service(id);

@@ -16,7 +16,7 @@ import {
   isLoopback,
 } from "../../../base/addr/index.ts";
 import type { Address, Link, Route, RoutePath } from "../../../kernel/index.ts";
-import { aliasMark } from "../../../overlay/index.ts";
+import { isOurs } from "../../../overlay/index.ts";
 
 export interface HostNetwork {
   readonly links: readonly Link[];
@@ -115,7 +115,7 @@ function isLocalLink({ links }: HostNetwork, address: Address | undefined): bool
 
 /** Returns the lasting addresses that other hosts may reach, except the fabric's own. */
 function usable({ links, addresses }: HostNetwork): readonly Address[] {
-  const own = new Set(links.filter(({ alias }) => alias?.startsWith(aliasMark)).map(({ index }) => index));
+  const own = new Set(links.filter(isOurs).map(({ index }) => index));
   return addresses.filter(
     ({ ip, linkIndex, isUnstable }) =>
       !isUnstable && !isLoopback(ip) && !isLinkLocal(ip) && !own.has(linkIndex),

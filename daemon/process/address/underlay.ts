@@ -14,6 +14,7 @@
 import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import { familyOf, type Ip, isLinkLocal, isLoopback, parseIp } from "../../../base/addr/index.ts";
 import { type Clock, Runner, waitAtMost } from "../../../base/clock/index.ts";
+import { detach, forEachEvent } from "../../../base/defects/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import { type Address, chosenRoute, type Kernel } from "../../../kernel/index.ts";
@@ -155,9 +156,9 @@ export class NodeUnderlay {
     this.#churn = churn;
     if (isFollowing) return;
     const events = this.#options.kernel.events(["address", "route", "link"], this.#ending.signal);
-    void (async () => {
-      for await (const _ of events) this.#runner.requestIn(Math.max(settleMs, this.#churn?.delayMs ?? 0));
-    })();
+    forEachEvent("follow the machine's address", events, () =>
+      this.#runner.requestIn(Math.max(settleMs, this.#churn?.delayMs ?? 0)),
+    );
     this.#runner.requestIn(0);
   }
 
@@ -209,7 +210,10 @@ export class NodeUnderlay {
 
   async #poll(): Promise<void> {
     const { log } = this.#options;
-    void this.#servers.resolve().then((isNew) => isNew && this.#runner.requestIn(0));
+    detach(
+      "follow the machine's address",
+      this.#servers.resolve().then((isNew) => isNew && this.#runner.requestIn(0)),
+    );
     const from = this.#addresses;
     await this.#look();
     if (this.#addresses.join() !== from.join()) {

@@ -3,6 +3,7 @@ import { buffer } from "node:stream/consumers";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { batchedBytesMax } from "../../../control/http-batch.ts";
 import { TestFabric } from "../../../test/control/fabric.ts";
+import { collectDefects } from "../../../test/fakes/defects.ts";
 import { until } from "../../../test/fixtures/api.ts";
 import { forwardTo, serveForwarded } from "./forwarding.ts";
 
@@ -106,11 +107,13 @@ test("the end of the connection ends the requests at both sides, and the next on
 });
 
 test("an unexpected failure ends only its own request, and only the server learns its cause", async () => {
+  const defects = collectDefects();
   const { server, send, echo } = await connected();
   const [failure, other] = await Promise.all([send("/fail").catch((error) => error), echo("a")]);
   expect([failure.code, other]).toEqual(["CONTROL_INTERNAL", "a"]);
   expect(JSON.stringify(failure)).not.toContain("secret");
   expect(server.events).toContainEqual(expect.objectContaining({ error: new TypeError("secret") }));
+  expect(defects).toHaveLength(1);
 });
 
 test("a server of an earlier release gets a call for each request", async () => {

@@ -6,6 +6,7 @@
 import type { CertificateSource, ServingCertificate } from "../../../api/index.ts";
 import { PemFiles } from "../../../api/index.ts";
 import { systemClock } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { ServingCertificateRenewal } from "../../../control/index.ts";
 import type { HttpsOptions, ProcessOptions } from "../options.ts";
@@ -48,7 +49,7 @@ export async function openHttpsCertificate(
       ...fabric,
       onFailure: (error) => log.warn({ error }, "get a certificate for HTTPS; retrying"),
     });
-    const stop = fabric.onAuthority(() => void renewal.renew());
+    const stop = fabric.onAuthority(() => detach("renew the HTTPS certificate", renewal.renew()));
     teardown.add("certificate of HTTPS", () => {
       stop();
       renewal.close();

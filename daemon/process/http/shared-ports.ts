@@ -9,6 +9,7 @@
 import { type FSWatcher, readFileSync, rmSync, watch } from "node:fs";
 import { join } from "node:path";
 import type { Clock } from "../../../base/clock/index.ts";
+import { guardEvents } from "../../../base/defects/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
 import { replaceFile } from "../../../base/files/index.ts";
 import { type HostPort, parseHostPort, printHostPort } from "../host-port.ts";
@@ -88,7 +89,7 @@ export class SharedPorts {
         { persistent: false },
         (_, name) => name === claimsFile && this.#handOver(),
       );
-      return watcher.on("error", warn);
+      return guardEvents("hand a port over to the agent", watcher).on("error", warn);
     } catch (error) {
       warn(error);
       return undefined;

@@ -5,7 +5,7 @@
 
 import * as z from "zod";
 import { type ComponentStatus, unknownFix } from "../../../api/index.ts";
-import type { Problem, ProblemCode } from "../../../base/problems/index.ts";
+import { type Problem, type ProblemCode, traitsOf } from "../../../base/problems/index.ts";
 import { reportLimits } from "../limits.ts";
 
 export const problemShape = z.object({
@@ -36,7 +36,8 @@ export class RowWatch {
     const failing = rows.filter(({ state }) => state !== "ok");
     this.#sinceMs = new Map(failing.map(({ name }) => [name, before.get(name) ?? nowMs]));
     return failing.flatMap((row): FailingRow | FailingRow[] => {
-      const sinceMs = before.get(row.name);
+      const isImmediate = row.problems?.some(({ code }) => traitsOf(code).isImmediate);
+      const sinceMs = (isImmediate ? this.#sinceMs : before).get(row.name);
       if (sinceMs === undefined) return [];
       const { name, state, summary } = row;
       if (state === "starting" && nowMs - sinceMs >= startingMaxMs)

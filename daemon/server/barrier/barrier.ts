@@ -10,6 +10,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { BarrierRequest, BarrierResult } from "../../../api/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import { Shares } from "../../../base/queue/index.ts";
 import { lacksAddress, type RegistryReads } from "../../../registry/index.ts";
@@ -67,7 +68,10 @@ export class Barrier {
 
   /** Receives a key of another server's barrier, or its deletion. */
   asked(key: string, item: StoreItem | undefined): void {
-    void this.#others?.asked(key, item, this.#agents, this.#options.ending);
+    detach(
+      "wait for the nodes to apply a change",
+      this.#others?.asked(key, item, this.#agents, this.#options.ending),
+    );
   }
 
   /** @throws CONTROL_LIMIT, CONTROL_UNAVAILABLE if the server stops */
@@ -129,7 +133,10 @@ export class Barrier {
       });
       if (!hasBegun) return false;
       waiting.nodes = nodes;
-      void this.#agents.follow(revision, signal, async (progress) => note(progress));
+      detach(
+        "wait for the nodes to apply a change",
+        this.#agents.follow(revision, signal, async (progress) => note(progress)),
+      );
       return await pollUntil(clock, signal, () => !this.#states(waiting).some(isLagging));
     } finally {
       over.abort();

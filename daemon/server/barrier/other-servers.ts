@@ -8,6 +8,7 @@
 import { randomUUID } from "node:crypto";
 import * as z from "zod";
 import type { Clock } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { eachPut, encodeRecord, follow, type Store, type StoreItem } from "../../../store/index.ts";
 import { readReport } from "../../process/status/shares.ts";
 import { answeredPrefix, askedPrefix } from "../addresses/agent-questions.ts";
@@ -46,7 +47,11 @@ export class OtherServers {
     const store = this.#store;
     const name = `barrier-${randomUUID()}`;
     const { id: lease } = await store.grantLease(Math.ceil(timeoutMs) + leaseMarginMs);
-    const revoke = () => void store.revokeLease(lease).catch(() => undefined);
+    const revoke = () =>
+      detach(
+        "ask the other servers for their progress",
+        store.revokeLease(lease).catch(() => undefined),
+      );
     if (signal.aborted) revoke();
     else signal.addEventListener("abort", revoke, { once: true });
     const value = encodeRecord({ by: this.#id, timeoutMs });
@@ -54,7 +59,10 @@ export class OtherServers {
     const reports = eachPut(store, `${answeredPrefix}${name}/`, (item) =>
       note(decode(progressShape, item) ?? []),
     );
-    void follow(store, { ...reports, clock: this.#clock, signal, retryMs });
+    detach(
+      "ask the other servers for their progress",
+      follow(store, { ...reports, clock: this.#clock, signal, retryMs }),
+    );
     return revision;
   }
 

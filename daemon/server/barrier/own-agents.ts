@@ -5,6 +5,7 @@
  * Always holds: an agent has one such question at a time, however many barriers wait. Its other questions keep their room.
  */
 import { backoffMs, type Clock, waitAtMost } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { isFabricError, messageOf } from "../../../base/errors/index.ts";
 import { SharedRound } from "../../../store/index.ts";
 import { barrierAnswer, barrierLimits, pollUntil } from "../../process/barrier.ts";
@@ -56,8 +57,11 @@ export class OwnAgents {
       for (const node of fresh.slice(0, barrierBatchMax)) {
         asked.add(node);
         unreported.set(node, { kind: "pending", reason: "an answer of its agent" });
-        void this.#askUntilDone(node, signal, (progress) => unreported.set(node, progress)).then(
-          (isDone) => isDone || asked.delete(node),
+        detach(
+          "ask a node for its progress",
+          this.#askUntilDone(node, signal, (progress) => unreported.set(node, progress)).then(
+            (isDone) => isDone || asked.delete(node),
+          ),
         );
       }
       while (unreported.size > 0 && !signal.aborted) {

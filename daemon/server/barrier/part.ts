@@ -28,10 +28,9 @@ export const barrierPart = serverPart({
       ));
     questions.onAsked((key, item) => {
       if (!key.startsWith(`${askedPrefix}barrier-`)) return;
-      load().then(
-        (barrier) => barrier.asked(key, item),
-        (error: unknown) => log.warn({ error }, "take part in `heddle wait`"),
-      );
+      load()
+        .then((barrier) => barrier.asked(key, item))
+        .catch((error: unknown) => log.warn({ error }, "take part in `heddle wait`"));
     });
     const backend: BarrierBackend = { wait: async (request) => (await load()).wait(request) };
     return { backends: { barrier: backend } };

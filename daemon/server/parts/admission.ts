@@ -22,7 +22,9 @@ export const admissionPart = serverPart({
       serve() {
         isServing = true;
       },
-      assertMayGrow: async () => void (await (await load()).assertPossible()),
+      assertMayGrow: async () => {
+        await (await load()).assertPossible();
+      },
       async admitServer(joining) {
         if (!isServing)
           throw new FabricError("CONTROL_UNAVAILABLE", "admit a server: this one is starting; try again");

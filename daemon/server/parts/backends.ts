@@ -93,7 +93,16 @@ export const backendsPart = serverPart({
   },
   async open(
     { options, clock, log, teardown },
-    { storage: { store }, catalog, plan: { pools }, authority, federation, reports, questions, settings },
+    {
+      storage: { store },
+      catalog,
+      plan: { pools, startRevision },
+      authority,
+      federation,
+      reports,
+      questions,
+      settings,
+    },
   ) {
     const { registry, writer } = catalog;
     const mesos = await mesosOf(options, registry);
@@ -125,7 +134,12 @@ export const backendsPart = serverPart({
         autopilot: new AutopilotSettings(store),
         datacenters: federation,
         links: federation.linkStore,
-        recovery: recoveryBackend(async () => new (await loadRecovery())(store, clock), writer, store, clock),
+        recovery: recoveryBackend(
+          async () => new (await loadRecovery())(store, clock, startRevision),
+          writer,
+          store,
+          clock,
+        ),
         authorities,
         isRestoredLately: await restoredLately(store, { clock, teardown }),
         ...options.limits?.api,

@@ -1,6 +1,7 @@
 /** The part that compares this server's clock with those of the other servers. */
 import { problemRows } from "../../../api/index.ts";
 import { every } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { PrefixMirror } from "../../../store/index.ts";
 import { reportLimits } from "../../process/limits.ts";
 import { serverClockRow } from "../../process/status/clocks.ts";
@@ -18,7 +19,11 @@ export const serverClocksPart = serverPart({
     const clocks = new ServerClocks(stored, clock);
     const compare = () => {
       const { self } = watch.roster;
-      if (self) void clocks.update(self, registry.contact().following ? registry.servers() : []);
+      if (self)
+        detach(
+          "compare the servers' clocks",
+          clocks.update(self, registry.contact().following ? registry.servers() : []),
+        );
     };
     return {
       serve() {

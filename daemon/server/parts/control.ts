@@ -1,7 +1,7 @@
 /** The parts for the sessions of agents: the control protocol, and the recovery of the address plan, which ends them. */
 
 import { join } from "node:path";
-import { lazyApi } from "../../../api/index.ts";
+import { lazyApi, problemRows } from "../../../api/index.ts";
 import { count } from "../../../base/text/index.ts";
 import {
   ControlServer,
@@ -25,6 +25,7 @@ import { routesToOthers } from "../reports/server-directory.ts";
 import { addressPart } from "../server-address.ts";
 import { selfOf, serverIdentity } from "../server-identity.ts";
 import { serverPart } from "../server-part.ts";
+import { ShutOutNodes } from "../shut-out-nodes.ts";
 import { apiPart, federationPart, issuerPart } from "./backends.ts";
 import { questionsPart } from "./questions.ts";
 import { nodeReportsPart, poolsPart, storePart } from "./state.ts";
@@ -59,7 +60,12 @@ export const controlPart = serverPart({
       onError,
       consulNamespace: options.consulNamespace,
     });
-    const foreign = new ForeignNodes(clock, store.id);
+    const foreign: ForeignNodes = new ForeignNodes(clock, {
+      id: store.id,
+      isShared: () => storage.shared,
+      onOutgrown: (refusal) => control.endSessions(refusal),
+    });
+    const shutOut = new ShutOutNodes(clock, (node) => registry.isLive(node));
     const [clusters] = parts.earlier("clusters");
     const pulse = new ServerPulse({
       store,
@@ -97,6 +103,7 @@ export const controlPart = serverPart({
       admitServer: (joining) => parts.hooks.find(({ admitServer }) => admitServer)?.admitServer?.(joining),
       answerMember: (json, source) =>
         parts.hooks.find(({ answerMember }) => answerMember)?.answerMember?.(json, source),
+      onEphemeralRefused: (node) => shutOut.noteRefusal(node),
       isOnlyServer: !shared,
       ...(insecure ? { insecure } : { trust: authority.issuer }),
       onReport: (report) => reports.receive(report),
@@ -129,7 +136,10 @@ export const controlPart = serverPart({
         };
         const servers = watch.roster.advertised().map(({ isCrowded: _, ...server }) => server);
         const details = { sessions, views, ...gate, ...listens, servers };
-        return [{ name: "control", state: "ok", summary: `${count(sessions, "agent")} connected`, details }];
+        return [
+          { name: "control", state: "ok", summary: `${count(sessions, "agent")} connected`, details },
+          ...problemRows("ephemeral nodes", shutOut.problems()),
+        ];
       },
     };
   },
@@ -141,6 +151,10 @@ export const recoveryPart = serverPart({
   async open({ clock, teardown }, { storage, sessions }) {
     const watch = await watchRecovery(storage.store, clock, sessions.control);
     teardown.add("recovery", () => watch.close());
-    return { status: () => [watch.component() ?? sessions.foreign.component() ?? []].flat() };
+    const { foreign } = sessions;
+    return {
+      status: () =>
+        [(foreign.isOutdated ? undefined : watch.component()) ?? foreign.component() ?? []].flat(),
+    };
   },
 });

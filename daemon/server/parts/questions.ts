@@ -1,4 +1,6 @@
 /** The part that asks the agents of all servers. */
+
+import { detach } from "../../../base/defects/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { controlServerLimits } from "../../../control/index.ts";
 import { AgentQuestions } from "../addresses/agent-questions.ts";
@@ -21,13 +23,14 @@ export const questionsPart = serverPart({
           new FabricError("CONTROL_CLOSED", `ask node "${node}": the server is starting; try again`),
         ),
       isLive: (node) => registry.isLive(node),
-      onEmptyBlocksWanted: (request) => void sessions()?.askForEmptyBlocks?.(request),
+      onEmptyBlocksWanted: (request) =>
+        detach("pass questions on to nodes", sessions()?.askForEmptyBlocks?.(request)),
     });
     teardown.add("questions", () => questions.close());
-    storage.onShared(() => void questions.serve());
+    storage.onShared(() => detach("pass questions on to nodes", questions.serve()));
     return {
       value: questions,
-      start: () => void questions.serve(),
+      start: () => detach("pass questions on to nodes", questions.serve()),
       async askForEmptyBlocks(request) {
         if (registry.servers().length <= 1) return;
         await questions.wantEmptyBlocks(request);

@@ -1,12 +1,22 @@
 /** The parts with the server's state: the store, its copy in memory, and the address plan. */
 
 import { statusRow } from "../../../api/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
 import { count, formatNumber } from "../../../base/text/index.ts";
 import { isEphemeral } from "../../../control/index.ts";
-import { PoolAuthority } from "../../../ipam/index.ts";
-import { liveKey, Registry, RegistryWriter, waitersMax } from "../../../registry/index.ts";
+import { ipamKeys, PoolAuthority } from "../../../ipam/index.ts";
+import {
+  liveKey,
+  networksPrefix,
+  Registry,
+  RegistryWriter,
+  serversPrefix,
+  waitersMax,
+} from "../../../registry/index.ts";
+import type { Store } from "../../../store/index.ts";
 import { CheckLog } from "../../process/check-log.ts";
+import { datacenterFault } from "../../process/datacenter-name.ts";
 import { openDescriptorWatch } from "../../process/descriptor-watch.ts";
 import { createDefaultNetwork } from "../default-network.ts";
 import { nodeContact } from "../node-contact.ts";
@@ -42,11 +52,21 @@ const full = (limit: number): Problem => ({
   fix: "raise limits.blocking-queries in the configuration file, and restart the server",
 });
 
+/** A fabric that has an invalid name already must still start, and reports it. @throws DAEMON_OPTION_INVALID */
+async function assertMayFound(store: Store, datacenter: string): Promise<void> {
+  const fault = datacenterFault(datacenter);
+  if (!fault) return;
+  for (const prefix of [networksPrefix, serversPrefix])
+    if ((await store.range(prefix, { limit: 1, keysOnly: true })).items.length > 0) return;
+  throw new FabricError("DAEMON_OPTION_INVALID", `found a fabric: ${fault.summary}`, { fix: fault.fix });
+}
+
 export const registryPart = serverPart({
   name: "registry",
   needs: { storage: storePart },
   async open({ options: { datacenter, limits }, clock, log, teardown }, { storage }) {
     const { store } = storage;
+    await assertMayFound(store, datacenter);
     const shared = storage.shared || new Promise<void>((resolve) => storage.onShared(resolve));
     const ending = new AbortController();
     const registry = await Registry.open({
@@ -103,7 +123,9 @@ export const poolsPart = serverPart({
   name: "pools",
   needs: { address: addressPart, storage: storePart, catalog: registryPart },
   async open({ options, clock, log, parts }, { address, storage: { store }, catalog: { registry } }) {
+    const { revision: startRevision } = await store.range(ipamKeys.recovery);
     const pools = new PoolAuthority(store, clock, {
+      startRevision,
       ...options.limits?.ipam,
       liveKeyOf: liveKey,
       isEphemeral: (node) => isEphemeral(store, node),
@@ -129,6 +151,6 @@ export const poolsPart = serverPart({
         desired: serviceRanges,
         publicRanges: options.publicRanges ?? registry.publicAddresses.ranges,
       });
-    return { value: { pools, containerPools } };
+    return { value: { pools, containerPools, startRevision } };
   },
 });

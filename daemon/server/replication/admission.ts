@@ -6,6 +6,7 @@
  */
 import { type Ip, isLoopback, isPublicIp, parseIp } from "../../../base/addr/index.ts";
 import type { Timer } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { type JoiningServer, sourceOf } from "../../../control/index.ts";
 import { readMarker } from "../../../store/index.ts";
@@ -128,7 +129,9 @@ export class ServerAdmission {
     if (this.#growing) return;
     this.#greeter?.timer.cancel();
     const opening = this.#greeter?.opening ?? greet(addresses);
-    const timer = this.#replication.memberOptions.clock.setTimer(greeterMs, () => void this.close());
+    const timer = this.#replication.memberOptions.clock.setTimer(greeterMs, () =>
+      detach("stop greeting a joining server", this.close()),
+    );
     this.#greeter = { opening, timer };
     await opening;
   }

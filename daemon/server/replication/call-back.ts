@@ -8,6 +8,7 @@ import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import type { Ip } from "../../../base/addr/index.ts";
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
+import { guardServer } from "../../../base/defects/index.ts";
 import { rendezvousLimits } from "./limits.ts";
 import { etcdPorts } from "./member/addresses.ts";
 import { memberLimits } from "./member/limits.ts";
@@ -42,7 +43,11 @@ export interface Visit {
 /** Greets on the ports of etcd until `close`. */
 export async function greet(addresses: readonly Ip[]): Promise<Greeter> {
   const greeting = randomBytes(greetingBytes);
-  const greeter = () => createServer((socket) => socket.on("error", () => undefined).end(greeting));
+  const greeter = () =>
+    guardServer(
+      "greet a server",
+      createServer((socket) => socket.on("error", () => undefined).end(greeting)),
+    );
   const servers = [...new Set(addresses)].flatMap((ip) => ports.map((port) => greeter().listen(port, ip)));
   const listening = await Promise.allSettled(servers.map((server) => once(server, "listening")));
   return {

@@ -9,6 +9,7 @@
  * A server admits a guest before it writes its visit, so the guest may connect as soon as all visits are there.
  */
 import { type Clock, Runner } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { parseJson } from "../../../base/text/index.ts";
 import { PrefixMirror, type Store } from "../../../store/index.ts";
 import { serverName } from "../server-identity.ts";
@@ -101,7 +102,7 @@ export class Rendezvous {
   close(): void {
     this.#stored.close();
     // A pass may wait for a store that has no quorum.
-    void this.#runner.close();
+    this.#runner.stop();
   }
 
   async #announceSelf(member: EtcdMember): Promise<void> {
@@ -121,7 +122,8 @@ export class Rendezvous {
       const isMoving = guest.trial?.isMove === true;
       if ((guest.untilMs ?? 0) <= nowMs || (hasArrived && !isMoving))
         ended.push(...this.#keysOfGuest(guest.name));
-      else if (guest.name !== name && guest.trial) void this.#answer(member, guest, guest.trial);
+      else if (guest.name !== name && guest.trial)
+        detach("answer a joining server", this.#answer(member, guest, guest.trial));
     }
     const own = JSON.stringify({ ...member.whereabouts, ...member.contact, hostName: serverName() });
     await this.#write([[`members/${name}`, own], ...ended.map((key) => [key, undefined] as const)]);

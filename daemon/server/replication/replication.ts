@@ -5,6 +5,7 @@
 import { existsSync } from "node:fs";
 import type { Ip } from "../../../base/addr/index.ts";
 import { every } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { FabricError, faultOf, isFabricError } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import { splitHostPort } from "../../../control/index.ts";
@@ -52,7 +53,7 @@ export class Replication {
     const onStep = (step: string) => log.info({ step }, "changed the etcd of the servers");
     const address = this.#address;
     const currentAddress = () => (address.isPresent ? address.ip : undefined);
-    const onOthers = (others: readonly Ip[]) => void address.leadTo(others);
+    const onOthers = (others: readonly Ip[]) => detach("follow the other servers", address.leadTo(others));
     const place = memberOf({ ...options, address: address.ip });
     return {
       ...place,
@@ -160,9 +161,12 @@ export class Replication {
   /** Leaves etcd running. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    void this.#rendezvous?.then(
-      (rendezvous) => rendezvous.close(),
-      () => undefined,
+    detach(
+      "follow the other servers",
+      this.#rendezvous?.then(
+        (rendezvous) => rendezvous.close(),
+        () => undefined,
+      ),
     );
     await this.#member?.close();
   }

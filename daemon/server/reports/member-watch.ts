@@ -53,7 +53,7 @@ export class MemberWatch {
   }
 
   close(): void {
-    void this.#runner.close();
+    this.#runner.stop();
   }
 
   async #pass(): Promise<void> {

@@ -10,7 +10,7 @@
  * Cost: one comparison per node every `reportWriteMs`, and at most `reportTxnsMax` transactions in that time.
  */
 import * as z from "zod";
-import { type Clock, every, type Timer } from "../../../base/clock/index.ts";
+import { type Clock, Runner } from "../../../base/clock/index.ts";
 import type { ReceivedReport } from "../../../control/index.ts";
 import type { RegistryReads } from "../../../registry/index.ts";
 import { PrefixMirror, type Store } from "../../../store/index.ts";
@@ -48,7 +48,7 @@ export class NodeReports {
   readonly #received = new Map<string, Received>();
   /** The parsed shares of each node, by schema. */
   readonly #parsed = new Map<string, { readonly json: string; readonly shares: Map<z.ZodType, unknown> }>();
-  readonly #timer: Timer;
+  readonly #writes: Runner;
   readonly #clock: Clock;
 
   /** @throws STORE_UNAVAILABLE */
@@ -61,8 +61,14 @@ export class NodeReports {
     this.#registry = registry;
     this.#clock = clock;
     this.#stored = stored;
-    // The row `store` reports a failed write, and the next run repeats it.
-    this.#timer = every(reportLimits.reportWriteMs, clock, () => this.#write().catch(() => undefined));
+    const intervalMs = reportLimits.reportWriteMs;
+    this.#writes = new Runner({
+      action: "store the reports of nodes",
+      clock,
+      pass: () => this.#write(),
+      intervalMs,
+    });
+    this.#writes.start();
   }
 
   /** Begins to use a store that has become shared. @throws STORE_UNAVAILABLE */
@@ -94,7 +100,7 @@ export class NodeReports {
   }
 
   close(): void {
-    this.#timer.cancel();
+    this.#writes.stop();
     this.#stored?.close();
   }
 

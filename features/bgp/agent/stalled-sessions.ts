@@ -10,6 +10,7 @@
  */
 import { open } from "node:fs/promises";
 import type { Clock } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { type BgpSession, bgpLimits, bgpPort } from "../../../bgp/index.ts";
 import { peersOf } from "../../../host/index.ts";
 
@@ -32,7 +33,8 @@ export class StalledSessions {
   /** Returns the sessions, with the stalled ones as down. Uses the latest reading, and starts the next one if it is due. */
   mark(sessions: readonly BgpSession[]): readonly BgpSession[] {
     const established = sessions.filter(({ isEstablished }) => isEstablished);
-    if (established.length > 0 && this.#clock.monotonicMs() >= this.#nextReadMs) void this.#read(established);
+    if (established.length > 0 && this.#clock.monotonicMs() >= this.#nextReadMs)
+      detach("look for stalled BGP sessions", this.#read(established));
     const { retransmissions, atMs } = this.#reading;
     return sessions.map((session) => {
       const count = retransmissions.get(session.address) ?? 0;

@@ -11,6 +11,7 @@
  */
 import { familyOf, type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 import { type Clock, every, type Timer, waitAtMost } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import type { Datagram, DatagramSender, Kernel, TimedElement } from "../../../kernel/index.ts";
 import { type ContainerFacts, hasOwnDns } from "../../../plugins/index.ts";
@@ -62,7 +63,7 @@ export class Diversion {
     try {
       await options.kernel.tapDatagrams?.(
         logGroup,
-        (each) => void diversion.#receive(each),
+        (each) => detach("divert the queries of Docker's resolver", diversion.#receive(each)),
         diversion.#stopped.signal,
       );
     } catch (error) {
@@ -98,10 +99,13 @@ export class Diversion {
     this.#clients.set(facts.id, client);
     for (const ip of ips) this.#byAddress.set(ip, client);
     this.#learned.notify();
-    void this.#divert([client]).then(() =>
-      this.#write(
-        "starting",
-        ips.map((ip) => timed(1, ip)),
+    detach(
+      "divert the queries of Docker's resolver",
+      this.#divert([client]).then(() =>
+        this.#write(
+          "starting",
+          ips.map((ip) => timed(1, ip)),
+        ),
       ),
     );
   }
@@ -127,7 +131,7 @@ export class Diversion {
       for (const id of this.#clients.keys()) if (!running.has(id)) this.#forget(id);
       for (const container of containers) this.learn(container);
     }
-    void this.#divert([...this.#clients.values()]);
+    detach("divert the queries of Docker's resolver", this.#divert([...this.#clients.values()]));
   }
 
   async #divert(clients: readonly Client[]): Promise<void> {
@@ -160,13 +164,19 @@ export class Diversion {
     this.#clients.delete(id);
     for (const ip of addressesOf(client.facts))
       if (this.#byAddress.get(ip) === client) this.#byAddress.delete(ip);
-    void client.entry?.then((entry) => entry?.sender.close());
+    detach(
+      "divert the queries of Docker's resolver",
+      client.entry?.then((entry) => entry?.sender.close()),
+    );
   }
 
   #entryOf(client: Client): Promise<Entry | undefined> {
     const { facts } = client;
     client.entry ??= this.#enter(facts)
-      .catch((error: unknown) => void this.#options.onFailure(error))
+      .catch((error: unknown) => {
+        this.#options.onFailure(error);
+        return undefined;
+      })
       .then((entry) => {
         client.isServed = entry?.routes.some(({ server }) => server === facts.dns?.[0]) ?? false;
         return entry;

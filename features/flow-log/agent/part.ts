@@ -1,6 +1,7 @@
 /** The part for `heddle flows`. It only listens until the first refused packet, deleted connection, question or reading of metrics. */
 import { counter, gauge, type Metric, problemRows, type RefusalCount } from "../../../api/index.ts";
 import type { Ip } from "../../../base/addr/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { messageOf } from "../../../base/errors/index.ts";
 import { describeProblem, type Problem } from "../../../base/problems/index.ts";
 import {
@@ -110,7 +111,11 @@ export const flowLogPart = agentPart({
     let opened: Promise<FlowLog> | undefined;
     const open = () => (opened ??= import("./flow-log.ts").then((module) => new module.FlowLog(options)));
     // If an upgrade has removed the code, `heddle flows` reports that.
-    const record = (add: (log: FlowLog) => void): void => void open().then(add, () => undefined);
+    const record = (add: (log: FlowLog) => void): void =>
+      detach(
+        "record a flow",
+        open().then(add, () => undefined),
+      );
     const unsubscribe = lookups.onRefusedQuery((query) => record((log) => log.refusedQuery(query)));
     const ignoreDeleted = traffic.onDeleted?.((connections) => {
       const atMs = clock.wallMs();

@@ -1,5 +1,6 @@
 /** Lets a node join with the token of its pod, and join again when the servers no longer accept its certificate. */
 import * as z from "zod";
+import { detach } from "../../../base/defects/index.ts";
 import { FabricError, type Fault, faultOf } from "../../../base/errors/index.ts";
 import { readValue } from "../../../base/files/index.ts";
 import { parseJson } from "../../../base/text/index.ts";
@@ -77,7 +78,7 @@ export class ClusterJoin {
     const isRejected = event.kind === "refused" && trust.untilMs !== undefined && isRejection(event.error);
     if (!isRejected) this.#refusals.delete(event.address);
     if (isRejected || (event.kind === "connected" && trust.cluster !== this.#client.name))
-      void this.#join(event.address, trust);
+      detach("join with the pod's token", this.#join(event.address, trust));
   }
 
   async #join(server: string, trust: Pick<AgentTrust, "joinCluster">): Promise<void> {

@@ -13,6 +13,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { Backoff, type Clock, pause, type Timer } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import {
   describeFault,
   type Fault,
@@ -107,7 +108,7 @@ export class ListWatch<T> implements Watch<T> {
     this.#backoff = new Backoff(retryMinMs, context.limits.watchRetryMaxMs);
     this.#outage = { sinceMs: context.clock.monotonicMs() };
     if (options.onChange) this.onChange(options.onChange);
-    void this.#run();
+    detach("watch objects of Kubernetes", this.#run());
   }
 
   onChange(listener: (changes: readonly Change<T>[]) => void): () => void {
@@ -201,7 +202,7 @@ export class ListWatch<T> implements Watch<T> {
   async #list(): Promise<string> {
     this.#contact = undefined;
     const listed = new Map<string, Reading<T>>();
-    const keep = (object: KubernetesObject) => void listed.set(keyOf(object), this.#read(object));
+    const keep = (object: KubernetesObject) => listed.set(keyOf(object), this.#read(object));
     const version = await this.#context.collection.list(keep, this.#stopping.signal);
     const keys = new Set([...this.items.keys(), ...this.unreadable.keys(), ...listed.keys()]);
     const changes = [...keys].flatMap((key) => this.#set(key, listed.get(key)) ?? []);

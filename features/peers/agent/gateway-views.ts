@@ -1,4 +1,6 @@
 /** The views that only a gateway needs: its own peers, and the addresses that all hosts publish. */
+
+import { detach } from "../../../base/defects/index.ts";
 import {
   type ControlClient,
   hostAddressesView,
@@ -76,7 +78,10 @@ export class GatewayViews {
   #subscribe(name: string): ViewHandle {
     const view = this.#connection.client.subscribe(name);
     view.onChange(this.#onChange);
-    view.whenReady().then(this.#onChange, () => undefined);
+    detach(
+      "follow the views of a gateway",
+      view.whenReady().then(this.#onChange, () => undefined),
+    );
     return view;
   }
 }

@@ -1,5 +1,6 @@
 /** The part that serves WireGuard peers. It loads its code only when the fabric has a gateway, or this node becomes one. */
 import type { Cidr } from "../../../base/addr/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import {
   agentPart,
   connectionPart,
@@ -35,7 +36,7 @@ export const peersPart = agentPart({
           serviceRanges: () => routedServices,
         });
         needs.connection.recordsChanged();
-        void started.promise.then(peers.start);
+        detach("start the gateway of peers", started.promise.then(peers.start));
         return peers;
       }));
     const isNamed = (keys: MapIterator<string>) =>

@@ -6,6 +6,7 @@
  * switches to the new policies, so the members of that moment stay for `formerSelectorMs`.
  */
 import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import {
   type ControlClient,
   type GroupProgressItem,
@@ -42,9 +43,12 @@ export class GroupView {
     this.#handle = options.client.subscribe(`service/${peerGroupService(group)}`);
     this.#handle.onChange(() => this.#changed());
     // Content that is empty, or equal to the cache, is no change.
-    this.#handle.whenConfirmed().then(
-      () => this.#confirmed(),
-      () => undefined,
+    detach(
+      "follow the members of a selector",
+      this.#handle.whenConfirmed().then(
+        () => this.#confirmed(),
+        () => undefined,
+      ),
     );
   }
 
@@ -72,8 +76,7 @@ export class GroupView {
 
   /** Stays true, because nodes keep their members current from then on. */
   get isComplete(): boolean {
-    this.#isComplete ||=
-      this.isReported && (this.progress?.earlier.length === 0 || this.#hasWaitedForEarlier);
+    this.#noteCompletion();
     return this.#isComplete;
   }
 
@@ -110,8 +113,13 @@ export class GroupView {
         this.#named = undefined;
         onChange();
       });
-    // Evaluated now, because a restarted server starts to count again.
-    void this.isComplete;
+    // Noted now, because a restarted server starts to count again.
+    this.#noteCompletion();
     onChange();
+  }
+
+  #noteCompletion(): void {
+    this.#isComplete ||=
+      this.isReported && (this.progress?.earlier.length === 0 || this.#hasWaitedForEarlier);
   }
 }

@@ -9,6 +9,7 @@
 import type { ComponentStatus } from "../../../api/index.ts";
 import type { Ip } from "../../../base/addr/index.ts";
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
+import { detach, guarded } from "../../../base/defects/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import type { ControlClient, ViewChange, ViewHandle } from "../../../control/index.ts";
 import type { Dataplane } from "../../../daemon/agent/index.ts";
@@ -147,7 +148,10 @@ export class NodePolicies {
     });
     pods.source?.start(() => this.#podsChanged());
     await this.#awaitPods(dataplane.endpoints.list().map(({ request }) => request));
-    void this.#options.fabric.whenConfirmed().then(() => this.#knownListeners.notify(), noop);
+    detach(
+      "follow the policies",
+      this.#options.fabric.whenConfirmed().then(() => this.#knownListeners.notify(), noop),
+    );
     await awaitMembers({
       ...this.#options,
       members: this.#members,
@@ -296,10 +300,12 @@ export class NodePolicies {
 
   /** A watch delivers changes in bursts, which get one pass. */
   #podsChanged(): void {
-    this.#podsPending ??= setImmediate(() => {
-      this.#podsPending = undefined;
-      this.#endpointsChanged();
-    });
+    this.#podsPending ??= setImmediate(
+      guarded("update the policies", () => {
+        this.#podsPending = undefined;
+        this.#endpointsChanged();
+      }),
+    );
   }
 
   #endpointsChanged(): void {
@@ -315,11 +321,13 @@ export class NodePolicies {
     this.#changed();
     if (this.#isStarted && !this.#rollout.isWaiting) return;
     // Thousands of groups may arrive in one turn.
-    this.#reviewPending ??= setImmediate(() => {
-      this.#reviewPending = undefined;
-      this.#rollout.review();
-      this.#knownListeners.notify();
-    });
+    this.#reviewPending ??= setImmediate(
+      guarded("update the policies", () => {
+        this.#reviewPending = undefined;
+        this.#rollout.review();
+        this.#knownListeners.notify();
+      }),
+    );
   }
 
   #switched(): void {

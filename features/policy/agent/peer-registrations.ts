@@ -11,6 +11,7 @@
  */
 import type { Ip } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { type ControlClient, offers, releaseOfNode } from "../../../control/index.ts";
 import type { FabricView } from "../../../daemon/agent/index.ts";
 import type { PolicyEndpoint } from "../../../overlay/index.ts";
@@ -67,7 +68,9 @@ export class PeerRegistrations {
 
   constructor(options: PeerRegistrationsOptions) {
     this.#options = options;
-    this.#stopFollowing = options.client.onState(({ connected }) => connected && void this.#confirm());
+    this.#stopFollowing = options.client.onState(
+      ({ connected }) => connected && detach("register the members of selectors", this.#confirm()),
+    );
   }
 
   *records(): Iterable<ServiceRecord> {
@@ -154,7 +157,7 @@ export class PeerRegistrations {
   #changed(): void {
     this.#version++;
     this.#options.onChange();
-    void this.#confirm();
+    detach("register the members of selectors", this.#confirm());
   }
 
   async #confirm(): Promise<void> {
@@ -167,13 +170,15 @@ export class PeerRegistrations {
         const leaving = [...this.#leaving];
         await client.flushRegistrations();
         this.#confirmedVersion = version;
-        if (leaving.length > 0) void this.#leave(leaving);
+        if (leaving.length > 0) detach("register the members of selectors", this.#leave(leaving));
       }
     } catch {
       // The row of the server or of the registrations names the cause.
       this.#timers.confirmed?.cancel();
       if (!this.#isClosed)
-        this.#timers.confirmed = clock.setTimer(confirmRetryMs, () => void this.#confirm());
+        this.#timers.confirmed = clock.setTimer(confirmRetryMs, () =>
+          detach("register the members of selectors", this.#confirm()),
+        );
     } finally {
       this.#isConfirming = false;
     }

@@ -18,6 +18,7 @@ import {
   rangeContains,
 } from "../../../base/addr/index.ts";
 import { type Clock, every, type Timer } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { describeFault, type Fault, faultOfMessage, prefixed } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import { servedMetric } from "../../../bgp/index.ts";
@@ -247,7 +248,7 @@ export class PublicAddresses {
       [...owners].filter(([ip]) => !ofNodes.has(ip) && ranges.some((range) => rangeContains(range, ip))),
     );
     for (const ip of this.#onLan) if (!this.#owners.has(ip)) this.#onLan.delete(ip);
-    if (this.#isStarted && !this.#lanCheck) void this.#checkLans();
+    if (this.#isStarted && !this.#lanCheck) detach("check the LANs of public addresses", this.#checkLans());
   }
 
   /** Never rejects. Runs while there are addresses to announce or to remove. */

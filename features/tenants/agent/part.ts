@@ -2,6 +2,8 @@
  * The part that tells the packet filter what tenants reach on the fabric's machines (overlay/nft/tenant-floor.ts). It loads its
  * code when the fabric gets its first tenant. Until then the filter closes this node to tenants, and none is attached.
  */
+
+import { detach } from "../../../base/defects/index.ts";
 import { agentPart, connectionPart, dataplanePart, nodePart } from "../../../daemon/agent/index.ts";
 import type { NodeFloor } from "./node-floor.ts";
 
@@ -36,7 +38,7 @@ export const tenantFloorPart = agentPart({
     await loadIfNeeded();
     teardown.add(
       "tenant floor",
-      connection.fabric.onChange(() => void loadIfNeeded()),
+      connection.fabric.onChange(() => detach("load the tenants' rules", loadIfNeeded())),
     );
     return {
       desired: (state) => floor?.desired(state) ?? state,

@@ -66,20 +66,6 @@ describe("the checks", () => {
     expect(await problems({})).toEqual([]);
   });
 
-  test("report a rate limit only while the fast path is on", async () => {
-    const limited = {
-      files: { "/proc/net/ip_tables_names": "filter\n" },
-      outputs: {
-        "iptables-legacy-save":
-          "*filter\n:FORWARD ACCEPT [0:0]\n-A FORWARD -m quota --quota 9 -j DROP\nCOMMIT\n",
-      },
-    };
-    expect(await problems({ ...limited, uses: { fastPath: "unset" } })).toEqual([]);
-    expect(await problems({ ...limited, uses: { fastPath: "on" } })).toEqual([
-      expect.stringMatching(/^rate limits: .* FORWARD of the table ip filter \| .*--no-fast-path/),
-    ]);
-  });
-
   test.each<readonly [Described, string]>([
     [{ more: { isRoot: false } }, "only root can read it"],
     [{ outputs: { "nft -j list chains": "" } }, "the ruleset of nftables could not be listed"],

@@ -15,7 +15,6 @@ import { dnsRedirect, masquerade } from "./nat-rules.ts";
 import { nftProgram } from "./nft-program.ts";
 import { openFiles } from "./open-files.ts";
 import { ports } from "./ports.ts";
-import { rateLimits } from "./rate-limits.ts";
 
 /** The type of the facts is private to a check: `read` returns what `judge` takes. */
 // biome-ignore lint/suspicious/noExplicitAny: no other type takes a check of any facts
@@ -31,7 +30,6 @@ export const checks: readonly Check<any>[] = [
   firewall,
   dnsRedirect,
   masquerade,
-  rateLimits,
   forwarding,
   ports,
   nameLoop,

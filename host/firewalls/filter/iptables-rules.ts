@@ -1,17 +1,14 @@
 /** Parses a table as printed by iptables-save(8), in both variants. */
 import { cidrFromIp, type Family, parseIpWithPrefix } from "../../../base/addr/index.ts";
 import { outsideMark } from "../../../overlay/index.ts";
-import {
-  type Condition,
-  type FilterChain,
-  type FilterRule,
-  flowsByFlags,
-  hasFlags,
-  type Match,
-  type PacketFilter,
-  type PortRange,
-  tcpFlags,
-  type Verdict,
+import type {
+  Condition,
+  FilterChain,
+  FilterRule,
+  Match,
+  PacketFilter,
+  PortRange,
+  Verdict,
 } from "./packet-filter.ts";
 
 export function readIptables(
@@ -47,7 +44,7 @@ export function readIptables(
 }
 
 /** Splits a shell line into words; quoted words may contain spaces. */
-function wordsOf(line: string): string[] {
+export function wordsOf(line: string): string[] {
   return [...line.matchAll(/"((?:[^"\\]|\\.)*)"|(\S+)/g)].map(([, quoted, plain]) => quoted ?? plain ?? "");
 }
 
@@ -73,16 +70,11 @@ const nonTerminating = new Set([
 ]);
 
 const translating = new Set(["MASQUERADE", "SNAT", "DNAT", "REDIRECT", "NETMAP"]);
-const marking = new Set(["MARK", "CONNMARK", "SET"]);
-/** Options that each use of a rate, a quota or an inspection of the payload has. */
-const allPacketsOption =
-  /^--(?:limit|hashlimit(?:-upto|-above)?|quota|nfacct-name|hitcount|rateest\d?|connbytes|(?:hex-)?string|u32)$/;
 
 function ruleOf(words: readonly string[], position: number): FilterRule {
   const matches: Match[] = [];
   let verdict: Verdict = { kind: "none" };
   let isNegated = false;
-  let marks = false;
   for (let at = 0; at < words.length; at++) {
     const word = words[at] ?? "";
     if (word === "!") {
@@ -94,27 +86,17 @@ function ruleOf(words: readonly string[], position: number): FilterRule {
       verdict = translating.has(value)
         ? { kind: "translate", action: value }
         : verdictOf(value, word === "-g");
-      marks = marking.has(value);
       // A program behind the queue judges the packet.
-      if (value === "NFQUEUE")
-        matches.push({ condition: { kind: "unknown" }, isNegated: false, needsAllPackets: true });
+      if (value === "NFQUEUE") matches.push({ condition: { kind: "unknown" }, isNegated: false });
       // All further words are options of the target.
       break;
     }
     const condition = conditionOf(word, value);
-    const needsAllPackets = allPacketsOption.test(word) || undefined;
-    const flows = word === "--tcp-flags" && flowsOf(value, words[at + 2] ?? "", isNegated);
-    if (condition)
-      matches.push({ condition, isNegated, ...(needsAllPackets && { needsAllPackets }), ...flows });
+    if (condition) matches.push({ condition, isNegated });
     isNegated = false;
     while (at + 1 < words.length && !/^(-|!$)/.test(words[at + 1] ?? "")) at++;
   }
-  return { position, words, matches, verdict, ...(marks && { marks }) };
-}
-
-function flowsOf(mask: string, expected: string, isNegated: boolean): Pick<Match, "metByFlows"> {
-  const flagsIn = (list: string) => (list === "ALL" ? tcpFlags : list.toLowerCase().split(","));
-  return flowsByFlags((flags) => hasFlags(flags, flagsIn(mask), flagsIn(expected)) !== isNegated);
+  return { position, words, matches, verdict };
 }
 
 function verdictOf(target: string, isGoto: boolean): Verdict {
@@ -165,7 +147,7 @@ function addressOf(direction: "from" | "to", text: string): Condition {
   return { kind: "address", direction, blocks: [cidrFromIp(ip, prefix)] };
 }
 
-function rangeOf(text: string): PortRange {
+export function rangeOf(text: string): PortRange {
   const [first = "", last = first] = text.split(":");
   return [Number(first), Number(last)];
 }

@@ -1,23 +1,17 @@
 /** Parses a table as printed by `nft -j list table` (libnftables-json(5)). */
 import { cidrFromIp, type Family, familyBits, familyOf, isIp, parseIp } from "../../../base/addr/index.ts";
 import { acceptChain } from "../../../overlay/index.ts";
-import {
-  type Condition,
-  type FilterChain,
-  type FilterRule,
-  flowsByFlags,
-  hasFlags,
-  type Match,
-  type PacketFilter,
-  type PortRange,
-  tcpFlags,
-  type Verdict,
+import type {
+  Condition,
+  FilterChain,
+  FilterRule,
+  Match,
+  PacketFilter,
+  PortRange,
+  Verdict,
 } from "./packet-filter.ts";
 
 type Json = Readonly<Record<string, unknown>>;
-
-/** The table's sets and maps, by the word with which a rule names them. */
-type Sets = ReadonlyMap<unknown, Json>;
 
 const families: Readonly<Record<string, Family>> = { ip: 4, ip6: 6 };
 
@@ -44,18 +38,12 @@ export function readNft(
       ...(chain.prio !== undefined && { priority: chain.prio }),
     });
   }
-  const sets: Sets = new Map(
-    objects.flatMap((object) => {
-      const { set, map = set } = object as { set?: Json; map?: Json };
-      return map ? [[`@${map["name"]}`, map]] : [];
-    }),
-  );
   for (const object of objects) {
     const { rule } = object as { rule?: { chain: string; handle?: number; expr?: readonly Json[] } };
     if (!rule) continue;
     const { chain, handle, expr = [] } = rule;
     const untracks = expr.some((each) => "notrack" in each) && { untracks: [chain, "handle", `${handle}`] };
-    rules.get(chain)?.push({ ...ruleOf(expr, handle ?? 0, sets), ...untracks });
+    rules.get(chain)?.push({ ...ruleOf(expr, handle ?? 0), ...untracks });
   }
   const only = families[family];
   return { by: "nft", table: `${family} ${table}`, ...(only && { family: only }), chains };
@@ -65,15 +53,12 @@ export function readNft(
 const neutral = ["counter", "log", "mangle", "comment", "notrack", "ct helper"];
 const translating = ["masquerade", "snat", "dnat", "redirect"];
 
-function ruleOf(statements: readonly Json[], position: number, sets: Sets): FilterRule {
+function ruleOf(statements: readonly Json[], position: number): FilterRule {
   const matches: Match[] = [];
   let verdict: Verdict = { kind: "none" };
-  let marks = false;
   for (const statement of statements) {
     const [[key = "", value] = []] = Object.entries(statement);
-    const rate = (isRate(statement, sets) || inspects(statement)) && { needsAllPackets: true as const };
-    marks ||= key === "mangle" || key === "queue" || (key === "set" && !rate);
-    if (key === "match") matches.push({ ...matchOf(value as Json), ...flowsOf(value as Json), ...rate });
+    if (key === "match") matches.push(matchOf(value as Json));
     else if (key === "accept" || key === "drop" || key === "return") verdict = { kind: key };
     else if (key === "reject") verdict = { kind: "drop" };
     else if (key === "vmap") verdict = { kind: "unknown" };
@@ -81,74 +66,11 @@ function ruleOf(statements: readonly Json[], position: number, sets: Sets): Filt
       verdict = isComputed(value) ? { kind: "unknown" } : { kind: "translate", action: key };
     else if (key === "jump" || key === "goto")
       verdict = { kind: key, chain: String((value as { target?: unknown }).target) };
-    else if (!neutral.includes(key))
-      matches.push({ condition: { kind: "unknown" }, isNegated: false, ...rate });
+    else if (!neutral.includes(key)) matches.push({ condition: { kind: "unknown" }, isNegated: false });
   }
   // Every packet of the fabric meets the condition of this call.
   const isOwnCall = verdict.kind === "jump" && verdict.chain === acceptChain;
-  const branches = branchesOf(statements, sets)?.map((branch) => ruleOf(branch, position, sets));
-  return {
-    position,
-    matches: isOwnCall ? [] : matches,
-    verdict,
-    ...(marks && { marks }),
-    ...(branches && { branches }),
-  };
-}
-
-/** A limit or a quota stands alone, in a meter, in the update or the definition of a set, or in an extension of iptables. */
-function isRate(statement: Json, sets: Sets): boolean {
-  const { xt, meter, set, match } = statement as Readonly<Record<string, Json | undefined>>;
-  const named = sets.get(set?.["set"] ?? match?.["right"]);
-  const inner = [statement, meter?.["stmt"], set?.["stmt"], named?.["stmt"]].flat() as (Json | undefined)[];
-  return (
-    inner.some((each) => each?.["limit"] ?? each?.["quota"]) ||
-    /limit$|^quota/.test(`${xt?.["name"]}`.replace("connlimit", ""))
-  );
-}
-
-/** A queue, a match on the payload, or one on the counters of conntrack. */
-function inspects({ queue, match, xt }: Json): boolean {
-  const left = JSON.stringify((match as Json | undefined)?.["left"] ?? {});
-  return (
-    queue !== undefined ||
-    /"base":"ih"|"ct":\{"key":"(?:bytes|packets|avgpkt)"/.test(left) ||
-    /^(?:string|u32|connbytes)$/.test(`${(xt as Json | undefined)?.["name"]}`)
-  );
-}
-
-/** Returns the statements of one rule per element, if the rule ends in a map of verdicts. */
-function branchesOf(statements: readonly Json[], sets: Sets): readonly (readonly Json[])[] | undefined {
-  const { key: left, data } = (statements.at(-1)?.["vmap"] ?? {}) as { key?: Json; data?: Json };
-  const elements = sets.get(data)?.["elem"] ?? data?.["set"];
-  if (!Array.isArray(elements)) return undefined;
-  return elements.map(([element, verdict]) => [
-    ...statements.slice(0, -1),
-    { match: { op: "==", left, right: element?.elem?.val ?? element } },
-    verdict,
-  ]);
-}
-
-/** Judges the matches on IP's protocol field, on the headers of other protocols, and on TCP's flags. */
-function flowsOf({ op, left, right }: Json): Pick<Match, "metByFlows"> {
-  const [masked = left, ...mask] = ((left as Json)["&"] ?? []) as readonly unknown[];
-  const { protocol = "", field = "" } = ((masked as Json)["payload"] ?? {}) as Record<string, string>;
-  const wordsIn = (value: unknown): readonly string[] => JSON.stringify(value).match(/\w+/g) ?? [];
-  if (/^(?:icmp|icmpv6|igmp|sctp|dccp|esp|ah|gre|arp)$/.test(protocol)) return { metByFlows: [] };
-  if (
-    !/^(?:protocol|nexthdr|flags)$/.test(field) ||
-    /[@\d]/.test(JSON.stringify(right).replace(/v6|^0$/g, ""))
-  )
-    return {};
-  const words = wordsIn(right);
-  if (field !== "flags")
-    return { metByFlows: (["tcp", "udp"] as const).filter((each) => words.includes(each) !== (op === "!=")) };
-  if (protocol !== "tcp" || words.includes("set")) return {};
-  return flowsByFlags((flags) =>
-    op === "in" || op === "!"
-      ? flags.some((flag) => words.includes(flag)) === (op === "in")
-      : hasFlags(flags, mask.length > 0 ? wordsIn(mask) : tcpFlags, words) === (op === "=="),
-  );
+  return { position, matches: isOwnCall ? [] : matches, verdict };
 }
 
 /** An address from a map or from the packet itself may be the one that the packet has already. */

@@ -53,33 +53,10 @@ export type Condition =
 
 export type PortRange = readonly [first: number, last: number];
 
-export type FlowProtocol = "tcp" | "udp";
-
 export interface Match {
   readonly condition: Condition;
   readonly isNegated: boolean;
-  /** The unknown condition is a rate, a quota, or an inspection of the payload. */
-  readonly needsAllPackets?: true;
-  /** For an unknown condition: the data packets of these protocols meet the match, and those of the other do not. */
-  readonly metByFlows?: readonly FlowProtocol[];
 }
-
-/** Returns `metByFlows` of a test of TCP's flags, which gets those of a segment in lower case. */
-export function flowsByFlags(test: (flags: readonly string[]) => boolean): Pick<Match, "metByFlows"> {
-  const isMet = test(["ack"]);
-  return isMet === test(["psh", "ack"]) ? { metByFlows: isMet ? ["tcp"] : [] } : {};
-}
-
-/** Returns true if exactly the `expected` ones of the flags in `mask` are set. */
-export function hasFlags(
-  flags: readonly string[],
-  mask: readonly string[],
-  expected: readonly string[],
-): boolean {
-  return mask.every((flag) => flags.includes(flag) === expected.includes(flag));
-}
-
-export const tcpFlags = ["fin", "syn", "rst", "psh", "ack", "urg"];
 
 export type Verdict =
   /** `unknown` is the verdict of a map. */
@@ -103,10 +80,6 @@ export interface FilterRule {
   readonly verdict: Verdict;
   /** Present if the rule exempts packets from conntrack: its chain, and the words by which its program deletes it. */
   readonly untracks?: readonly string[];
-  /** The rule changes the packet or a set, on which later rules or queues may act. */
-  readonly marks?: true;
-  /** For a map of verdicts: one rule per element. */
-  readonly branches?: readonly FilterRule[];
 }
 
 export interface FilterChain {

@@ -1,16 +1,13 @@
 /**
  * Reads all loaded firewalls, except Heddle's own. Tables of iptables are read with
  * iptables-save, because nft cannot show their extensions. Only existing tables are read, because listing a legacy
- * table creates it.
+ * table creates it. Each parser is loaded with its first table.
  */
 import type { Family } from "../../../base/addr/index.ts";
 import { endedTableName, fastPathTable, policyTableName, servicesTableName } from "../../../overlay/index.ts";
 import { etcdTableName } from "../../../store/index.ts";
 import type { HostView } from "../../doctor/host-view.ts";
-import { readIptables } from "./iptables-rules.ts";
-import { readNft } from "./nft-rules.ts";
 import type { PacketFilter } from "./packet-filter.ts";
-import { forwardingHooks, rateLimitsIn } from "./rate-limits.ts";
 
 interface BaseChain {
   readonly family: string;
@@ -53,21 +50,6 @@ export function readNat(host: HostView, hook: "prerouting" | "postrouting"): Pro
   return readSelected(host, { type: "nat", hooks: [hook], iptablesTables: ["nat"] });
 }
 
-export interface RateLimits extends Pick<ReadFilters, "unread"> {
-  /** The chains that limit the rate of forwarded flows. */
-  readonly limits: readonly string[];
-}
-
-export async function readRateLimits(host: HostView): Promise<RateLimits> {
-  const iptablesTables = ["filter", "raw", "mangle"];
-  const { filters, unread } = await readSelected(host, {
-    type: "filter",
-    hooks: forwardingHooks,
-    iptablesTables,
-  });
-  return { limits: rateLimitsIn(filters), unread };
-}
-
 async function readSelected(host: HostView, selection: Selection): Promise<ReadFilters> {
   const chains = objectsOf(await host.run(["nft", "-j", "list", "chains"]));
   if (chains === undefined) return { filters: [], unread: ["the ruleset of nftables"] };
@@ -105,7 +87,7 @@ async function readTable(
     if (saved) return saved;
   }
   const objects = objectsOf(await host.run(["nft", "-j", "list", "table", family, table]));
-  return objects && readNft(family, table, objects, type);
+  return objects && (await import("./nft-rules.ts")).readNft(family, table, objects, type);
 }
 
 function legacyTables(host: HostView, { iptablesTables }: Selection): (readonly [Family, string])[] {
@@ -126,10 +108,11 @@ async function readSaved(
   const saved =
     (await host.run([`${program}-${variant}-save`, "-t", table])) ??
     (await host.run([`${program}-save`, "-t", table]));
+  const { readIptables } = await import("./iptables-rules.ts");
   return readIptables(saved ?? "", family, variant === "nft" ? "iptables" : "iptables-legacy", table);
 }
 
-function objectsOf(text: string | undefined): readonly unknown[] | undefined {
+export function objectsOf(text: string | undefined): readonly unknown[] | undefined {
   if (text === undefined) return undefined;
   try {
     return (JSON.parse(text) as { nftables?: readonly unknown[] }).nftables ?? [];

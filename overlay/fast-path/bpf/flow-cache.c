@@ -8,12 +8,12 @@
 // - A step repeats a verdict of the normal path: for the same link, VXLAN sender, addresses, ports, TTL and DSCP, and for
 //   a packet that is no longer, or that fits every path. So Linux still creates all ICMP errors and fragments.
 // - Only nftables offers a flow (table.ts). The marks of a packet count only on the link where `arrive` has reset them.
-// - TCP flows are learned from their handshake, so a short connection gains too. Its FINs remove the steps again.
+// - TCP flows are learned from their handshake, so a short connection gains too (connections.h).
 // - Packets that take the normal path may skip the VXLAN device, and nothing else (tunnels.h).
 //
 // `npm run generate` compiles this file. flow-cache.ts reads `struct counts`.
+#include "connections.h"
 #include "packet.h"
-#include "resets.h"
 #include "steps.h"
 #include "tunnels.h"
 
@@ -22,8 +22,8 @@ enum { VXLAN_HAS_ID = 0x08000000 };
 
 enum {
   OFFERED = 0x72730000,  // the priority by which nftables offers a packet's flow
-  SAMPLE = 32,         // one in so many packets of unknown flows is noted, so too many flows do not thrash the cache
-  SAMPLE_EMPTY = 128,  // the same without payload, such as the last ACK of a connection
+  OFFERED_UNSETTLED = 0x72730002,  // the same for a TCP connection whose timeout in conntrack is short
+  SAMPLE_EMPTY = 128,  // SAMPLE for packets without payload, such as the last ACK of a connection
   NOTES_MAX = 64,      // per CPU; the VXLAN device queues that many packets between `arrive` and `leave`
   TOKEN_BIT = 0x8000,  // set in every `tc_index` that refers to a note
 };
@@ -43,9 +43,9 @@ struct notes {
   struct note each[NOTES_MAX];
 };
 
-// Packets of offered flows.
 struct counts {
-  __u64 hits, misses;
+  __u64 hits, misses;  // packets of offered flows
+  __u64 doubted;       // writes to that map
 };
 
 struct map notes SEC("maps") = {BPF_MAP_TYPE_PERCPU_ARRAY, sizeof(__u32), sizeof(struct notes), 1};
@@ -74,16 +74,17 @@ INLINE bool parse_arrival(struct __sk_buff *skb, struct packet *packet, const st
   const __u32 *addresses = packet->flow.tuple.addresses;
   if (addresses[1] == now->tunnel_address && is_wrapped(skb, packet, now)) {
     __u32 sender = addresses[0];
-    // The VXLAN device passes a congestion mark on to the inner packet.
-    if (!sender || (packet->tos & ECN_MASK) == ECN_CONGESTED || !parse(skb, WRAPPED, packet)) return false;
+    bool is_congested = (packet->tos & ECN_MASK) == ECN_CONGESTED;
+    if (!sender || !parse(skb, WRAPPED, packet)) return false;
+    packet->needs_device = is_congested;
     packet->flow.sender = sender;
   }
-  packet->flow.link = skb->ifindex;
+  packet->flow.link = link_of(skb);
   return true;
 }
 
 INLINE bool applies_to(const struct step *step, const struct packet *packet) {
-  return packet->segment <= step->segment_max && packet->ttl == step->ttl && (packet->tos & ~ECN_MASK) == step->dscp;
+  return !packet->needs_device && packet->segment <= step->segment_max && packet->ttl == step->ttl && (packet->tos & ~ECN_MASK) == step->dscp;
 }
 
 INLINE long rewrite(struct __sk_buff *skb, __u32 at, const struct packet *packet, const struct step *step) {
@@ -119,37 +120,66 @@ INLINE struct note *take_note(struct __sk_buff *skb, const struct packet *packet
   return note;
 }
 
-SEC("arrive") int heddle_arrive(struct __sk_buff *skb) {
-  bool is_for_conntrack = skb->tc_index == QUEUED_FOR_CONNTRACK;
-  skb->tc_index = 0;
-  if (is_for_conntrack) {
-    skb->priority = FOR_CONNTRACK;
-    return NEXT;
-  }
-  if (skb->priority == OFFERED) skb->priority = 0;
+INLINE void count_doubt(void) {
+  struct counts *count = only_value(&counts);
+  if (count) count->doubted++;
+}
 
-  struct packet packet;
-  const struct settings *now = only_value(&settings);
-  if (!now || !parse_arrival(skb, &packet, now)) return NEXT;
+INLINE bool is_offer(__u32 priority) { return priority == OFFERED || priority == OFFERED_UNSETTLED; }
 
-  const struct step *stored = bpf_map_lookup_elem(&steps, &packet.flow);
-  struct step step;
-  bool is_hit = stored && !packet.changes_state && read_step(&step, stored, &packet.flow, now) && applies_to(&step, &packet);
-  // The bare ACKs of a cached flow move no sequence number.
-  bool is_followed = packet.flow.protocol == IPPROTO_TCP && (packet.payload || !is_hit);
-  bool is_handshake = is_followed && follow_sequence(skb, &packet, stored != NULL);
-  if (is_hit) return repeat(skb, &packet, &step);
-  if (packet.changes_state && stored) bpf_map_delete_elem(&steps, &packet.flow);
-  bool is_noted = is_handshake || (!packet.changes_state &&
-                                   (stored || bpf_get_prandom_u32() % (packet.payload ? SAMPLE : SAMPLE_EMPTY) == 0));
-  struct note *note = is_noted ? take_note(skb, &packet, now) : NULL;
+// Takes a packet that has no valid step. `is_known`: it had one, or its TCP connection has an entry.
+INLINE int pass_on(struct __sk_buff *skb, const struct packet *packet, bool is_known, struct settings *now) {
+  __u8 kind = packet->flags & (TCP_SYN | TCP_ACK | TCP_FIN | TCP_RST);
+  bool is_handshake = kind == (TCP_SYN | TCP_ACK) || (kind == TCP_ACK && !is_known && bpf_map_lookup_elem(&handshakes, &packet->flow));
+  bool is_chosen = !packet->changes_state && (is_known || bpf_get_prandom_u32() % (packet->payload ? SAMPLE : SAMPLE_EMPTY) == 0);
+  // The VXLAN device hides from nftables that IPsec has decrypted the envelope. Its step would admit one in the clear.
+  struct bpf_xfrm_state state;
+  if (packet->flow.sender && bpf_skb_get_xfrm_state(skb, 0, &state, sizeof state, 0) == 0) return NEXT;
+  struct note *note = is_handshake || is_chosen ? take_note(skb, packet, now) : NULL;
   if (note && !is_handshake) return NEXT;
-  int verdict = unwrap(skb, &packet, &step, now);
+  struct step step;
+  int verdict = unwrap(skb, packet, &step, now);
   if (note) {
     note->is_handshake = true;
     if (verdict != NEXT) note->borrowed.expires_ns = step.expires_ns;
   }
   return verdict;
+}
+
+SEC("arrive") int heddle_arrive(struct __sk_buff *skb) {
+  struct settings *now = only_value(&settings);
+  if (!now) return NEXT;
+  __u16 index = skb->tc_index;
+  bool is_queued = index == QUEUED_AS_IS || index == QUEUED_FOR_ANSWER;
+  // Such a packet has passed this program inside its envelope.
+  if (!is_queued && now->tunnel_address && link_of(skb) == now->tunnel_link) return NEXT;
+  if (is_queued || index & TOKEN_BIT) skb->tc_index = 0;
+  if (index == QUEUED_FOR_ANSWER) return turn_into_answer(skb);
+  if (is_queued) {
+    skb->priority = FOR_CONNTRACK;
+    return NEXT;
+  }
+  if (is_offer(skb->priority)) skb->priority = 0;
+
+  struct packet packet;
+  if (!parse_arrival(skb, &packet, now)) return NEXT;
+  struct direction *own = is_tcp(&packet) ? bpf_map_lookup_elem(&connections, &packet.flow) : NULL;
+  if (own && packet.flags & TCP_RST) return judge_reset(skb, &packet, own) ? NEXT : DROP;
+  bool is_repeat = own && is_on_its_way(own, &packet) && follow(own, &packet);
+  const struct step *stored = is_tcp(&packet) ? NULL : bpf_map_lookup_elem(&steps, &packet.flow);
+  if (own && own->is_open && !is_repeat && !packet.changes_state) stored = &own->step;
+  // A program or a VLAN in front of this one may have set a mark or a priority.
+  if (stored && !skb->mark && !skb->priority) {
+    struct step step;
+    if (read_step(&step, stored, &packet.flow, now) && applies_to(&step, &packet)) {
+      int verdict = repeat(skb, &packet, &step);
+      if (own && verdict != NEXT) own->is_ahead = true;
+      if (!own || verdict != NEXT) return verdict;
+    }
+  }
+  bool is_known = own ? !own->is_ending : stored != NULL;
+  if (own && hand_to_conntrack(&packet, own, is_repeat)) count_doubt();
+  return pass_on(skb, &packet, is_known, now);
 }
 
 // Returns the note of this very packet. A token proves nothing by itself: the packet may come from a link without `arrive`.
@@ -170,28 +200,45 @@ INLINE bool is_forwarded(const struct packet *before, const struct packet *after
          after->ttl == before->ttl - 1;
 }
 
+// `learned` is only room for the step, as the map of handshakes needs it.
+INLINE bool store(const struct packet *before, struct direction *learned) {
+  struct step *step = &learned->step;
+  if (!is_tcp(before)) return write_step(&before->flow, step);
+  step->seal = seal_of(&before->flow, step);
+  if (before->flags & TCP_SYN) {
+    struct flow key;
+    reverse(&key, &step->tuple, before->flow.ethertype);
+    return bpf_map_update_elem(&handshakes, &key, learned, BPF_ANY) == 0;
+  }
+  struct direction *own = bpf_map_lookup_elem(&connections, &before->flow);
+  if (own) own->step = *step;
+  return true;
+}
+
 INLINE bool record(struct __sk_buff *skb, __u32 at, struct note *note, const struct settings *now) {
   struct packet *before = &note->packet, after;
   if (!parse(skb, at, &after) || !is_forwarded(before, &after)) return false;
-  struct step step = {
+  struct direction learned = {.step = {
       .expires_ns = note->borrowed.expires_ns ?: bpf_ktime_get_coarse_ns() + STEP_LIFE_NS,
       .generation = note->generation,
-      .link = note->borrowed.link ?: skb->ifindex,
+      .link = note->borrowed.link ?: link_of(skb),
+      .from_link = before->flow.link,
+      .from_sender = before->flow.sender,
       .segment_max = before->segment < ALWAYS_FITS ? ALWAYS_FITS : before->segment,
       .tuple = after.flow.tuple,
       .ttl = before->ttl,
       .dscp = before->tos & ~ECN_MASK,
       .wraps = at == WRAPPED,
-  };
+  }};
+  struct step *step = &learned.step;
   __u32 *old = before->flow.tuple.addresses, *new = after.flow.tuple.addresses;
   __u32 changed = before->flow.tuple.ports ^ after.flow.tuple.ports;
 #pragma unroll
-  for (__u32 i = 0; i < sizeof step.tuple.addresses / sizeof *old; i++) changed |= old[i] ^ new[i];
-  step.translates = changed != 0;
-  step.address_difference = bpf_csum_diff(old, sizeof step.tuple.addresses, new, sizeof step.tuple.addresses, 0);
-  if (bpf_skb_load_bytes(skb, 0, &step.envelope, at)) return false;
-  if (!write_step(&before->flow, &step)) return false;
-  if (!note->borrowed.expires_ns) record_tunnel(&before->flow, &step, note->hash, now);
+  for (__u32 i = 0; i < sizeof step->tuple.addresses / sizeof *old; i++) changed |= old[i] ^ new[i];
+  step->translates = changed != 0;
+  step->address_difference = bpf_csum_diff(old, sizeof step->tuple.addresses, new, sizeof step->tuple.addresses, 0);
+  if (bpf_skb_load_bytes(skb, 0, &step->envelope, at) || !store(before, &learned)) return false;
+  if (!note->borrowed.expires_ns) record_tunnel(&before->flow, step, note->hash, now);
   return true;
 }
 
@@ -203,7 +250,7 @@ INLINE void learn(struct __sk_buff *skb, struct note *note, const struct setting
   if (note->is_in_tunnel || note->borrowed.link) {
     struct packet outer;
     if (parse(skb, PLAIN, &outer) && is_wrapped(skb, &outer, now)) record(skb, WRAPPED, note, now);
-  } else if (record(skb, PLAIN, note, now) && skb->ifindex == now->tunnel_link && !note->packet.flow.sender) {
+  } else if (record(skb, PLAIN, note, now) && now->tunnel_address && link_of(skb) == now->tunnel_link && !note->packet.flow.sender) {
     note->is_in_tunnel = true;
     note->hash = bpf_get_hash_recalc(skb);
     note->token = token;
@@ -212,22 +259,40 @@ INLINE void learn(struct __sk_buff *skb, struct note *note, const struct setting
   }
 }
 
+// Takes an offered packet before it enters a link. Without a note, its connection may still need an answer for conntrack.
+INLINE void track(struct __sk_buff *skb, const struct note *note, bool is_settled, bool learns) {
+  struct packet after;
+  if (!parse(skb, PLAIN, &after) || !is_tcp(&after) || after.flags & (TCP_SYN | TCP_FIN)) return;
+  if (after.flags & TCP_RST) return end_half_closed(&after);
+  if (note && learns && is_forwarded(&note->packet, &after)) enter(&note->packet, &after);
+  if (settle(skb, &after, is_settled, learns)) count_doubt();
+}
+
 SEC("leave") int heddle_leave(struct __sk_buff *skb) {
   __u16 token = skb->tc_index;
   if (token & TOKEN_BIT) skb->tc_index = 0;
-  bool is_offered = skb->priority == OFFERED;
+  bool is_offered = is_offer(skb->priority), is_settled = skb->priority == OFFERED;
   if (is_offered) skb->priority = 0;
+  // A tag comes from a link above this one, which a step would skip.
+  if (skb->vlan_present) return NEXT;
 
-  const struct settings *now = only_value(&settings);
+  struct settings *now = only_value(&settings);
   if (!now) return NEXT;
-  struct counts *count = is_offered && skb->ingress_ifindex ? only_value(&counts) : NULL;
+  bool is_forwarding = is_offered && skb->ingress_ifindex;
+  struct counts *count = is_forwarding ? only_value(&counts) : NULL;
   if (count) count->misses++;
+  struct note *note = token & TOKEN_BIT ? note_of(skb, token, now) : NULL;
   // A step could not repeat what routing rules and queues do with a mark.
-  struct note *note = is_offered && token & TOKEN_BIT && !skb->mark ? note_of(skb, token, now) : NULL;
-  bool may_wrap = skb->ifindex == now->tunnel_link && (!note || (note->is_handshake && !note->packet.flow.sender));
+  if (note && (!is_offered || skb->mark)) {
+    if (!note->is_in_tunnel && await_answer(&note->packet)) count_doubt();
+    note = NULL;
+  }
+  bool learns = note && may_learn(now);
+  if (is_forwarding && (note || !is_settled)) track(skb, note, is_settled, learns);
+  bool may_wrap = link_of(skb) == now->tunnel_link && (!note || (note->is_handshake && !note->packet.flow.sender));
   struct shortcut taken = {};
   int verdict = may_wrap ? wrap(skb, &taken, now) : NEXT;
-  if (!note || verdict == DROP) return verdict;
+  if (!note || !learns || verdict == DROP) return verdict;
   if (taken.link) note->borrowed = taken;
   learn(skb, note, now);
   return verdict;

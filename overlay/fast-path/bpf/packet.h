@@ -19,7 +19,7 @@
 
 // The form that kernel/bpf/elf.ts reads.
 struct map {
-  __u32 type, key_size, value_size, entries_max;
+  __u32 type, key_size, value_size, entries_max, flags;
 };
 
 enum { ECN_MASK = 3, ECN_CAPABLE = 2, ECN_CONGESTED = 3 };
@@ -44,24 +44,28 @@ struct tuple {
 
 // One direction of a connection, on one way into this node.
 struct flow {
-  __u32 link;
-  __u32 sender;  // outer source address of a VXLAN packet, otherwise 0
   struct tuple tuple;
   __u16 ethertype;
   __u16 protocol;
+  __u32 link;
+  __u32 sender;  // outer source address of a VXLAN packet, otherwise 0
 } __attribute__((aligned(8)));
+
+// The size of a key that names a direction on any way.
+enum { DIRECTION_SIZE = offsetof(struct flow, link) };
 
 struct packet {
   struct flow flow;
   __u32 length;    // from the IP header on
   __u32 segment;   // the same on the wire, where a GSO packet is cut into pieces
   __u32 payload;   // bytes after the TCP or UDP header
-  __u32 sequence;  // of TCP
+  __u32 sequence, acknowledgement;  // of TCP, in host order
   __u16 id;        // of IPv4
   __u8 ttl;
   __u8 tos;
   __u8 flags;          // of TCP
   bool changes_state;  // a TCP segment that conntrack must see
+  bool needs_device;   // its envelope has a congestion mark, which the VXLAN device passes on
 };
 
 // The start of a TCP header, with its flags as one byte.
@@ -90,6 +94,9 @@ enum { PLAIN = ETH_HLEN, WRAPPED = sizeof(struct envelope), OVERHEAD = WRAPPED -
     pointer;                                                                                              \
   })
 
+// The same, because clang may keep the address of this field in a register.
+INLINE __u32 link_of(struct __sk_buff *skb) { return (__u64)POINTER(skb, ifindex); }
+
 // Returns NULL if the packet is too short. Earlier pointers into the packet become invalid.
 INLINE void *header_at(struct __sk_buff *skb, __u32 at, __u32 length) {
   if (POINTER(skb, data) + at + length > POINTER(skb, data_end)) bpf_skb_pull_data(skb, at + length);
@@ -98,6 +105,12 @@ INLINE void *header_at(struct __sk_buff *skb, __u32 at, __u32 length) {
 }
 
 INLINE bool is_ipv4(const struct packet *packet) { return packet->flow.ethertype == bpf_htons(ETH_P_IP); }
+
+INLINE bool is_tcp(const struct packet *packet) { return packet->flow.protocol == IPPROTO_TCP; }
+
+INLINE __u32 ip_header_size(const struct packet *packet) {
+  return is_ipv4(packet) ? sizeof(struct iphdr) : sizeof(struct ipv6hdr);
+}
 
 INLINE bool parse_ipv4(struct __sk_buff *skb, __u32 at, struct packet *packet) {
   const struct iphdr *ip = header_at(skb, at, sizeof *ip);
@@ -129,13 +142,13 @@ INLINE __u32 parse_transport(struct __sk_buff *skb, __u32 at, struct packet *pac
     packet->flow.tuple.ports = *ports;
     return sizeof(struct udphdr);
   }
-  const struct tcp_start *tcp = packet->flow.protocol == IPPROTO_TCP ? header_at(skb, at, sizeof *tcp) : NULL;
+  const struct tcp_start *tcp = is_tcp(packet) ? header_at(skb, at, sizeof *tcp) : NULL;
   if (!tcp) return 0;
   packet->flow.tuple.ports = tcp->ports;
-  packet->sequence = tcp->sequence;
+  packet->sequence = bpf_ntohl(tcp->sequence);
+  packet->acknowledgement = bpf_ntohl(tcp->acknowledgement);
   packet->flags = tcp->flags;
-  // Conntrack shortens the life of a flow whose last window was closed.
-  packet->changes_state = (tcp->flags & (TCP_FIN | TCP_SYN | TCP_RST | TCP_ACK)) != TCP_ACK || tcp->window == 0;
+  packet->changes_state = (tcp->flags & (TCP_FIN | TCP_SYN | TCP_RST | TCP_ACK)) != TCP_ACK;
   return (tcp->words >> 4) * 4;
 }
 
@@ -198,10 +211,9 @@ INLINE long write_ipv6(struct __sk_buff *skb, __u32 at, const struct packet *pac
 
 // Sets the ports, and adapts the checksum of TCP or UDP to them and to the addresses.
 INLINE long write_transport(struct __sk_buff *skb, __u32 at, const struct packet *packet, const struct tuple *to, __u32 difference) {
-  bool is_tcp = packet->flow.protocol == IPPROTO_TCP;
-  __u32 transport = at + (is_ipv4(packet) ? sizeof(struct iphdr) : sizeof(struct ipv6hdr));
-  __u32 checksum = transport + (is_tcp ? sizeof(struct tcp_start) : offsetof(struct udphdr, check));
-  __u64 keeps_zero = is_tcp ? 0 : BPF_F_MARK_MANGLED_0;
+  __u32 transport = at + ip_header_size(packet);
+  __u32 checksum = transport + (is_tcp(packet) ? sizeof(struct tcp_start) : offsetof(struct udphdr, check));
+  __u64 keeps_zero = is_tcp(packet) ? 0 : BPF_F_MARK_MANGLED_0;
   long error = bpf_l4_csum_replace(skb, checksum, 0, difference, keeps_zero | BPF_F_PSEUDO_HDR);
   if (error || to->ports == packet->flow.tuple.ports) return error;
   return bpf_l4_csum_replace(skb, checksum, packet->flow.tuple.ports, to->ports, keeps_zero | sizeof to->ports)
@@ -223,7 +235,7 @@ INLINE long shrink(struct __sk_buff *skb, const struct packet *packet) {
   // A GSO packet should stop calling itself a tunnel packet, but Linux up to 6.18 refuses the flag for that. TCP takes
   // such a packet all the same. UDP has to cut it into datagrams, and drops it, so it takes the normal path there.
   long error = bpf_skb_adjust_room(skb, -OVERHEAD, BPF_ADJ_ROOM_MAC, flags | DECAP_L4_UDP);
-  return error && packet->flow.protocol == IPPROTO_TCP ? bpf_skb_adjust_room(skb, -OVERHEAD, BPF_ADJ_ROOM_MAC, flags) : error;
+  return error && is_tcp(packet) ? bpf_skb_adjust_room(skb, -OVERHEAD, BPF_ADJ_ROOM_MAC, flags) : error;
 }
 
 // Adapts the envelope of an earlier packet of the flow to this one. The UDP checksum is 0, as RFC 7348 recommends: BPF

@@ -1,18 +1,22 @@
 // The cache itself: what Linux did to a packet, under the key of the packets for which it would do the same.
 //
-// Always holds: no step outlives its second or its generation, so the cache is also right without an agent.
+// Always holds: no step outlives its second or its generation. Only the agent knows whether the host has things that the
+// cache cannot reproduce, so each writing of the settings lasts only a few minutes from its first use.
 #pragma once
 
 #include "packet.h"
 
 enum { NEXT = -1, DROP = 2 };  // TCX_NEXT, TCX_DROP
 enum { STEP_LIFE_NS = 1000000000, STEPS_MAX = 16384 };
+// The agent writes the settings at least once per minute.
+#define SETTINGS_LIFE_NS (180ull * STEP_LIFE_NS)
 
 struct step {
   __u64 seal;  // see `seal_of`
   __u64 expires_ns;
   __u32 generation;
   __u32 link;
+  __u32 from_link, from_sender;  // as in its flow
   union {
     __u32 segment_max;
     __u32 port_count;  // instead, in a step towards a node (tunnels.h)
@@ -26,17 +30,26 @@ struct step {
 
 // flow-cache.ts writes it.
 struct settings {
+  __u64 first_use_ns;  // the agent writes 0
   __u32 generation;
   __u32 tunnel_link;
   __u32 tunnel_address;  // 0 if packets are left to the VXLAN device; this and the next two in network order
   __u32 tunnel_id;
   __u16 tunnel_port;
   __u16 source_port_min, source_port_max;  // of the packets that the VXLAN device sends
+  bool is_aside;
 };
 
+// The steps of UDP flows and of nodes. Those of TCP are in connections.h.
 struct map steps SEC("maps") = {BPF_MAP_TYPE_LRU_HASH, sizeof(struct flow), sizeof(struct step), STEPS_MAX};
 
-// An LRU map reuses a replaced entry at once, even while another CPU reads it. So a reader copies the step, and trusts the
+INLINE bool may_learn(struct settings *now) {
+  __u64 time_ns = bpf_ktime_get_coarse_ns();
+  if (!now->first_use_ns) now->first_use_ns = time_ns;
+  return !now->is_aside && time_ns < now->first_use_ns + SETTINGS_LIFE_NS;
+}
+
+// A map reuses a replaced entry at once, even while another CPU reads it. So a reader copies the step, and trusts the
 // copy only if this hash of flow and step is right. That needs neither a lock nor an order of memory accesses.
 INLINE __u64 seal_of(const struct flow *flow, const struct step *step) {
   // Each word has an odd factor of its own, and no product waits for another.

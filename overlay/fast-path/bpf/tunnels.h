@@ -60,7 +60,7 @@ INLINE bool find_step(struct step *step, const struct flow *key, const struct se
 INLINE int wrap(struct __sk_buff *skb, struct shortcut *taken, const struct settings *now) {
   if (skb->len > PLAIN + ALWAYS_FITS || skb->gso_size || skb->mark || skb->priority || !skb->ingress_ifindex) return NEXT;
   struct packet packet;
-  if (!parse(skb, PLAIN, &packet) || packet.flow.protocol != IPPROTO_TCP) return NEXT;
+  if (!parse(skb, PLAIN, &packet) || !is_tcp(&packet)) return NEXT;
   const struct ethhdr *inner = header_at(skb, 0, sizeof *inner);
   if (!inner) return NEXT;
   struct step step;
@@ -76,8 +76,9 @@ INLINE int wrap(struct __sk_buff *skb, struct shortcut *taken, const struct sett
 
 // Takes a packet from the underlay, and lets it arrive on the VXLAN device. `step` is only room to work in.
 INLINE int unwrap(struct __sk_buff *skb, const struct packet *packet, struct step *step, const struct settings *now) {
-  // A reset must stay behind the FIN that resets.h puts before it.
-  if (!packet->flow.sender || packet->flow.protocol != IPPROTO_TCP || packet->flags & TCP_RST || skb->gso_size) return NEXT;
+  // A reset must stay behind the FIN that conntrack.h puts before it.
+  if (!packet->flow.sender || !is_tcp(packet) || packet->flags & TCP_RST || packet->needs_device || skb->gso_size)
+    return NEXT;
   struct flow key;
   key_from(&key, &packet->flow);
   if (!find_step(step, &key, now)) return NEXT;

@@ -96,7 +96,7 @@ export class Collector {
   start(): void {
     const { clock, onCollected } = this.#options;
     const report = (error: unknown) => onCollected({ ...nothingCollected, errors: [error] });
-    this.#timer = every(this.#limits.intervalMs, clock, () => void this.collectNow().catch(report));
+    this.#timer = every(this.#limits.intervalMs, clock, () => this.collectNow().catch(report));
   }
 
   async stop(): Promise<void> {

@@ -1,5 +1,6 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { parseIp } from "../../../base/addr/index.ts";
+import { onDefect } from "../../../base/defects/index.ts";
 import { type DockerRig, dockerNode, dockerRig } from "../../../test/lab/docker-rig.ts";
 import { dockerPluginLimits } from "./docker-plugin.ts";
 
@@ -632,4 +633,16 @@ describe("an object unknown to the engine", () => {
     await collector.collectNow();
     expect([...node.networks.keys()]).toEqual([]);
   });
+});
+
+test("a defect fails only its call, and is reported", async () => {
+  const defects = vi.fn();
+  onTestFinished(onDefect(defects));
+  const rig = await dockerRig(await dockerNode(demo));
+  const pool = await requestPool(rig, { Pool: "10.1.0.0/24" });
+  vi.spyOn(rig.ipam, "allocate").mockRejectedValueOnce(new TypeError("planted"));
+  const failed = await rig.call("IpamDriver.RequestAddress", { PoolID: pool.PoolID, Address: "" });
+  expect(failed["Error"]).toContain("planted");
+  await requestAddress(rig, pool);
+  expect(defects.mock.calls).toMatchObject([[{ action: "answer a call of Docker" }]]);
 });

@@ -10,6 +10,7 @@
 
 import * as z from "zod";
 import type { Clock } from "../../../base/clock/index.ts";
+import { isDefect, reportDefect } from "../../../base/defects/index.ts";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import { OperationQueue } from "../../endpoint/operation-queue.ts";
 import type { AddressDriver } from "./address-driver.ts";
@@ -106,6 +107,7 @@ export class DockerPlugin {
       return { status: 200, body: await this.#run(method, handler, body) };
     } catch (thrown) {
       error = thrown;
+      if (isDefect(error)) reportDefect("answer a call of Docker", error);
       return failure(error instanceof z.ZodError ? 400 : 200, errorText(method, error));
     } finally {
       onAnswer?.({ method, durationMs: clock.monotonicMs() - startMs, error });

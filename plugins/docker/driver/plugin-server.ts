@@ -9,8 +9,11 @@
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
+import { detach, guardServer } from "../../../base/defects/index.ts";
 import { listenPrivately, removeSocket } from "../../unix-socket.ts";
 import type { PluginAnswer } from "./docker-plugin.ts";
+
+const action = "answer a call of Docker";
 
 export const pluginServerLimits = {
   /** Maximum number of concurrent calls; further connections are closed. */
@@ -44,13 +47,16 @@ export class PluginServer {
     this.#options = options;
     this.#limits = { ...pluginServerLimits, ...options.limits };
     const { requestTimeoutMs, connectionsMax } = this.#limits;
-    this.#server = createServer(
-      {
-        requestTimeout: requestTimeoutMs,
-        headersTimeout: requestTimeoutMs,
-        connectionsCheckingInterval: 1000,
-      },
-      (request, response) => void this.#serve(request, response),
+    this.#server = guardServer(
+      action,
+      createServer(
+        {
+          requestTimeout: requestTimeoutMs,
+          headersTimeout: requestTimeoutMs,
+          connectionsCheckingInterval: 1000,
+        },
+        (request, response) => detach(action, this.#serve(request, response), () => response.destroy()),
+      ),
     );
     this.#server.maxConnections = connectionsMax;
     this.#server.on("connection", (socket: Socket) => {
@@ -81,7 +87,10 @@ export class PluginServer {
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const body = await this.#read(request).catch(() => undefined);
-    if (body === undefined) return void request.destroy();
+    if (body === undefined) {
+      request.destroy();
+      return;
+    }
     this.#receiving.delete(request.socket);
     if (body === "too large") {
       const text = `a call may have ${this.#limits.bodyBytesMax} bytes`;

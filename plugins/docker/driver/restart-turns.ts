@@ -10,6 +10,7 @@
  * Cost: a ping and two inspections per turn. A stop takes up to `restartGapMs` longer if another container has just stopped.
  */
 import { type Clock, pause, waitAtMost } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import type { ContainerEngine } from "./requester.ts";
 
 export const restartTurnLimits = {
@@ -51,7 +52,10 @@ export class RestartTurns {
   async released(container: string): Promise<void> {
     if (this.#isEngineSilent) return;
     if (!this.#turn) return this.#begin(container);
-    if (this.#turn.container === container) return void this.#turn.missing++;
+    if (this.#turn.container === container) {
+      this.#turn.missing++;
+      return;
+    }
     const wait = this.#waiting.get(container) ?? Promise.withResolvers<void>();
     this.#waiting.set(container, wait);
     await waitAtMost(this.#clock, restartTurnLimits.turnWaitMs, wait.promise);
@@ -66,9 +70,12 @@ export class RestartTurns {
   #begin(container: string): void {
     const turn = { container, missing: 1, ended: new AbortController() };
     this.#turn = turn;
-    void this.#comesBack(container, AbortSignal.any([this.#signal, turn.ended.signal]))
-      .catch(() => false)
-      .then((isBack) => this.#end(turn, isBack));
+    detach(
+      "wait for a restarting container",
+      this.#comesBack(container, AbortSignal.any([this.#signal, turn.ended.signal]))
+        .catch(() => false)
+        .then((isBack) => this.#end(turn, isBack)),
+    );
   }
 
   /** The first inspection returns at the end of the stop, and the second at the end of the start, if there is one. */
@@ -87,7 +94,7 @@ export class RestartTurns {
     const endSilence = () => {
       this.#isEngineSilent = false;
     };
-    void ping.then(endSilence, endSilence);
+    ping.then(endSilence).catch(endSilence);
     return false;
   }
 

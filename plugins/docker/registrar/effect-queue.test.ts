@@ -61,6 +61,23 @@ test("a refused change withdraws the previous registration", async () => {
   expect([refused, done]).toEqual([["web: full"], ["deregister web"]]);
 });
 
+test("a refused check is reported, and its service stays registered", async () => {
+  const reported: unknown[] = [];
+  const registry = {
+    services: () => [],
+    registerService: async (_, { onFlawedCheck }) => onFlawedCheck?.(new Error("bad method")),
+  } as Pick<ServiceRegistry, "services" | "registerService"> as ServiceRegistry;
+  const queue = new EffectQueue(
+    registry,
+    () => undefined,
+    (_, why, isKept) => reported.push([why.summary, isKept]),
+  );
+  const registration = { serviceId: "web", definition: { name: "web" } } as unknown as Registration;
+  queue.push({ kind: "register", registration });
+  await queue.idle();
+  expect(reported).toEqual([["bad method", true]]);
+});
+
 test("a name that DNS cannot express is registered with a warning", async () => {
   const { queue, done, logged, register } = start();
   register("web");

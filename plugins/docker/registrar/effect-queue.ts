@@ -2,6 +2,8 @@
  * Performs the core's effects, one after the other. A newer effect for a service replaces a queued one, so the
  * queue never has more entries than there are services and checks.
  */
+
+import { detach } from "../../../base/defects/index.ts";
 import { type Fault, faultOf, isFabricError } from "../../../base/errors/index.ts";
 import { KeyedQueue } from "../../../base/queue/index.ts";
 import { registrationWarnings } from "../../../registry/index.ts";
@@ -12,19 +14,18 @@ import type { RegistrarEffect } from "./step.ts";
 
 type Queued = Extract<RegistrarEffect, { kind: "register" | "deregister" | "status" }>;
 
+/** `isKept`: only a check was refused, and the service is registered with that check critical. */
+type OnRefused = (registration: Registration, why: Fault, isKept?: boolean) => void;
+
 export class EffectQueue {
   readonly #registry: ServiceRegistry;
   readonly #log: RegistrarLog;
-  readonly #onRefused: (registration: Registration, why: Fault) => void;
+  readonly #onRefused: OnRefused;
   readonly #waiting = new Map<string, Queued>();
   /** One task per waiting effect; all have the same key. */
   readonly #queue = new KeyedQueue();
 
-  constructor(
-    registry: ServiceRegistry,
-    log: RegistrarLog,
-    onRefused: (registration: Registration, why: Fault) => void,
-  ) {
+  constructor(registry: ServiceRegistry, log: RegistrarLog, onRefused: OnRefused) {
     this.#registry = registry;
     this.#log = log;
     this.#onRefused = onRefused;
@@ -34,7 +35,11 @@ export class EffectQueue {
     const key = keyOf(effect);
     const isReplaced = this.#waiting.delete(key);
     this.#waiting.set(key, effect);
-    if (!isReplaced) void this.#queue.run("", () => this.#performNext());
+    if (!isReplaced)
+      detach(
+        "register a container's services",
+        this.#queue.run("", () => this.#performNext()),
+      );
   }
 
   idle(): Promise<void> {
@@ -69,11 +74,14 @@ export class EffectQueue {
           this.#onRefused(effect.registration, why);
           return;
         }
-        await this.#registry.registerService(definition, { replaceChecks: true }).catch(async (error) => {
-          // The previous definition may publish what the current one no longer does.
-          if (registered) await this.#registry.deregisterService(serviceId);
-          throw error;
-        });
+        const onFlawedCheck = (error: Error) => this.#onRefused(effect.registration, faultOf(error), true);
+        await this.#registry
+          .registerService(definition, { replaceChecks: true, onFlawedCheck })
+          .catch(async (error) => {
+            // The previous definition may publish what the current one no longer does.
+            if (registered) await this.#registry.deregisterService(serviceId);
+            throw error;
+          });
         const warnings = effect.registration.kind === "service" ? registrationWarnings(definition) : [];
         for (const warning of warnings) this.#log("warn", warning, { serviceId });
         return;

@@ -3,6 +3,8 @@
  * time. If a container is requested again during its inspection, that result may be outdated: it is dropped,
  * and the next one counts.
  */
+import { detach } from "../../../base/defects/index.ts";
+
 export interface InspectionsOptions<Result> {
   readonly concurrency: number;
   readonly pendingMax: number;
@@ -41,7 +43,7 @@ export class Inspections<Result> {
       if (this.#running.has(id)) continue;
       this.#pending.delete(id);
       this.#running.add(id);
-      void this.#run(id);
+      detach("inspect a container", this.#run(id));
     }
   }
 

@@ -5,7 +5,10 @@ import type { CheckStatus, ServiceDefinition, ServiceRecord } from "../../../reg
 export interface ServiceRegistry {
   services(): readonly ServiceRecord[];
   /** @throws REGISTRY_INVALID, REGISTRY_LIMIT, HEALTH_*, STORE_UNAVAILABLE */
-  registerService(definition: ServiceDefinition, options: { readonly replaceChecks: boolean }): Promise<void>;
+  registerService(
+    definition: ServiceDefinition,
+    options: { readonly replaceChecks: boolean; readonly onFlawedCheck?: (error: Error) => void },
+  ): Promise<void>;
   /** @throws REGISTRY_SERVICE_NOT_FOUND, STORE_UNAVAILABLE */
   deregisterService(id: string): Promise<void>;
   /** @throws REGISTRY_CHECK_NOT_FOUND */

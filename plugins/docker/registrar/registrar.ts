@@ -109,8 +109,8 @@ export class Registrar {
     this.#options = options;
     this.#limits = { ...registrarLimits, ...options.limits };
     this.#lastContactMs = options.clock.wallMs() - this.#limits.stopPatienceMs;
-    this.#effects = new EffectQueue(options.registry, options.log, (registration, why) =>
-      this.#dispatch({ kind: "refused", registration, why }),
+    this.#effects = new EffectQueue(options.registry, options.log, (registration, why, isKept = false) =>
+      this.#dispatch({ kind: "refused", registration, why, isKept }),
     );
     this.#inspections = new Inspections({
       concurrency: this.#limits.inspectionsMax,

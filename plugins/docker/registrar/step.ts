@@ -65,8 +65,13 @@ export type RegistrarEvent =
   | { readonly kind: "overdue"; readonly id: string }
   /** The networks or the tenants of the fabric have changed. */
   | { readonly kind: "replanned" }
-  /** The agent refused a registration. */
-  | { readonly kind: "refused"; readonly registration: Registration; readonly why: Fault };
+  /** The agent refused a registration, or with `isKept` only one of its checks. */
+  | {
+      readonly kind: "refused";
+      readonly registration: Registration;
+      readonly why: Fault;
+      readonly isKept?: boolean;
+    };
 
 export type RegistrarEffect =
   | { readonly kind: "deregister"; readonly serviceId: string }
@@ -111,7 +116,7 @@ export function step(state: RegistrarState, event: RegistrarEvent, options: Step
       draft.replan();
       break;
     case "refused":
-      draft.refuse(event.registration, event.why);
+      draft.refuse(event.registration, event.why, event.isKept);
       break;
     default:
       event satisfies never;
@@ -224,9 +229,9 @@ class Draft {
     this.#effects.push({ kind: "inspect", id });
   }
 
-  refuse({ serviceId, definition }: Registration, why: Fault): void {
+  refuse({ serviceId, definition }: Registration, why: Fault, isKept = false): void {
     const owner = this.#registered.get(serviceId);
-    this.#registered.delete(serviceId);
+    if (!isKept) this.#registered.delete(serviceId);
     const known = owner && this.#containers.get(owner.containerId);
     if (!known) return;
     const problem = prefixed(`${shownName(definition.name)}: `, why);

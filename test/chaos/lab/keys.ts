@@ -13,6 +13,7 @@ import { nowMs, wait } from "./wait.ts";
 const lostMax = 6;
 /** A key is retired after this many operations. */
 const operationsMax = 400;
+const calmBurstsMax = 50;
 const kinds = ["get", "get", "get", "put", "put", "cas", "cas", "cas", "delete", "log", "burst"] as const;
 
 export type Outcome = "ok" | "fail" | "unknown";
@@ -119,6 +120,14 @@ export class Keys {
       this.tally.add(kind, outcome, invokedMs);
       await wait(outcome === "ok" ? 10 + random(60) : 100 + random(200));
     }
+  }
+
+  /** A short run on a slow machine may see no group among its faults. The history then gets one on the calm fabric. */
+  async formGroup(api: ApiClient): Promise<void> {
+    if (this.groups.size > 0) return;
+    for (const at of this.#active.keys()) this.#active[at] = this.#newRegister();
+    for (let bursts = 0; bursts < calmBurstsMax && this.groups.size === 0; bursts++)
+      await this.#burst(api, new Map());
   }
 
   /**

@@ -5,7 +5,7 @@
 import { seeded } from "../../fuzz/mutate.ts";
 import { waitFor } from "../../lab/command.ts";
 import type { StatusWatch } from "../status/watch.ts";
-import { ageVerdicts, aliveMs, freshAgainMs, isNameReserved, slackMs } from "./age/age-verdicts.ts";
+import { ageVerdicts, aliveMs, freshAgainMs, reservingLeaseMs, slackMs } from "./age/age-verdicts.ts";
 import { History, isFresh } from "./age/ages.ts";
 import { Askers } from "./age/askers.ts";
 import { Beacon } from "./age/beacon.ts";
@@ -126,6 +126,7 @@ export async function playChaos({
     await Promise.all([shining, askers.stop()]);
     await rig.healthy(healMs);
     log("everything answers again");
+    await keys.formGroup(rig.api(rig.firstHost));
     const before = namespaces();
     const { slowness } = pace;
     const slackAtMs = (atMs: number) => slackMs * pace.slownessAt(atMs);
@@ -148,7 +149,9 @@ export async function playChaos({
       return [await leakVerdict(rig, before)];
     });
     await playOutages(rig, targets, watch, { seed, count: rounds });
-    const { outages, verdicts } = await watch.finish();
+    const { outages, verdicts } = await watch.finish((atMs) =>
+      Math.max(0, reservedMs(rig, inflicted.injected, atMs) - aliveMs),
+    );
     await judged.by("status", () => verdicts);
     await judged.by("processes", () => [{ holds: "no process exited unexpectedly", against: rig.ended }]);
     const broken = judged.verdicts.some(({ against }) => against.length > 0);
@@ -216,11 +219,14 @@ async function freshAgain(
     );
     return old.length === 0 || undefined;
   };
-  const isSomeReserved = rig.hosts.some(({ name }) => isNameReserved(name, injected, overMs));
-  const boundMs = freshAgainMs + slackMs * pace.slownessAt(overMs) + (isSomeReserved ? aliveMs : 0);
+  const boundMs = freshAgainMs + slackMs * pace.slownessAt(overMs) + reservedMs(rig, injected, overMs);
   const holds = `every agent's answers are fresh ${seconds(boundMs)} after the last fault`;
   await waitFor(holds, look, boundMs).catch(() => undefined);
   return { tookMs: Math.round(nowMs() - overMs), verdict: { holds, against: old } };
+}
+
+function reservedMs({ hosts }: Rig, injected: readonly InjectedFault[], atMs: number): number {
+  return Math.max(...hosts.map(({ name }) => reservingLeaseMs(name, injected, atMs)));
 }
 
 function countFaults({ injected }: Inflicted): Record<string, number> {

@@ -104,6 +104,8 @@ export function actionsOf(fabric: Fabric): readonly Action[] {
     all("fault", 1, "a server is paused", () => random.pick(servers).pause()),
     all("addresses", 1, "the lengths of leases change", () => operator.changeLengths()),
     all("fault", 1, "the address plan is lost", () => operator.beginRecovery()),
+    all("addresses", 2, "the servers are backed up", () => operator.backUpServers()),
+    all("fault", 1, "the servers are restored", () => operator.restoreServers()),
     all("repair", 2, "the recovery is finished", () => operator.finishRecovery()),
     all("fault", 1, "a server's wall clock jumps", () =>
       random.pick(servers).clock.jumpWall(random.between(-wallJumpMs, wallJumpMs)),

@@ -19,6 +19,8 @@ import { definitionOf, Workloads } from "./workloads.ts";
 export interface Container {
   readonly id: string;
   readonly ips: readonly Ip[];
+  /** The store's revision when ADD was called. */
+  readonly revision: number;
 }
 
 const servicesMax = 4;
@@ -95,6 +97,7 @@ export class AgentNode {
     this.#checkNothingLost(process);
     this.#process = process;
     this.#watchStatuses(process);
+    process.dataplane.endpoints.cutOff.onAdded(({ containerId }) => this.#checkCutOff(containerId));
   }
 
   /** The agent dies; its containers and their kernel state stay. */
@@ -140,6 +143,7 @@ export class AgentNode {
     if (!life || !process) return;
     const id = `${this.name}-${this.#ids++}`;
     const netns = netnsOf(id);
+    const { revision } = this.#simulation.truth;
     this.host.addNetns(netns);
     const request: AttachRequest = {
       containerId: id,
@@ -156,7 +160,7 @@ export class AgentNode {
       const epoch = process.dataplane.ipam.epoch() ?? 0;
       for (const ip of ips) this.#leased.set(ip, { id, epoch, boot: this.machine.boot });
       for (const ip of ips) this.#checkQuarantine(ip, address !== undefined);
-      this.containers.add({ id, ips });
+      this.containers.add({ id, ips, revision });
       this.allocated++;
     } catch (error) {
       if (life.isAlive) this.#simulation.start(this.#detach(id));
@@ -229,11 +233,27 @@ export class AgentNode {
     return !this.#wasFenced && (pausedMs === 0 || hasNodeLease);
   }
 
+  /** An interface goes only when its address has another owner. */
+  #checkCutOff(containerId: string): void {
+    const { owners } = this.#simulation;
+    const container = this.containers.values().find(({ id }) => id === containerId);
+    if (!container || owners.misled.has(this.name) || owners.forgotten.has(this.name)) return;
+    if (!container.ips.some((ip) => owners.hadOtherOwner(ip, this.name, container.revision)))
+      this.#simulation.broken(
+        `${containerId} lost its interface, although nobody else has ${container.ips.join()}`,
+      );
+  }
+
   /** A quarantine ends early only for a request on the same node, and with the lease under which the address was released. */
   #checkQuarantine(ip: Ip, isRequested: boolean): void {
-    const { releases, storeMachine, truth } = this.#simulation;
+    const { releases, storeMachine, truth, owners } = this.#simulation;
     const released = releases.get(ip);
-    if (!released || (isRequested && released.node === this.name)) return;
+    if (
+      !released ||
+      [this.name, released.node].some((name) => owners.misled.has(name)) ||
+      (isRequested && released.node === this.name)
+    )
+      return;
     const stored = truth.at(ipamKeys.node(released.node), truth.revision);
     const { epoch } = JSON.parse(Buffer.from(stored?.value ?? "{}").toString()) as Partial<NodeLease>;
     const agoMs = storeMachine.nowMs - released.atMs;

@@ -3,6 +3,7 @@
  * channel. HTTP, DNS sockets, certificates and container engines are left out.
  */
 import { parseIp, parseMac, parseVni } from "../../../base/addr/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import {
   ControlClient,
   controlBlockSource,
@@ -18,7 +19,8 @@ import { ViewCatalog } from "../../../daemon/agent/dns/view-catalog.ts";
 import { openRegistrations, type Registrations } from "../../../daemon/agent/registrations/registrations.ts";
 import { Teardown } from "../../../daemon/process/teardown.ts";
 import type { ServiceInstance } from "../../../dns/index.ts";
-import type { BlockSource, NodeIpam } from "../../../ipam/index.ts";
+import { type BlockClaim, type BlockSource, ipamKeys } from "../../../ipam/index.ts";
+import { parseRecord } from "../../../store/index.ts";
 import { type ServerAt, simulatedChannels } from "./agent-channel.ts";
 import type { Disk } from "./disk.ts";
 import type { Host } from "./host.ts";
@@ -81,10 +83,17 @@ export async function startAgentProcess(options: AgentProcessOptions): Promise<A
     channels: simulatedChannels(simulation, life, serverAt),
     clock,
     random,
-    knownNodeLease: () => dataplane.nodeLease.current,
-    heldClaims: () => (simulation.bug === "unconfirmed journal" ? [] : dataplane.ipam.heldClaims()),
+    knownNodeLease: () => dataplane.nodeLease[simulation.bug === "no witness" ? "current" : "stated"],
+    heldClaims: () => {
+      const held = simulation.bug === "unconfirmed journal" ? [] : dataplane.ipam.heldClaims();
+      return simulation.bug === "false owner" ? held.map((claim) => ({ ...claim, serial: 0 })) : held;
+    },
     inventory: () => dataplane.inventory(),
+    onConcession: async (concession) => {
+      if (simulation.bug !== "no concession") await dataplane.concede(concession);
+    },
     onJoined: async (welcome) => {
+      if (simulation.owners.isStoreOld) simulation.owners.misled.add(machine.name);
       await dataplane.joined(welcome);
       onNodeLease(welcome);
     },
@@ -108,7 +117,12 @@ export async function startAgentProcess(options: AgentProcessOptions): Promise<A
       journal,
       clock,
       self: { name, underlay, vtepMac, vxlanPort, zone, vni: parseVni(7272) },
-      source: simulation.bug === "blind return" ? blindly(source, () => dataplane.ipam) : source,
+      source:
+        simulation.bug === "blind return"
+          ? blindly(source, simulation, name)
+          : simulation.bug === "false owner"
+            ? refusingReturns(source)
+            : source,
       fabric,
       relinquish: (epoch) => relinquishNodeLease(client, epoch),
       renew: () => {
@@ -151,16 +165,28 @@ export async function startAgentProcess(options: AgentProcessOptions): Promise<A
 }
 
 /** A planted bug: a returning node takes its previous blocks without asking. */
-function blindly(source: BlockSource, ipam: () => NodeIpam): BlockSource {
+function blindly(source: BlockSource, { truth }: Simulation, node: string): BlockSource {
   return {
     ...source,
     async claimBlock(request) {
-      const { within, joiningEpoch: epoch } = request;
-      const previous = ipam()
-        .holdings()
-        .blocks.find(({ cidr }) => cidr === within);
-      return previous && epoch !== undefined ? { ...previous, epoch } : source.claimBlock(request);
+      const { network, within, joiningEpoch: epoch } = request;
+      if (within === undefined || epoch === undefined) return source.claimBlock(request);
+      const previous = truth
+        .since(ipamKeys.block(network, within), 0)
+        .map((item) => parseRecord<BlockClaim>(item))
+        .findLast((claim) => claim.node === node);
+      return previous ? { ...previous, epoch } : source.claimBlock(request);
     },
+  };
+}
+
+/** A planted bug: the servers name an owner for every address that a node claims again. */
+function refusingReturns(source: BlockSource): BlockSource {
+  const refusal = () => Promise.reject(new FabricError("IPAM_ADDRESS_IN_USE", "claim: planted; none"));
+  return {
+    ...source,
+    claimBlock: (request) => (request.joiningEpoch === undefined ? source.claimBlock(request) : refusal()),
+    claimStatic: (request) => (request.joiningEpoch === undefined ? source.claimStatic(request) : refusal()),
   };
 }
 

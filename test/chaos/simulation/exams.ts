@@ -55,6 +55,7 @@ export class Exams {
       () => this.#frozenServer(),
       () => this.#lostNode(),
       () => this.#restoredNode(),
+      () => this.#restoredServers(),
     ];
     await simulation.random.pick(exams)();
     if (!simulation.violation) await this.#deadNode();
@@ -72,14 +73,30 @@ export class Exams {
       disk.isCalm = true;
       host.isCalm = true;
     }
-    if (await isGathering(simulation.store)) {
-      for (let ms = 0; ms < reportMs; ms += longRoundMs) await this.#round(longRoundMs);
-      await this.#fabric.operator.finishRecovery();
-    }
+    await this.#finishRecovery();
     // An agent with a long heartbeat interval is slow to detect a silent server.
     if (simulation.pace.name === "days")
       await this.#fabric.pass(2 * (simulation.pace.server.deadAfterMs ?? 0));
-    await this.#until("the fabric converges", convergeMs, () => this.#lag());
+    await this.#recovered();
+  }
+
+  /** Waits for convergence, and ends a recovery that begins meanwhile. From then on no exception applies. */
+  async #recovered(): Promise<void> {
+    const { owners } = this.#fabric.simulation;
+    await this.#until("the fabric converges", convergeMs, async () => {
+      await this.#finishRecovery();
+      return this.#lag();
+    });
+    owners.isStoreOld = false;
+    owners.misled.clear();
+    owners.forgotten.clear();
+    await this.#fabric.check();
+  }
+
+  async #finishRecovery(): Promise<void> {
+    if (!(await isGathering(this.#fabric.simulation.store))) return;
+    for (let ms = 0; ms < reportMs; ms += longRoundMs) await this.#round(longRoundMs);
+    await this.#fabric.operator.finishRecovery();
   }
 
   /** Kernel drift is repaired, even if Linux refuses the first attempts. */
@@ -209,25 +226,70 @@ export class Exams {
   async #restoredNode(): Promise<void> {
     const { simulation, nodes } = this.#fabric;
     const restored = simulation.random.pick(nodes);
-    const compete = async (rivals: readonly AgentNode[], forMs: number) => {
-      for (let ms = 0; ms < forMs && !simulation.violation; ms += longRoundMs) {
-        if (ms % allocationIntervalMs === 0)
-          for (const node of rivals) simulation.start(node.attach(networkName));
-        await this.#round(longRoundMs);
-      }
-    };
-    await compete([restored, restored], allocationIntervalMs);
+    await this.#compete([restored, restored], allocationIntervalMs);
     restored.disk.backUp();
     for (let left = restored.containers.size; left > 0; left--) await this.#work(restored.release());
-    await compete(
+    await this.#compete(
       nodes.filter((node) => node !== restored),
       2 * ipamLimits.quarantineMs,
     );
     simulation.trace.add(`* ${restored.name}: the disk is restored`);
     restored.restoreDisk();
     // The addresses of the backup's containers are in quarantine again.
-    await compete([restored], ipamLimits.quarantineMs + 3 * allocationIntervalMs);
+    await this.#compete([restored], ipamLimits.quarantineMs + 3 * allocationIntervalMs);
     await this.#until("the fabric converges", convergeMs, () => this.#lag());
+  }
+
+  /**
+   * The servers return to a backup after addresses have changed nodes. Every node that kept its disk is a witness. Sometimes
+   * one node is restored with the servers, as on their own machine, and has them to itself for a while.
+   */
+  async #restoredServers(): Promise<void> {
+    const { simulation, nodes, operator } = this.#fabric;
+    const { random, owners, servers, store } = simulation;
+    const [first, ...others] = nodes as readonly [AgentNode, ...AgentNode[]];
+    await this.#compete([first, first], allocationIntervalMs);
+    await operator.backUpServers();
+    first.disk.backUp();
+    // A join is a renewal.
+    for (const server of servers) this.#fabric.startServer(server);
+    await this.#round();
+    await this.#recovered();
+    for (let left = first.containers.size; left > 0; left--) await this.#work(first.release());
+    await this.#compete(others, 2 * ipamLimits.quarantineMs);
+    const hasOwnNode = random.chance(0.5);
+    simulation.trace.add(`* the servers are restored${hasOwnNode ? ` with ${first.name}` : ""}`);
+    await operator.restoreServers();
+    owners.isStoreOld = false;
+    if (hasOwnNode) {
+      owners.misled.add(first.name);
+      first.restoreDisk();
+      for (const { name } of others)
+        this.#fabric.cutOff(
+          name,
+          servers.map((server) => server.name),
+        );
+      await this.#compete([first, first], ipamLimits.quarantineMs + 2 * allocationIntervalMs);
+      simulation.network.heal();
+    }
+    await this.#compete(nodes, reportMs);
+    await this.#until("a recovery begins", reportMs, async () =>
+      (await isGathering(store)) ? undefined : "none runs",
+    );
+    await this.#compete(nodes, reportMs);
+    // The nodes have settled their conflicts, although the operator has done nothing yet.
+    owners.misled.clear();
+    await this.#fabric.check();
+    await this.#recovered();
+  }
+
+  async #compete(rivals: readonly AgentNode[], forMs: number): Promise<void> {
+    const { simulation } = this.#fabric;
+    for (let ms = 0; ms < forMs && !simulation.violation; ms += longRoundMs) {
+      if (ms % allocationIntervalMs === 0)
+        for (const node of rivals) simulation.start(node.attach(networkName));
+      await this.#round(longRoundMs);
+    }
   }
 
   async #allAlive(forMs: number): Promise<void> {

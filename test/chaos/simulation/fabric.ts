@@ -32,6 +32,8 @@ export interface Done {
   readonly regained: number;
   /** Recoveries that adopted a node. */
   readonly recovered: number;
+  /** Recoveries that a node began, because the servers were restored. */
+  readonly witnessed: number;
 }
 
 export class Fabric {
@@ -66,6 +68,7 @@ export class Fabric {
       watched: sum(this.#watches.map(({ received }) => received)),
       regained: sum(this.nodes.map(({ regained }) => regained)),
       recovered: this.operator.recovered,
+      witnessed: this.operator.witnessed,
     };
   }
 
@@ -147,6 +150,7 @@ export class Fabric {
     const machine = this.simulation.random.pick(this.simulation.servers);
     const server = this.serverOf(machine);
     if (!server || !machine.life) return;
+    this.simulation.owners.forgotten.add(node.name);
     if (force) {
       node.powerOff();
       node.staysOff = true;

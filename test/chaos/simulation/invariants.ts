@@ -1,4 +1,4 @@
-/** Invariants that must hold at every step, under any fault. */
+/** Invariants that must hold at every step, under any fault. agent-node.ts checks each loss of an interface. */
 import type { Ip } from "../../../base/addr/index.ts";
 import type { AgentNode } from "./agent-node.ts";
 import type { ServerProcess } from "./server-process.ts";
@@ -23,10 +23,12 @@ export class Invariants {
 
   /** No two nodes that may allocate hold the same lease. */
   #leases(): void {
+    const { owners } = this.#simulation;
     const holders = new Map<Ip, string>();
     for (const { process, name, isMember } of this.#nodes) {
-      if (!isMember) continue;
       for (const { ip } of process?.dataplane.ipam.leases() ?? []) {
+        owners.noteLease(ip, name);
+        if (!isMember || owners.misled.has(name)) continue;
         const other = holders.get(ip);
         if (other) this.#simulation.broken(`${ip} is leased by ${name} and by ${other}`);
         holders.set(ip, name);
@@ -38,7 +40,7 @@ export class Invariants {
   async #kernels(): Promise<void> {
     const holders = new Map<string, string>();
     for (const { host, name, isOnFabric } of this.#nodes) {
-      if (!isOnFabric) continue;
+      if (!isOnFabric || this.#simulation.owners.misled.has(name)) continue;
       for (const ip of await host.localAddresses()) {
         const other = holders.get(ip);
         if (other) this.#simulation.broken(`the kernels of ${name} and of ${other} have ${ip}`);

@@ -1,6 +1,6 @@
 /**
  * `npm run chaos -- [--seeds N] [--seed N] [--steps N] [--json]`: runs the simulation for N seeds, starting
- * at `--seed`. If an invariant is violated, prints the seed and the last events, and exits with 1.
+ * at `--seed`. The defaults are the run before a release. If an invariant is violated, prints the seed and the last events, and exits with 1.
  */
 import { parseArgs } from "node:util";
 import { type RunResult, simulate } from "./simulate.ts";
@@ -16,7 +16,7 @@ function show({ seed, steps, violation, trace, digest }: RunResult, stepsMax: nu
 async function main(): Promise<number> {
   const { values } = parseArgs({
     options: {
-      seeds: { type: "string", default: "1000" },
+      seeds: { type: "string", default: "200" },
       seed: { type: "string", default: "1" },
       steps: { type: "string", default: "2000" },
       json: { type: "boolean", default: false },

@@ -5,8 +5,8 @@ import type { PlantedBug } from "./simulation-state.ts";
 
 const hunt = { seed: 1, steps: 1000 };
 type Start = typeof hunt;
-/** For a bug that an exam finds, after few random steps. */
-const examOf = (seed: number): Start => ({ seed, steps: 30 });
+/** For a bug that an exam finds without random steps. */
+const examOf = (seed: number): Start => ({ seed, steps: 0 });
 
 /** Begins at a seed that has found the bug before. A change of the simulation then only makes the search longer. */
 async function firstFailure(bug: PlantedBug, start: Start): Promise<RunResult | undefined> {
@@ -18,11 +18,14 @@ async function firstFailure(bug: PlantedBug, start: Start): Promise<RunResult | 
 }
 
 const plantedBugs: readonly [PlantedBug, RegExp, Start][] = [
-  ["no fence", /is leased by|the kernels of/, examOf(31)],
+  ["no fence", /is leased by|the kernels of/, examOf(2)],
   ["early reclaim", /is leased by|the kernels of/, hunt],
-  ["blind return", /is leased by|the kernels of/, hunt],
+  ["blind return", /is leased by|the kernels of/, examOf(18)],
   ["unconfirmed journal", /is leased by|the kernels of/, examOf(6)],
-  ["endless rules", /the kernels of/, examOf(31)],
+  ["no witness", /a recovery begins|is leased by|the kernels of/, examOf(15)],
+  ["false owner", /lost its interface, although nobody else has/, examOf(2)],
+  ["no concession", /is leased by|the kernels of/, examOf(5)],
+  ["endless rules", /the kernels of/, examOf(2)],
   ["renewal needs the disk", /the full disk of n\d has ended its lease/, examOf(9)],
   ["no quarantine", /away in quarantine/, examOf(6)],
   ["no fsync", /the restart of n\d lost the (lease|registration|deregistration)/, hunt],

@@ -6,6 +6,7 @@
 import { create } from "@bufbuild/protobuf";
 import { parseIp } from "../../../base/addr/index.ts";
 import { Deadlines } from "../../../base/clock/index.ts";
+import type { FabricError } from "../../../base/errors/index.ts";
 import { FrameReader } from "../../../base/grpc/index.ts";
 import type { UnaryInput, UnaryName, UnaryOutput } from "../../../control/control-service.ts";
 import type { MessageReader } from "../../../control/grpc/message-stream.ts";
@@ -21,6 +22,7 @@ import { fabricViewSource } from "../../../control/server/views/fabric-view-sour
 import { ViewHub } from "../../../control/server/views/view-hub.ts";
 import { toWireStatus } from "../../../control/wire-error.ts";
 import { nodeContact } from "../../../daemon/server/node-contact.ts";
+import { watchRecovery } from "../../../daemon/server/recovery.ts";
 import { runSingletons } from "../../../daemon/server/singletons.ts";
 import { type EmptyBlocksRequest, PoolAuthority, Recovery } from "../../../ipam/index.ts";
 import type { Store } from "../../../store/index.ts";
@@ -128,11 +130,22 @@ export class ServerProcess {
       datacenter: registry.datacenter,
       http: () => Promise.reject(new Error("no HTTP here")),
       ask: () => Promise.reject(new Error("no questions here")),
+      epochOfNode: (node) => registry.node(node)?.fabric?.epoch,
       tenantOfNode: () => undefined,
       calls: new CallCount(limits),
     });
+    this.#simulation.start(this.#watchRecovery(this.#sessions));
     const { name } = machine;
     runSingletons({ store: this.#store, shared: true, registry, pools: this.pools, name, clock, log });
+  }
+
+  /** The real server ends when its store does not answer at the start, and is started again. */
+  async #watchRecovery({ table, clock }: SessionContext): Promise<void> {
+    const endSessions = (error: FabricError) => {
+      for (const session of [...table.values()]) session.end(error);
+    };
+    while (!(await watchRecovery(this.#store, clock, { endSessions }).catch(() => undefined)))
+      await clock.sleep(1000);
   }
 
   async #askForEmptyBlocks(request: EmptyBlocksRequest): Promise<void> {

@@ -38,7 +38,9 @@ export async function simulate({ seed, steps, bug, pace }: RunOptions): Promise<
   await fabric.open();
   const actions = withSwarmWeights(simulation.random, actionsOf(fabric));
   const weight = actions.reduce((sum, action) => sum + action.weight, 0);
-  while (simulation.trace.length < steps && !simulation.violation) {
+  // The start takes more than 300 steps, which would leave a short run hardly any action.
+  const end = simulation.trace.length + steps;
+  while (simulation.trace.length < end && !simulation.violation) {
     const passed = simulation.random.chance(passChance) && (await simulation.scheduler.passOne());
     if (!passed) await perform(simulation, chosen(actions, simulation.random.below(weight)));
     await fabric.check();

@@ -6,6 +6,7 @@ import type { ControlServerLimits } from "../../../control/index.ts";
 import { MemoryStore } from "../../../store/index.ts";
 import { Machine } from "./life.ts";
 import { Network } from "./network.ts";
+import { Owners } from "./owners.ts";
 import { Random } from "./random.ts";
 import { Scheduler } from "./scheduler.ts";
 import { storeName } from "./store-link.ts";
@@ -19,6 +20,9 @@ export const plantedBugs = [
   "early reclaim",
   "blind return",
   "unconfirmed journal",
+  "no witness",
+  "false owner",
+  "no concession",
   "endless rules",
   "renewal needs the disk",
   "no quarantine",
@@ -115,6 +119,7 @@ export class Simulation {
   readonly storeMachine = new Machine(storeName, 1);
   readonly store: MemoryStore;
   readonly truth: Truth;
+  readonly owners: Owners;
   readonly servers: readonly Machine[];
   readonly nodes: readonly Machine[];
   /** Names of the nodes with the lease of ephemeral nodes. */
@@ -142,6 +147,7 @@ export class Simulation {
       limits: { historyEventsMax },
     });
     this.truth = Truth.follow(this.store);
+    this.owners = new Owners(this.truth);
     const rate = () => 0.97 + this.random.next() * 0.06;
     this.servers = ["s0", "s1"].map((name) => new Machine(name, rate()));
     this.nodes = ["n0", "n1", "n2"].map((name) => new Machine(name, rate()));

@@ -31,6 +31,12 @@ export class Truth {
     return this.#versions.get(key)?.findLast((version) => version.revision <= revision)?.item;
   }
 
+  /** The key as it was at the revision, and all its later values. */
+  since(key: string, revision: number): StoreItem[] {
+    const later = (this.#versions.get(key) ?? []).filter((version) => version.revision > revision);
+    return [this.at(key, revision), ...later.map(({ item }) => item)].filter((item) => item !== undefined);
+  }
+
   /** Whether the key had the value at or before the revision. */
   had(key: string, value: Uint8Array, revision: number): boolean {
     const versions = this.#versions.get(key) ?? [];

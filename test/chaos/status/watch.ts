@@ -148,8 +148,8 @@ export class StatusWatch {
     );
   }
 
-  /** Waits for answers that must be ok, and judges all. */
-  async finish(): Promise<StatusResult> {
+  /** Waits for answers that must be ok, and judges all. `distantMsAt`: the time by which distance has lengthened a timeout. */
+  async finish(distantMsAt = (_atMs: number) => 0): Promise<StatusResult> {
     await this.#probesPass();
     const calmMs = nowMs();
     await this.#until(
@@ -157,7 +157,11 @@ export class StatusWatch {
       healingMaxMs,
     );
     await this.stop();
-    const { outages, verdicts } = judgeStatus(this.#history);
+    const answers = this.#history.answers.map((each) => ({
+      ...each,
+      boundMs: each.boundMs + distantMsAt(each.askedMs),
+    }));
+    const { outages, verdicts } = judgeStatus({ ...this.#history, answers });
     return {
       outages: [...outages.keys()].map(({ expected }) => expected.title),
       verdicts: [...verdicts, { holds: "each outage was judged, and healed", against: this.#unjudged }],

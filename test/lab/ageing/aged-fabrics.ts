@@ -12,7 +12,7 @@ import { freeze } from "../freeze.ts";
 import type { Host } from "../host.ts";
 import { askApi, componentsOf } from "../local-api.ts";
 import { openProduction, type ProductionCluster } from "../production-fabric.ts";
-import { loseTunnels } from "../site-traffic.ts";
+import { launchAgent, launchServer } from "../start.ts";
 import { ipv4Of, type Member } from "../test-cluster.ts";
 import { AgeingLab } from "./ageing-lab.ts";
 import type { Handshake } from "./handshake.ts";
@@ -20,9 +20,6 @@ import type { Handshake } from "./handshake.ts";
 const httpsPort = 8501;
 const grpcPort = 8502;
 const https = ["--https", `0.0.0.0:${httpsPort}`];
-/** Time without a fault at the start of a history. The WireGuard keys become due at its end. */
-export const healthyHours = 70;
-const keyLifetime = ["--wireguard-key-lifetime", `${healthyHours}h`];
 
 export class AgedFabrics {
   readonly lab: AgeingLab;
@@ -36,12 +33,7 @@ export class AgedFabrics {
   /** @param authorityAgeMs age that the authority of dc2 has when the laboratory begins */
   static async open(authorityAgeMs: number): Promise<AgedFabrics> {
     const lab = new AgeingLab();
-    const agent = ({ name }: Host) => [
-      "--no-docker",
-      "--wireguard-go",
-      ...keyLifetime,
-      ...(name === "n1" ? https : []),
-    ];
+    const agent = ({ name }: Host) => ["--no-docker", "--wireguard-go", ...(name === "n1" ? https : [])];
     const fabrics = new AgedFabrics(lab, await openProduction({ lab, agent }));
     try {
       await fabrics.#link(authorityAgeMs);
@@ -88,13 +80,14 @@ export class AgedFabrics {
 
   async switchOn(host: Host, ...options: readonly string[]): Promise<void> {
     if (this.cluster.hosts.includes(host)) return void (await this.cluster.startAgent(host));
-    const grpc = `${this.h1.address}:${grpcPort}`;
-    const role =
+    const common = ["--datacenter", "dc2", "--no-docker", ...https, ...options];
+    const started =
       host === this.h1
-        ? ["up", "--grpc", grpc, "--default-pool", "10.72.0.0/16"]
-        : ["agent", "--server", grpc];
-    const common = ["--node", host.name, "--datacenter", "dc2", "--data-dir", host.dataDir, "--no-docker"];
-    const started = host.start(host.heddle(...role, ...common, ...https, "--json", ...options));
+        ? launchServer(host, {
+            role: "up",
+            options: ["--node", host.name, "--default-pool", "10.72.0.0/16", ...common],
+          })
+        : launchAgent(host, { servers: [this.h1], options: common });
     this.#ofDc2.set(host, started);
     await ready(started);
   }
@@ -175,12 +168,8 @@ export class AgedFabrics {
     return [this.cluster.fabric.logs(), ...ofDc2].join("\n");
   }
 
-  async dispose(): Promise<void> {
-    for (const host of this.cluster.hosts) {
-      await this.switchOff(host);
-      await loseTunnels(this.cluster, host);
-    }
-    await this.cluster.dispose();
+  dispose(): Promise<void> {
+    return this.cluster.dispose();
   }
 
   async #link(authorityAgeMs: number): Promise<void> {

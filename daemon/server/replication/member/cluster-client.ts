@@ -9,6 +9,7 @@
 
 import { type Ip, isPublicIp } from "../../../../base/addr/index.ts";
 import { type Clock, waitInBackground } from "../../../../base/clock/index.ts";
+import { detach } from "../../../../base/defects/index.ts";
 import { FabricError, messageOf } from "../../../../base/errors/index.ts";
 import { compareText } from "../../../../base/text/index.ts";
 import type { EtcdAdmin, EtcdStatus, ListedMember } from "../../../../store/index.ts";
@@ -69,11 +70,11 @@ export class ClusterClient {
       const hasMoved = mayHaveMoved && !(await isAt(address)) && (await isAt(peerAddress));
       return hasMoved ? { ...member, address: peerAddress } : member;
     };
-    for (const { address } of current ?? []) void probe(address);
+    for (const { address } of current ?? []) detach("probe a member of etcd", probe(address));
     const listed = current
       ? await Promise.all(current.map(locate))
       : known.map((member) => ({ ...member, peerAddress: member.address }));
-    for (const { address } of listed) void probe(address);
+    for (const { address } of listed) detach("probe a member of etcd", probe(address));
     const statuses = (await Promise.all(probes.values())).filter((each) => typeof each !== "string");
     const members = await Promise.all(
       listed.map(async (member): Promise<MemberView> => {

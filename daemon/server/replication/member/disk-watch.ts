@@ -9,6 +9,7 @@ import { writeFile } from "node:fs/promises";
 import { get } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
+import { detach } from "../../../../base/defects/index.ts";
 import { clientUrl } from "./addresses.ts";
 import { type ClusterView, isUp } from "./cluster-view.ts";
 import type { LocalMember } from "./local-member.ts";
@@ -88,11 +89,14 @@ export class DiskWatch {
     if (this.#trialSinceMs !== undefined) return;
     this.#trialSinceMs = clock.monotonicMs();
     // etcd itself reports a disk that refuses writes.
-    void writeFile(join(directory.path, "flush-trial"), "\n", { flush: true })
-      .catch(() => undefined)
-      .then(() => {
-        this.#trialSinceMs = undefined;
-      });
+    detach(
+      "measure the disk of etcd",
+      writeFile(join(directory.path, "flush-trial"), "\n", { flush: true })
+        .catch(() => undefined)
+        .then(() => {
+          this.#trialSinceMs = undefined;
+        }),
+    );
   }
 }
 

@@ -378,7 +378,7 @@ export class EtcdMember {
       if (step.kind === "refuse" || isLate || hasFailed) {
         const { why, fix } = "why" in step ? step : { why: "the time is over", fix: "try again" };
         const error = hasFailed ? local.failure : refused("join etcd", why, fix);
-        void this.#runner.close();
+        this.#runner.stop();
         const isOwn = (member: MemberView) => member.isLearner && member.peerAddress === local.address;
         // Otherwise the other servers remove the learner when it has stalled.
         if (local.lastView?.hasQuorum) await this.#remove("join etcd", isOwn).catch(() => false);

@@ -18,6 +18,7 @@ import {
 } from "node:fs";
 import type { Ip } from "../../../../base/addr/index.ts";
 import type { Clock } from "../../../../base/clock/index.ts";
+import { guardEvents } from "../../../../base/defects/index.ts";
 import { FabricError } from "../../../../base/errors/index.ts";
 import { argumentsOf, findProcess, sendSignal } from "../../../../base/process/index.ts";
 import { parseJson } from "../../../../base/text/index.ts";
@@ -114,7 +115,7 @@ export class EtcdProcess {
         env: { ...etcdEnvironment, HTTPS_PROXY: launch.proxy },
         stdio: ["ignore", log, log],
       });
-      child.once("exit", onExit).unref();
+      guardEvents("watch etcd", child).once("exit", onExit).unref();
       await once(child, "spawn");
       this.#pid = child.pid;
       // The kernel shows the arguments a moment after the program has replaced the child.

@@ -4,6 +4,7 @@
  * answer also proves that no NAT is in between.
  */
 
+import type { IncomingMessage } from "node:http";
 import { get } from "node:https";
 import { text } from "node:stream/consumers";
 import type { TLSSocket } from "node:tls";
@@ -24,17 +25,16 @@ export function askPeer(
   tls: { readonly ca: string; readonly cert: string; readonly key: string },
   timeoutMs: number,
 ): Promise<PeerAnswer | undefined> {
-  return new Promise<PeerAnswer>((resolve, reject) => {
-    const options = { ...tls, agent: false, signal: AbortSignal.timeout(timeoutMs) };
-    get(`${peerUrl(address)}/members`, options, (response) => {
+  const options = { ...tls, agent: false, signal: AbortSignal.timeout(timeoutMs) };
+  return new Promise<IncomingMessage>((resolve, reject) => {
+    get(`${peerUrl(address)}/members`, options, resolve).on("error", reject);
+  })
+    .then(async (response) => {
       const name = String((response.socket as TLSSocket).getPeerCertificate().subject.CN);
-      text(response)
-        .then((list) =>
-          resolve({ name, members: (JSON.parse(list, withExactIds) as readonly Listed[]).map(memberOf) }),
-        )
-        .catch(reject);
-    }).on("error", reject);
-  }).catch(() => undefined);
+      const listed: readonly Listed[] = JSON.parse(await text(response), withExactIds);
+      return { name, members: listed.map(memberOf) };
+    })
+    .catch(() => undefined);
 }
 
 interface Listed {

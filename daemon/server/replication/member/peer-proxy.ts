@@ -10,6 +10,7 @@ import { createServer, type Server } from "node:http";
 import { type AddressInfo, connect } from "node:net";
 import { type Duplex, pipeline } from "node:stream";
 import { type Ip, joinHostPort } from "../../../../base/addr/index.ts";
+import { guardServer } from "../../../../base/defects/index.ts";
 import { etcdPorts } from "./addresses.ts";
 
 /** etcd keeps about six connections per peer. */
@@ -27,11 +28,17 @@ export class PeerProxy {
   }
 
   private constructor(routes: () => ReadonlyMap<Ip, Ip>) {
-    this.#server = createServer((_, response) => response.writeHead(405).end());
+    this.#server = guardServer(
+      "pass on a connection of etcd",
+      createServer((_, response) => response.writeHead(405).end()),
+    );
     this.#server.maxConnections = connectionsMax;
     this.#server.on("connect", ({ url }, client) => {
       const [, host] = [...routes()].find(([from]) => joinHostPort(from, etcdPorts.peer) === url) ?? [];
-      if (host === undefined) return void client.destroy();
+      if (host === undefined) {
+        client.destroy();
+        return;
+      }
       const member = connect({ host, port: etcdPorts.peer, noDelay: true }, () =>
         client.write("HTTP/1.1 200 OK\r\n\r\n"),
       );

@@ -6,6 +6,7 @@
  *   section 6). It applies to etcd and to all its clients on this host.
  */
 import { familyOf, type Ip } from "../../../../base/addr/index.ts";
+import { detach, forEachEvent } from "../../../../base/defects/index.ts";
 import { type Kernel, missingCapabilities, openKernel } from "../../../../kernel/index.ts";
 import { etcdPorts, etcdTableName as name } from "../../../../store/index.ts";
 
@@ -71,7 +72,10 @@ export class PortTable {
   /** Leaves the table in the kernel. */
   close(): void {
     this.#ending.abort();
-    void this.#queue.then(() => this.#kernel?.close());
+    detach(
+      "keep the packet filter of etcd's ports",
+      this.#queue.then(() => this.#kernel?.close()),
+    );
   }
 
   async #apply(script: string): Promise<void> {
@@ -83,10 +87,13 @@ export class PortTable {
 
   /** A reload of the host's firewall may flush all tables. */
   #watched(kernel: Kernel): Kernel {
-    void (async () => {
-      for await (const _ of kernel.events([`nft inet ${name}`], this.#ending.signal))
+    forEachEvent(
+      "watch the rules of etcd's ports",
+      kernel.events([`nft inet ${name}`], this.#ending.signal),
+      () => {
         this.#applied = undefined;
-    })();
+      },
+    );
     return kernel;
   }
 }

@@ -11,6 +11,7 @@
 import { randomUUID } from "node:crypto";
 import { type Ip, joinHostPort } from "../../../../base/addr/index.ts";
 import { waitAtMost } from "../../../../base/clock/index.ts";
+import { detach } from "../../../../base/defects/index.ts";
 import { askAsMember } from "../../../../control/index.ts";
 import { observedAddress } from "../../../process/address/observed-address.ts";
 import { isUp, labelOf, type MemberView } from "./cluster-view.ts";
@@ -53,11 +54,14 @@ export class Relocation {
     if (asked.length === 0 || !hasFilters || options.clock.monotonicMs() < this.#nextMs) return;
     this.#nextMs = Number.POSITIVE_INFINITY;
     // The steward reports a record that cannot be written, and the next round repeats this one.
-    void this.#round(id, asked)
-      .catch(() => undefined)
-      .then(() => {
-        this.#nextMs = options.clock.monotonicMs() + options.limits.askSilentMs;
-      });
+    detach(
+      "announce the address of this member",
+      this.#round(id, asked)
+        .catch(() => undefined)
+        .then(() => {
+          this.#nextMs = options.clock.monotonicMs() + options.limits.askSilentMs;
+        }),
+    );
   }
 
   close(): void {

@@ -20,6 +20,8 @@ test.each([
     [wipe, fault("kill", "etcd1", 15, 16), fault("cut", "etcd2", 24, 25)],
     35,
   ],
+  ["for a longer lease after a degraded link", [fault("weather", "h4", 1, 5), wipe], 34],
+  ["no longer for a link that is degraded after the lease", [wipe, fault("weather", "h4", 19, 25)], 18],
   ["no longer for an earlier election", [fault("kill", "etcd1", 1, 2), wipe], 18],
   ["no longer for an election after the lease", [wipe, fault("kill", "etcd1", 19, 20)], 18],
   ["no longer for faults of others", [wipe, fault("kill", "s1", 9, 15), fault("wipe", "h1", 12, 13)], 18],

@@ -2,6 +2,7 @@
  * Judges the agents' answers about the beacon: none understates its age, and all are fresh in a fault-free
  * period.
  */
+import { allowanceMs, roundTripLimits } from "../../../../base/clock/index.ts";
 import { controlClientLimits } from "../../../../control/index.ts";
 import type { Inflicted, InjectedFault } from "../faults/inflict.ts";
 import { seconds } from "../faults/plan.ts";
@@ -85,18 +86,28 @@ export function ageVerdicts(
   ];
 }
 
-/**
- * Whether the host lost its disk and its previous identity may still be alive. That identity lasts for one lease. A new
- * etcd leader restarts all leases, so each fault of etcd within that time may extend it.
- */
 export function isNameReserved(host: string, injected: readonly InjectedFault[], atMs: number): boolean {
+  return reservingLeaseMs(host, injected, atMs) > 0;
+}
+
+/**
+ * Returns the length of the lease for which the previous identity of a host without its disk may still be alive, or else 0.
+ * A new etcd leader restarts all leases, so each fault of etcd within that time may extend it. A degraded link makes its
+ * agent a distant one, and a server that dies then leaves a longer lease for all of its nodes.
+ */
+export function reservingLeaseMs(host: string, injected: readonly InjectedFault[], atMs: number): number {
   const begun = injected.filter(({ beginMs }) => beginMs <= atMs);
   const wipe = begun.findLast(({ fault }) => fault.kind === "wipe" && fault.target === host);
-  if (!wipe) return false;
-  let untilMs = wipe.overMs + aliveMs;
+  if (!wipe) return 0;
+  const isDistant = begun.some(
+    ({ fault, beginMs, overMs }) =>
+      fault.kind === "weather" && beginMs < wipe.overMs + aliveMs && overMs > wipe.beginMs - aliveMs,
+  );
+  const leaseMs = aliveMs + (isDistant ? allowanceMs(roundTripLimits.roundTripMaxMs) : 0);
+  let untilMs = wipe.overMs + leaseMs;
   for (const { fault, beginMs, overMs } of begun)
-    if (groupOf(fault.target) === "etcd" && beginMs < untilMs) untilMs = Math.max(untilMs, overMs + aliveMs);
-  return atMs < untilMs;
+    if (groupOf(fault.target) === "etcd" && beginMs < untilMs) untilMs = Math.max(untilMs, overMs + leaseMs);
+  return atMs < untilMs ? leaseMs : 0;
 }
 
 function isUnder({ host, askedMs }: Observation, { fault, beginMs, overMs }: InjectedFault): boolean {

@@ -1,0 +1,184 @@
+// Lets conntrack keep a cached TCP connection exactly as long as an uncached one.
+//
+// Conntrack misses the cached packets. With `be_liberal` it lets the others pass, but learns from one only if it happens
+// to fit the numbers that it has seen last. This file follows the numbers instead, and corrects conntrack's timeout:
+//
+// | the connection                 | conntrack would                             | so                                       |
+// | is idle                        | miss the last ACK, and forget it in minutes | it is shown that ACK at once             |
+// | is reset                       | doubt the reset, or refuse it               | it is shown a FIN first                  |
+// | gets a stray reset             | forget it in seconds or minutes             | it is shown an ACK behind                |
+// | repeats data without an answer | keep it for days                            | the agent shortens it (tracked-flows.ts) |
+// | cannot be shown that ACK       | forget it in minutes                        | the agent lengthens it                   |
+//
+// Invariants:
+// - A connection is cached only while both directions have an entry. Both are then known to pass the programs.
+// - Only packets that nftables has offered create entries, so the connections of others are never touched.
+// - No entry is evicted. A full map keeps new connections on the normal path.
+// - A packet on the normal path closes the cache for both directions. It opens again when conntrack misses no ACK.
+#pragma once
+
+#include "conntrack.h"
+
+enum {
+  DIRECTIONS_MAX = 131072,
+  HANDSHAKES_MAX = 8192,
+  ADVANCE_MAX = 1 << 26,  // a segment that is further ahead is a stray one
+  SAMPLE = 32,            // one in so many packets of a flow tries to enter the cache, so that only busy flows do
+};
+
+// tracked-flows.ts reads `is_unanswered`, `is_ending`, and the links of the step.
+struct direction {
+  bool is_unanswered;  // its last packet repeated an earlier one, has left by a served link, and nothing has come back
+  bool is_repeating;   // the same before it has left
+  bool is_open;
+  bool is_ahead;     // conntrack has missed a packet since it last caught up
+  bool was_answered;  // conntrack was shown an ACK, and has not been seen settled since
+  bool is_ending;    // the other direction has sent its FIN
+  bool is_listed;    // it is in `doubted` only until its packet turns out to be offered
+  __u32 next, acknowledged;
+  struct step step;  // its tuple and its way are valid even after it has expired
+};
+
+struct map connections SEC("maps") = {BPF_MAP_TYPE_HASH, DIRECTION_SIZE, sizeof(struct direction), DIRECTIONS_MAX, BPF_F_NO_PREALLOC};
+// The server's direction under the key of the client's, until the client answers. A flood of SYNs fills only this map.
+struct map handshakes SEC("maps") = {BPF_MAP_TYPE_LRU_HASH, DIRECTION_SIZE, sizeof(struct direction), HANDSHAKES_MAX};
+// The directions at which the agent should look. The value says whether an answer has failed; if not, the peer is silent.
+struct map doubted SEC("maps") = {BPF_MAP_TYPE_HASH, DIRECTION_SIZE, sizeof(bool), DIRECTIONS_MAX / 2, BPF_F_NO_PREALLOC};
+
+INLINE bool tell_agent(const struct flow *key, bool has_failed) {
+  return bpf_map_update_elem(&doubted, key, &has_failed, has_failed ? BPF_ANY : BPF_NOEXIST) == 0;
+}
+
+INLINE struct direction *answering(struct flow *key, const struct tuple *leaving, const struct packet *packet) {
+  reverse(key, leaving, packet->flow.ethertype);
+  return bpf_map_lookup_elem(&connections, key);
+}
+
+// A packet with the right addresses on another way may be forged, and only the normal path can tell.
+INLINE bool is_on_its_way(const struct direction *own, const struct packet *packet) {
+  return own->step.from_link == packet->flow.link && own->step.from_sender == packet->flow.sender;
+}
+
+// Returns true for a retransmission, a keepalive or the probe of a closed window.
+INLINE bool follow(struct direction *own, const struct packet *packet) {
+  if ((packet->flags & (TCP_SYN | TCP_RST | TCP_ACK)) != TCP_ACK) return false;
+  __u32 behind = own->next - packet->sequence, end = packet->sequence + packet->payload;
+  if (end - own->next < ADVANCE_MAX) own->next = end;
+  if (own->next - end < ADVANCE_MAX) own->acknowledged = packet->acknowledgement;
+  return packet->payload ? behind - 1 < ADVANCE_MAX : behind == 1;
+}
+
+// A true reset has the sender's next number, or the one that its peer expects (RFC 9293 section 3.5.2). Returns false for
+// one that is just behind: its receiver would ignore it, but conntrack would learn from it, and then wait for an ACK.
+INLINE bool judge_reset(struct __sk_buff *skb, const struct packet *reset, const struct direction *own) {
+  struct flow key;
+  const struct direction *other = answering(&key, &own->step.tuple, reset);
+  __u32 next = own->next, expected = other ? other->acknowledged : next;
+  if (reset->sequence != next && reset->sequence != expected) {
+    if (!is_on_its_way(own, reset)) return true;
+    // The refusal of a SYN has the number 0.
+    if (other && reset->sequence && expected - reset->sequence < ADVANCE_MAX) return false;
+    put_ack_behind(skb, reset, next);
+    return true;
+  }
+  if (other) bpf_map_delete_elem(&connections, &key);
+  // The copy arrives here too, and must find no entry.
+  if (bpf_map_delete_elem(&connections, &reset->flow) == 0 && other) put_fin_first(skb, reset, next);
+  return true;
+}
+
+// Takes any other packet of a known direction that will pass conntrack. Returns true if the agent has work.
+INLINE bool hand_to_conntrack(const struct packet *packet, struct direction *own, bool is_repeat) {
+  struct flow key;
+  struct direction *other = answering(&key, &own->step.tuple, packet);
+  if (other) other->is_open = other->is_unanswered = other->is_repeating = false;
+  own->is_open = false;
+  // Data that has crossed its ACK needs no further answer.
+  own->is_repeating = is_repeat && !(packet->payload && other && other->acknowledged == own->next);
+  own->is_unanswered &= own->is_repeating && packet->payload;
+  // After a FIN, conntrack sees every packet. A SYN-ACK begins another connection.
+  bool ends = packet->flags & TCP_FIN || (packet->flags & (TCP_SYN | TCP_ACK)) == (TCP_SYN | TCP_ACK);
+  if (ends && is_on_its_way(own, packet)) {
+    if (other && packet->flags & TCP_FIN) other->is_ending = true;
+    bpf_map_delete_elem(&connections, &packet->flow);
+    return false;
+  }
+  // This repetition does not leave if the peer's link-layer address is lost too.
+  if (own->is_unanswered) return tell_agent(&packet->flow, false);
+  // Only an offered packet gets an answer. Without one, a keepalive or an ACK may leave conntrack waiting for good.
+  if (packet->payload || packet->changes_state || !other || !(own->is_ahead || other->is_ahead)) return false;
+  bool has_failed = true;
+  if (bpf_map_update_elem(&doubted, &packet->flow, &has_failed, BPF_NOEXIST)) return false;
+  return own->is_listed = true;
+}
+
+// Takes an offered packet as it arrived and as it leaves, and adds what is missing of its connection.
+INLINE void enter(const struct packet *before, const struct packet *after) {
+  struct flow key;
+  struct direction *other = answering(&key, &after->flow.tuple, after);
+  if (other && other->is_ending) return;
+  struct direction *server = other ? NULL : bpf_map_lookup_elem(&handshakes, &before->flow);
+  if (server) {
+    server->next = before->acknowledgement;
+    server->acknowledged = before->sequence;
+    bpf_map_update_elem(&connections, &key, server, BPF_ANY);
+    bpf_map_delete_elem(&handshakes, &before->flow);
+  } else if (!other && !before->payload) return;  // such as the last ACK of a connection
+  struct direction *own = server ? NULL : bpf_map_lookup_elem(&connections, &before->flow);
+  // An entry may have missed packets, while they took another way.
+  if (own && is_on_its_way(own, before) && own->next - before->sequence < ADVANCE_MAX) return;
+  struct direction fresh = {
+      .is_ahead = own && own->is_ahead,
+      .next = before->sequence + before->payload,
+      .acknowledged = before->acknowledgement,
+      .step = {.from_link = before->flow.link, .from_sender = before->flow.sender, .tuple = after->flow.tuple},
+  };
+  bpf_map_update_elem(&connections, &before->flow, &fresh, BPF_ANY);
+}
+
+// Takes a packet that leaves without an offer, for example because its socket has set a TOS. An answer would pass the
+// programs all the same. Returns true if the agent has work.
+INLINE bool await_answer(const struct packet *arrived) {
+  struct direction *own = is_tcp(arrived) ? bpf_map_lookup_elem(&connections, &arrived->flow) : NULL;
+  struct flow key;
+  if (!own || !own->is_repeating || !answering(&key, &own->step.tuple, arrived)) return false;
+  own->is_unanswered = true;
+  return tell_agent(&arrived->flow, false);
+}
+
+// Takes an offered reset. After a FIN, its direction has no entry that `judge_reset` could find.
+INLINE void end_half_closed(const struct packet *reset) {
+  struct flow key;
+  const struct direction *other = answering(&key, &reset->flow.tuple, reset);
+  if (other && other->is_ending) bpf_map_delete_elem(&connections, &key);
+}
+
+// Takes an offered packet that has passed conntrack, and opens the cache if that is safe. `is_settled`: conntrack waits for
+// no ACK. Otherwise it has just learned from this packet, and waits for an ACK with exactly its number. Returns true if the
+// agent has work.
+INLINE bool settle(struct __sk_buff *skb, const struct packet *leaving, bool is_settled, bool may_adopt) {
+  struct flow key;
+  struct direction *other = answering(&key, &leaving->flow.tuple, leaving);
+  struct direction *own = other ? answering(&key, &other->step.tuple, leaving) : NULL;
+  if (!own) return false;
+  if (own->is_listed) bpf_map_delete_elem(&doubted, &key);
+  own->is_listed = false;
+  // An answer fails if conntrack has learned from a packet that the programs have not seen.
+  bool is_all_acknowledged = own->acknowledged == other->next && other->acknowledged == own->next;
+  bool has_failed = !is_settled && (own->was_answered || other->was_answered || is_all_acknowledged);
+  own->was_answered = other->was_answered = false;
+  own->is_unanswered = own->is_repeating;
+  bool opens = is_settled;
+  if (!is_settled) {
+    // Once it has the answer, conntrack knows the last numbers of both sides.
+    bool catches_up = leaving->payload && !own->is_repeating && leaving->acknowledgement == other->next;
+    bool is_adopted = may_adopt && catches_up && bpf_get_prandom_u32() % SAMPLE == 0;
+    own->was_answered = is_adopted || own->is_ahead || other->is_ahead;
+    if (own->was_answered) queue_copy(skb, QUEUED_FOR_ANSWER);
+    // A slow connection stays with conntrack, and needs no further answers.
+    if (catches_up) own->is_ahead = other->is_ahead = false;
+    opens = is_adopted || own->is_ahead || other->is_ahead;
+  }
+  if (opens && !own->is_unanswered) own->is_open = other->is_open = true;
+  return (has_failed || own->is_unanswered) && tell_agent(&key, has_failed);
+}

@@ -6,6 +6,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { parse } from "yaml";
+import { dnsLimitDefaults } from "../../dns/index.ts";
 import type { NewTenant } from "../../features/index.ts";
 import { metricsIn, tenantMetrics } from "../fixtures/metric-names.ts";
 import { allApplied } from "../lab/barrier.ts";
@@ -242,8 +243,10 @@ async function observe(): Promise<Record<string, unknown>> {
     "db",
     ...teams.flatMap((team) => [`db.${team}`, `db.${team}.docker.consul`, `-x ${dbOf(team)}`]),
   ];
+  // Unknown names go to a silent upstream server, so their SERVFAIL can take the agent's whole time for a reply.
+  const timeout = `+time=${(2 * dnsLimitDefaults.replyTimeoutMs) / 1000}`;
   for (const name of names) {
-    const { stdout } = client.tryRun(["dig", "+short", "+time=5", "@169.254.1.1", ...name.split(" ")]);
+    const { stdout } = client.tryRun(["dig", "+short", timeout, "@169.254.1.1", ...name.split(" ")]);
     seen[name] = stdout.split("\n").filter(Boolean).sort();
   }
   return seen;

@@ -230,14 +230,11 @@ export class FastPath {
   }
 
   /** At the start, an earlier agent may have served any link. */
-  async #handOver({ links }: HostFacts, { served, offered }: Placement): Promise<void> {
+  async #handOver({ links }: HostFacts, { served }: Placement): Promise<void> {
     const left = links.filter(
       ({ index }) => !served.has(index) && (this.#placement?.served.has(index) ?? true),
     );
     if (left.length > 0) await this.#tracked.handOver(new Set(left.map(({ index }) => index)));
-    // A new uplink has carried packets before it got the programs.
-    if (offered.others.some((name) => this.#placement?.offered.others.includes(name) === false))
-      await this.#tracked.distrust();
   }
 
   async #offer({ offered }: Placement): Promise<void> {

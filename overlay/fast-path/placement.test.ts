@@ -142,9 +142,9 @@ test.each([
   });
 });
 
-test("a container with an ingress qdisc is left out in both directions", () => {
+test("a container with an ingress qdisc is left out in both directions, and keeps the programs", () => {
   expect(plan({ hd1: { ...hd1, qdisc: "ingress" } })).toMatchObject({
-    served: "eth0 heddle0",
+    served: "eth0 heddle0 hd1",
     offered: "eth0 heddle0; containers but hd1",
     unknown: ["the qdisc ingress: hd1"],
   });

@@ -2,8 +2,9 @@
  * Decides where the cache serves, from lists of what it is known to reproduce. Pure.
  *
  * The candidates are the host ends of routed containers, the VXLAN device, and the host's Ethernet links with an address.
- * Bridges and tunnels of other software, layer-2 networks and WireGuard are none. A candidate with anything unknown gets
- * neither program, and no flow through it is offered.
+ * Bridges and tunnels of other software, layer-2 networks and WireGuard are none. No flow through a candidate with anything
+ * unknown is offered. Such a link gets neither program, unless it is a container's: there the programs go on following the
+ * connections that were cached before (bpf/connections.h).
  *
  * A cached packet passes everything below its links, such as the ports of a bond, and the queue of its outgoing link. It
  * skips the tc filters and netfilter hooks of both links, and over IPv4 the whole VXLAN device.
@@ -99,7 +100,7 @@ export function planPlacement(input: PlacementInput): Placement {
   ];
   const refused = new Set(ofLinks.flatMap(namesOf));
   const isServed = ({ name }: Link) => !refused.has(name);
-  const served = new Set(indexesOf(candidates.filter(isServed)));
+  const served = new Set(indexesOf([...containers, ...others.filter(isServed)]));
 
   const tunnel = device && isServed(device) ? tunnelOf(device) : undefined;
   const local = device && tunnel ? unwrappable(device, served, input) : undefined;

@@ -4,7 +4,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { ipFromBytes } from "../../base/addr/index.ts";
 import type { BpfMap, FlowTuple, Kernel, TcpEntries } from "../../kernel/index.ts";
-import { readTimeouts, type Timeouts } from "./conntrack-settings.ts";
+import { readTimeouts } from "./conntrack-settings.ts";
 import type { FlowCache } from "./flow-cache.ts";
 
 interface Direction extends FlowTuple {
@@ -17,7 +17,7 @@ type State = "alive" | "unanswered" | "ending";
 /** `struct flow` */
 const layout = { sourcePort: 32, destinationPort: 34, ethertype: 36 } as const;
 /** `struct direction` */
-const record = { isUnanswered: 0, isEnding: 5, link: 36, fromLink: 40 } as const;
+const record = { isUnanswered: 0, isEnding: 4, link: 36, fromLink: 40 } as const;
 const ipv4 = 0x0800;
 
 export class TrackedFlows {
@@ -52,23 +52,11 @@ export class TrackedFlows {
       const silent = page.filter(this.#isIn("unanswered"));
       entries.setTimeouts(silent, timeouts.unansweredSeconds);
       // Each state is read again, because a packet that has passed conntrack just now may have been the last one.
-      this.#lengthen([...silent, ...failed].filter(this.#isIn("alive")), entries, timeouts);
+      const alive = [...silent, ...failed].filter(this.#isIn("alive"));
+      entries.setTimeouts(alive, timeouts.establishedSeconds);
+      entries.setTimeouts(alive.filter(this.#isIn("ending")), timeouts.unansweredSeconds);
     });
     this.#handledWrites = writes;
-  }
-
-  /**
-   * Takes all open connections for alive, because the programs may have missed an answer. A silent peer shows again at the
-   * next repetition. @throws KERNEL_REFUSED
-   */
-  async distrust(): Promise<void> {
-    const timeouts = await readTimeouts(this.#kernel);
-    await this.#eachPage(this.#connections, (page, entries) => {
-      const open = page.filter(({ value }) => !value[record.isEnding]);
-      for (const { key } of open) this.#doubted.delete(key);
-      entries.settle(open);
-      this.#lengthen(open, entries, timeouts);
-    });
   }
 
   /** Lets conntrack accept the resets of the connections through these links, which the programs no longer see. @throws KERNEL_REFUSED */
@@ -83,11 +71,6 @@ export class TrackedFlows {
     return this.#eachPage(this.#connections, (page, entries) => {
       for (const { key } of entries.missing(page)) this.#connections.delete(key);
     });
-  }
-
-  #lengthen(directions: readonly Direction[], entries: TcpEntries, timeouts: Timeouts): void {
-    entries.setTimeouts(directions, timeouts.establishedSeconds);
-    entries.setTimeouts(directions.filter(this.#isIn("ending")), timeouts.unansweredSeconds);
   }
 
   #isIn(state: State): (direction: Direction) => boolean {

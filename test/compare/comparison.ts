@@ -105,8 +105,7 @@ export class Comparison {
     }
     const last = all.pop() ?? [];
     // These can end only once, so they wait until the agent has had its time.
-    const lasting = older.map((calls) => calls.filter(({ ending }) => !ending.endsWith("vanishes")));
-    const ofOlder = await compareEndings(sides, lasting, Math.max(...this.#patienceMs), true);
+    const ofOlder = await compareEndings(sides, older, Math.max(...this.#patienceMs), true);
     return { differences: [...last, ...ofOlder], passing: all, hits };
   }
 

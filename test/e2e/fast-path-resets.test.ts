@@ -6,6 +6,8 @@ import { assertSurvivesStrayResets } from "../lab/stray-resets.ts";
 import { addressesOf, type Member, TestCluster } from "../lab/test-cluster.ts";
 
 const ports = { reset: 9000, idle: 9001, halfClosed: 9002, leftOut: 9003 } as const;
+/** Closed entries stay visible on a slow machine. */
+const closedSeconds = 600;
 
 let cluster: TestCluster;
 let client: Member;
@@ -26,10 +28,8 @@ beforeAll(async () => {
   expect(client.host.run(["nft", "list table inet heddle_services"])).toContain(server.ipv4);
   for (const address of addressesOf(server.result))
     await waitFor("a ping", () => client.container.run(["ping", "-c1", "-W1", address]));
-  for (const host of cluster.hosts) {
-    // Closed entries stay visible on a slow machine.
-    host.run(["sysctl", "-qw", "net.netfilter.nf_conntrack_tcp_timeout_close=600"]);
-  }
+  for (const host of cluster.hosts)
+    host.run(["sysctl", "-qw", `net.netfilter.nf_conntrack_tcp_timeout_close=${closedSeconds}`]);
 });
 afterAll(() => cluster?.dispose());
 
@@ -84,28 +84,58 @@ async function chatted(port: number, address: string) {
   return { serving, calling };
 }
 
+/** Lets each side vanish and return while the other one sends. */
+async function expectFollowsPeers(port: number, { serving, calling }: Awaited<ReturnType<typeof chatted>>) {
+  await expectAll(port, "days");
+  for (const [gone, sender] of [
+    [client, serving],
+    [server, calling],
+  ] as const) {
+    // Keepalives of the vanished side would be signs of life.
+    const restore = filter(gone, "output", "meta l4proto tcp drop");
+    sender.kill("SIGUSR2");
+    await expectAll(port, "minutes");
+    restore();
+    await expectAll(port, "days");
+  }
+}
+
+const linkOf = ({ host, ipv4 }: Member) =>
+  /hd[0-9a-f]{12}/.exec(host.run(["ip", "route", "get", ipv4]))?.[0] ?? "";
+
+/** Gives the links a qdisc that the cache does not know, until the test ends. */
+async function leaveOut({ host }: Member, links: readonly string[]): Promise<void> {
+  const shaped = () => cluster.fabric.component(host, "fast path")?.details?.["shaped"];
+  const change = async (verb: string, count: number) => {
+    for (const link of links) host.run(["tc", "qdisc", verb, "dev", link, "clsact"]);
+    await expect.poll(shaped, { timeout: waitMs }).toHaveLength(count);
+  };
+  onTestFinished(() => change("delete", 0));
+  await change("add", links.length);
+}
+
 describe.each([4, 6])("connections of IPv%i with random histories", (family) => {
   const addressOf = () => addressesOf(server.result)[family === 4 ? 0 : 1] ?? "";
 
   test("stay for days while idle, for minutes while a peer is gone, and close at a reset", async () => {
     const port = 9100 + family;
     const { serving, calling } = await chatted(port, addressOf());
-    await expectAll(port, "days");
-    for (const [gone, sender] of [
-      [client, serving],
-      [server, calling],
-    ] as const) {
-      // Keepalives of the vanished side would be signs of life.
-      const restore = filter(gone, "output", "meta l4proto tcp drop");
-      sender.kill("SIGUSR2");
-      await expectAll(port, "minutes");
-      restore();
-      await expectAll(port, "days");
-    }
+    await expectFollowsPeers(port, { serving, calling });
     calling.kill("SIGHUP");
     await expectAll(port, "CLOSE");
   }, 240_000);
 });
+
+test("the same holds after the cache has left out the links of open connections", async () => {
+  const port = 9400;
+  const { serving, calling } = await chatted(port, server.ipv4);
+  await leaveOut(client, ["eth0", "heddle0"]);
+  await leaveOut(server, ["eth0", linkOf(server)]);
+  await expectFollowsPeers(port, { serving, calling });
+  calling.kill("SIGHUP");
+  const lasting = () => tracked(port).filter(({ timeoutSeconds }) => timeoutSeconds > closedSeconds);
+  await expect.poll(lasting, { timeout: waitMs }).toEqual([]);
+}, 240_000);
 
 test("the agent repairs the entries of idle connections if the host drops the ACKs for conntrack", async () => {
   const rule = "meta pkttype multicast meta l4proto tcp counter drop";
@@ -138,10 +168,7 @@ test("conntrack sees the ACK of a half-closed connection's FIN", async () => {
 test("keepalives do not shorten a connection after the cache has left out the link of its answers", async () => {
   await idleConnection(ports.leftOut);
   const { host } = server;
-  const [link = ""] = /hd[0-9a-f]{12}/.exec(host.run(["ip", "route", "get", server.ipv4])) ?? [];
-  const shaped = () => cluster.fabric.component(host, "fast path")?.details?.["shaped"];
-  host.run(["tc", "qdisc", "add", "dev", link, "clsact"]);
-  await expect.poll(shaped, { timeout: waitMs }).toEqual([link]);
+  await leaveOut(server, [linkOf(server)]);
   // The agent looks every two seconds, and a keepalive and its answer pass every second.
   const uncached = countUncached([host], ports.leftOut);
   const timeouts: number[] = [];
@@ -150,8 +177,6 @@ test("keepalives do not shorten a connection after the cache has left out the li
     return uncached() >= 10;
   });
   expect(Math.min(...timeouts)).toBeGreaterThan(300);
-  host.run(["tc", "qdisc", "delete", "dev", link, "clsact"]);
-  await expect.poll(shaped, { timeout: waitMs }).toEqual([]);
 });
 
 describe("without an agent", () => {

@@ -12,6 +12,8 @@
 //
 // Invariants:
 // - A connection is cached only while both directions have an entry. Both are then known to pass the programs.
+// - Every connection has a container, whose link keeps the programs. So they see both directions even after the connection
+//   has moved to WireGuard or to a link that is left out.
 // - Only packets that nftables has offered create entries, so the connections of others are never touched.
 // - No entry is evicted. A full map keeps new connections on the normal path.
 // - A packet on the normal path closes the cache for both directions. It opens again when conntrack misses no ACK.
@@ -28,12 +30,11 @@ enum {
 
 // tracked-flows.ts reads `is_unanswered`, `is_ending`, and the links of the step.
 struct direction {
-  bool is_unanswered;  // its last packet repeated an earlier one, has left by a served link, and nothing has come back
-  bool is_repeating;   // the same before it has left
+  bool is_unanswered;  // its last packet repeated an earlier one, and nothing has come back
   bool is_open;
   bool is_ahead;     // conntrack has missed a packet since it last caught up
   bool was_answered;  // conntrack was shown an ACK, and has not been seen settled since
-  bool is_ending;    // the other direction has sent its FIN
+  bool is_ending;    // the other direction has sent its FIN, or a reset has come on another way
   bool is_listed;    // it is in `doubted` only until its packet turns out to be offered
   __u32 next, acknowledged;
   struct step step;  // its tuple and its way are valid even after it has expired
@@ -68,16 +69,21 @@ INLINE bool follow(struct direction *own, const struct packet *packet) {
   return packet->payload ? behind - 1 < ADVANCE_MAX : behind == 1;
 }
 
-// A true reset has the sender's next number, or the one that its peer expects (RFC 9293 section 3.5.2). Returns false for
-// one that is just behind: its receiver would ignore it, but conntrack would learn from it, and then wait for an ACK.
+// A true reset has the sender's next number, or the one that its peer expects (RFC 9293 section 3.5.2).
+INLINE bool is_true_reset(const struct packet *reset, const struct direction *own, const struct direction *other) {
+  return reset->sequence == own->next || (other && reset->sequence == other->acknowledged);
+}
+
+// Returns false for a reset that is just behind: its receiver would ignore it, but conntrack would learn from it, and then
+// wait for an ACK.
 INLINE bool judge_reset(struct __sk_buff *skb, const struct packet *reset, const struct direction *own) {
   struct flow key;
   const struct direction *other = answering(&key, &own->step.tuple, reset);
-  __u32 next = own->next, expected = other ? other->acknowledged : next;
-  if (reset->sequence != next && reset->sequence != expected) {
+  __u32 next = own->next;
+  if (!is_true_reset(reset, own, other)) {
     if (!is_on_its_way(own, reset)) return true;
     // The refusal of a SYN has the number 0.
-    if (other && reset->sequence && expected - reset->sequence < ADVANCE_MAX) return false;
+    if (other && reset->sequence && other->acknowledged - reset->sequence < ADVANCE_MAX) return false;
     put_ack_behind(skb, reset, next);
     return true;
   }
@@ -87,28 +93,26 @@ INLINE bool judge_reset(struct __sk_buff *skb, const struct packet *reset, const
   return true;
 }
 
-// Takes any other packet of a known direction that will pass conntrack. Returns true if the agent has work.
-INLINE bool hand_to_conntrack(const struct packet *packet, struct direction *own, bool is_repeat) {
-  struct flow key;
-  struct direction *other = answering(&key, &own->step.tuple, packet);
-  if (other) other->is_open = other->is_unanswered = other->is_repeating = false;
+// Takes any other packet of the direction `key` that conntrack sees. Only one that `is_trusted` can end the direction.
+// Returns true if the agent has work.
+INLINE bool hand_to_conntrack(const struct packet *packet, const struct flow *key, struct direction *own, bool is_trusted, bool is_repeat) {
+  struct flow other_key;
+  struct direction *other = answering(&other_key, &own->step.tuple, packet);
+  if (other) other->is_open = other->is_unanswered = false;
   own->is_open = false;
   // Data that has crossed its ACK needs no further answer.
-  own->is_repeating = is_repeat && !(packet->payload && other && other->acknowledged == own->next);
-  own->is_unanswered &= own->is_repeating && packet->payload;
+  own->is_unanswered = is_repeat && other && !(packet->payload && other->acknowledged == own->next);
   // After a FIN, conntrack sees every packet. A SYN-ACK begins another connection.
   bool ends = packet->flags & TCP_FIN || (packet->flags & (TCP_SYN | TCP_ACK)) == (TCP_SYN | TCP_ACK);
-  if (ends && is_on_its_way(own, packet)) {
+  if (ends && is_trusted) {
     if (other && packet->flags & TCP_FIN) other->is_ending = true;
-    bpf_map_delete_elem(&connections, &packet->flow);
+    bpf_map_delete_elem(&connections, key);
     return false;
   }
-  // This repetition does not leave if the peer's link-layer address is lost too.
-  if (own->is_unanswered) return tell_agent(&packet->flow, false);
   // Only an offered packet gets an answer. Without one, a keepalive or an ACK may leave conntrack waiting for good.
-  if (packet->payload || packet->changes_state || !other || !(own->is_ahead || other->is_ahead)) return false;
-  bool has_failed = true;
-  if (bpf_map_update_elem(&doubted, &packet->flow, &has_failed, BPF_NOEXIST)) return false;
+  bool may_fail = !packet->payload && !packet->changes_state && other && (own->is_ahead || other->is_ahead);
+  if (!may_fail) return own->is_unanswered && tell_agent(key, false);
+  if (bpf_map_update_elem(&doubted, key, &may_fail, BPF_NOEXIST)) return false;
   return own->is_listed = true;
 }
 
@@ -136,14 +140,25 @@ INLINE void enter(const struct packet *before, const struct packet *after) {
   bpf_map_update_elem(&connections, &before->flow, &fresh, BPF_ANY);
 }
 
-// Takes a packet that leaves without an offer, for example because its socket has set a TOS. An answer would pass the
-// programs all the same. Returns true if the agent has work.
-INLINE bool await_answer(const struct packet *arrived) {
-  struct direction *own = is_tcp(arrived) ? bpf_map_lookup_elem(&connections, &arrived->flow) : NULL;
+// Takes a packet that has passed conntrack, and follows it if it has not come on its direction's way. `arrived` is NULL
+// unless the programs have noted its arrival. Returns true if the agent has work.
+INLINE bool follow_leaving(struct __sk_buff *skb, const struct packet *leaving, const struct packet *arrived) {
   struct flow key;
-  if (!own || !own->is_repeating || !answering(&key, &own->step.tuple, arrived)) return false;
-  own->is_unanswered = true;
-  return tell_agent(&arrived->flow, false);
+  struct direction *other = answering(&key, &leaving->flow.tuple, leaving);
+  // The packet passes again on the link below a macvlan, and would look like a repetition there.
+  if (!other || other->is_ending || other->step.from_link != link_of(skb)) return false;
+  struct direction *own = answering(&key, &other->step.tuple, leaving);
+  if (!own || (arrived && is_on_its_way(own, arrived))) return false;
+  if (leaving->flags & TCP_RST) {
+    if (is_true_reset(leaving, own, other)) own->is_ending = other->is_ending = true;
+    return false;
+  }
+  bool was_awaited = other->is_unanswered;
+  bool has_work = hand_to_conntrack(leaving, &key, own, true, follow(own, leaving));
+  if (!was_awaited || leaving->changes_state) return has_work;
+  // The agent may have shortened the timeout since this answer passed conntrack.
+  own->is_listed = false;
+  return tell_agent(&key, true);
 }
 
 // Takes an offered reset. After a FIN, its direction has no entry that `judge_reset` could find.
@@ -167,11 +182,10 @@ INLINE bool settle(struct __sk_buff *skb, const struct packet *leaving, bool is_
   bool is_all_acknowledged = own->acknowledged == other->next && other->acknowledged == own->next;
   bool has_failed = !is_settled && (own->was_answered || other->was_answered || is_all_acknowledged);
   own->was_answered = other->was_answered = false;
-  own->is_unanswered = own->is_repeating;
   bool opens = is_settled;
   if (!is_settled) {
     // Once it has the answer, conntrack knows the last numbers of both sides.
-    bool catches_up = leaving->payload && !own->is_repeating && leaving->acknowledgement == other->next;
+    bool catches_up = leaving->payload && !own->is_unanswered && leaving->acknowledgement == other->next;
     bool is_adopted = may_adopt && catches_up && bpf_get_prandom_u32() % SAMPLE == 0;
     own->was_answered = is_adopted || own->is_ahead || other->is_ahead;
     if (own->was_answered) queue_copy(skb, QUEUED_FOR_ANSWER);
@@ -179,6 +193,6 @@ INLINE bool settle(struct __sk_buff *skb, const struct packet *leaving, bool is_
     if (catches_up) own->is_ahead = other->is_ahead = false;
     opens = is_adopted || own->is_ahead || other->is_ahead;
   }
-  if (opens && !own->is_unanswered) own->is_open = other->is_open = true;
+  if (opens && !own->is_unanswered && !other->is_unanswered) own->is_open = other->is_open = true;
   return (has_failed || own->is_unanswered) && tell_agent(&key, has_failed);
 }

@@ -26,6 +26,7 @@ enum {
   SAMPLE_EMPTY = 128,  // SAMPLE for packets without payload, such as the last ACK of a connection
   NOTES_MAX = 64,      // per CPU; the VXLAN device queues that many packets between `arrive` and `leave`
   TOKEN_BIT = 0x8000,  // set in every `tc_index` that refers to a note
+  CACHED = 0x7275,     // the `tc_index` of a cached packet until it leaves
 };
 
 // A packet on the normal path, as it arrived.
@@ -106,6 +107,7 @@ INLINE int repeat(struct __sk_buff *skb, const struct packet *packet, struct ste
   }
   struct counts *count = only_value(&counts);
   if (count) count->hits++;
+  skb->tc_index = CACHED;
   // Not bpf_redirect_peer, which would skip the link's queue and hide the packet from tcpdump.
   return bpf_redirect(step->link, 0);
 }
@@ -165,7 +167,8 @@ SEC("arrive") int heddle_arrive(struct __sk_buff *skb) {
   if (!parse_arrival(skb, &packet, now)) return NEXT;
   struct direction *own = is_tcp(&packet) ? bpf_map_lookup_elem(&connections, &packet.flow) : NULL;
   if (own && packet.flags & TCP_RST) return judge_reset(skb, &packet, own) ? NEXT : DROP;
-  bool is_repeat = own && is_on_its_way(own, &packet) && follow(own, &packet);
+  bool is_trusted = own && is_on_its_way(own, &packet);
+  bool is_repeat = is_trusted && follow(own, &packet);
   const struct step *stored = is_tcp(&packet) ? NULL : bpf_map_lookup_elem(&steps, &packet.flow);
   if (own && own->is_open && !is_repeat && !packet.changes_state) stored = &own->step;
   // A program or a VLAN in front of this one may have set a mark or a priority.
@@ -178,7 +181,7 @@ SEC("arrive") int heddle_arrive(struct __sk_buff *skb) {
     }
   }
   bool is_known = own ? !own->is_ending : stored != NULL;
-  if (own && hand_to_conntrack(&packet, own, is_repeat)) count_doubt();
+  if (own && hand_to_conntrack(&packet, &packet.flow, own, is_trusted, is_repeat)) count_doubt();
   return pass_on(skb, &packet, is_known, now);
 }
 
@@ -259,36 +262,37 @@ INLINE void learn(struct __sk_buff *skb, struct note *note, const struct setting
   }
 }
 
-// Takes an offered packet before it enters a link. Without a note, its connection may still need an answer for conntrack.
-INLINE void track(struct __sk_buff *skb, const struct note *note, bool is_settled, bool learns) {
+// Takes a packet of the normal path before it enters a link. `offer` is the priority that nftables gave it, or 0.
+INLINE void track(struct __sk_buff *skb, const struct note *note, __u32 offer, bool learns) {
   struct packet after;
-  if (!parse(skb, PLAIN, &after) || !is_tcp(&after) || after.flags & (TCP_SYN | TCP_FIN)) return;
+  if (!parse(skb, PLAIN, &after) || !is_tcp(&after) || after.flags & TCP_SYN) return;
+  if (!learns && follow_leaving(skb, &after, note ? &note->packet : NULL)) count_doubt();
+  // Without a note, its connection may still need an answer for conntrack.
+  if (!offer || (offer == OFFERED && (!note || skb->mark)) || after.flags & TCP_FIN) return;
   if (after.flags & TCP_RST) return end_half_closed(&after);
   if (note && learns && is_forwarded(&note->packet, &after)) enter(&note->packet, &after);
-  if (settle(skb, &after, is_settled, learns)) count_doubt();
+  if (settle(skb, &after, offer == OFFERED, learns)) count_doubt();
 }
 
 SEC("leave") int heddle_leave(struct __sk_buff *skb) {
   __u16 token = skb->tc_index;
-  if (token & TOKEN_BIT) skb->tc_index = 0;
-  bool is_offered = is_offer(skb->priority), is_settled = skb->priority == OFFERED;
-  if (is_offered) skb->priority = 0;
+  if (token & TOKEN_BIT || token == CACHED) skb->tc_index = 0;
+  __u32 offer = is_offer(skb->priority) ? skb->priority : 0;
+  if (offer) skb->priority = 0;
   // A tag comes from a link above this one, which a step would skip.
   if (skb->vlan_present) return NEXT;
 
   struct settings *now = only_value(&settings);
   if (!now) return NEXT;
-  bool is_forwarding = is_offered && skb->ingress_ifindex;
-  struct counts *count = is_forwarding ? only_value(&counts) : NULL;
+  bool is_forwarding = skb->ingress_ifindex && token != CACHED;
+  struct counts *count = offer && is_forwarding ? only_value(&counts) : NULL;
   if (count) count->misses++;
   struct note *note = token & TOKEN_BIT ? note_of(skb, token, now) : NULL;
   // A step could not repeat what routing rules and queues do with a mark.
-  if (note && (!is_offered || skb->mark)) {
-    if (!note->is_in_tunnel && await_answer(&note->packet)) count_doubt();
-    note = NULL;
-  }
-  bool learns = note && may_learn(now);
-  if (is_forwarding && (note || !is_settled)) track(skb, note, is_settled, learns);
+  bool is_cacheable = offer && !skb->mark;
+  bool learns = note && is_cacheable && may_learn(now);
+  if (is_forwarding) track(skb, note, offer, learns);
+  if (!is_cacheable) note = NULL;
   bool may_wrap = link_of(skb) == now->tunnel_link && (!note || (note->is_handshake && !note->packet.flow.sender));
   struct shortcut taken = {};
   int verdict = may_wrap ? wrap(skb, &taken, now) : NEXT;

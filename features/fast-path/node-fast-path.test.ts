@@ -110,11 +110,15 @@ test.each<[Partial<FastPathStatus>, string, string]>([
     "ok",
     "not active; all packets take the normal path, because the cache does not know the match limit, and 1 further thing (see `heddle doctor`)",
   ],
-  [{ problems }, "degraded", "incomplete at link eth1: attach: refused; retrying every minute; see the log"],
+  [
+    { problems },
+    "degraded",
+    "incomplete at link eth1: attach: refused; retrying within a minute; see the log",
+  ],
   [
     { problems, isActive: false },
     "degraded",
-    "not active: attach: refused; retrying every minute; see the log",
+    "not active: attach: refused; retrying within a minute; see the log",
   ],
 ])("the status for %j is %s: %s", (change, state, summary) => {
   expect(fastPathComponent({ ...idle, ...change })).toMatchObject({ state, summary });

@@ -18,7 +18,7 @@ export function fastPathComponent(status: FastPathStatus): ComponentStatus {
   if (problem) {
     const extent = isActive ? `incomplete at ${problem.what}` : "not active";
     const { summary, fix } = faultOfMessage(problem);
-    const fault = { summary: `${extent}: ${summary}; retrying every minute`, fix };
+    const fault = { summary: `${extent}: ${summary}; retrying within a minute`, fix };
     return statusRow(name, [problemOfFault(code, fault)], { details });
   }
   const [first] = aside;

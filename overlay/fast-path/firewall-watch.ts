@@ -89,7 +89,8 @@ export class FirewallWatch {
         const before = JSON.stringify(this.#reading);
         await this.#read();
         const pauseMs = (clock.monotonicMs() - startMs) * pausePerReading;
-        if (JSON.stringify(this.#reading) !== before) await onChange();
+        if (JSON.stringify(this.#reading) !== before)
+          await onChange().catch((error) => reportDefect(action, error));
         await clock
           .sleep(Math.min(pauseMs, fastPathLimits.fastPathRulesPauseMaxMs), signal)
           .catch(() => undefined);

@@ -5,6 +5,7 @@ import { countUncached, type TrackedConnection, tcpFlows, trackedConnections } f
 import { assertSurvivesStrayResets } from "../lab/stray-resets.ts";
 import { addressesOf, type Member, TestCluster } from "../lab/test-cluster.ts";
 
+const flags = ["--no-docker", "--fast-path"];
 const ports = { reset: 9000, idle: 9001, halfClosed: 9002, leftOut: 9003 } as const;
 /** Closed entries stay visible on a slow machine. */
 const closedSeconds = 600;
@@ -15,7 +16,7 @@ let server: Member;
 let serviceAddress: string;
 
 beforeAll(async () => {
-  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 }, agent: () => ["--no-docker", "--fast-path"] });
+  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 }, agent: () => flags });
   client = await cluster.attach(cluster.host("h1"));
   server = await cluster.attach(cluster.host("h2"));
   for (const port of Object.values(ports)) {
@@ -204,3 +205,24 @@ describe("without an agent", () => {
   test("an idle connection to a service address keeps its entries, also after stray resets", () =>
     assertSurvivesStrayResets(client, server, serviceAddress, ports.idle));
 });
+
+test("conntrack follows the peers of connections that have moved to WireGuard", async () => {
+  const port = 9500;
+  const hasWay = (way: string) =>
+    expect
+      .poll(
+        () => cluster.hosts.map((host) => cluster.fabric.component(host, "overlay")?.details?.["nodes"]),
+        { timeout: waitMs, interval: 1000 },
+      )
+      .toMatchObject([[{ way }], [{ way }]]);
+  for (const host of cluster.hosts)
+    await cluster.fabric.startAgent(host, ...flags, "--wireguard-go", "--relay");
+  await hasWay("vxlan");
+  const ends = await chatted(port, server.ipv4);
+  cluster.lab.router.run([
+    "nft",
+    "table inet cut { chain vxlan { type filter hook forward priority 0; udp dport 4789 drop; }; }",
+  ]);
+  await hasWay("wireguard");
+  await expectFollowsPeers(port, ends);
+}, 300_000);

@@ -4,7 +4,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { ipFromBytes } from "../../base/addr/index.ts";
 import type { BpfMap, FlowTuple, Kernel, TcpEntries } from "../../kernel/index.ts";
-import { readTimeouts } from "./conntrack-settings.ts";
+import { readTimeouts, type Timeouts } from "./conntrack-settings.ts";
 import type { FlowCache } from "./flow-cache.ts";
 
 interface Direction extends FlowTuple {
@@ -17,7 +17,7 @@ type State = "alive" | "unanswered" | "ending";
 /** `struct flow` */
 const layout = { sourcePort: 32, destinationPort: 34, ethertype: 36 } as const;
 /** `struct direction` */
-const record = { isUnanswered: 0, isEnding: 4, link: 36, fromLink: 40 } as const;
+const record = { isUnanswered: 0, isEnding: 4, hasMoved: 6, link: 36, fromLink: 40 } as const;
 const ipv4 = 0x0800;
 
 export class TrackedFlows {
@@ -49,12 +49,12 @@ export class TrackedFlows {
       for (const { key } of page) this.#doubted.delete(key);
       const failed = page.filter(({ value }) => value[0] === 1);
       entries.settle(failed);
+      entries.makeLiberal(failed.filter(({ key }) => this.#connections.read(key)?.[record.hasMoved]));
+      // This comes first, because the other direction of the same connection may be unanswered.
+      this.#lengthenAlive(failed, entries, timeouts);
       const silent = page.filter(this.#isIn("unanswered"));
       entries.setTimeouts(silent, timeouts.unansweredSeconds);
-      // Each state is read again, because a packet that has passed conntrack just now may have been the last one.
-      const alive = [...silent, ...failed].filter(this.#isIn("alive"));
-      entries.setTimeouts(alive, timeouts.establishedSeconds);
-      entries.setTimeouts(alive.filter(this.#isIn("ending")), timeouts.unansweredSeconds);
+      this.#lengthenAlive(silent, entries, timeouts);
     });
     this.#handledWrites = writes;
   }
@@ -71,6 +71,13 @@ export class TrackedFlows {
     return this.#eachPage(this.#connections, (page, entries) => {
       for (const { key } of entries.missing(page)) this.#connections.delete(key);
     });
+  }
+
+  /** Reads each state again, because a packet that has passed conntrack just now may have been the last one. */
+  #lengthenAlive(directions: readonly Direction[], entries: TcpEntries, timeouts: Timeouts): void {
+    const alive = directions.filter(this.#isIn("alive"));
+    entries.setTimeouts(alive, timeouts.establishedSeconds);
+    entries.setTimeouts(alive.filter(this.#isIn("ending")), timeouts.unansweredSeconds);
   }
 
   #isIn(state: State): (direction: Direction) => boolean {

@@ -42,8 +42,10 @@ const waitMs = 60_000;
 
 /** Waits until each entry of both hosts has had this fate. A retransmission makes its entry last again for a moment. */
 async function expectAll(port: number, fate: string): Promise<void> {
-  const fateOf = ({ state, timeoutSeconds }: TrackedConnection) =>
-    state === "ESTABLISHED" ? (timeoutSeconds > 300 ? "days" : "minutes") : state;
+  const fateOf = ({ state, timeoutSeconds }: TrackedConnection) => {
+    if (state === "ESTABLISHED") return timeoutSeconds > 300 ? "days" : "minutes";
+    return timeoutSeconds > closedSeconds ? `${state} for days` : state;
+  };
   const seen = new Set<string>();
   const others = () => {
     if (fate !== "minutes") seen.clear();
@@ -134,8 +136,7 @@ test("the same holds after the cache has left out the links of open connections"
   await leaveOut(server, ["eth0", linkOf(server)]);
   await expectFollowsPeers(port, { serving, calling });
   calling.kill("SIGHUP");
-  const lasting = () => tracked(port).filter(({ timeoutSeconds }) => timeoutSeconds > closedSeconds);
-  await expect.poll(lasting, { timeout: waitMs }).toEqual([]);
+  await expectAll(port, "CLOSE");
 }, 240_000);
 
 test("the agent repairs the entries of idle connections if the host drops the ACKs for conntrack", async () => {
@@ -215,8 +216,10 @@ test("conntrack follows the peers of connections that have moved to WireGuard", 
         { timeout: waitMs, interval: 1000 },
       )
       .toMatchObject([[{ way }], [{ way }]]);
-  for (const host of cluster.hosts)
+  for (const host of cluster.hosts) {
+    await cluster.fabric.agent(host).killHard();
     await cluster.fabric.startAgent(host, ...flags, "--wireguard-go", "--relay");
+  }
   await hasWay("vxlan");
   const ends = await chatted(port, server.ipv4);
   cluster.lab.router.run([
@@ -225,4 +228,6 @@ test("conntrack follows the peers of connections that have moved to WireGuard", 
   ]);
   await hasWay("wireguard");
   await expectFollowsPeers(port, ends);
+  ends.calling.kill("SIGHUP");
+  await expectAll(port, "CLOSE");
 }, 300_000);

@@ -16,6 +16,8 @@ const phases = 5;
 /** A step of the cache lives for a second. */
 const pausesMs = [0, 60, 400, 1200] as const;
 const sizes = [1, 100, 1400, 20_000] as const;
+/** With Node's ten probes, a connection would end while a test keeps its peer silent. */
+const keepalive = { enable: true, initialDelay: 1000, interval: 1000, count: 127 };
 const marks = { echo: "?", done: "!", again: "+" } as const;
 
 async function chat(socket: Socket, random: Random, isClient: boolean): Promise<void> {
@@ -31,7 +33,7 @@ async function chat(socket: Socket, random: Random, isClient: boolean): Promise<
       await (isExchange ? once(socket, "data") : sleep(1));
     }
   }
-  if (random(4) === 0) socket.setKeepAlive(true, 1000);
+  if (random(4) === 0) socket.setKeepAlive(keepalive);
 }
 
 const [mode, first = "", port = "", seed = "", count = ""] = process.argv.slice(2);
@@ -52,7 +54,7 @@ if (mode === "serve") {
   );
   await Promise.all(sockets.map((socket, at) => chat(socket, seeded(Number(seed) * 1000 + 500 + at), true)));
   process.on("SIGUSR2", () => sockets.map((socket) => socket.write(marks.again)));
-  process.on("SIGWINCH", () => sockets.map((socket) => socket.setKeepAlive(true, 1000)));
+  process.on("SIGWINCH", () => sockets.map((socket) => socket.setKeepAlive(keepalive)));
   process.on("SIGHUP", () => sockets.map((socket) => socket.resetAndDestroy()));
   process.stdout.write("idle\n");
 }

@@ -28,14 +28,15 @@ enum {
   SAMPLE = 32,            // one in so many packets of a flow tries to enter the cache, so that only busy flows do
 };
 
-// tracked-flows.ts reads `is_unanswered`, `is_ending`, and the links of the step.
+// tracked-flows.ts reads `is_unanswered`, `is_ending`, `has_moved`, and the links of the step.
 struct direction {
   bool is_unanswered;  // its last packet repeated an earlier one, and nothing has come back
   bool is_open;
   bool is_ahead;     // conntrack has missed a packet since it last caught up
   bool was_answered;  // conntrack was shown an ACK, and has not been seen settled since
-  bool is_ending;    // the other direction has sent its FIN, or a reset has come on another way
+  bool is_ending;    // the other direction has sent its FIN
   bool is_listed;    // it is in `doubted` only until its packet turns out to be offered
+  bool has_moved;    // conntrack gets its packets before the programs do, and must not judge a reset by outdated numbers
   __u32 next, acknowledged;
   struct step step;  // its tuple and its way are valid even after it has expired
 };
@@ -109,10 +110,10 @@ INLINE bool hand_to_conntrack(const struct packet *packet, const struct flow *ke
     bpf_map_delete_elem(&connections, key);
     return false;
   }
-  // Only an offered packet gets an answer. Without one, a keepalive or an ACK may leave conntrack waiting for good.
+  // Conntrack is shown an ACK only for an offered packet. Without that, a keepalive or an ACK may leave it waiting for good.
   bool may_fail = !packet->payload && !packet->changes_state && other && (own->is_ahead || other->is_ahead);
   if (!may_fail) return own->is_unanswered && tell_agent(key, false);
-  if (bpf_map_update_elem(&doubted, key, &may_fail, BPF_NOEXIST)) return false;
+  if (bpf_map_update_elem(&doubted, key, &may_fail, BPF_NOEXIST)) return tell_agent(key, true);
   return own->is_listed = true;
 }
 
@@ -131,9 +132,10 @@ INLINE void enter(const struct packet *before, const struct packet *after) {
   struct direction *own = server ? NULL : bpf_map_lookup_elem(&connections, &before->flow);
   // An entry may have missed packets, while they took another way.
   if (own && is_on_its_way(own, before) && own->next - before->sequence < ADVANCE_MAX) return;
+  bool is_keepalive = own && !before->payload && own->next - before->sequence == 1;
   struct direction fresh = {
       .is_ahead = own && own->is_ahead,
-      .next = before->sequence + before->payload,
+      .next = before->sequence + before->payload + is_keepalive,
       .acknowledged = before->acknowledgement,
       .step = {.from_link = before->flow.link, .from_sender = before->flow.sender, .tuple = after->flow.tuple},
   };
@@ -142,21 +144,28 @@ INLINE void enter(const struct packet *before, const struct packet *after) {
 
 // Takes a packet that has passed conntrack, and follows it if it has not come on its direction's way. `arrived` is NULL
 // unless the programs have noted its arrival. Returns true if the agent has work.
-INLINE bool follow_leaving(struct __sk_buff *skb, const struct packet *leaving, const struct packet *arrived) {
+INLINE bool follow_leaving(struct __sk_buff *skb, const struct packet *leaving, const struct packet *arrived, bool is_offered) {
   struct flow key;
   struct direction *other = answering(&key, &leaving->flow.tuple, leaving);
-  // The packet passes again on the link below a macvlan, and would look like a repetition there.
-  if (!other || other->is_ending || other->step.from_link != link_of(skb)) return false;
-  struct direction *own = answering(&key, &other->step.tuple, leaving);
+  struct direction *own = other && !other->is_ending ? answering(&key, &other->step.tuple, leaving) : NULL;
   if (!own || (arrived && is_on_its_way(own, arrived))) return false;
+  // The packet passes again on the link below a macvlan, and would look like a repetition there.
+  __u32 link = link_of(skb);
+  if (other->step.from_link != link || (own->step.link && own->step.link != link)) return false;
   if (leaving->flags & TCP_RST) {
-    if (is_true_reset(leaving, own, other)) own->is_ending = other->is_ending = true;
+    // It is too late for an ACK behind a stray reset.
+    if (!is_true_reset(leaving, own, other)) return !is_offered && tell_agent(&key, true);
+    bpf_map_delete_elem(&connections, &key);
+    reverse(&key, &leaving->flow.tuple, leaving->flow.ethertype);
+    bpf_map_delete_elem(&connections, &key);
     return false;
   }
+  bool moves = !arrived && !is_offered && !own->has_moved && (own->is_ahead || other->is_ahead);
+  // The agent may have shortened the timeout since this answer passed conntrack.
   bool was_awaited = other->is_unanswered;
   bool has_work = hand_to_conntrack(leaving, &key, own, true, follow(own, leaving));
-  if (!was_awaited || leaving->changes_state) return has_work;
-  // The agent may have shortened the timeout since this answer passed conntrack.
+  if (leaving->changes_state || !(moves || was_awaited)) return has_work;
+  own->has_moved |= moves;
   own->is_listed = false;
   return tell_agent(&key, true);
 }
@@ -177,7 +186,7 @@ INLINE bool settle(struct __sk_buff *skb, const struct packet *leaving, bool is_
   struct direction *own = other ? answering(&key, &other->step.tuple, leaving) : NULL;
   if (!own) return false;
   if (own->is_listed) bpf_map_delete_elem(&doubted, &key);
-  own->is_listed = false;
+  own->is_listed = own->has_moved = false;
   // An answer fails if conntrack has learned from a packet that the programs have not seen.
   bool is_all_acknowledged = own->acknowledged == other->next && other->acknowledged == own->next;
   bool has_failed = !is_settled && (own->was_answered || other->was_answered || is_all_acknowledged);

@@ -265,10 +265,10 @@ INLINE void learn(struct __sk_buff *skb, struct note *note, const struct setting
 // Takes a packet of the normal path before it enters a link. `offer` is the priority that nftables gave it, or 0.
 INLINE void track(struct __sk_buff *skb, const struct note *note, __u32 offer, bool learns) {
   struct packet after;
-  if (!parse(skb, PLAIN, &after) || !is_tcp(&after) || after.flags & TCP_SYN) return;
-  if (!learns && follow_leaving(skb, &after, note ? &note->packet : NULL)) count_doubt();
+  if (!parse(skb, PLAIN, &after) || !is_tcp(&after) || (after.flags & (TCP_SYN | TCP_ACK)) == TCP_SYN) return;
+  if (!learns && follow_leaving(skb, &after, note ? &note->packet : NULL, offer)) count_doubt();
   // Without a note, its connection may still need an answer for conntrack.
-  if (!offer || (offer == OFFERED && (!note || skb->mark)) || after.flags & TCP_FIN) return;
+  if (!offer || (offer == OFFERED && (!note || skb->mark)) || after.flags & (TCP_SYN | TCP_FIN)) return;
   if (after.flags & TCP_RST) return end_half_closed(&after);
   if (note && learns && is_forwarded(&note->packet, &after)) enter(&note->packet, &after);
   if (settle(skb, &after, offer == OFFERED, learns)) count_doubt();

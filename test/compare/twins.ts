@@ -69,6 +69,8 @@ export async function openTwins(program?: string): Promise<Twins> {
   );
   try {
     shell(cluster.lab.router, `sysctl -qw net.ipv6.conf.default.accept_dad=0; ${bridgeNetfilter(0)}`);
+    // `fib daddr type` takes the first IPv6 address of a block for anycast, so neither twin may call that one.
+    await attach(cluster, cluster.host("far"));
     return { cluster, cached: await equip(cluster, "cached", 2), plain: await equip(cluster, "plain", 3) };
   } catch (error) {
     await cluster.dispose();

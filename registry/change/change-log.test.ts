@@ -1,6 +1,8 @@
 /** Compares the change log with a complete list of all changes. */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { shrinkHeap } from "../../base/memory/index.ts";
 import type { Change } from "./change.ts";
 import { type ChangeCursor, ChangeLog } from "./change-log.ts";
 
@@ -117,4 +119,17 @@ describe("a cursor", () => {
     log.append(4, [change("a")]);
     expect(drain(cursor)).toEqual(["4 a"]);
   });
+});
+
+test("a change beyond the limit leaves the memory at once", async () => {
+  const log = new ChangeLog({ changesMax: 3 });
+  const appended = [1, 2, 3, 4].map((revision) => {
+    const changed = change("a");
+    log.append(revision, [changed]);
+    return new WeakRef(changed);
+  });
+  await nextTurn();
+  shrinkHeap();
+  expect(appended.map((each) => each.deref() !== undefined)).toEqual([false, true, true, true]);
+  expect(log.floor).toBe(2);
 });

@@ -39,6 +39,9 @@ export interface ChangeCursor {
   close(): void;
 }
 
+/** Takes the place of a dropped batch, so that its memory is free before the array is shortened. */
+const dropped: ChangeBatch = { revision: 0, changes: [] };
+
 export class ChangeLog {
   readonly #changesMax: number;
   readonly #bytesMax: number;
@@ -128,8 +131,9 @@ export class ChangeLog {
 
   #trim(): void {
     while (this.#changes > this.#changesMax || this.#bytes > this.#bytesMax) {
-      const oldest = this.#batches[this.#head++];
+      const oldest = this.#batches[this.#head];
       if (!oldest) break;
+      this.#batches[this.#head++] = dropped;
       this.#changes -= oldest.changes.length;
       this.#bytes -= bytesOf(oldest.changes);
       this.#floor = oldest.revision + 1;

@@ -18,6 +18,9 @@ interface Sleeper {
   wake(batch?: WatchBatch): void;
 }
 
+/** Takes the place of a dropped batch, so that its memory is free before the array is shortened. */
+const dropped: WatchBatch = { revision: 0, events: [] };
+
 export class WatchHub {
   readonly #limits: StoreLimits;
   readonly #sleepers = new Set<Sleeper>();
@@ -200,7 +203,8 @@ export class WatchHub {
 
   #trim(): void {
     while (this.#events > this.#limits.historyEventsMax || this.#bytes > this.#limits.historyBytesMax) {
-      const oldest = this.#history[this.#head++] as WatchBatch;
+      const oldest = this.#history[this.#head] as WatchBatch;
+      this.#history[this.#head++] = dropped;
       this.#events -= oldest.events.length;
       this.#bytes -= eventBytes(oldest.events);
       this.#floor = oldest.revision + 1;

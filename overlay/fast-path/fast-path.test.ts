@@ -2,16 +2,31 @@
 import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 import { readdirSync, readlinkSync } from "node:fs";
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { parseCidr } from "../../base/addr/index.ts";
-import { systemClock } from "../../base/clock/index.ts";
+import {
+  afterAll,
+  afterEach,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+  onTestFinished,
+  test,
+  vi,
+} from "vitest";
+import { parseCidr, parseIp } from "../../base/addr/index.ts";
+import { type Clock, systemClock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import { applyAll, mainTable, openKernel } from "../../kernel/index.ts";
+import { readUnknownRules, systemHost } from "../../host/index.ts";
+import { EventFeed } from "../../kernel/event-feed.ts";
+import { applyAll, type KernelTopic, mainTable, openKernel } from "../../kernel/index.ts";
 import { withinNetns, withNetns } from "../../kernel/libc/netns.ts";
+import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { run, tryRun, waitFor } from "../../test/lab/command.ts";
+import { Sniffer } from "../../test/lab/sniffer.ts";
 import { requireSandbox } from "../../test/world.ts";
 import type { Settings } from "./conntrack-settings.ts";
 import { FastPath, type FastPathOptions } from "./fast-path.ts";
+import { fastPathLimits } from "./limits.ts";
 import { removeFastPath } from "./removal.ts";
 
 requireSandbox();
@@ -43,6 +58,24 @@ const start = (changes: Partial<FastPathOptions> = {}) =>
     onChanged: () => undefined,
     ...changes,
   });
+
+async function restart(changes: Partial<FastPathOptions>): Promise<void> {
+  await fastPath.stop();
+  fastPath = await start(changes);
+}
+
+/** Never starts periodic work, which would make up for a missed notification. */
+const withoutPeriods: Clock = {
+  ...systemClock,
+  setTimer: (delayMs, callback) =>
+    delayMs < fastPathLimits.fastPathWatchMs ? systemClock.setTimer(delayMs, callback) : { cancel() {} },
+};
+
+/** Runs a script now, and another one after the test. */
+function change(script: string, undo: string): void {
+  sh(script);
+  onTestFinished(() => void sh(undo));
+}
 
 function addContainer(name: keyof typeof addresses): void {
   sh(`ip netns add ${name}; ip link add hd${name} type veth peer name eth0 netns ${name}
@@ -104,6 +137,7 @@ beforeEach(async () => {
   db.on("message", (text) => received.push(text.toString()));
 });
 afterEach(async () => {
+  vi.restoreAllMocks();
   await fastPath.stop();
   for (const socket of [web, db]) await once(socket.close(), "close");
   sh("nft flush ruleset");
@@ -155,7 +189,191 @@ test("a rule of the host stops a cached flow, even without an agent", async () =
   expect(counted() - before).toBe(100);
 });
 
+test("cached packets pass the queue of their outgoing link", async () => {
+  await cache();
+  // The first packets use up the burst, and the others find the queue full.
+  change("tc qdisc add dev hddb root tbf rate 8bit burst 1600 limit 1600", "tc qdisc delete dev hddb root");
+  const dropped = () => Number(/dropped (\d+)/.exec(sh("tc -s qdisc show dev hddb"))?.[1]);
+  await cache();
+  await hitsOf(100);
+  const before = dropped();
+  expect(await hitsOf(100)).toBeGreaterThan(50);
+  expect(dropped() - before).toBeGreaterThan(90);
+});
+
+test("the counters of nf_conntrack_acct miss cached packets", async () => {
+  change("sysctl -qw net.netfilter.nf_conntrack_acct=1", "sysctl -qw net.netfilter.nf_conntrack_acct=0");
+  const accounted = () => Number(/packets=(\d+)/.exec(sh(`conntrack -L -p udp --dport ${port}`))?.[1]);
+  await cache();
+  const before = accounted();
+  const hits = await hitsOf(100);
+  expect(hits).toBeGreaterThan(50);
+  expect(accounted() - before).toBe(100 - hits);
+});
+
+test("after `conntrack -D`, the answer to a cached packet creates the entry in the opposite direction", async () => {
+  // The step of the flow may end before its next packet.
+  await waitFor("a cached packet without an entry", async () => {
+    await cache();
+    sh("conntrack -D -p udp");
+    return (await hitsOf(1)) === 1;
+  });
+  // No step of the other direction applies to this answer.
+  db.setTTL(9);
+  await send("x", db, web.address());
+  expect(sh("conntrack -L -p udp").match(/src=\S+/g)).toEqual([
+    `src=${addresses.db}`,
+    `src=${addresses.web}`,
+  ]);
+});
+
+describe("a cached flow follows a change without a notification:", () => {
+  beforeEach(() => {
+    // Any other notification would end the flow's step too.
+    vi.spyOn(kernel, "events").mockImplementation((_, signal) =>
+      new EventFeed([], systemClock).events(signal),
+    );
+    return restart({ clock: withoutPeriods });
+  });
+
+  test("another address of its neighbour", async () => {
+    const mac = "02:00:00:00:00:02";
+    const sniffer = await Sniffer.start("/run/netns/db", "eth0", `ether dst ${mac}`);
+    onTestFinished(() => sniffer.stop());
+    change(
+      `ip link set hddb arp on; ip neighbour replace ${addresses.db} lladdr 02:00:00:00:00:01 dev hddb`,
+      "ip link set hddb arp off; ip neighbour flush dev hddb nud all",
+    );
+    await cache();
+    sh(`ip neighbour replace ${addresses.db} lladdr ${mac} dev hddb`);
+    await waitFor("a packet to the new address", () => send().then(() => sniffer.lines.length > 0));
+  });
+
+  test("an IPsec policy that blocks it", async () => {
+    await cache();
+    change(`ip xfrm policy add dst ${addresses.db} dir fwd action block`, "ip xfrm policy flush");
+    await waitFor("the end of the hits", async () => (await hitsOf(100)) === 0);
+    const { hits, misses } = fastPath.status;
+    await hitsOf(1000);
+    expect(fastPath.status).toMatchObject({ hits, misses });
+  });
+});
+
+describe("a notification alone", () => {
+  const addUplink = (name: string) =>
+    change(`ip link add ${name} up type veth peer name cable; ip link set cable up`, "ip link delete cable");
+
+  test.each([
+    ["route", `prohibit ${addresses.db}/32 table local`],
+    ["rule", `to ${addresses.db} prohibit`],
+  ] as const)("ends a cached flow that another program's %s refuses", async (topic, entry) => {
+    const handled = new Set<KernelTopic>();
+    const events = kernel.events.bind(kernel);
+    vi.spyOn(kernel, "events").mockImplementation(async function* (topics, signal) {
+      for await (const event of events(topics, signal)) {
+        yield event;
+        if (event.kind === "changed") for (const each of event.topics) handled.add(each);
+      }
+    });
+    await restart({ clock: withoutPeriods });
+    await cache();
+    handled.clear();
+    change(`ip ${topic} add ${entry}`, `ip ${topic} delete ${entry}`);
+    await waitFor("the notification", () => handled.has(topic));
+    expect(await hitsOf(100)).toBe(0);
+  });
+
+  test("brings the programs to a link that gets an address", async () => {
+    addUplink("wan0");
+    await restart({ clock: withoutPeriods });
+    expect(fastPath.status.uplinks).toEqual([]);
+    sh("ip address add 192.0.2.1/24 dev wan0");
+    await expect.poll(() => fastPath.status.uplinks).toEqual(["wan0"]);
+    expect(await removeFastPath(kernel, {}, true)).toContain(
+      "detach the BPF program heddle_arrive from wan0",
+    );
+  });
+
+  test("keeps a renamed link out, if its chain has followed it", async () => {
+    addUplink("wan0");
+    sh("ip address add 192.0.2.1/24 dev wan0");
+    // Recent kernels bind a chain to a name instead, so this reading plays the part of the others.
+    const readFirewall = async () => {
+      const names = (await kernel.links()).map(({ name }) => name).filter((name) => name.startsWith("wan"));
+      const rule = { what: "a rule", reach: { kind: "links", names } } as const;
+      return { rules: [rule], unread: [], filtersBridges: false };
+    };
+    const outAt = (name: string) => ({ uplinks: [], unknowns: [{ reach: { names: [name] } }] });
+    await restart({ clock: withoutPeriods, readFirewall });
+    expect(fastPath.status).toMatchObject(outAt("wan0"));
+    sh("ip link set wan0 down; ip link set wan0 name wan1 up");
+    await expect.poll(() => fastPath.status).toMatchObject(outAt("wan1"));
+  });
+
+  test("of an overrun restores the table, and makes up for the lost notifications", async () => {
+    const feed = new EventFeed([], systemClock);
+    const events = kernel.events.bind(kernel);
+    vi.spyOn(kernel, "events").mockImplementation((topics, signal) =>
+      topics.includes("link") ? feed.events(signal) : events(topics, signal),
+    );
+    await restart({ clock: withoutPeriods });
+    sh("nft flush ruleset");
+    feed.overrun();
+    await expect.poll(() => sh("nft list tables")).toContain("heddle_fast_path");
+    await cache();
+    change("tc qdisc add dev hdweb ingress", "tc qdisc delete dev hdweb ingress");
+    feed.overrun();
+    await expect.poll(() => fastPath.status.shaped).toEqual(["hdweb"]);
+  });
+});
+
+const readRealFirewall = () => readUnknownRules(systemHost(), { tunnelPort: undefined, harmless: [] });
+
+test("a rule of iptables-legacy counts at the next watch, and one of the same size in its place at the next check", async () => {
+  const clock = new ManualClock();
+  const rule = (state: string) => `-m conntrack --ctstate ${state} -m limit -j ACCEPT`;
+  const isActiveAfter = (deltaMs: number) => clock.advance(deltaMs).then(() => fastPath.status.isActive);
+  await restart({ clock, readFirewall: readRealFirewall });
+  await cache();
+  change(`iptables-legacy -w -A FORWARD ${rule("ESTABLISHED")}`, "iptables-legacy -w -F");
+  await clock.advance(fastPathLimits.fastPathWatchMs);
+  await expect.poll(() => isActiveAfter(0)).toBe(false);
+  sh(`iptables-legacy -w -R FORWARD 1 ${rule("NEW")}`);
+  await expect.poll(() => isActiveAfter(fastPathLimits.fastPathCheckMs)).toBe(true);
+});
+
+test("a bridged uplink is left out while br_netfilter is on, or the family bridge has a foreign rule", async () => {
+  const setNetfilter = (value: number) =>
+    sh(`sysctl -qw net.bridge.bridge-nf-call-iptables=${value} net.bridge.bridge-nf-call-ip6tables=0`);
+  const options = { readFirewall: readRealFirewall, underlay: () => [parseIp("192.0.2.1")] };
+  change("ip link add br0 up type bridge; ip address add 192.0.2.1/24 dev br0", "ip link delete br0");
+  setNetfilter(0);
+  const clock = new ManualClock();
+  await restart({ ...options, clock });
+  expect(fastPath.status.uplinks).toEqual(["br0"]);
+  // Linux does not announce this setting.
+  await cache();
+  setNetfilter(1);
+  await clock.advance(fastPathLimits.fastPathWatchMs);
+  await expect.poll(() => fastPath.status.uplinks).toEqual([]);
+
+  setNetfilter(0);
+  await restart({ ...options, clock: withoutPeriods });
+  expect(fastPath.status.uplinks).toEqual(["br0"]);
+  run(["nft", "table bridge host { chain forward { type filter hook forward priority 0; accept; }; }"]);
+  await expect.poll(() => fastPath.status.uplinks).toEqual([]);
+});
+
 describe("the cache leaves to Linux", () => {
+  test("a flow with a conntrack helper", async () => {
+    const helper = 'ct helper files { type "tftp" protocol udp; }';
+    const chain = `chain helped { type filter hook prerouting priority 0; udp dport ${port} ct helper set "files"; }`;
+    await kernel.nftApply(`table inet host { ${helper}; ${chain}; }`);
+    await establish();
+    expect(await hitsOf(1000)).toBe(0);
+    expect(sh("conntrack -L -p udp")).toContain("helper=tftp");
+  });
+
   test("a flow without a reply, whatever priority and mark its container sets", async () => {
     const marks = "meta priority set 7273:0 meta mark set 1";
     run([

@@ -1,6 +1,8 @@
 /**
  * The tcx program of another tool. It counts the datagrams of the comparison by their last four bytes, so also inside VXLAN,
  * and passes every packet on. It is written as instructions (RFC 9669), so that the virtual machine needs no compiler.
+ *
+ * The XDP program counts all packets.
  */
 import { closeSync } from "node:fs";
 import { commands, run } from "../../kernel/bpf/commands.ts";
@@ -28,20 +30,18 @@ export interface PacketCounter {
 const hooks = { ingress: 46, egress: 47 } as const;
 const positions = { first: 8, last: 16 } as const;
 const valueBytes = 24;
+/** BPF_PROG_TYPE_SCHED_CLS, BPF_PROG_TYPE_XDP */
+const programTypes = { tcx: 3, xdp: 6 } as const;
+/** BPF_LINK_CREATE, with BPF_XDP and XDP_FLAGS_SKB_MODE */
+const xdpLink = { command: 28, type: 37, flags: 2 } as const;
+
+/** Opcode, destination register, source register, offset, immediate value. */
+type Instruction = readonly [number, number, number, number, number];
 
 export function attachCounter(on: Pick<Host, "netns" | "run">, place: CounterPlace): PacketCounter {
-  const link = Number.parseInt(on.run(["ip", "-o", "link", "show", place.link]), 10);
-  const map = run("create an array", "createMap", { type: 2, keyBytes: 4, valueBytes, entriesMax: 1 });
-  const code = assemble(map);
-  const attributes = { type: 3, instructions: code.length / 8, code, licence: fixedBytes(1) };
-  const program = run("load the counter", "loadProgram", attributes);
-  const attachment = { link, program, type: hooks[place.hook] };
+  const { map, program, access } = load(programTypes.tcx, countDatagrams);
+  const attachment = { link: indexOf(on, place.link), program, type: hooks[place.hook] };
   inside(on, () => run("attach the counter", "attach", { ...attachment, flags: positions[place.position] }));
-  const access = (command: "lookUp" | "update") => {
-    const value = fixedBytes(valueBytes);
-    run("access the counts", command, { map, key: fixedBytes(4), value });
-    return [0, 8, 16].map((at) => value.readBigUInt64LE(at));
-  };
   return {
     read() {
       const [packets, bytes, tagged] = access("lookUp");
@@ -55,9 +55,49 @@ export function attachCounter(on: Pick<Host, "netns" | "run">, place: CounterPla
   };
 }
 
-function assemble(map: number): Buffer {
-  // Opcode, destination register, source register, offset, immediate value.
-  const instructions: readonly (readonly [number, number, number, number, number])[] = [
+export function attachXdpCounter(on: Pick<Host, "netns" | "run">, name: string) {
+  const { map, program, access } = load(programTypes.xdp, countAll);
+  const { command, type, flags } = xdpLink;
+  const link = indexOf(on, name);
+  const attachment = inside(on, () => bpf(command, { program, link, type, flags }));
+  if (attachment < 0) throw new Error(`attach an XDP program to ${name}: errno ${-attachment}`);
+  return {
+    packets: () => Number(access("lookUp")[0]),
+    [Symbol.dispose]() {
+      for (const descriptor of [attachment, program, map]) closeSync(descriptor);
+    },
+  };
+}
+
+function indexOf(on: Pick<Host, "run">, link: string): number {
+  return Number.parseInt(on.run(["ip", "-o", "link", "show", link]), 10);
+}
+
+function load(type: number, instructionsFor: (map: number) => readonly Instruction[]) {
+  const map = run("create an array", "createMap", { type: 2, keyBytes: 4, valueBytes, entriesMax: 1 });
+  const code = assemble(instructionsFor(map));
+  const attributes = { type, instructions: code.length / 8, code, licence: fixedBytes(1) };
+  const access = (command: "lookUp" | "update") => {
+    const value = fixedBytes(valueBytes);
+    run("access the counts", command, { map, key: fixedBytes(4), value });
+    return [0, 8, 16].map((at) => value.readBigUInt64LE(at));
+  };
+  return { map, program: run("load the counter", "loadProgram", attributes), access };
+}
+
+function countAll(map: number): readonly Instruction[] {
+  return [
+    [0x18, 1, 2, 0, map], // r1 = the value of the array, in two instructions
+    [0x00, 0, 0, 0, 0],
+    [0xb7, 2, 0, 0, 1],
+    [0xdb, 1, 2, 0, 0], // packets += 1
+    [0xb7, 0, 0, 0, 2],
+    [0x95, 0, 0, 0, 0], // return XDP_PASS
+  ];
+}
+
+function countDatagrams(map: number): readonly Instruction[] {
+  return [
     [0xbf, 6, 1, 0, 0], // r6 = skb
     [0x61, 2, 6, 0, 0], // r2 = skb->len
     [0x07, 2, 0, 0, -4], // r2 -= 4
@@ -78,6 +118,9 @@ function assemble(map: number): Buffer {
     [0xb7, 0, 0, 0, -1],
     [0x95, 0, 0, 0, 0], // return TCX_NEXT
   ];
+}
+
+function assemble(instructions: readonly Instruction[]): Buffer {
   const code = fixedBytes(instructions.length * 8);
   for (const [index, [opcode, destination, source, offset, value]] of instructions.entries()) {
     code.writeUInt16LE(opcode | (destination << 8) | (source << 12), index * 8);

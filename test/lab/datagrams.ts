@@ -15,6 +15,8 @@ export interface Datagram {
   readonly to: string;
   readonly port: number;
   readonly bytes?: number;
+  /** A text that follows these bytes. */
+  readonly end?: string;
   /** Has Linux cut the bytes into datagrams of this size, as QUIC libraries do. */
   readonly segmentBytes?: number;
 }
@@ -47,16 +49,17 @@ export class Datagrams {
   }
 
   /** Opens a socket, which sends the same datagram at each call of `send`. */
-  sender({ from, source, sourcePort = 0, isOnLink, to, port, bytes = 0, segmentBytes }: Datagram) {
+  sender({ from, source, sourcePort = 0, isOnLink, to, port, bytes = 0, end = "", segmentBytes }: Datagram) {
     const socket = this.#open(from.netns, source ?? (to.includes(":") ? "::" : "0.0.0.0"), sourcePort, {
       isOnLink,
       segmentBytes,
     });
     const id = `${this.#count++}`;
+    const text = id.padEnd(bytes) + end;
     socket.on("message", () => this.#answered.add(id));
     return {
-      send: () => socket.send(id.padEnd(bytes), port, to),
-      arrival: () => this.#arrivals.get(id),
+      send: () => socket.send(text, port, to),
+      arrival: () => this.#arrivals.get(text.trim()),
       isAnswered: () => this.#answered.has(id),
       [Symbol.dispose]: () => this.#close(socket),
     };

@@ -3,15 +3,19 @@
  * its datagrams are answered although the hosts' firewalls do not see them.
  *
  * A refusal is shown by a witness: a later datagram on the same path arrives, and the refused one has not.
+ *
+ * The same flows show what other programs on the hosts see of cached packets.
  */
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import type { Family } from "../../base/addr/index.ts";
+import { attachCounter, attachXdpCounter, datagramEnd } from "../compare/packet-counter.ts";
 import { allApplied } from "../lab/barrier.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import { type Datagram, Datagrams } from "../lab/datagrams.ts";
 import { countUncached } from "../lab/fast-path.ts";
 import type { Host } from "../lab/host.ts";
+import { Sniffer } from "../lab/sniffer.ts";
 import { addressesOf, TestCluster } from "../lab/test-cluster.ts";
 
 interface Member extends Readonly<Record<Family, string>> {
@@ -127,6 +131,106 @@ test("a neighbouring machine cannot use the addresses and ports of a flow that i
   beside.run(["ip", "route", "add", server[4], "via", h2.address]);
   await cached(flow);
   await expectRefused({ ...flow, from: beside, source: client[4] }, flow);
+});
+
+describe("other programs, beside a flow that is cached for the tunnel:", () => {
+  let flow: Datagram;
+  let containerLink: string;
+  beforeAll(async () => {
+    const client = await attach(h1, "vxlan", "app=friend");
+    flow = { ...flowTo(client, (await attach(h2, "vxlan", "app=db"))[4]), end: datagramEnd };
+    containerLink = /dev (\S+)/.exec(h1.run(["ip", "route", "get", client[4]]))?.[1] ?? "";
+  });
+
+  const row = () => cluster.fabric.component(h1, "fast path");
+  const countersOf = (link: string) =>
+    JSON.parse(h1.run(["ip", "-s", "-j", "link", "show", link]))[0].stats64;
+
+  /** Returns by how much each counter grows during one burst of the flow. */
+  async function growthOf(...counters: readonly (() => number)[]): Promise<number[]> {
+    const before = counters.map((read) => read());
+    for (let count = 0; count < burst; count++) await exchange(flow);
+    return counters.map((read, index) => read() - (before[index] ?? 0));
+  }
+
+  const few = expect.toSatisfy((count: number) => count < burst / 2, "less than half of the burst");
+  const all = expect.toSatisfy((count: number) => count >= burst, "the whole burst");
+
+  test("tcpdump and the counters miss its packets only on heddle0, and the outer checksum is 0", async () => {
+    // The offsets of the checksum, and of the inner destination port.
+    const outer = `udp port 4789 and (udp[6:2] = 0 or udp[52:2] = ${witnessPort})`;
+    const sniffers: Sniffer[] = [];
+    onTestFinished(async () => void (await Promise.all(sniffers.map((each) => each.stop()))));
+    await cached(flow);
+    for (const link of [containerLink, "heddle0", "eth0"])
+      sniffers.push(await Sniffer.start(h1.netns, link, link === "eth0" ? outer : "udp", "-s128"));
+    const counted = await growthOf(
+      () => countersOf(containerLink).rx.packets,
+      () => countersOf("heddle0").tx.packets,
+      () => countersOf("eth0").tx.packets,
+    );
+    expect(counted).toEqual([all, few, all]);
+    await exchange({ ...flow, port: witnessPort, sourcePort: 0 });
+    for (const sniffer of sniffers) await sniffer.seen(`${flow.to}.${witnessPort}:`);
+    const [inside, onDevice, outside = 0] = sniffers.map(
+      ({ lines }) => lines.filter((line) => line.includes(`${flow.to}.${port}:`)).length,
+    );
+    // A datagram that renews the step passes heddle0, and may have a checksum.
+    expect([inside, onDevice, outside + (onDevice ?? 0)]).toEqual([all, few, all]);
+  });
+
+  test.each(["eth0", "heddle0"])("an XDP program on %s sees every packet", async (link) => {
+    // Linux does not announce a BPF link, and the agent looks for XDP programs only in a pass.
+    const startPass = () =>
+      void h1.run(["sh", "-ec", "tc qdisc add dev lo clsact; tc qdisc delete dev lo clsact"]);
+    await cached(flow);
+    using counter = attachXdpCounter(h1, link);
+    onTestFinished(startPass);
+    startPass();
+    if (link === "heddle0") await expect.poll(() => row()?.summary).toContain("a BPF program on heddle0");
+    await cached(flow);
+    expect(await growthOf(counter.packets, uncached)).toEqual([all, few]);
+  });
+
+  test.each([
+    ["eth0", "ingress", "last"],
+    ["heddle0", "egress", "first"],
+  ] as const)(
+    "a tcx program on %s at %s, attached as the %s, soon sees every packet",
+    async (link, hook, position) => {
+      await expect.poll(() => row()?.details?.["aside"]).toEqual([]);
+      const counter = attachCounter(h1, { link, hook, position });
+      onTestFinished(() => counter.close());
+      const seen = () => Number.parseInt(counter.read(), 10);
+      await cached(flow);
+      await expect.poll(() => growthOf(seen, uncached)).toEqual([all, few]);
+    },
+  );
+
+  test("a rule of iptables keeps all packets out, until it has gone or the operator calls it harmless", async () => {
+    const rule = (verb: string) => h1.run(`iptables ${verb} FORWARD -m length --length 9 -j DROP`.split(" "));
+    const summary =
+      "not active; all packets take the normal path, because the cache does not know the match length in the chain FORWARD of the table ip filter";
+    await cached(flow);
+    rule("-A");
+    await expect.poll(row).toMatchObject({ state: "ok", summary });
+    // Both directions on this host.
+    expect((await growthOf(uncached))[0]).toBeGreaterThanOrEqual(2 * burst);
+    const { body } = await cluster.http(h1, "GET", "/v1/agent/metrics?format=prometheus");
+    expect(body).toMatch(/^heddle_fast_path_active 0$/m);
+    const { stdout } = h1.tryRun(h1.heddle("doctor", "--data-dir", h1.dataDir));
+    const [, name = ""] = /fast-path-harmless:\s+\[(filter\/FORWARD\/\w+)\]/.exec(stdout) ?? [];
+    expect(name, stdout).not.toBe("");
+    rule("-D");
+    await cached(flow);
+
+    rule("-A");
+    onTestFinished(() => void rule("-D"));
+    await cluster.fabric.agent(h1).stop();
+    await cluster.fabric.startAgent(h1, "--no-docker", "--fast-path", "--fast-path-harmless", name);
+    await cached(flow);
+    expect(row()?.details).toMatchObject({ active: true, aside: [] });
+  });
 });
 
 describe.each(backends)("in a network with the backend %s, a cached flow", (network) => {

@@ -2,11 +2,13 @@
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import { countUncached, type TrackedConnection, tcpFlows, trackedConnections } from "../lab/fast-path.ts";
+import type { Host } from "../lab/host.ts";
+import { Sniffer } from "../lab/sniffer.ts";
 import { assertSurvivesStrayResets } from "../lab/stray-resets.ts";
 import { addressesOf, type Member, TestCluster } from "../lab/test-cluster.ts";
 
 const flags = ["--no-docker", "--fast-path"];
-const ports = { reset: 9000, idle: 9001, halfClosed: 9002, leftOut: 9003 } as const;
+const ports = { reset: 9000, idle: 9001, halfClosed: 9002, leftOut: 9003, watched: 9004 } as const;
 /** Closed entries stay visible on a slow machine. */
 const closedSeconds = 600;
 
@@ -179,6 +181,65 @@ test("keepalives do not shorten a connection after the cache has left out the li
     return uncached() >= 10;
   });
   expect(Math.min(...timeouts)).toBeGreaterThan(300);
+});
+
+test("tcpdump on the host sees a reset twice, and its receiver gets it once", async () => {
+  const filter = `tcp dst port ${ports.watched} and tcp[tcpflags] & (tcp-fin | tcp-rst) != 0 and tcp[tcpflags] & tcp-ack != 0`;
+  const onHost = await Sniffer.start(client.host.netns, linkOf(client), filter, "-tS");
+  onTestFinished(() => onHost.stop());
+  const atServer = await Sniffer.start(server.container.netns, "eth0", `(${filter}) or icmp`, "-tS");
+  onTestFinished(() => atServer.stop());
+  await client.container.runAsync([...tcpFlows, "reset", server.ipv4, `${ports.watched}`, "1"]);
+  const reset = await atServer.seen("Flags [R.]");
+  await expect.poll(() => onHost.lines, { timeout: waitMs }).toEqual([reset, reset]);
+  client.container.run(["ping", "-c1", server.ipv4]);
+  await atServer.seen("echo request");
+  expect(atServer.lines.filter((line) => line.includes("Flags"))).toEqual([reset]);
+});
+
+test("the programs make less than one ACK for conntrack per second and connection", async () => {
+  const { host } = client;
+  const rule = "meta pkttype multicast meta l4proto tcp counter";
+  host.run(["nft", `table inet made { chain raw { type filter hook prerouting priority raw; ${rule}; }; }`]);
+  onTestFinished(() => void host.run(["nft", "delete table inet made"]));
+  const startMs = performance.now();
+  const { calling } = await chatted(9600, server.ipv4);
+  const made = Number(/packets (\d+)/.exec(host.run(["nft", "list table inet made"]))?.[1]);
+  calling.kill("SIGHUP");
+  expect(made).toBeGreaterThan(0);
+  expect(made / count).toBeLessThan((performance.now() - startMs) / 1000);
+});
+
+test("`ct state invalid` misses a segment outside of the window, also in a connection of the host itself", async () => {
+  const port = 9005;
+  const { router } = cluster.lab;
+  const rule = `tcp dport ${port} tcp flags == ack ct state invalid counter`;
+  // The first two keepalives get numbers that are half the range apart, so one is beyond the window.
+  const strays = [7, 2 ** 31 + 7].map(
+    (number) =>
+      `tcp dport ${port} tcp flags == ack limit rate 1/day burst 1 packets tcp sequence set ${number} accept`,
+  );
+  const add = (host: Host, hook: string, rules: string) => {
+    host.run([
+      "nft",
+      `table inet window { chain ${hook} { type filter hook ${hook} priority 0; ${rules}; }; }`,
+    ]);
+    onTestFinished(() => void host.run(["nft", "delete table inet window"]));
+    return () => Number(/packets (\d+)/.exec(host.run(["nft", "list table inet window"]))?.[1]);
+  };
+  // The router has the default setting.
+  const invalidAtRouter = add(router, "forward", rule);
+  const invalidAtNode = add(server.host, "input", rule);
+  const serving = server.host.start([...tcpFlows, "serve", `${port}`]);
+  await waitFor("the server", () => serving.stdout !== "");
+  const connection = client.host.start([...tcpFlows, "idle", server.host.address, `${port}`]);
+  await waitFor("the first exchanges", () => connection.stdout === "idle\n");
+  add(client.host, "output", strays.join("; "));
+  await waitFor("an invalid segment", () => invalidAtRouter() > 0);
+  connection.kill("SIGUSR2");
+  await waitFor("more exchanges", () => connection.stdout === "idle\nidle\n");
+  expect(invalidAtNode()).toBe(0);
+  for (const each of [connection, serving]) await each.stop();
 });
 
 describe("without an agent", () => {

@@ -1,7 +1,7 @@
 /** `--fast-path` on running nodes: every kind of path with real data, and its life from the start to the purge. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { type Background, waitFor } from "../lab/command.ts";
 import { trackedConnections } from "../lab/fast-path.ts";
 import type { Host } from "../lab/host.ts";
@@ -191,6 +191,25 @@ describe("established flows take the fast path, and their data arrives intact", 
     expect(innerPorts.length).toBeGreaterThan(490);
     // Linux chooses another outer port when it repeats a segment.
     expect(innerPorts.length - new Set(innerPorts).size).toBeLessThan(5);
+  });
+
+  test("the outer ports follow a change of ip_local_port_range", async () => {
+    const setting = "net.ipv4.ip_local_port_range";
+    const former = h1.run(["sysctl", "-n", setting]).trim();
+    const { router } = cluster.lab;
+    const rule = `ip saddr ${h1.address} udp dport 4789 @th,416,16 ${port} udp sport != 20000-29999 counter`;
+    router.run(["nft", `table ip range { chain seen { type filter hook forward priority 0; ${rule}; }; }`]);
+    onTestFinished(() => void router.run(["nft", "delete table ip range"]));
+    const outside = () => Number(/packets (\d+)/.exec(router.run(["nft", "list table ip range"]))?.[1]);
+    h1.run(["sysctl", "-qw", `${setting}=20000 29999`]);
+    onTestFinished(() => void h1.run(["sysctl", "-qw", `${setting}=${former}`]));
+    const usesNewRange = async () => {
+      const before = outside();
+      const { stdout } = await client.container.runAsync([...transfer, "short", servers.vxlan.ipv4, port]);
+      return stdout === "ok\n" && outside() === before;
+    };
+    // Earlier steps last for a second, which is one round at most on a slow machine.
+    await waitFor("a round within the new range", usesNewRange, 30_000);
   });
 
   test("with masquerading, over a link that is added later", async () => {

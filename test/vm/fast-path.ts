@@ -13,8 +13,12 @@ import { assertSurvivesStrayResets } from "../lab/stray-resets.ts";
 import { addressesOf, difference, TestCluster } from "../lab/test-cluster.ts";
 
 const ports = { download: 8080, reset: 9000, idle: 9001 } as const;
-/** BPF_PROG_TYPE_LWT_IN, and `r0 = 0; exit`. */
-const lwtIn = 10;
+/** BPF_PROG_TYPE_LWT_IN; BPF_PROG_TYPE_NETFILTER with BPF_NETFILTER */
+const stackPrograms = [
+  { purpose: "routes", type: 10, attachType: 0 },
+  { purpose: "netfilter", type: 32, attachType: 45 },
+] as const;
+/** `r0 = 0; exit` */
 const returnsZero = "b7000000000000009500000000000000";
 const passed = (title: string) => process.stdout.write(`ok on Linux ${release()}: ${title}\n`);
 
@@ -81,25 +85,42 @@ if (hasTcx) {
       `ip xfrm policy add ${ends} proto udp dport 4789 dir ${direction} tmpl ${template}`,
     ]);
   }
+  const { router } = cluster.lab;
+  const inClear = `ip saddr ${client.host.address} udp dport 4789 counter`;
+  router.run(["nft", `table ip clear { chain seen { type filter hook forward priority 0; ${inClear}; }; }`]);
   const decrypted = countUncached([server.host], ports.idle);
   client.container.run([...tcpFlows, "reset", server.ipv4, `${ports.idle}`, "1"]);
   assert.ok(decrypted() >= 512, `only ${decrypted()} packets took the normal path`);
+  // Earlier steps last for a second. The client has sent 256 segments.
+  const clear = Number(/packets (\d+)/.exec(router.run(["nft", "list table ip clear"]))?.[1]);
+  assert.ok(clear < 128, `${clear} packets left without encryption`);
+  router.run(["nft", "delete table ip clear"]);
   server.host.run(["nft", `delete table inet uncached${ports.idle}`]);
   for (const host of cluster.hosts) host.run(["sh", "-ec", "ip xfrm policy flush; ip xfrm state flush"]);
-  passed("VXLAN that IPsec has decrypted is not cached");
+  passed("VXLAN that IPsec encrypts or has decrypted is not cached");
 
   // Such a program counts for the whole machine, so no test of the suite may load one.
   const row = () => cluster.fabric.component(client.host, "fast path")?.summary ?? "";
-  const program = run("load a program for routes", "loadProgram", {
-    type: lwtIn,
-    instructions: 2,
-    code: fixedCopy(Buffer.from(returnsZero, "hex")),
-    licence: fixedCopy(Buffer.from("Apache-2.0\0")),
-  });
-  await waitFor("the cache to step aside", () => /^not active.*the BPF program/.test(row()));
-  closeDescriptor(program);
-  await waitFor("the cache to return", () => row().startsWith("active"));
-  passed("the cache steps aside while the machine has a BPF program for routes");
+  for (const { purpose, type, attachType } of stackPrograms) {
+    const program = run(`load a program for ${purpose}`, "loadProgram", {
+      type,
+      instructions: 2,
+      code: fixedCopy(Buffer.from(returnsZero, "hex")),
+      licence: fixedCopy(Buffer.from("Apache-2.0\0")),
+      logLevel: 0,
+      logBytes: 0,
+      log: 0n,
+      kernelVersion: 0,
+      flags: 0,
+      name: "",
+      link: 0,
+      attachType,
+    });
+    await waitFor("the cache to step aside", () => /^not active.*the BPF program/.test(row()));
+    closeDescriptor(program);
+    await waitFor("the cache to return", () => row().startsWith("active"));
+    passed(`the cache steps aside while the machine has a BPF program for ${purpose}`);
+  }
 }
 
 const { host, container } = server;

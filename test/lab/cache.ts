@@ -21,7 +21,8 @@ export interface CacheEntry {
 
 /** A build waits for downloads for much of its time. */
 const buildsMax = 3;
-const stepMaxMs = 900_000;
+/** Docker takes a quarter of an hour to compile on two cores that it shares with other builds. */
+const stepMaxMs = 1_800_000;
 
 /** `sources` are the files that describe the build. `facts` is whatever else the content depends on. */
 export function cacheEntry(
@@ -54,9 +55,11 @@ export function buildStep([program = "", ...args]: readonly string[], cwd = "/")
   const env = { ...process.env, DEBIAN_FRONTEND: "noninteractive" };
   return new Promise((succeed, fail) => {
     const options = { cwd, env, timeout: stepMaxMs, maxBuffer: 64 * 1024 * 1024 };
-    execFile(program, args, options, (error, stdout) =>
-      error ? fail(new Error(`${error.message}${stdout}`)) : succeed(),
-    ).stdin?.end();
+    execFile(program, args, options, (error, stdout) => {
+      if (!error) return succeed();
+      const timeout = error.killed ? `\nIt was stopped after ${stepMaxMs / 60_000} minutes.` : "";
+      fail(new Error(`${error.message}${stdout}${timeout}`));
+    }).stdin?.end();
   });
 }
 

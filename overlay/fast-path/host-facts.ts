@@ -29,6 +29,7 @@ export async function readHostFacts(
     () => control.stackPrograms().join() === stackPrograms.join(),
   ];
   const hasOtherPrograms = ({ index }: Link) =>
+    control.wiring(index)?.hasXdp ||
     linkHooks.some((hook) => {
       const ids = programsOn(control, index, hook);
       // A single one may be that of an earlier agent.

@@ -153,7 +153,6 @@ test("a container with an ingress qdisc is left out in both directions, and keep
 test.each([
   ["the qdisc tbf on heddle0", plan({ heddle0: { ...heddle0, qdisc: "tbf" } })],
   ["a BPF program on heddle0", plan({}, { hasOtherPrograms: () => true })],
-  ["a BPF program on heddle0", plan({ heddle0: { ...heddle0, wiring: { hasXdp: true } } })],
   ["a rule", plan({}, { unknownRules: [{ what: "a rule", reach: { kind: "tunnel" } }] })],
   [
     "the way through ip0",

@@ -80,7 +80,7 @@ export interface PlacementInput extends Tables {
   areBridgesFiltered(): boolean;
   classifiersOf(qdisc: Qdisc): readonly string[];
   wiringOf(link: Link): LinkWiring | undefined;
-  /** Returns true if the link has a tcx program of other software. */
+  /** Returns true if the link has a tcx or XDP program of other software. */
   hasOtherPrograms(link: Link): boolean;
 }
 
@@ -206,7 +206,6 @@ function unknownAroundTunnel(
   const queues = input.qdiscs.filter(
     ({ linkIndex, kind }) => linkIndex === device.index && kind !== "noqueue",
   );
-  const hasProgram = input.hasOtherPrograms(device) || input.wiringOf(device)?.hasXdp;
   // An outer packet that leaves by such a link reaches the served one below it, unless it has a VLAN's tag by then.
   const above = uplinks.filter(
     (link) =>
@@ -214,7 +213,7 @@ function unknownAroundTunnel(
   );
   const things = [
     ...queues.slice(0, 1).map(({ kind }) => `the qdisc ${kind} on ${device.name}`),
-    ...(hasProgram ? [`a BPF program on ${device.name}`] : []),
+    ...(input.hasOtherPrograms(device) ? [`a BPF program on ${device.name}`] : []),
     ...above.map(({ name }) => `the way through ${name}`),
   ];
   return [

@@ -180,13 +180,9 @@ describe("other programs, beside a flow that is cached for the tunnel:", () => {
   });
 
   test.each(["eth0", "heddle0"])("an XDP program on %s sees every packet", async (link) => {
-    // Linux does not announce a BPF link, and the agent looks for XDP programs only in a pass.
-    const startPass = () =>
-      void h1.run(["sh", "-ec", "tc qdisc add dev lo clsact; tc qdisc delete dev lo clsact"]);
     await cached(flow);
+    // Linux does not announce this kind of attachment.
     using counter = attachXdpCounter(h1, link);
-    onTestFinished(startPass);
-    startPass();
     if (link === "heddle0") await expect.poll(() => row()?.summary).toContain("a BPF program on heddle0");
     await cached(flow);
     expect(await growthOf(counter.packets, uncached)).toEqual([all, few]);

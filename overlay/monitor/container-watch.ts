@@ -56,8 +56,8 @@ export class ContainerWatch {
   readonly #options: ContainerWatchOptions;
   #opened: { readonly link: ProbeLink; readonly probes: ContainerProbes } | undefined;
   #chosen: { readonly state: State; readonly containers: readonly ProbedContainer[] } | undefined;
-  /** The rules that the last interval has found. */
-  #diverting: readonly DivertingRule[] = [];
+  /** The rules that were found last during the present loss, and the number of intervals since then. */
+  #diverting = { rules: [] as readonly DivertingRule[], intervals: 0 };
 
   constructor(options: ContainerWatchOptions) {
     this.#options = options;
@@ -96,9 +96,11 @@ export class ContainerWatch {
     }
   }
 
-  /** Returns the diverting rules, IPv4 first. The probes are an interval old, so a rule that has just gone still explains them. */
+  /**
+   * Returns the diverting rules, IPv4 first. A rule that has gone still explains the probes that were sent before, so it is
+   * named until as many later probes have missed as a new loss needs.
+   */
   async #explain(lost: readonly LostProbe[]): Promise<readonly DivertingRule[]> {
-    const before = this.#diverting;
     const found: DivertingRule[] = [];
     for (const family of [4, 6]) {
       const ofFamily = lost.filter(({ source }) => familyOf(source) === family);
@@ -107,8 +109,10 @@ export class ContainerWatch {
       const rule = astray && (await divertingRule(this.#options.kernel, astray));
       if (rule) found.push(rule);
     }
-    this.#diverting = found;
-    return found.length === 0 && lost.length > 0 ? before : found;
+    const isLeftOver =
+      found.length === 0 && lost.length > 0 && this.#diverting.intervals++ < monitorLimits.containerMissesMax;
+    if (!isLeftOver) this.#diverting = { rules: found, intervals: 0 };
+    return this.#diverting.rules;
   }
 
   async #open(): Promise<ContainerProbes | undefined> {

@@ -14,6 +14,8 @@ export const hostWatchLimits = {
   hostPollAgeMs: 10_000,
   /** Maximum wait of `heddle status` for new checks. */
   hostPollWaitMs: 3000,
+  /** Time after the fix of a problem in which lost container probes do not count, because they may be older than the fix. */
+  oldProbesMs: 4000,
   /** Time without a default route after which its loss is a problem; a DHCP renewal takes less. */
   defaultRouteLostMs: 5000,
   /** Services with a public address whose outside clients the firewall check considers. */

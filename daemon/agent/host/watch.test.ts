@@ -1,11 +1,12 @@
 import { describe, expect, test } from "vitest";
+import { parseCidr } from "../../../base/addr/index.ts";
 import type { HostView } from "../../../host/doctor/host-view.ts";
-import { defaultUses } from "../../../host/doctor/uses.ts";
+import { defaultUses, type ProbeFindings } from "../../../host/doctor/uses.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { hostWatchLimits } from "./limits.ts";
 import { HostWatch } from "./watch.ts";
 
-/** A host whose only possible problem is a full disk. */
+/** A host whose only possible problems are a full disk and the findings of its probes. */
 function watched() {
   const clock = new ManualClock();
   const disk = { freeBytes: 0, totalBytes: 2 ** 34 };
@@ -25,8 +26,9 @@ function watched() {
     error() {},
     warn: (_: object, text: string) => void logged.push(text),
   };
-  const watch = new HostWatch({ host, uses: () => defaultUses("/data"), clock, log });
-  return { watch, clock, disk, logged };
+  const found: { probes?: ProbeFindings } = {};
+  const watch = new HostWatch({ host, uses: () => ({ ...defaultUses("/data"), ...found }), clock, log });
+  return { watch, clock, disk, found, logged };
 }
 
 describe("HostWatch", () => {
@@ -50,5 +52,33 @@ describe("HostWatch", () => {
     expect(await watch.status()).toMatchObject({ name: "host", state: "degraded" });
     disk.freeBytes = 2 ** 33;
     expect(await watch.status()).toMatchObject({ state: "ok" });
+  });
+});
+
+describe("after the fix of a problem that lost probes", () => {
+  const losses = [{ what: "queries", family: 4, isUntracked: false, failsReversePath: false }] as const;
+
+  async function fixed() {
+    const rig = watched();
+    rig.disk.freeBytes = 2 ** 33;
+    rig.found.probes = { losses, divertedBy: { priority: 5270, table: 52, route: parseCidr("0.0.0.0/0") } };
+    expect((await rig.watch.status()).summary).toContain("the ip rule with priority 5270");
+    rig.found.probes = { losses };
+    expect(await rig.watch.status()).toMatchObject({ state: "ok" });
+    return rig;
+  }
+
+  test("the probes from before are no new problem", async () => {
+    const { watch, clock, found, logged } = await fixed();
+    found.probes = { losses: [] };
+    await clock.advance(hostWatchLimits.oldProbesMs);
+    await watch.pollAgain();
+    expect(logged).toHaveLength(1);
+  });
+
+  test("a loss that goes on is reported without a request", async () => {
+    const { clock, logged } = await fixed();
+    await clock.advance(hostWatchLimits.oldProbesMs);
+    await expect.poll(() => logged.at(-1)).toContain("probes show that this host loses queries");
   });
 });

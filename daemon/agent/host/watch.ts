@@ -5,11 +5,13 @@
 import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import { type Clock, type Timer, waitAtMost } from "../../../base/clock/index.ts";
 import { detach } from "../../../base/defects/index.ts";
-import type { Problem } from "../../../base/problems/index.ts";
+import { type Problem, traitsOf } from "../../../base/problems/index.ts";
 import { type CheckReport, type HostUses, type HostView, inspect } from "../../../host/index.ts";
 import type { Log } from "../../process/log.ts";
 import type { StatusReason } from "../../process/part.ts";
 import { hostWatchLimits } from "./limits.ts";
+
+const lostProbes = "host-container-probes";
 
 export interface HostWatchOptions {
   readonly host: HostView;
@@ -25,6 +27,8 @@ export class HostWatch {
   #polling: Promise<void> | undefined;
   #known = new Set<string>();
   #timer: Timer | undefined;
+  /** Runs while the probes may be older than the last fix. */
+  #afterFix: Timer | undefined;
   #isStopped = false;
 
   constructor(options: HostWatchOptions) {
@@ -39,6 +43,7 @@ export class HostWatch {
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
+    this.#afterFix?.cancel();
   }
 
   /** Returns a recent status. A report waits for no checks, and starts them only to notice the end of a problem. */
@@ -95,7 +100,7 @@ export class HostWatch {
 
   async #inspect(): Promise<void> {
     const { host, uses, clock, log } = this.#options;
-    this.#reports = await inspect(host, uses());
+    this.#reports = this.#withoutOldProbes(await inspect(host, uses()));
     this.#polledAtMs = clock.monotonicMs();
     const problems = this.#reports.flatMap(({ name, problems: found }) =>
       found.map((problem) => ({ key: `${name} ${problem.fix}`, problem })),
@@ -104,6 +109,24 @@ export class HostWatch {
       if (!this.#known.has(key)) log.warn({ cure: problem.fix }, `host: ${problem.summary}`);
     this.#known = new Set(problems.map(({ key }) => key));
   }
+
+  /** The checks see a fix at once, and the probes only later. Until then, their loss is not one with an unknown cause. */
+  #withoutOldProbes(reports: readonly CheckReport[]): readonly CheckReport[] {
+    if (explainsLoss(this.#reports) && !explainsLoss(reports) && !this.#isStopped) {
+      this.#afterFix?.cancel();
+      this.#afterFix = this.#options.clock.setTimer(hostWatchLimits.oldProbesMs, () => {
+        this.#afterFix = undefined;
+        detach("check the host", this.pollAgain());
+      });
+    }
+    if (!this.#afterFix) return reports;
+    return reports.filter(({ problems }) => problems[0]?.code !== lostProbes);
+  }
+}
+
+function explainsLoss(reports: readonly CheckReport[]): boolean {
+  const causes = traitsOf(lostProbes).explainedBy;
+  return reports.some(({ problems }) => problems.some(({ code }) => causes?.includes(code)));
 }
 
 function summaryOf({ summary }: Problem, count: number): string {

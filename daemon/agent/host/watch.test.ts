@@ -70,6 +70,8 @@ describe("after the fix of a problem that lost probes", () => {
 
   test("the probes from before are no new problem", async () => {
     const { watch, clock, found, logged } = await fixed();
+    await watch.pollAgain();
+    expect((await watch.status()).details?.["uses"]).not.toHaveProperty("probes");
     found.probes = { losses: [] };
     await clock.advance(hostWatchLimits.oldProbesMs);
     await watch.pollAgain();

@@ -48,7 +48,7 @@ export class HostWatch {
 
   /** Returns a recent status. A report waits for no checks, and starts them only to notice the end of a problem. */
   async status(reason: StatusReason = "request"): Promise<ComponentStatus> {
-    const { clock, uses } = this.#options;
+    const { clock } = this.#options;
     const { hostPollAgeMs, hostPollWaitMs } = hostWatchLimits;
     const ageMs = clock.monotonicMs() - (this.#polledAtMs ?? Number.NEGATIVE_INFINITY);
     const isOld = ageMs > hostPollAgeMs;
@@ -64,7 +64,7 @@ export class HostWatch {
       // A released field.
       obstacles: problems.map(({ summary, fix: cure }) => ({ summary, cure })),
       unknown: this.#reports.flatMap(({ name: check, reason }) => (reason ? [{ check, reason }] : [])),
-      uses: uses(),
+      uses: this.#uses(),
     };
     // The fixes are long command lines, which `heddle status` prints above its table.
     if (first)
@@ -99,8 +99,10 @@ export class HostWatch {
   }
 
   async #inspect(): Promise<void> {
-    const { host, uses, clock, log } = this.#options;
-    this.#reports = this.#withoutOldProbes(await inspect(host, uses()));
+    const { host, clock, log } = this.#options;
+    const hadCause = explainsLoss(this.#reports);
+    this.#reports = await inspect(host, this.#uses());
+    if (hadCause && !explainsLoss(this.#reports) && !this.#afterFix) this.#ignoreOldProbes();
     this.#polledAtMs = clock.monotonicMs();
     const problems = this.#reports.flatMap(({ name, problems: found }) =>
       found.map((problem) => ({ key: `${name} ${problem.fix}`, problem })),
@@ -111,16 +113,19 @@ export class HostWatch {
   }
 
   /** The checks see a fix at once, and the probes only later. Until then, their loss is not one with an unknown cause. */
-  #withoutOldProbes(reports: readonly CheckReport[]): readonly CheckReport[] {
-    if (explainsLoss(this.#reports) && !explainsLoss(reports) && !this.#isStopped) {
-      this.#afterFix?.cancel();
-      this.#afterFix = this.#options.clock.setTimer(hostWatchLimits.oldProbesMs, () => {
-        this.#afterFix = undefined;
-        detach("check the host", this.pollAgain());
-      });
-    }
-    if (!this.#afterFix) return reports;
-    return reports.filter(({ problems }) => problems[0]?.code !== lostProbes);
+  #ignoreOldProbes(): void {
+    this.#reports = this.#reports.filter(({ problems }) => problems[0]?.code !== lostProbes);
+    if (this.#isStopped) return;
+    this.#afterFix = this.#options.clock.setTimer(hostWatchLimits.oldProbesMs, () => {
+      this.#afterFix = undefined;
+      detach("check the host", this.pollAgain());
+    });
+  }
+
+  /** `heddle doctor` judges the same facts. */
+  #uses(): HostUses {
+    const { probes, ...uses } = this.#options.uses();
+    return { ...uses, ...(probes && !this.#afterFix && { probes }) };
   }
 }
 

@@ -10,36 +10,38 @@ import { promisify } from "node:util";
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import type { Log } from "../../process/log.ts";
 
-/** Together well below the 8 s that a stop may take. */
-const systemdWaitMs = 1000;
-const leaveWaitMs = 5000;
+/** For asking systemd and leaving together; well below the 8 s that a stop may take. */
+const stopWaitMs = 6000;
+/** systemd is at its busiest while the machine powers off. */
+const systemdWaitMs = 4000;
 
 export interface StopOptions {
   readonly leave: (request: { readonly force: boolean }) => Promise<unknown>;
-  /** The jobs that systemd has queued, as `systemctl list-jobs` prints them; undefined if the agent is not its service. */
-  readonly jobs: string | undefined;
+  /** Returns the jobs that systemd has queued, as `systemctl list-jobs` prints them; undefined if the agent is not its service. */
+  readonly jobs: () => Promise<string | undefined>;
   readonly clock: Clock;
   readonly log: Pick<Log, "info">;
 }
 
 /** Never rejects. */
-export async function leaveAtStop({ leave, jobs, clock, log }: StopOptions): Promise<void> {
-  const isPoweringOff = /\s(?:poweroff|halt)\.target\s+start\s/.test(jobs ?? "");
-  if (jobs !== undefined && !isPoweringOff) return;
-  const leaving = leave({ force: isPoweringOff }).catch((error: unknown) =>
-    log.info({ error }, "the ephemeral node stays in the fabric until its lease ends"),
+export async function leaveAtStop(options: StopOptions): Promise<void> {
+  const leaving = leaveUnlessReturning(options).catch((error: unknown) =>
+    options.log.info({ error }, "the ephemeral node stays in the fabric until its lease ends"),
   );
-  await waitAtMost(clock, leaveWaitMs, leaving);
+  await waitAtMost(options.clock, stopWaitMs, leaving);
 }
 
-/** Returns no jobs if systemd does not answer. */
+async function leaveUnlessReturning({ leave, jobs }: StopOptions): Promise<void> {
+  const queued = await jobs();
+  const isPoweringOff = /\s(?:poweroff|halt)\.target\s+start\s/.test(queued ?? "");
+  if (queued === undefined || isPoweringOff) await leave({ force: isPoweringOff });
+}
+
+/** Rejects if systemd does not answer. */
 export async function jobsOfSystemd(): Promise<string | undefined> {
   if (!process.env["NOTIFY_SOCKET"]) return undefined;
-  const listing = promisify(execFile)("systemctl", ["list-jobs", "--no-legend", "--full"], {
+  const { stdout } = await promisify(execFile)("systemctl", ["list-jobs", "--no-legend", "--full"], {
     timeout: systemdWaitMs,
   });
-  return listing.then(
-    ({ stdout }) => stdout,
-    () => "",
-  );
+  return stdout;
 }

@@ -37,7 +37,7 @@ export const leavePart = agentPart({
     teardown.add("leave", async () => {
       if (!isServing || !trust?.isEphemeral || departure?.hasLeft) return;
       const { jobsOfSystemd, leaveAtStop } = await import("./at-stop.ts");
-      await leaveAtStop({ leave, jobs: await jobsOfSystemd(), clock, log });
+      await leaveAtStop({ leave, jobs: jobsOfSystemd, clock, log });
     });
     return {
       value: leave,

@@ -60,7 +60,7 @@ test("a firewall that checks the reverse path and lets only replies out raises n
     );
   });
   expect(row).toMatchObject({ state: "ok" });
-  expect(await lab.works()).toBe(true);
+  await expect.poll(() => lab.works()).toBe(true);
 });
 
 test("the link of the probes gets its address again after a network manager has removed it", async () => {

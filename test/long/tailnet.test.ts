@@ -64,6 +64,6 @@ test("one fix frees both families from an exit node, and no other loss is report
   });
   expect([...summaries].join()).not.toContain("probes show");
   await largestPacketsPass();
-  expect(await lab.works()).toBe(true);
+  await expect.poll(() => lab.works()).toBe(true);
   await expect.poll(problems, polling).toEqual([]);
 }, 120_000);

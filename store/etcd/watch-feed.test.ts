@@ -1,6 +1,6 @@
 import { once } from "node:events";
-import { type AddressInfo, connect, createServer } from "node:net";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { waitFor } from "../../test/lab/command.ts";
 import { EtcdCluster } from "../../test/lab/etcd-cluster.ts";
@@ -59,7 +59,7 @@ async function fed(
     await feed.close();
     await cluster.close();
   };
-  return { hub, cluster, close };
+  return { hub, cluster, feed, close };
 }
 
 async function next(source: AsyncIterable<WatchBatch>): Promise<WatchBatch | undefined> {
@@ -118,7 +118,9 @@ test("ignores keys of other programs below the prefix", async () => {
 /** Returns a further address of the member, which passes data only while it is open, and cuts a connection after `bytesMax`. */
 async function gate(isOpen: boolean, bytesMax = Number.POSITIVE_INFINITY) {
   const [host, port] = (etcd.addresses[0] ?? "").split(":");
+  const clients: Socket[] = [];
   const server = createServer((client) => {
+    clients.push(client);
     const member = connect({ host, port: Number(port) });
     for (const [from, to] of [
       [client, member],
@@ -133,7 +135,7 @@ async function gate(isOpen: boolean, bytesMax = Number.POSITIVE_INFINITY) {
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
   onTestFinished(() => void server.close());
-  const state = { isOpen, address: `127.0.0.1:${(server.address() as AddressInfo).port}` };
+  const state = { isOpen, clients, address: `127.0.0.1:${(server.address() as AddressInfo).port}` };
   return state;
 }
 
@@ -147,6 +149,25 @@ test("reports a gap when two watches are lost before the same revision", async (
   await expect(next(hub.watch("", first, forever))).rejects.toMatchObject({ code: "STORE_COMPACTED" });
   const revision = put("feed/data/k", "small");
   expect(await waitFor("an event", () => next(hub.watch("", last + 1, forever)))).toMatchObject({ revision });
+  await close();
+});
+
+test("keeps the history when a reader suspects a watch that has just replaced a lost one", async () => {
+  const way = await gate(true);
+  const limits = { ...etcdLimits, suspectAfterMs: 0 };
+  let missed = 0;
+  const from = put("feed/data/k", "5") + 1;
+  const { hub, feed, close } = await fed(from, async () => missed, { addresses: [way.address], limits });
+  await hub.until(put("feed/data/k", "6"));
+  const resume = hub.resume.bind(hub);
+  vi.spyOn(hub, "resume").mockImplementationOnce(() => {
+    resume();
+    feed.suspect();
+  });
+  for (const client of way.clients) client.destroy();
+  missed = put("feed/data/k", "7");
+  await waitFor("the feed to catch up", () => hub.reached === missed);
+  expect(await next(hub.watch("", missed, forever))).toMatchObject({ revision: missed });
   await close();
 });
 

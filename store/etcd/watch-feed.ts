@@ -64,7 +64,7 @@ export class WatchFeed {
   #lose: ((why: string) => void) | undefined;
   #requestProgress: (() => void) | undefined;
   #restartSilence: (() => void) | undefined;
-  /** Time of the last event or progress report. */
+  /** Time of the last event or progress report; infinite while a new stream is trusted. */
   #dataAtMs = Number.NEGATIVE_INFINITY;
   readonly #reports = new RevisionWaiters();
   /** True from when the history at `#next` is given up until the hub knows the gap. */
@@ -81,8 +81,8 @@ export class WatchFeed {
   }
 
   /**
-   * Reports that the current stream should have delivered events long ago. The next stream is trusted until it has sent
-   * something, so that a slow one gets its time.
+   * Reports that the current stream should have delivered events long ago. The next stream, and any that must catch up,
+   * is trusted until it has sent something, so that a slow one gets its time.
    */
   suspect(): void {
     const { clock, limits } = this.#options;
@@ -190,6 +190,7 @@ export class WatchFeed {
             } else if (response.created) {
               served = true;
               wasBehind = Number(response.header?.revision) >= from;
+              if (wasBehind) this.#dataAtMs = Number.POSITIVE_INFINITY;
               this.#requestProgress = requestProgress;
               this.#restartSilence = () => {
                 returnHome();

@@ -8,6 +8,7 @@ import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { parse } from "yaml";
 import { dnsLimitDefaults } from "../../dns/index.ts";
 import type { NewTenant } from "../../features/index.ts";
+import { consulServerPort } from "../../registry/index.ts";
 import { metricsIn, tenantMetrics } from "../fixtures/metric-names.ts";
 import { allApplied } from "../lab/barrier.ts";
 import { waitFor } from "../lab/command.ts";
@@ -218,6 +219,13 @@ function comparable({ status, headers, body: text }: ListedResponse, token: stri
   };
 }
 
+/** etcd may elect another leader at any time, and has none meanwhile. */
+function isLeaderOrNone(body: unknown): boolean {
+  return (
+    body === "" || cluster.fabric.servers.some(({ address }) => body === `${address}:${consulServerPort}`)
+  );
+}
+
 async function observe(): Promise<Record<string, unknown>> {
   const client = clientIn("physics");
   const requests = everyRequest().filter(({ target }) => target !== "/v1/acl/logout");
@@ -227,10 +235,9 @@ async function observe(): Promise<Record<string, unknown>> {
     [s2, n1].map(async (host) => {
       for (const [at, response] of (await send(client, host, requests)).entries()) {
         const { token, method, target } = requests[at] as RequestList["requests"][number];
-        seen[`${host.name} ${token ? "token" : "anonymous"} ${method} ${target}`] = comparable(
-          response,
-          token,
-        );
+        const shown = comparable(response, token);
+        if (target === "/v1/status/leader" && isLeaderOrNone(shown.body)) shown.body = "the leader";
+        seen[`${host.name} ${token ? "token" : "anonymous"} ${method} ${target}`] = shown;
       }
     }),
   );

@@ -29,7 +29,7 @@ function argumentsOf({ accessor, joinToken, server, container }: Entries): Reado
     "policy show": "demo/web",
     "policy rm": "demo/web",
     "ipam who": container,
-    "peer add": "web --network demo",
+    "peer add": "web --network demo --via h1",
     "peer file": "web",
     "peer update": "web --label a=b",
     "peer rm": "web",

@@ -492,6 +492,13 @@ test("a stop closes all descriptors, also those of inherited maps", async () => 
   expect(open()).toEqual([]);
 });
 
+test("the status stays readable after the stop, because the watch of the host ends later", async () => {
+  await cache();
+  const { hits } = fastPath.status;
+  await fastPath.stop();
+  expect(fastPath.status.hits).toBe(hits);
+});
+
 test("the setting returns within seconds after the host has reset it", async () => {
   sh(`sysctl -qw ${settings}_be_liberal=0`);
   await waitFor("the setting", () => sh(`sysctl -n ${settings}_be_liberal`) === "1\n", 30_000);

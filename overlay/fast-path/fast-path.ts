@@ -73,6 +73,8 @@ export class FastPath {
   #hasSkipped = false;
   #failedWatches = 0;
   #lastWork: Promise<void> = Promise.resolve();
+  /** Set at the stop, because the status is still read after the maps are closed. */
+  #lastCounts: CacheCounts | undefined;
 
   /** Resolves after the first pass. @throws KERNEL_REFUSED if this kernel cannot run the cache; nothing has changed then */
   static async start(options: FastPathOptions): Promise<FastPath> {
@@ -132,7 +134,7 @@ export class FastPath {
 
   get status(): FastPathStatus {
     const { uplinks = [], containers = 0, shaped = [], unknowns = [] } = this.#placement ?? {};
-    const { hits, misses } = this.#cache.counts();
+    const { hits, misses } = this.#lastCounts ?? this.#cache.counts();
     return {
       hits,
       misses,
@@ -148,6 +150,7 @@ export class FastPath {
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#lastWork;
+    this.#lastCounts ??= this.#cache.counts();
     this.#cache.close();
   }
 

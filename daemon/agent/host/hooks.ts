@@ -4,7 +4,7 @@ import type { HostUses } from "../../../host/index.ts";
 export interface HostHooks {
   /**
    * Returns the traffic that the host's firewall must let pass for this part. It is polled, so it must be cheap. A change
-   * starts the checks again.
+   * starts the checks again. The polling may outlast the part's cleanup, so it must not need what that closes.
    */
   hostUses?(): Partial<HostUses>;
   /** The probes of the containers' way through this host. At most one part has this hook. */

@@ -70,6 +70,8 @@ async function connect(from: Workload, to: Workload): Promise<() => Promise<unkn
 
 async function bestPathsChosen(): Promise<void> {
   await pathBecomes(a1, a2, { way: "direct", wireguard: { endpoint: `${a2.address}:51873` } });
+  // Each node proves the path for itself, so the other one may be a probe behind.
+  await pathBecomes(a2, a1, { way: "direct" });
   await pathBecomes(a2, b1, { way: "wireguard" });
   // Both are behind NAT. They use a relay first only if that is ready before their own handshake.
   await pathBecomes(a2, b2, { way: "wireguard" });

@@ -1,5 +1,6 @@
 /** The parts of one process that its API uses. */
 import type { Clock } from "../base/clock/index.ts";
+import type { Tenancy, Tenants } from "../base/tenancy/index.ts";
 import type { LinkStore } from "../control/index.ts";
 import type {
   AutopilotSettings,
@@ -7,8 +8,6 @@ import type {
   RegistryReads,
   RegistryWrites,
   SnapshotRecord,
-  Tenancy,
-  Tenants,
 } from "../registry/index.ts";
 import type { RightsSource, ServerAcl } from "./access/access.ts";
 import type { AgentBackend, SelfInfo } from "./agent/agent-backend.ts";

@@ -26,7 +26,7 @@ export {
   remoteChange,
   type ServiceInstance,
 } from "./catalog/catalog-reader.ts";
-export type { FabricNetworks, TenantsForDns } from "./catalog/client-instances.ts";
+export type { FabricNetworks } from "./catalog/client-instances.ts";
 export type { AddressHost, ContainerDirectory, NameHolder } from "./catalog/container-directory.ts";
 export { DampedCatalog } from "./catalog/damped-catalog.ts";
 export { dampingDefaults } from "./catalog/flap-damping.ts";

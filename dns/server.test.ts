@@ -11,6 +11,7 @@ import { NetworkReach } from "../registry/index.ts";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../test/fakes/memory-catalog.ts";
 import { dividedNetworks } from "../test/fixtures/divided-networks.ts";
+import { tenancyOf } from "../test/fixtures/tenancy.ts";
 import {
   type CatalogReader,
   type DnsServerOptions,
@@ -113,7 +114,7 @@ test.each(udpModes)("a cached response never crosses tenants (%s)", async (udp) 
     pools: [parseCidr(`127.${at + 1}.0.0/16`)],
   }));
   const reach = new NetworkReach(networks);
-  const tenancy = { networks, tenants: new Set(["physics", "genomics"]) };
+  const tenancy = tenancyOf(networks);
   const { catalog, port, server } = await start({
     udp,
     networks: { reach: () => reach, tenancy: () => tenancy, onChange: () => () => undefined },

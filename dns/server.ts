@@ -167,8 +167,8 @@ class Server implements DnsServer {
   }
 
   #noteNetworks(): void {
-    const byTenant = Map.groupBy(this.#options.networks?.tenancy?.().networks ?? [], ({ tenant }) => tenant);
-    this.#cache.setScopes([...byTenant.values()].map((networks) => networks.flatMap(({ pools }) => pools)));
+    const tenancy = this.#options.networks?.tenancy?.();
+    this.#cache.setScopes([...(tenancy?.owned.keys().map((tenant) => tenancy.poolsOf(tenant)) ?? [])]);
   }
 
   /** Cached responses must also report that names of our own domains may be out of date. */

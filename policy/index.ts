@@ -73,17 +73,4 @@ export {
 export const loadPolicyReader = () => import("./read-policies.ts");
 export const loadPolicyWriter = () => import("./describe-policy.ts");
 export const loadMistakeFinder = () => import("./explain-mistake.ts");
-export {
-  firstGeneration,
-  nameInTenant,
-  type OwnedNetwork,
-  type TenantNames,
-  tenantLabel,
-  tenantNameGrammar,
-  tenantOfKey,
-  tenantOfName,
-  tenantOfNetwork,
-  tenantOfNetworkName,
-} from "./tenant.ts";
-export { type PooledNetwork, TenantNetworks } from "./tenant-networks.ts";
 export { assertPolicyOfTenant } from "./tenant-policy.ts";

@@ -3,15 +3,14 @@
  * verdict nor the meaning of the policy depends on networks that the tenant cannot see. Pure.
  */
 import { FabricError } from "../base/errors/index.ts";
+import { type TenantView, tenantLabel } from "../base/tenancy/index.ts";
 import type { KubernetesPolicy } from "./kubernetes-form.ts";
 import { networkNameLabel, type PolicyPeer } from "./network-policy.ts";
 import { isSelectorPeer, selectsNodes } from "./peer-group.ts";
 import { policyOf } from "./policy-of.ts";
-import { tenantLabel } from "./tenant.ts";
-import type { TenantNetworks } from "./tenant-networks.ts";
 
 /** The policy has its namespace already. @throws IPAM_NETWORK_NOT_FOUND, POLICY_INVALID */
-export function assertPolicyOfTenant(policy: KubernetesPolicy, networks: TenantNetworks): void {
+export function assertPolicyOfTenant(policy: KubernetesPolicy, networks: TenantView): void {
   const { tenant } = networks;
   const { name, network, ingress = [], egress = [] } = policyOf(policy);
   if (!networks.owns(network))
@@ -27,7 +26,7 @@ export function assertPolicyOfTenant(policy: KubernetesPolicy, networks: TenantN
   );
 }
 
-function isVisible(peer: PolicyPeer, networks: TenantNetworks): boolean {
+function isVisible(peer: PolicyPeer, networks: TenantView): boolean {
   if (!isSelectorPeer(peer)) return true;
   if (peer.kind === "pods") return false;
   if (!peer.networks || selectsNodes(peer)) return true;

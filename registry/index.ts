@@ -35,19 +35,6 @@ export {
 } from "./acl/subjects.ts";
 export type { TableWriter } from "./acl/table-writer.ts";
 export { policyTemplate, policyTemplates, syntheticPolicy } from "./acl/templates.ts";
-export {
-  assertQuota,
-  knownTenant,
-  type QuotaName,
-  quotaNames,
-  quotaOf,
-  readTenant,
-  type TenantOverview,
-  type TenantRecord,
-  type Tenants,
-  tenantQuotas,
-  tenantsPrefix,
-} from "./acl/tenant-record.ts";
 export { tenantTemplate } from "./acl/tenant-rules.ts";
 export { expandToken, isValidToken, TokenRights, tenantUses, unknownSecret } from "./acl/token-rights.ts";
 export { type AgentDelta, AgentState } from "./agent/agent-state.ts";
@@ -215,7 +202,6 @@ export { withNames } from "./snapshot/snapshot-writer.ts";
 export { entriesIn, userEntry } from "./snapshot/user-entries.ts";
 export { admitSync } from "./tenancy/admit-sync.ts";
 export { assertTenantRegistrations, ServiceQuotas } from "./tenancy/service-quotas.ts";
-export { Tenancy } from "./tenancy/tenancy.ts";
 export {
   assertCheckTarget,
   assertPlacement,

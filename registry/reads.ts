@@ -4,6 +4,7 @@
  */
 
 import type { Cidr, Ip } from "../base/addr/index.ts";
+import type { Tenancy } from "../base/tenancy/index.ts";
 import type { ListedPolicy } from "../policy/index.ts";
 import type { AclReads } from "./acl/acl-state.ts";
 import type { ChangeCursor, ChangePosition } from "./change/change-log.ts";
@@ -22,7 +23,6 @@ import type {
 } from "./model.ts";
 import type { PublicReads } from "./public-addresses/public-state.ts";
 import type { ServerEntry } from "./servers/server-record.ts";
-import type { Tenancy } from "./tenancy/tenancy.ts";
 import type { Topic } from "./wait/topic.ts";
 import type { Waiter } from "./wait/waiters.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
+import { TenantView, tenantLabel } from "../../base/tenancy/index.ts";
 import { defineNetwork, type NetworkRecord } from "../../ipam/index.ts";
-import { TenantNetworks, tenantLabel } from "../../policy/index.ts";
 import { Rights } from "../../registry/index.ts";
 import type { AddressBackend } from "../heddle/addresses.ts";
 import { holderForTenant, listedNetworks } from "./tenant-addresses.ts";
@@ -10,7 +10,7 @@ const network = (name: string, cidr: string, labels = {}) =>
   defineNetwork({ name, pools: [{ cidr }], labels }, 0);
 const own = network("physics", "10.60.0.0/16", { [tenantLabel]: "physics" });
 const shared = { ...network("data", "10.62.0.0/16"), policy: "shared" as string } as NetworkRecord;
-const networks = new TenantNetworks("physics", [own, shared, network("default", "10.61.0.0/16")]);
+const networks = TenantView.among([own, shared, network("default", "10.61.0.0/16")], "physics");
 
 test("a tenant lists a shared network by its name and pools", () => {
   expect(listedNetworks(networks)).toEqual([

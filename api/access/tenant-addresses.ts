@@ -4,22 +4,21 @@
  */
 import { hostCidr, type Ip } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import type { NetworkRecord } from "../../ipam/index.ts";
-import { TenantNetworks } from "../../policy/index.ts";
+import { TenantView } from "../../base/tenancy/index.ts";
 import type { Rights } from "../../registry/index.ts";
 import type { AddressBackend, ContainerFilter } from "../heddle/addresses.ts";
 import type { FabricBackend } from "../heddle/fabric-backend.ts";
 
 export const unobservedReason = "it gave no complete answer; if that lasts, ask the operator";
 
-type Networks = TenantNetworks<NetworkRecord>;
+type Networks = TenantView;
 
 /** Returns undefined unless the token is a tenant's. */
 export async function networksOfTenant(
   { tenant }: Rights,
   fabric: Pick<FabricBackend, "networks"> | undefined,
 ): Promise<Networks | undefined> {
-  return tenant === undefined ? undefined : new TenantNetworks(tenant, (await fabric?.networks()) ?? []);
+  return tenant === undefined ? undefined : TenantView.among((await fabric?.networks()) ?? [], tenant);
 }
 
 export function listedNetworks({ own, shared }: Networks) {

@@ -8,6 +8,7 @@
  */
 import { isIp } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import type { Tenancy } from "../../base/tenancy/index.ts";
 import {
   assertCheckTarget,
   assertServiceOfTenant,
@@ -24,7 +25,6 @@ import {
   type ServiceRecord,
   serviceInTenant,
   serviceMaintenancePrefix,
-  type Tenancy,
   tenantAt,
   tenantMeta,
   withoutTenantMeta,

@@ -3,9 +3,8 @@
  * the registry's memory, so concurrent requests can pass it slightly.
  */
 import { FabricError } from "../../base/errors/index.ts";
-import { tenantOfName } from "../../policy/index.ts";
+import { assertQuota, tenantOfName } from "../../base/tenancy/index.ts";
 import {
-  assertQuota,
   catalogNodeName,
   type QueryEntry,
   type RegistryReads,

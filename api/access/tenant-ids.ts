@@ -3,8 +3,8 @@
  * IDs, so the answer to a tenant depends on the ID's prefix, and not on whether somebody else uses it.
  */
 import { FabricError } from "../../base/errors/index.ts";
-import { nameInTenant } from "../../policy/index.ts";
-import type { Rights, Tenancy } from "../../registry/index.ts";
+import { nameInTenant, type Tenancy } from "../../base/tenancy/index.ts";
+import type { Rights } from "../../registry/index.ts";
 
 /** Whether the entries of this service must seem absent. "" stands for a check of the node. */
 export function isAbsentFor(rights: Rights, service: string): boolean {

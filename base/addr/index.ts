@@ -55,5 +55,6 @@ export {
 } from "./ip-range.ts";
 export { linkLocalFromMac, type Mac, macFromBytes, macToBytes, parseMac, privateMac } from "./mac.ts";
 export { outermostCidrs } from "./outermost.ts";
+export { PoolIndex } from "./pool-index.ts";
 export { isPublicIp, privateRanges, sharesSite } from "./public-ip.ts";
 export { parseVni, type Vni, vniMax } from "./vni.ts";

@@ -1,6 +1,7 @@
 /** `heddle plan`, `heddle apply` and `heddle set ls | rm`. */
 import { writeFileSync } from "node:fs";
 import { FabricError, isErrorCode, isFabricError } from "../../base/errors/index.ts";
+import { nameInTenant } from "../../base/tenancy/index.ts";
 import { ago, count } from "../../base/text/index.ts";
 import { poolWarnings } from "../../daemon/index.ts";
 import {
@@ -12,7 +13,7 @@ import {
   type SetSummary,
 } from "../../features/index.ts";
 import type { NetworkRecord } from "../../ipam/index.ts";
-import { type ListedPolicy, nameInTenant, plainPolicy } from "../../policy/index.ts";
+import { type ListedPolicy, plainPolicy } from "../../policy/index.ts";
 import { cleanName, dnsNameWarning, tenantTemplate } from "../../registry/index.ts";
 import { connect } from "../connection.ts";
 import { declarationText } from "../declaration/declaration-text.ts";

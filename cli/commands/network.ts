@@ -2,6 +2,7 @@
 
 import { FabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
+import { tenantLabel } from "../../base/tenancy/index.ts";
 import { count } from "../../base/text/index.ts";
 import { poolWarnings } from "../../daemon/index.ts";
 import {
@@ -12,7 +13,7 @@ import {
   type RoutedClients,
 } from "../../ipam/index.ts";
 import { type BackendName, backendOf } from "../../overlay/index.ts";
-import { isLabelKey, type Labels, tenantLabel } from "../../policy/index.ts";
+import { isLabelKey, type Labels } from "../../policy/index.ts";
 import { connect } from "../connection.ts";
 import { awaitDockerNetworks } from "../docker-networks.ts";
 import { keyValues } from "../key-values.ts";

@@ -1,6 +1,6 @@
 /** `heddle tenant`. */
 import type { Command } from "commander";
-import { quotaNames, tenantQuotas } from "../../registry/index.ts";
+import { quotaNames, tenantQuotas } from "../../base/tenancy/index.ts";
 import { denyHelp, dockerHelp, metadataHelp } from "./network.ts";
 import { define, remote } from "./options.ts";
 

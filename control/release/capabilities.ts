@@ -3,6 +3,8 @@
  * stay. A new feature is one entry here: requests that need it are then refused while a node or server lacks it, and
  * `heddle status` names those that lack it later. It also needs a row in ways-back.ts.
  */
+
+import { tenantOfNetwork } from "../../base/tenancy/index.ts";
 import { type BgpPeerChange, hasSessionOptions } from "../../bgp/index.ts";
 import type { NetworkSpec } from "../../ipam/index.ts";
 import {
@@ -11,7 +13,6 @@ import {
   type NetworkPolicy,
   peerGroupsOf,
   spansKinds,
-  tenantOfNetwork,
   usesDomainNames,
 } from "../../policy/index.ts";
 import { isPublic, type NodeRecord } from "../../registry/index.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
+import { tenantLabel } from "../../base/tenancy/index.ts";
 import { defineNetwork, encodeInventory, ipamKeys } from "../../ipam/index.ts";
 import { readInventory } from "../../ipam/recovery/inventory.ts";
-import { tenantLabel } from "../../policy/index.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { storeViewCache } from "../agent/view-cache.ts";

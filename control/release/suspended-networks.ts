@@ -11,9 +11,11 @@
  * All blocks stay in the view and in the routes of other nodes. Otherwise the agent's path probes would fail, and as a relay
  * it would drop the packets of other nodes.
  */
+
+import { tenantOfNetwork } from "../../base/tenancy/index.ts";
 import { parseJson } from "../../base/text/index.ts";
 import { ipamKeys, type NetworkRecord, type SuspendedNetwork } from "../../ipam/index.ts";
-import { listedPolicy, tenantOfNetwork } from "../../policy/index.ts";
+import { listedPolicy } from "../../policy/index.ts";
 import { networkPoliciesPrefix } from "../../registry/index.ts";
 import type { ViewDelta } from "../agent/view-mirror.ts";
 

@@ -7,9 +7,11 @@
  * A new capability does not compile without its row. test/rules/ways-back.test.ts requires a row for each new command,
  * option and configuration key, and test/long/releases.test.ts takes the steps of the rows under traffic.
  */
+
+import { tenantOfNetwork } from "../../base/tenancy/index.ts";
 import { compareVersions, shellWord } from "../../base/text/index.ts";
 import { hasSessionOptions } from "../../bgp/index.ts";
-import { parseScope, tenantOfNetwork } from "../../policy/index.ts";
+import { parseScope } from "../../policy/index.ts";
 import { type Capability, type FabricUse, featureOf } from "./capabilities.ts";
 
 /** The releases to which a machine can return. */

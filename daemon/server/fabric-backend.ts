@@ -1,15 +1,10 @@
 /** The backend of the API's routes for the address plan and the nodes. Runs on servers. */
 import { type FabricBackend, nodeOf } from "../../api/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { knownTenant, tenantOfNetwork, tenantOfNetworkName } from "../../base/tenancy/index.ts";
 import type { CertificateIssuer } from "../../control/index.ts";
 import { changeNetwork, defineNetwork, type NetworkSpec, type PoolAuthority } from "../../ipam/index.ts";
-import { tenantOfNetwork, tenantOfNetworkName } from "../../policy/index.ts";
-import {
-  fabricNodeName,
-  knownTenant,
-  type RegistryReads,
-  type RegistryWrites,
-} from "../../registry/index.ts";
+import { fabricNodeName, type RegistryReads, type RegistryWrites } from "../../registry/index.ts";
 import type { PoolSources } from "./addresses/free-pools.ts";
 import { countPool } from "./addresses/pool-counts.ts";
 import { assertFabricOffers } from "./releases.ts";

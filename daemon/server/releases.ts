@@ -2,6 +2,7 @@
 import type { ComponentStatus } from "../../api/index.ts";
 import { type Clock, waitAtMost } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { tenantOfNetwork } from "../../base/tenancy/index.ts";
 import { parseJson, shellWord } from "../../base/text/index.ts";
 import { BgpPeerStore } from "../../bgp/index.ts";
 import {
@@ -17,7 +18,7 @@ import {
   type PoolService,
 } from "../../control/index.ts";
 import type { PoolAuthority } from "../../ipam/index.ts";
-import { policyOf, tenantOfNetwork } from "../../policy/index.ts";
+import { policyOf } from "../../policy/index.ts";
 import {
   encryptionKey,
   encryptionOf,

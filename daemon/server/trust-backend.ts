@@ -12,6 +12,7 @@ import type {
 } from "../../api/index.ts";
 import { isHostLabel } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { knownTenant } from "../../base/tenancy/index.ts";
 import { shellWord } from "../../base/text/index.ts";
 import {
   assertOffered,
@@ -26,12 +27,7 @@ import {
   trustLimits,
   waitedFor,
 } from "../../control/index.ts";
-import {
-  fabricNodeName,
-  knownTenant,
-  type RegistryReads,
-  type RegistryWriter,
-} from "../../registry/index.ts";
+import { fabricNodeName, type RegistryReads, type RegistryWriter } from "../../registry/index.ts";
 
 export function authorityBackend(issuer: CertificateIssuer): AuthorityBackend {
   return {

@@ -7,27 +7,16 @@
  * A service that networks do not divide is the same for all clients, so its answers stay in the cache. That includes a
  * service in a single network: other networks get its addresses, and the packet filter refuses their connections.
  */
-import type { Cidr } from "../../base/addr/index.ts";
-import type { TenantNames } from "../../policy/index.ts";
+import type { Tenancy } from "../../base/tenancy/index.ts";
 import type { InstanceNetworks, NetworkReach } from "../../registry/index.ts";
 import type { AnswerSettings, ServiceInstance } from "./catalog-reader.ts";
 import { answerSettings } from "./service-settings.ts";
-
-export interface TenantsForDns {
-  readonly tenants: TenantNames;
-  /** The networks that belong to tenants. */
-  readonly networks: readonly {
-    readonly name: string;
-    readonly tenant: string;
-    readonly pools: readonly Cidr[];
-  }[];
-}
 
 /** The networks of the fabric, as they change. */
 export interface FabricNetworks {
   reach(): NetworkReach;
   /** Returns the same object until something changes. Absent: there are no tenants. */
-  tenancy?(): TenantsForDns;
+  tenancy?(): Tenancy;
   /** Calls the listener after each change. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void;
 }

@@ -4,6 +4,7 @@ import { type Ip, parseCidr, parseIp, reverseName } from "../../base/addr/index.
 import { NetworkReach } from "../../registry/index.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { instance, resolved, said, testResolver } from "../../test/fixtures/resolver.ts";
+import { tenancyOf } from "../../test/fixtures/tenancy.ts";
 import { MesosNaming } from "../mesos/mesos-naming.ts";
 import { SkyDnsNaming } from "../skydns/skydns-naming.ts";
 
@@ -27,7 +28,7 @@ function fabric(services: Record<string, string>) {
   }
   catalog.setKey("skydns/local/skydns/db", JSON.stringify({ host: "db.service.consul", port: 80 }));
   const reach = new NetworkReach(networks);
-  const tenancy = { networks: networks.slice(0, 2), tenants: new Set(["physics", "genomics"]) };
+  const tenancy = tenancyOf(networks);
   const resolver = testResolver(catalog, {
     networks: { reach: () => reach, tenancy: () => tenancy },
     reversePools: () => networks.flatMap(({ pools }) => pools),

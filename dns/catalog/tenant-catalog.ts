@@ -3,16 +3,21 @@
  * only while that has no instance. The services, queries, keys, containers, machines and addresses of other tenants do not exist.
  * Containers exist only in the tenant's networks, and in those that it reaches.
  */
-import { nameInTenant, tenantOfKey, tenantOfName } from "../../policy/index.ts";
+import {
+  nameInTenant,
+  type Tenancy,
+  TenantView,
+  tenantOfKey,
+  tenantOfName,
+} from "../../base/tenancy/index.ts";
 import type { NetworkReach } from "../../registry/index.ts";
 import type { CatalogReader, FederatedCatalog, MaybePromise, ReverseTarget } from "./catalog-reader.ts";
-import type { TenantsForDns } from "./client-instances.ts";
 import type { ContainerDirectory } from "./container-directory.ts";
 
 export function tenantCatalog(
   all: CatalogReader,
   tenant: string,
-  tenancy: TenantsForDns,
+  tenancy: Tenancy,
   reach: NetworkReach,
 ): CatalogReader {
   const visible = visibleNetworks(tenant, tenancy, reach);
@@ -95,7 +100,7 @@ export function tenantCatalog(
 export function tenantContainers(
   all: ContainerDirectory,
   tenant: string,
-  tenancy: TenantsForDns,
+  tenancy: Tenancy,
   reach: NetworkReach,
 ): ContainerDirectory {
   const visible = visibleNetworks(tenant, tenancy, reach);
@@ -110,17 +115,8 @@ export function tenantContainers(
 }
 
 /** Returns the names in lower case. */
-function visibleNetworks(
-  tenant: string,
-  { networks }: TenantsForDns,
-  reach: NetworkReach,
-): ReadonlySet<string> {
-  const own = networks.filter((network) => network.tenant === tenant).map(({ name }) => name);
-  return new Set(
-    reach.names
-      .filter((network) => own.some((from) => own.includes(network) || reach.reaches(from, network)))
-      .map((network) => network.toLowerCase()),
-  );
+function visibleNetworks(tenant: string, tenancy: Tenancy, reach: NetworkReach): ReadonlySet<string> {
+  return new TenantView(tenant, tenancy).resolved((from, to) => reach.reaches(from, to));
 }
 
 /** Adds the tenant's own entries to the sources of an answer, because one that appears hides the operator's. */

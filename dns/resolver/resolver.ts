@@ -5,9 +5,10 @@
  */
 import type { Cidr, Ip } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
+import type { Tenancy } from "../../base/tenancy/index.ts";
 import type { ServiceInstance } from "../catalog/catalog-reader.ts";
 import { anyInstance, type ChoicePolicy, chooseInstances } from "../catalog/choose-instances.ts";
-import { clientInstances, type FabricNetworks, type TenantsForDns } from "../catalog/client-instances.ts";
+import { clientInstances, type FabricNetworks } from "../catalog/client-instances.ts";
 import { ConsulNaming } from "../consul/consul-naming.ts";
 import type { ConsulOptions } from "../consul/instance-answers.ts";
 import { domainOf, type NamingScheme } from "../naming/naming-scheme.ts";
@@ -55,7 +56,7 @@ interface Origin {
   readonly visited?: readonly string[];
 }
 
-interface TenantScope {
+interface AskingTenant {
   readonly name: string;
   sourcesOf(sources: readonly string[]): readonly string[];
 }
@@ -69,11 +70,11 @@ export class Resolver {
   readonly #domains: readonly string[];
   #serial: number;
   /** Set in the resolver of one tenant. */
-  readonly #tenant: TenantScope | undefined;
+  readonly #tenant: AskingTenant | undefined;
   /** The resolvers of tenants by the names of their networks, each created at its first question. */
-  #ofTenants: { readonly tenancy: TenantsForDns; readonly byNetwork: Map<string, Resolver> } | undefined;
+  #ofTenants: { readonly tenancy: Tenancy; readonly byNetwork: Map<string, Resolver> } | undefined;
 
-  constructor(options: ResolverOptions, tenant?: TenantScope) {
+  constructor(options: ResolverOptions, tenant?: AskingTenant) {
     this.#options = options;
     this.#tenant = tenant;
     this.#schemes = [
@@ -171,7 +172,7 @@ export class Resolver {
   #ofTenant(client: Ip | undefined): Resolver | Promise<Resolver> | undefined {
     const { networks, catalog, containers } = this.#options;
     const tenancy = this.#tenant ? undefined : networks?.tenancy?.();
-    if (!networks || !tenancy?.networks.length) return undefined;
+    if (!networks || !tenancy?.owned.size) return undefined;
     const reach = networks.reach();
     const network = reach.networkOf(client) ?? "";
     if (this.#ofTenants?.tenancy !== tenancy) this.#ofTenants = { tenancy, byNetwork: new Map() };
@@ -181,7 +182,7 @@ export class Resolver {
       known.#serial = this.#serial;
       return known;
     }
-    const name = tenancy.networks.find((each) => each.name === network)?.tenant;
+    const name = tenancy.ofNetwork(network);
     if (name === undefined) return undefined;
     return import("../catalog/tenant-catalog.ts").then(
       ({ tenantCatalog, tenantContainers, sourcesOfTenant }) => {

@@ -5,6 +5,7 @@ import { type Ip, parseCidr, parseIp, reverseName } from "../../base/addr/index.
 import { containerServiceName, NetworkReach } from "../../registry/index.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { instance, resolved, said, testResolver } from "../../test/fixtures/resolver.ts";
+import { tenancyOf } from "../../test/fixtures/tenancy.ts";
 import type { ContainerDirectory } from "../catalog/container-directory.ts";
 import { dnsServer } from "../server.ts";
 import { classIn, rcodes, typeNumbers } from "../wire/numbers.ts";
@@ -59,7 +60,7 @@ function fabric(running: readonly Running[], { network = "shop", dockerName = "a
     pools: [parseCidr("10.2.0.0/16")],
   };
   const reach = new NetworkReach([{ name: network, policy: "open", pools: [pool] }, physics]);
-  const tenancy = { networks: [physics], tenants: new Set(["physics"]) };
+  const tenancy = tenancyOf([physics]);
   const options = {
     containers,
     reversePools: () => [pool],

@@ -22,9 +22,9 @@ import {
   parseIp,
   subnets,
 } from "../../base/addr/index.ts";
+import { tenantOfNetwork } from "../../base/tenancy/index.ts";
 import { someOf } from "../../base/text/index.ts";
 import type { NetworkRecord } from "../../ipam/index.ts";
-import { tenantOfNetwork } from "../../policy/index.ts";
 import type { NodeRecord, RegistryReads } from "../../registry/index.ts";
 import { peerLimits } from "./limits.ts";
 import {

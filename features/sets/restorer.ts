@@ -16,7 +16,7 @@ import { count, someOf } from "../../base/text/index.ts";
 import { isGathering } from "../../ipam/index.ts";
 import { allRights, type Rights } from "../../registry/index.ts";
 import type { SetChange } from "./declaration/member.ts";
-import type { TenantScope } from "./declaration/tenant-scope.ts";
+import type { TenantSetRules } from "./declaration/tenant-set-rules.ts";
 import { setLimits } from "./limits.ts";
 import type { Turn } from "./lock.ts";
 import { isPolicyChange, isRelabelling, isWrittenFirst, putMember, writePolicies } from "./policy-step.ts";
@@ -112,7 +112,7 @@ export class Restorer {
     const changes = (await planner.compare(members, formerPolicies)).filter(
       ({ action }) => action !== "keep",
     );
-    let scope: TenantScope | undefined;
+    let scope: TenantSetRules | undefined;
     for (const change of changes) {
       try {
         const rights = this.#rightsOf(accessor);

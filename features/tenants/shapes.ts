@@ -1,7 +1,7 @@
 /** What the API takes and returns about tenants, and what nodes report about them. Released fields stay. */
 import * as z from "zod";
 import { models } from "../../api/index.ts";
-import { type QuotaName, quotaNames, type TenantOverview } from "../../registry/index.ts";
+import { type QuotaName, quotaNames, type TenantOverview } from "../../base/tenancy/index.ts";
 
 function byQuota<Value extends z.ZodType>(value: Value) {
   return z.strictObject(

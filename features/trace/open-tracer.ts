@@ -1,7 +1,8 @@
 /** Gives the tracer its judges and probes. The part loads this module, and with it all hops, at the first trace. */
+
+import { TenantView } from "../../base/tenancy/index.ts";
 import { readMessage } from "../../daemon/agent/index.ts";
 import { echo, tryConnect } from "../../kernel/index.ts";
-import { TenantNetworks } from "../../policy/index.ts";
 import { TracePace } from "./admission.ts";
 import { byLabels, withinSegments } from "./by-labels.ts";
 import { readClusterService } from "./cluster-address.ts";
@@ -18,7 +19,7 @@ export function openTracer(given: NodeSources): Pick<Tracer, "trace" | "answer">
   const whole = { ...given, pace: new TracePace(given.clock) };
   const tracer = tracerOf(whole);
   const ofTenant = (tenant: string): TenantTrace => {
-    const networks = new TenantNetworks(tenant, whole.view().networks.values());
+    const networks = TenantView.among(whole.view().networks.values(), tenant);
     const sources: NodeSources = {
       ...tenantSources(whole, networks),
       ask: (node, json) => whole.ask(node, JSON.stringify({ ...JSON.parse(json), tenant })),

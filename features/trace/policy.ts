@@ -2,8 +2,9 @@
  * Asks which policy decides about a connection. Each judge knows one kind of policy, and all of them must allow a connection, on both nodes.
  */
 import type { Ip } from "../../base/addr/index.ts";
+import { tenantOfNetwork } from "../../base/tenancy/index.ts";
 import type { FabricNetwork } from "../../overlay/index.ts";
-import { type Labels, tenantOfNetwork } from "../../policy/index.ts";
+import type { Labels } from "../../policy/index.ts";
 
 export interface PolicyParty {
   readonly kind: "container" | "node" | "outside";

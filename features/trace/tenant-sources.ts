@@ -3,11 +3,11 @@
  * see, so the hops treat those like addresses outside of the fabric and names that do not exist.
  */
 import { isIp, parseIp } from "../../base/addr/index.ts";
+import { type TenantView, tenantOfName } from "../../base/tenancy/index.ts";
 import type { Explanation } from "../../dns/index.ts";
-import { type TenantNetworks, tenantOfName } from "../../policy/index.ts";
 import type { NodeSources } from "./node-sources.ts";
 
-export function tenantSources(sources: NodeSources, networks: TenantNetworks): NodeSources {
+export function tenantSources(sources: NodeSources, networks: TenantView): NodeSources {
   const { endpoints, services, policyFacts } = sources;
   const whole = sources.view();
   const view = { ...whole, networks: new Map([...whole.networks].filter(([name]) => networks.sees(name))) };

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import type { Trace } from "../../api/index.ts";
 import { parseCidr } from "../../base/addr/index.ts";
+import { TenantView, tenantLabel } from "../../base/tenancy/index.ts";
 import { exitStatusOfTrace, traceText } from "../../cli/commands/trace.ts";
-import { TenantNetworks, tenantLabel } from "../../policy/index.ts";
 import { probeHop } from "./hop.ts";
 import { type TenantTrace, traceOfTenant } from "./tenant-tracer.ts";
 
@@ -21,7 +21,7 @@ function traceTo(kind: "outside" | "container", address: string): Promise<Trace>
   const given = {
     sources: { endpoints: { list: () => [] } },
     tracer: { trace: async () => found },
-    networks: new TenantNetworks("physics", [own]),
+    networks: TenantView.among([own], "physics"),
   };
   return traceOfTenant(given as unknown as TenantTrace, { from: "10.1.0.2", to: address });
 }

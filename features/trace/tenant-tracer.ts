@@ -5,8 +5,8 @@
 import type { Trace, TraceHop, TraceRequest } from "../../api/index.ts";
 import { isIp, parseIp } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import type { TenantView } from "../../base/tenancy/index.ts";
 import { shellWord } from "../../base/text/index.ts";
-import type { TenantNetworks } from "../../policy/index.ts";
 import { type ContainerSources, findContainer } from "./find-container.ts";
 import { agentHop, probeHop } from "./hop.ts";
 import type { Tracer } from "./tracer.ts";
@@ -34,7 +34,7 @@ export interface TenantTrace {
   /** Works on `sources`. */
   readonly tracer: Tracer;
   readonly sources: ContainerSources;
-  readonly networks: TenantNetworks;
+  readonly networks: TenantView;
 }
 
 /** @throws DAEMON_TRACE_END, and as `Tracer.trace` */
@@ -91,7 +91,7 @@ function withOwnFix(hop: TraceHop): TraceHop {
   return { ...hop, cure: isLookup ? "see `heddle service ls` and `heddle check ls`" : askOperator };
 }
 
-function shownEnd(end: Trace["from"], networks: TenantNetworks): Trace["from"] {
+function shownEnd(end: Trace["from"], networks: TenantView): Trace["from"] {
   if (networks.owns(end.network)) return end;
   const { container: _, ...rest } = end;
   return rest;

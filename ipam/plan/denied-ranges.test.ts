@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { parseCidr } from "../../base/addr/index.ts";
-import { tenantLabel } from "../../policy/index.ts";
+import { tenantLabel } from "../../base/tenancy/index.ts";
 import { deniedRanges } from "./denied-ranges.ts";
 import { changeNetwork, defineNetwork, type NetworkSpec } from "./network.ts";
 

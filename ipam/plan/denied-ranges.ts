@@ -4,7 +4,7 @@
  */
 import { type Cidr, parseCidr } from "../../base/addr/index.ts";
 import { messageOf } from "../../base/errors/index.ts";
-import { type OwnedNetwork, tenantOfNetwork } from "../../policy/index.ts";
+import { type OwnedNetwork, tenantOfNetwork } from "../../base/tenancy/index.ts";
 
 /** Denied ranges per network. */
 export const deniedRangesMax = 64;

@@ -26,7 +26,8 @@ import {
   parseIp,
 } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import { firstGeneration, type Labels, tenantLabel, tenantOfNetwork } from "../../policy/index.ts";
+import { firstGeneration, tenantLabel, tenantOfNetwork } from "../../base/tenancy/index.ts";
+import type { Labels } from "../../policy/index.ts";
 import { changeDenial, type DenialChanges, type DenialFields } from "./denied-ranges.ts";
 import { changeLabels, type LabelChanges } from "./network-labels.ts";
 import { type RoutedClientFields, type RoutedClients, withRoutedClients } from "./routed-clients.ts";

@@ -5,7 +5,7 @@
  * 0.8.0 compares a declared network with every field of its record but the generation and the time of creation, and would want
  * to replace the network. So the generation carries the default, and only the other two settings are stored as a field.
  */
-import { firstGeneration } from "../../policy/index.ts";
+import { firstGeneration } from "../../base/tenancy/index.ts";
 
 /**
  * - `auto`: closed on the nodes whose Docker Engine closes its own bridges, unless BGP announces the network.

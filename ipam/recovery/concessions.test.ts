@@ -1,7 +1,7 @@
 /** Two nodes that have got the same block from one store, before and after its restore. */
 import { expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../base/addr/index.ts";
-import { tenantLabel } from "../../policy/index.ts";
+import { tenantLabel } from "../../base/tenancy/index.ts";
 import { nodeOwnerId } from "../plan/claims.ts";
 import { defineNetwork } from "../plan/network.ts";
 import type { NodeInventory } from "./inventory.ts";

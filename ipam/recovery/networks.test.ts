@@ -1,7 +1,7 @@
 /** Networks that were removed, created again or extended after the copy of the store was made. */
 import { expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../base/addr/index.ts";
-import { tenantLabel } from "../../policy/index.ts";
+import { tenantLabel } from "../../base/tenancy/index.ts";
 import { defineNetwork, type NetworkRecord } from "../plan/network.ts";
 import { encodeInventory, type NodeInventory, readInventory } from "./inventory.ts";
 import { type Plan, rebuild } from "./rebuild.ts";

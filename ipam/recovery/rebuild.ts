@@ -16,7 +16,7 @@
  *   inventories.
  */
 import { type Cidr, cidrContains, cidrContainsCidr, cidrOverlaps, hostCidr } from "../../base/addr/index.ts";
-import { tenantOfNetwork } from "../../policy/index.ts";
+import { tenantOfNetwork } from "../../base/tenancy/index.ts";
 import type { BlockClaim, NodeLease, StaticClaim } from "../plan/claims.ts";
 import type { NetworkRecord } from "../plan/network.ts";
 import { blockOfIp } from "../plan/pool-layout.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { parseIp, parseMac } from "../../base/addr/index.ts";
-import { assertQuota } from "../../registry/index.ts";
+import { assertQuota } from "../../base/tenancy/index.ts";
 import { MemoryStore, putRecord, type Store } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import {

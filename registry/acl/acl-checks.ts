@@ -1,10 +1,10 @@
 /** Limits of ACL records, and the checks that each record passes before it is written. Pure. */
 import { FabricError } from "../../base/errors/index.ts";
+import { knownTenant } from "../../base/tenancy/index.ts";
 import type { AclKind, AclRecords, Grants } from "./acl-model.ts";
 import type { AclReads } from "./acl-state.ts";
 import { parseRules } from "./parse-rules.ts";
 import { syntheticPolicies } from "./templates.ts";
-import { knownTenant } from "./tenant-record.ts";
 import { tenantTemplate } from "./tenant-rules.ts";
 
 export const aclLimits = {

@@ -6,9 +6,9 @@
  * (docs/internals/decisions/trust.md#roles-and-logins).
  */
 import * as z from "zod";
+import { tenantsPrefix } from "../../base/tenancy/index.ts";
 import { encodeRecord } from "../../store/index.ts";
 import { type AclKind, type AclRecords, anonymousTokenId, bindTypes, type TokenRecord } from "./acl-model.ts";
-import { tenantsPrefix } from "./tenant-record.ts";
 
 /** Exists once the first token was created. */
 export const bootstrapKey = "acl/bootstrap";

@@ -1,8 +1,9 @@
 /** Stored and built-in ACL records in memory, by id and by name or secret. */
+
+import { readTenant, type Tenants, tenantsPrefix } from "../../base/tenancy/index.ts";
 import type { StoreItem } from "../../store/index.ts";
 import { bootstrapKey, decodeAcl, layouts, recordKey } from "./acl-codec.ts";
 import { type AclEntry, type AclKind, anonymousToken, builtinPolicies } from "./acl-model.ts";
-import { readTenant, type Tenants, tenantsPrefix } from "./tenant-record.ts";
 
 export interface AclTableReads<Entry> {
   readonly size: number;

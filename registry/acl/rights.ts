@@ -9,7 +9,7 @@
  */
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import type { TenantNames } from "../../policy/index.ts";
+import type { TenantNames } from "../../base/tenancy/index.ts";
 import type { Compare } from "../../store/index.ts";
 import { type Access, comparedName, contains, type Resource, type Rule, stronger } from "./rule.ts";
 import type { Subject } from "./subjects.ts";

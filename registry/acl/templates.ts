@@ -4,7 +4,7 @@
  */
 import { hash } from "node:crypto";
 import { FabricError } from "../../base/errors/index.ts";
-import { tenantNameGrammar } from "../../policy/index.ts";
+import { tenantNameGrammar } from "../../base/tenancy/index.ts";
 import type { Grants, PolicyEntry, TemplateUse } from "./acl-model.ts";
 import { tenantRules, tenantTemplate } from "./tenant-rules.ts";
 

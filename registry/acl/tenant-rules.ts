@@ -1,6 +1,7 @@
 /** The ACL rules of a tenant's token, and the advice in its refusals. */
+
+import { nameInTenant, type TenantNames, tenantOfKey, tenantOfName } from "../../base/tenancy/index.ts";
 import { shellWord } from "../../base/text/index.ts";
-import { nameInTenant, type TenantNames, tenantOfKey, tenantOfName } from "../../policy/index.ts";
 import type { Access, Resource, Rule } from "./rule.ts";
 
 /** The templated policy that makes a token a tenant's. */

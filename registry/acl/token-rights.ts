@@ -7,6 +7,7 @@
  */
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { tenantsPrefix } from "../../base/tenancy/index.ts";
 import type { Compare } from "../../store/index.ts";
 import { recordKey } from "./acl-codec.ts";
 import {
@@ -21,7 +22,6 @@ import type { AclReads } from "./acl-state.ts";
 import { parseRules } from "./parse-rules.ts";
 import { hasExpired, Rights } from "./rights.ts";
 import { syntheticPolicies } from "./templates.ts";
-import { tenantsPrefix } from "./tenant-record.ts";
 import { isSharable, tenantTemplate } from "./tenant-rules.ts";
 
 /** Maximum number of tokens with cached rights; beyond it, the oldest cache entry is dropped. */

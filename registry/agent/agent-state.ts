@@ -17,6 +17,7 @@ import { familyOf, isIp, parseIp } from "../../base/addr/index.ts";
 import { type Clock, systemClock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
+import { tenantShare } from "../../base/tenancy/index.ts";
 import type { Store } from "../../store/index.ts";
 import { mainPort } from "../catalog/plan-ports.ts";
 import {
@@ -29,7 +30,6 @@ import {
 import { encodeCheck, encodeService } from "../codec.ts";
 import { assertNotReserved } from "../internal-records.ts";
 import { type CheckStatus, livenessCheckId, type ServiceRecord } from "../model.ts";
-import { tenantShare } from "../tenancy/tenancy.ts";
 import { writeQueue } from "../write-queue.ts";
 import type { NodeSync } from "../writes.ts";
 import { full, notFound, shareUsed } from "./agent-errors.ts";

@@ -4,21 +4,8 @@
  * The name of a service is global, but each of its addresses belongs to a network, because pools never overlap. An
  * undefined network stands for the addresses outside of all pools, such as those of nodes. The rules are those of the packet
  * filter (overlay/nft/isolation.ts); network policies are not considered.
- *
- * Cost: one binary search per address, whose result is cached.
  */
-import {
-  type Cidr,
-  cidrFamily,
-  cidrFirst,
-  cidrLast,
-  familyOf,
-  type Ip,
-  ipToBigInt,
-  isIp,
-  parseIp,
-} from "../../base/addr/index.ts";
-import { partitionPoint } from "../../base/search/index.ts";
+import { type Cidr, familyOf, type Ip, isIp, PoolIndex, parseIp } from "../../base/addr/index.ts";
 import type { ServiceRecord } from "../model.ts";
 
 export interface ReachedNetwork {
@@ -30,36 +17,25 @@ export interface ReachedNetwork {
 /** The network of an instance's main address, and then those of its further addresses. */
 export type InstanceNetworks = readonly (string | undefined)[];
 
-interface PoolRange {
-  readonly first: bigint;
-  readonly last: bigint;
-  readonly network: string;
-}
-
-/** Above this number of cached addresses, the cache starts again. */
-const cachedAddressesMax = 16_384;
-
 export class NetworkReach {
   /** The same text for the same networks, pools and isolation. */
   readonly digest: string;
   /** False if every container reaches every address. */
   readonly hasBorders: boolean;
   readonly #policies = new Map<string, ReachedNetwork["policy"]>();
-  readonly #ranges: Record<4 | 6, PoolRange[]> = { 4: [], 6: [] };
-  readonly #cached = new Map<string, string | undefined>();
+  readonly #pools: PoolIndex<string>;
 
   constructor(networks: Iterable<ReachedNetwork> = []) {
-    const parts: string[] = [];
+    const all: [Cidr, string][] = [];
     for (const { name, policy, pools } of networks) {
       this.#policies.set(name, policy);
-      for (const cidr of pools.map((pool) => (typeof pool === "string" ? pool : pool.cidr))) {
-        const range = { first: ipToBigInt(cidrFirst(cidr)), last: ipToBigInt(cidrLast(cidr)), network: name };
-        this.#ranges[cidrFamily(cidr)].push(range);
-        parts.push(`${name} ${policy} ${cidr}`);
-      }
+      for (const pool of pools) all.push([typeof pool === "string" ? pool : pool.cidr, name]);
     }
-    for (const ranges of Object.values(this.#ranges)) ranges.sort((a, b) => (a.first < b.first ? -1 : 1));
-    this.digest = parts.toSorted().join();
+    this.#pools = new PoolIndex(all);
+    this.digest = all
+      .map(([cidr, name]) => `${name} ${this.#policies.get(name)} ${cidr}`)
+      .sort()
+      .join();
     const policies = [...this.#policies.values()];
     this.hasBorders = policies.some(
       (policy) => policy === "internal" || (policy !== "open" && policies.length > 1),
@@ -72,12 +48,7 @@ export class NetworkReach {
 
   /** Returns undefined for an address outside of the pools, and for a host name. */
   networkOf(address: string | undefined): string | undefined {
-    if (!address) return undefined;
-    if (this.#cached.has(address)) return this.#cached.get(address);
-    if (this.#cached.size >= cachedAddressesMax) this.#cached.clear();
-    const network = isIp(address) ? this.#search(parseIp(address)) : undefined;
-    this.#cached.set(address, network);
-    return network;
+    return this.#pools.at(address);
   }
 
   /** Returns true if the containers of `from` may connect to the addresses of `to`. */
@@ -107,13 +78,6 @@ export class NetworkReach {
   furtherFor(from: readonly string[], further: readonly Ip[] = []): readonly Ip[] {
     const first = further.find((ip) => from.some((network) => this.reaches(network, this.networkOf(ip))));
     return first ? further.filter((ip) => this.networkOf(ip) === this.networkOf(first)) : [];
-  }
-
-  #search(ip: Ip): string | undefined {
-    const ranges = this.#ranges[familyOf(ip)];
-    const value = ipToBigInt(ip);
-    const range = ranges[partitionPoint(ranges, ({ first }) => first <= value) - 1];
-    return range && value <= range.last ? range.network : undefined;
   }
 }
 

@@ -1,6 +1,6 @@
 /** Fires user events. Each event is one key, written once; the same transaction deletes the oldest event. */
 import { FabricError } from "../../base/errors/index.ts";
-import { tenantOfName } from "../../policy/index.ts";
+import { tenantOfName } from "../../base/tenancy/index.ts";
 import type { Store, Write } from "../../store/index.ts";
 import { writesPerTxnMax } from "../catalog/catalog-writer.ts";
 import { encodeEvent } from "../codec.ts";

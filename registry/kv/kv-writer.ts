@@ -8,9 +8,8 @@
  */
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
-import { tenantOfKey } from "../../policy/index.ts";
+import { assertQuota, tenantOfKey } from "../../base/tenancy/index.ts";
 import type { Store, StoreItem, TxnResult, Write } from "../../store/index.ts";
-import { assertQuota } from "../acl/tenant-record.ts";
 import { kvKey, kvTtlKey } from "../keys.ts";
 import type { KvRecord } from "../model.ts";
 import type { RegistryReads } from "../reads.ts";

@@ -13,7 +13,8 @@
  */
 import { randomUUID } from "node:crypto";
 import { FabricError } from "../../base/errors/index.ts";
-import { type Labels, type OwnedNetwork, tenantLabel, tenantOfNetwork } from "../../policy/index.ts";
+import { type OwnedNetwork, tenantLabel, tenantOfNetwork } from "../../base/tenancy/index.ts";
+import type { Labels } from "../../policy/index.ts";
 import {
   again,
   type Compare,

@@ -6,13 +6,12 @@
  * Cost: one pass over a tenant's instances, in a request that adds one.
  */
 import { FabricError } from "../../base/errors/index.ts";
-import { assertQuota } from "../acl/tenant-record.ts";
+import { assertQuota, tenantShare } from "../../base/tenancy/index.ts";
 import { defaultAgentLimits } from "../agent/definition.ts";
 import type { CheckRecord, ServiceRecord } from "../model.ts";
 import type { RegistryReads } from "../reads.ts";
 import { offsetsIn, serviceAddressesMax } from "../service-addresses/address-plan.ts";
 import { asksForAddress, asksForPublicAddress } from "../service-addresses/balanced-service.ts";
-import { tenantShare } from "./tenancy.ts";
 import { assertExternalCheck, assertServiceOfTenant } from "./tenant-services.ts";
 
 type Place = Pick<ServiceRecord, "node" | "id">;

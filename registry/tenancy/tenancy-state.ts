@@ -1,11 +1,12 @@
 /** The stored networks, as far as a server's registry needs them to know the pools of tenants. */
 import * as z from "zod";
+import { type PooledNetwork, Tenancy, type Tenants } from "../../base/tenancy/index.ts";
 import type { StoreItem } from "../../store/index.ts";
-import type { Tenants } from "../acl/tenant-record.ts";
 import { cidrSchema, decode } from "../codec.ts";
-import { Tenancy, type TenancyNetwork } from "./tenancy.ts";
 
 const networkSchema = z.object({
+  name: z.string().default(""),
+  policy: z.string().exactOptional(),
   labels: z.record(z.string(), z.string()).default({}),
   createdAtMs: z.number().exactOptional(),
   generation: z.number().exactOptional(),
@@ -14,7 +15,7 @@ const networkSchema = z.object({
 
 export class TenancyState {
   /** By store key. */
-  readonly #networks = new Map<string, TenancyNetwork & { readonly revision: number }>();
+  readonly #networks = new Map<string, PooledNetwork & { readonly revision: number }>();
   #current: Tenancy | undefined;
 
   /** Returns the same object until a tenant or a network changes. */
@@ -25,7 +26,7 @@ export class TenancyState {
 
   /** A damaged network has no pools here. The pool authority reports it. */
   put({ key, value, modRevision }: StoreItem): void {
-    this.#networks.set(key, { pools: [], ...decode(networkSchema, value), revision: modRevision });
+    this.#networks.set(key, { name: "", pools: [], ...decode(networkSchema, value), revision: modRevision });
     this.#current = undefined;
   }
 

@@ -5,13 +5,11 @@
  * the tenant. A refusal names nothing of another tenant.
  */
 import { FabricError } from "../../base/errors/index.ts";
+import { nameInTenant, type Tenancy, type TenantRecord } from "../../base/tenancy/index.ts";
 import { someOf } from "../../base/text/index.ts";
-import { nameInTenant } from "../../policy/index.ts";
-import type { TenantRecord } from "../acl/tenant-record.ts";
 import type { ServiceDefinition } from "../agent/definition.ts";
 import type { CheckRecord } from "../model.ts";
 import { failoverMeta, withFailoverServices } from "../query/failover-policy.ts";
-import type { Tenancy } from "./tenancy.ts";
 
 type Service = Pick<ServiceDefinition, "name" | "address" | "taggedAddresses" | "meta" | "proxy">;
 

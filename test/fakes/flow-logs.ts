@@ -1,6 +1,7 @@
 /** The flow logs of two nodes behind one collector, with scripted traffic. */
 import type { FlowsRequest } from "../../api/index.ts";
 import { type Ip, parseCidr, parseIp } from "../../base/addr/index.ts";
+import { tenantLabel } from "../../base/tenancy/index.ts";
 import { answerByKind } from "../../daemon/agent/connection/questions.ts";
 import { emptyFabricView, type FabricView } from "../../daemon/agent/dataplane/fabric-view.ts";
 import { ContainerHistory, type Holder } from "../../features/flow-log/agent/container-history.ts";
@@ -8,7 +9,7 @@ import { FlowLog } from "../../features/flow-log/agent/flow-log.ts";
 import { FlowCollector } from "../../features/flow-log/collector/flow-collector.ts";
 import type { Connection, NftCounts, TrackedConnection } from "../../kernel/index.ts";
 import { fixedRefusals, type PublishedPort } from "../../overlay/index.ts";
-import { type NetworkPolicy, tenantLabel } from "../../policy/index.ts";
+import type { NetworkPolicy } from "../../policy/index.ts";
 import type { ServiceRecord } from "../../registry/index.ts";
 import { ManualClock } from "./manual-clock.ts";
 

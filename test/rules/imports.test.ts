@@ -15,6 +15,7 @@ const layers: readonly (readonly string[])[] = [
   ["bgp", "dns", "overlay"],
   ["ipam", "registry"],
   ["store", "kernel", "health", "policy"],
+  ["base/tenancy"],
   ["base/addr", "base/files", "base/grpc", "base/process", "base/x509"],
   [
     "base/clock",

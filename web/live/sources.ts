@@ -13,10 +13,11 @@ import type {
   ProcessStatus,
   RightsAnswer,
 } from "../../api/index.ts";
+import type { TenantOverview } from "../../base/tenancy/index.ts";
 import type { AdmittedDatacenter, LinkStatus, LinkStore } from "../../control/index.ts";
 import type { NetworkRecord, PoolUse } from "../../ipam/index.ts";
 import type { ListedPolicy } from "../../policy/index.ts";
-import type { HistoryRule, TenantOverview } from "../../registry/index.ts";
+import type { HistoryRule } from "../../registry/index.ts";
 import { type Feed, PolledFeed, WatchedFeed } from "./feed.ts";
 
 export type ExportedService = ReturnType<LinkStore["exports"]>[number];

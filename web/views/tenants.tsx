@@ -1,6 +1,7 @@
 /** Tenants, with their use, limits and problems. For the token of a tenant, its own takes the place of the first view. */
+
+import type { TenantOverview } from "../../base/tenancy/index.ts";
 import { count, formatNumber } from "../../base/text/index.ts";
-import type { TenantOverview } from "../../registry/index.ts";
 import { sources } from "../live/sources.ts";
 import { Heading, Section } from "../widgets/layout.tsx";
 import { Loaded } from "../widgets/loaded.tsx";

@@ -1,4 +1,6 @@
 /** Decides which registrations the servers take from a confined node. Pure. A refused record blocks no other one. */
+
+import type { MachineView } from "../../../base/tenancy/index.ts";
 import {
   evaluatedGroups,
   hostAddresses,
@@ -8,7 +10,7 @@ import {
   peerGroupOf,
   type ServiceRecord,
 } from "../../../registry/index.ts";
-import type { TenantScope } from "./tenant-scope.ts";
+import { hidesRecord } from "./visible-items.ts";
 
 /** The internal records without an address, by which each node reports on itself. */
 const nodeRecords = [
@@ -19,7 +21,7 @@ const nodeRecords = [
   "openings.tenants",
 ];
 
-export function ownRegistrations(scope: TenantScope, sync: NodeSync): NodeSync {
+export function ownRegistrations(scope: MachineView, sync: NodeSync): NodeSync {
   const refused = new Set(sync.services.flatMap((service) => (isOwn(scope, service) ? [] : service.id)));
   const isOwnCheck = ({ serviceId, serviceName = "" }: NodeSync["checks"][number]) =>
     !refused.has(serviceId) && (serviceName === "" || scope.ownsName(serviceName));
@@ -32,9 +34,9 @@ export function ownRegistrations(scope: TenantScope, sync: NodeSync): NodeSync {
   };
 }
 
-function isOwn(scope: TenantScope, service: ServiceRecord): boolean {
+function isOwn(scope: MachineView, service: ServiceRecord): boolean {
   const { name, address, taggedAddresses = {} } = service;
-  if (scope.tenant === undefined) return !scope.hidesName(name) && !scope.hidesAddress(address);
+  if (scope.tenant === undefined) return !hidesRecord(scope, name) && !scope.hidesAddress(address);
   const container = parseContainerService(name.toLowerCase());
   if (!isInternal(service)) return scope.ownsName(name) && !container;
   if (Object.keys(taggedAddresses).length > 0) return false;

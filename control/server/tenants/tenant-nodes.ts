@@ -9,10 +9,10 @@
  */
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
+import { MachineView, Tenancy } from "../../../base/tenancy/index.ts";
 import { parseJson } from "../../../base/text/index.ts";
 import { ipamKeys, type NetworkRecord } from "../../../ipam/index.ts";
-import { tenantOfNetwork } from "../../../policy/index.ts";
-import { NetworkReach, type NodeRecord, type RegistryReads } from "../../../registry/index.ts";
+import type { NodeRecord, RegistryReads } from "../../../registry/index.ts";
 import { PrefixMirror, type Store } from "../../../store/index.ts";
 import type { ControlServerLimits } from "../../limits.ts";
 import { offers } from "../../release/peer-release.ts";
@@ -23,7 +23,6 @@ import type { Confinement } from "../session/session.ts";
 import { ViewHub } from "../views/view-hub.ts";
 import type { ViewFeed, ViewSink } from "../views/view-source.ts";
 import { ownRegistrations } from "./own-registrations.ts";
-import { type Ownership, TenantScope } from "./tenant-scope.ts";
 import { visibleItem } from "./visible-items.ts";
 
 /** The part of a server's open views that the nodes of one tenant may use. */
@@ -47,7 +46,7 @@ export class TenantNodes {
   /** One per open copy: filters the whole view again. */
   readonly #reloads = new Set<() => void>();
   readonly #stopListening: () => void;
-  #ownership: Ownership;
+  #tenancy: Tenancy;
 
   /** @throws STORE_UNAVAILABLE */
   static async open(options: TenantNodesOptions): Promise<TenantNodes> {
@@ -64,9 +63,9 @@ export class TenantNodes {
     const { registry } = options;
     this.#options = options;
     this.#networks = networks;
-    this.#ownership = this.#readOwnership();
+    this.#tenancy = this.#readTenancy();
     this.#stopListening = registry.onChange(() => {
-      if (registry.acl.tenants !== this.#ownership.tenants) this.#refresh();
+      if (registry.acl.tenants !== this.#tenancy.tenants) this.#refresh();
     });
   }
 
@@ -111,8 +110,8 @@ export class TenantNodes {
     for (const hub of this.#hubs.values()) hub.close();
   }
 
-  #scopes(viewers: Viewers): TenantScope[] {
-    return viewers.map((tenant) => new TenantScope(tenant, this.#ownership));
+  #scopes(viewers: Viewers): MachineView[] {
+    return viewers.map((tenant) => new MachineView(tenant, this.#tenancy));
   }
 
   async #copy(viewers: Viewers, name: readonly [string, string], sink: ViewSink): Promise<ViewFeed> {
@@ -159,20 +158,17 @@ export class TenantNodes {
   }
 
   #refresh(): void {
-    this.#ownership = this.#readOwnership();
+    this.#tenancy = this.#readTenancy();
     for (const reload of this.#reloads) reload();
   }
 
-  #readOwnership(): Ownership {
-    const owned = [...this.#networks.records.values()].flatMap((text) => {
-      const network = parseJson(text) as NetworkRecord | undefined;
-      const tenant = tenantOfNetwork(network);
-      return network && tenant !== undefined ? { ...network, tenant } : [];
-    });
-    return {
-      tenants: this.#options.registry.acl.tenants,
-      networks: new Map(owned.map(({ name, tenant }) => [name, tenant])),
-      reach: new NetworkReach(owned),
-    };
+  #readTenancy(): Tenancy {
+    const networks = this.#networks.records
+      .values()
+      .map((text) => parseJson(text) as NetworkRecord | undefined);
+    return new Tenancy(
+      this.#options.registry.acl.tenants,
+      networks.flatMap((network) => (Array.isArray(network?.pools) ? [network] : [])),
+    );
   }
 }

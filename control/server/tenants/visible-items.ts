@@ -4,13 +4,16 @@
  * A hidden name has an empty view, like a name that does not exist. All networks, blocks and nodes stay in the view `fabric`,
  * because the node's packet filter and tunnels need them. A view that is not listed here is empty.
  */
+
+import type { MachineView } from "../../../base/tenancy/index.ts";
+import { tenantsPrefix } from "../../../base/tenancy/index.ts";
 import { bgpPeersPrefix } from "../../../bgp/index.ts";
 import { ipamKeys, type StaticClaim } from "../../../ipam/index.ts";
 import {
   networkPoliciesPrefix,
+  parseContainerService,
   publicAddressPrefix,
   serviceOfOwner,
-  tenantsPrefix,
 } from "../../../registry/index.ts";
 import { datacenterViews } from "../../federation/federation-views.ts";
 import {
@@ -23,11 +26,10 @@ import {
   trustView,
   wireguardPeersView,
 } from "../../view-items.ts";
-import type { TenantScope } from "./tenant-scope.ts";
 
 /** Returns the item as the node gets it; undefined if it is hidden. `prefix` and `rest` make up the name of the view. */
 export function visibleItem(
-  scope: TenantScope,
+  scope: MachineView,
   [prefix, rest]: readonly [prefix: string, rest: string],
   key: string,
   json: string,
@@ -36,32 +38,40 @@ export function visibleItem(
   return isHidden(scope, prefix, rest, key, json) ? undefined : json;
 }
 
-function isHidden(scope: TenantScope, prefix: string, rest: string, key: string, json: string): boolean {
+/** Takes the name of a service, of a query, or of a container's record. */
+export function hidesRecord(scope: MachineView, name: string): boolean {
+  const container = parseContainerService(name.toLowerCase());
+  return container ? scope.hidesNetwork(container.network) : scope.hidesName(name);
+}
+
+function isHidden(scope: MachineView, prefix: string, rest: string, key: string, json: string): boolean {
   const hidesInstance = () => {
     const { service } = JSON.parse(json) as Partial<ServiceViewItem>;
     return (
-      service !== undefined && (scope.hidesName(service.name ?? "") || scope.hidesAddress(service.address))
+      service !== undefined && (hidesRecord(scope, service.name ?? "") || scope.hidesAddress(service.address))
     );
   };
-  const hidesKey = () => scope.hidesName(decodeURIComponent(key.split("/")[1] ?? ""));
+  const hidesKey = () => hidesRecord(scope, decodeURIComponent(key.split("/")[1] ?? ""));
   switch (prefix) {
     case "service/":
       return hidesInstance();
     case "query/":
-      if (scope.hidesName(rest)) return true;
-      return key === "query" ? scope.hidesName((JSON.parse(json) as QueryViewItem).service) : hidesInstance();
+      if (hidesRecord(scope, rest)) return true;
+      return key === "query"
+        ? hidesRecord(scope, (JSON.parse(json) as QueryViewItem).service)
+        : hidesInstance();
     case "reverse/": {
       const { kind, name } = JSON.parse(json) as ReverseViewItem;
-      return scope.hidesAddress(rest) || (kind !== "node" && scope.hidesName(name));
+      return scope.hidesAddress(rest) || (kind !== "node" && hidesRecord(scope, name));
     }
     case serviceAddressView:
-      return scope.hidesName(rest);
+      return hidesRecord(scope, rest);
     case serviceAddressesView:
       return hidesKey();
     case datacenterViews.list:
-      return scope.hidesName(key.slice(datacenterViews.failoverItems.length));
+      return hidesRecord(scope, key.slice(datacenterViews.failoverItems.length));
     case datacenterViews.remote:
-      return key.includes("/") && scope.hidesName(rest.split("/").slice(2).join("/"));
+      return key.includes("/") && hidesRecord(scope, rest.split("/").slice(2).join("/"));
     case "node/":
     case "nodes":
     case "keys/":
@@ -73,7 +83,7 @@ function isHidden(scope: TenantScope, prefix: string, rest: string, key: string,
   }
 }
 
-function fabricItem(scope: TenantScope, key: string, json: string): string | undefined {
+function fabricItem(scope: MachineView, key: string, json: string): string | undefined {
   const after = (prefix: string) => key.slice(prefix.length).replace(/\/.*/s, "");
   // With a router's password, the node could announce any address.
   if (key.startsWith(bgpPeersPrefix)) return scope.tenant === undefined ? json : undefined;

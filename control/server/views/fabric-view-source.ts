@@ -9,6 +9,7 @@
 
 import type { Clock } from "../../../base/clock/index.ts";
 import { detach } from "../../../base/defects/index.ts";
+import { tenantsPrefix } from "../../../base/tenancy/index.ts";
 import { parseJson } from "../../../base/text/index.ts";
 import { bgpPeersPrefix } from "../../../bgp/index.ts";
 import { ipamKeys } from "../../../ipam/index.ts";
@@ -21,7 +22,6 @@ import {
   networkPoliciesPrefix,
   nodesPrefix,
   publicAddressPrefix,
-  tenantsPrefix,
   wireguardPeerKeys,
 } from "../../../registry/index.ts";
 import {

@@ -1,4 +1,5 @@
 import { expect, test, vi } from "vitest";
+import { tenantsPrefix } from "../../../base/tenancy/index.ts";
 import { instanceOf } from "../../../daemon/process/view-answers.ts";
 import { groupIdsOf, groupsDigest, policyOf, policyShape } from "../../../policy/index.ts";
 import {
@@ -7,7 +8,6 @@ import {
   NetworkPolicyWriter,
   Registry,
   RegistryWriter,
-  tenantsPrefix,
 } from "../../../registry/index.ts";
 import { MemoryStore, putRecord } from "../../../store/index.ts";
 import { service } from "../../../test/control/fabric.ts";

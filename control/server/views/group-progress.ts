@@ -8,14 +8,8 @@
  * Cost: one look at each node that has not reported yet, per refresh. A complete group follows only the policies.
  */
 import { type Clock, type Timer, waitAtMost } from "../../../base/clock/index.ts";
-import {
-  groupIdsOf,
-  groupsDigest,
-  isOfCluster,
-  type ListedPolicy,
-  policyOf,
-  tenantOfNetworkName,
-} from "../../../policy/index.ts";
+import { tenantOfNetworkName } from "../../../base/tenancy/index.ts";
+import { groupIdsOf, groupsDigest, isOfCluster, type ListedPolicy, policyOf } from "../../../policy/index.ts";
 import {
   evaluatedGroups,
   isInternal,

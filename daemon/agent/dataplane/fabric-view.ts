@@ -4,6 +4,14 @@
  * routes.
  */
 import { type Cidr, hostCidr, type Ip } from "../../../base/addr/index.ts";
+import {
+  readTenant,
+  Tenancy,
+  type TenantRecord,
+  type Tenants,
+  tenantOfNetwork,
+  tenantsPrefix,
+} from "../../../base/tenancy/index.ts";
 import { type BgpPeer, bgpPeersPrefix } from "../../../bgp/index.ts";
 import { offers, releaseOfNode, type ViewHandle } from "../../../control/index.ts";
 import {
@@ -21,18 +29,12 @@ import {
   type RemoteNode,
   type RemotePrefix,
 } from "../../../overlay/index.ts";
-import { tenantOfNetwork } from "../../../policy/index.ts";
 import {
   type EncryptionSetting,
   encryptionKey,
   encryptionOf,
   type NodeRecord,
   nodesPrefix,
-  readTenant,
-  Tenancy,
-  type TenantRecord,
-  type Tenants,
-  tenantsPrefix,
 } from "../../../registry/index.ts";
 import { tunnelPortsOf } from "./tunnel-ports.ts";
 

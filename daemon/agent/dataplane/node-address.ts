@@ -12,6 +12,7 @@ import { type Family, familyOf, type Ip } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { detach } from "../../../base/defects/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
+import { tenantOfNetwork } from "../../../base/tenancy/index.ts";
 import {
   familiesOf,
   type LeaseOwner,
@@ -20,7 +21,6 @@ import {
   nodeOwnerId,
 } from "../../../ipam/index.ts";
 import { backendOf, vxlanDevice } from "../../../overlay/index.ts";
-import { tenantOfNetwork } from "../../../policy/index.ts";
 import type { Log } from "../../process/log.ts";
 
 const owner: LeaseOwner = { containerId: nodeOwnerId, ifname: vxlanDevice };

@@ -1,5 +1,6 @@
 /** Connects the endpoint service to the node's allocator, its reconciler and the hooks of the parts. */
 import type { Clock } from "../../../base/clock/index.ts";
+import { assertQuota, tenantOfNetwork } from "../../../base/tenancy/index.ts";
 import { type BlockSource, type NodeIpam, readBootId } from "../../../ipam/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
 import {
@@ -14,8 +15,6 @@ import {
   wireguardMtu,
 } from "../../../overlay/index.ts";
 import { EndpointService, type EndpointTenants } from "../../../plugins/index.ts";
-import { tenantOfNetwork } from "../../../policy/index.ts";
-import { assertQuota } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { ProcessLimits } from "../../process/limits.ts";
 import { desiredOf, type FabricPosition } from "./fabric-view.ts";

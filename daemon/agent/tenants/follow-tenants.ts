@@ -3,13 +3,8 @@
  * its checks reach the current pools, because a former pool may pass to another tenant.
  */
 import { isFabricError } from "../../../base/errors/index.ts";
-import {
-  type AgentState,
-  assertPlacement,
-  poolFix,
-  type Tenancy,
-  tenantMeta,
-} from "../../../registry/index.ts";
+import type { Tenancy } from "../../../base/tenancy/index.ts";
+import { type AgentState, assertPlacement, poolFix, tenantMeta } from "../../../registry/index.ts";
 import type { Log } from "../../process/log.ts";
 
 export async function followTenants(

@@ -1,4 +1,6 @@
 /** The part that keeps a Docker network for each network with the setting `docker`. A fabric without one loads nothing more. */
+
+import { tenantOfNetwork } from "../../../base/tenancy/index.ts";
 import {
   agentPart,
   connectionPart,
@@ -6,7 +8,6 @@ import {
   journalPart,
   nodePart,
 } from "../../../daemon/agent/index.ts";
-import { tenantOfNetwork } from "../../../policy/index.ts";
 import { enginePart } from "../engine-part.ts";
 import { dockerDriverPart, registrarPart } from "../part.ts";
 import type { ManagedNetworks } from "./managed-networks.ts";

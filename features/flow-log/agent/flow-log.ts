@@ -10,10 +10,10 @@ import type { FlowFilter } from "../../../api/index.ts";
 import type { Ip } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
+import { TenantView } from "../../../base/tenancy/index.ts";
 import { type FabricView, readMessage } from "../../../daemon/agent/index.ts";
 import type { Connection, LoggedPacket, TrackedConnection, Traffic } from "../../../kernel/index.ts";
 import { fixedRefusals, gateway4, probePorts } from "../../../overlay/index.ts";
-import { TenantNetworks } from "../../../policy/index.ts";
 import { AddressIndex } from "../../conntrack/address-index.ts";
 import type { RefusedQuery } from "../../egress-names/query-limit.ts";
 import { LocalDecisions } from "../../policy/agent/local-decisions.ts";
@@ -314,10 +314,10 @@ export class FlowLog {
     return found;
   }
 
-  #networksOf(tenant: string | undefined): TenantNetworks | undefined {
+  #networksOf(tenant: string | undefined): TenantView | undefined {
     return tenant === undefined
       ? undefined
-      : new TenantNetworks(tenant, this.#options.view().networks.values());
+      : TenantView.among(this.#options.view().networks.values(), tenant);
   }
 
   /** Other nodes are not told of `hostAddresses`, because their policies do not take them for this node's. */

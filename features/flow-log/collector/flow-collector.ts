@@ -18,7 +18,7 @@ import {
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
 import { Shares } from "../../../base/queue/index.ts";
-import { type PooledNetwork, TenantNetworks } from "../../../policy/index.ts";
+import { type PooledNetwork, TenantView } from "../../../base/tenancy/index.ts";
 import { fairShare } from "./fair-share.ts";
 import { flowMatcher } from "./flow-filter.ts";
 import { flowLogLimits } from "./limits.ts";
@@ -68,7 +68,7 @@ export class FlowCollector {
       );
     try {
       if (tenant === undefined) return await this.#collect(request);
-      const networks = new TenantNetworks(tenant, await this.#options.networks());
+      const networks = TenantView.among(await this.#options.networks(), tenant);
       return reportOfTenant(await this.#collect(request, networks), networks);
     } finally {
       this.#requests.leave(tenant ?? "");
@@ -77,7 +77,7 @@ export class FlowCollector {
 
   async #collect(
     { filter, limit, follow, mayReadService, withHalves, labels, tenant }: FlowsRequest,
-    ofTenant?: TenantNetworks,
+    ofTenant?: TenantView,
   ): Promise<Flows> {
     const { askedNodesMax, examinedFlowsMax, reportedFlowsMax, labelledContainersMax } = flowLogLimits;
     const matches = flowMatcher(filter);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { parseCidr } from "../../../base/addr/index.ts";
-import { TenantNetworks } from "../../../policy/index.ts";
+import { TenantView } from "../../../base/tenancy/index.ts";
 import { db, fabric, forgedMark, guest, tcp, web } from "../../../test/fakes/flow-logs.ts";
 import { flowLogLimits } from "./limits.ts";
 import type { ReportedFlow } from "./questions.ts";
@@ -53,10 +53,13 @@ test("a tenant with all followers of a node leaves a place to another one", asyn
 });
 
 test("the published port of another tenant shows as the address that was dialled", () => {
-  const networks = new TenantNetworks(tenant, [
-    { name: "shop", pools: [{ cidr: parseCidr("10.1.0.0/16") }], labels: { "heddle.io/tenant": tenant } },
-    { name: "bank", pools: [{ cidr: parseCidr("10.2.0.0/16") }], labels: { "heddle.io/tenant": "bank" } },
-  ]);
+  const networks = TenantView.among(
+    [
+      { name: "shop", pools: [{ cidr: parseCidr("10.1.0.0/16") }], labels: { "heddle.io/tenant": tenant } },
+      { name: "bank", pools: [{ cidr: parseCidr("10.2.0.0/16") }], labels: { "heddle.io/tenant": "bank" } },
+    ],
+    tenant,
+  );
   const flow = {
     port: 80,
     from: { kind: "container", address: web, network: "shop" },

@@ -4,11 +4,11 @@
  */
 import { type Flow, type FlowEnd, type Flows, unobservedReason } from "../../../api/index.ts";
 import { parseIp } from "../../../base/addr/index.ts";
-import type { TenantNetworks } from "../../../policy/index.ts";
+import type { TenantView } from "../../../base/tenancy/index.ts";
 import type { ReportedFlow } from "./questions.ts";
 
 /** Returns undefined for a flow that is not the tenant's. The caller removes the services that the token may not read. */
-export function flowOfTenant(flow: ReportedFlow, networks: TenantNetworks): ReportedFlow | undefined {
+export function flowOfTenant(flow: ReportedFlow, networks: TenantView): ReportedFlow | undefined {
   const isOwn = ({ kind, network }: FlowEnd) => kind === "container" && networks.owns(network);
   const { atMs, verdict, protocol, from, to, via, rule, reason, audit, query, isPickedUp, open } = flow;
   const isClient = isOwn(from);
@@ -49,7 +49,7 @@ export function flowOfTenant(flow: ReportedFlow, networks: TenantNetworks): Repo
 }
 
 /** Restricts everything but `flows`. The counts of fixed rules are those of all tenants, and the notes are free text. */
-export function reportOfTenant(report: Flows, networks: TenantNetworks): Flows {
+export function reportOfTenant(report: Flows, networks: TenantView): Flows {
   const own = (counts: Flows["refusals"] = []) =>
     counts.filter(({ policy = "" }) => networks.ownsPolicy(policy));
   const notes = (given: Flows["unobserved"]) =>
@@ -83,7 +83,7 @@ function dialledOf({
   );
 }
 
-function farEnd({ kind, address, node, network }: FlowEnd, networks: TenantNetworks): FlowEnd {
+function farEnd({ kind, address, node, network }: FlowEnd, networks: TenantView): FlowEnd {
   if (kind === "container" && network !== undefined && networks.sees(network))
     return { kind, address, network };
   if (kind === "node" && node !== undefined && !networks.hidesAddress(parseIp(address)))

@@ -6,7 +6,7 @@
  * annotation yields a name or metadata key that Heddle trusts (docs/internals/decisions/runtimes.md#services-of-kubernetes).
  */
 import { printable } from "../../../base/files/index.ts";
-import { type TenantNames, tenantOfName } from "../../../policy/index.ts";
+import { type TenantNames, tenantOfName } from "../../../base/tenancy/index.ts";
 import { defaultAgentLimits, serverService } from "../../../registry/index.ts";
 import {
   annotationPrefix,

@@ -1,6 +1,7 @@
 /** The part behind `heddle peer`. While the fabric has no peer, it only watches an empty prefix. */
 import { problemRows } from "../../../api/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
+import { knownTenant, TenantView } from "../../../base/tenancy/index.ts";
 import {
   assertFabricOffers,
   backendsPart,
@@ -8,8 +9,7 @@ import {
   serverPart,
   storePart,
 } from "../../../daemon/server/index.ts";
-import { TenantNetworks } from "../../../policy/index.ts";
-import { knownTenant, type Rights, wireguardPeerKeys } from "../../../registry/index.ts";
+import { type Rights, wireguardPeerKeys } from "../../../registry/index.ts";
 import { PrefixMirror } from "../../../store/index.ts";
 import type { PeerDirectory } from "./directory.ts";
 
@@ -43,7 +43,7 @@ export const peersPart = serverPart({
     const peersOf = async ({ tenant }: Rights) => {
       if (tenant === undefined) return peers();
       const { tenantPeers } = await import("./tenant-peers.ts");
-      const networks = new TenantNetworks(tenant, await fabric.networks());
+      const networks = TenantView.among(await fabric.networks(), tenant);
       return tenantPeers(await peers(), networks, knownTenant("use peers", tenant, registry.acl.tenants));
     };
     return {

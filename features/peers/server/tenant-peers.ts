@@ -1,7 +1,11 @@
 /** A tenant's peers are those in its networks. The problems that gateways report are free text, so a fixed one replaces them. */
 import { FabricError } from "../../../base/errors/index.ts";
-import { nameInTenant, type TenantNetworks } from "../../../policy/index.ts";
-import { assertQuota, type TenantRecord } from "../../../registry/index.ts";
+import {
+  assertQuota,
+  nameInTenant,
+  type TenantRecord,
+  type TenantView,
+} from "../../../base/tenancy/index.ts";
 import { invalidPeer, type PeerSpec } from "../peer.ts";
 import type { PeerDirectory } from "./directory.ts";
 import { peerNotFound } from "./peer-records.ts";
@@ -13,7 +17,7 @@ export type PeerChanges = Pick<PeerDirectory, "list" | "add" | "update" | "remov
 /** @throws PEER_INVALID, PEER_EXISTS */
 export function assertPeerOfTenant(
   { name, network, publicKey }: Omit<PeerSpec, "via">,
-  networks: TenantNetworks,
+  networks: TenantView,
   existing: readonly PeerSpec[],
 ): void {
   const { tenant } = networks;
@@ -34,7 +38,7 @@ export function assertPeerOfTenant(
 
 export function tenantPeers(
   directory: PeerDirectory,
-  networks: TenantNetworks,
+  networks: TenantView,
   tenant: TenantRecord,
 ): PeerChanges {
   const isOwn = ({ network }: PeerSpec) => networks.owns(network);

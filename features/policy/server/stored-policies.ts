@@ -1,6 +1,7 @@
 /** The network policies in the store, as routes, sets and restores read and change them. */
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
+import { knownTenant, TenantView } from "../../../base/tenancy/index.ts";
 import { whenGroupsReported } from "../../../control/index.ts";
 import { assertFabricOffers, type PolicyChange } from "../../../daemon/server/index.ts";
 import { ipamKeys, type PoolAuthority } from "../../../ipam/index.ts";
@@ -9,10 +10,8 @@ import {
   assertNotOfCluster,
   type KubernetesPolicy,
   policyOf,
-  TenantNetworks,
 } from "../../../policy/index.ts";
 import {
-  knownTenant,
   loadClusterPolicyWriter,
   NetworkPolicyWriter,
   type RegistryReads,
@@ -40,7 +39,7 @@ export function storedPolicies(options: StoredPoliciesOptions) {
     async of({ tenant }: Rights): Promise<PolicyRequests> {
       if (tenant === undefined) return all;
       const { tenantPolicies } = await import("./tenant-policies.ts");
-      const networks = new TenantNetworks(tenant, await options.pools.networks());
+      const networks = TenantView.among(await options.pools.networks(), tenant);
       return tenantPolicies(all, networks, knownTenant("use policies", tenant, options.registry.acl.tenants));
     },
   };

@@ -1,12 +1,7 @@
 /** The policies as a tenant reads and changes them: those of its networks, within its quota. */
 import { FabricError } from "../../../base/errors/index.ts";
-import {
-  assertPolicyOfTenant,
-  type KubernetesPolicy,
-  plainPolicy,
-  type TenantNetworks,
-} from "../../../policy/index.ts";
-import { assertQuota, type TenantRecord } from "../../../registry/index.ts";
+import { assertQuota, type TenantRecord, type TenantView } from "../../../base/tenancy/index.ts";
+import { assertPolicyOfTenant, type KubernetesPolicy, plainPolicy } from "../../../policy/index.ts";
 
 /** What the routes do with policies. stored-policies.ts describes each method. */
 export interface PolicyRequests {
@@ -19,7 +14,7 @@ export interface PolicyRequests {
 
 export function tenantPolicies(
   stored: PolicyRequests,
-  networks: TenantNetworks,
+  networks: TenantView,
   tenant: TenantRecord,
 ): PolicyRequests {
   const keyOf = ({ metadata }: KubernetesPolicy) => `${metadata.namespace}/${metadata.name}`;

@@ -1,17 +1,12 @@
 /** The kinds of members that need the right `operator`: networks, policies, peers, BGP peers and exports. */
 import { isDeepStrictEqual } from "node:util";
 import { FabricError } from "../../../base/errors/index.ts";
+import { tenantOfNetwork } from "../../../base/tenancy/index.ts";
 import { count, someOf } from "../../../base/text/index.ts";
 import { assertNoDuplicate, type BgpPeer, defineBgpPeer } from "../../../bgp/index.ts";
 import { exportedName } from "../../../control/index.ts";
 import { checkPlan, type NetworkRecord } from "../../../ipam/index.ts";
-import {
-  assertNetworksExist,
-  type KubernetesPolicy,
-  plainPolicy,
-  policyOf,
-  tenantOfNetwork,
-} from "../../../policy/index.ts";
+import { assertNetworksExist, type KubernetesPolicy, plainPolicy, policyOf } from "../../../policy/index.ts";
 import { assertPolicySize, fabricNodeName } from "../../../registry/index.ts";
 import type { PeerSpec } from "../../peers/peer.ts";
 import { assertFitsGateway } from "../../peers/server/peer-records.ts";

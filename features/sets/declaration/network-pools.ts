@@ -1,8 +1,8 @@
 /** Networks of a declaration that have no `pools`. The record of the set stores the drawn pools like written ones. */
 import type { Cidr } from "../../../base/addr/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
+import { tenantLabel } from "../../../base/tenancy/index.ts";
 import { defineNetwork, type NetworkRecord } from "../../../ipam/index.ts";
-import { tenantLabel } from "../../../policy/index.ts";
 import type { DeclarationHost } from "./kind.ts";
 import type { SetMember } from "./member.ts";
 import type { Entry } from "./schema.ts";

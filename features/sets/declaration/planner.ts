@@ -25,7 +25,7 @@ import { keyKind, queryKind, serviceKind } from "./registry-kinds.ts";
 import { declarationShape, type Section } from "./schema.ts";
 import { assertEntryCounts, assertSetSize, kibibytes, type SizedMember } from "./set-size.ts";
 import { tenantKind } from "./tenant-kind.ts";
-import { assertDeclarationOfTenant, isSetOfTenant, TenantScope } from "./tenant-scope.ts";
+import { assertDeclarationOfTenant, isSetOfTenant, TenantSetRules } from "./tenant-set-rules.ts";
 
 /** Returns the set that has a member, with its stored form. */
 export type OwnerOf = (
@@ -115,8 +115,8 @@ export class Planner {
   }
 
   /** Returns undefined unless the token is a tenant's. @throws TENANT_NOT_FOUND */
-  async scopeOf(rights: Rights): Promise<TenantScope | undefined> {
-    return rights.tenant === undefined ? undefined : TenantScope.read(this.#host, rights, rights.tenant);
+  async scopeOf(rights: Rights): Promise<TenantSetRules | undefined> {
+    return rights.tenant === undefined ? undefined : TenantSetRules.read(this.#host, rights, rights.tenant);
   }
 
   /** As `fillPools`. */

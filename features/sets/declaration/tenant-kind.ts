@@ -1,7 +1,7 @@
 /** The tenants that an operator declares. An apply writes only their records: it creates no token, and deletes no data. */
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { quotaNames, type TenantRecord } from "../../../base/tenancy/index.ts";
 import { count, shellWord, someOf } from "../../../base/text/index.ts";
-import { quotaNames, type TenantRecord } from "../../../registry/index.ts";
 import { byName, type DeclarationHost, type Kind, withoutEmpty } from "./kind.ts";
 import type { Entry } from "./schema.ts";
 

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { parseIp } from "../../../base/addr/index.ts";
+import { tenantLabel } from "../../../base/tenancy/index.ts";
 import { desiredOf, readFabricView } from "../../../daemon/agent/dataplane/fabric-view.ts";
 import { defineNetwork } from "../../../ipam/index.ts";
 import { nodeTable } from "../../../overlay/nft/ruleset.ts";
-import { tenantLabel } from "../../../policy/index.ts";
 import { nodesPrefix } from "../../../registry/index.ts";
 import { floorOf } from "./floor.ts";
 import { openingRecords, readOpenings } from "./openings.ts";

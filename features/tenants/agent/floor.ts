@@ -1,8 +1,8 @@
 /** Derives the addresses of the fabric's machines, and what tenants may reach at them, from a node's views. Pure. */
 import { cidrContains, type Ip, isIp, isLoopback, parseIp } from "../../../base/addr/index.ts";
+import { tenantOfNetwork } from "../../../base/tenancy/index.ts";
 import type { FabricView } from "../../../daemon/agent/index.ts";
 import type { PublishedPort, TenantFloor } from "../../../overlay/index.ts";
-import { tenantOfNetwork } from "../../../policy/index.ts";
 import type { ServiceRecord } from "../../../registry/index.ts";
 import { readOpenings } from "./openings.ts";
 

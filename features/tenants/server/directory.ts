@@ -5,17 +5,18 @@
  * between therefore leaves a tenant that `tenant show` can explain, and that `tenant rm` can finish.
  */
 import { FabricError } from "../../../base/errors/index.ts";
+import {
+  knownTenant,
+  type TenantRecord,
+  tenantLabel,
+  tenantNameGrammar,
+  tenantOfNetwork,
+  tenantsPrefix,
+} from "../../../base/tenancy/index.ts";
 import { count, shellWord, someOf } from "../../../base/text/index.ts";
 import { assertFabricOffers } from "../../../daemon/server/index.ts";
 import type { NetworkSpec } from "../../../ipam/index.ts";
-import { tenantLabel, tenantNameGrammar, tenantOfNetwork } from "../../../policy/index.ts";
-import {
-  knownTenant,
-  noGrants,
-  type TenantRecord,
-  tenantsPrefix,
-  tenantTemplate,
-} from "../../../registry/index.ts";
+import { noGrants, tenantTemplate } from "../../../registry/index.ts";
 import { putRecord } from "../../../store/index.ts";
 import type { Holdings, NewTenant, QuotaChanges, Tenant } from "../shapes.ts";
 import { type HoldingKind, readHoldings, removeKeys } from "./holdings.ts";

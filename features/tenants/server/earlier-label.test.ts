@@ -1,9 +1,9 @@
 /** A network to which a release before 0.9.0 gave the label of tenants. */
 import { expect, test } from "vitest";
+import { tenantLabel } from "../../../base/tenancy/index.ts";
 import { desiredOf, readFabricView } from "../../../daemon/agent/dataplane/fabric-view.ts";
 import { defineNetwork, ipamKeys } from "../../../ipam/index.ts";
 import type { FabricSelf } from "../../../overlay/index.ts";
-import { tenantLabel } from "../../../policy/index.ts";
 import { putRecord } from "../../../store/index.ts";
 import { tenantFabric } from "../../../test/fixtures/tenant-fabric.ts";
 

@@ -5,13 +5,18 @@
  * The order is that of a removal. Tokens go first, so that the tenant adds nothing meanwhile. Sets follow, so that they
  * restore nothing. Networks precede all data, so that a container that has just started stops the removal before data is lost.
  */
-import { type TenantNames, tenantOfKey, tenantOfName, tenantOfNetwork } from "../../../policy/index.ts";
+import {
+  type QuotaName,
+  type TenantNames,
+  tenantOfKey,
+  tenantOfName,
+  tenantOfNetwork,
+} from "../../../base/tenancy/index.ts";
 import {
   anonymousTokenId,
   eventKey,
   type Grants,
   historyPrefix,
-  type QuotaName,
   tenantTemplate,
   tenantUses,
 } from "../../../registry/index.ts";

@@ -4,19 +4,17 @@
  */
 import type { CountedPool } from "../../../api/index.ts";
 import type { Advice } from "../../../base/problems/index.ts";
-import { count, formatNumber, shellWord, someOf } from "../../../base/text/index.ts";
-import { type TenantNames, tenantOfName } from "../../../policy/index.ts";
 import {
-  isValidToken,
   type QuotaName,
   quotaNames,
   quotaOf,
-  routerConflicts,
-  serviceOfOwner,
+  type TenantNames,
   type TenantRecord,
+  tenantOfName,
   tenantQuotas,
-  tenantTemplate,
-} from "../../../registry/index.ts";
+} from "../../../base/tenancy/index.ts";
+import { count, formatNumber, shellWord, someOf } from "../../../base/text/index.ts";
+import { isValidToken, routerConflicts, serviceOfOwner, tenantTemplate } from "../../../registry/index.ts";
 import { portsShare, problemsShare, type Tenant } from "../shapes.ts";
 import { readHoldings } from "./holdings.ts";
 import type { TenantSources } from "./sources.ts";

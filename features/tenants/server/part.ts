@@ -1,6 +1,7 @@
 /** The server's part behind `heddle tenant`. While the fabric has no tenant, it loads nothing but its routes. */
 import { gauge, statusRow } from "../../../api/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
+import { quotaNames, tenantQuotas } from "../../../base/tenancy/index.ts";
 import { count } from "../../../base/text/index.ts";
 import {
   backendsPart,
@@ -9,7 +10,6 @@ import {
   serverPart,
   storePart,
 } from "../../../daemon/server/index.ts";
-import { quotaNames, tenantQuotas } from "../../../registry/index.ts";
 import { peersPart } from "../../peers/server/part.ts";
 import { policyPart } from "../../policy/server/part.ts";
 import type { Tenant } from "../shapes.ts";

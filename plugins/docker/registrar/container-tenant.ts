@@ -4,7 +4,7 @@
  * The container's addresses tell the tenant. Its services are offered only in that tenant's networks.
  */
 import { FabricError, type Fault } from "../../../base/errors/index.ts";
-import type { Tenancy } from "../../../registry/index.ts";
+import type { Tenancy } from "../../../base/tenancy/index.ts";
 import type { ContainerFacts } from "./facts.ts";
 
 export interface KnownNetworks {

@@ -5,8 +5,8 @@
 import { createHash } from "node:crypto";
 import { familyOf, type Ip } from "../../../base/addr/index.ts";
 import { FabricError, type Fault, faultOf, isFabricError } from "../../../base/errors/index.ts";
+import { nameInTenant } from "../../../base/tenancy/index.ts";
 import { shownName } from "../../../base/text/index.ts";
-import { nameInTenant } from "../../../policy/index.ts";
 import {
   composeLabels,
   containerNameKind,

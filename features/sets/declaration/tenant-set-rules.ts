@@ -4,22 +4,21 @@
  */
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import {
-  assertPolicyOfTenant,
-  type KubernetesPolicy,
-  nameInTenant,
-  TenantNetworks,
-} from "../../../policy/index.ts";
-import {
   assertQuota,
-  assertServiceOfTenant,
   knownTenant,
+  nameInTenant,
   type QuotaName,
+  type Tenancy,
+  type TenantRecord,
+  TenantView,
+} from "../../../base/tenancy/index.ts";
+import { assertPolicyOfTenant, type KubernetesPolicy } from "../../../policy/index.ts";
+import {
+  assertServiceOfTenant,
   type Rights,
   ServiceQuotas,
   type ServiceRecord,
   storedBytes,
-  type Tenancy,
-  type TenantRecord,
 } from "../../../registry/index.ts";
 import type { PeerSpec } from "../../peers/peer.ts";
 import { assertPeerOfTenant } from "../../peers/server/tenant-peers.ts";
@@ -57,23 +56,23 @@ export function setOfOperator(tenant: string, set: string): FabricError {
   return denied(tenant, `change set "${set}"`, "leaves this set to the operator; choose another name");
 }
 
-export class TenantScope {
+export class TenantSetRules {
   readonly record: TenantRecord;
   readonly #host: DeclarationHost;
   readonly #rights: Rights;
-  readonly #networks: TenantNetworks;
+  readonly #networks: TenantView;
   readonly #peers: readonly PeerSpec[];
 
   /** @throws TENANT_NOT_FOUND */
-  static async read(host: DeclarationHost, rights: Rights, tenant: string): Promise<TenantScope> {
-    const networks = new TenantNetworks(tenant, await host.fabric.networks());
-    return new TenantScope(host, rights, networks, await host.peers.specs());
+  static async read(host: DeclarationHost, rights: Rights, tenant: string): Promise<TenantSetRules> {
+    const networks = TenantView.among(await host.fabric.networks(), tenant);
+    return new TenantSetRules(host, rights, networks, await host.peers.specs());
   }
 
   private constructor(
     host: DeclarationHost,
     rights: Rights,
-    networks: TenantNetworks,
+    networks: TenantView,
     peers: readonly PeerSpec[],
   ) {
     this.record = knownTenant("plan a set", networks.tenant, host.registry.acl.tenants);

@@ -2,9 +2,9 @@
  * The record of a tenant, and its quotas. It stands among the ACL records, because it decides about rights and belongs to
  * complete backups only. Earlier releases ignore it, and keep it in their backups.
  */
-import { FabricError } from "../../base/errors/index.ts";
-import { parseJson, shellWord } from "../../base/text/index.ts";
-import { tenantNameGrammar } from "../../policy/index.ts";
+import { FabricError } from "../errors/index.ts";
+import { parseJson, shellWord } from "../text/index.ts";
+import { tenantNameGrammar } from "./names.ts";
 
 export const tenantsPrefix = "acl/tenants/";
 

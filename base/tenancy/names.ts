@@ -2,7 +2,6 @@
  * Tells to which tenant something belongs. A tenant `T` owns the networks with its label, the keys below `T/`, and the
  * services, queries, events, sets and peers whose names begin with `T-`. Its name has no hyphen, so no name has two owners.
  */
-import type { Labels } from "./label-selector.ts";
 
 /** The label of a tenant's networks. Policies select a tenant by it. */
 export const tenantLabel = "heddle.io/tenant";
@@ -17,7 +16,7 @@ export const firstGeneration = 1_000_000;
 
 /** A stored network, or the definition of a new one, which has only labels. */
 export interface OwnedNetwork {
-  readonly labels?: Labels;
+  readonly labels?: Readonly<Record<string, string>>;
   readonly createdAtMs?: number;
   readonly generation?: number;
 }

@@ -1,0 +1,46 @@
+/**
+ * The fabric as the machines of one tenant get it from the servers: everything but the entries of other tenants. Without a
+ * tenant it is the operator's part, for a node whose release lacks tenants. Pure and immutable.
+ */
+import { tenantOfNetworkName } from "./names.ts";
+import type { Tenancy } from "./tenancy.ts";
+
+export class MachineView {
+  readonly tenant: string | undefined;
+  readonly #tenancy: Tenancy;
+
+  constructor(tenant: string | undefined, tenancy: Tenancy) {
+    this.tenant = tenant;
+    this.#tenancy = tenancy;
+  }
+
+  ownsName(name: string): boolean {
+    return this.#tenancy.ofName(name) === this.tenant;
+  }
+
+  /** Returns the network of an address in the tenant's pools. */
+  ownNetworkAt(address: string): string | undefined {
+    return this.#tenancy.ofAddress(address) === this.tenant ? this.#tenancy.networkAt(address) : undefined;
+  }
+
+  /** Whether the owner is another tenant. Undefined stands for the operator. */
+  hidesOwner(owner: string | undefined): boolean {
+    return owner !== undefined && owner !== this.tenant;
+  }
+
+  /** Takes the name of a service or of a query. */
+  hidesName(name: string): boolean {
+    return this.hidesOwner(this.#tenancy.ofName(name));
+  }
+
+  /** Goes by the name, because the records of a network can arrive before it. */
+  hidesNetwork(network: string): boolean {
+    // An older network of the operator can have a tenant's prefix, and its nodes need its policies.
+    if (this.tenant === undefined) return this.#tenancy.ofNetwork(network) !== undefined;
+    return this.hidesOwner(tenantOfNetworkName(network, this.#tenancy.tenants));
+  }
+
+  hidesAddress(address: string): boolean {
+    return this.hidesOwner(this.#tenancy.ofAddress(address));
+  }
+}

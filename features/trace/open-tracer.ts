@@ -36,7 +36,7 @@ export function openTracer(given: NodeSources): Pick<Tracer, "trace" | "answer">
     trace: (request, caller) =>
       caller.tenant === undefined
         ? tracer.trace(request, caller)
-        : traceOfTenant(ofTenant(caller.tenant), request),
+        : traceOfTenant(ofTenant(caller.tenant), request, caller),
     async answer(json) {
       const question = readMessage(nodeQuestion, json);
       if (!("from" in question) || question.tenant === undefined) return tracer.answer(json);

@@ -2,7 +2,7 @@
  * The trace of a tenant. It starts in one of the tenant's containers, and the sender's node judges it from restricted facts
  * (tenant-sources.ts). Hops about the host or about the operator's containers keep their state, and lose their text.
  */
-import type { Trace, TraceHop, TraceRequest } from "../../api/index.ts";
+import type { Trace, TraceCaller, TraceHop, TraceRequest } from "../../api/index.ts";
 import { isIp, parseIp } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { TenantView } from "../../base/tenancy/index.ts";
@@ -41,6 +41,7 @@ export interface TenantTrace {
 export async function traceOfTenant(
   { tracer, sources, networks }: TenantTrace,
   request: TraceRequest,
+  caller: Pick<TraceCaller, "assertReadable"> = {},
 ): Promise<Trace> {
   const isOwn = isIp(request.from)
     ? networks.owns(networks.at(parseIp(request.from)))
@@ -51,7 +52,7 @@ export async function traceOfTenant(
       `trace from ${JSON.stringify(request.from)}: tenant ${networks.tenant} has no such container; \`heddle network show ${shellWord(networks.tenant)}\` lists them`,
     );
   const from = await senderName(request.from, sources);
-  const found = await tracer.trace({ ...request, from }, { mayProbeHosts: false });
+  const found = await tracer.trace({ ...request, from }, { ...caller, mayProbeHosts: false });
   const isOutside = found.to?.kind === "outside";
   // The route to an address would tell whether a hidden network has it.
   const hops = found.hops.filter(({ hop }) => !isOutside || hop === agentHop || describedHops.includes(hop));

@@ -24,7 +24,7 @@ export {
 export type { AclReads } from "./acl/acl-state.ts";
 export { AclSweeper } from "./acl/acl-sweeper.ts";
 export { AclWriter, type TokenSpec } from "./acl/acl-writer.ts";
-export { allRights, hasExpired, noRights, Rights } from "./acl/rights.ts";
+export { allRights, hasExpired, noRights, Rights, unknownSecret } from "./acl/rights.ts";
 export {
   canonicalNodeName,
   catalogNodeName,
@@ -35,8 +35,17 @@ export {
 } from "./acl/subjects.ts";
 export type { TableWriter } from "./acl/table-writer.ts";
 export { policyTemplate, policyTemplates, syntheticPolicy } from "./acl/templates.ts";
+export { narrowedTokens, tenantTokenProblems, unrestrictedWarnings } from "./acl/tenant-grants.ts";
 export { tenantTemplate } from "./acl/tenant-rules.ts";
-export { expandToken, isValidToken, TokenRights, tenantUses, unknownSecret } from "./acl/token-rights.ts";
+export {
+  expandToken,
+  isReadOnly,
+  isValidToken,
+  lineageOf,
+  TokenRights,
+  tenantUses,
+  tokenDepthMax,
+} from "./acl/token-rights.ts";
 export { type AgentDelta, AgentState } from "./agent/agent-state.ts";
 export {
   type AgentLimits,

@@ -71,6 +71,7 @@ export function guardedWrites(writer: RegistryWrites, registry: RegistryReads, r
     },
     async deleteHistoryRule(prefix) {
       assertKeysUnder(prefix);
+      assertMayKeepHistory(rights);
       return writer.deleteHistoryRule(prefix);
     },
     txn: (operations) => writer.txn(operations, () => assertTxn(operations, registry, rights)),

@@ -9,6 +9,7 @@
  *
  * Cost: none for a token that may read every service; otherwise the response is parsed and written once more.
  */
+import { nameInTenant } from "../../base/tenancy/index.ts";
 import type { Rights } from "../../registry/index.ts";
 import type { ApiResponse } from "../http/request.ts";
 import { type Call, json } from "../http/route.ts";
@@ -40,10 +41,15 @@ export function readsEveryService(rights: Rights): boolean {
   return hasDefault && rules.every(({ access }) => access !== "deny");
 }
 
+/** The sentences for a tenant are built from its own records, so only an explicit rule leaves something to hide. */
+export function deniesServices({ rules }: Rights): boolean {
+  return rules.some(({ resource, access }) => resource === "service" && access === "deny");
+}
+
 /** Returns the text with `(hidden)` in place of each service that the token may not read. */
 export function withoutHiddenServices(text: string, rights: Rights): string {
   const isDenied = (name: string) => rights.access("service", name) === "deny";
-  const denials = rights.spec.rules.filter(
+  const denials = rights.rules.filter(
     ({ resource, name, access }) => resource === "service" && access === "deny" && name !== "",
   );
   const isDeniedByName = (word: string) =>
@@ -67,6 +73,7 @@ export function withoutHiddenServices(text: string, rights: Rights): string {
 export function withReadableSentences(response: ApiResponse, rights: Rights): ApiResponse {
   const { body, headers } = response;
   if (typeof body !== "string" || !/^[[{]/.test(body) || readsEveryService(rights)) return response;
+  if (rights.tenant !== undefined && !deniesServices(rights)) return response;
   let isChanged = false;
   const readable = (value: unknown, path: string): unknown => {
     const field = path.slice(path.lastIndexOf(".") + 1);
@@ -97,9 +104,12 @@ export function withReadableSentences(response: ApiResponse, rights: Rights): Ap
  * @throws REGISTRY_PERMISSION_DENIED, without the name, which the caller may know only by its address
  */
 export function assertReadableSources(sources: readonly string[], rights: Rights): void {
+  const { tenant } = rights;
   const isHidden = (source: string) => {
     const [, name] = /^(?:service|service-address|remote\/[^/]+\/service)\/(.*)$/s.exec(source) ?? [];
-    if (name !== undefined) return rights.access("service", name) === "deny";
+    // The trace of a tenant leaves out the services of others by itself.
+    if (name !== undefined)
+      return rights.access("service", tenant ? nameInTenant(tenant, name) : name) === "deny";
     return source.startsWith("query/") && !readsEveryService(rights);
   };
   if (sources.some(isHidden)) throw rights.denied("service", "", "read");

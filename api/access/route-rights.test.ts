@@ -139,8 +139,36 @@ async function resultOfTenant(api: GuardedApi, method: string, path: string): Pr
   const { secret, entries } = await api.addTenant("lab");
   const isKey = /\/(?:kv|history|history-rules)\/\*$|\/restore$/.test(path);
   const name = isKey ? "lab/web" : path === "/v1/heddle/tenants/*" ? "lab" : entries.name;
-  const { status, isRefused } = await send(api, secret, method, path, { ...entries, name });
+  const own = { ...entries, name };
+  const reader = await restrictedToken(api, "read");
+  const { index } = api.registry;
+  const ofReader = await send(api, reader, method, path, own);
+  expect(api.registry.index, "a read-only token of the tenant writes").toBe(index);
+  const ofDenied = await send(api, await restrictedToken(api, "deny"), method, path, own);
+  const { status, isRefused, hasEffect } = await send(api, secret, method, path, own);
+  // Every client may read the certificates of the authority.
+  if (hasEffect && !isRefused && !path.endsWith("/ca/roots")) {
+    const isRead = method === "GET" || /\/(?:plan|trace)$/.test(path);
+    expect(ofReader.isRefused || isRead, "a read-only token of the tenant is served").toBe(true);
+    expect(ofDenied.hasEffect, "a token of the tenant that denies everything has an effect").toBe(false);
+  }
+  if (!ofDenied.isRefused && !/\/(?:rights|self)$/.test(path))
+    expect(ofDenied.text, "a token that denies everything reads").not.toMatch(/"(?:lab[-/]web|n1)"/);
   return isRefused ? "no" : status < 300 ? "yes" : String(status);
+}
+
+/** Returns the secret of a token of the tenant `lab`, with a policy that has this access to everything of the tenant. */
+async function restrictedToken(api: GuardedApi, access: "read" | "deny"): Promise<string> {
+  const prefixes = { key: "lab/", service: "lab-", query: "lab-", event: "lab-", session: "", node: "" };
+  const rules = Object.entries(prefixes).map(
+    ([kind, name]) => `${kind}_prefix "${name}" { policy = "${access}" }`,
+  );
+  const Rules = [...rules, `operator = "${access}"`, 'acl = "deny"'].join("\n");
+  const { SecretID } = await api.write("PUT", "/v1/acl/token", {
+    Policies: [await api.write("PUT", "/v1/acl/policy", { Name: access, Rules })],
+    TemplatedPolicies: [{ TemplateName: "builtin/tenant", TemplateVariables: { Name: "lab" } }],
+  });
+  return SecretID;
 }
 
 /** Returns the cells of a route's row. A list counts as filtered if it lacks a name that a token with all rights gets. */

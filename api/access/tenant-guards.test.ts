@@ -36,10 +36,12 @@ test("no policy shows a tenant to the anonymous token or to another tenant, or m
   await ask(root, "PUT", `/v1/acl/token/${anonymousTokenId}`, {
     Policies: [{ Name: "builtin/global-read-only" }],
   });
+  const role = await ask(root, "PUT", "/v1/acl/role", { Name: "strong" });
   const { SecretID: strong } = await ask(root, "PUT", "/v1/acl/token", {
-    Policies,
+    Roles: [role],
     TemplatedPolicies: [ofTenant("physics")],
   });
+  await ask(root, "PUT", `/v1/acl/role/${role.ID}`, { Name: "strong", Policies });
   await ask(root, "PUT", "/v1/kv/shared/color", "blue");
   await ask(genomics, "PUT", "/v1/kv/genomics/color", "red");
   await ask(genomics, "PUT", "/v1/event/fire/genomics-deploy");

@@ -46,7 +46,8 @@ export interface Operation {
 /**
  * Rights that the token needs: none (`open`); those that the guarded registry checks for each entry (`guarded`); or a
  * right over the fabric or over the responding process. `tenant:…` is that right over the fabric, or the token of a
- * tenant, for which the handler must then leave out everything that is not the tenant's, also in sentences.
+ * tenant, for which the handler must then leave out everything that is not the tenant's, also in sentences. A rule `operator`
+ * of such a token limits it.
  */
 export type Needs = "open" | "guarded" | `${"operator" | "tenant" | "agent"}:${"read" | "write"}`;
 
@@ -81,12 +82,12 @@ export function operation<
       query: parse(call, query, readQuery(call, query)),
       body: body instanceof z.ZodType ? parse(call, body, readJson(call)) : undefined,
     };
-    const handled = () => handle(call, input as Parameters<typeof handle>[1]);
-    if (spec.needs === "open" || spec.needs === "guarded") return handled();
+    const answer = () => handle(call, input as Parameters<typeof handle>[1]);
+    if (spec.needs === "open" || spec.needs === "guarded") return answer();
     // Read first, so that a token which expires meanwhile does not hide the result of a write.
     const rights = call.rights();
-    if (rights.tenant === undefined) return withReadableSentences(await handled(), rights);
-    if (isLasting) return handled();
+    const handled = async () => withReadableSentences(await answer(), rights);
+    if (rights.tenant === undefined || isLasting) return handled();
     turns ??= new TenantTurns();
     return turns.run(rights.tenant, async () => {
       // The token may have been revoked during the wait.
@@ -111,8 +112,7 @@ function assertNeeds(call: Call, needs: Needs): void {
       return;
     case "tenant:read":
     case "tenant:write":
-      if (call.rights().tenant === undefined)
-        call.rights().assert("operator", "", needs === "tenant:read" ? "read" : "write");
+      call.rights().assertOwn("operator", "", needs === "tenant:read" ? "read" : "write");
       return;
     case "agent:read":
       call.rights().assert("agent", call.node, "read");

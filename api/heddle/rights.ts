@@ -10,11 +10,12 @@ import { type Operation, operation } from "./operation.ts";
 import { readParameters } from "./parameters.ts";
 import { models } from "./shapes.ts";
 
+const access = z.enum(["deny", "read", "list", "write"]);
 const rule = z.strictObject({
   resource: z.enum(["agent", "event", "key", "node", "query", "service", "session", "acl", "operator"]),
   match: z.enum(["exact", "prefix"]),
   name: z.string(),
-  access: z.enum(["deny", "read", "list", "write"]),
+  access,
 });
 
 const rightsShape = z
@@ -22,8 +23,16 @@ const rightsShape = z
     enabled: z.boolean().describe("False if ACLs are off: tokens are ignored, and every request is allowed."),
     accessor: z.string().describe("Accessor ID of the token; empty for the anonymous token."),
     defaultAccess: z.enum(["deny", "write"]).describe("Access where no rule applies."),
-    rules: z.array(rule),
+    rules: z.array(rule).readonly(),
     tenant: z.string().exactOptional().describe("The tenant whose token it is. Its rights add to the rules."),
+    narrowed: z
+      .strictObject({
+        tenant: z.string(),
+        rules: z.array(rule).readonly(),
+        limits: z.strictObject({ operator: access, acl: access, agent: access }),
+      })
+      .exactOptional()
+      .describe("All rights of a tenant's token that is restricted. It replaces `rules` and `tenant`."),
     expiresAtMs: z.number().exactOptional().describe("Unix time in milliseconds at which the token expires."),
     createdAtMs: z
       .number()
@@ -46,7 +55,7 @@ export function rightsOperation(context: ReadContext, acl: ServerAcl | undefined
     handle: (call) =>
       blockingRead(context, call, { kind: "acl" }, (headers) => {
         const { spec } = call.rights();
-        const shown: RightsAnswer = { enabled: acl !== undefined, ...spec, rules: [...spec.rules] };
+        const shown: RightsAnswer = { enabled: acl !== undefined, ...spec };
         return json(call, shown, headers);
       }),
   });

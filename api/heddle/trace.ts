@@ -5,7 +5,7 @@
 import * as z from "zod";
 import { isIp } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import { assertReadableSources, readsEveryService } from "../access/hidden-services.ts";
+import { assertReadableSources, deniesServices, readsEveryService } from "../access/hidden-services.ts";
 import { json } from "../http/route.ts";
 import { type Operation, operation } from "./operation.ts";
 import { models } from "./shapes.ts";
@@ -99,7 +99,7 @@ export function traceOperation(local: Tracer | undefined): Operation {
       const caller: TraceCaller = {
         mayProbeHosts: rights.allows("agent", call.node, "write"),
         tenant: rights.tenant,
-        ...(!readsEveryService(rights) && {
+        ...((rights.tenant === undefined ? !readsEveryService(rights) : deniesServices(rights)) && {
           assertReadable: (sources) => assertReadableSources(sources, rights),
         }),
       };

@@ -30,6 +30,15 @@ export interface Grants {
     readonly TemplateName: string;
     readonly TemplateVariables?: { readonly name: string };
   }[];
+  readonly HeddleReadOnly?: boolean;
+  readonly HeddleCreator?: string;
+  readonly HeddleWarnings?: readonly string[];
+}
+
+/** Prints the server's warnings about a token or role that was written. */
+export function warnOf<Written extends Grants>(written: Written): Written {
+  for (const warning of written.HeddleWarnings ?? []) process.stderr.write(`heddle: ${printable(warning)}\n`);
+  return written;
 }
 
 /** Returns only the fields whose options are given. @throws CLI_USAGE */
@@ -75,6 +84,8 @@ export function rightsOf(grants: Grants): string {
     ...TemplatedPolicies.map(({ TemplateName, TemplateVariables }) =>
       TemplateVariables ? `${TemplateName}:${TemplateVariables.name}` : TemplateName,
     ),
+    ...(grants.HeddleReadOnly ? ["read-only"] : []),
+    ...(grants.HeddleCreator ? [`as token ${grants.HeddleCreator}`] : []),
   ].join(", ");
 }
 

@@ -12,6 +12,7 @@ import {
   grantsOf,
   type Named,
   rightsOf,
+  warnOf,
 } from "./acl-fields.ts";
 
 type RoleOptions = GrantOptions & { readonly name?: string };
@@ -19,14 +20,14 @@ type Role = Named & Grants;
 
 export async function create(options: RoleOptions): Promise<void> {
   const body = { Name: options.name, ...grantsOf(options) };
-  printRole(options, await connect(options).json("PUT", "/v1/acl/role", body));
+  printRole(options, warnOf(await connect(options).json<Role>("PUT", "/v1/acl/role", body)));
 }
 
 export async function update(name: string, options: RoleOptions): Promise<void> {
   const client = connect(options);
   const current = await findNamed(client, "role", name);
   const body = { ...current, Name: options.name ?? current.Name, ...grantsOf(options) };
-  printRole(options, await client.json("PUT", `/v1/acl/role/${current.ID}`, body));
+  printRole(options, warnOf(await client.json<Role>("PUT", `/v1/acl/role/${current.ID}`, body)));
 }
 
 export async function list(options: RemoteOptions): Promise<void> {

@@ -7,7 +7,15 @@ import { duration, type RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 import { textFrom } from "../standard-input.ts";
 import { table } from "../table.ts";
-import { fieldLines, findNamed, type GrantOptions, type Grants, grantsOf, rightsOf } from "./acl-fields.ts";
+import {
+  fieldLines,
+  findNamed,
+  type GrantOptions,
+  type Grants,
+  grantsOf,
+  rightsOf,
+  warnOf,
+} from "./acl-fields.ts";
 
 interface TokenOptions extends GrantOptions {
   readonly accessor?: string;
@@ -41,7 +49,7 @@ export async function create(options: TokenOptions): Promise<void> {
     ...(ttl !== undefined && { ExpirationTTL: `${duration("--ttl", ttl)}ms` }),
     ...grantsOf(options),
   });
-  print(options, token, () => shown(token));
+  print(options, warnOf(token), () => shown(token));
 }
 
 export async function update(accessor: string, options: TokenOptions): Promise<void> {
@@ -49,7 +57,7 @@ export async function update(accessor: string, options: TokenOptions): Promise<v
   const { SecretID: _, ...current } = await tokenOf(client, accessor);
   const path = `/v1/acl/token/${encodeURIComponent(accessor)}`;
   const token = await client.json<Token>("PUT", path, { ...current, ...grantsOf(options) });
-  print(options, token, () => shown(token));
+  print(options, warnOf(token), () => shown(token));
 }
 
 export async function list(options: ListOptions): Promise<void> {

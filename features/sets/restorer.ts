@@ -117,7 +117,7 @@ export class Restorer {
       try {
         const rights = this.#rightsOf(accessor);
         scope ??= await planner.scopeOf(rights);
-        if (scope) scope.authorize(change);
+        if (scope) scope.authorize(change, "write");
         else planner.authorize(change, rights, "write");
       } catch (error) {
         if (!isFabricError(error) || error.code.startsWith("STORE_")) throw error;

@@ -1,10 +1,11 @@
 /** Limits of ACL records, and the checks that each record passes before it is written. Pure. */
 import { FabricError } from "../../base/errors/index.ts";
 import { knownTenant } from "../../base/tenancy/index.ts";
-import type { AclKind, AclRecords, Grants } from "./acl-model.ts";
+import type { AclKind, AclRecords, Grants, TokenRecord } from "./acl-model.ts";
 import type { AclReads } from "./acl-state.ts";
 import { parseRules } from "./parse-rules.ts";
 import { syntheticPolicies } from "./templates.ts";
+import { excessOf, excessRefusal } from "./tenant-grants.ts";
 import { tenantTemplate } from "./tenant-rules.ts";
 
 export const aclLimits = {
@@ -32,6 +33,7 @@ export const aclLimits = {
 export const aclChecks: { readonly [Kind in AclKind]: (record: AclRecords[Kind], acl: AclReads) => void } = {
   tokens(token, acl) {
     assertGrants(token, acl, token.roles);
+    if (token.team) assertOfTeam(token, token.team.creator?.id);
     if (token.expiresAtMs !== undefined) assertLifetime("expiration", token.expiresAtMs - token.createdAtMs);
   },
   policies({ name, rules }) {
@@ -73,6 +75,19 @@ function assertGrants(grants: Grants, acl: AclReads, roles: readonly string[]): 
   if (other !== undefined)
     throw invalid(`apply ${tenantTemplate}: it is given for two tenants; create a token for each`);
   if (tenant !== undefined) knownTenant(`apply ${tenantTemplate}`, tenant, acl.tenants);
+  const excess = excessOf(grants, acl);
+  if (excess) throw invalid(excessRefusal(excess));
+}
+
+function assertOfTeam(token: TokenRecord, creator: string | undefined): void {
+  const { policies, roles, serviceIdentities, nodeIdentities, templates } = token;
+  if (!templates.some(({ template }) => template === tenantTemplate))
+    throw invalid(`update a token: it must keep ${tenantTemplate}; create another token`);
+  if (
+    creator !== undefined &&
+    [policies, roles, serviceIdentities, nodeIdentities, templates].flat().length > 1
+  )
+    throw invalid(`update a token: it has the policies of its creator; update token ${creator} instead`);
 }
 
 function assertName(title: string, name: string, lengthMax: number): void {

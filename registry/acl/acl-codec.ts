@@ -3,7 +3,7 @@
  * to tokens may read them, and anyone who can read the store's file has all other data as well.
  *
  * Always holds: a server that knows neither roles nor expiry cannot decode a token that has them, and so refuses it
- * (docs/internals/decisions/trust.md#roles-and-logins).
+ * (docs/internals/decisions/trust.md#roles-and-logins). A server that does not know the field `team` grants such a token nothing.
  */
 import * as z from "zod";
 import { tenantsPrefix } from "../../base/tenancy/index.ts";
@@ -52,8 +52,17 @@ export function uniqueKey<Kind extends AclKind>(kind: Kind, record: AclRecords[K
 }
 
 export function encodeAcl(record: AclRecords[AclKind]): Uint8Array {
-  const stored = "secret" in record && needsEnvelope(record) ? { format: 2, token: record } : record;
-  return encodeRecord(stored);
+  if (!("secret" in record && needsEnvelope(record))) return encodeRecord(record);
+  return encodeRecord({
+    format: 2,
+    ...(record.team ? { token: suspended(record), actual: record } : { token: record }),
+  });
+}
+
+/** Release 0.9.0 lists this form, deletes it with its tenant, and finds that it applies in no datacenter. */
+function suspended({ team: _, ...token }: TokenRecord): TokenRecord {
+  const templates = token.templates.map((use) => ({ ...use, datacenters: ["(needs Heddle 0.10.0)"] }));
+  return { ...token, templates, roles: [] };
 }
 
 /** The anonymous token is exempt: a server that cannot decode it would lose the `deny` rules of its policies too. */
@@ -97,9 +106,16 @@ function createSchemas(): Schemas {
     createdAtMs: z.number(),
     expiresAtMs: z.number().exactOptional(),
     authMethod: name.exactOptional(),
+    team: z
+      .object({
+        isReadOnly: z.boolean(),
+        creator: z.object({ id: name, createdAtMs: z.number() }).exactOptional(),
+      })
+      .exactOptional(),
   });
+  const envelope = z.object({ format: z.literal(2), token, actual: token.exactOptional() });
   return {
-    tokens: token.or(z.object({ format: z.literal(2), token }).transform((stored) => stored.token)),
+    tokens: token.or(envelope.transform((stored) => stored.actual ?? stored.token)),
     policies: z.object({ ...described, name, rules: text, datacenters: texts }),
     roles: z.object({ ...described, ...grants, name }),
     authMethods: z.object({

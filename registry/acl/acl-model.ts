@@ -37,6 +37,12 @@ export interface TokenRecord extends Described, Grants {
   readonly expiresAtMs?: number;
   /** Set if a login created the token. */
   readonly authMethod?: string;
+  /** Set if it is a read-only token of a tenant, or if a token of the tenant created it. It never changes. */
+  readonly team?: {
+    readonly isReadOnly: boolean;
+    /** The token exists only as long as its creator, and has that one's policies. An ID alone can be used again. */
+    readonly creator?: Pick<TokenRecord, "id" | "createdAtMs">;
+  };
 }
 
 interface AuthMethodRecord extends Described {
@@ -90,7 +96,7 @@ export const aclTitles: Readonly<Record<AclKind, string>> = {
 export const noGrants: Grants = { policies: [], serviceIdentities: [], nodeIdentities: [], templates: [] };
 
 export const managementPolicyId = "00000000-0000-0000-0000-000000000001";
-const readOnlyPolicyId = "00000000-0000-0000-0000-000000000002";
+export const readOnlyPolicyId = "00000000-0000-0000-0000-000000000002";
 export const anonymousTokenId = "00000000-0000-0000-0000-000000000002";
 export const anonymousSecret = "anonymous";
 

@@ -1,5 +1,6 @@
 /**
- * Deletes expired tokens, and the tokens and binding rules of deleted auth methods. Requests ignore these records
+ * Deletes expired tokens, those of deleted creators, and the tokens and binding rules of deleted auth methods.
+ * Requests ignore these records
  * already; the deletion frees their place and ends the blocking reads of agents. Runs on one server per store at a time.
  * An expired token stays until the servers have also run for its lifetime, so it works again after a wrong clock is corrected.
  *
@@ -11,6 +12,7 @@ import { type ExpiryWorkerOptions, endsInFlightMax } from "../expiry-worker.ts";
 import type { TokenEntry } from "./acl-model.ts";
 import type { AclWriter } from "./acl-writer.ts";
 import { hasExpired } from "./rights.ts";
+import { lineageOf } from "./token-rights.ts";
 
 /** Interval between deletions of expired tokens. */
 export const aclSweepMs = 1000;
@@ -49,6 +51,7 @@ export class AclSweeper {
     const { registry, ages, clock } = this.#options;
     const { authMethod, createIndex, createdAtMs, expiresAtMs } = token;
     if (authMethod !== undefined && !registry.acl.authMethods.get(authMethod)) return true;
+    if (!lineageOf(token, registry.acl)) return true;
     if (expiresAtMs === undefined) return false;
     return ages.hasLasted(createIndex, expiresAtMs - createdAtMs) && hasExpired(token, clock);
   }
@@ -56,6 +59,8 @@ export class AclSweeper {
   async #sweep(): Promise<void> {
     const { registry, writer } = this.#options;
     const { acl } = registry;
+    // While the registry loads again, it can have a new token before that one's creator.
+    if (acl.tokens.list().some((token) => token.team && !lineageOf(token, acl))) await registry.barrier();
     const tokens = acl.tokens.list().filter((token) => this.#hasEnded(token));
     const rules = acl.bindingRules.list().filter(({ authMethod }) => !acl.authMethods.get(authMethod));
     const deletions = [

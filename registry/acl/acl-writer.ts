@@ -1,7 +1,7 @@
 /** Writes ACL records. Tokens have methods of their own, because several of their fields are fixed at creation. */
 
 import { randomUUID } from "node:crypto";
-import { FabricError } from "../../base/errors/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { isUuid } from "../uuid.ts";
 import { invalid } from "./acl-checks.ts";
 import { bootstrapKey } from "./acl-codec.ts";
@@ -69,9 +69,12 @@ export class AclWriter {
     return this.#tokens.update(current, { ...record, ...spec, id: current.id });
   }
 
-  /** @throws REGISTRY_INVALID, REGISTRY_CONTENDED */
+  /** Succeeds also if the sweeper was faster. @throws REGISTRY_INVALID, REGISTRY_CONTENDED */
   deleteToken(current: TokenEntry): Promise<void> {
-    return this.#tokens.delete(current);
+    return this.#tokens.delete(current).catch((error: unknown) => {
+      if (!isFabricError(error, "REGISTRY_CONTENDED") || this.#options.registry.acl.tokens.get(current.id))
+        throw error;
+    });
   }
 
   /** Returns undefined if the store is bootstrapped, or another request or server is faster. */

@@ -13,13 +13,22 @@ import type { TenantNames } from "../../base/tenancy/index.ts";
 import type { Compare } from "../../store/index.ts";
 import { type Access, comparedName, contains, type Resource, type Rule, stronger } from "./rule.ts";
 import type { Subject } from "./subjects.ts";
-import { ownerOf, tenantAdvice, tenantRules } from "./tenant-rules.ts";
+import { narrowedAdvice, ownerOf, tenantAdvice, tenantRules } from "./tenant-rules.ts";
 
 interface Compiled {
   readonly exact: Map<string, Access>;
   readonly prefixes: Map<string, Access>;
   /** Lengths of the prefixes, longest first. */
   lengths: readonly number[];
+}
+
+/** The rights of a tenant's token that has less than the tenant. */
+export interface NarrowedRights {
+  readonly tenant: string;
+  /** Includes the rules for the tenant's own names. */
+  readonly rules: readonly Rule[];
+  /** Access to the tenant's part of the routes for which other tokens need these rights. */
+  readonly limits: Readonly<Record<"operator" | "acl" | "agent", Access>>;
 }
 
 export interface RightsSpec {
@@ -29,6 +38,8 @@ export interface RightsSpec {
   readonly rules: readonly Rule[];
   /** Adds the rules of this tenant. They are not in `rules`, so that an agent without tenants grants none of them. */
   readonly tenant?: string;
+  /** Replaces `rules` and `tenant`, which are then only for agents before 0.10.0. */
+  readonly narrowed?: NarrowedRights;
   readonly expiresAtMs?: number;
   /** Only with `expiresAtMs`, and not from servers before 0.8.0. */
   readonly createdAtMs?: number;
@@ -36,6 +47,11 @@ export interface RightsSpec {
 
 export function hasExpired({ expiresAtMs }: Pick<RightsSpec, "expiresAtMs">, clock: Clock): boolean {
   return expiresAtMs !== undefined && expiresAtMs <= clock.wallMs();
+}
+
+/** Clients compare the whole text to decide whether to log in again. */
+export function unknownSecret(): FabricError {
+  return new FabricError("REGISTRY_TOKEN_UNKNOWN", "ACL not found");
 }
 
 export class Rights {
@@ -53,7 +69,9 @@ export class Rights {
   constructor(spec: RightsSpec, basis?: readonly Compare[]) {
     this.spec = spec;
     this.basis = basis;
-    this.rules = spec.tenant === undefined ? spec.rules : [...spec.rules, ...tenantRules(spec.tenant)];
+    this.rules =
+      spec.narrowed?.rules ??
+      (spec.tenant === undefined ? spec.rules : [...spec.rules, ...tenantRules(spec.tenant)]);
     for (const { resource, match, name, access } of this.rules) {
       const compiled = this.#of(resource);
       const table = match === "exact" ? compiled.exact : compiled.prefixes;
@@ -69,7 +87,7 @@ export class Rights {
 
   /** The tenant whose token this is. */
   get tenant(): string | undefined {
-    return this.spec.tenant;
+    return this.spec.narrowed?.tenant ?? this.spec.tenant;
   }
 
   /** Whether tenants are hidden. A response must then not even tell that it leaves something out. */
@@ -138,16 +156,26 @@ export class Rights {
     for (const { resource, name } of subjects) this.assert(resource, name, required);
   }
 
+  /** Like `assert`, for a route that shows or changes only the tenant's part if the token is a tenant's. @throws REGISTRY_PERMISSION_DENIED */
+  assertOwn(resource: keyof NarrowedRights["limits"], name: string, required: Access): void {
+    if (this.tenant === undefined) this.assert(resource, name, required);
+    else if (!contains(this.spec.narrowed?.limits[resource] ?? "write", required))
+      throw this.denied(resource, name, required, narrowedAdvice);
+  }
+
   /** Uses Consul's wording, which clients match. */
-  denied(resource: Resource, name: string, required: Access): FabricError {
-    const { accessor, tenant } = this.spec;
+  denied(resource: Resource, name: string, required: Access, cause?: string): FabricError {
+    const {
+      tenant,
+      spec: { accessor },
+    } = this;
     const who = accessor === "" ? "anonymous token" : `token with AccessorID '${accessor}'`;
     const on = name === "" ? "" : ` on ${JSON.stringify(name)}`;
     const why =
       accessor === ""
         ? ". The anonymous token is used implicitly when a request does not specify a token."
         : "";
-    const advice = tenant === undefined ? "" : `; ${tenantAdvice(tenant, resource, name)}`;
+    const advice = tenant === undefined ? "" : `; ${cause ?? tenantAdvice(tenant, resource, name, required)}`;
     return new FabricError(
       "REGISTRY_PERMISSION_DENIED",
       `Permission denied: ${who} lacks permission '${resource}:${required}'${on}${why}${advice}`,

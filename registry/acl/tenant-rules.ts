@@ -2,7 +2,7 @@
 
 import { nameInTenant, type TenantNames, tenantOfKey, tenantOfName } from "../../base/tenancy/index.ts";
 import { shellWord } from "../../base/text/index.ts";
-import type { Access, Resource, Rule } from "./rule.ts";
+import { type Access, contains, type Resource, type Rule } from "./rule.ts";
 
 /** The templated policy that makes a token a tenant's. */
 export const tenantTemplate = "builtin/tenant";
@@ -25,18 +25,19 @@ export function tenantRules(tenant: string): readonly Rule[] {
   ];
 }
 
-/** Further policies of a tenant's token can share the operator's names with it, and nothing else. */
-export function isSharable({ resource }: Rule): boolean {
-  return isOwnable(resource);
-}
-
 export function ownerOf(resource: Resource, name: string, tenants: TenantNames): string | undefined {
   if (!isOwnable(resource)) return undefined;
   return resource === "key" ? tenantOfKey(name, tenants) : tenantOfName(name, tenants);
 }
 
-/** Names what would work, and never a stronger token. */
-export function tenantAdvice(tenant: string, resource: Resource, name: string): string {
+export const narrowedAdvice =
+  "the token is read-only, or a policy restricts it; use another token of the tenant";
+
+/** Names what would work, and never a token of the operator. */
+export function tenantAdvice(tenant: string, resource: Resource, name: string, required: Access): string {
+  const isOfTenant = (rule: Rule) =>
+    rule.resource === resource && name.startsWith(rule.name) && contains(rule.access, required);
+  if (name !== "" && resource !== "node" && tenantRules(tenant).some(isOfTenant)) return narrowedAdvice;
   if (resource === "session") return `tenant ${tenant} uses only the sessions that its tokens have created`;
   if (!isOwnable(resource))
     return `tenant ${tenant} leaves this to the operator; \`heddle tenant show ${shellWord(tenant)}\` shows its own state`;
@@ -46,6 +47,7 @@ export function tenantAdvice(tenant: string, resource: Resource, name: string): 
   return `tenant ${tenant} uses names that begin with "${prefix}"${suchAs}`;
 }
 
-function isOwnable(resource: Resource): boolean {
+/** Whether the names of this resource belong to a tenant or to the operator. */
+export function isOwnable(resource: Resource): boolean {
   return resource === "key" || resource === "service" || resource === "query" || resource === "event";
 }

@@ -3,7 +3,9 @@
  * any ACL record changes, so that a revoked token or role fails on the next request.
  *
  * Always holds: unreadable rules deny access. If a policy's rules do not parse, all tokens with that policy lose
- * every right. So does a token of a removed tenant, or of two tenants. A token ends at its expiry and with its auth method, whether or not its record is deleted yet.
+ * every right. So does a token of a removed tenant, or of two tenants. A token ends at its expiry, with its auth method and with
+ * its creator, whether or not its record is deleted yet. A token that a tenant's token created has no policies of its own, so it is
+ * never stronger than its creator is now.
  */
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
@@ -13,19 +15,26 @@ import { recordKey } from "./acl-codec.ts";
 import {
   anonymousSecret,
   anonymousTokenId,
+  type Grants,
   type PolicyEntry,
   type RoleEntry,
+  readOnlyPolicyId,
   type TemplateUse,
   type TokenEntry,
+  type TokenRecord,
 } from "./acl-model.ts";
 import type { AclReads } from "./acl-state.ts";
 import { parseRules } from "./parse-rules.ts";
-import { hasExpired, Rights } from "./rights.ts";
+import { hasExpired, Rights, unknownSecret } from "./rights.ts";
 import { syntheticPolicies } from "./templates.ts";
-import { isSharable, tenantTemplate } from "./tenant-rules.ts";
+import { tenantRights } from "./tenant-rights.ts";
+import { tenantTemplate } from "./tenant-rules.ts";
 
 /** Maximum number of tokens with cached rights; beyond it, the oldest cache entry is dropped. */
 export const rightsCachedMax = 4096;
+
+/** Levels of tokens that a tenant creates below a token from the operator. */
+export const tokenDepthMax = 4;
 
 /** Comparing more records in a write would cost the store more than a confirmation before it. */
 const basisRecordsMax = 8;
@@ -80,21 +89,26 @@ export class TokenRights {
     };
     const refused = new Rights({ ...holder, defaultAccess: "deny", rules: [] });
     try {
-      const { roles, policies } = expandToken(token, this.#acl);
       const rulesOf = (all: readonly PolicyEntry[]) =>
         all.filter((policy) => this.#appliesHere(policy)).flatMap((policy) => parseRules(policy.rules));
-      const basis = this.#basisOf(token, roles);
-      const uses = tenantUses(token, this.#acl);
-      if (uses.length === 0)
-        return new Rights({ ...holder, defaultAccess: this.#defaultAccess, rules: rulesOf(policies) }, basis);
-      const [tenant, ...others] = new Set(
-        uses.filter((use) => this.#appliesHere(use)).map(({ name }) => name),
-      );
+      const lineage = lineageOf(token, this.#acl) ?? [];
+      const basis = this.#basisOf(lineage);
+      if (!token.team && tenantUses(token, this.#acl).length === 0) {
+        const rules = rulesOf(expandToken(token, this.#acl).policies);
+        return new Rights({ ...holder, defaultAccess: this.#defaultAccess, rules }, basis);
+      }
+      // The operator may have given a creator to another tenant, or taken it from its tenant.
+      const [tenant, ...others] = new Set(lineage.map((each) => this.#tenantOf(each)));
       if (tenant === undefined || others.length > 0 || !this.#acl.tenants.has(tenant)) return refused;
-      const further = expandToken(token, this.#acl, (use) => use.template !== tenantTemplate).policies;
+      const further = rulesOf(furtherPolicies(lineage.at(-1) ?? token, this.#acl));
+      const rights = tenantRights(
+        tenant,
+        further,
+        lineage.some((each) => isReadOnly(each, this.#acl)),
+      );
       const key = tenantsPrefix + tenant;
       return new Rights(
-        { ...holder, defaultAccess: "deny", rules: rulesOf(further).filter(isSharable), tenant },
+        { ...holder, defaultAccess: "deny", ...rights },
         basis && [...basis, { key, modRevision: this.#acl.revisionOf(key) }],
       );
     } catch {
@@ -102,36 +116,67 @@ export class TokenRights {
     }
   }
 
+  /** Returns undefined unless the token has exactly one tenant here. */
+  #tenantOf(token: TokenEntry): string | undefined {
+    const uses = tenantUses(token, this.#acl).filter((use) => this.#appliesHere(use));
+    const [tenant, ...others] = new Set(uses.map(({ name }) => name));
+    return others.length === 0 ? tenant : undefined;
+  }
+
   #appliesHere({ datacenters }: Pick<PolicyEntry, "datacenters">): boolean {
     return datacenters.length === 0 || datacenters.includes(this.#datacenter);
   }
 
   /** Includes the records that are named but absent, because one that appears may deny something. */
-  #basisOf(token: TokenEntry, roles: readonly RoleEntry[]): readonly Compare[] | undefined {
-    const keys = new Set([
-      recordKey("tokens", token.id),
-      ...(token.authMethod === undefined ? [] : [recordKey("authMethods", token.authMethod)]),
-      ...token.roles.map((id) => recordKey("roles", id)),
-      ...[token, ...roles].flatMap(({ policies }) => policies).map((id) => recordKey("policies", id)),
-    ]);
+  #basisOf(lineage: readonly TokenEntry[]): readonly Compare[] | undefined {
+    const keys = new Set(
+      lineage.flatMap((token) => [
+        recordKey("tokens", token.id),
+        ...(token.authMethod === undefined ? [] : [recordKey("authMethods", token.authMethod)]),
+        ...token.roles.map((id) => recordKey("roles", id)),
+        ...withRoles(token, this.#acl)
+          .flatMap(({ policies }) => policies)
+          .map((id) => recordKey("policies", id)),
+      ]),
+    );
     if (keys.size > basisRecordsMax) return undefined;
     return [...keys].map((key) => ({ key, modRevision: this.#acl.revisionOf(key) }));
   }
 }
 
-export function isValidToken(token: TokenEntry, { authMethods }: AclReads, clock: Clock): boolean {
-  if (hasExpired(token, clock)) return false;
-  return token.authMethod === undefined || authMethods.get(token.authMethod) !== undefined;
+export function isValidToken(token: TokenEntry, acl: AclReads, clock: Clock): boolean {
+  // A token expires no later than its creator.
+  if (hasExpired(token, clock) || !lineageOf(token, acl)) return false;
+  return token.authMethod === undefined || acl.authMethods.get(token.authMethod) !== undefined;
+}
+
+/** Returns the token, its creator, and so on up to the token that the operator created. Undefined if one of them is gone. */
+export function lineageOf(token: TokenEntry, { tokens }: AclReads): readonly TokenEntry[] | undefined {
+  const lineage = [token];
+  for (let link = token.team?.creator; link; ) {
+    const creator = tokens.get(link.id);
+    if (creator?.createdAtMs !== link.createdAtMs || lineage.length > tokenDepthMax) return undefined;
+    lineage.push(creator);
+    link = creator.team?.creator;
+  }
+  return lineage;
+}
+
+/** A token, or a role. */
+export type GrantHolder = Grants & Partial<Pick<TokenRecord, "roles" | "team">>;
+
+function withRoles(holder: GrantHolder, acl: AclReads): readonly [GrantHolder, ...RoleEntry[]] {
+  return [holder, ...(holder.roles ?? []).flatMap((id) => acl.roles.get(id) ?? [])];
 }
 
 /** Returns the roles of a token, and the policies that it has directly or through them. @throws REGISTRY_INVALID */
 export function expandToken(
-  token: TokenEntry,
+  token: GrantHolder,
   acl: AclReads,
   takes: (use: TemplateUse) => boolean = () => true,
 ): { roles: RoleEntry[]; policies: PolicyEntry[] } {
-  const roles = token.roles.flatMap((id) => acl.roles.get(id) ?? []);
-  const holders = [token, ...roles];
+  const holders = withRoles(token, acl);
+  const [, ...roles] = holders;
   const stored = holders.flatMap(({ policies }) => policies).flatMap((id) => acl.policies.get(id) ?? []);
   const synthetic = holders.flatMap((holder) =>
     syntheticPolicies({ ...holder, templates: holder.templates.filter(takes) }),
@@ -139,14 +184,22 @@ export function expandToken(
   return { roles, policies: [...new Set(stored), ...synthetic] };
 }
 
-/** Returns the templates that make a token a tenant's, its own and those of its roles. */
-export function tenantUses(token: TokenEntry, acl: AclReads): TemplateUse[] {
-  return [token, ...token.roles.flatMap((id) => acl.roles.get(id) ?? [])]
-    .flatMap(({ templates }) => templates)
-    .filter(({ template }) => template === tenantTemplate);
+/** Returns the policies beside the tenant's template. @throws REGISTRY_INVALID */
+export function furtherPolicies(holder: GrantHolder, acl: AclReads): PolicyEntry[] {
+  return expandToken(holder, acl, (use) => use.template !== tenantTemplate).policies;
 }
 
-/** Clients compare the whole text to decide whether to log in again. */
-export function unknownSecret(): FabricError {
-  return new FabricError("REGISTRY_TOKEN_UNKNOWN", "ACL not found");
+/** The rules of the built-in policy alone would leave a tenant's own keys writable, against its name. */
+export function isReadOnly(holder: GrantHolder, acl: AclReads): boolean {
+  return (
+    withRoles(holder, acl).some(({ policies }) => policies.includes(readOnlyPolicyId)) ||
+    !!holder.team?.isReadOnly
+  );
+}
+
+/** Returns the templates that make a token a tenant's, its own and those of its roles. */
+export function tenantUses(holder: GrantHolder, acl: AclReads): TemplateUse[] {
+  return withRoles(holder, acl)
+    .flatMap(({ templates }) => templates)
+    .filter(({ template }) => template === tenantTemplate);
 }

@@ -62,7 +62,7 @@ const rows = `
 /v1/agent/metrics/stream | GET | agent:read | - | no no yes no
 /v1/agent/monitor | GET | agent:read | - | no no yes no
 /v1/agent/reload | PUT | agent:write | - | no no yes no
-/v1/agent/self | GET | agent:read | - | no no yes no
+/v1/agent/self | GET | agent:read | - | no no yes yes
 /v1/agent/service/* | GET | service:read | - | no yes yes yes
 /v1/agent/service/deregister/* | GET PUT | service:write | - | no yes no yes
 /v1/agent/service/maintenance/* | PUT | service:write | - | no yes no yes
@@ -130,8 +130,7 @@ const rows = `
 /v1/heddle/exports | POST | operator:write | - | no no yes no
 /v1/heddle/exports/* | DELETE | operator:write | - | no no yes no
 /v1/heddle/history-rules | GET | - | key:read | empty part empty yes
-/v1/heddle/history-rules/* | PUT | key:write | - | no yes no no
-/v1/heddle/history-rules/* | DELETE | key:write | - | no yes no yes
+/v1/heddle/history-rules/* | PUT DELETE | key:write | - | no yes no no
 /v1/heddle/history/* | GET | key:read | - | no yes no yes
 /v1/heddle/flows | GET | operator:read | node:read service:read | no no yes yes
 /v1/heddle/intended-servers | PUT | operator:write | - | no no yes no

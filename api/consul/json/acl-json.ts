@@ -9,6 +9,7 @@ import type {
   TokenEntry,
   TokenSpec,
 } from "../../../registry/index.ts";
+import { unrestrictedWarnings } from "../../../registry/index.ts";
 import type { BodyFields } from "../../http/body-fields.ts";
 import { badRequest } from "../../http/query.ts";
 
@@ -51,11 +52,18 @@ export function tokenJson(acl: AclReads, token: TokenEntry, showsSecret: boolean
     SecretID: showsSecret ? secret : hiddenSecret,
     ...content,
     AuthMethod: authMethod && acl.authMethods.get(authMethod)?.name,
+    HeddleCreator: token.team?.creator?.id,
+    HeddleReadOnly: token.team?.isReadOnly || undefined,
     ExpirationTime: expiresAtMs && new Date(expiresAtMs).toISOString(),
     CreateTime: new Date(createdAtMs).toISOString(),
     Hash: hashOf(content),
     ...indexesJson(token),
   };
+}
+
+/** Consul's clients ignore the field, and `heddle acl` prints it. */
+export function warningsJson(acl: AclReads, holder: TokenEntry | RoleEntry) {
+  return { HeddleWarnings: unlessEmpty(unrestrictedWarnings(holder, acl)) };
 }
 
 /** Built-in entries have index 0, which clients take for a missing entry. */

@@ -32,7 +32,11 @@ export interface SelfParts {
 export function selfRoutes(options: SelfParts): readonly Route[] {
   const { self, clock } = options;
   const describe = (call: Call) => {
-    call.rights().assert("agent", self.node, "read");
+    const rights = call.rights();
+    rights.assertOwn("agent", self.node, "read");
+    // Consul's clients ask for the node's name and datacenter. A tenant gets no more than the catalog shows it.
+    const isTenant = rights.tenant !== undefined;
+    if (isTenant) rights.assert("node", self.node, "read");
     return json(call, {
       Config: {
         Datacenter: self.datacenter,
@@ -43,7 +47,7 @@ export function selfRoutes(options: SelfParts): readonly Route[] {
         Server: self.server,
         SessionTTLMin: sessionTtlMinNs,
         Version: consulVersion,
-        HeddleVersion: self.version,
+        ...(!isTenant && { HeddleVersion: self.version }),
       },
       // With EnableDebug, `consul debug` would ask for profiles that only Go has.
       DebugConfig: {
@@ -51,13 +55,13 @@ export function selfRoutes(options: SelfParts): readonly Route[] {
         NodeName: self.node,
         SessionTTLMin: `${sessionTtlMinNs / 1e9}s`,
         EnableDebug: false,
-        ...listenersOf(self),
+        ...(!isTenant && listenersOf(self)),
       },
       Coord: null,
       xDS: null,
-      Stats: statsOf(options),
+      Stats: isTenant ? { build: { version: consulVersion } } : statsOf(options),
       Member: memberJson({ ...self, name: self.node, isServer: self.server, isAlive: true }),
-      Meta: self.meta,
+      Meta: isTenant ? {} : self.meta,
     });
   };
   /** Needs no right, as in Consul. Heddle's own release is shown only to tokens that may read `self`. */

@@ -200,7 +200,7 @@ export class Planner {
     };
     const taken = new Map<SetChange, string>();
     for (const change of changes) {
-      if (scope) at(change, () => scope.authorize(change));
+      if (scope) at(change, () => scope.authorize(change, access));
       else this.authorize(change, rights, access);
       if (otherFile && change.action === "remove") change.refusal = nameTaken(set, otherFile);
       const owner = ownerOf(change.member)?.set ?? (change.before && "");

@@ -94,7 +94,8 @@ export class TenantSetRules {
   }
 
   /** @throws REGISTRY_PERMISSION_DENIED, and the errors of the single commands */
-  authorize({ member, kind, before, action }: SetChange): void {
+  authorize({ member, kind, before, action }: SetChange, access: "read" | "write"): void {
+    if (!kind.subjects) this.#rights.assertOwn("operator", "", access);
     if (action !== "remove") this.#assertDeclarable(member);
     if (before && !this.owns({ section: member.section, spec: before })) {
       const why = "leaves it to the operator; choose another name for it or for the set";
@@ -103,7 +104,7 @@ export class TenantSetRules {
     // Further policies of the token can deny a part of the prefix.
     for (const spec of [...(action === "remove" ? [] : [member.spec]), ...(before ? [before] : [])])
       for (const [resource, name] of kind.subjects?.(spec) ?? [])
-        if (resource !== "node") this.#rights.assert(resource, name, "write");
+        if (resource !== "node") this.#rights.assert(resource, name, access);
   }
 
   mayDeclare(member: Member): boolean {

@@ -1,7 +1,14 @@
 /** The sources of a token's rights: policies, roles and templated policies. */
 import { policyTemplate, policyTemplates, syntheticPolicy } from "../../../../registry/index.ts";
 import type { Route } from "../../../http/route.ts";
-import { policyJson, policyListJson, readPolicy, readRole, roleJson } from "../../json/acl-json.ts";
+import {
+  policyJson,
+  policyListJson,
+  readPolicy,
+  readRole,
+  roleJson,
+  warningsJson,
+} from "../../json/acl-json.ts";
 import { asId, collectionRoutes } from "./collection.ts";
 import { type AclContext, bodyOf, reading } from "./handlers.ts";
 
@@ -33,7 +40,8 @@ export function roleRoutes(context: AclContext): Route[] {
     find: (id) => reads.roles.get(asId(id)),
     findNamed: (name) => reads.roles.find(name),
     parse: (id, body) => readRole(reads, id, body),
-    show: (role) => roleJson(reads, role),
+    show: (role) => ({ ...roleJson(reads, role), ...warningsJson(reads, role) }),
+    showListed: (role) => roleJson(reads, role),
   });
 }
 

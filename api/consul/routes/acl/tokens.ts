@@ -11,7 +11,7 @@ import { secretOf } from "../../../access/access.ts";
 import { blockingRead } from "../../../blocking/blocking.ts";
 import { badRequest } from "../../../http/query.ts";
 import { argument, type Call, json, type Route } from "../../../http/route.ts";
-import { policyJson, readToken, roleJson, tokenJson } from "../../json/acl-json.ts";
+import { policyJson, readToken, roleJson, tokenJson, warningsJson } from "../../json/acl-json.ts";
 import {
   type AclContext,
   filtered,
@@ -33,6 +33,7 @@ export function tokenRoutes(context: AclContext): Route[] {
     throw new FabricError("REGISTRY_TOKEN_UNKNOWN", "ACL not found: there is no such token");
   };
   const withSecret = (token: TokenEntry) => tokenJson(acl, token, true);
+  const written = (token: TokenEntry) => ({ ...withSecret(token), ...warningsJson(acl, token) });
   const filters: ListFilters<TokenEntry> = {
     policy: ({ policies }, id) => policies.includes(id),
     role: ({ roles }, id) => roles.includes(id),
@@ -64,7 +65,7 @@ export function tokenRoutes(context: AclContext): Route[] {
     };
   });
   const create = writing(context, async (_call, body) =>
-    withSecret(await writer.createToken(readToken(acl, body))),
+    written(await writer.createToken(readToken(acl, body))),
   );
   const updateOrClone = writing(context, async (call, body) => {
     const [, accessor, clone] = /^([^/]+)(\/clone)?$/.exec(call.rest) ?? [];
@@ -73,7 +74,7 @@ export function tokenRoutes(context: AclContext): Route[] {
       return withSecret(await writer.createToken(copyOf(acl, existing(accessor), body.text("description"))));
     if ((body.text("accessorid") || accessor).toLowerCase() !== accessor.toLowerCase())
       throw badRequest("Token Accessor ID in URL and payload do not match");
-    return withSecret(await writer.updateToken(existing(accessor), readToken(acl, body)));
+    return written(await writer.updateToken(existing(accessor), readToken(acl, body)));
   });
   const remove = writing(context, async (call) => {
     const token = acl.tokens.get(argument(call, missingAccessor));
@@ -93,9 +94,9 @@ export function tokenRoutes(context: AclContext): Route[] {
   ];
 }
 
-/** A copy expires together with its original. */
+/** A copy expires together with its original, and has the same creator. */
 function copyOf(acl: AclReads, token: TokenEntry, description: string | undefined): TokenSpec {
-  const { policies, roles, serviceIdentities, nodeIdentities, templates, local, expiresAtMs } = token;
+  const { policies, roles, serviceIdentities, nodeIdentities, templates, local, expiresAtMs, team } = token;
   if (token.authMethod !== undefined) throw badRequest("Cannot clone a token created from an auth method");
   return {
     serviceIdentities,
@@ -106,6 +107,7 @@ function copyOf(acl: AclReads, token: TokenEntry, description: string | undefine
     policies: policies.filter((id) => acl.policies.get(id)),
     roles: roles.filter((id) => acl.roles.get(id)),
     ...(expiresAtMs !== undefined && { expiresAtMs }),
+    ...(team && { team }),
   };
 }
 

@@ -43,6 +43,8 @@ export interface FabricUse {
   readonly hasTenants?: boolean;
   /** The names of the tenants. */
   readonly tenants?: readonly string[];
+  /** The IDs of the tenants' tokens that a policy restricts, or `ID` for a token that a tenant is about to create. */
+  readonly narrowedTokens?: readonly string[];
 }
 
 interface Feature {
@@ -162,6 +164,12 @@ const features = {
     title: "networks that agents keep in Docker",
     since: "0.9.0",
     isUsed: (use) => use.networks?.some(({ docker }) => docker),
+  },
+  "narrowed-tokens": {
+    title: "restricted tokens of tenants",
+    since: "0.10.0",
+    isUsed: ({ narrowedTokens = [] }) => narrowedTokens.length > 0,
+    isServerOnly: true,
   },
   flows: { title: "flows", since: "0.4.0" },
 } as const satisfies Readonly<Record<string, Feature>>;

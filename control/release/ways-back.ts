@@ -132,6 +132,11 @@ const ofCapabilities = {
     undo: updateNetworks(() => ["--no-docker"]),
     options: ["network create --docker", "network update --docker", "network update --no-docker"],
   },
+
+  /** An earlier server would ignore the policy. Tokens of `heddle tenant token` need no step, because it grants them no more. */
+  "narrowed-tokens": {
+    undo: ({ narrowedTokens = [] }) => narrowedTokens.map((id) => command("acl token rm", id)),
+  },
 } satisfies Readonly<Record<Capability, WayBack>>;
 
 /** The features that concern one machine, so that no other one needs to know them. */

@@ -95,6 +95,11 @@ const switches: Readonly<Record<Exclude<UndoneCapability, "cluster-policies">, S
   "shared-networks": run("network create common --policy shared --deny 192.168.0.0/16"),
   "denied-ranges": run("network update auto --deny 192.168.0.0/16 fd00:9::/32"),
   "docker-networks": run("network update auto --docker"),
+  "narrowed-tokens"(fabric) {
+    fabric.heddle("s1", "tenant", "add", "audit");
+    fabric.heddle("s1", "acl", "policy", "create", "--name", "reader", "--rules", 'operator = "read"');
+    run("acl token create --templated-policy builtin/tenant:audit --policy reader")(fabric);
+  },
 };
 
 /** The features that are on, each with the result of its switch. */
@@ -118,8 +123,10 @@ export async function takeWayBack(
 ): Promise<void> {
   const named = new Map<string, unknown>();
   for (const name of ["h2", "s1"] as const) {
-    // No agent knows the list of relays.
-    const expected = [...features.keys()].filter((each) => name === "s1" || each !== "relay-list");
+    // No agent knows the list of relays, or the tokens.
+    const isOfServers = (feature: string) => feature === "relay-list" || feature === "narrowed-tokens";
+    const expected = [...features.keys()].filter((each) => name === "s1" || !isOfServers(each));
+    if (expected.length === 0) continue;
     await expect.poll(() => inUse(fabric, name).inUse).toEqual(expect.arrayContaining(expected));
     const { undo } = inUse(fabric, name);
     const options = ["--rollback", release.version, "--data-dir", fabric.host(name).dataDir];

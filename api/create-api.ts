@@ -236,7 +236,7 @@ function rightsSourceOf({ rightsOf, server, tenants }: ApiOptions): RightsSource
   if (source === everybody) return everybody;
   const tenantOfNode = server && ((node: string) => server.registry.node(node)?.fabric?.tenant);
   const confine = (rights: Rights) => {
-    const known = server?.registry.acl.tenants ?? tenants?.();
+    const known = server?.registry.tenancy.tenants ?? tenants?.();
     return known ? rights.among(known, tenantOfNode) : rights;
   };
   return (secret) => {

@@ -19,7 +19,7 @@ export { storeViewCache } from "./agent/view-cache.ts";
 export type { ViewChange, ViewHandle } from "./agent/view-handle.ts";
 export type { AgentIdentity } from "./agent-identity.ts";
 export { Federation } from "./federation/federation.ts";
-export { federationPrefix } from "./federation/federation-records.ts";
+export { failoversPrefix, federationPrefix } from "./federation/federation-records.ts";
 export { datacenterViews, type RemoteViewItem } from "./federation/federation-views.ts";
 export { type LinkLimits, linkLimits } from "./federation/limits.ts";
 export type { AdmittedDatacenter, LinkStatus, LinkSummary } from "./federation/link-status.ts";

@@ -31,6 +31,7 @@ import { groupLimits } from "./kv/write-groups.ts";
 import { ownWriteWaitMaxMs } from "./own-write.ts";
 import { clusterPoliciesMax, clusterPolicyBytesMax } from "./policy/cluster-policy-writer.ts";
 import { networkPoliciesMax, networkPolicyBytesMax } from "./policy/network-policy-writer.ts";
+import { publicAddressHoldMs } from "./public-addresses/holds.ts";
 import { queryNameBytesMax } from "./query/query-index.ts";
 import { queriesMax, queryBytesMax } from "./query/query-writer.ts";
 import { regexStepsMax } from "./regex/pattern-steps.ts";
@@ -113,6 +114,7 @@ export const registryLimits = {
   ...pulseLimits,
   serviceAddressesMax,
   serviceAddressHoldMs,
+  publicAddressHoldMs,
   virtualPortsMax,
   lockDelayMaxMs,
   lockDelaysMax,

@@ -8,6 +8,7 @@ import type { Tenancy } from "../base/tenancy/index.ts";
 import type { ListedPolicy } from "../policy/index.ts";
 import type { AclReads } from "./acl/acl-state.ts";
 import type { ChangeCursor, ChangePosition } from "./change/change-log.ts";
+import type { OwnerChanges } from "./change/owner-changes.ts";
 import type { HistoryReads } from "./history/history-index.ts";
 import type {
   CheckEntry,
@@ -100,6 +101,7 @@ export interface RegistryReads {
    * reached, the cursor waits. The caller must close it.
    */
   changesAfter(prefix: string, after: ChangePosition): ChangeCursor;
+  readonly ownerChanges: Readonly<Pick<OwnerChanges, "isOfFormerOwner" | "latest">>;
   contact(): StoreContact;
   status(): RegistryStatus;
   /** The running servers, oldest first. */

@@ -18,6 +18,7 @@ import type { AclReads } from "./acl/acl-state.ts";
 import * as catalog from "./catalog/catalog-reads.ts";
 import { fold } from "./catalog/catalog-state.ts";
 import { type ChangeCursor, ChangeLog, type ChangePosition } from "./change/change-log.ts";
+import { OwnerChanges } from "./change/owner-changes.ts";
 import type { HistoryReads } from "./history/history-index.ts";
 import { releasedLeaseTopic } from "./kv/kv-ttls.ts";
 import { LockDelays } from "./kv/lock-delays.ts";
@@ -66,6 +67,7 @@ export class Registry implements RegistryReads {
   readonly #freshness: Freshness;
   readonly #lockDelays: LockDelays;
   readonly #changes: ChangeLog;
+  readonly ownerChanges = new OwnerChanges();
   readonly #listeners = new Listeners<[change: RegistryChange]>();
   readonly #ending = new AbortController();
   #following: Promise<void> = Promise.resolve();
@@ -380,6 +382,7 @@ export class Registry implements RegistryReads {
     this.#lockDelays.load(items);
     // The load contains only part of the changes between its first and last page, so no reader could follow them.
     this.#changes.reset(until);
+    this.ownerChanges.note(this.tenancy.tenants, until, this.#changes.floor);
   }
 
   #apply(batch: WatchBatch, nowMs: number): void {
@@ -395,6 +398,7 @@ export class Registry implements RegistryReads {
     this.#freshness.reached(revision);
     const { topics, kvKeys, delayed, releasedLeases, changes } = this.#state.takeChanges();
     this.#changes.append(revision, changes);
+    this.ownerChanges.note(this.tenancy.tenants, revision, this.#changes.floor);
     for (const { key, lockDelayMs } of delayed) this.#lockDelays.set(key, lockDelayMs);
     for (const [key, topic] of topics) {
       this.#topicIndexes.changed(key, revision, this.#state.exists(topic));

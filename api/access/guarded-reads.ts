@@ -34,6 +34,7 @@ export type RegistryProgress = Pick<
   | "storeId"
   | "changesFrom"
   | "changesAfter"
+  | "ownerChanges"
   | "contact"
   | "servers"
 >;

@@ -15,7 +15,7 @@
 import type { Clock, Timer } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { noteLimited, Shares } from "../../base/queue/index.ts";
-import type { Change, ChangeCursor, ChangePosition } from "../../registry/index.ts";
+import { allRights, type Change, type ChangeCursor, type ChangePosition } from "../../registry/index.ts";
 import { type ContentReads, type RegistryProgress, seesChange } from "../access/guarded-reads.ts";
 import { listBody } from "../blocking/list-body.ts";
 import { waitSignal } from "../blocking/read-mode.ts";
@@ -201,8 +201,11 @@ function eventsOf(
   call: Call,
 ): Uint8Array | ByteStream {
   const rights = call.rights();
+  // The anonymous token is no longer confined after the removal of the last tenant.
+  const isOutsider = rights.isConfined || (rights.spec.accessor === "" && rights !== allRights);
   const item = ([at, { action, subject }]: [number, Change]) => {
     if (!seesChange(rights, subject)) return "";
+    if (isOutsider && registry.ownerChanges.isOfFormerOwner(subject, revision)) return "";
     const isLast = at === changes.length - 1;
     const id = idOf(registry, revision, isLast ? undefined : seen + at + 1);
     return `event: ${action}\nid: ${id}\ndata: ${JSON.stringify({ revision, ...shape(subject) })}\n\n`;
@@ -211,7 +214,9 @@ function eventsOf(
     revision,
     body: bytesOf(listBody([...changes.entries()], { open: "", item, separator: "", close: "" })),
   });
-  return bytesOf(events.findOrBuild(rights, `${revision}.${seen} ${prefix}`, revision, build).body);
+  // A successor has the same rights as its predecessor.
+  const question = `${revision}.${seen} ${registry.ownerChanges.latest} ${prefix}`;
+  return bytesOf(events.findOrBuild(rights, question, revision, build).body);
 }
 
 function bytesOf(body: Answer["body"]): Uint8Array | ByteStream {

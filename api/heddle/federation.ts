@@ -127,7 +127,7 @@ export function exportOperations(linkStore: LinkStore): readonly Operation[] {
       needs: "operator:write",
       method: "POST",
       path,
-      summary: "Exports services; `*` exports all.",
+      summary: "Exports services; `*` exports those of the operator.",
       body: z.strictObject({ services: texts.min(1) }).register(models, { id: "ExportSpec" }),
       answers: allExports,
       handle: (call, { body }) =>

@@ -26,6 +26,7 @@ export {
 export { type PooledNetwork, Tenancy, tenantShare } from "./tenancy.ts";
 export {
   assertQuota,
+  identityOf,
   knownTenant,
   type QuotaName,
   quotaNames,

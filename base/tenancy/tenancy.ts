@@ -3,8 +3,8 @@
  * agents and DNS decide with the same object. Immutable.
  */
 import { type Cidr, PoolIndex } from "../addr/index.ts";
-import { type OwnedNetwork, tenantOfName, tenantOfNetwork } from "./names.ts";
-import type { Tenants } from "./tenant-record.ts";
+import { type OwnedNetwork, tenantNameGrammar, tenantOfName, tenantOfNetwork } from "./names.ts";
+import type { TenantRecord, Tenants } from "./tenant-record.ts";
 
 /** The part of a node's limits, and of the service addresses, that one tenant may use. */
 export const tenantShare = 0.25;
@@ -16,16 +16,18 @@ export interface PooledNetwork extends OwnedNetwork {
 }
 
 export class Tenancy {
+  /** Includes the lost ones, so that a lost record opens nothing. */
   readonly tenants: Tenants;
+  /** The tenants without a record that a network still names, as after the restore of an older backup. */
+  readonly lost: readonly string[];
   /** All networks, also those of the operator. */
   readonly networks: readonly PooledNetwork[];
-  /** The networks of each tenant that has one. A network can outlast the record of its tenant. */
+  /** The networks of each tenant that has one. */
   readonly owned = new Map<string, PooledNetwork[]>();
   readonly #owners = new Map<string, string>();
   #pools: PoolIndex<string> | undefined;
 
-  constructor(tenants: Tenants, networks: Iterable<PooledNetwork>) {
-    this.tenants = tenants;
+  constructor(recorded: Tenants, networks: Iterable<PooledNetwork>) {
     this.networks = [...networks];
     for (const network of this.networks) {
       const tenant = tenantOfNetwork(network);
@@ -33,11 +35,16 @@ export class Tenancy {
       this.#owners.set(network.name, tenant);
       this.owned.set(tenant, [...this.networksOf(tenant), network]);
     }
+    this.lost = [...this.owned.keys()].filter((name) => !recorded.has(name) && tenantNameGrammar.test(name));
+    const standIns = this.lost.map((name): [string, TenantRecord] => [
+      name,
+      { name, createdAtMs: 0, quotas: {} },
+    ]);
+    this.tenants = standIns.length === 0 ? recorded : new Map([...recorded, ...standIns]);
   }
 
-  /** False also if only a network is left of a tenant. */
   get isEmpty(): boolean {
-    return this.tenants.size + this.owned.size === 0;
+    return this.tenants.size === 0;
   }
 
   /** Equal for the same tenants, quotas and pools. */

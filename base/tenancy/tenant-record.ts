@@ -71,6 +71,11 @@ export function readTenant(key: string, stored: unknown): TenantRecord | undefin
   return { name, createdAtMs: Number(createdAtMs) || 0, quotas: Object.fromEntries(valid) };
 }
 
+/** Tells a tenant from earlier and later ones of its name. */
+export function identityOf({ name, createdAtMs }: TenantRecord): string {
+  return `${name}/${createdAtMs}`;
+}
+
 export function quotaOf({ quotas }: TenantRecord, quota: QuotaName): number {
   return quotas[quota] ?? tenantQuotas[quota].max;
 }

@@ -25,6 +25,14 @@ export class TenantView {
     return this.#tenancy.ofNetwork(network) === this.tenant;
   }
 
+  /** Whether the tenant had the network at that time. An earlier network of the same name or pool may have been another tenant's. */
+  owned(network: string | undefined, atMs: number, nowMs: number): boolean {
+    const found = this.own.find(({ name }) => name === network);
+    const sinceMs = found?.createdAtMs ?? 0;
+    // A time of creation in the future comes from a wrong clock, and must not hide everything until then.
+    return found !== undefined && (sinceMs <= atMs || sinceMs > nowMs);
+  }
+
   sees(network: string | undefined): boolean {
     return this.owns(network) || this.shared.some(({ name }) => name === network);
   }

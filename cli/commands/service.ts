@@ -1,6 +1,7 @@
 /** `heddle service ls`: lists every instance with the worst status of its checks. */
 
 import type { ApiClient } from "../../api/index.ts";
+import { parseIp } from "../../base/addr/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../base/errors/index.ts";
 import type { PublicAddressShape } from "../../features/index.ts";
 import { connect } from "../connection.ts";
@@ -154,4 +155,13 @@ export function explainDatacenter({ datacenter }: ServiceOptions): (error: unkno
 
 function datacenterQuery({ datacenter }: ServiceOptions): string {
   return datacenter === undefined ? "" : `?dc=${encodeURIComponent(datacenter)}`;
+}
+
+export async function releaseAddress(text: string, options: RemoteOptions): Promise<void> {
+  const address = parseIp(text);
+  await connect(options).json(
+    "DELETE",
+    `/v1/heddle/public-addresses/released/${encodeURIComponent(address)}`,
+  );
+  print(options, { address }, () => `released ${address}: any service can get it now`);
 }

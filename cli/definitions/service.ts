@@ -85,4 +85,16 @@ export function defineService(program: Command): void {
     .option("--disable", "end maintenance")
     .option("--reason <text>", "with --enable: reason, which `heddle check ls` shows")
     .action(async (id, options) => (await import("../commands/maintenance.ts")).ofService(id, options));
+  remote(
+    define(
+      service,
+      "release-address",
+      "let another tenant have a public address that is still reserved for its previous owner",
+      "heddle service release-address 192.0.2.200",
+    ),
+  )
+    .argument("<address>", "a public address that no service uses")
+    .action(async (address, options) =>
+      (await import("../commands/service.ts")).releaseAddress(address, options),
+    );
 }

@@ -26,6 +26,9 @@ import { serverPlaceShape } from "../server-routes.ts";
 import { contention } from "../trust/contention.ts";
 
 export const federationPrefix = "federation/";
+export const failoversPrefix = `${federationPrefix}failover/`;
+
+const noExports: readonly string[] = [];
 
 const linkSchema = z.object({
   servers: z.array(z.string()).readonly(),
@@ -70,7 +73,7 @@ class Table<T> extends Map<string, T> {
 
 export class FederationRecords {
   readonly links = new Table("links/", linkSchema);
-  readonly failovers = new Table("failover/", failoverSchema);
+  readonly failovers = new Table(failoversPrefix.slice(federationPrefix.length), failoverSchema);
   /** One record with the empty name, so that a change of several exports is atomic. */
   readonly exports = new Table("exports", z.array(z.string()));
   readonly #tables = [this.links, this.failovers, this.exports];
@@ -106,9 +109,9 @@ export class FederationRecords {
     return this.#revision;
   }
 
-  /** In lower case; `*` stands for all services. */
+  /** In lower case, and the same array until it changes. */
   get exported(): readonly string[] {
-    return this.exports.get("") ?? [];
+    return this.exports.get("") ?? noExports;
   }
 
   onChange(listener: () => void): () => void {

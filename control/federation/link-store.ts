@@ -1,7 +1,6 @@
 /** The operator's commands for links and exports. Input is validated before a token is used or the store is changed. */
 
 import { FabricError } from "../../base/errors/index.ts";
-import { serverService } from "../../registry/index.ts";
 import { parseRecord } from "../../store/index.ts";
 import type { IssuedRecord } from "../trust/issued.ts";
 import type { TokenSpec } from "../trust/join-tokens.ts";
@@ -9,6 +8,7 @@ import { generationsPrefix, issuedPrefix } from "../trust/keys.ts";
 import { linkHolder } from "../trust/link-holder.ts";
 import type { FederationContext } from "./federation-context.ts";
 import type { Link } from "./importer/link.ts";
+import { isExported } from "./is-exported.ts";
 import type { AdmittedDatacenter, LinkStatus } from "./link-status.ts";
 
 export interface LinkSpec {
@@ -130,7 +130,7 @@ export class LinkStore {
           ? registry
               .serviceNames()
               .keys()
-              .filter((name) => name !== serverService)
+              .filter((name) => isExported(name.toLowerCase(), new Set("*"), registry.tenancy))
           : [service],
       ),
     }));

@@ -38,7 +38,7 @@ export function fabricBackend(
     assertFabricOffers(registry, action, { networks: [spec] });
     const tenant = tenantOfNetwork(spec);
     if (tenant !== undefined) knownTenant(action, tenant, registry.acl.tenants);
-    const byName = tenantOfNetworkName(spec.name, registry.acl.tenants);
+    const byName = tenantOfNetworkName(spec.name, registry.tenancy.tenants);
     if (tenant === undefined && byName !== undefined)
       throw new FabricError(
         "IPAM_NETWORK_INVALID",

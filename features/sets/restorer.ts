@@ -145,7 +145,7 @@ export class Restorer {
     const secret = accessor === "" ? "" : acl.reads.tokens.get(accessor)?.secret;
     if (secret === undefined)
       throw new FabricError("REGISTRY_TOKEN_UNKNOWN", `token ${accessor} was deleted`);
-    return acl.rights.of(secret).among(registry.acl.tenants);
+    return acl.rights.of(secret).among(registry.tenancy.tenants);
   }
 
   #problemOf({ leaving }: StoredSet, changes: readonly SetChange[]): string | undefined {

@@ -30,7 +30,7 @@ import type { ImportedSet, SetPlan, SetRequest, SetSummary } from "./shapes.ts";
 
 export interface SetsOptions {
   readonly store: Store;
-  readonly registry: Pick<RegistryReads, "barrier" | "index" | "acl">;
+  readonly registry: Pick<RegistryReads, "barrier" | "index" | "acl" | "tenancy">;
   readonly planner: Planner;
   readonly policies: Pick<StoredPolicies, "changePolicies">;
   readonly lock: SetLock;

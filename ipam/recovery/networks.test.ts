@@ -138,6 +138,18 @@ test.each([
   expect(rebuilt(stored, inventories, ["p1"]).conflicts).toEqual([]);
 });
 
+test("a tenant of the copy is superseded if the nodes know only later networks of that name", () => {
+  const successor = networkOf("physics", 9, pool, physics.labels);
+  const batch = networkOf("physics-batch", 3, "10.6.0.0/24", physics.labels);
+  const stored = { networks: [physics, batch] };
+  expect(rebuilt(stored, [holding("a", successor, [17])]).superseded).toEqual(["physics"]);
+  expect(
+    rebuilt(stored, [holding("a", successor, [17], { networks: [successor, batch] })]).superseded,
+  ).toEqual([]);
+  expect(rebuilt(stored, [holding("a", next, [17])]).superseded).toEqual([]);
+  expect(rebuilt(stored, [holding("p1", successor, [17], ofPhysics)]).superseded).toEqual([]);
+});
+
 test("a tenant's new network returns from an ordinary node, and is a conflict if none knows it", () => {
   const network = networkOf("physics", 9, pool, physics.labels);
   const machine = holding("p1", network, [17], ofPhysics);

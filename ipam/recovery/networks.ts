@@ -8,6 +8,7 @@
  * report of a tenant's machine neither adds, changes nor removes a network.
  */
 import { cidrContains, cidrOverlaps } from "../../base/addr/index.ts";
+import { tenantOfNetwork } from "../../base/tenancy/index.ts";
 import { someOf } from "../../base/text/index.ts";
 import type { NetworkRecord } from "../plan/network.ts";
 import type { NodeInventory } from "./inventory.ts";
@@ -50,7 +51,24 @@ export function chooseNetworks(
   const lapsed = expired.filter(({ tenant }) => tenant === undefined).flatMap(usedNetworks);
   for (const network of lapsed.sort((a, b) => b.createdAtMs - a.createdAtMs))
     if (onlyAdds(network, chosen)) chosen.set(network.name, network);
-  return { chosen, conflicts: namesakes(trusted, chosen) };
+  return { chosen, conflicts: namesakes(trusted, chosen), superseded: supersededTenants(stored, reported) };
+}
+
+/**
+ * Returns the tenants whose name may have passed to another team since the copy was made. The removal of a tenant removes all its
+ * networks, so a stored one that a node still knows proves that the tenant is the same.
+ */
+function supersededTenants(
+  stored: readonly NetworkRecord[],
+  reported: readonly NetworkRecord[],
+): readonly string[] {
+  const known = Map.groupBy(reported, tenantOfNetwork);
+  return [...Map.groupBy(stored, tenantOfNetwork)].flatMap(([tenant, own]) => {
+    const ofNodes = known.get(tenant) ?? [];
+    const isSame = ofNodes.some((network) => own.some((each) => idOf(each) === idOf(network)));
+    const hasLater = ofNodes.some((network) => own.every((each) => each.createdAtMs < network.createdAtMs));
+    return tenant !== undefined && hasLater && !isSame ? [tenant] : [];
+  });
 }
 
 /** True for a new network or a later state of a chosen one, if no other network has its pools. */

@@ -46,6 +46,8 @@ export interface Rebuilt {
   readonly concessions: readonly NodeConcession[];
   /** Known nodes without an inventory. */
   readonly missing: readonly string[];
+  /** Tenants of the copy whose tokens must not get the networks that now have their name. */
+  readonly superseded: readonly string[];
   /** Greater than every known epoch, serial and renewal. */
   readonly offset: number;
 }
@@ -84,7 +86,7 @@ export function rebuild(
   const expired = inventories.filter(({ node, hasLeft, used }) => hasLeft && used && !gone.has(node));
   const continued = [...counted, ...expired];
   const nodeLeases = continued.map((inventory) => nodeLeaseOf(inventory, storedPlan.nodeLeases));
-  const { chosen, conflicts } = chooseNetworks(storedPlan.networks, counted, expired);
+  const { chosen, conflicts, superseded } = chooseNetworks(storedPlan.networks, counted, expired);
   const stated = counted.flatMap((each) => statedClaims(each, chosen, offset));
   const byNode = new Map(counted.map((inventory) => [inventory.node, inventory]));
   const contested = overlapsOf(stated).map((overlap) => ({
@@ -123,6 +125,7 @@ export function rebuild(
       ...counted.flatMap((each) => emptyVoidBlocks(each, chosen)),
     ],
     missing,
+    superseded,
     offset,
   };
 }

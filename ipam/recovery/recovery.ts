@@ -12,6 +12,7 @@
 
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { tenantsPrefix } from "../../base/tenancy/index.ts";
 import { count } from "../../base/text/index.ts";
 import {
   encodeRecord,
@@ -145,7 +146,8 @@ export class Recovery {
     assertComplete(rebuilt);
     const desired = keysOf(rebuilt.plan);
     const stored = await this.#planItems();
-    const writes: Write[] = [];
+    // These come first, because the new networks remove the evidence.
+    const writes = rebuilt.superseded.map((name): Write => ({ op: "delete", key: tenantsPrefix + name }));
     for (const { key } of stored) if (!desired.has(key)) writes.push({ op: "delete", key });
     for (const [key, record] of desired) writes.push(putRecord(key, record));
     const left = reported.filter(({ hasLeft, used }) => hasLeft && !used).map(({ node }) => node);

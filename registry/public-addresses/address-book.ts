@@ -8,17 +8,19 @@ import { type Family, familyOf, type Ip, type IpRange } from "../../base/addr/in
 import type { Clock } from "../../base/clock/index.ts";
 import { guarded } from "../../base/defects/index.ts";
 import { FabricError, type Fault } from "../../base/errors/index.ts";
-import { again, putRecord, retry, type Store, type Write } from "../../store/index.ts";
+import { shownName } from "../../base/text/index.ts";
+import { again, putRecord, RunningTime, retry, type Store, type Write } from "../../store/index.ts";
 import { underlayOf } from "../catalog/displacement.ts";
 import { publicAddressPrefix } from "../keys.ts";
 import type { RegistryReads } from "../reads.ts";
 import { contention } from "../transaction.ts";
+import { publicAddressHoldMs, reservedAddresses, tenantOfOwner } from "./holds.ts";
 import { type PublicFacts, type PublicWish, planClaim } from "./plan-claim.ts";
 import { rangesId } from "./public-record.ts";
 
 export interface PublicAddressBookOptions {
-  readonly store: Pick<Store, "txn">;
-  readonly registry: Pick<RegistryReads, "publicAddresses" | "nodes" | "applied">;
+  readonly store: Store;
+  readonly registry: Pick<RegistryReads, "publicAddresses" | "nodes" | "applied" | "tenancy">;
   readonly clock: Clock;
 }
 
@@ -68,12 +70,13 @@ export class PublicAddressBook {
    */
   claim(owner: string, wish: PublicWish): Promise<readonly Ip[]> {
     return retry(contention(`give ${owner} a public address`), async () => {
-      const { addresses, writes, refusal } = planClaim(
-        owner,
-        wish,
-        this.facts(),
-        this.#options.clock.wallMs(),
-      );
+      const { registry, clock } = this.#options;
+      const hasEnded = await this.#endedHolds();
+      const facts = this.facts();
+      const { addresses, writes, refusal } = planClaim(owner, wish, facts, clock.wallMs(), {
+        tenant: tenantOfOwner(owner, registry.tenancy),
+        reserved: new Set(reservedAddresses(facts.records, registry.tenancy).filter((ip) => !hasEnded(ip))),
+      });
       if (writes.size > 0 && !(await this.#write(writes))) return again;
       if (refusal !== undefined) throw this.refuse(owner, refusal);
       this.#refusals.delete(owner);
@@ -99,11 +102,38 @@ export class PublicAddressBook {
     await this.claim(owner, { families: [] });
   }
 
+  /** Ends the holding time of a released address. @throws REGISTRY_PUBLIC_ADDRESS while it is in use, errors of the store */
+  endHold(ip: Ip): Promise<void> {
+    const action = `release the public address ${ip}`;
+    return retry(contention(action), async () => {
+      const record = this.#options.registry.publicAddresses.records.get(ip);
+      if (record && record.releasedAtMs === undefined)
+        throw new FabricError("REGISTRY_PUBLIC_ADDRESS", `${action}: ${shownName(record.owner)} uses it`, {
+          fix: "remove that service first",
+        });
+      return (await this.#write(new Map([[ip, undefined]]))) ? undefined : again;
+    });
+  }
+
   /** Owners keep addresses outside of the new ranges until their next claim. @throws errors of the store */
   async setRanges(ranges: readonly IpRange[]): Promise<void> {
     const { store, registry } = this.#options;
     const { revision } = await store.txn({ success: [writeOf(rangesId, ranges)] });
     await registry.applied(revision);
+  }
+
+  /** A holding time ends when the wall clock and the servers' running time both say so. */
+  async #endedHolds(): Promise<(ip: Ip) => boolean> {
+    const { store, registry, clock } = this.#options;
+    const { publicAddresses: stored } = registry;
+    const isOld = (ip: Ip) =>
+      clock.wallMs() - (stored.records.get(ip)?.releasedAtMs ?? Infinity) >= publicAddressHoldMs;
+    const hasTenants = !registry.tenancy.isEmpty || stored.records.values().some(({ tenant }) => tenant);
+    const ages =
+      hasTenants && stored.records.keys().some(isOld)
+        ? await new RunningTime(store, clock).load()
+        : undefined;
+    return (ip) => isOld(ip) && (ages?.hasLasted(stored.revisionOf(ip), publicAddressHoldMs) ?? false);
   }
 
   /** Returns false if another write came first. Either way, the registry then has the store's current records. */

@@ -8,7 +8,10 @@ function book(...ranges: readonly string[]) {
   const facts = { ranges: ranges.map(parseIpRange), records, nodes: new Map([[parseIp("192.0.2.9"), "h1"]]) };
   let nowMs = 0;
   const claim = (owner: string, families: readonly Family[], ...wished: readonly string[]) => {
-    const plan = planClaim(owner, { families, wished: wished.map((ip) => parseIp(ip)) }, facts, nowMs++);
+    const plan = planClaim(owner, { families, wished: wished.map((ip) => parseIp(ip)) }, facts, nowMs++, {
+      tenant: undefined,
+      reserved: new Set(),
+    });
     for (const [ip, record] of plan.writes)
       if (record) records.set(ip, record);
       else records.delete(ip);

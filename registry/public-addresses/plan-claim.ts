@@ -3,7 +3,8 @@
  *
  * In each family the owner gets the address that it wishes, or else the one that it has or had. A new address is derived
  * from the owner's name, so that a fabric whose store was lost mostly gives the same addresses again. Clients and DNS may
- * still know a released address, so it is used again only when no other is left, the oldest first.
+ * still know a released address, so it is used again only when no other is left, the oldest first. Another tenant gets it only
+ * after its holding time (holds.ts).
  */
 import { createHash } from "node:crypto";
 import {
@@ -17,7 +18,7 @@ import {
   rangeSize,
 } from "../../base/addr/index.ts";
 import type { Fault } from "../../base/errors/index.ts";
-import { shownName } from "../../base/text/index.ts";
+import { shellWord, shownName } from "../../base/text/index.ts";
 import type { PublicRecord } from "./public-record.ts";
 
 /** Maximum number of public addresses of a fabric, in both families together. */
@@ -37,6 +38,13 @@ export interface PublicFacts {
   readonly nodes: ReadonlyMap<Ip, string>;
 }
 
+export interface Holds {
+  /** The owner's tenant, as in `PublicRecord`. */
+  readonly tenant: string | undefined;
+  /** The released addresses that stay with their tenants. */
+  readonly reserved: ReadonlySet<Ip>;
+}
+
 export interface ClaimPlan {
   readonly addresses: readonly Ip[];
   /** Undefined deletes the record. */
@@ -47,9 +55,15 @@ export interface ClaimPlan {
 
 type Choice = { readonly ip: Ip } | { readonly refusal: Fault };
 
-export function planClaim(owner: string, wish: PublicWish, facts: PublicFacts, nowMs: number): ClaimPlan {
+export function planClaim(
+  owner: string,
+  wish: PublicWish,
+  facts: PublicFacts,
+  nowMs: number,
+  holds: Holds,
+): ClaimPlan {
   const records = new Map(facts.records);
-  const current = { ...facts, records };
+  const current = { ...facts, ...holds, records };
   const held = [...records.keys()].filter((ip) => isHeldBy(records.get(ip), owner));
   const addresses: Ip[] = [];
   let refusal: Fault | undefined;
@@ -64,9 +78,12 @@ export function planClaim(owner: string, wish: PublicWish, facts: PublicFacts, n
     addresses.push(ip);
     if (!held.includes(ip)) records.set(ip, { owner });
   }
-  for (const ip of held) if (!addresses.includes(ip)) records.set(ip, { owner, releasedAtMs: nowMs });
-  for (const ip of released(records).slice(0, Math.max(0, records.size - publicAddressesMax)))
-    records.delete(ip);
+  for (const ip of held)
+    if (!addresses.includes(ip))
+      records.set(ip, { owner, releasedAtMs: nowMs, ...(holds.tenant && { tenant: holds.tenant }) });
+  const isReserved = (ip: Ip) => Number(holds.reserved.has(ip) || held.includes(ip));
+  const forgettable = released(records).toSorted((a, b) => isReserved(a) - isReserved(b));
+  for (const ip of forgettable.slice(0, Math.max(0, records.size - publicAddressesMax))) records.delete(ip);
   const touched = [...new Set([...facts.records.keys(), ...records.keys()])];
   const changed = touched.filter((ip) => records.get(ip) !== facts.records.get(ip));
   return { addresses, refusal, writes: new Map(changed.map((ip) => [ip, records.get(ip)])) };
@@ -79,7 +96,7 @@ export function usableAddresses(family: Family, { ranges, nodes }: Omit<PublicFa
   return own.reduce((sum, range) => sum + rangeSize(range), 0n) - BigInt(ofNodes.length);
 }
 
-function chooseWished(owner: string, ip: Ip, facts: PublicFacts): Choice {
+function chooseWished(owner: string, ip: Ip, facts: PublicFacts & Holds): Choice {
   const record = facts.records.get(ip);
   const node = facts.nodes.get(ip);
   if (node !== undefined)
@@ -92,12 +109,16 @@ function chooseWished(owner: string, ip: Ip, facts: PublicFacts): Choice {
       },
     };
   if (isHeldBy(record, owner)) return { ip };
-  if (record && record.releasedAtMs === undefined)
-    return { refusal: { summary: `${ip} belongs to ${shownName(record.owner)}`, fix: "choose another one" } };
+  if (record && record.releasedAtMs === undefined) {
+    // A tenant reads its refusals.
+    const other = facts.tenant ? "another service" : shownName(record.owner);
+    return { refusal: { summary: `${ip} belongs to ${other}`, fix: "choose another one" } };
+  }
+  if (isReservedFrom(owner, ip, facts)) return reservation(ip);
   return limitOf(facts) ?? { ip };
 }
 
-function choose(owner: string, family: Family, facts: PublicFacts): Choice {
+function choose(owner: string, family: Family, facts: PublicFacts & Holds): Choice {
   const { records } = facts;
   const fits = (ip: Ip) => familyOf(ip) === family && isUsable(ip, facts);
   const held = [...records.keys()].find((ip) => isHeldBy(records.get(ip), owner) && fits(ip));
@@ -110,13 +131,31 @@ function choose(owner: string, family: Family, facts: PublicFacts): Choice {
         fix: "start the servers with --public-range",
       },
     };
-  const free = released(records).filter(fits);
+  const former = released(records).filter(fits);
+  const free = former.filter((each) => !isReservedFrom(owner, each, facts));
   const ip =
     free.findLast((each) => records.get(each)?.owner === owner) ?? unused(owner, ranges, facts) ?? free[0];
   if (ip) return limitOf(facts) ?? { ip };
+  if (former[0]) return reservation(former[0]);
   const names = ranges.map(printIpRange).join(", ");
   return {
     refusal: { summary: `the public range ${names} is exhausted`, fix: "add a range to --public-range" },
+  };
+}
+
+function isReservedFrom(owner: string, ip: Ip, { records, reserved, tenant }: PublicFacts & Holds): boolean {
+  const record = records.get(ip);
+  // Release 0.9.0 notes no tenant, and a tenant can adopt a service of the operator.
+  if (record?.tenant === undefined && record?.owner === owner) return false;
+  return reserved.has(ip) && record?.tenant !== tenant;
+}
+
+function reservation(ip: Ip): Choice {
+  return {
+    refusal: {
+      summary: `${ip} is reserved for its previous owner for a day, because clients may still use it`,
+      fix: `wait, or let the operator run \`heddle service release-address ${shellWord(ip)}\``,
+    },
   };
 }
 

@@ -8,6 +8,8 @@ export interface PublicRecord {
   readonly owner: string;
   /** The owner gets the address back unless another one has needed it since. */
   readonly releasedAtMs?: number | undefined;
+  /** The identity of the tenant that has released the address. */
+  readonly tenant?: string | undefined;
 }
 
 /** The last part of the ranges' key; that of every other key is an address. */
@@ -19,6 +21,7 @@ export const rangesSchema: z.ZodType<readonly IpRange[]> = z.array(z.object({ fi
 export const recordSchema: z.ZodType<PublicRecord> = z.object({
   owner: z.string(),
   releasedAtMs: z.number().optional(),
+  tenant: z.string().optional(),
 });
 
 export function serviceOwner(service: string): string {

@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { parseCidr } from "../../base/addr/index.ts";
-import { MemoryStore, RunningTime } from "../../store/index.ts";
+import { tenantsPrefix } from "../../base/tenancy/index.ts";
+import { MemoryStore, putRecord, RunningTime } from "../../store/index.ts";
 import { service } from "../../test/control/fabric.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { planNode } from "../catalog/plan-node.ts";
@@ -68,6 +69,27 @@ test("readers of the service wait until it has its address", async () => {
   start();
   await addressOf("web");
   expect(registry.indexOf(topic)).toBeGreaterThan(index);
+});
+
+test("the address of a removed service passes to another tenant early only beyond its tenant's share", async () => {
+  const { store, registry, writer, failures, start, register, addressOf } = await fabric([
+    parseCidr("240.72.0.0/30"),
+  ]);
+  const { revision } = await store.txn({ success: [putRecord(`${tenantsPrefix}lab`, {})] });
+  await registry.applied(revision);
+  start();
+  const remove = async (name: string) => {
+    await addressOf(name);
+    await writer.deregisterService("n1", name);
+    await vi.waitFor(() => expect(registry.serviceAddresses(name)).toEqual([]));
+  };
+  for (const name of ["lab-a", "lab-b"]) await register(name);
+  await remove("lab-a");
+  await register("web");
+  await vi.waitFor(() => expect(failures).toMatchObject([{ code: "REGISTRY_LIMIT" }]));
+  await remove("lab-b");
+  await register("api");
+  await addressOf("api");
 });
 
 test("a removed service has its address again when it returns, unless all others are in use", async () => {

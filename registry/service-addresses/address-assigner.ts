@@ -9,6 +9,7 @@
 import type { Cidr } from "../../base/addr/index.ts";
 import { type Clock, Runner } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { tenantShare } from "../../base/tenancy/index.ts";
 import type { Ages, Store, Write } from "../../store/index.ts";
 import {
   decodeAssignedOffset,
@@ -164,16 +165,24 @@ export class AddressAssigner {
     const count = offsetsIn(this.#ranges);
     const max = Math.min(serviceAddressesMax, count);
     const isFull = this.#taken.size >= max;
-    const gone = [...(isFull ? this.#assigned.values() : [])].filter(
-      ({ goneAtMs }) => goneAtMs !== undefined,
+    const [oldest] = (isFull ? this.#reusableFor(name, max) : []).toSorted(
+      (a, b) => (a.goneAtMs ?? 0) - (b.goneAtMs ?? 0),
     );
-    const [oldest] = gone.toSorted((a, b) => (a.goneAtMs ?? 0) - (b.goneAtMs ?? 0));
     const drops = oldest ? [this.#drop(oldest)] : [];
     const offset =
       this.#taken.size < max ? freeOffset(name, count, (each) => this.#taken.has(each)) : undefined;
     if (offset === undefined) this.#wait(name, max);
     else this.#waiting.delete(name);
     return offset === undefined ? drops : [...drops, this.#put({ name, offset })];
+  }
+
+  /** An address passes to another tenant within its holding time only if its tenant has reserved more than its share. */
+  #reusableFor(name: string, max: number): readonly AssignedOffset[] {
+    const { tenancy } = this.#options.registry;
+    const gone = this.#assigned.values().filter(({ goneAtMs }) => goneAtMs !== undefined);
+    return [...Map.groupBy(gone, (each) => tenancy.ofName(each.name))].flatMap(([tenant, own]) =>
+      tenant === tenancy.ofName(name) || own.length > Math.ceil(max * tenantShare) ? own : [],
+    );
   }
 
   #put(record: AssignedOffset): KeyWrite {

@@ -17,10 +17,13 @@ export class TenancyState {
   /** By store key. */
   readonly #networks = new Map<string, PooledNetwork & { readonly revision: number }>();
   #current: Tenancy | undefined;
+  #recorded: Tenants | undefined;
 
   /** Returns the same object until a tenant or a network changes. */
   with(tenants: Tenants): Tenancy {
-    if (this.#current?.tenants !== tenants) this.#current = new Tenancy(tenants, this.#networks.values());
+    if (!this.#current || this.#recorded !== tenants)
+      this.#current = new Tenancy(tenants, this.#networks.values());
+    this.#recorded = tenants;
     return this.#current;
   }
 

@@ -3,6 +3,7 @@ import { create } from "@bufbuild/protobuf";
 import { describe, expect, test, vi } from "vitest";
 import { parseCidr } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
+import { tenantsPrefix } from "../../base/tenancy/index.ts";
 import { controlService } from "../../control/control-service.ts";
 import type { LinkRecord } from "../../control/federation/federation-records.ts";
 import { enrollLink } from "../../control/federation/importer/link-certificate.ts";
@@ -153,6 +154,20 @@ describe("reads over a link", () => {
     expect(await list("services")).toEqual({ secret: [], web: [] });
     await there.linkStore.removeExports(["*", "web"]);
     expect([await list("services"), await list("nodes")]).toEqual([{}, []]);
+  });
+
+  test("get the service of a tenant only by its name, also if the tenant is newer than the export", async () => {
+    const { dc2, here, there } = await linked();
+    const list = async () =>
+      Object.keys((await here.http("GET", "/v1/catalog/services?dc=dc2&consistent")).json());
+    await there.register("lab-db", "10.2.0.5");
+    await there.linkStore.addExports(["*"]);
+    expect(await list()).toContain("lab-db");
+    await dc2.store.txn({ success: [putRecord(`${tenantsPrefix}lab`, {})] });
+    await expect.poll(list).toEqual(["secret", "web"]);
+    expect(there.linkStore.exports()).toContainEqual({ service: "*", instances: 2 });
+    await there.linkStore.addExports(["lab-db"]);
+    expect(await list()).toContain("lab-db");
   });
 
   test("apply the caller's rights in this datacenter", async () => {

@@ -1,7 +1,7 @@
 /** The flow logs of two nodes behind one collector, with scripted traffic. */
 import type { FlowsRequest } from "../../api/index.ts";
 import { type Ip, parseCidr, parseIp } from "../../base/addr/index.ts";
-import { tenantLabel } from "../../base/tenancy/index.ts";
+import { firstGeneration, tenantLabel } from "../../base/tenancy/index.ts";
 import { answerByKind } from "../../daemon/agent/connection/questions.ts";
 import { emptyFabricView, type FabricView } from "../../daemon/agent/dataplane/fabric-view.ts";
 import { ContainerHistory, type Holder } from "../../features/flow-log/agent/container-history.ts";
@@ -31,7 +31,12 @@ const view = {
   networks: new Map(
     ["shop", "bank"].map((name, at) => [
       name,
-      { name, labels: { [tenantLabel]: name }, pools: [{ cidr: `10.${at + 1}.0.0/16` }] },
+      {
+        name,
+        generation: firstGeneration,
+        labels: { [tenantLabel]: name },
+        pools: [{ cidr: `10.${at + 1}.0.0/16` }],
+      },
     ]),
   ),
   prefixes: new Map(
@@ -140,5 +145,6 @@ export function fabric(others: Readonly<Record<string, (json: string) => Promise
   const ask = (request: Partial<FlowsRequest> = {}) =>
     collector.collect({ filter: {}, limit: 100, mayReadService: () => true, ...request });
   const flows = async (request?: Partial<FlowsRequest>) => (await ask(request)).flows;
-  return { clock, h1, h2, ask, flows };
+  const network = (name: string) => view.networks.get(name) as { createdAtMs?: number };
+  return { clock, h1, h2, ask, flows, network };
 }

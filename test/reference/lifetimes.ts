@@ -2,6 +2,7 @@
  * Everything that expires, wraps or accumulates, for docs/reference/lifetimes.md. The figures come from the product's
  * constants. Each row names the test that reaches its end, and test/rules/lifetimes.test.ts checks that this exists.
  */
+
 import { linkLimits } from "../../control/federation/limits.ts";
 import { authorityLifeMs } from "../../control/trust/authority.ts";
 import { trustLimits as trust } from "../../control/trust/limits.ts";
@@ -194,6 +195,13 @@ const ofAddresses = [
     "The oldest goes to another service.",
     "registry/public-addresses/plan-claim",
     "a released address returns to its owner, and goes to another one only when none is left, the oldest first",
+  ),
+  row(
+    "the reservation of such an address for its tenant",
+    `${time(registry.publicAddressHoldMs)} †`,
+    "The services of other tenants can get it too.",
+    "registry/public-addresses/holds",
+    "the holding time of a public address ends only when the wall clock and the running time agree",
   ),
   row(
     "an address that a policy allows by name",

@@ -117,6 +117,7 @@ const rows = `
 /v1/heddle/bgp/peers/* | PUT DELETE | operator:write | - | no no yes no
 /v1/heddle/public-addresses | GET | operator:read | - | no no yes no
 /v1/heddle/public-addresses/kubernetes/* | DELETE | operator:write | - | no no yes no
+/v1/heddle/public-addresses/released/* | DELETE | operator:write | - | no no 400 no
 /v1/heddle/checks | GET | - | node:read service:read | empty part yes yes
 /v1/heddle/containers | GET | operator:read | node:read service:read | no no yes yes
 /v1/heddle/declaration/* | GET | operator:read | - | no no yes yes

@@ -20,6 +20,8 @@ export const serverProblems = {
   "writes-uncertain": { explainedBy: ["etcd-disk-slow"] },
   /** The fabric has tenants, but its ACLs no longer deny by default. */
   "tenants-unprotected": {},
+  /** A network belongs to a tenant that the store does not have, as after the restore of an older backup. */
+  "tenant-lost": {},
   /** Records of the store cannot be read. */
   "store-damaged": {},
   /** The operator's own etcd or Consul has lost its quorum. */

@@ -6,18 +6,15 @@
  * Cost: a change encodes the instances of its service again, at the pace of other views.
  */
 import type { Clock } from "../../../base/clock/index.ts";
-import {
-  containerNameKind,
-  type RegistryReads,
-  type ServiceInstance,
-  serverService,
-} from "../../../registry/index.ts";
+import type { Tenancy } from "../../../base/tenancy/index.ts";
+import { containerNameKind, type RegistryReads, type ServiceInstance } from "../../../registry/index.ts";
 import { controlServerLimits } from "../../limits.ts";
 import { RefreshPace } from "../../server/views/refresh-pace.ts";
 import { servicesIn, withoutIndexes } from "../../server/views/service-items.ts";
 import { SharedView } from "../../server/views/shared-view.ts";
 import { instanceItemKey } from "../../view-items.ts";
 import type { FederationRecords } from "../federation-records.ts";
+import { isExported } from "../is-exported.ts";
 import { aboutItem, type ExportedInstance, type ExporterInfo, exportsView } from "../link-protocol.ts";
 
 export class ExportedCatalog {
@@ -30,13 +27,18 @@ export class ExportedCatalog {
   readonly #keys = new Map<string, readonly string[]>();
   readonly #dirty = new Set<string>();
   #exported: ReadonlySet<string> = new Set();
+  /** From which `#exported` was built, and with which it was applied. */
+  #basis: { readonly exported: readonly string[]; readonly tenancy: Tenancy } | undefined;
 
   constructor(registry: RegistryReads, records: FederationRecords, clock: Clock) {
     this.#registry = registry;
     this.#records = records;
     this.#pace = new RefreshPace(clock, () => this.#refresh());
     this.#stops = [
-      registry.onChange(({ topics }) => this.#mark(servicesIn(topics))),
+      registry.onChange(({ topics }) => {
+        this.#readExports();
+        this.#mark(servicesIn(topics));
+      }),
       records.onChange(() => this.#readExports()),
     ];
     this.#readExports();
@@ -61,14 +63,15 @@ export class ExportedCatalog {
 
   #readExports(): void {
     const { exported } = this.#records;
-    if (exported.join() === [...this.#exported].join()) return;
+    const { tenancy } = this.#registry;
+    if (this.#basis?.exported === exported && this.#basis.tenancy === tenancy) return;
+    this.#basis = { exported, tenancy };
     this.#exported = new Set(exported);
     this.#mark([...this.#registry.serviceNames().keys()].map((name) => name.toLowerCase()));
   }
 
-  /** The servers are exported only by name, as in Consul's peering. */
   #isExported(name: string): boolean {
-    return this.#exported.has(name) || (this.#exported.has("*") && name !== serverService);
+    return isExported(name, this.#exported, this.#registry.tenancy);
   }
 
   #mark(names: readonly string[]): void {

@@ -64,8 +64,11 @@ export class TenantNodes {
     this.#options = options;
     this.#networks = networks;
     this.#tenancy = this.#readTenancy();
+    let { tenants } = registry.acl;
     this.#stopListening = registry.onChange(() => {
-      if (registry.acl.tenants !== this.#tenancy.tenants) this.#refresh();
+      if (registry.acl.tenants === tenants) return;
+      tenants = registry.acl.tenants;
+      this.#refresh();
     });
   }
 

@@ -123,13 +123,10 @@ export function readFabricView(items: ReadonlyMap<string, unknown>): FabricView 
       );
     else if (key.startsWith(nodesPrefix)) nodes.set((record as NodeRecord).name, record as NodeRecord);
     else if (key.startsWith(bgpPeersPrefix)) peers.push(record as BgpPeer);
-  }
-  const addTenant = (key: string) => {
-    const tenant = readTenant(key, items.get(key));
+    const tenant = key.startsWith(tenantsPrefix) && readTenant(key, record);
     if (tenant) tenants.set(tenant.name, tenant);
-  };
-  for (const key of items.keys()) if (key.startsWith(tenantsPrefix)) addTenant(key);
-  for (const network of networks.values()) addTenant(tenantsPrefix + (tenantOfNetwork(network) ?? ""));
+  }
+  const tenancy = new Tenancy(tenants, networks.values());
   const pools = [...networks.values()].flatMap((network) => network.pools.map(({ cidr }) => cidr));
   return {
     networks,
@@ -137,8 +134,8 @@ export function readFabricView(items: ReadonlyMap<string, unknown>): FabricView 
     prefixes,
     nodes,
     peers,
-    tenants,
-    tenancy: new Tenancy(tenants, networks.values()),
+    tenants: tenancy.tenants,
+    tenancy,
     encryption: encryptionOf(items.get(encryptionKey)),
     damaged,
   };

@@ -82,7 +82,11 @@ export class FlowLog {
     const { clock, traffic } = options;
     this.#options = options;
     this.#followers = new Followers({ clock, traffic, recordOf: (connection) => this.#allowed(connection) });
-    this.#counts = new RefusalCounts(traffic, (mark) => this.#refusalOf(mark));
+    this.#counts = new RefusalCounts(
+      traffic,
+      (mark) => this.#refusalOf(mark),
+      (policy) => options.view().networks.get(policy.slice(0, policy.lastIndexOf("/")))?.createdAtMs,
+    );
     this.#audits = new AuditLog(clock);
     if (options.auditsLostAtMs !== undefined) this.#audits.lost("restart", options.auditsLostAtMs);
   }
@@ -299,7 +303,7 @@ export class FlowLog {
     for (const record of records) {
       const flow = namer.flow(record);
       // The count of omitted flows must not tell whether a filter matches a hidden name.
-      const seen = flow && ofTenant ? flowOfTenant(flow, ofTenant) : flow;
+      const seen = flow && ofTenant ? flowOfTenant(flow, ofTenant, this.#options.clock.wallMs()) : flow;
       if (!flow || !seen) continue;
       const isRemote = ({ node = flow.node }: ReportedFlow["from"]) => node !== flow.node;
       const from = isRemote(flow.from);

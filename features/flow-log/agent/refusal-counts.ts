@@ -16,11 +16,18 @@ export interface Counts {
 export class RefusalCounts {
   readonly #traffic: Pick<Traffic, "nftCounts">;
   readonly #refusalOf: (mark: number) => Refusal | undefined;
+  readonly #createdAtOf: (policy: string) => number | undefined;
   /** By table: the kernel's counts that the totals contain. */
   readonly #counted = new Map<string, NftCounts>();
   readonly #totals = { refusals: new Map<string, RefusalCount>(), audits: new Map<string, RefusalCount>() };
 
-  constructor(traffic: Pick<Traffic, "nftCounts">, refusalOf: (mark: number) => Refusal | undefined) {
+  /** @param createdAtOf returns when the network of a policy was created. A later network of that name begins at zero. */
+  constructor(
+    traffic: Pick<Traffic, "nftCounts">,
+    refusalOf: (mark: number) => Refusal | undefined,
+    createdAtOf: (policy: string) => number | undefined,
+  ) {
+    this.#createdAtOf = createdAtOf;
     this.#traffic = traffic;
     this.#refusalOf = refusalOf;
   }
@@ -52,7 +59,7 @@ export class RefusalCounts {
 
   add({ rule, policies, isAudit }: Omit<Refusal, "reason">, packets: number): void {
     for (const policy of policies ?? [undefined]) {
-      const key = `${policy} ${rule}`;
+      const key = this.#keyOf(policy, rule);
       const totals = this.#totals[isAudit ? "audits" : "refusals"];
       const total = packets + (totals.get(key)?.packets ?? 0);
       totals.set(key, { ...(policy !== undefined && { policy }), rule, packets: total });
@@ -63,8 +70,13 @@ export class RefusalCounts {
   totals(policies: ReadonlySet<string>): Counts {
     const { refusals, audits } = this.#totals;
     for (const totals of [refusals, audits])
-      for (const [key, { policy }] of totals)
-        if (policy !== undefined && !policies.has(policy)) totals.delete(key);
+      for (const [key, { policy, rule }] of totals)
+        if (policy !== undefined && (!policies.has(policy) || key !== this.#keyOf(policy, rule)))
+          totals.delete(key);
     return { refusals: [...refusals.values()], audits: [...audits.values()] };
+  }
+
+  #keyOf(policy: string | undefined, rule: string): string {
+    return `${policy} ${rule} ${policy && this.#createdAtOf(policy)}`;
   }
 }

@@ -69,7 +69,7 @@ export class FlowCollector {
     try {
       if (tenant === undefined) return await this.#collect(request);
       const networks = TenantView.among(await this.#options.networks(), tenant);
-      return reportOfTenant(await this.#collect(request, networks), networks);
+      return reportOfTenant(await this.#collect(request, networks), networks, this.#options.clock.wallMs());
     } finally {
       this.#requests.leave(tenant ?? "");
     }
@@ -115,7 +115,9 @@ export class FlowCollector {
     );
     const whole = examined.flatMap((flow) => completed(flow, others.facts.get(flow), withHalves) ?? []);
     const matching = mergeAudits(whole)
-      .flatMap((flow) => (ofTenant ? (flowOfTenant(flow, ofTenant) ?? []) : flow))
+      .flatMap((flow) =>
+        ofTenant ? (flowOfTenant(flow, ofTenant, this.#options.clock.wallMs()) ?? []) : flow,
+      )
       .map((flow) => withReadableServices(flow, mayReadService))
       .filter((flow) => matches(flow));
     const shown = fairShare(matching, limit);

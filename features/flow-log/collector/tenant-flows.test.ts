@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { parseCidr } from "../../../base/addr/index.ts";
 import { TenantView } from "../../../base/tenancy/index.ts";
 import { db, fabric, forgedMark, guest, tcp, web } from "../../../test/fakes/flow-logs.ts";
@@ -45,6 +45,19 @@ test("another tenant learns nothing from filters, counts and labels", async () =
     });
 });
 
+test("a tenant sees no flow from before its network was created", async () => {
+  const { clock, h1, ask, network } = tenants();
+  h1.refuse(tcp(web, db, 81));
+  await clock.advance(60_000);
+  expect((await ask({ tenant })).flows).toHaveLength(1);
+  network("shop").createdAtMs = clock.wallMs();
+  onTestFinished(() => void delete network("shop").createdAtMs);
+  await clock.advance(1000);
+  h1.refuse(tcp(web, db, 82));
+  expect((await ask({ tenant })).flows).toMatchObject([{ port: 82 }]);
+  expect((await ask()).flows).toHaveLength(2);
+});
+
 test("a tenant with all followers of a node leaves a place to another one", async () => {
   const { ask } = tenants();
   for (let n = 0; n < flowLogLimits.followersMax; n++) await ask({ tenant: "bank", follow: "start" });
@@ -61,15 +74,16 @@ test("the published port of another tenant shows as the address that was dialled
     tenant,
   );
   const flow = {
+    ageMs: 0,
     port: 80,
     from: { kind: "container", address: web, network: "shop" },
     to: { kind: "container", address: foreign, network: "bank" },
     via: { address: "192.0.2.2", port: 8080 },
   };
-  const seen = flowOfTenant(flow as unknown as ReportedFlow, networks);
+  const seen = flowOfTenant(flow as unknown as ReportedFlow, networks, 0);
   expect(seen).toMatchObject({ port: 8080, to: { kind: "outside", address: "192.0.2.2" } });
   expect(JSON.stringify(seen)).not.toContain(foreign);
   const refused = { ...flow, via: undefined, rule: "tenant-node" } as unknown as ReportedFlow;
-  expect(flowOfTenant(refused, networks)).toMatchObject({ to: { address: "0.0.0.0" } });
-  expect(flowOfTenant(refused, networks)).not.toHaveProperty("port");
+  expect(flowOfTenant(refused, networks, 0)).toMatchObject({ to: { address: "0.0.0.0" } });
+  expect(flowOfTenant(refused, networks, 0)).not.toHaveProperty("port");
 });

@@ -8,8 +8,13 @@ import type { TenantView } from "../../../base/tenancy/index.ts";
 import type { ReportedFlow } from "./questions.ts";
 
 /** Returns undefined for a flow that is not the tenant's. The caller removes the services that the token may not read. */
-export function flowOfTenant(flow: ReportedFlow, networks: TenantView): ReportedFlow | undefined {
-  const isOwn = ({ kind, network }: FlowEnd) => kind === "container" && networks.owns(network);
+export function flowOfTenant(
+  flow: ReportedFlow,
+  networks: TenantView,
+  nowMs: number,
+): ReportedFlow | undefined {
+  const isOwn = ({ kind, network }: FlowEnd) =>
+    kind === "container" && networks.owned(network, nowMs - flow.ageMs, nowMs);
   const { atMs, verdict, protocol, from, to, via, rule, reason, audit, query, isPickedUp, open } = flow;
   const isClient = isOwn(from);
   // The source of such a packet is forged, so anybody may have sent it.
@@ -49,7 +54,7 @@ export function flowOfTenant(flow: ReportedFlow, networks: TenantView): Reported
 }
 
 /** Restricts everything but `flows`. The counts of fixed rules are those of all tenants, and the notes are free text. */
-export function reportOfTenant(report: Flows, networks: TenantView): Flows {
+export function reportOfTenant(report: Flows, networks: TenantView, nowMs: number): Flows {
   const own = (counts: Flows["refusals"] = []) =>
     counts.filter(({ policy = "" }) => networks.ownsPolicy(policy));
   const notes = (given: Flows["unobserved"]) =>
@@ -61,7 +66,11 @@ export function reportOfTenant(report: Flows, networks: TenantView): Flows {
     omitted,
     refusals: own(report.refusals),
     ...(audits.length > 0 && { audits }),
-    ...(containers && { containers: containers.filter(({ network }) => networks.owns(network)) }),
+    ...(containers && {
+      containers: containers.filter(({ network, endedAtMs = nowMs }) =>
+        networks.owned(network, endedAtMs, nowMs),
+      ),
+    }),
     unobserved: notes(report.unobserved),
     incomplete: notes(report.incomplete),
     unaskedNodes,

@@ -85,6 +85,7 @@ export const announcementsPart = serverPart({
       await registry.barrier();
       for (const owner of book.owners(`kubernetes/${cluster}/`)) await book.release(owner);
     };
+    const endHold = (ip: Ip) => registry.barrier().then(() => book.endHold(ip));
     let failingSinceMs = new Map<string, number>();
     const isUsed = () => book.families.length > 0 || book.owners("").length > 0;
     const freeByFamily = () => {
@@ -96,7 +97,8 @@ export const announcementsPart = serverPart({
       });
     };
     return {
-      operations: async () => (await import("./routes.ts")).publicAddressOperations(list, releaseCluster),
+      operations: async () =>
+        (await import("./routes.ts")).publicAddressOperations(list, releaseCluster, endHold),
       status() {
         // Without the store, the reports of other servers' nodes are unknown.
         if (!isUsed() || !registry.contact().following) return [];

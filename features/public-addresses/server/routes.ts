@@ -1,6 +1,7 @@
 /** `/v1/heddle/public-addresses`: the addresses for outside clients, and the nodes that announce them. */
 import * as z from "zod";
 import { empty, models, type Operation, operation, readableEntries } from "../../../api/index.ts";
+import { type Ip, parseIp } from "../../../base/addr/index.ts";
 
 const publicAddress = z
   .strictObject({
@@ -21,6 +22,7 @@ export type PublicAddressShape = z.infer<typeof publicAddress>;
 export function publicAddressOperations(
   list: () => readonly PublicAddressShape[],
   releaseCluster: (cluster: string) => Promise<void>,
+  endHold: (ip: Ip) => Promise<void>,
 ): readonly Operation[] {
   return [
     operation({
@@ -42,6 +44,16 @@ export function publicAddressOperations(
       argument: { description: "The cluster's name." },
       answers: { 204: { description: "The cluster holds no address." } },
       handle: ({ rest }) => releaseCluster(rest).then(() => empty(204)),
+    }),
+    operation({
+      id: "endPublicAddressHold",
+      needs: "operator:write",
+      method: "DELETE",
+      path: "/v1/heddle/public-addresses/released/{address}",
+      summary: "Ends the time for which a released public address is reserved for its tenant.",
+      argument: { description: "The address." },
+      answers: { 204: { description: "Any service can get the address." } },
+      handle: ({ rest }) => endHold(parseIp(rest)).then(() => empty(204)),
     }),
   ];
 }

@@ -24,6 +24,8 @@ export interface ServiceClaimsOptions {
 
 const topicPrefix = "service:";
 const retryMs = 1000;
+/** The end of a holding time changes no record, so refused services ask again at this interval. */
+const refusedRetryMs = 600_000;
 
 export class ServiceClaims {
   readonly #options: ServiceClaimsOptions;
@@ -39,7 +41,8 @@ export class ServiceClaims {
     this.#runner = new Runner({
       action: "give a service its public address",
       clock,
-      pass: () => this.#settle(),
+      pass: (isScheduled) => this.#settle(isScheduled),
+      intervalMs: refusedRetryMs,
       retryMs,
       waitsForRetry: true,
       onFailure,
@@ -87,7 +90,8 @@ export class ServiceClaims {
     return registry.publicAddresses.ofService(name).length > 0 || book.refusals.has(serviceOwner(name));
   }
 
-  async #settle(): Promise<void> {
+  async #settle(isScheduled: boolean): Promise<void> {
+    if (isScheduled) this.#addOwners(this.#options.book.refusals.keys());
     for (const name of this.#dirty) {
       if (this.#runner.isClosed) return;
       this.#dirty.delete(name);

@@ -24,7 +24,9 @@ import { machinesOf, overviewOf } from "./overview.ts";
 import type { TenantSources } from "./sources.ts";
 
 /** Their prefixes begin names and IDs that Heddle or Consul's clients use themselves. */
-const reservedNames = ["consul", "default", "heddle", "policy"];
+const reservedNames = ["consul", "default", "heddle", "policy", "skydns"];
+/** The holdings by which somebody acts as the tenant, or gets a token of it. */
+const admitting = ["binding rule", "token", "join token", "role"];
 const namesShownMax = 100;
 
 export interface TenantSpec {
@@ -91,6 +93,10 @@ export class TenantDirectory {
     const { store, registry, clock } = this.#sources;
     const { name, quotas = {} } = spec;
     const acl = await this.check(spec);
+    // Only an earlier tenant of this name can have left these, in a backup that was restored.
+    await removeAll(
+      (await readHoldings(this.#sources, new Set([name]))).filter(({ title }) => admitting.includes(title)),
+    );
     const key = tenantsPrefix + name;
     const record: TenantRecord = { name, createdAtMs: clock.wallMs(), quotas };
     const { succeeded, revision } = await store.txn({
@@ -173,9 +179,6 @@ export class TenantDirectory {
   /** Can be repeated after a failure. @throws as planRemoval; IPAM_NETWORK_IN_USE while addresses are in quarantine */
   async remove(name: string): Promise<Holdings> {
     const removed = await this.planRemoval(name);
-    const removeAll = async (kinds: readonly HoldingKind[]) => {
-      for (const { holdings } of kinds) for (const holding of holdings) await holding.remove();
-    };
     // The second pass finds what requests have added while the first one deleted their tokens.
     for (let pass = 0; pass < 2; pass++) await removeAll(await readHoldings(this.#sources, new Set([name])));
     await removeKeys(this.#sources, name);
@@ -216,7 +219,12 @@ export class TenantDirectory {
   async #known(verb: string, name: string): Promise<TenantRecord> {
     const { registry } = this.#sources;
     await registry.barrier();
-    return knownTenant(`${verb} tenant`, name, registry.acl.tenants);
+    // A lost tenant can be removed, but has no record to show or change.
+    return knownTenant(
+      `${verb} tenant`,
+      name,
+      verb === "remove" ? registry.tenancy.tenants : registry.acl.tenants,
+    );
   }
 
   async #forget(name: string): Promise<void> {
@@ -224,6 +232,10 @@ export class TenantDirectory {
     const { revision } = await store.txn({ success: [{ op: "delete", key: tenantsPrefix + name }] });
     await registry.applied(revision);
   }
+}
+
+async function removeAll(kinds: readonly HoldingKind[]): Promise<void> {
+  for (const { holdings } of kinds) for (const holding of holdings) await holding.remove();
 }
 
 function obstacle(kind: string, names: readonly string[], refusal: string): Holdings {

@@ -12,11 +12,14 @@ import {
   tenantOfName,
   tenantOfNetwork,
 } from "../../../base/tenancy/index.ts";
+import { failoversPrefix } from "../../../control/index.ts";
 import {
   anonymousTokenId,
   eventKey,
   type Grants,
   historyPrefix,
+  serviceOfOwner,
+  serviceOwner,
   tenantTemplate,
   tenantUses,
 } from "../../../registry/index.ts";
@@ -154,6 +157,13 @@ export async function readHoldings(
       ({ service: { node, id } }) => writer.deregisterService(node, id),
       "services",
     ),
+    // The record of a released address names the tenant, so this must precede its end.
+    kind(
+      "public address",
+      sources.publicAddresses.owners(serviceOwner("")).flatMap((owner) => serviceOfOwner(owner) ?? []),
+      (service) => [byPrefix(service), service],
+      (service) => sources.publicAddresses.release(serviceOwner(service)),
+    ),
     kind(
       "event",
       registry.events(),
@@ -169,8 +179,9 @@ export async function readHoldings(
   ];
 }
 
-/** Also deletes their history, which a later tenant of the same name could read. */
+/** Also deletes their history and the remembered failover policies, which a later tenant of the same name would get. */
 export async function removeKeys({ writer, store }: TenantSources, tenant: string): Promise<void> {
   await writer.kvDeleteTree(`${tenant}/`);
-  await store.txn({ success: [{ op: "deletePrefix", prefix: `${historyPrefix}${tenant}/` }] });
+  const remains = [`${historyPrefix}${tenant}/`, `${failoversPrefix}${tenant}-`];
+  await store.txn({ success: remains.map((prefix) => ({ op: "deletePrefix", prefix })) });
 }

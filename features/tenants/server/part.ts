@@ -2,7 +2,7 @@
 import { gauge, statusRow } from "../../../api/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
 import { quotaNames, tenantQuotas } from "../../../base/tenancy/index.ts";
-import { count } from "../../../base/text/index.ts";
+import { count, shellWord } from "../../../base/text/index.ts";
 import {
   backendsPart,
   issuerPart,
@@ -12,6 +12,7 @@ import {
 } from "../../../daemon/server/index.ts";
 import { peersPart } from "../../peers/server/part.ts";
 import { policyPart } from "../../policy/server/part.ts";
+import { publicAddressesPart } from "../../public-addresses/server/part.ts";
 import type { Tenant } from "../shapes.ts";
 import type { TenantDirectory } from "./directory.ts";
 import type { DeclaredSets } from "./sources.ts";
@@ -29,6 +30,14 @@ const withoutAcls: Problem = {
   fix: "set `acl: deny` on all servers, and restart them",
 };
 
+function lostTenant(name: string): Problem {
+  return {
+    code: "tenant-lost",
+    summary: `tenant ${name} is missing in the store, so its tokens are refused; its networks stay closed to others`,
+    fix: `run \`heddle tenant add ${shellWord(name)}\`, which lists what the tenant would get, and repeat it with --adopt`,
+  };
+}
+
 export const tenantsPart = serverPart({
   name: "tenants",
   needs: {
@@ -38,6 +47,7 @@ export const tenantsPart = serverPart({
     reports: nodeReportsPart,
     policies: policyPart,
     peers: peersPart,
+    publicAddresses: publicAddressesPart,
   },
   open({ options, clock, parts }, { storage: { store }, api, authority: { issuer }, ...others }) {
     const { registry, acl } = api;
@@ -52,9 +62,11 @@ export const tenantsPart = serverPart({
       value: directory,
       operations: async () => (await import("./routes.ts")).tenantOperations(directory),
       status() {
-        const { size } = registry.acl.tenants;
-        const problems = acl?.defaultPolicy === "deny" ? [] : [withoutAcls];
-        return size === 0 ? [] : [statusRow("tenants", problems, { ok: count(size, "tenant") })];
+        const { tenants, lost } = registry.tenancy;
+        const problems = [...(acl?.defaultPolicy === "deny" ? [] : [withoutAcls]), ...lost.map(lostTenant)];
+        return tenants.size === 0
+          ? []
+          : [statusRow("tenants", problems, { ok: count(tenants.size, "tenant") })];
       },
       async metrics() {
         // Without its store, a server must still deliver the metrics that say so.

@@ -3,6 +3,7 @@ import type { ServerBackends } from "../../../api/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import type { CertificateIssuer } from "../../../control/index.ts";
 import type { NodeReports } from "../../../daemon/server/index.ts";
+import type { PublicAddressBook } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { PeerDirectory } from "../../peers/server/directory.ts";
 import type { StoredPolicies } from "../../policy/server/stored-policies.ts";
@@ -23,5 +24,6 @@ export interface TenantSources
   readonly policies: () => Promise<StoredPolicies>;
   readonly peers: () => Promise<PeerDirectory>;
   readonly sets: () => DeclaredSets | undefined;
+  readonly publicAddresses: Pick<PublicAddressBook, "owners" | "release">;
   readonly httpsPort: number | undefined;
 }

@@ -18,7 +18,7 @@ export function manageServices(context: DutyContext): Duty {
     const catalog = planCatalog(
       services.items.values(),
       (namespace) => trusted?.items.has(namespace) ?? true,
-      context.registry.acl.tenants,
+      context.registry.tenancy.tenants,
     );
     events.set([...notices, ...catalog.notices]);
     if (errors.length > 0) throw errors[0];

@@ -15,7 +15,7 @@
 import type { Clock, Timer } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { noteLimited, Shares } from "../../base/queue/index.ts";
-import { allRights, type Change, type ChangeCursor, type ChangePosition } from "../../registry/index.ts";
+import type { Change, ChangeCursor, ChangePosition } from "../../registry/index.ts";
 import { type ContentReads, type RegistryProgress, seesChange } from "../access/guarded-reads.ts";
 import { listBody } from "../blocking/list-body.ts";
 import { waitSignal } from "../blocking/read-mode.ts";
@@ -202,7 +202,7 @@ function eventsOf(
 ): Uint8Array | ByteStream {
   const rights = call.rights();
   // The anonymous token is no longer confined after the removal of the last tenant.
-  const isOutsider = rights.isConfined || (rights.spec.accessor === "" && rights !== allRights);
+  const isOutsider = rights.isConfined || rights.isAnonymous;
   const item = ([at, { action, subject }]: [number, Change]) => {
     if (!seesChange(rights, subject)) return "";
     if (isOutsider && registry.ownerChanges.isOfFormerOwner(subject, revision)) return "";

@@ -90,6 +90,11 @@ export class Rights {
     return this.spec.narrowed?.tenant ?? this.spec.tenant;
   }
 
+  /** False while ACLs are off. */
+  get isAnonymous(): boolean {
+    return this.spec.accessor === "" && this !== allRights;
+  }
+
   /** Whether tenants are hidden. A response must then not even tell that it leaves something out. */
   get isConfined(): boolean {
     return this.#tenants !== undefined || this.tenant !== undefined;
@@ -97,8 +102,7 @@ export class Rights {
 
   /** Returns the rights that the API grants: the anonymous token sees no tenant, and a tenant's token no other one. */
   among(tenants: TenantNames, tenantOfNode?: (node: string) => string | undefined): Rights {
-    const isAnonymous = this.spec.accessor === "" && this !== allRights;
-    if (tenants.size === 0 || (!isAnonymous && this.tenant === undefined)) return this;
+    if (tenants.size === 0 || (!this.isAnonymous && this.tenant === undefined)) return this;
     if (!this.#confined || this.#confined.#tenants !== tenants) {
       this.#confined = new Rights(this.spec, this.basis);
       this.#confined.#tenants = tenants;

@@ -15,7 +15,8 @@ import { publicAddressPrefix } from "../keys.ts";
 import type { RegistryReads } from "../reads.ts";
 import { contention } from "../transaction.ts";
 import { publicAddressHoldMs, reservedAddresses, tenantOfOwner } from "./holds.ts";
-import { type PublicFacts, type PublicWish, planClaim } from "./plan-claim.ts";
+import type { PublicWish } from "./plan-claim.ts";
+import type { PublicFacts } from "./public-facts.ts";
 import { rangesId } from "./public-record.ts";
 
 export interface PublicAddressBookOptions {
@@ -71,6 +72,7 @@ export class PublicAddressBook {
   claim(owner: string, wish: PublicWish): Promise<readonly Ip[]> {
     return retry(contention(`give ${owner} a public address`), async () => {
       const { registry, clock } = this.#options;
+      const { planClaim } = await import("./plan-claim.ts");
       const hasEnded = await this.#endedHolds();
       const facts = this.facts();
       const { addresses, writes, refusal } = planClaim(owner, wish, facts, clock.wallMs(), {

@@ -19,6 +19,7 @@ import {
 } from "../../base/addr/index.ts";
 import type { Fault } from "../../base/errors/index.ts";
 import { shellWord, shownName } from "../../base/text/index.ts";
+import type { PublicFacts } from "./public-facts.ts";
 import type { PublicRecord } from "./public-record.ts";
 
 /** Maximum number of public addresses of a fabric, in both families together. */
@@ -29,13 +30,6 @@ export interface PublicWish {
   readonly families: readonly Family[];
   /** At most one per family. An owner that cannot have its wished address gets no other. */
   readonly wished?: readonly Ip[];
-}
-
-export interface PublicFacts {
-  readonly ranges: readonly IpRange[];
-  readonly records: ReadonlyMap<Ip, PublicRecord>;
-  /** The names of nodes by their addresses, which nobody gets. */
-  readonly nodes: ReadonlyMap<Ip, string>;
 }
 
 export interface Holds {
@@ -87,13 +81,6 @@ export function planClaim(
   const touched = [...new Set([...facts.records.keys(), ...records.keys()])];
   const changed = touched.filter((ip) => records.get(ip) !== facts.records.get(ip));
   return { addresses, refusal, writes: new Map(changed.map((ip) => [ip, records.get(ip)])) };
-}
-
-/** Returns the number of addresses of a family in the ranges, which must not overlap. */
-export function usableAddresses(family: Family, { ranges, nodes }: Omit<PublicFacts, "records">): bigint {
-  const own = ranges.filter(({ first }) => familyOf(first) === family);
-  const ofNodes = [...nodes.keys()].filter((ip) => own.some((range) => rangeContains(range, ip)));
-  return own.reduce((sum, range) => sum + rangeSize(range), 0n) - BigInt(ofNodes.length);
 }
 
 function chooseWished(owner: string, ip: Ip, facts: PublicFacts & Holds): Choice {

@@ -20,6 +20,7 @@ const withoutState = [
   "policy rm --network",
   "policy rm --timeout",
   "policy rm --wait",
+  "service release-address",
   "token create --address",
   "token create --one-address",
 ];

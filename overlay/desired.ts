@@ -1,13 +1,10 @@
 /** The desired state of a node in terms of the fabric: the input of the plan. Plain JSON. */
 import type { Cidr, Ip, Mac, Vni } from "../base/addr/index.ts";
+import type { Isolation } from "../base/reach/index.ts";
 import type { UdpEndpoint } from "../kernel/index.ts";
 import type { AttachedEndpoint } from "./endpoint/spec.ts";
 
-/**
- * Which peers a network's containers can reach: `isolated` their own network and the outside, `open` also all
- * other open networks, `internal` only their own network. Isolated and open networks also reach the `shared` ones.
- */
-export type Isolation = "isolated" | "open" | "internal" | "shared";
+export type { Isolation };
 
 export interface FabricSelf {
   readonly name: string;

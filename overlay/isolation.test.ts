@@ -8,6 +8,7 @@ import { once } from "node:events";
 import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { hostCidr, type Ip, parseCidr, parseIp, parseMac, parseVni } from "../base/addr/index.ts";
+import { reaches } from "../base/reach/index.ts";
 import { type Kernel, openKernel } from "../kernel/index.ts";
 import { endpointSpec } from "../test/fixtures/overlay-nodes.ts";
 import { requireSandbox } from "../test/world.ts";
@@ -283,6 +284,47 @@ test.each([
   expect(listed()).toMatch(/_ports .*counter packets 0 /);
   inside("guest1", "bash", "-c", `echo > /dev/udp/${address}/4789`);
   await vi.waitFor(() => expect(listed()).toMatch(/_ports .*counter packets 1 /));
+});
+
+describe("reaches()", () => {
+  /** Together they have every ordered pair of policies in two different networks. */
+  const rounds: readonly (readonly Isolation[])[] = [
+    ["isolated", "isolated", "open", "open", "shared"],
+    ["shared", "shared", "internal", "internal", "open"],
+    ["internal", "isolated", "shared", "open", "isolated"],
+  ];
+  const apply = async (changed: readonly FabricNetwork[]) => {
+    for (const { reconciler, desired } of opened) {
+      reconciler.setDesired({ ...desired, networks: changed });
+      expect((await reconciler.reconcileNow()).problems).toEqual([]);
+    }
+  };
+  afterAll(() => apply(networks));
+
+  test("is tried with all 16 pairs of policies", () => {
+    const pairs = rounds.flatMap((round) => round.flatMap((a, i) => round.toSpliced(i, 1).map((b) => a + b)));
+    expect(new Set(pairs).size).toBe(16);
+  });
+
+  test.each(rounds)(
+    "agrees with the packets between networks that are %s, %s, %s, %s and %s",
+    async (...round) => {
+      const changed = networks.map((network, i) => ({ ...network, policy: round[i] ?? network.policy }));
+      await apply(changed);
+      const targets = [
+        ...containers.flatMap(({ network, addresses }) =>
+          addresses.map((ip) => ({ ip, to: changed[network] })),
+        ),
+        ...["192.0.2.9", "fd99::9"].map((ip) => ({ ip, to: undefined })),
+      ];
+      const wanted = changed.flatMap((from, i) =>
+        targets.filter(({ to }) => reaches(from, to)).map(({ ip }) => `p1c${i} → ${ip}`),
+      );
+      const sources = changed.map((_, i) => `p1c${i}`);
+      const addresses = targets.map(({ ip }) => ip);
+      expect(await matrix(sources, addresses)).toEqual(wanted);
+    },
+  );
 });
 
 describe("the floor of tenants", () => {

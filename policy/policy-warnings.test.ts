@@ -9,7 +9,7 @@ const networks = [
   { name: "shop", policy: "open", labels: { stage: "prod" } },
   { name: "lab", policy: "open", labels: { stage: "dev", owner: "qa" } },
   { name: "vault", policy: "isolated", labels: { owner: "security" } },
-];
+] as const;
 
 function warnings(spec: Spec, namespace = "shop"): readonly string[] {
   const metadata = { name: "db", namespace };

@@ -2,6 +2,7 @@
  * Finds the parts of a valid policy that cannot mean what they say. They are warnings and no errors: a network may get its
  * label later, and Docker's labels may contain any text.
  */
+import { type Isolation, reaches } from "../base/reach/index.ts";
 import { dnsAnnotation } from "./annotations.ts";
 import { type LabelRequirement, type LabelSelector, matchesLabels } from "./label-selector.ts";
 import { isLabelKey, isLabelValue } from "./label-syntax.ts";
@@ -22,7 +23,7 @@ import type { ListedPolicy } from "./stored-policy.ts";
 
 interface KnownNetwork extends LabelledNetwork {
   /** Its `--policy`. */
-  readonly policy: string;
+  readonly policy: Isolation;
 }
 
 /** Returns one sentence per finding, each with the policy's name, the place and the fix. */
@@ -199,14 +200,10 @@ function closedNetworkWarnings(
   networks: readonly KnownNetwork[],
 ): string[] {
   if (selected.some(({ name }) => name === own)) return [];
-  const mine = networks.find(({ name }) => name === own);
-  const connects = (from?: KnownNetwork, to?: KnownNetwork) =>
-    to?.policy === "shared" && (from?.policy === "isolated" || from?.policy === "open");
-  if (selected.some((other) => connects(mine, other) || connects(other, mine))) return [];
-  const isOpen = ({ policy }: KnownNetwork) => policy === "open";
-  const closed =
-    networks.find((each) => each.name === own && !isOpen(each)) ??
-    (selected.some(isOpen) ? undefined : selected[0]);
+  // A network that does not exist yet may become open.
+  const mine = networks.find(({ name }) => name === own) ?? { name: own, policy: "open" };
+  if (selected.some((other) => reaches(mine, other) || reaches(other, mine))) return [];
+  const closed = mine.policy === "open" ? selected[0] : mine;
   return closed
     ? [
         `network ${closed.name} is ${closed.policy}, so namespaceSelector allows nothing; use networks with \`--policy open\``,

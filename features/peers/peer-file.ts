@@ -22,6 +22,7 @@ import {
   parseIp,
   subnets,
 } from "../../base/addr/index.ts";
+import { reaches } from "../../base/reach/index.ts";
 import { tenantOfNetwork } from "../../base/tenancy/index.ts";
 import { someOf } from "../../base/text/index.ts";
 import type { NetworkRecord } from "../../ipam/index.ts";
@@ -127,12 +128,10 @@ export function currentRoute(
 
 function rangesOf(network: string, ranges: FabricRanges, routes: PeerRoutes): readonly Cidr[] {
   const { networks, serviceRanges, serviceAddresses } = ranges;
-  const own = networks.find(({ name }) => name === network)?.policy;
-  const isOpen = own === "open";
-  const reaches = (policy: string) =>
-    policy === "shared" ? isOpen || own === "isolated" : isOpen && policy === "open";
+  const own = networks.find(({ name }) => name === network);
+  const isOpen = own?.policy === "open";
   const pools = networks
-    .filter(({ name, policy }) => name === network || (routes === "all" && reaches(policy)))
+    .filter((other) => other === own || (routes === "all" && own && reaches(own, other)))
     .flatMap((each) => each.pools.map(({ cidr }) => cidr));
   if (routes === "all") return [...pools, ...serviceRanges];
   const services = serviceAddresses.get(network) ?? [];

@@ -2,6 +2,7 @@
  * Asks which policy decides about a connection. Each judge knows one kind of policy, and all of them must allow a connection, on both nodes.
  */
 import type { Ip } from "../../base/addr/index.ts";
+import { reaches } from "../../base/reach/index.ts";
 import { tenantOfNetwork } from "../../base/tenancy/index.ts";
 import type { FabricNetwork } from "../../overlay/index.ts";
 import type { Labels } from "../../policy/index.ts";
@@ -66,29 +67,32 @@ function fixFor(from: PolicyParty, to: PolicyParty, isService: boolean | undefin
 /** The policies of networks. The sending node decides, as the packet filter of overlay/nft/isolation.ts does. Pure. */
 export const byNetworks: PolicyJudge = ({ side, from, to, isService }) => {
   if (side === "receiver") return undefined;
-  const fix = fixFor(from, to, isService);
   if (from.kind === "node") return to.network && { rule: "nodes reach every container" };
-  const own = from.network;
+  // A client without a network meets the rules for an open one.
+  const own: Network = from.network ?? { name: "", policy: "open" };
   const other = to.network;
-  if (own && own.name === other?.name) return { rule: `containers of network ${own.name} reach each other` };
-  if (own?.policy === "internal")
-    return {
-      rule: `network ${own.name} is internal: its containers reach only each other`,
-      fix: other
-        ? fix
-        : `use a network with \`--policy isolated\`${tenantOfNetwork(own) ? "" : " or `--policy open`"}`,
-    };
-  if (!other) return { rule: "containers reach addresses outside of the fabric" };
-  if (other.policy === "shared" && own?.policy !== "shared")
-    return { rule: `network ${other.name} is shared: isolated and open networks reach it` };
+  if (reaches(own, other)) return { rule: whyReached(own, other) };
+  const orOpen = tenantOfNetwork(own) ? "" : " or `--policy open`";
+  const fix = other ? fixFor(from, to, isService) : `use a network with \`--policy isolated\`${orOpen}`;
+  return { rule: whyRefused(own, other), fix };
+};
+
+type Network = NonNullable<PolicyParty["network"]>;
+
+function whyReached(own: Network, other: Network | undefined): string {
+  if (!other) return "containers reach addresses outside of the fabric";
+  if (own.name === other.name) return `containers of network ${own.name} reach each other`;
+  if (other.policy === "shared")
+    return `network ${other.name} is shared: isolated and open networks reach it`;
+  return own.name ? `networks ${own.name} and ${other.name} are open` : `network ${other.name} is open`;
+}
+
+function whyRefused(own: Network, other: Network | undefined): string {
+  if (!other || own.policy === "internal")
+    return `network ${own.name} is internal: its containers reach only each other`;
   const tenant = tenantOfNetwork(own);
   if (tenant !== undefined && tenant !== tenantOfNetwork(other))
-    return { rule: `tenant ${tenant} reaches only its own network and shared ones`, fix };
-  const closed = [own, other].find((network) => network && network.policy !== "open");
-  if (closed)
-    return {
-      rule: `network ${closed.name} is ${closed.policy}: containers of ${own?.name ?? "other networks"} do not reach those of ${other.name}`,
-      fix,
-    };
-  return { rule: `networks ${own?.name} and ${other.name} are open` };
-};
+    return `tenant ${tenant} reaches only its own network and shared ones`;
+  const closed = own.policy === "open" ? other : own;
+  return `network ${closed.name} is ${closed.policy}: containers of ${own.name || "other networks"} do not reach those of ${other.name}`;
+}

@@ -6,6 +6,7 @@
  * even if that is the server. Such a flow is recognized by its ports, because clients use high ones.
  */
 import type { Cidr, Ip } from "../../base/addr/index.ts";
+import { reaches } from "../../base/reach/index.ts";
 import type { Flow } from "../../kernel/index.ts";
 import type { FabricNetwork } from "../desired.ts";
 import { isGateway } from "../entry/ownership.ts";
@@ -97,8 +98,7 @@ export function isolationRefuses(opening: Opening, facts: IsolationFacts): boole
   if (!to && from?.separate && dialled === undefined && isWithin(bridgeSubnets, destination)) return true;
   if (!from) return to?.policy === "internal" && isLeased(destination);
   // The node of the client decides.
-  if (from === to || !isLeased(source)) return false;
-  if (from.policy === "internal") return true;
-  if (to?.policy === "shared" && from.policy !== "shared") return false;
-  return !isPublished && to !== undefined && (from.policy !== "open" || to.policy !== "open");
+  if (!isLeased(source) || reaches(from, to)) return false;
+  // A published port is open to every network that reaches the outside.
+  return !(isPublished && reaches(from, undefined));
 }

@@ -1,10 +1,5 @@
 /**
- * Which containers may open connections to which peers, by the policies of networks:
- *
- *   open      to the containers of all open networks, and to the outside
- *   isolated  to its own containers, and to the outside
- *   internal  to its own containers only
- *   shared    like isolated; the containers of open and isolated networks may connect to it
+ * The rules that enforce the table of base/reach: which containers may open connections to which peers.
  *
  * The decision is made where the packet leaves its container. `antispoof` has verified the source there, and
  * every node has the same table, so the receiving node does not check again. Nodes themselves reach all
@@ -19,6 +14,7 @@
  */
 import { hash } from "node:crypto";
 import { type Cidr, cidrFamily, type Family, outermostCidrs } from "../../base/addr/index.ts";
+import { reaches } from "../../base/reach/index.ts";
 import type { FabricNetwork } from "../desired.ts";
 import { gateway4, hostPrefix } from "../entry/ownership.ts";
 import { refuse } from "./refusals.ts";
@@ -149,7 +145,7 @@ export function publishedPorts(
 
 /** Rules for packets of containers that open a connection to their node. Empty without tenants and internal networks. */
 export function isolationInputRules(name: string, input: FloorInput): NftObject[] {
-  const hasInternal = input.networks.some(({ policy }) => policy === "internal");
+  const hasInternal = input.networks.some((network) => !reaches(network, undefined));
   if (!hasInternal && !hasTenants(input)) return [];
   const transport = { meta: { key: "l4proto" } };
   return [
@@ -203,7 +199,7 @@ function ownPools(
       sources.set(pool, target);
       rules.push(rule(target, match("==", field(protocol, "daddr"), cidrElement(pool)), accept));
     }
-    if (network.tenant === undefined || network.policy === "internal") continue;
+    if (network.tenant === undefined || !reaches(network, undefined)) continue;
     const siblings = byTenant.get(network.tenant)?.filter((other) => other !== network) ?? [];
     for (const pool of siblings.flatMap((other) => other.pools.filter(isOfFamily)).toSorted()) {
       const toPool = match("==", field(protocol, "daddr"), cidrElement(pool));

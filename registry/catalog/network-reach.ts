@@ -2,15 +2,14 @@
  * Which instances of a service a network reaches, and whose metadata applies to which. Pure.
  *
  * The name of a service is global, but each of its addresses belongs to a network, because pools never overlap. An
- * undefined network stands for the addresses outside of all pools, such as those of nodes. The rules are those of the packet
- * filter (overlay/nft/isolation.ts); network policies are not considered.
+ * undefined network stands for the addresses outside of all pools, such as those of nodes. The rule is that of base/reach;
+ * network policies are not considered.
  */
 import { type Cidr, familyOf, type Ip, isIp, PoolIndex, parseIp } from "../../base/addr/index.ts";
+import { type ReachingNetwork, reaches } from "../../base/reach/index.ts";
 import type { ServiceRecord } from "../model.ts";
 
-export interface ReachedNetwork {
-  readonly name: string;
-  readonly policy: "open" | "isolated" | "internal" | "shared";
+export interface ReachedNetwork extends ReachingNetwork {
   readonly pools: readonly (Cidr | { readonly cidr: Cidr })[];
 }
 
@@ -22,28 +21,28 @@ export class NetworkReach {
   readonly digest: string;
   /** False if every container reaches every address. */
   readonly hasBorders: boolean;
-  readonly #policies = new Map<string, ReachedNetwork["policy"]>();
+  readonly #networks = new Map<string, ReachingNetwork>();
   readonly #pools: PoolIndex<string>;
 
   constructor(networks: Iterable<ReachedNetwork> = []) {
     const all: [Cidr, string][] = [];
     for (const { name, policy, pools } of networks) {
-      this.#policies.set(name, policy);
+      this.#networks.set(name, { name, policy });
       for (const pool of pools) all.push([typeof pool === "string" ? pool : pool.cidr, name]);
     }
     this.#pools = new PoolIndex(all);
     this.digest = all
-      .map(([cidr, name]) => `${name} ${this.#policies.get(name)} ${cidr}`)
+      .map(([cidr, name]) => `${name} ${this.#networks.get(name)?.policy} ${cidr}`)
       .sort()
       .join();
-    const policies = [...this.#policies.values()];
+    const policies = [...this.#networks.values()].map(({ policy }) => policy);
     this.hasBorders = policies.some(
       (policy) => policy === "internal" || (policy !== "open" && policies.length > 1),
     );
   }
 
   get names(): readonly string[] {
-    return [...this.#policies.keys()];
+    return [...this.#networks.keys()];
   }
 
   /** Returns undefined for an address outside of the pools, and for a host name. */
@@ -54,10 +53,11 @@ export class NetworkReach {
   /** Returns true if the containers of `from` may connect to the addresses of `to`. */
   reaches(from: string, to: string | undefined): boolean {
     if (from === to) return true;
-    const policy = this.#policies.get(from);
-    if (to === undefined) return policy !== "internal";
-    if (this.#policies.get(to) === "shared") return policy === "isolated" || policy === "open";
-    return policy === "open" && this.#policies.get(to) === "open";
+    const own = this.#networks.get(from);
+    const other = to === undefined ? to : this.#networks.get(to);
+    // A network that this view lacks reaches only the outside, and no other network reaches it.
+    if (!own) return to === undefined;
+    return (to === undefined || other !== undefined) && reaches(own, other);
   }
 
   /** Returns true unless both networks reach each other. Metadata does not cross such a border, so no client shapes a shared service. */
@@ -69,7 +69,7 @@ export class NetworkReach {
   divides(networks: Iterable<string | undefined>): boolean {
     const distinct = [...new Set(networks)];
     if (distinct.length < 2) return false;
-    return this.#policies
+    return this.#networks
       .keys()
       .some((from) => new Set(distinct.map((to) => this.reaches(from, to))).size > 1);
   }

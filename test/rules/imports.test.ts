@@ -24,6 +24,7 @@ const layers: readonly (readonly string[])[] = [
     "base/memory",
     "base/problems",
     "base/queue",
+    "base/reach",
     "base/search",
     "base/text",
   ],

@@ -187,6 +187,8 @@ const ofMachines = {
   "consul-namespace": { since: "0.9.0", keys: ["consul-namespace"] },
   "container-checks": { since: "0.9.0", keys: ["container-checks"] },
   "fast-path-harmless": { since: "0.10.0", keys: ["fast-path-harmless"] },
+  /** The rollback deletes the table that refuses the networks which fill the conntrack table. */
+  "conntrack-room": { since: "0.10.0" },
 } satisfies Readonly<Record<string, Omit<WayBack, "undo"> & { readonly since: string }>>;
 
 export type NewerFeature = Capability | keyof typeof ofMachines;

@@ -41,6 +41,8 @@ export const nodeProblems = {
   "conntrack-full": { isForDoctor: true },
   /** The connection tracking table is nearly full. */
   "conntrack-filling": { isForDoctor: true },
+  /** A network fills the connection tracking table, so the node refuses its new connections. */
+  "conntrack-refusing": { isForDoctor: true },
   /** The table of IPv4 or IPv6 neighbours is full, or nearly full. */
   "neighbours-full": { isForDoctor: true },
   /** The host has lost its default route. */

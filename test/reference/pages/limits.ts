@@ -141,6 +141,11 @@ const sections: readonly Section[] = [
       "samplingLimits",
     ],
   },
+  {
+    heading: "features: the conntrack table",
+    folder: "features/conntrack-room/",
+    names: ["conntrackLimits"],
+  },
   { heading: "plugins: CNI", folder: "plugins/", names: ["cniServerLimits"] },
   {
     heading: "plugins: Docker",

@@ -16,6 +16,7 @@ const labels: readonly (readonly [name: RegExp, labels: string])[] = [
   [/^heddle_policy_(refused|audited)_packets/, "direction policy"],
   [/^heddle_egress_names_missed/, "reason"],
   [/^heddle_egress_names_limited/, "verdict"],
+  [/^heddle_conntrack_refused/, "network"],
   [/^heddle_filter_refused/, "rule"],
   [/^heddle_public_addresses_announced/, "by"],
   [/^heddle_public_addresses_free/, "family"],

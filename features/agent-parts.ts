@@ -39,6 +39,7 @@ import { certificateFilesPart, configurationPart, faultsPart, filesPart } from "
 import { bgpPart } from "./bgp/agent/part.ts";
 import { gapPart } from "./conntrack/gap-part.ts";
 import { flowsPart } from "./conntrack/part.ts";
+import { conntrackRoomPart } from "./conntrack-room/part.ts";
 import { enginePart } from "./docker/engine-part.ts";
 import { managedNetworksPart } from "./docker/managed-networks/part.ts";
 import { containersPart, dockerDriverPart, registrarPart } from "./docker/part.ts";
@@ -85,6 +86,7 @@ export const agentParts: readonly AgentPart[] = [
   podsPart,
   flowsPart,
   gapPart,
+  conntrackRoomPart,
   fastPathPart,
   wireguardPart,
   bgpPart,

@@ -241,6 +241,11 @@ export interface Kernel {
    * carries no packets. @throws KERNEL_REFUSED
    */
   makeFlowsLiberal?(isChosen: (flow: Flow) => boolean): Promise<number>;
+  /**
+   * Returns up to `max` tracked flows, chosen at random; a flow of another conntrack zone is undefined. Absent in a kernel
+   * that carries no packets. @throws KERNEL_REFUSED
+   */
+  sampleFlows?(max: number): Promise<readonly (Flow | undefined)[]>;
   /** Absent in a kernel that carries no packets. */
   tcpEntries?(): Promise<TcpEntries>;
 

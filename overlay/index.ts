@@ -66,8 +66,10 @@ export {
   loadFastPathRemoval,
 } from "./fast-path/index.ts";
 export {
+  type CrowdedTable,
   FlowSweeper,
   type GapCloser,
+  loadCrowdedTable,
   loadFloorRefusal,
   loadGapCloser,
   type Opening,
@@ -104,7 +106,7 @@ export { unsampledAuditMark } from "./policy/audit-recording.ts";
 export type { FilterInput, LearnedAddress, PolicyEndpoint, PortMember } from "./policy/filter-input.ts";
 export { policyTableName } from "./policy/filter-table.ts";
 export { PolicyFilter } from "./policy/policy-filter.ts";
-export { endedTableName, refusingTables } from "./policy/script.ts";
+export { crowdedTableName, endedTableName, refusingTables } from "./policy/script.ts";
 export type { KernelFailure } from "./problem.ts";
 export {
   type LanAnnouncer,

@@ -38,7 +38,6 @@ export { leavePart } from "./leave/part.ts";
 export { memoryPart } from "./memory/part.ts";
 export { leasesPrefix, readJson, writeJson } from "./node/agent-journal.ts";
 export { journalPart, nodePart, underlayPart } from "./node/part.ts";
-export { conntrackFinding } from "./observations/kernel-tables.ts";
 export { observationsPart } from "./observations/part.ts";
 export type { OwnRecords } from "./own-records/own-records.ts";
 export { ownRecordsPart } from "./own-records/part.ts";

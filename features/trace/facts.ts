@@ -151,6 +151,8 @@ export interface SideFacts {
   readonly unreadFilters?: readonly string[];
   /** The node's connection tracking table, if it was full after silence. */
   readonly fullTable?: { readonly summary: string; readonly fix: string };
+  /** The node refuses the new connections of the network, because it fills that table. */
+  readonly refusedNetwork?: { readonly summary: string; readonly fix: string };
   /** ICMP echo from this node to its container, after silence. */
   readonly localEcho?: ProbeResult;
   /** No packet was sent, because the caller may not probe the other end. */

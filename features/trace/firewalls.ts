@@ -1,8 +1,10 @@
 /** Finds rules of other programs on this node that drop a connection, and a full table that does. Starts nft and iptables, about 0.1 s. */
 import { familyOf, type Ip } from "../../base/addr/index.ts";
+import type { Advice } from "../../base/problems/index.ts";
 import { shellWord } from "../../base/text/index.ts";
-import { conntrackFinding, type FabricView } from "../../daemon/agent/index.ts";
+import type { FabricView } from "../../daemon/agent/index.ts";
 import { dropOf, type HostView, type Packet, type PacketFilter, readFilters } from "../../host/index.ts";
+import { conntrackFinding, readTableSize } from "../conntrack-room/problems.ts";
 import { nodeEnd } from "./ends.ts";
 import type { FirewallFinding, PathFacts, SideFacts, TraceEnd } from "./facts.ts";
 
@@ -25,21 +27,30 @@ export interface FilteredSide extends Pick<SideFacts, "side" | "own" | "other"> 
   readonly link: { readonly hostIfname: string } | undefined;
 }
 
+export interface FirewallSources {
+  readonly host: HostView;
+  readonly view: () => FabricView;
+  readonly vxlanPort: number;
+  /** Returns the problem of a network that fills the conntrack table, while the node refuses its new connections. */
+  readonly conntrackRefusal?: (network: string | undefined, isForTenant?: boolean) => Advice | undefined;
+}
+
 export async function readFirewalls(
-  {
-    host,
-    view,
-    vxlanPort,
-  }: { readonly host: HostView; readonly view: () => FabricView; readonly vxlanPort: number },
+  { host, view, vxlanPort, conntrackRefusal }: FirewallSources,
   facts: FilteredSide,
-): Promise<Pick<SideFacts, "firewalls" | "unreadFilters" | "fullTable">> {
+): Promise<Pick<SideFacts, "firewalls" | "unreadFilters" | "fullTable" | "refusedNetwork">> {
   const { filters, unread } = await readFilters(host);
   const packets = [...filteredPackets(facts), ...tunnelled(facts, view(), vxlanPort)];
-  const table = conntrackFinding(host);
+  const table = conntrackFinding(readTableSize(host));
+  const [client, server] = facts.side === "sender" ? [facts.own, facts.other] : [facts.other, facts.own];
+  // A node does not refuse its own connections.
+  const isOwn = facts.side === "sender" && client.kind === "node";
+  const refusal = isOwn ? undefined : conntrackRefusal?.(client.network ?? server.network);
   return {
     firewalls: findDrops(filters, packets),
     unreadFilters: unread,
     ...(table?.code === "conntrack-full" && { fullTable: table }),
+    ...(refusal && { refusedNetwork: refusal }),
   };
 }
 

@@ -11,6 +11,7 @@ import {
 import { systemHost } from "../../host/index.ts";
 import type { NodeDesired } from "../../overlay/index.ts";
 import { bgpPart } from "../bgp/agent/part.ts";
+import { conntrackRoomPart } from "../conntrack-room/part.ts";
 import { enginePart } from "../docker/engine-part.ts";
 import { kubernetesPart } from "../kubernetes/agent/part.ts";
 import { peersPart } from "../peers/agent/part.ts";
@@ -33,10 +34,11 @@ export const tracePart = agentPart({
     services: serviceAddressesPart,
     dns: dnsPart,
     peers: peersPart,
+    room: conntrackRoomPart,
   },
   open(
     { options, kernel, clock, log },
-    { engine, cluster, connection, dataplane, names, ranges, policies, bgp, services, dns, peers },
+    { engine, cluster, connection, dataplane, names, ranges, policies, bgp, services, dns, peers, room },
   ) {
     let applied: NodeDesired | undefined;
     const sources: NodeSources = {
@@ -50,6 +52,7 @@ export const tracePart = agentPart({
       bgp,
       services,
       peers,
+      conntrackRefusal: room,
       endpoints: dataplane.endpoints,
       reconciler: dataplane.reconciler,
       vxlanPort: options.vxlanPort,

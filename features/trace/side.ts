@@ -16,7 +16,7 @@ import { type BackendSources, readBackendPath, tunnelFacts } from "./backend-pat
 import { endAt, nodeEnd } from "./ends.ts";
 import type { InstanceFacts, SideFacts, TraceEnd } from "./facts.ts";
 import { type FoundContainer, facing, findContainer } from "./find-container.ts";
-import { readFirewalls } from "./firewalls.ts";
+import { type FirewallSources, readFirewalls } from "./firewalls.ts";
 import { type InterfaceSources, readInterface } from "./interface.ts";
 import {
   hasAnswer,
@@ -30,7 +30,11 @@ import {
 import type { AsyncPolicyJudge, PolicyJudge, PolicyParty, PolicyQuestion } from "./policy.ts";
 import { findTarget, type TargetSources } from "./target.ts";
 
-export interface SideSources extends TargetSources, BackendSources, Pick<InterfaceSources, "peers"> {
+export interface SideSources
+  extends Pick<FirewallSources, "conntrackRefusal">,
+    TargetSources,
+    BackendSources,
+    Pick<InterfaceSources, "peers"> {
   readonly node: string;
   readonly kernel: Kernel;
   readonly host: HostView;

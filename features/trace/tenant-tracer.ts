@@ -16,6 +16,7 @@ const describedHops = [
   "interface",
   "name",
   "health",
+  "connections",
   "service",
   "policy",
   "container",

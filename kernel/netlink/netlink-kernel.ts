@@ -292,6 +292,10 @@ export class NetlinkKernel implements Kernel {
     return makeFlowsLiberal(table, isChosen);
   }
 
+  async sampleFlows(max: number) {
+    return (await import("../conntrack/sample-flows.ts")).sampleFlows(this.#openNetfilter(), max);
+  }
+
   async tcpEntries() {
     return (await import("../conntrack/tcp-entries.ts")).tcpEntries(() => this.#netfilterSocket());
   }

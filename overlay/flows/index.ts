@@ -1,9 +1,12 @@
 /** Tracked flows: those that contradict the node's endpoints, published ports and service instances are deleted. */
+export type { CrowdedTable } from "./crowded-table.ts";
 export { FlowSweeper } from "./flow-sweeper.ts";
 export type { GapCloser } from "./gap-closer.ts";
 export { purgeFlows } from "./purge-flows.ts";
 export type { Opening } from "./refused-flow.ts";
 export type { RemoteRelease } from "./stale-flow.ts";
+
+export const loadCrowdedTable = async () => (await import("./crowded-table.ts")).CrowdedTable;
 
 export const loadFloorRefusal = async () => (await import("./floor-refusal.ts")).floorRefusal;
 

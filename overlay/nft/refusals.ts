@@ -50,6 +50,7 @@ const reasons = {
   "vxlan-sender": "the sender is no node that uses VXLAN with this one",
   unlabelled: "the container's labels are not known yet",
   ended: "the flow began while the rules were missing or different, and they refuse it",
+  conntrack: "the network fills the node's connection tracking table",
   unchecked: "policies cannot check this frame",
 } as const;
 

@@ -10,6 +10,8 @@ export const frameTable = `${segmentFamily} ${policyTableName}`;
 /** See flows/ended-table.ts. */
 export const endedTableName = "heddle_ended";
 export const endedTable = `${nftFamily} ${endedTableName}`;
+/** See flows/crowded-table.ts. */
+export const crowdedTableName = "heddle_conntrack";
 
 /** The tables that count and sample refused packets (nft/refusals.ts). */
 export const refusingTables = [
@@ -17,6 +19,7 @@ export const refusingTables = [
     [nftTableName, policyTableName].map((name) => [family, name] as const),
   ),
   [nftFamily, endedTableName] as const,
+  [nftFamily, crowdedTableName] as const,
 ];
 
 export const families = [

@@ -48,7 +48,7 @@ import { DesignCache } from "../plan/design-cache.ts";
 import { orphanLinks, planDesign } from "../plan/plan.ts";
 import { removesPoolEntry } from "../plan/pool-entries.ts";
 import { policyTableName } from "../policy/filter-table.ts";
-import { endedTableName, segmentFamily } from "../policy/script.ts";
+import { crowdedTableName, endedTableName, segmentFamily } from "../policy/script.ts";
 import type { PoolGuard } from "../pool-guard.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
 import { servicesTableName } from "../service-addresses/script.ts";
@@ -278,22 +278,17 @@ export class NodePass {
       ...planFormerGateway(state, observed),
       ...planOriginalSettings(state, { ...observed, sysctls }, unneeded),
     ];
-    const tables = [
-      { family: nftFamily, name: nftTableName, exists: this.#packetTable.exists },
-      { family: frameFamily, name: nftTableName, exists: this.#frameTable.exists },
-      {
-        family: nftFamily,
-        name: servicesTableName,
-        exists: await this.#hasTable(nftFamily, servicesTableName),
-      },
-      {
-        family: segmentFamily,
-        name: policyTableName,
-        exists: await this.#hasTable(segmentFamily, policyTableName),
-      },
-      { family: nftFamily, name: policyTableName, exists: await this.#hasTable(nftFamily, policyTableName) },
-      { family: nftFamily, name: endedTableName, exists: await this.#hasTable(nftFamily, endedTableName) },
-    ].filter(({ exists }) => exists);
+    const tables: { readonly family: string; readonly name: string }[] = [];
+    if (this.#packetTable.exists) tables.push({ family: nftFamily, name: nftTableName });
+    if (this.#frameTable.exists) tables.push({ family: frameFamily, name: nftTableName });
+    for (const [family, name] of [
+      [nftFamily, servicesTableName],
+      [segmentFamily, policyTableName],
+      [nftFamily, policyTableName],
+      [nftFamily, endedTableName],
+      [nftFamily, crowdedTableName],
+    ] as const)
+      if (await this.#hasTable(family, name)) tables.push({ family, name });
     const ruleset = [
       ...tables.flatMap(({ family, name }) => deleteTable(name, family)),
       // Also if nft could not list it.

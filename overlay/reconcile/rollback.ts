@@ -19,7 +19,7 @@ import { deleteTable } from "../nft/ruleset.ts";
 import { observe, type TablesObserved } from "../observed/observed.ts";
 import { PathCache } from "../observed/path-cache.ts";
 import { policyTableName } from "../policy/filter-table.ts";
-import { endedTableName, segmentFamily } from "../policy/script.ts";
+import { crowdedTableName, endedTableName, segmentFamily } from "../policy/script.ts";
 import { removeFloatingAddresses } from "../public-addresses/index.ts";
 import { servicesTableName } from "../service-addresses/script.ts";
 import { listFilters } from "./docker-filter.ts";
@@ -31,6 +31,7 @@ const tablesByFeature = [
   ["services", nftFamily, servicesTableName],
   ["frame-table", segmentFamily, nftTableName],
   ["ended-connections", nftFamily, endedTableName],
+  ["conntrack-room", nftFamily, crowdedTableName],
 ] as const;
 
 /** Rows of control/release/ways-back.ts. */

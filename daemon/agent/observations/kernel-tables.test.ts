@@ -1,18 +1,7 @@
 import { expect, test } from "vitest";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { observationLimits } from "../../process/limits.ts";
-import { conntrackFinding, NeighbourTables } from "./kernel-tables.ts";
-
-test.each([
-  [899, 1000, undefined],
-  [900, 1000, false],
-  [1000, 1000, true],
-  [1000, 0, undefined],
-])("conntrackFinding() with %i of %i entries says that the table is full: %s", (used, max, isFull) => {
-  const read = (path: string) => `${path.endsWith("_max") ? max : used}\n`;
-  const code = conntrackFinding({ read })?.code;
-  expect(code && code === "conntrack-full").toBe(isFull);
-});
+import { NeighbourTables } from "./kernel-tables.ts";
 
 test("a neighbour table is a finding while Linux evicts or refuses entries, not for permanent ones", async () => {
   const table = { entries: 2000, collections: 7, refusals: 3 };

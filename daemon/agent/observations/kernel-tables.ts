@@ -1,10 +1,10 @@
 /**
- * Watches the kernel tables that have a limit and that every new connection needs: connection tracking, and the neighbours
- * of both families. Cost: a few small files of /proc per reading.
+ * Watches the kernel's tables of neighbours, which have a limit and which every new connection needs.
+ * Cost: a few small files of /proc per reading.
  *
  * The number of neighbours includes permanent entries, which do not count against the limit. So a warning also needs a
  * recent forced collection. Linux shows these figures only in the host's first network namespace.
- * Sources: nf_conntrack-sysctl.rst and ip-sysctl.rst in the kernel's documentation, lnstat(8).
+ * Sources: ip-sysctl.rst in the kernel's documentation, lnstat(8).
  */
 import type { Clock } from "../../../base/clock/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
@@ -13,23 +13,7 @@ import { observationLimits } from "../../process/limits.ts";
 
 type Files = Pick<HostView, "read">;
 
-const { tableWarningPercent, tableFullPercent, tableEventShownMs } = observationLimits;
-
-export function conntrackFinding(files: Files): Problem | undefined {
-  const used = Number(files.read("/proc/sys/net/netfilter/nf_conntrack_count"));
-  const max = Number(files.read("/proc/sys/net/netfilter/nf_conntrack_max"));
-  // A limit of 0 means none.
-  if (!(max > 0 && used * 100 >= max * tableWarningPercent)) return undefined;
-  const isFull = used * 100 >= max * tableFullPercent;
-  const limit = `(nf_conntrack_max is ${max})`;
-  return {
-    code: isFull ? "conntrack-full" : "conntrack-filling",
-    summary: isFull
-      ? `the connection tracking table is full ${limit}, so Linux drops new connections and DNS queries`
-      : `the connection tracking table is over ${tableWarningPercent}% full ${limit}, and Linux will drop new connections when it is full`,
-    fix: `run \`sysctl -w net.netfilter.nf_conntrack_max=${2 * max}\`, or end the connections that fill the table, which \`conntrack -L\` lists`,
-  };
-}
+const { tableWarningPercent, tableEventShownMs } = observationLimits;
 
 const neighbourTables = [
   { family: "ipv4", name: "ARP", path: "/proc/net/stat/arp_cache" },

@@ -1,4 +1,4 @@
-/** The part for the faults that a node sees on its own host: full kernel tables, a taken address, and removed files. */
+/** The part for the faults that a node sees on its own host: full neighbour tables, a taken address, and removed files. */
 import { problemRows } from "../../../api/index.ts";
 import { every } from "../../../base/clock/index.ts";
 import { isSocket } from "../../../control/index.ts";
@@ -10,7 +10,7 @@ import { dataplanePart } from "../dataplane/part.ts";
 import { nodePart, underlayPart } from "../node/part.ts";
 import type { ConflictWatch } from "./conflict-watch.ts";
 import { IdentityCopies } from "./identity-copies.ts";
-import { conntrackFinding, NeighbourTables } from "./kernel-tables.ts";
+import { NeighbourTables } from "./kernel-tables.ts";
 
 export const observationsPart = agentPart({
   name: "observations",
@@ -48,9 +48,7 @@ export const observationsPart = agentPart({
         });
       },
       status() {
-        const conntrack = conntrackFinding(host);
         return [
-          ...problemRows("conntrack", conntrack ? [conntrack] : []),
           ...problemRows("neighbours", neighbours.findings()),
           ...problemRows("address conflict", conflicts?.findings() ?? []),
         ];

@@ -2,6 +2,11 @@
 import type { ProbeResult } from "../../../kernel/index.ts";
 import { failed, type HopKind, passed, probeHop, unchecked, warning } from "../hop.ts";
 
+export const connections: HopKind = {
+  hop: "connections",
+  judge: ({ refusedNetwork }) => refusedNetwork && failed(refusedNetwork.summary, refusedNetwork.fix),
+};
+
 export const conntrack: HopKind = {
   hop: "conntrack",
   judge: ({ fullTable }) => fullTable && failed(fullTable.summary, fullTable.fix),

@@ -4,7 +4,13 @@
  * table creates it. Each parser is loaded with its first table.
  */
 import type { Family } from "../../../base/addr/index.ts";
-import { endedTableName, fastPathTable, policyTableName, servicesTableName } from "../../../overlay/index.ts";
+import {
+  crowdedTableName,
+  endedTableName,
+  fastPathTable,
+  policyTableName,
+  servicesTableName,
+} from "../../../overlay/index.ts";
 import { etcdTableName } from "../../../store/index.ts";
 import type { HostView } from "../../doctor/host-view.ts";
 import type { PacketFilter } from "./packet-filter.ts";
@@ -29,6 +35,7 @@ const own = [
   policyTableName,
   servicesTableName,
   endedTableName,
+  crowdedTableName,
   fastPathTable.name,
   etcdTableName,
 ].map((name) => `inet ${name}`);

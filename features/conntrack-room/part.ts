@@ -1,0 +1,48 @@
+/**
+ * The part that lets no network fill the conntrack table, and reports a table that is full. While the table is nearly empty,
+ * it reads two numbers per second, and has neither a rule nor further code.
+ */
+import { problemRows } from "../../api/index.ts";
+import { every } from "../../base/clock/index.ts";
+import { agentPart } from "../../daemon/agent/index.ts";
+import { systemHost } from "../../host/index.ts";
+import { crowdedTableName, type FabricNetwork, nftFamily } from "../../overlay/index.ts";
+import type { TableGuard } from "./table-guard.ts";
+
+/** The guard starts when the table has this part of its entries, early enough to follow a table that fills in two seconds. */
+const guardedShare = 1 / 16;
+
+export const conntrackRoomPart = agentPart({
+  name: "conntrack room",
+  needs: {},
+  open(context) {
+    const { kernel, clock, teardown } = context;
+    const host = systemHost();
+    const read = (name: string) => Number(host.read(`/proc/sys/net/netfilter/nf_conntrack_${name}`));
+    let networks: readonly FabricNetwork[] = [];
+    let guard: TableGuard | undefined;
+    let opening: Promise<void> | undefined;
+    const watch = async (inherits = false) => {
+      if (guard || !(inherits || read("count") > read("max") * guardedShare)) return;
+      guard = await (await import("./open-guard.ts")).openGuard(context, () => networks, inherits);
+    };
+    return {
+      value: (network: string | undefined, isForTenant?: boolean) => guard?.refusalOf(network, isForTenant),
+      applied(state) {
+        networks = state.networks;
+      },
+      async serve() {
+        await watch(!!(await kernel.nftTable(nftFamily, crowdedTableName).catch(() => undefined)));
+        const timer = every(1000, clock, () => (opening = watch()));
+        teardown.add("conntrack room", async () => {
+          timer.cancel();
+          await opening;
+          await guard?.close();
+        });
+      },
+      status: () => problemRows("conntrack", guard?.problems() ?? []),
+      metrics: () => guard?.metrics() ?? [],
+      tenantProblems: () => guard?.tenantProblems() ?? [],
+    };
+  },
+});

@@ -211,6 +211,7 @@ export { isSnapshotRecord, type SnapshotRecord, snapshotRecords } from "./snapsh
 export { withNames } from "./snapshot/snapshot-writer.ts";
 export { entriesIn, userEntry } from "./snapshot/user-entries.ts";
 export { admitSync } from "./tenancy/admit-sync.ts";
+export type { Growth } from "./tenancy/growth.ts";
 export { assertTenantRegistrations, ServiceQuotas } from "./tenancy/service-quotas.ts";
 export {
   assertCheckTarget,

@@ -7,6 +7,7 @@ import { randomUUID } from "node:crypto";
 import type { Clock } from "../base/clock/index.ts";
 import { FabricError } from "../base/errors/index.ts";
 import { Quota } from "../base/queue/index.ts";
+import { tenantOfKey } from "../base/tenancy/index.ts";
 import { type Compare, readAll, type Store, type Write } from "../store/index.ts";
 import { CatalogWriter } from "./catalog/catalog-writer.ts";
 import { encodeLive, withChangeTime } from "./catalog/change-time.ts";
@@ -38,6 +39,8 @@ import type { SessionSpec } from "./session/plan-session.ts";
 import { SessionWriter, sessionsMax } from "./session/session-writer.ts";
 import type { SnapshotRecord } from "./snapshot/snapshot-records.ts";
 import type { SnapshotWriter } from "./snapshot/snapshot-writer.ts";
+import type { Growth } from "./tenancy/growth.ts";
+import type { QuotaTurns } from "./tenancy/quota-turns.ts";
 import type { TxnAnswer, TxnOperation } from "./txn/txn-model.ts";
 import type { TxnWriter } from "./txn/txn-writer.ts";
 import { offersRelay, type RelayList, writeRelayList } from "./wireguard/relay-list.ts";
@@ -75,6 +78,7 @@ export class RegistryWriter implements RegistryWrites {
   readonly #sessionQuota: Quota;
   readonly #eventQuota = new Quota(eventsMax, () => this.#registry.events().length, writeQueue());
   readonly #queryQuota = new Quota(queriesMax, () => this.#registry.queries().length, writeQueue());
+  #quotaTurns: Promise<QuotaTurns> | undefined;
 
   constructor(options: RegistryWriterOptions) {
     this.#store = options.store;
@@ -188,8 +192,19 @@ export class RegistryWriter implements RegistryWrites {
     return this.#seen(await this.#catalog.remove([{ op: "delete", key: liveKey(node) }]));
   }
 
-  async kvPut(key: string, value: Uint8Array, options: KvPutOptions = {}): Promise<KvWriteResult> {
-    return this.#seen(await this.#kv.put(key, value, options));
+  withinQuotas<T>(growth: Growth, task: () => Promise<T>): Promise<T> {
+    if (this.#registry.acl.tenants.size === 0) return task();
+    this.#quotaTurns ??= import("./tenancy/quota-turns.ts").then(
+      ({ QuotaTurns }) => new QuotaTurns(this.#registry),
+    );
+    return this.#quotaTurns.then((turns) => turns.run(growth, task));
+  }
+
+  kvPut(key: string, value: Uint8Array, options: KvPutOptions = {}): Promise<KvWriteResult> {
+    const put = async () => this.#seen(await this.#kv.put(key, value, options));
+    return tenantOfKey(key, this.#registry.acl.tenants)
+      ? this.withinQuotas({ keys: [{ key, value }] }, put)
+      : put();
   }
 
   async kvDelete(key: string, options: { readonly cas?: number } = {}): Promise<KvWriteResult> {
@@ -223,7 +238,10 @@ export class RegistryWriter implements RegistryWrites {
     const checks = operations.flatMap(
       (each) => (each.kind === "check" && each.verb !== "get" && stored(each.record)) || [],
     );
-    const answer = await this.#seen(await (await this.#txns()).run(operations, authorize));
+    const txns = await this.#txns();
+    const keys = txns.keysOfTenants(operations, authorize);
+    const run = async () => this.#seen(await txns.run(operations, authorize));
+    const answer = await (keys.length > 0 ? this.withinQuotas({ keys }, run) : run());
     for (const before of new Set(checks)) {
       const after = stored(before);
       if (after && after !== before) this.#onCheckWritten?.(before, after);

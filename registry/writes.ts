@@ -18,6 +18,7 @@ import type {
 } from "./model.ts";
 import type { SessionSpec } from "./session/plan-session.ts";
 import type { SnapshotRecord } from "./snapshot/snapshot-records.ts";
+import type { Growth } from "./tenancy/growth.ts";
 import type { TxnAnswer, TxnOperation } from "./txn/txn-model.ts";
 
 /** Services and checks that an agent runs on its node. */
@@ -117,6 +118,11 @@ export interface RegistryWrites {
    * @param authorize runs before each attempt, against the state that the attempt depends on, and throws to refuse
    */
   txn(operations: readonly TxnOperation[], authorize?: () => void): Promise<TxnAnswer>;
+  /**
+   * Runs a task that checks quotas of tenants and then writes, so that concurrent tasks cannot pass them together. `kvPut` and
+   * `txn` do this for their keys themselves. @throws REGISTRY_LIMIT, and what the task throws
+   */
+  withinQuotas<T>(growth: Growth, task: () => Promise<T>): Promise<T>;
   /** Answers a transaction without writes (`isReadOnlyTxn`) from memory. */
   staleTxn(operations: readonly TxnOperation[], authorize?: () => void): Promise<TxnAnswer>;
   /** Returns the id. @throws REGISTRY_SESSION_INVALID, REGISTRY_LIMIT */

@@ -7,6 +7,7 @@ import {
   assertTenantRegistrations,
   canonicalNodeName,
   catalogNodeName,
+  type Growth,
   type NodeRecord,
   type RegistryReads,
   type Rights,
@@ -43,6 +44,20 @@ export function assertTxn(
   });
   if (rights.tenant !== undefined)
     assertTenantRegistrations(registry, rights.tenant, writesOf(operations, registry));
+}
+
+/** Leaves out the services of others, which the token may not write, so that it cannot delay their owners. */
+export function growthOfTxn(
+  operations: readonly TxnOperation[],
+  registry: RegistryReads,
+  { tenant }: Rights,
+): Growth {
+  const { services, checks } = writesOf(operations, registry);
+  return {
+    tenant,
+    checks,
+    services: services.filter(({ name }) => registry.tenancy.ofName(name) === tenant),
+  };
 }
 
 /** Precedes the check of rights, whose refusal would name the service that has the ID. */

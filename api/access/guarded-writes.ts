@@ -10,7 +10,7 @@ import {
   type Rights,
 } from "../../registry/index.ts";
 import { isNamed } from "./guarded-reads.ts";
-import { assertTxn } from "./guarded-txn.ts";
+import { assertTxn, growthOfTxn } from "./guarded-txn.ts";
 import { assertMayKeepHistory, assertQueryOfTenant, sessionOfTenant } from "./tenant-guards.ts";
 
 export type ApiWrites = Pick<
@@ -74,11 +74,18 @@ export function guardedWrites(writer: RegistryWrites, registry: RegistryReads, r
       assertMayKeepHistory(rights);
       return writer.deleteHistoryRule(prefix);
     },
-    txn: (operations) => writer.txn(operations, () => assertTxn(operations, registry, rights)),
+    txn(operations) {
+      const run = () => writer.txn(operations, () => assertTxn(operations, registry, rights));
+      return rights.tenant === undefined
+        ? run()
+        : writer.withinQuotas(growthOfTxn(operations, registry, rights), run);
+    },
     staleTxn: (operations) => writer.staleTxn(operations, () => assertTxn(operations, registry, rights)),
     async createSession(spec) {
       rights.assert("session", catalogNodeName(registry, spec.node), "write");
-      return writer.createSession(sessionOfTenant(spec, registry, rights));
+      return writer.withinQuotas({ tenant: rights.tenant, sessions: 1 }, async () =>
+        writer.createSession(sessionOfTenant(spec, registry, rights)),
+      );
     },
     async createSessionIf(spec, onlyIf) {
       const isAllowed = rights.allows("session", catalogNodeName(registry, spec.node), "write");
@@ -93,10 +100,11 @@ export function guardedWrites(writer: RegistryWrites, registry: RegistryReads, r
       assertSession(id);
       return writer.endSession(id);
     },
-    async createQuery(query) {
-      assertQuery(query, true);
-      return writer.createQuery(query);
-    },
+    createQuery: (query) =>
+      writer.withinQuotas({ tenant: rights.tenant, queries: 1 }, async () => {
+        assertQuery(query, true);
+        return writer.createQuery(query);
+      }),
     async updateQuery(id, query) {
       assertQuery(registry.query(id));
       assertQuery(query);

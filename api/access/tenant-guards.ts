@@ -1,6 +1,6 @@
 /**
  * The checks of a tenant's writes that rules cannot express: entries without a name, and quotas. A quota is compared with
- * the registry's memory, so concurrent requests can pass it slightly.
+ * the registry's memory, so callers check and write within `withinQuotas`.
  */
 import { FabricError } from "../../base/errors/index.ts";
 import { assertQuota, tenantOfName } from "../../base/tenancy/index.ts";

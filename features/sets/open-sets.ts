@@ -13,7 +13,7 @@ export type SetBackends = Omit<DeclarationHost, "assertOffered" | "assertNoServi
 };
 
 export function openSets(backends: SetBackends, context: LockOptions) {
-  const { registry, policies, acl } = backends;
+  const { registry, writer, policies, acl } = backends;
   const planner = new Planner({
     ...backends,
     assertOffered: (action, use) => assertFabricOffers(registry, action, use),
@@ -21,6 +21,6 @@ export function openSets(backends: SetBackends, context: LockOptions) {
       assertNoServiceRange(network, registry.serviceRanges, "create", registry.publicAddresses.ranges),
   });
   const lock = new SetLock(context);
-  const options = { ...context, registry, planner, policies, lock, acl };
+  const options = { ...context, registry, writer, planner, policies, lock, acl };
   return { sets: new Sets(options), restorer: new Restorer(options), lock };
 }

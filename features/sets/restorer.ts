@@ -12,11 +12,13 @@
  */
 
 import { FabricError, isFabricError, messageOf } from "../../base/errors/index.ts";
+import { tenantOfName } from "../../base/tenancy/index.ts";
 import { count, someOf } from "../../base/text/index.ts";
 import { isGathering } from "../../ipam/index.ts";
 import { allRights, type Rights } from "../../registry/index.ts";
 import type { SetChange } from "./declaration/member.ts";
 import type { TenantSetRules } from "./declaration/tenant-set-rules.ts";
+import { growthOf } from "./growth.ts";
 import { setLimits } from "./limits.ts";
 import type { Turn } from "./lock.ts";
 import { isPolicyChange, isRelabelling, isWrittenFirst, putMember, writePolicies } from "./policy-step.ts";
@@ -36,7 +38,7 @@ export class Restorer {
 
   /** @throws errors of the store, SET_BUSY */
   async check(): Promise<void> {
-    const { store, registry, lock, clock } = this.#options;
+    const { store, registry, writer, lock, clock } = this.#options;
     const { index } = registry;
     if (index === this.#checkedIndex && this.#retryAtMs.size === 0) return;
     for (const [name, atMs] of this.#retryAtMs) if (atMs <= clock.monotonicMs()) this.#retryAtMs.delete(name);
@@ -46,7 +48,11 @@ export class Restorer {
       if (this.#retryAtMs.has(name)) continue;
       const changes = await this.#differences(set);
       if (changes.some(({ refusal }) => !refusal) || this.#problemOf(set, changes) !== set.report.problem)
-        await lock.run((turn) => this.#restore(name, turn));
+        await lock.run((turn) =>
+          writer.withinQuotas(growthOf(tenantOfName(name, registry.acl.tenants), set.members), () =>
+            this.#restore(name, turn),
+          ),
+        );
     }
     this.#checkedIndex = index;
   }

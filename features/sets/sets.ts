@@ -14,16 +14,17 @@ import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { tenantOfName } from "../../base/tenancy/index.ts";
 import type { Log } from "../../daemon/process/index.ts";
-import { allRights, type RegistryReads, type Rights } from "../../registry/index.ts";
+import { allRights, type RegistryReads, type RegistryWrites, type Rights } from "../../registry/index.ts";
 import type { Store } from "../../store/index.ts";
 import { gatewayReason } from "../peers/server/tenant-peers.ts";
 import type { StoredPolicies } from "../policy/server/stored-policies.ts";
 import type { SetChange, SetMember } from "./declaration/member.ts";
 import { whyOtherFile } from "./declaration/other-file.ts";
-import type { Planner } from "./declaration/planner.ts";
+import type { Declared, Planner } from "./declaration/planner.ts";
 import { isSetOfTenant, isTenantSection, setOfOperator } from "./declaration/tenant-set-rules.ts";
+import { growthOf } from "./growth.ts";
 import { setLimits } from "./limits.ts";
-import type { SetLock } from "./lock.ts";
+import type { SetLock, Turn } from "./lock.ts";
 import { isPolicyChange, isWrittenFirst, putMember, writePolicies } from "./policy-step.ts";
 import { ownerAccessor, readSets, type StoredSet, setWrites } from "./records.ts";
 import type { ImportedSet, SetPlan, SetRequest, SetSummary } from "./shapes.ts";
@@ -31,6 +32,7 @@ import type { ImportedSet, SetPlan, SetRequest, SetSummary } from "./shapes.ts";
 export interface SetsOptions {
   readonly store: Store;
   readonly registry: Pick<RegistryReads, "barrier" | "index" | "acl" | "tenancy">;
+  readonly writer: Pick<RegistryWrites, "withinQuotas">;
   readonly planner: Planner;
   readonly policies: Pick<StoredPolicies, "changePolicies">;
   readonly lock: SetLock;
@@ -65,66 +67,68 @@ export class Sets {
 
   /** Returns the plan that it carried out. @throws SET_PLAN_OUTDATED, SET_BUSY, the first refusal, as `plan` */
   apply(request: SetRequest, rights: Rights): Promise<SetPlan> {
-    const { lock, acl, clock, log } = this.#options;
+    const { lock, acl, clock, log, planner, writer } = this.#options;
     const accessor = acl && rights === allRights ? ownerAccessor : rights.spec.accessor;
-    return this.#counted(() =>
-      lock.run(async ({ store, assertHeld }) => {
-        const { plan, changes, sets, members, leaving } = await this.#plan(request, rights, "write");
-        const { set, id, steps } = plan;
-        if (request.plan !== undefined && request.plan !== id && steps.length > 0) throw outdated(set);
-        const refusal = steps.find((step) => step.refusal)?.refusal;
-        if (refusal) throw new FabricError(refusal.code as FabricError["code"], refusal.message, refusal);
-        const record = { members, accessor, appliedAtMs: clock.wallMs() };
-        const stored = sets.get(set);
-        const isStored = stored
-          ? !stored.leaving &&
-            stored.accessor === record.accessor &&
-            isDeepStrictEqual(stored.members, members)
-          : members.length === 0;
-        if (isStored && steps.length === 0) return plan;
+    const apply = async ({ store, assertHeld }: Turn, declared: Declared): Promise<SetPlan> => {
+      const { plan, changes, sets, members, leaving } = await this.#plan(request, rights, "write", declared);
+      const { set, id, steps } = plan;
+      if (request.plan !== undefined && request.plan !== id && steps.length > 0) throw outdated(set);
+      const refusal = steps.find((step) => step.refusal)?.refusal;
+      if (refusal) throw new FabricError(refusal.code as FabricError["code"], refusal.message, refusal);
+      const record = { members, accessor, appliedAtMs: clock.wallMs() };
+      const stored = sets.get(set);
+      const isStored = stored
+        ? !stored.leaving && stored.accessor === record.accessor && isDeepStrictEqual(stored.members, members)
+        : members.length === 0;
+      if (isStored && steps.length === 0) return plan;
 
-        const removals = changes
-          .filter(({ action }) => action === "remove" || action === "replace")
-          .toReversed();
-        const remove = async (selected: typeof removals) => {
-          for (const { kind, before } of selected) {
+      const removals = changes
+        .filter(({ action }) => action === "remove" || action === "replace")
+        .toReversed();
+      const remove = async (selected: typeof removals) => {
+        for (const { kind, before } of selected) {
+          assertHeld();
+          if (before) await kind.remove(before);
+        }
+      };
+      await remove(removals.filter(({ kind }) => kind.replaces));
+      const intent = setWrites(set, { ...record, leaving });
+      await store.txn({ success: [...intent, ...adoptions(set, members, sets)] });
+      const put = async (selected: typeof changes) => {
+        for (const [kind, own] of Map.groupBy(selected, (change) => change.kind)) {
+          const together = own.filter(
+            ({ action }) => kind.createAll && (action === "create" || action === "replace"),
+          );
+          await kind.createAll?.(
+            together.map(({ member }) => member.spec),
+            assertHeld,
+          );
+          for (const change of own.filter((each) => !together.includes(each))) {
             assertHeld();
-            if (before) await kind.remove(before);
+            await putMember(change);
           }
-        };
-        await remove(removals.filter(({ kind }) => kind.replaces));
-        const intent = setWrites(set, { ...record, leaving });
-        await store.txn({ success: [...intent, ...adoptions(set, members, sets)] });
-        const put = async (selected: typeof changes) => {
-          for (const [kind, own] of Map.groupBy(selected, (change) => change.kind)) {
-            const together = own.filter(
-              ({ action }) => kind.createAll && (action === "create" || action === "replace"),
-            );
-            await kind.createAll?.(
-              together.map(({ member }) => member.spec),
-              assertHeld,
-            );
-            for (const change of own.filter((each) => !together.includes(each))) {
-              assertHeld();
-              await putMember(change);
-            }
-          }
-        };
-        await put(changes.filter(isWrittenFirst));
-        assertHeld();
-        await writePolicies(this.#options.policies, changes);
-        await put(changes.filter((change) => !isWrittenFirst(change) && !isPolicyChange(change)));
-        await remove(removals.filter((change) => !change.kind.replaces && !isPolicyChange(change)));
-        await store.txn({ success: setWrites(set, record) });
-        log.info({ set, plan: id, steps: steps.length }, "applied a set");
-        const reasons = await whyUnconfirmed(changes);
-        const unconfirmed =
-          rights.tenant === undefined
-            ? reasons
-            : reasons.map(() => `peers may keep their access: ${gatewayReason}`);
-        return { ...plan, ...(unconfirmed.length > 0 && { unconfirmed }) };
-      }),
-    );
+        }
+      };
+      await put(changes.filter(isWrittenFirst));
+      assertHeld();
+      await writePolicies(this.#options.policies, changes);
+      await put(changes.filter((change) => !isWrittenFirst(change) && !isPolicyChange(change)));
+      await remove(removals.filter((change) => !change.kind.replaces && !isPolicyChange(change)));
+      await store.txn({ success: setWrites(set, record) });
+      log.info({ set, plan: id, steps: steps.length }, "applied a set");
+      const reasons = await whyUnconfirmed(changes);
+      const unconfirmed =
+        rights.tenant === undefined
+          ? reasons
+          : reasons.map(() => `peers may keep their access: ${gatewayReason}`);
+      return { ...plan, ...(unconfirmed.length > 0 && { unconfirmed }) };
+    };
+    return this.#counted(() => {
+      const declared = planner.define(request, rights.tenant);
+      return lock.run((turn) =>
+        writer.withinQuotas(growthOf(rights.tenant, declared.members), () => apply(turn, declared)),
+      );
+    });
   }
 
   /** Deletes the set and leaves its members. @throws SET_NOT_FOUND, SET_BUSY */
@@ -149,9 +153,9 @@ export class Sets {
     });
   }
 
-  async #plan(request: SetRequest, rights: Rights, access: "read" | "write") {
+  async #plan(request: SetRequest, rights: Rights, access: "read" | "write", given?: Declared) {
     const { planner, store, registry } = this.#options;
-    const declared = planner.define(request, rights.tenant);
+    const declared = given ?? planner.define(request, rights.tenant);
     const { set, members } = declared;
     await registry.barrier();
     const sets = await readSets(store);

@@ -228,7 +228,7 @@ export function assertValue(key: string, value: Uint8Array, max: number): void {
   );
 }
 
-/** Allows writes that do not make the keys larger. Concurrent writes can pass a limit slightly. @throws REGISTRY_LIMIT, TENANT_QUOTA */
+/** Allows writes that do not make the keys larger. Concurrent writes can pass the limit of all keys slightly. @throws REGISTRY_LIMIT, TENANT_QUOTA */
 export function assertRoom(
   registry: Pick<RegistryReads, "kv" | "kvUse" | "acl">,
   writes: readonly { readonly key: string; readonly value: Uint8Array }[],

@@ -1,7 +1,7 @@
 /**
  * Counts the instances of one request against the quotas of their tenants, in the whole fabric. Only an increase is
- * refused, so a lowered quota removes nothing. The count is that of the registry's memory, which concurrent requests can
- * pass slightly.
+ * refused, so a lowered quota removes nothing. The count is that of the registry's memory, so callers count and write
+ * within `withinQuotas`.
  *
  * Cost: one pass over a tenant's instances, in a request that adds one.
  */
@@ -32,7 +32,7 @@ export class ServiceQuotas {
 
   /** A refused instance is not counted. @throws TENANT_QUOTA */
   take(service: ServiceRecord): void {
-    const { tenancy, serviceRanges } = this.#registry;
+    const { tenancy } = this.#registry;
     const tenant = tenancy.tenants.get(tenancy.ofName(service.name) ?? "");
     if (!tenant) return;
     const key = keyOf(service);
@@ -54,7 +54,7 @@ export class ServiceQuotas {
     const action = `register service ${JSON.stringify(service.name)}`;
     if (!instances.has(key)) assertQuota(action, tenant, "services", instances.size + 1);
     assertQuota(action, tenant, "publicAddresses", grownTo(asksForPublicAddress));
-    const max = Math.ceil(tenantShare * Math.min(serviceAddressesMax, offsetsIn(serviceRanges) || Infinity));
+    const max = serviceAddressShare(this.#registry);
     if (grownTo(asksForAddress) > max)
       throw new FabricError(
         "TENANT_QUOTA",
@@ -68,14 +68,23 @@ export class ServiceQuotas {
     const registry = this.#registry;
     const known = this.#byTenant.get(tenant);
     if (known) return known;
-    const instances: Instances = new Map();
-    for (const name of registry.serviceNames().keys())
-      if (registry.tenancy.ofName(name) === tenant)
-        for (const { service } of registry.service(name)) instances.set(keyOf(service), service);
+    const instances: Instances = new Map(instancesOf(tenant, registry).map((each) => [keyOf(each), each]));
     for (const key of this.#removed) instances.delete(key);
     this.#byTenant.set(tenant, instances);
     return instances;
   }
+}
+
+export function instancesOf(tenant: string, registry: RegistryReads): ServiceRecord[] {
+  const names = [...registry.serviceNames().keys()].filter(
+    (name) => registry.tenancy.ofName(name) === tenant,
+  );
+  return names.flatMap((name) => registry.service(name).map(({ service }) => service));
+}
+
+/** Returns the number of service addresses that one tenant may have. */
+export function serviceAddressShare({ serviceRanges }: RegistryReads): number {
+  return Math.ceil(tenantShare * Math.min(serviceAddressesMax, offsetsIn(serviceRanges) || Infinity));
 }
 
 /**

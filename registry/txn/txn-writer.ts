@@ -5,6 +5,7 @@
  */
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { tenantOfKey } from "../../base/tenancy/index.ts";
 import { again, type OperationResult, retry, type Store } from "../../store/index.ts";
 import { assertKey, assertRoom, assertValue } from "../kv/kv-writer.ts";
 import { assertDeletable, assertReadable } from "../kv/large-trees.ts";
@@ -57,6 +58,19 @@ export class TxnWriter {
       isSure = true;
       return again;
     });
+  }
+
+  /**
+   * Returns the keys of tenants to which a transaction gives a value. It checks the rights for them, so that a request
+   * cannot hold the quota of a tenant whose keys it may not write. @throws as `run`
+   */
+  keysOfTenants(operations: readonly TxnOperation[], authorize?: () => void) {
+    const { tenants } = this.#registry.acl;
+    const keys = operations.flatMap(valueWritten).filter(({ key }) => tenantOfKey(key, tenants));
+    if (keys.length === 0) return keys;
+    assertAcceptable(operations, this.#valueBytesMax);
+    authorize?.();
+    return keys;
   }
 
   /** Answers a transaction without writes from memory. @throws REGISTRY_TXN_TOO_LARGE, REGISTRY_KEY_INVALID */

@@ -83,13 +83,15 @@ async function write(
   };
   const { registry, writer, node, epoch } = target;
   const own = target.admit?.(sync) ?? sync;
-  let admitted = admitSync(registry, node, own);
-  if (admitted.refused.size > 0) {
-    // The agent may know a new tenant or pool before this server's memory does.
-    await registry.barrier();
-    admitted = admitSync(registry, node, own);
-  }
-  const { revision } = await writer.syncNode(node, epoch, admitted.sync);
+  const { admitted, revision } = await writer.withinQuotas({ services: own.services }, async () => {
+    let admitted = admitSync(registry, node, own);
+    if (admitted.refused.size > 0) {
+      // The agent may know a new tenant or pool before this server's memory does.
+      await registry.barrier();
+      admitted = admitSync(registry, node, own);
+    }
+    return { admitted, ...(await writer.syncNode(node, epoch, admitted.sync)) };
+  });
   const refused = [...admitted.refused, ...foreignServices(sync, own)].map(([id, error]) => [
     id,
     encodeError(error),

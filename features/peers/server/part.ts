@@ -23,7 +23,10 @@ declare module "../../../daemon/server/index.ts" {
 export const peersPart = serverPart({
   name: "peers",
   needs: { storage: storePart, api: backendsPart, questions: questionsPart },
-  async open({ clock, teardown, parts }, { storage: { store }, api: { registry, fabric }, questions }) {
+  async open(
+    { clock, teardown, parts },
+    { storage: { store }, api: { registry, writer, fabric }, questions },
+  ) {
     const gateways = await PrefixMirror.open(store, wireguardPeerKeys.gateways, clock);
     teardown.add("peers", () => gateways.close());
     let opened: Promise<PeerDirectory> | undefined;
@@ -44,7 +47,12 @@ export const peersPart = serverPart({
       if (tenant === undefined) return peers();
       const { tenantPeers } = await import("./tenant-peers.ts");
       const networks = TenantView.among(await fabric.networks(), tenant);
-      return tenantPeers(await peers(), networks, knownTenant("use peers", tenant, registry.acl.tenants));
+      return tenantPeers(
+        await peers(),
+        networks,
+        knownTenant("use peers", tenant, registry.acl.tenants),
+        writer,
+      );
     };
     return {
       value: peers,

@@ -6,6 +6,7 @@ import {
   type TenantRecord,
   type TenantView,
 } from "../../../base/tenancy/index.ts";
+import type { RegistryWrites } from "../../../registry/index.ts";
 import { invalidPeer, type PeerSpec } from "../peer.ts";
 import type { PeerDirectory } from "./directory.ts";
 import { peerNotFound } from "./peer-records.ts";
@@ -40,6 +41,7 @@ export function tenantPeers(
   directory: PeerDirectory,
   networks: TenantView,
   tenant: TenantRecord,
+  writer: Pick<RegistryWrites, "withinQuotas">,
 ): PeerChanges {
   const isOwn = ({ network }: PeerSpec) => networks.owns(network);
   const assertOwn = async (verb: string, name: string) => {
@@ -53,13 +55,14 @@ export function tenantPeers(
   });
   return {
     list: async () => (await directory.list(isOwn)).map(shown),
-    async add(given) {
-      const existing = await directory.specs();
-      assertPeerOfTenant(given, networks, existing);
-      const action = `add peer ${JSON.stringify(given.name.slice(0, 80))}`;
-      assertQuota(action, tenant, "peers", existing.filter(isOwn).length + 1);
-      return shown(await directory.add(given));
-    },
+    add: (given) =>
+      writer.withinQuotas({ tenant: tenant.name, peers: 1 }, async () => {
+        const existing = await directory.specs();
+        assertPeerOfTenant(given, networks, existing);
+        const action = `add peer ${JSON.stringify(given.name.slice(0, 80))}`;
+        assertQuota(action, tenant, "peers", existing.filter(isOwn).length + 1);
+        return shown(await directory.add(given));
+      }),
     async update(name, change) {
       await assertOwn("update", name);
       return shown(await directory.update(name, change));

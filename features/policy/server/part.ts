@@ -5,11 +5,14 @@ import type { StoredPolicies } from "./stored-policies.ts";
 export const policyPart = serverPart({
   name: "policies",
   needs: { storage: storePart, catalog: registryPart, plan: poolsPart },
-  open({ options: { clusters }, clock }, { storage: { store }, catalog: { registry }, plan: { pools } }) {
+  open(
+    { options: { clusters }, clock },
+    { storage: { store }, catalog: { registry, writer }, plan: { pools } },
+  ) {
     let opened: Promise<StoredPolicies> | undefined;
     const policies = () =>
       (opened ??= import("./stored-policies.ts").then(({ storedPolicies }) =>
-        storedPolicies({ store, registry, pools, clock, clusters }),
+        storedPolicies({ store, registry, writer, pools, clock, clusters }),
       ));
     return {
       value: policies,

@@ -15,6 +15,7 @@ import {
   loadClusterPolicyWriter,
   NetworkPolicyWriter,
   type RegistryReads,
+  type RegistryWrites,
   type Rights,
 } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
@@ -23,6 +24,7 @@ import type { PolicyRequests } from "./tenant-policies.ts";
 interface StoredPoliciesOptions {
   readonly store: Store;
   readonly registry: RegistryReads;
+  readonly writer: Pick<RegistryWrites, "withinQuotas">;
   readonly pools: Pick<PoolAuthority, "networks">;
   readonly clock: Clock;
   /** The Kubernetes clusters whose policies the servers copy. */
@@ -40,7 +42,12 @@ export function storedPolicies(options: StoredPoliciesOptions) {
       if (tenant === undefined) return all;
       const { tenantPolicies } = await import("./tenant-policies.ts");
       const networks = TenantView.among(await options.pools.networks(), tenant);
-      return tenantPolicies(all, networks, knownTenant("use policies", tenant, options.registry.acl.tenants));
+      return tenantPolicies(
+        all,
+        networks,
+        knownTenant("use policies", tenant, options.registry.acl.tenants),
+        options.writer,
+      );
     },
   };
 }

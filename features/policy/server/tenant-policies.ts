@@ -2,6 +2,7 @@
 import { FabricError } from "../../../base/errors/index.ts";
 import { assertQuota, type TenantRecord, type TenantView } from "../../../base/tenancy/index.ts";
 import { assertPolicyOfTenant, type KubernetesPolicy, plainPolicy } from "../../../policy/index.ts";
+import type { RegistryWrites } from "../../../registry/index.ts";
 
 /** What the routes do with policies. stored-policies.ts describes each method. */
 export interface PolicyRequests {
@@ -16,6 +17,7 @@ export function tenantPolicies(
   stored: PolicyRequests,
   networks: TenantView,
   tenant: TenantRecord,
+  writer: Pick<RegistryWrites, "withinQuotas">,
 ): PolicyRequests {
   const keyOf = ({ metadata }: KubernetesPolicy) => `${metadata.namespace}/${metadata.name}`;
   const policies = async () =>
@@ -30,10 +32,12 @@ export function tenantPolicies(
     async applyPolicies(given) {
       const put = given.map((policy) => plainPolicy(policy, tenant.name));
       for (const policy of put) assertPolicyOfTenant(policy, networks);
-      const before = await policies();
-      const { size } = new Set([...before, ...put].map(keyOf));
-      if (size > before.length) assertQuota("apply policies", tenant, "policies", size);
-      await stored.applyPolicies(put);
+      await writer.withinQuotas({ tenant: tenant.name, policies: put.length }, async () => {
+        const before = await policies();
+        const { size } = new Set([...before, ...put].map(keyOf));
+        if (size > before.length) assertQuota("apply policies", tenant, "policies", size);
+        await stored.applyPolicies(put);
+      });
     },
     async removePolicy(given, name) {
       const network = given || tenant.name;

@@ -23,7 +23,7 @@ export const [forgedMark = 0] =
   fixedRefusals()
     .entries()
     .find(([, { rule }]) => rule === "source:forged") ?? [];
-const view = {
+export const view = {
   ...emptyFabricView,
   nodes: new Map(
     [1, 2].map((n) => [`h${n}`, { name: `h${n}`, address: `192.0.2.${n}`, fabric: { underlay: [] } }]),
@@ -139,6 +139,7 @@ export function fabric(others: Readonly<Record<string, (json: string) => Promise
   const collector = new FlowCollector({
     clock,
     nodes: () => ["h1", "h2", ...Object.keys(others)],
+    ownerOf: (node) => /^of-(\w+)$/.exec(node)?.[1],
     networks: async () => view.networks.values(),
     ask: (node, json) => others[node]?.(json) ?? answerByKind([node === "h1" ? h1 : h2], json),
   });

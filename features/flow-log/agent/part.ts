@@ -142,6 +142,7 @@ export const flowLogPart = agentPart({
         flows: lazyCollector({
           clock,
           nodes: () => [...new Set([self.name, ...agents()])],
+          ownerOf: (node) => dataplane.view.nodes.get(node)?.fabric?.tenant,
           networks: async () => dataplane.view.networks.values(),
           // The node's own flows need no server.
           ask: (node, json) =>

@@ -38,6 +38,8 @@ export interface FlowCollectorOptions {
   readonly clock: Clock;
   /** Names of the nodes that run an agent. */
   readonly nodes: () => readonly string[];
+  /** Returns the tenant of a machine. A tenant's request neither asks nor names the machines of others. */
+  readonly ownerOf?: (node: string) => string | undefined;
   readonly networks: () => Promise<Iterable<PooledNetwork>>;
   readonly ask: (node: string, json: string) => Promise<string>;
 }
@@ -81,7 +83,12 @@ export class FlowCollector {
   ): Promise<Flows> {
     const { askedNodesMax, examinedFlowsMax, reportedFlowsMax, labelledContainersMax } = flowLogLimits;
     const matches = flowMatcher(filter);
-    const all = inOrderOfInterest(this.#options.nodes(), filter);
+    const isHidden = (node: string | undefined) =>
+      tenant !== undefined && node !== undefined && (this.#options.ownerOf?.(node) ?? tenant) !== tenant;
+    const all = inOrderOfInterest(
+      this.#options.nodes().filter((node) => !isHidden(node)),
+      filter,
+    );
     const nodes = all.slice(0, askedNodesMax);
     const { from, to, policy, port } = filter;
     const mayMiss = limit > 0 && [from, to, policy, port].some((each) => each !== undefined);
@@ -116,7 +123,9 @@ export class FlowCollector {
     const whole = examined.flatMap((flow) => completed(flow, others.facts.get(flow), withHalves) ?? []);
     const matching = mergeAudits(whole)
       .flatMap((flow) =>
-        ofTenant ? (flowOfTenant(flow, ofTenant, this.#options.clock.wallMs()) ?? []) : flow,
+        ofTenant
+          ? (flowOfTenant(withoutHiddenNodes(flow, isHidden), ofTenant, this.#options.clock.wallMs()) ?? [])
+          : flow,
       )
       .map((flow) => withReadableServices(flow, mayReadService))
       .filter((flow) => matches(flow));
@@ -268,6 +277,15 @@ function completed(
     ...(policies[0] !== undefined && { policy: policies[0], policies }),
     ...(isOutdated && { reason: outdatedReason }),
   };
+}
+
+function withoutHiddenNodes(
+  flow: ReportedFlow,
+  isHidden: (node: string | undefined) => boolean,
+): ReportedFlow {
+  const shown = (end: FlowEnd): FlowEnd =>
+    end.kind === "node" && isHidden(end.node) ? { kind: "outside", address: end.address } : end;
+  return { ...flow, from: shown(flow.from), to: shown(flow.to) };
 }
 
 function withReadableServices<T extends Flow>(flow: T, mayRead: (service: string) => boolean): T {

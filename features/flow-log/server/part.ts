@@ -11,6 +11,7 @@ export const flowLogPart = serverPart({
       flows: lazyCollector({
         clock,
         nodes: () => registry.nodes().flatMap(({ name, fabric }) => (fabric ? name : [])),
+        ownerOf: (node) => registry.node(node)?.fabric?.tenant,
         networks: () => pools.networks(),
         ask: (node, json) => control.askAnyNode(node, json),
       }),

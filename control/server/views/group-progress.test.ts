@@ -46,7 +46,7 @@ async function open() {
   return {
     clock,
     policies,
-    whenReported: () => whenGroupsReported(registry, clock),
+    whenReported: (tenant?: string) => whenGroupsReported(registry, clock, tenant),
     progress: () => JSON.parse(read().items.get(groupProgressKey) ?? "null"),
     addTenant: async (name: string) =>
       registry.applied((await store.txn({ success: [putRecord(tenantsPrefix + name, {})] })).revision),
@@ -124,6 +124,17 @@ test("whenGroupsReported() waits for the running agents, for a limited time", as
   await report("live", "web");
   await clock.advance(0);
   expect(resolved).toHaveBeenCalledTimes(2);
+});
+
+test("whenGroupsReported() for a tenant does not wait for the machine of another one", async () => {
+  const { clock, policies, join, setLive, whenReported } = await open();
+  await join("p1", capabilities, "physics");
+  await setLive("p1");
+  await policies.put([admitting("web")]);
+  const resolved: string[] = [];
+  for (const tenant of ["physics", "genomics"]) void whenReported(tenant).then(() => resolved.push(tenant));
+  await clock.advance(0);
+  expect(resolved).toEqual(["genomics"]);
 });
 
 test("the node of a tenant is awaited only for the policies that it gets", async () => {

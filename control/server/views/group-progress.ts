@@ -135,11 +135,17 @@ export class GroupProgress {
  * Resolves when the running agents have reported their members of the stored policies, or after `groupReportsWaitMs`. A
  * command that waits for this returns when its rules have nothing left to wait for.
  */
-export async function whenGroupsReported(registry: RegistryReads, clock: Clock): Promise<void> {
+export async function whenGroupsReported(
+  registry: RegistryReads,
+  clock: Clock,
+  tenant?: string,
+): Promise<void> {
   if (storedGroups(registry).ids.size === 0) return;
   const groupsOf = (node: string) => storedGroups(registry, registry.node(node)?.fabric?.tenant);
   let missing = registry
     .nodes()
+    // The policies of a tenant do not concern the machines of others.
+    .filter(({ fabric }) => tenant === undefined || (fabric?.tenant ?? tenant) === tenant)
     .map(({ name }) => name)
     .filter((node) => reportsGroups(registry, node) && groupsOf(node).ids.size > 0);
   const first = new Map(missing.map((node) => [node, groupsOf(node).digest]));

@@ -60,7 +60,11 @@ function allPolicies({ store, registry, pools, clock, clusters }: StoredPolicies
     assertFabricOffers(registry, "apply policies", { policies: put.map(policyOf) });
     const byKey = [...labels].map(([network, own]) => [ipamKeys.network(network), own] as const);
     await writer.put(put, { remove, labels: Object.fromEntries(byKey) });
-    await whenGroupsReported(registry, clock);
+    const owners = new Set(
+      [...put, ...remove].map(({ metadata }) => registry.tenancy.ofNetwork(metadata.namespace)),
+    );
+    const [tenant] = owners.size === 1 && labels.size === 0 ? owners : [];
+    await whenGroupsReported(registry, clock, tenant);
   };
   return {
     /** Returns those of Kubernetes clusters, then those of networks; each sorted by scope and name. */

@@ -47,9 +47,32 @@ export async function addressesFor(
 ): Promise<AddressBackend> {
   const networks = await networksOfTenant(rights, fabric);
   if (!networks) return backend;
+  const isHidden = async (node: string) =>
+    ((await fabric?.nodes()) ?? []).some(
+      ({ name, id, tenant }) =>
+        rights.hidesNodeOf(tenant) && [name.toLowerCase(), id].includes(node.toLowerCase()),
+    );
   return {
-    holderOf: (address) => holderForTenant(backend, networks, rights, address),
-    containers: (filter) => containersOfTenant(backend, networks, filter),
+    async holderOf(address) {
+      const found = await holderForTenant(backend, networks, rights, address);
+      return found.kind === "node" && (await isHidden(found.node ?? ""))
+        ? { address, kind: "outside" }
+        : found;
+    },
+    async containers(filter) {
+      const { node } = filter;
+      if (
+        node === undefined ||
+        !(await isHidden(node)) ||
+        chosenNetworks(networks, filter.network).length === 0
+      )
+        return containersOfTenant(backend, networks, filter);
+      // The same words as for a node that does not exist.
+      throw new FabricError(
+        "IPAM_NODE_NOT_FOUND",
+        `show node ${JSON.stringify(node.slice(0, 80))}: no such node; see \`heddle node ls\``,
+      );
+    },
     node: () => Promise.reject(rights.denied("operator", "", "read")),
   };
 }

@@ -37,7 +37,7 @@ export interface BarrierRequest {
   /** Nodes that are down count as lagging. */
   readonly includesDown: boolean;
   readonly signal?: AbortSignal | undefined;
-  /** Each tenant has a share of the limit. */
+  /** Each tenant has a share of the limit, and waits only for its own machines and those of the operator. */
   readonly tenant?: string | undefined;
 }
 

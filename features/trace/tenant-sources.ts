@@ -1,6 +1,6 @@
 /**
- * The facts from which a node judges a tenant's trace. They lack the networks, containers and services that the tenant cannot
- * see, so the hops treat those like addresses outside of the fabric and names that do not exist.
+ * The facts from which a node judges a tenant's trace. They lack the networks, machines, containers and services that the tenant
+ * cannot see, so the hops treat those like addresses outside of the fabric and names that do not exist.
  */
 import { isIp, parseIp } from "../../base/addr/index.ts";
 import { type TenantView, tenantOfName } from "../../base/tenancy/index.ts";
@@ -10,7 +10,14 @@ import type { NodeSources } from "./node-sources.ts";
 export function tenantSources(sources: NodeSources, networks: TenantView): NodeSources {
   const { endpoints, services, policyFacts } = sources;
   const whole = sources.view();
-  const view = { ...whole, networks: new Map([...whole.networks].filter(([name]) => networks.sees(name))) };
+  const nodes = [...whole.nodes].filter(
+    ([, { fabric }]) => (fabric?.tenant ?? networks.tenant) === networks.tenant,
+  );
+  const view = {
+    ...whole,
+    nodes: new Map(nodes),
+    networks: new Map([...whole.networks].filter(([name]) => networks.sees(name))),
+  };
   const isForeign = (service: string) =>
     (tenantOfName(service, whole.tenants) ?? networks.tenant) !== networks.tenant;
   const isHidden = (address: string) => isIp(address) && networks.hidesAddress(parseIp(address));

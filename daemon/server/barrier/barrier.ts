@@ -13,6 +13,7 @@ import type { Clock } from "../../../base/clock/index.ts";
 import { detach } from "../../../base/defects/index.ts";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import { Shares } from "../../../base/queue/index.ts";
+import { MachineView } from "../../../base/tenancy/index.ts";
 import { lacksAddress, type RegistryReads } from "../../../registry/index.ts";
 import type { Store, StoreItem } from "../../../store/index.ts";
 import { barrierLimits, pollUntil } from "../../process/barrier.ts";
@@ -37,6 +38,8 @@ export interface BarrierOptions {
 
 /** The state of one request. */
 interface Waiting {
+  /** Present for a tenant, which neither waits for the machines and services of other tenants nor learns of them. */
+  readonly view: MachineView | undefined;
   readonly includesDown: boolean;
   readonly endMs: number;
   readonly signal: AbortSignal;
@@ -75,15 +78,10 @@ export class Barrier {
   }
 
   /** @throws CONTROL_LIMIT, CONTROL_UNAVAILABLE if the server stops */
-  async wait({
-    timeoutMs,
-    includesDown,
-    signal: cancelled,
-    tenant = "",
-  }: BarrierRequest): Promise<BarrierResult> {
-    const { clock, ending } = this.#options;
+  async wait({ timeoutMs, includesDown, signal: cancelled, tenant }: BarrierRequest): Promise<BarrierResult> {
+    const { clock, ending, registry } = this.#options;
     const { barriersMax: max } = barrierLimits;
-    if (!this.#requests.enter(tenant))
+    if (!this.#requests.enter(tenant ?? ""))
       throw new FabricError("CONTROL_LIMIT", `wait for the nodes: ${max} requests already wait; try again`, {
         details: { limit: "barriersMax", max },
       });
@@ -92,7 +90,8 @@ export class Barrier {
     const timer = clock.setTimer(timeoutMs, () => late.abort());
     const signal = AbortSignal.any([late.signal, ending, ...(cancelled ? [cancelled] : [])]);
     const endMs = startMs + timeoutMs;
-    const waiting: Waiting = { includesDown, endMs, signal, nodes: new Map(), servers: undefined };
+    const view = tenant === undefined ? undefined : new MachineView(tenant, registry.tenancy);
+    const waiting: Waiting = { view, includesDown, endMs, signal, nodes: new Map(), servers: undefined };
     const aborted = Promise.withResolvers<false>();
     signal.addEventListener("abort", () => aborted.resolve(false), { once: true });
     try {
@@ -101,7 +100,7 @@ export class Barrier {
       if (ending.aborted) throw stopped();
       return this.#resultOf(waiting, isOver, Math.round(clock.monotonicMs() - startMs));
     } finally {
-      this.#requests.leave(tenant);
+      this.#requests.leave(tenant ?? "");
       timer.cancel();
       late.abort();
     }
@@ -148,7 +147,7 @@ export class Barrier {
     if (!(await this.#withStore(waiting, () => registry.barrier()))) return false;
     let lacking: string[] = [];
     for (const [index, name] of [...registry.serviceNames().keys()].entries()) {
-      if (lacksAddress(registry, name)) lacking.push(name);
+      if (!waiting.view?.hidesName(name) && lacksAddress(registry, name)) lacking.push(name);
       if (index % servicesPerTurn === servicesPerTurn - 1) await nextTurn();
     }
     return pollUntil(clock, waiting.signal, () => {
@@ -175,13 +174,13 @@ export class Barrier {
     });
   }
 
-  #states({ nodes, includesDown }: Waiting): readonly NodeState[] {
+  #states({ nodes, includesDown, view }: Waiting): readonly NodeState[] {
     const { registry } = this.#options;
     // An earlier release ignores the round, so its agents look the same as those without a session.
     const isMixed = new Set(registry.servers().map(({ version }) => version)).size > 1;
     const unreported = isMixed ? `${notConnected} that is new enough to ask it` : notConnected;
     return registry.nodes().flatMap(({ name: node, fabric }): NodeState[] => {
-      if (!fabric) return [];
+      if (!fabric || view?.hidesOwner(fabric.tenant)) return [];
       const progress = nodes.get(node.toLowerCase());
       if (progress?.kind !== "applied" && !registry.isLive(node))
         return [

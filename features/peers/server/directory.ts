@@ -130,9 +130,16 @@ export class PeerDirectory {
     if (spec.ipv6 === false && !network.pools.some(({ cidr }) => cidrFamily(cidr) === 4))
       throw fail(`network ${network.name} has only IPv6; add an IPv4 pool with \`heddle network update\``);
     const node = this.#options.registry.node(spec.via);
+    const owner = tenantOfNetwork(network);
+    const isForeign = (node?.fabric?.tenant ?? owner) !== owner;
+    // One message for both causes, so that a tenant does not learn the machines of others.
+    if (owner !== undefined && (isForeign || !node?.fabric))
+      throw fail(
+        `its gateway runs no agent, or belongs to another owner than network ${network.name}; choose another --via`,
+      );
     if (!node?.fabric)
       throw fail(`no node ${JSON.stringify(spec.via)} runs an agent; see \`heddle node ls\``);
-    if (node.fabric.tenant !== undefined && node.fabric.tenant !== tenantOfNetwork(network))
+    if (isForeign)
       throw fail(
         `node ${node.name} belongs to another owner than network ${network.name}; choose another --via`,
       );

@@ -28,7 +28,7 @@ import { type NetnsHandle, openNetns, withinNetns } from "../libc/netns.ts";
 import { applyRuleset, isNftCrash, listTable, type NftOptions } from "../nft/nft.ts";
 import { NftSession } from "../nft/nft-session.ts";
 import { RecentRuns } from "../nft/recent-runs.ts";
-import { changesByTable, type NftCommands } from "../nft/table-changes.ts";
+import type { NftCommands } from "../nft/table-changes.ts";
 import type { Address, FdbEntry, Link, Neighbour, NetnsPath, Route, Rule } from "../objects.ts";
 import type { KernelOperation } from "../operation.ts";
 import { openLanPort } from "../packets/lan-port.ts";
@@ -243,6 +243,7 @@ export class NetlinkKernel implements Kernel {
   }
 
   async #nftApplyByTable(all: NftCommands): Promise<void> {
+    const { changesByTable } = await import("../nft/table-changes.ts");
     for (const { family, name, commands } of changesByTable(all)) {
       if (commands) await applyRuleset(commands, this.#nftOptions());
       else if (isTableAbsent(() => this.#netfilterSocket(), family, name)) continue;

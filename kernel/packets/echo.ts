@@ -7,10 +7,11 @@
  */
 import { randomBytes } from "node:crypto";
 import { type Family, familyOf, type Ip } from "../../base/addr/index.ts";
-import { closeDescriptor, openSocket, receive, sendTo, setSocketOption } from "../libc/libc.ts";
+import { closeDescriptor, openSocket, receive, sendTo } from "../libc/libc.ts";
 import { withinNetns, withNetns } from "../libc/netns.ts";
 import type { NetnsPath } from "../objects.ts";
 import { refusal } from "../refusal.ts";
+import { ignorePathMtu } from "./path-mtu.ts";
 import { addressFamily, socketAddress } from "./socket-address.ts";
 
 export interface ProbeOptions {
@@ -34,12 +35,6 @@ const nonBlocking = 0x800;
 const protocols = { 4: 1, 6: 58 } as const;
 const requestType = { 4: 8, 6: 128 } as const;
 const replyType = { 4: 0, 6: 129 } as const;
-/**
- * IP_MTU_DISCOVER and IPV6_MTU_DISCOVER with IP_PMTUDISC_PROBE: never fragment, and ignore a smaller MTU that Linux
- * remembers for 10 minutes after a router reported it.
- */
-const mtuDiscovery = { 4: [0, 10], 6: [41, 23] } as const;
-const probe = Buffer.from([3, 0, 0, 0]);
 const headerBytes = { 4: 20, 6: 40 } as const;
 const icmpBytes = 8;
 const nonceBytes = 8;
@@ -77,11 +72,6 @@ export async function echo({
   } finally {
     closeDescriptor(fd);
   }
-}
-
-export function ignorePathMtu(fd: number, family: Family): void {
-  const [level, option] = mtuDiscovery[family];
-  setSocketOption(fd, level, option, probe);
 }
 
 function requestOf(family: Family, nonce: Buffer, packetBytes: number): Buffer {

@@ -14,8 +14,8 @@ import { channelOf, NetlinkSocket, openNetlinkDescriptor } from "../netlink/netl
 import { nftHeaderLength } from "../netlink/nft-queries.ts";
 import { refusal } from "../refusal.ts";
 import { logMessageType, writeLogBinding } from "../traffic/packet-log-codec.ts";
-import { ignorePathMtu } from "./echo.ts";
 import { readReset, synBytes } from "./packet.ts";
+import { ignorePathMtu } from "./path-mtu.ts";
 import { addressFamily, socketAddress } from "./socket-address.ts";
 
 const raw = 3;

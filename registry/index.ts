@@ -210,7 +210,7 @@ export { entryKinds, isNamed, type Selection, selectableNames, selectRecords } f
 export { isSnapshotRecord, type SnapshotRecord, snapshotRecords } from "./snapshot/snapshot-records.ts";
 export { withNames } from "./snapshot/snapshot-writer.ts";
 export { entriesIn, userEntry } from "./snapshot/user-entries.ts";
-export { admitSync } from "./tenancy/admit-sync.ts";
+export type { AdmittedSync } from "./tenancy/admit-sync.ts";
 export type { Growth } from "./tenancy/growth.ts";
 export { assertTenantRegistrations, ServiceQuotas } from "./tenancy/service-quotas.ts";
 export {
@@ -257,3 +257,6 @@ export type { KvPutOptions, NodeSync, RegistryWrites } from "./writes.ts";
 export const loadClusterPolicyWriter = async () =>
   (await import("./policy/cluster-policy-writer.ts")).ClusterPolicyWriter;
 export { preferKey, prefersZone } from "./catalog/preference.ts";
+
+/** A node that has no services needs none of the rules for tenants. */
+export const loadAdmitSync = async () => (await import("./tenancy/admit-sync.ts")).admitSync;

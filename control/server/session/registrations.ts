@@ -4,10 +4,11 @@
  */
 import { FabricError } from "../../../base/errors/index.ts";
 import {
-  admitSync,
+  type AdmittedSync,
   type CheckRecord,
   isInternal,
   livenessCheckId,
+  loadAdmitSync,
   type NodeSync,
   type RegistryReads,
   type RegistryWrites,
@@ -84,12 +85,7 @@ async function write(
   const { registry, writer, node, epoch } = target;
   const own = target.admit?.(sync) ?? sync;
   const { admitted, revision } = await writer.withinQuotas({ services: own.services }, async () => {
-    let admitted = admitSync(registry, node, own);
-    if (admitted.refused.size > 0) {
-      // The agent may know a new tenant or pool before this server's memory does.
-      await registry.barrier();
-      admitted = admitSync(registry, node, own);
-    }
+    const admitted = await admit(registry, node, own);
     return { admitted, ...(await writer.syncNode(node, epoch, admitted.sync)) };
   });
   const refused = [...admitted.refused, ...foreignServices(sync, own)].map(([id, error]) => [
@@ -97,6 +93,16 @@ async function write(
     encodeError(error),
   ]);
   return { revision, ...(refused.length > 0 && { refused: Object.fromEntries(refused) }) };
+}
+
+async function admit(registry: RegistryReads, node: string, sync: NodeSync): Promise<AdmittedSync> {
+  if (sync.services.every(isInternal)) return { sync, refused: new Map() };
+  const admitSync = await loadAdmitSync();
+  const admitted = admitSync(registry, node, sync);
+  if (admitted.refused.size === 0) return admitted;
+  // The agent may know a new tenant or pool before this server's memory does.
+  await registry.barrier();
+  return admitSync(registry, node, sync);
 }
 
 /** Returns the refusals of the services that the node of a tenant has sent, but does not own. */

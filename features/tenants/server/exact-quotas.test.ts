@@ -112,7 +112,7 @@ const cases = Object.entries(ways).flatMap(([name, own]) => [
 ]);
 
 const inParallel = (work: (n: number) => Promise<unknown> | undefined, length = requests) =>
-  Promise.all(Array.from({ length }, (_, n) => work(n)));
+  Promise.all(Array.from({ length }, async (_, n) => work(n)));
 
 test.each(cases)("the quota %s holds exactly for: %s", async (name, _, some) => {
   const fabric = await open();

@@ -75,7 +75,11 @@ const ipv4 = ({ addresses }: Box) => addresses.find((ip) => ip.includes(".")) ??
 const problems = () => cluster.fabric.component(n1, "conntrack")?.problems ?? [];
 const listed = () => n1.tryRun(["nft", "list", "table", ...table]).stdout;
 const as = async (team: Team, ...args: string[]) =>
-  (await n1.runAsync(n1.heddle(...args), { env: { HEDDLE_TOKEN: tokens.get(team) ?? "", HEDDLE_HTTP: "127.0.0.1:8500" } })).stdout;
+  (
+    await n1.runAsync(n1.heddle(...args), {
+      env: { HEDDLE_TOKEN: tokens.get(team) ?? "", HEDDLE_HTTP: "http://127.0.0.1:8500" },
+    })
+  ).stdout;
 const problemsOf = async (team: Team) =>
   (JSON.parse(await as(team, "tenant", "show", team, "--json")) as Tenant).problems;
 
@@ -151,8 +155,10 @@ test("without an agent the refusal has a timeout, and the next agent takes it ov
   await cluster.fabric.agent(n1).killHard();
   expect(listed()).toMatch(/ip timeout 1m expires/);
   expect(await connects(crawler.container, crawlWeb.addresses)).toEqual([false, false]);
-  const asOperator = { env: { HEDDLE_TOKEN: n1.token ?? "" } };
-  expect(n1.run(n1.heddle("down", "--purge", "--dry-run"), asOperator)).toContain(table.join(" "));
+  for (const way of [["--purge"], ["--rollback", "0.9.0", "--force"]])
+    expect(n1.run(n1.heddle("down", ...way, "--dry-run", "--data-dir", n1.dataDir))).toContain(
+      table.join(" "),
+    );
   // As the timeout does.
   n1.run(["nft", "flush", "set", ...table, "renewed"]);
   expect(await connects(crawler.container, crawlWeb.addresses)).toEqual([true, true]);

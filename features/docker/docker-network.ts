@@ -85,7 +85,6 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
     clock,
     limits: { ...options.limits, graceMs, intervalMs: graceMs / 3 },
     hasLink: async (name) => (await kernel.link(name)) !== undefined,
-    isTunnelPort: (port) => dataplane.reconciler.ownsUdpPort(port),
     onPublished: () => dataplane.republish(),
     afterFailover: () => options.failover.over(),
     onAnswer: ({ method, durationMs, error }) => {

@@ -1,17 +1,41 @@
 /**
- * The part that reports a host port with two owners. The packet filter publishes Heddle's ports, so nothing keeps Docker's
- * bridge driver or a program from taking one later. See docs/internals/decisions/runtimes.md#published-ports.
+ * The part that keeps containers from publishing the ports of Heddle's own listeners, and reports a host port with two owners.
+ * The packet filter publishes the ports of containers, so nothing keeps Docker's bridge driver or a program from taking one
+ * later. See docs/internals/decisions/runtimes.md#published-ports.
  */
-import { agentPart, dataplanePart } from "../../daemon/agent/index.ts";
+import {
+  agentPart,
+  connectionPart,
+  dataplanePart,
+  nodePart,
+  underlayPart,
+} from "../../daemon/agent/index.ts";
 import { registrarPart } from "../docker/part.ts";
 import type { HostListeners } from "./host-listeners.ts";
 
 export const hostPortsPart = agentPart({
   name: "host-ports",
-  needs: { dataplane: dataplanePart, docker: registrarPart },
-  open({ parts }, { dataplane: { endpoints }, docker }) {
+  needs: {
+    dataplane: dataplanePart,
+    docker: registrarPart,
+    connection: connectionPart,
+    node: nodePart,
+    underlay: underlayPart,
+  },
+  open({ parts, options }, { dataplane, docker, connection, node, underlay }) {
+    const { endpoints } = dataplane;
     let listeners: HostListeners | undefined;
     return {
+      ownListeners: async (ports) =>
+        (await import("./own-listeners.ts")).ownListeners(
+          {
+            options,
+            self: { name: node.name, underlay: underlay.addresses },
+            servers: connection.fabricServers(),
+            bgpPeers: dataplane.view.peers,
+          },
+          ports,
+        ),
       async status() {
         const ofDocker = parts.hooks.flatMap((part) => part.published?.() ?? []);
         const ofOthers = endpoints.published();

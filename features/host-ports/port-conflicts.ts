@@ -83,7 +83,7 @@ function programRival(listener: Listener): readonly Rival[] {
   return [{ name, port: portAt(listener), mayBeReservation }];
 }
 
-function portAt({ protocol, ip, port }: Listener): PublishedPort {
+export function portAt({ protocol, ip, port }: Listener): PublishedPort {
   const isAny = ip === (familyOf(ip) === 4 ? "0.0.0.0" : "::");
   return { protocol, hostPort: port, ip, port, ...(!isAny && { hostIp: ip }) };
 }

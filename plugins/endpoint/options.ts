@@ -4,6 +4,7 @@ import type { Clock } from "../../base/clock/index.ts";
 import type { AttachedEndpoint, PublishedPort, Segment } from "../../overlay/index.ts";
 import type { Store } from "../../store/index.ts";
 import type { AddressSource, EndpointFlows, EndpointLinks } from "./ports.ts";
+import type { OwnListeners } from "./published-ports.ts";
 import type { EndpointTenants } from "./tenant-rules.ts";
 
 /**
@@ -49,8 +50,8 @@ export interface EndpointServiceOptions {
   readonly onPublished?: () => Promise<void>;
   /** Host ports published by other plugins. */
   readonly publishedElsewhere?: () => readonly PublishedPort[];
-  /** Returns true for a UDP port on which the node receives tunnels or probes. */
-  readonly isTunnelPort?: (port: number) => boolean;
+  /** Finds the tunnels and configured listeners of Heddle on this machine, and its open sockets at these ports. */
+  readonly ownListeners?: (ports: readonly PublishedPort[]) => Promise<OwnListeners>;
   readonly tenants?: EndpointTenants;
   readonly limits?: Partial<EndpointLimits>;
   /** Differs after a reboot of the host. */

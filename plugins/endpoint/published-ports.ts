@@ -36,18 +36,21 @@ export function publishedPorts(endpoints: readonly Endpoint[]): readonly Publish
   return published;
 }
 
+/** Returns the name of Heddle's listener whose packets a port would take; undefined if there is none. */
+export type OwnListeners = (port: PublishedPort) => string | undefined;
+
 export interface PortUsers {
   /** Ports published for containers of other plugins. */
   readonly elsewhere: readonly PublishedPort[];
-  readonly isTunnelPort: (port: number) => boolean;
+  readonly own: OwnListeners | undefined;
   readonly netnsExists: (path: string) => boolean;
 }
 
-/** @throws ENDPOINT_PORT_TAKEN when the node or another container has a requested port */
+/** @throws ENDPOINT_PORT_TAKEN when Heddle or another container has a requested port */
 export function assertPortsFree(
   request: AttachRequest,
   endpoints: readonly Endpoint[],
-  { elsewhere, isTunnelPort, netnsExists }: PortUsers,
+  { elsewhere, own, netnsExists }: PortUsers,
 ): void {
   const refuse = (port: PublishedPort, holder: string) => {
     throw new FabricError(
@@ -57,7 +60,8 @@ export function assertPortsFree(
     );
   };
   for (const port of requestedPorts(request)) {
-    if (port.protocol === "udp" && isTunnelPort(port.hostPort)) refuse(port, "the node's tunnels");
+    const listener = own?.(port);
+    if (listener) refuse(port, listener);
     if (elsewhere.some((other) => collides(other, port))) refuse(port, "a Docker container");
     const holder = endpoints.find(
       (other) =>

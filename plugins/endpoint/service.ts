@@ -28,7 +28,7 @@ import {
   type EndpointServiceOptions,
   endpointLimits,
 } from "./options.ts";
-import { assertPortQuota, type PortClaim, publishedPorts } from "./published-ports.ts";
+import { assertPortQuota, type OwnListeners, type PortClaim, publishedPorts } from "./published-ports.ts";
 
 /** Number of concurrent detachments of one `detachAll`. */
 const detachConcurrency = 8;
@@ -173,6 +173,11 @@ export class EndpointService {
   /** Host ports published for attached containers. */
   published(): readonly PublishedPort[] {
     return publishedPorts(this.list());
+  }
+
+  /** For a plugin that publishes ports itself, and finds the open sockets by binding their ports. */
+  ownListeners(): Promise<OwnListeners> | undefined {
+    return this.#options.ownListeners?.([]);
   }
 
   /** For a plugin that publishes ports itself. @throws TENANT_QUOTA */

@@ -86,6 +86,57 @@ describe("ADD and DEL", () => {
     await cni.del(attachment);
   });
 
+  test("no new container publishes an address, protocol and port at which Heddle listens", async () => {
+    const publishing = (protocol: string, hostPort: number, hostIP = "") => ({
+      ...container.attachment,
+      capabilityArgs: { portMappings: [{ hostPort, containerPort: 80, protocol, hostIP }] },
+    });
+    const container = cluster.container(h1);
+    // The agent and the server are two processes here.
+    const sockets = h1.run(["ss", "-Hlntu"]).trim().split("\n");
+    const listeners = sockets.map(
+      (line) => /^(\w+) .*? \[?([\da-f.:*]+?)\]?(?:%\S+)?:(\d+) /.exec(line) ?? [],
+    );
+    expect(listeners.map(([, , , port]) => port)).toEqual(
+      expect.arrayContaining(["53", "8500", "8502", "8600"]),
+    );
+    for (const [, protocol = "", ip = "", port] of listeners) {
+      // The node only sends probes from this port.
+      if (port === "7273") continue;
+      for (const hostIP of ip === "169.254.1.1" ? [ip] : new Set(["", ip.replace("*", "")]))
+        expect((await refused(cni.add(publishing(protocol, Number(port), hostIP)))).message).toMatch(
+          new RegExp(`${protocol} port ${port} of the host is in use by (Heddle|the node's tunnels)`),
+        );
+    }
+    expect(await cluster.leases(h1)).toEqual([]);
+    for (const free of [
+      publishing("udp", 8500),
+      publishing("tcp", 8500, h1.address),
+      publishing("udp", 53),
+    ]) {
+      await cni.add(free);
+      expect(cluster.fabric.component(h1, "published ports")).toBeUndefined();
+      await cni.del(free);
+    }
+  });
+
+  test("a running container keeps a port at which Heddle listens later, and is reported", async () => {
+    const portMappings = [{ hostPort: 8653, containerPort: 80, protocol: "tcp" }];
+    const attachment = { ...cluster.container(h1).attachment, capabilityArgs: { portMappings } };
+    const first = await cni.add(attachment);
+    await cluster.fabric.agent(h1).stop();
+    await cluster.fabric.startAgent(h1, "--dns", "127.0.0.1:8653");
+    expect(await cni.add(attachment)).toEqual(first);
+    const summary = () => cluster.fabric.component(h1, "published ports")?.summary;
+    expect(summary()).toMatch(/the program heddle.* both have the host's port 8653\/tcp/);
+    await cni.del(attachment);
+    expect(summary()).toBeUndefined();
+    await refused(cni.add(attachment));
+    await cluster.fabric.agent(h1).stop();
+    await cluster.startAgent(h1);
+    await cluster.connected();
+  });
+
   test("ADD into a missing namespace is refused, names it and keeps no address", async () => {
     const error = await refused(cni.add({ containerId: "ghost", netns: "/run/netns/ghost" }));
     expect(error).toMatchObject({ code: 3, message: expect.stringContaining("/run/netns/ghost") });

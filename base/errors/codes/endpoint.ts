@@ -44,8 +44,8 @@ export const endpointCodes = [
    */
   "ENDPOINT_NOT_FOUND",
   /**
-   * The host port already leads to another container, which the message names, or it is a tunnel or probe port of
-   * the node.
+   * The host port already leads to another container, which the message names, or Heddle listens at that address, protocol
+   * and port on this machine, as with its API, DNS, server, etcd, BGP or tunnels.
    * Fix: Choose another port.
    */
   "ENDPOINT_PORT_TAKEN",

@@ -82,7 +82,13 @@ export async function openEndpoints(options: NodeEndpointsOptions): Promise<Endp
     tenants: options.tenants,
     onPublished,
     publishedElsewhere: () => hooks.flatMap((part) => part.published?.() ?? []),
-    isTunnelPort: (port) => reconciler.ownsUdpPort(port),
+    async ownListeners(ports) {
+      const find = await hooks.find((part) => part.ownListeners)?.ownListeners?.(ports);
+      return (port) =>
+        port.protocol === "udp" && reconciler.ownsUdpPort(port.hostPort)
+          ? "the node's tunnels"
+          : find?.(port);
+    },
   });
 }
 

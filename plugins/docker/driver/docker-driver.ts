@@ -39,8 +39,6 @@ export interface DockerDriverOptions extends Pick<DockerPluginOptions, "afterFai
   readonly hasLink: (name: string) => Promise<boolean>;
   /** Resolves when the packet filter contains the current result of `published`. */
   readonly onPublished: () => Promise<void>;
-  /** Returns true for a UDP port on which the node receives tunnels or probes. */
-  readonly isTunnelPort?: (port: number) => boolean;
   readonly onCollected?: (report: CollectReport) => void;
   readonly limits?: Partial<DockerPluginLimits & CollectorLimits & DockerJournalLimits>;
 }
@@ -66,12 +64,11 @@ export class DockerDriver {
       const { containerId, ifname } = endpointRef(endpoint.id);
       return !(await hasLink(hostInterfaceName(containerId, ifname)));
     };
-    const { bridgeDefaults = () => ({}), isTunnelPort = () => false } = options;
+    const { bridgeDefaults = () => ({}) } = options;
     const networks = new NetworkDriver({
       ...parts,
       endpoints,
       isDead,
-      isTunnelPort,
       bridgeDefaults,
       onPublished,
     });

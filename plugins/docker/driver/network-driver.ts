@@ -41,7 +41,6 @@ export interface NetworkDriverOptions {
   readonly addresses: DockerAddresses;
   readonly endpoints: EndpointService;
   readonly clock: Clock;
-  readonly isTunnelPort: (port: number) => boolean;
   readonly bridgeDefaults: () => BridgeOptions;
   /** True when the endpoint's interface is gone. */
   readonly isDead: (endpoint: DockerEndpoint) => Promise<boolean>;
@@ -212,20 +211,20 @@ export class NetworkDriver {
 
   /** Returns true if the endpoint has or had ports. */
   async #choosePorts(message: NetworkMessage<"ProgramExternalConnectivity">): Promise<boolean> {
-    const { journal, endpoints, isTunnelPort } = this.#options;
+    const { journal, endpoints } = this.#options;
     const { bindingsIn, probePort, publish } = await import("./port-bindings.ts");
     const endpoint = this.#endpoint(message.EndpointID);
     const { internal, bridgeOptions } = this.#network(message.NetworkID);
     if (internal) return false;
     const bindings = bindingsIn(message.Options);
     if (bindings.length > 0) await this.freeDeadPorts();
+    const own = bindings.length > 0 ? await endpoints.ownListeners() : undefined;
     const elsewhere = this.published((id) => id !== endpoint.id);
     const ports = await publish(bindings, {
       addresses: endpoint.addresses,
       defaultIp: defaultHostIp(bridgeOptions),
       others: [...elsewhere, ...endpoints.published()],
-      probe: async (port) =>
-        port.protocol === "udp" && isTunnelPort(port.hostPort) ? undefined : probePort(port),
+      probe: async (port) => (own?.(port) ? undefined : probePort(port)),
     });
     if (ports.length === 0 && endpoint.ports.length === 0) return false;
     endpoints.assertPortQuota("publish ports", { network: endpoint.network, ports, elsewhere });

@@ -1,0 +1,95 @@
+/**
+ * The addresses and ports at which Heddle listens on this machine. A published port is translated before any socket gets the
+ * packet, so a container would receive the requests that are meant for Heddle, with their tokens.
+ *
+ * There are two sources. The kernel knows the open sockets of all of Heddle's programs, also those of a server in another
+ * process. The settings name the listeners that are closed for a moment, as during a start or an upgrade.
+ * The UDP ports of tunnels and probes belong to the kernel, and the reconciler knows them.
+ */
+import { type Ip, isIp, isLoopback, parseIp } from "../../base/addr/index.ts";
+import { bgpPort, birdPid, isBgpPeerOf } from "../../bgp/index.ts";
+import type { AgentContext } from "../../daemon/agent/index.ts";
+import { gateway4, type PublishedPort } from "../../overlay/index.ts";
+import { collides, type OwnListeners } from "../../plugins/index.ts";
+import { etcdPorts } from "../../store/index.ts";
+import { HostListeners, type Listener } from "./host-listeners.ts";
+import { portAt } from "./port-conflicts.ts";
+
+export interface MachineFacts {
+  readonly options: Pick<AgentContext["options"], "http" | "https" | "dns" | "dnsTls" | "runDir" | "zone">;
+  readonly self: { readonly name: string; readonly underlay: readonly Ip[] };
+  /** The control addresses of the fabric's servers, as `HOST:PORT` or `unix:PATH`. */
+  readonly servers: readonly string[];
+  readonly bgpPeers: readonly Parameters<typeof isBgpPeerOf>[0][];
+}
+
+export interface OwnListener extends Listener {
+  readonly purpose: string;
+}
+
+const anyIpv4 = parseIp("0.0.0.0");
+const anyIpv6 = parseIp("::");
+const dnsPort = 53;
+const dnsTlsPort = 853;
+const bfdPort = 3784;
+
+/** @param ports the ports whose open sockets are looked up */
+export async function ownListeners(
+  facts: MachineFacts,
+  ports: readonly PublishedPort[],
+): Promise<OwnListeners> {
+  const open = (await new HostListeners().at(ports)).flatMap((listener) => {
+    const purpose = purposeOf(listener, facts);
+    return purpose === undefined ? [] : { ...listener, purpose };
+  });
+  const all = [...configuredListeners(facts), ...open];
+  return (port) => all.find((listener) => takes(port, listener))?.purpose;
+}
+
+/** Pure. */
+export function configuredListeners({ options, self, servers, bgpPeers }: MachineFacts): OwnListener[] {
+  const { http, https, dns, dnsTls, zone } = options;
+  const at = (purpose: string, { ip, port }: Pick<Listener, "ip" | "port">, hasUdp = false) =>
+    (ip === anyIpv6 ? [ip, anyIpv4] : [ip]).flatMap((each) =>
+      (hasUdp ? (["tcp", "udp"] as const) : (["tcp"] as const)).map(
+        (protocol): OwnListener => ({ protocol, ip: each, port, purpose }),
+      ),
+    );
+  const remote = servers.flatMap((address) => {
+    const [, host = "", port] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [];
+    return isIp(host) ? { ip: parseIp(host), port: Number(port) } : [];
+  });
+  const local = remote.filter(({ ip }) => isLoopback(ip) || self.underlay.includes(ip));
+  const replicated = local.length < remote.length ? local : [];
+  const peers = bgpPeers.filter((peer) => isBgpPeerOf(peer, { name: self.name, zone }));
+  const hasBfd = peers.some(({ bfd }) => bfd);
+  return [
+    ...at("Heddle's HTTP API", http),
+    ...(https ? at("Heddle's HTTPS API", https.listen) : []),
+    ...[dns, { ip: gateway4, port: dnsPort }].flatMap((each) => at("Heddle's DNS", each, true)),
+    ...(dnsTls ? [dns.ip, gateway4] : []).flatMap((ip) =>
+      at("Heddle's DNS over TLS", { ip, port: dnsTls?.port ?? dnsTlsPort }),
+    ),
+    ...local.flatMap((each) => at("Heddle's server", each)),
+    ...replicated.flatMap(({ ip }) =>
+      Object.values(etcdPorts).flatMap((port) => at("Heddle's etcd", { ip, port })),
+    ),
+    ...(peers.length > 0 ? at("Heddle's BGP", { ip: anyIpv6, port: bgpPort }) : []),
+    ...(hasBfd ? at("Heddle's BFD", { ip: anyIpv6, port: bfdPort }, true) : []).filter(
+      ({ protocol }) => protocol === "udp",
+    ),
+  ];
+}
+
+/** The packet filter exempts the containers' DNS from published ports, so only a port that names its address takes it. */
+export function takes(port: PublishedPort, listener: Listener): boolean {
+  const isExempt = listener.ip === gateway4 && [dnsPort, dnsTlsPort].includes(listener.port);
+  return collides(portAt(listener), port) && !(isExempt && port.hostIp === undefined);
+}
+
+/** Returns undefined for a socket of another program. etcd and BIRD outlive the process that has started them. */
+function purposeOf({ program = "", port }: Listener, { options }: MachineFacts): string | undefined {
+  if (/^heddle( |$)/.test(program)) return "Heddle";
+  if (program.includes("etcd") && Object.values<number>(etcdPorts).includes(port)) return "Heddle's etcd";
+  return program === "bird" && birdPid(options.runDir) !== undefined ? "Heddle's BGP" : undefined;
+}

@@ -10,6 +10,7 @@ import { again, type OperationResult, retry, type Store } from "../../store/inde
 import { assertKey, assertRoom, assertValue } from "../kv/kv-writer.ts";
 import { assertDeletable, assertReadable } from "../kv/large-trees.ts";
 import type { RegistryReads } from "../reads.ts";
+import { assertNotMisplaced } from "../tenancy/misplaced-services.ts";
 import { contention } from "../transaction.ts";
 import { stepCheck, stepNode, stepService } from "./txn-catalog.ts";
 import { TxnDraft } from "./txn-draft.ts";
@@ -42,6 +43,7 @@ export class TxnWriter {
     return retry<TxnAnswer>(contention(`run a transaction of ${operations.length} operations`), async () => {
       // The rights come first, because the error of a limit tells how much is stored.
       authorize?.();
+      assertNotMisplaced(this.#registry, operations);
       assertRoom(this.#registry, operations.flatMap(valueWritten));
       assertDeletable(this.#registry, treesOf(operations, "delete-tree"));
       assertReadable(this.#registry, trees, "store");

@@ -10,6 +10,7 @@ import type {
   SnapshotRecord,
 } from "../registry/index.ts";
 import type { RightsSource, ServerAcl } from "./access/access.ts";
+import type { ServiceContainers } from "./access/tenant-agent.ts";
 import type { AgentBackend, SelfInfo } from "./agent/agent-backend.ts";
 import type { MesosBackend } from "./consul/mesos-backend.ts";
 import type { AgentTokenBackend } from "./consul/routes/acl/agent-token.ts";
@@ -46,6 +47,8 @@ export interface ApiOptions {
   readonly tenants?: () => Tenants;
   /** Set on agents: returns those tenants with their pools. */
   readonly tenancy?: () => Tenancy;
+  /** Set on agents: finds the containers of tenants behind the services at the node's address. */
+  readonly containers?: () => Promise<ServiceContainers>;
   /** Time without events after which an event stream sends a heartbeat. */
   readonly heartbeatEveryMs?: number;
   /** Set on agents. */

@@ -144,7 +144,7 @@ export function routesOf(options: ApiOptions): readonly Route[] {
       // The node may learn of a token before it learns of the token's tenant.
       if (!tenancy || (tenancy.tenants.size === 0 && !rights.isConfined))
         return rights === allRights ? open : guardedAgent(agent, self.node, rights);
-      const backend = tenantAgent(agent, self.node, rights, tenancy);
+      const backend = tenantAgent(agent, self.node, rights, tenancy, options.containers);
       return rights === allRights ? openAgent(backend) : guardedAgent(backend, self.node, rights);
     };
     const context = { agentOf, renewRights, clock, random, warnings: new Warnings(options.onWarning) };

@@ -4,6 +4,7 @@ export { everybody, type RightsSource, type ServerAcl, secretOfRequest } from ".
 export { seesCheck } from "./access/guarded-reads.ts";
 export { hiddenName, readableEntries, withReadableSentences } from "./access/hidden-services.ts";
 export { unobservedReason } from "./access/tenant-addresses.ts";
+export type { ContainerTarget, ServiceContainers } from "./access/tenant-agent.ts";
 export type { AgentBackend, SelfInfo } from "./agent/agent-backend.ts";
 export type { ApiOptions, ServerBackends } from "./api-options.ts";
 export { boundedWaitMs } from "./blocking/long-polls.ts";
@@ -147,3 +148,4 @@ export {
   statusRow,
   unknownFix,
 } from "./heddle/status-row.ts";
+export const loadCheckTargets = () => import("./access/check-targets.ts");

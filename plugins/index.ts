@@ -50,7 +50,7 @@ export { hasOwnName, nameRecords } from "./endpoint/endpoint-names.ts";
 export { hasLeases } from "./endpoint/leases.ts";
 export type { EndpointLimits } from "./endpoint/options.ts";
 export type { AddressSource, EndpointFlows, EndpointLinks, Lease, NetworkView } from "./endpoint/ports.ts";
-export { collides, type OwnListeners } from "./endpoint/published-ports.ts";
+export { collides, type PortClaimant, type ReservedPorts } from "./endpoint/published-ports.ts";
 export { EndpointService } from "./endpoint/service.ts";
 export { countPorts, type EndpointTenants } from "./endpoint/tenant-rules.ts";
 export * from "./netavark/index.ts";

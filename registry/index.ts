@@ -221,6 +221,7 @@ export {
   hostOfUrl,
   markOfTenant,
   poolFix,
+  sentAddressOf,
   serviceInTenant,
   tenantAt,
   tenantMeta,

@@ -4,6 +4,8 @@
  * - Hidden services and checks are absent. A tenant's new IDs have its prefix, so they meet none of those.
  * - A service at an address of a tenant belongs to that tenant, whichever token registers it. A plain name gets the prefix.
  *   Nomad registers again until it reads back what it sent, so a token that may write the service reads the plain name here.
+ * - So does a service at the node's address that leads to a tenant's container. It and its checks get the container's address
+ *   and port, and such a token reads those that it sent.
  * - The checks of a tenant's service reach only its pools, and run no program.
  */
 import { isIp } from "../../base/addr/index.ts";
@@ -22,7 +24,9 @@ import {
   planService,
   poolFix,
   type Rights,
+  type ServiceDefinition,
   type ServiceRecord,
+  sentAddressOf,
   serviceInTenant,
   serviceMaintenancePrefix,
   tenantAt,
@@ -30,20 +34,39 @@ import {
   withoutTenantMeta,
 } from "../../registry/index.ts";
 import type { AgentBackend } from "../agent/agent-backend.ts";
+import { withTarget } from "./check-targets.ts";
 import { assertIdOfTenant, isAbsentFor } from "./tenant-ids.ts";
+
+export interface ContainerTarget {
+  readonly tenant: string;
+  readonly address: string;
+  readonly port: number;
+}
+
+/** The containers of tenants on this node. */
+export interface ServiceContainers {
+  /** Returns the tenant of the Nomad allocation that a service's ID names. */
+  ownerOf(serviceId: string): string | undefined;
+  /** Returns the tenant's container to which an address of the node leads, for a service or one of its checks. */
+  behind(serviceId: string, address: string, port: number): ContainerTarget | undefined;
+  /** Records whether a service was refused, so that its tenant can read the reason. */
+  noteOutcome(serviceId: string, refusal?: unknown): void;
+}
 
 export function tenantAgent(
   agent: AgentBackend,
   node: string,
   rights: Rights,
   tenancy: Tenancy,
+  loadContainers?: () => Promise<ServiceContainers>,
 ): AgentBackend {
   const isAbsent = (name: string) => isAbsentFor(rights, name);
   const service = (id: string) => agent.services().find((each) => each.id === id);
   const check = (id: string) => agent.checks().find((each) => each.id === id);
+  const readsAsSent = (name: string) => !rights.isConfined && rights.allows("service", name, "write");
   const shownName = ({ name, meta }: ServiceRecord) => {
     const plain = meta[tenantMeta.plainName];
-    return plain && !rights.isConfined && rights.allows("service", name, "write") ? plain : name;
+    return plain && readsAsSent(name) ? plain : name;
   };
   const assertCheckId = (id: string, serviceId: string) => {
     // The ID of a service that another program has registered for the tenant need not have the prefix.
@@ -55,8 +78,16 @@ export function tenantAgent(
       throw new FabricError(`REGISTRY_${kind}_NOT_FOUND`, `find ${JSON.stringify(id)}: no such entry`);
   };
 
-  const confined = (definition: CheckDefinition, id: string, tenant: string): CheckDefinition => {
-    const { probe } = definition;
+  const confined = (
+    definition: CheckDefinition,
+    id: string,
+    tenant: string,
+    behind: (host: string, port: number) => ContainerTarget | undefined,
+  ): CheckDefinition => {
+    const probe = withTarget(definition.probe, (host, port) => {
+      const target = behind(host, port);
+      return target?.tenant === tenant ? target : undefined;
+    });
     if (probe.kind === "alias") {
       const isLocal = canonicalNodeName(probe.node ?? node) === canonicalNodeName(node);
       if (isLocal && tenancy.ofId(probe.service ?? "") === tenant) return definition;
@@ -70,7 +101,56 @@ export function tenantAgent(
     // The addresses of a name are compared at each connection.
     if (isIp(host) || host === "localhost") assertCheckTarget(id, host, tenant, tenancy);
     const allowed = { targets: [], ranges: tenancy.poolsOf(tenant), fix: poolFix(tenant, tenancy) };
-    return { ...definition, allowed };
+    return { ...definition, probe, allowed };
+  };
+
+  /** Returns the definition as the agent stores it. */
+  const placed = (given: ServiceDefinition & { readonly id: string }, containers?: ServiceContainers) => {
+    const { name, id, address = "", port = 0, ports = [], checks = [] } = given;
+    const ids = planService(node, given, defaultAgentLimits).checks.map(({ record }) => record.id);
+    const previous = service(id);
+    assertIdOfTenant(rights, tenancy, id, previous?.name);
+    for (const checkId of ids) assertCheckId(checkId, id);
+    const behind = (host: string, at: number) => containers?.behind(id, host, at);
+    const target = [port, ...ports.map((each) => each.port)]
+      .map((each) => behind(address, each))
+      .find(Boolean);
+    // A repeated registration keeps its tenant, although the container may be gone and its port may have another owner.
+    const before = previous && sentAddressOf(previous);
+    const kept = before?.address === address && before.port === port ? previous?.name : undefined;
+    const tenant =
+      rights.tenant ??
+      containers?.ownerOf(id) ??
+      tenancy.ofName(kept ?? name) ??
+      tenantAt(given, tenancy) ??
+      target?.tenant;
+    if (tenant === undefined) return given;
+    const record = tenancy.tenants.get(tenant);
+    if (!record || !rights.seesTenant(tenant)) throw rights.denied("service", name, "write");
+    const isPlain = rights.tenant === undefined && tenancy.ofName(name) === undefined;
+    const isMoved = target?.tenant === tenant && ports.length === 0;
+    const definition = {
+      ...(isPlain ? serviceInTenant(given, tenant) : given),
+      ...(isMoved && { address: target.address, port: target.port }),
+    };
+    assertServiceOfTenant(definition, tenant, tenancy);
+    if (isPlain && !rights.allows("service", definition.name, "write"))
+      throw new FabricError(
+        "REGISTRY_PERMISSION_DENIED",
+        `Permission denied: service ${JSON.stringify(name)} runs in tenant ${tenant}, and the token lacks permission 'service:write' on ${JSON.stringify(definition.name)}`,
+        { fix: `name the service ${JSON.stringify(definition.name)}` },
+      );
+    rights.assert("service", definition.name, "write");
+    const marks = {
+      [tenantMeta.record]: markOfTenant(record),
+      ...(isPlain && { [tenantMeta.plainName]: name }),
+      ...(isMoved && { [tenantMeta.sentAddress]: `${port} ${address}` }),
+    };
+    return {
+      ...definition,
+      meta: { ...definition.meta, ...marks },
+      checks: checks.map((each, at) => confined(each, ids[at] ?? "", tenant, behind)),
+    };
   };
 
   return {
@@ -79,7 +159,12 @@ export function tenantAgent(
       agent.services().flatMap((each) => {
         if (isAbsent(each.name)) return [];
         return tenantMeta.record in each.meta
-          ? { ...each, name: shownName(each), meta: withoutTenantMeta(each.meta) }
+          ? {
+              ...each,
+              ...(readsAsSent(each.name) && sentAddressOf(each)),
+              name: shownName(each),
+              meta: withoutTenantMeta(each.meta),
+            }
           : each;
       }),
     checks() {
@@ -92,44 +177,33 @@ export function tenantAgent(
         );
     },
     async registerService(sent, options) {
-      const { name, id = name, checks = [] } = sent;
-      const given = { ...sent, id, meta: withoutTenantMeta(sent.meta) };
-      const ids = planService(node, given, defaultAgentLimits).checks.map(({ record }) => record.id);
-      assertIdOfTenant(rights, tenancy, id, service(id)?.name);
-      for (const checkId of ids) assertCheckId(checkId, id);
-      const tenant = rights.tenant ?? tenancy.ofName(name) ?? tenantAt(given, tenancy);
-      if (tenant === undefined) return agent.registerService(given, options);
-      const record = tenancy.tenants.get(tenant);
-      if (!record || !rights.seesTenant(tenant)) throw rights.denied("service", name, "write");
-      const isPlain = rights.tenant === undefined && tenancy.ofName(name) === undefined;
-      const definition = isPlain ? serviceInTenant(given, tenant) : given;
-      assertServiceOfTenant(definition, tenant, tenancy);
-      rights.assert("service", definition.name, "write");
-      const marks = {
-        [tenantMeta.record]: markOfTenant(record),
-        ...(isPlain && { [tenantMeta.plainName]: name }),
-      };
-      return agent.registerService(
-        {
-          ...definition,
-          meta: { ...definition.meta, ...marks },
-          checks: checks.map((each, at) => confined(each, ids[at] ?? "", tenant)),
-        },
-        options,
-      );
+      const { name, id = name } = sent;
+      const containers = await loadContainers?.();
+      // Any other client could write into the problems of a tenant by naming its allocation.
+      const note = (refusal?: unknown) => rights.isConfined || containers?.noteOutcome(id, refusal);
+      try {
+        await agent.registerService(
+          placed({ ...sent, id, meta: withoutTenantMeta(sent.meta) }, containers),
+          options,
+        );
+        note();
+      } catch (error) {
+        note(error);
+        throw error;
+      }
     },
     async deregisterService(id) {
       assertPresent("SERVICE", id, service(id)?.name);
       return agent.deregisterService(id);
     },
     async registerCheck(definition, serviceId) {
+      const containers = await loadContainers?.();
       const id = definition.id || definition.name || "";
       assertCheckId(id, serviceId);
       const tenant = rights.tenant ?? tenancy.ofName(service(serviceId)?.name ?? "");
-      return agent.registerCheck(
-        tenant === undefined ? definition : confined(definition, id, tenant),
-        serviceId,
-      );
+      if (tenant === undefined) return agent.registerCheck(definition, serviceId);
+      const behind = (host: string, port: number) => containers?.behind(serviceId, host, port);
+      return agent.registerCheck(confined(definition, id, tenant, behind), serviceId);
     },
     async deregisterCheck(id) {
       assertPresent("CHECK", id, check(id)?.serviceName);

@@ -15,19 +15,18 @@ job "app" {
 
     network {
       mode = "cni/${var.tenant}"
+      port "http" { to = 8080 }
     }
 
-    # The name has the tenant's prefix, and the address lies in its network. Its containers call it db.service.consul.
+    # Heddle registers it at the allocation's address. Its containers call it db.service.consul.
     service {
-      name         = "${var.tenant}-db"
-      port         = "8080"
-      address_mode = "alloc"
+      name = "${var.tenant}-db"
+      port = "http"
 
       check {
-        type         = "tcp"
-        address_mode = "alloc"
-        interval     = "2s"
-        timeout      = "2s"
+        type     = "tcp"
+        interval = "2s"
+        timeout  = "2s"
       }
     }
 

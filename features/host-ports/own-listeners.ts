@@ -10,7 +10,7 @@ import { type Ip, isIp, isLoopback, parseIp } from "../../base/addr/index.ts";
 import { bgpPort, birdPid, isBgpPeerOf } from "../../bgp/index.ts";
 import type { AgentContext } from "../../daemon/agent/index.ts";
 import { gateway4, type PublishedPort } from "../../overlay/index.ts";
-import { collides, type OwnListeners } from "../../plugins/index.ts";
+import { collides, type ReservedPorts } from "../../plugins/index.ts";
 import { etcdPorts } from "../../store/index.ts";
 import { HostListeners, type Listener } from "./host-listeners.ts";
 import { portAt } from "./port-conflicts.ts";
@@ -37,7 +37,7 @@ const bfdPort = 3784;
 export async function ownListeners(
   facts: MachineFacts,
   ports: readonly PublishedPort[],
-): Promise<OwnListeners> {
+): Promise<ReservedPorts> {
   const open = (await new HostListeners().at(ports)).flatMap((listener) => {
     const purpose = purposeOf(listener, facts);
     return purpose === undefined ? [] : { ...listener, purpose };

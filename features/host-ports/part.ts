@@ -26,7 +26,7 @@ export const hostPortsPart = agentPart({
     const { endpoints } = dataplane;
     let listeners: HostListeners | undefined;
     return {
-      ownListeners: async (ports) =>
+      reservedPorts: async (_claimant, ports) =>
         (await import("./own-listeners.ts")).ownListeners(
           {
             options,

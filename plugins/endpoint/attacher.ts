@@ -28,7 +28,7 @@ import type { EndpointJournal } from "./journal.ts";
 import { hasLeases, ownerOf } from "./leases.ts";
 import type { EndpointChange, EndpointServiceOptions } from "./options.ts";
 import { after } from "./overlap.ts";
-import { assertPortQuota, assertPortsFree, type OwnListeners, requestedPorts } from "./published-ports.ts";
+import { assertPortQuota, assertPortsFree, type ReservedPorts, requestedPorts } from "./published-ports.ts";
 import { assertOneTenant } from "./tenant-rules.ts";
 
 export class Attacher {
@@ -72,7 +72,10 @@ export class Attacher {
         existing.link,
       );
     const ports = requestedPorts(request);
-    this.#assertPossible(request, ports.length > 0 ? await this.#options.ownListeners?.(ports) : undefined);
+    this.#assertPossible(
+      request,
+      ports.length > 0 ? await this.#options.reservedPorts?.(request, ports) : undefined,
+    );
     const attaching = { phase: "attaching", request, createdAtMs, bootId: this.#bootId } as const;
     // Takes its place and its ports at once, because other containers are checked while the disk writes.
     this.#journal.hold(attaching);
@@ -86,13 +89,13 @@ export class Attacher {
   }
 
   /** @throws ENDPOINT_LIMIT, ENDPOINT_HOST_NETWORK, ENDPOINT_PORT_TAKEN, ENDPOINT_TENANT_CONFLICT, TENANT_QUOTA */
-  #assertPossible(request: AttachRequest, own: OwnListeners | undefined): void {
+  #assertPossible(request: AttachRequest, reserved: ReservedPorts | undefined): void {
     const { publishedElsewhere = () => [], netnsExists = existsSync, tenants } = this.#options;
     assertOwnNamespace(request);
     const endpoints = this.#journal.list();
     const elsewhere = publishedElsewhere();
     if (tenants) assertOneTenant(request, endpoints, tenants);
-    assertPortsFree(request, endpoints, { elsewhere, own, netnsExists });
+    assertPortsFree(request, endpoints, { elsewhere, reserved, netnsExists });
     const claim = { network: request.network, ports: requestedPorts(request), elsewhere };
     assertPortQuota(`attach ${showEndpoint(request)}`, claim, endpoints, tenants);
     this.#journal.assertRoom(request);

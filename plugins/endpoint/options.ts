@@ -4,7 +4,7 @@ import type { Clock } from "../../base/clock/index.ts";
 import type { AttachedEndpoint, PublishedPort, Segment } from "../../overlay/index.ts";
 import type { Store } from "../../store/index.ts";
 import type { AddressSource, EndpointFlows, EndpointLinks } from "./ports.ts";
-import type { OwnListeners } from "./published-ports.ts";
+import type { PortClaimant, ReservedPorts } from "./published-ports.ts";
 import type { EndpointTenants } from "./tenant-rules.ts";
 
 /**
@@ -50,8 +50,11 @@ export interface EndpointServiceOptions {
   readonly onPublished?: () => Promise<void>;
   /** Host ports published by other plugins. */
   readonly publishedElsewhere?: () => readonly PublishedPort[];
-  /** Finds the tunnels and configured listeners of Heddle on this machine, and its open sockets at these ports. */
-  readonly ownListeners?: (ports: readonly PublishedPort[]) => Promise<OwnListeners>;
+  /** Finds the ports that a container may not publish. Open sockets are looked up only at the given ports. */
+  readonly reservedPorts?: (
+    claimant: PortClaimant,
+    ports: readonly PublishedPort[],
+  ) => Promise<ReservedPorts>;
   readonly tenants?: EndpointTenants;
   readonly limits?: Partial<EndpointLimits>;
   /** Differs after a reboot of the host. */

@@ -36,13 +36,15 @@ export function publishedPorts(endpoints: readonly Endpoint[]): readonly Publish
   return published;
 }
 
-/** Returns the name of Heddle's listener whose packets a port would take; undefined if there is none. */
-export type OwnListeners = (port: PublishedPort) => string | undefined;
+export type PortClaimant = Pick<AttachRequest, "network" | "containerId">;
+
+/** Returns the listener of Heddle, or the service, whose packets a port would take; undefined if there is none. */
+export type ReservedPorts = (port: PublishedPort) => string | undefined;
 
 export interface PortUsers {
   /** Ports published for containers of other plugins. */
   readonly elsewhere: readonly PublishedPort[];
-  readonly own: OwnListeners | undefined;
+  readonly reserved: ReservedPorts | undefined;
   readonly netnsExists: (path: string) => boolean;
 }
 
@@ -50,7 +52,7 @@ export interface PortUsers {
 export function assertPortsFree(
   request: AttachRequest,
   endpoints: readonly Endpoint[],
-  { elsewhere, own, netnsExists }: PortUsers,
+  { elsewhere, reserved, netnsExists }: PortUsers,
 ): void {
   const refuse = (port: PublishedPort, holder: string) => {
     throw new FabricError(
@@ -60,7 +62,7 @@ export function assertPortsFree(
     );
   };
   for (const port of requestedPorts(request)) {
-    const listener = own?.(port);
+    const listener = reserved?.(port);
     if (listener) refuse(port, listener);
     if (elsewhere.some((other) => collides(other, port))) refuse(port, "a Docker container");
     const holder = endpoints.find(

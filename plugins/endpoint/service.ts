@@ -28,7 +28,13 @@ import {
   type EndpointServiceOptions,
   endpointLimits,
 } from "./options.ts";
-import { assertPortQuota, type OwnListeners, type PortClaim, publishedPorts } from "./published-ports.ts";
+import {
+  assertPortQuota,
+  type PortClaim,
+  type PortClaimant,
+  publishedPorts,
+  type ReservedPorts,
+} from "./published-ports.ts";
 
 /** Number of concurrent detachments of one `detachAll`. */
 const detachConcurrency = 8;
@@ -176,8 +182,8 @@ export class EndpointService {
   }
 
   /** For a plugin that publishes ports itself, and finds the open sockets by binding their ports. */
-  ownListeners(): Promise<OwnListeners> | undefined {
-    return this.#options.ownListeners?.([]);
+  reservedPorts(claimant: PortClaimant): Promise<ReservedPorts> | undefined {
+    return this.#options.reservedPorts?.(claimant, []);
   }
 
   /** For a plugin that publishes ports itself. @throws TENANT_QUOTA */

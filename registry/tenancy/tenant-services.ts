@@ -19,11 +19,18 @@ export const tenantMeta = {
   record: "heddle-tenant-record",
   /** The name that the client has sent, if that had no prefix. */
   plainName: "heddle-plain-name",
+  /** `PORT ADDRESS` as the client has sent them, if they were those of the node. */
+  sentAddress: "heddle-sent-address",
 } as const;
 
 export function withoutTenantMeta(meta: Service["meta"] = {}): NonNullable<Service["meta"]> {
-  const { [tenantMeta.record]: _record, [tenantMeta.plainName]: _plainName, ...others } = meta;
-  return others;
+  const own = Object.values<string>(tenantMeta);
+  return Object.fromEntries(Object.entries(meta).filter(([key]) => !own.includes(key)));
+}
+
+export function sentAddressOf({ meta }: Service): { address: string; port: number } | undefined {
+  const [port, address = ""] = meta?.[tenantMeta.sentAddress]?.split(" ") ?? [];
+  return port && meta?.[tenantMeta.record] ? { address, port: Number(port) } : undefined;
 }
 
 export function markOfTenant({ name, createdAtMs }: TenantRecord): string {

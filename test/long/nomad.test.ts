@@ -390,6 +390,56 @@ test("two tenants run the same job, and each finds and reaches only its own", as
   await eventually(() => Object.keys(site.get("catalog/services")).join()).not.toContain("db");
 });
 
+test("a tenant's job with Nomad's defaults never joins the operator's service of the same name", async () => {
+  const { h1, hosts, fabric } = site;
+  const group = `
+    network {
+      mode = "cni/physics"
+      port "http" { to = 8080 }
+    }
+    service {
+      name = "cache"
+      port = "http"
+      check {
+        type     = "http"
+        path     = "/passwd"
+        interval = "1s"
+        timeout  = "2s"
+      }
+    }
+    service { name = "portless" }`;
+  const job = smallJob("plain", "physics", group, "")
+    .replace('"sleep"', '"busybox"')
+    .replace('["3600"]', '["httpd", "-f", "-p", "8080", "-h", "/etc"]');
+  const instances = (name: string) =>
+    site
+      .get<{ Service: { Address: string; Port: number } }[]>(`health/service/${name}?passing`)
+      .map(({ Service }) => `${Service.Address}:${Service.Port}`);
+  site.request(h1, "PUT", "agent/service/register", '{"Name": "cache", "Address": "192.0.2.9", "Port": 1}');
+  await server.submit(job);
+  await eventually(() => JSON.stringify(fabric.ask(h1, "tenant", "show", "physics"))).toMatch(
+    /name the service \W+physics-cache/,
+  );
+  expect([instances("cache"), instances("portless")]).toEqual([["192.0.2.9:1"], []]);
+  stop("plain", "physics");
+
+  const guide = readFileSync(join(nomadExamples, "../../docs/guides/nomad.md"), "utf8");
+  const [, rule = ""] = /binding-rule -d '(.*?)'/s.exec(guide) ?? [];
+  expect(site.request(h1, "PUT", "acl/binding-rule", rule).status).toBe(200);
+  await server.submit(job.replace('job "plain"', 'job "bound"'));
+  const [{ NetworkStatus, NodeName }] = (await server.running("physics", "bound", 1)) as [Allocation];
+  const placed = [["192.0.2.9:1"], [`${NetworkStatus.Address}:8080`], [`${NetworkStatus.Address}:0`]];
+  const all = () => ["cache", "physics-cache", "physics-portless"].map(instances);
+  await eventually(all).toEqual(placed);
+  const host = hosts.find(({ name }) => name === NodeName) as Host;
+  await fabric.agent(host).killHard();
+  await site.startAgent(host);
+  await eventually(all).toEqual(placed);
+  await eventually(() => fabric.ask(h1, "tenant", "show", "physics")).toMatchObject({ problems: [] });
+  stop("bound", "physics");
+  await eventually(all).toEqual([["192.0.2.9:1"], [], []]);
+});
+
 test("Nomad found no registration changed, except for the tags of the promoted canary", () => {
   const lines = ["server", "h1", "h2"].flatMap((name) => site.nomad(name).lines("registrations different"));
   const promoted = /field=tags .*live.*canary/;

@@ -3,7 +3,7 @@
  * before all parts are open. Only `mesh` is read earlier.
  */
 import type { EndpointSpec, MeshPath, NodeDesired, PublishedPort } from "../../../overlay/index.ts";
-import type { EndpointFlows, OwnListeners } from "../../../plugins/index.ts";
+import type { EndpointFlows, PortClaimant, ReservedPorts } from "../../../plugins/index.ts";
 import type { FabricView } from "./fabric-view.ts";
 
 export interface DataplaneHooks {
@@ -19,8 +19,8 @@ export interface DataplaneHooks {
   leased?(endMs: number | undefined): void;
   /** Returns the host ports that this part publishes. CNI and netavark refuse them for other containers. */
   published?(): readonly PublishedPort[];
-  /** Finds Heddle's listeners on this machine: the configured ones, and the open sockets at these ports. One part has this hook. */
-  ownListeners?(ports: readonly PublishedPort[]): Promise<OwnListeners>;
+  /** Finds the ports that a new attachment may not publish. Open sockets are looked up only at the given ports. */
+  reservedPorts?(claimant: PortClaimant, ports: readonly PublishedPort[]): Promise<ReservedPorts | undefined>;
   /** Resolves when the endpoint may get its interface. A rejection fails the attachment. */
   admit?(endpoint: EndpointSpec): Promise<void>;
   /** Receives the state that a pass of the reconciler has applied. */

@@ -82,12 +82,12 @@ export async function openEndpoints(options: NodeEndpointsOptions): Promise<Endp
     tenants: options.tenants,
     onPublished,
     publishedElsewhere: () => hooks.flatMap((part) => part.published?.() ?? []),
-    async ownListeners(ports) {
-      const find = await hooks.find((part) => part.ownListeners)?.ownListeners?.(ports);
+    async reservedPorts(claimant, ports) {
+      const all = await Promise.all(hooks.map(async (part) => part.reservedPorts?.(claimant, ports)));
       return (port) =>
         port.protocol === "udp" && reconciler.ownsUdpPort(port.hostPort)
           ? "the node's tunnels"
-          : find?.(port);
+          : all.map((holderOf) => holderOf?.(port)).find(Boolean);
     },
   });
 }

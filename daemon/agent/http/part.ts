@@ -23,6 +23,7 @@ import { nodePart, underlayPart } from "../node/part.ts";
 import { confirmedRegistrations } from "../registrations/confirmed-registrations.ts";
 import { registrationsPart } from "../registrations/part.ts";
 import { statusPart } from "../status/part.ts";
+import { tenantServicesPart } from "../tenants/part.ts";
 
 export const httpPart = agentPart({
   name: "http",
@@ -38,10 +39,24 @@ export const httpPart = agentPart({
     status: statusPart,
     dns: dnsPart,
     server: ownServerPart,
+    tenants: tenantServicesPart,
   },
   async open(
     context,
-    { node, underlay, registrations, connection, dataplane, containers, leave, rights, status, dns, server },
+    {
+      node,
+      underlay,
+      registrations,
+      connection,
+      dataplane,
+      containers,
+      leave,
+      rights,
+      status,
+      dns,
+      server,
+      tenants,
+    },
   ) {
     const { options, clock, log, teardown, parts } = context;
     const { datacenter } = options;
@@ -70,6 +85,7 @@ export const httpPart = agentPart({
       rightsOf: rights.ofRequest,
       tenants: () => dataplane.view.tenants,
       tenancy: () => dataplane.view.tenancy,
+      containers: tenants.containers,
       meters: [() => parts.metrics(), () => server?.metrics() ?? []],
       ...(server
         ? { server: server.api }

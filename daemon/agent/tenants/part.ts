@@ -6,8 +6,10 @@ import { isInternal, tenantMeta } from "../../../registry/index.ts";
 import { agentPart } from "../agent-part.ts";
 import { connectionPart } from "../connection/part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
+import { underlayPart } from "../node/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
 import type { TenantProblem } from "./hooks.ts";
+import type { NodeContainers } from "./service-containers.ts";
 
 /** The report of a node has a limit of bytes, which all tenants share. */
 const problemsMax = 30;
@@ -16,13 +18,24 @@ const problemCharsMax = 300;
 
 export const tenantServicesPart = agentPart({
   name: "tenant-services",
-  needs: { registrations: registrationsPart, connection: connectionPart, dataplane: dataplanePart },
-  open({ log, teardown, parts }, { registrations: { state, refused }, connection, dataplane }) {
+  needs: {
+    registrations: registrationsPart,
+    connection: connectionPart,
+    dataplane: dataplanePart,
+    underlay: underlayPart,
+  },
+  open({ log, teardown, parts }, { registrations: { state, refused }, connection, dataplane, underlay }) {
     const { fabric } = connection;
     const tenancy = () => dataplane.view.tenancy;
     const changes = new Listeners();
     let digest = "";
     let following = Promise.resolve();
+    let loaded: NodeContainers | undefined;
+    const containers = async () => {
+      const { NodeContainers } = await import("./service-containers.ts");
+      loaded ??= new NodeContainers({ state, dataplane, underlay, hooks: parts.hooks, log });
+      return loaded;
+    };
     const follow = () => {
       const now = `${fabric.confirmed} ${[...dataplane.view.networks.keys()]} ${tenancy().digest()}`;
       if (now === digest) return;
@@ -49,20 +62,31 @@ export const tenantServicesPart = agentPart({
     teardown.add("changes of tenants", fabric.onChange(follow));
     return {
       /** `onChange` reports changes of the tenants, their quotas and pools, and the set of networks. */
-      value: { onChange: (listener: () => void) => changes.add(listener) },
+      value: { onChange: (listener: () => void) => changes.add(listener), containers },
+      reservedPorts: async (claimant) =>
+        tenancy().isEmpty ? undefined : (await containers()).reservedPorts(claimant),
+      applied() {
+        if (!tenancy().isEmpty)
+          detach(
+            "follow the containers of tenants",
+            containers().then((all) => all.follow()),
+          );
+      },
       start: () =>
         detach(
           "follow the tenants' services",
           fabric.whenConfirmed().then(follow, () => undefined),
         ),
-      tenantProblems: () =>
-        [...refused()].flatMap(([id, { summary, fix = "register it again" }]) => {
+      tenantProblems: () => [
+        ...(loaded?.problems() ?? []),
+        ...[...refused()].flatMap(([id, { summary, fix = "register it again" }]) => {
           const service = state.service(id);
           const tenant = tenancy().ofName(service?.name ?? "");
           // Any other service is the operator's.
           if (tenant === undefined || tenant !== tenancy().ofAddress(service?.address)) return [];
           return { tenant, summary, fix };
         }),
+      ],
       report() {
         if (tenancy().tenants.size === 0) return {};
         const problems = parts.hooks.flatMap((hooks) => hooks.tenantProblems?.() ?? []);

@@ -1,12 +1,15 @@
 /** An agent's API and registrations, synced to a server with two tenants. */
 import { expect, onTestFinished, test } from "vitest";
 import { createApi } from "../../../api/index.ts";
-import { parseCidr } from "../../../base/addr/index.ts";
+import { parseCidr, parseIp } from "../../../base/addr/index.ts";
 import { systemClock as clock } from "../../../base/clock/index.ts";
 import { RegistrationSync } from "../../../control/agent/registration-sync.ts";
 import { controlClientLimits } from "../../../control/index.ts";
 import { handleRegistrations } from "../../../control/server/session/registrations.ts";
+import { openingRecords } from "../../../features/tenants/agent/openings.ts";
 import { allowsTarget } from "../../../health/index.ts";
+import type { PublishedPort } from "../../../overlay/index.ts";
+import type { Endpoint } from "../../../plugins/index.ts";
 import { noRights, serviceRangesWrite } from "../../../registry/index.ts";
 import { MemoryStore } from "../../../store/index.ts";
 import { agentSelf } from "../../../test/fixtures/api.ts";
@@ -16,6 +19,7 @@ import { registrationSource } from "../connection/server-connection.ts";
 import { confirmedRegistrations } from "../registrations/confirmed-registrations.ts";
 import { openRegistrations } from "../registrations/registrations.ts";
 import { followTenants } from "./follow-tenants.ts";
+import { NodeContainers } from "./service-containers.ts";
 
 const ignore = () => undefined;
 const log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
@@ -54,7 +58,21 @@ async function open(limits = {}) {
       sync.acknowledged({ refused: {}, ...answer, sequence } as never),
     );
   });
+  const node = { endpoints: [] as Endpoint[], published: [] as PublishedPort[] };
+  const containers = new NodeContainers({
+    state,
+    log,
+    hooks: [],
+    underlay: { addresses: [parseIp("192.0.2.1")] },
+    dataplane: {
+      get view() {
+        return registry;
+      },
+      endpoints: { list: () => node.endpoints, published: () => node.published },
+    },
+  });
   const handle = createApi({
+    containers: async () => containers,
     self: agentSelf,
     clock,
     agent: confirmedRegistrations(registrations, { flushRegistrations: () => sync.flush() }, clock),
@@ -76,6 +94,8 @@ async function open(limits = {}) {
   return {
     ...fabric,
     registrations,
+    node,
+    containers,
     state,
     agent,
     register: (token: string, service: object) => agent(token, "PUT service/register", service),
@@ -275,4 +295,126 @@ test("a tenant gets a quarter of the service addresses", async () => {
   expect(await register(physics, { ...virtual, Name: "physics-web" })).toMatch(
     /^429 .*share of 1 service addresses/,
   );
+});
+
+const allocation = "9ee8ef1b-0000-4000-8000-000000000001";
+const ofJob = `_nomad-task-${allocation}-group-g-cache-http`;
+const atNode = { Name: "cache", ID: "c1", Address: "192.0.2.1", Port: 24_229 };
+
+function published(ip: string, more: object = {}): PublishedPort {
+  return { protocol: "tcp", hostPort: 24_229, ip: parseIp(ip), port: 80, ...more };
+}
+
+function allocationAt(ip: string): Endpoint {
+  return { phase: "attached", request: { containerId: allocation }, addresses: [{ ip }] } as never;
+}
+
+test("a service at a tenant's published port is the tenant's, at the address of its container", async () => {
+  const { agent, register, root, node, state, catalog } = await open();
+  node.published = [published("10.60.0.5")];
+  const Check = { HTTP: "http://192.0.2.1:24229/up?x=1", ...hourly };
+  expect(await register(root, { ...atNode, Check })).toBe("200");
+  const later = { Name: "later", ServiceID: "c1", TCP: "127.0.0.1:24229", ...hourly };
+  expect(await agent(root, "PUT check/register", later)).toBe("200");
+  expect(await catalog()).toEqual(["physics-cache"]);
+  expect(state.service("c1")).toMatchObject({ address: "10.60.0.5", port: 80 });
+  expect(state.check("service:c1")?.definition.probe).toMatchObject({ url: "http://10.60.0.5/up?x=1" });
+  expect(state.check("later")?.definition.probe).toMatchObject({ host: "10.60.0.5", port: 80 });
+  expect(JSON.parse((await agent(root, "GET service/c1")).slice(4))).toEqual(
+    expect.objectContaining({ Service: "cache", Address: "192.0.2.1", Port: 24_229, Meta: {} }),
+  );
+  expect(await agent(root, "PUT check/register", { ...later, TCP: "127.0.0.1:8500" })).toMatch(/^400 /);
+});
+
+test.each([
+  ["no address", { Address: "" }, {}, "physics-cache"],
+  ["another machine's address", { Address: "192.0.2.99" }, {}, "cache"],
+  ["another port", { Port: 24_230 }, {}, "cache"],
+  ["a port that is published at another address", {}, { hostIp: "127.0.0.1" }, "cache"],
+  ["a port of the operator's container", {}, { ip: "10.32.0.5" }, "cache"],
+  ["a port of UDP", {}, { protocol: "udp" }, "physics-cache"],
+])("a service with %s gets its owner's name", async (_, service, port, name) => {
+  const { register, root, node, catalog } = await open();
+  node.published = [published("10.60.0.5", port)];
+  await register(root, { ...atNode, ...service });
+  expect(await catalog()).toEqual([name]);
+});
+
+test("a published port gives no other tenant a service, and tells it nothing", async () => {
+  const { register, root, genomics, node, catalog } = await open();
+  const foreign = { ...atNode, Name: "genomics-cache", ID: "genomics-c1" };
+  const alone = await register(genomics, foreign);
+  node.published = [published("10.60.0.5")];
+  expect(await register(genomics, foreign)).toBe(alone);
+  expect(await register(root, foreign)).toMatch(/^400 /);
+  expect(
+    await register(root, { ...atNode, Port: 0, Ports: [{ Name: "a", Port: 24_229, Default: true }] }),
+  ).toMatch(/^400 /);
+  expect(await catalog()).toEqual([]);
+});
+
+test("a service follows its port within its tenant, and never to the port's next owner", async () => {
+  const { register, root, node, containers, state, catalog } = await open();
+  node.published = [published("10.60.0.5")];
+  await register(root, { ...atNode, Check: { TCP: "192.0.2.1:24229", ...hourly } });
+  node.published = [published("10.60.0.6")];
+  await containers.follow();
+  expect(state.check("service:c1")?.definition.probe).toMatchObject({ host: "10.60.0.6", port: 80 });
+  for (const ports of [[], [published("10.61.0.5")], [published("10.32.0.5")]]) {
+    node.published = ports;
+    await containers.follow();
+    expect(await register(root, atNode)).toMatch(/^400 /);
+    expect(state.service("c1")).toMatchObject({ name: "physics-cache", address: "10.60.0.6" });
+  }
+  expect(await catalog()).toEqual(["physics-cache"]);
+});
+
+test("every service of a tenant's allocation is the tenant's, or is refused where the team reads it", async () => {
+  const { register, ask, root, node, containers, state, catalog } = await open();
+  node.endpoints = [allocationAt("10.60.0.5")];
+  const cache = { Name: "cache", ID: ofJob };
+  for (const change of [{ Address: "203.0.113.9" }, { Address: "10.61.0.5" }, { Name: "genomics-cache" }])
+    expect(await register(root, { ...cache, ...change })).toMatch(/^400 /);
+  const identity = await ask(root, "PUT", "/v1/acl/token", { ServiceIdentities: [{ ServiceName: "cache" }] });
+  expect(await register(identity.SecretID, cache)).toMatch(/^403 .*name the service "physics-cache"/);
+  expect(containers.problems()).toMatchObject([
+    { tenant: "physics", fix: 'name the service "physics-cache"' },
+  ]);
+  expect(await catalog()).toEqual([]);
+  expect(await register(root, { ...cache, Port: 8080 })).toBe("200");
+  expect(state.service(ofJob)).toMatchObject({ name: "physics-cache", address: "10.60.0.5", port: 8080 });
+  expect(containers.problems()).toEqual([]);
+});
+
+test("a tenant cannot publish the port of the operator's service, and Nomad's earlier services leave it", async () => {
+  const { register, root, node, containers, catalog } = await open();
+  await register(root, { ...atNode, ID: ofJob });
+  const holder = (network: string, containerId: string, more = {}) =>
+    containers.reservedPorts({ network, containerId })(published("0.0.0.0", more));
+  expect(holder("physics", "other")).toBe("a registered service");
+  expect(holder("physics", "other", { hostIp: "127.0.0.1" })).toBeUndefined();
+  expect(holder("default", "other")).toBeUndefined();
+  expect(holder("physics", allocation)).toBeUndefined();
+  node.endpoints = [allocationAt("10.60.0.5")];
+  await containers.follow();
+  expect(await catalog()).toEqual([]);
+});
+
+test("the routes of the catalog give a tenant's container to no other owner", async () => {
+  const { call, root, writer } = await open();
+  for (const record of openingRecords("n1", { api: undefined, ports: [published("10.60.0.5")] }))
+    await writer.registerService(record);
+  const answers = async (Service: object, Node = "n1") => {
+    const named = { Service: "cache", ID: "c1", Port: 24_229, ...Service };
+    const all = [
+      await call(root, "PUT", "/v1/catalog/register", { Node, Address: "192.0.2.1", Service: named }),
+      await call(root, "PUT", "/v1/txn", [{ Service: { Verb: "set", Node: "n1", Service: named } }]),
+    ];
+    return all.map(({ status }) => status);
+  };
+  expect(await answers({})).toEqual([400, 400]);
+  expect(await answers({ Address: "192.0.2.1" }, "outside")).toEqual([400, 400]);
+  expect(await answers({ Address: "10.60.0.5" })).toEqual([400, 400]);
+  expect(await answers({ Port: 24_230 })).toEqual([200, 200]);
+  expect(await answers({ Service: "physics-cache", Address: "10.60.0.5" })).toEqual([200, 200]);
 });

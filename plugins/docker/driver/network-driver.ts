@@ -218,13 +218,14 @@ export class NetworkDriver {
     if (internal) return false;
     const bindings = bindingsIn(message.Options);
     if (bindings.length > 0) await this.freeDeadPorts();
-    const own = bindings.length > 0 ? await endpoints.ownListeners() : undefined;
+    const claimant = { network: endpoint.network, containerId: endpoint.id };
+    const reserved = bindings.length > 0 ? await endpoints.reservedPorts(claimant) : undefined;
     const elsewhere = this.published((id) => id !== endpoint.id);
     const ports = await publish(bindings, {
       addresses: endpoint.addresses,
       defaultIp: defaultHostIp(bridgeOptions),
       others: [...elsewhere, ...endpoints.published()],
-      probe: async (port) => (own?.(port) ? undefined : probePort(port)),
+      probe: async (port) => (reserved?.(port) ? undefined : probePort(port)),
     });
     if (ports.length === 0 && endpoint.ports.length === 0) return false;
     endpoints.assertPortQuota("publish ports", { network: endpoint.network, ports, elsewhere });

@@ -70,6 +70,8 @@ export const groupProgressKey = "progress";
 export interface QueryViewItem {
   /** The service of the query. */
   readonly service: string;
+  /** The service that a template has taken from the client's name, before any failover. Releases before 0.10.0 omit it. */
+  readonly askedService?: string;
   /** 0 means the TTL of the service. */
   readonly ttlSeconds: number;
   /** A node, `_agent`, `_ip` or "", as in the query. */

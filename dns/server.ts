@@ -22,7 +22,8 @@ import { TcpListener } from "./listen/tcp.ts";
 import { UdpListener } from "./listen/udp.ts";
 import { makeForwarder } from "./make-forwarder.ts";
 import { type DnsServerOptions, type SettledOptions, settleOptions } from "./options.ts";
-import { Resolver, type ResolverOptions } from "./resolver/resolver.ts";
+import type { ResolverOptions } from "./resolver/resolver.ts";
+import { Resolvers } from "./resolver/resolvers.ts";
 import { CookieJar } from "./serve/cookie.ts";
 import { clientView } from "./serve/edns-options.ts";
 import { type ClientFacts, Exchange, staleNotice } from "./serve/exchange.ts";
@@ -67,7 +68,7 @@ class Server implements DnsServer {
   readonly #counters = new Counters();
   readonly #forwarder: UpstreamForwarder | undefined;
   readonly #stubs: StubZones | undefined;
-  readonly #resolver: Resolver;
+  readonly #resolvers: Resolvers;
   readonly #exchange: Exchange;
   readonly #resolverOptions: ResolverOptions;
   readonly #exchangeOptions: ExplainParts["exchange"];
@@ -95,7 +96,7 @@ class Server implements DnsServer {
       ...options,
       nameserverAddresses: () => options.listen.map(({ address }) => address),
     };
-    this.#resolver = new Resolver(this.#resolverOptions);
+    this.#resolvers = new Resolvers(this.#resolverOptions);
     const { limits, clock } = options;
     const cookies = new CookieJar(options.cookies);
     this.#exempt = exemptRanges(options.unlimited, clock);
@@ -119,7 +120,7 @@ class Server implements DnsServer {
     const failures = new FailureLog(options.log, clock);
     this.#exchange = new Exchange({
       ...this.#exchangeOptions,
-      resolver: this.#resolver,
+      resolvers: this.#resolvers,
       cache: this.#cache,
       onReply: (rcode) => this.#counters.noteReply(rcode),
       onFailure: (question, error) => failures.note(question, error),
@@ -128,7 +129,7 @@ class Server implements DnsServer {
 
   async start(): Promise<readonly Endpoint[]> {
     const stopCatalog = this.#options.catalog.onChange((change) => {
-      this.#resolver.noteChange();
+      this.#resolvers.noteChange();
       this.#cache.change(change);
       this.#noteAge();
     });
@@ -191,7 +192,7 @@ class Server implements DnsServer {
     try {
       const message = decodeMessage(query);
       const question = message.opcode === 0 ? soleQuestion(message) : undefined;
-      if (!question || !(await this.#resolver.namesContainer(question, ip))) return undefined;
+      if (!question || !(await (await this.#resolvers.of(ip)).namesContainer(question, ip))) return undefined;
     } catch {
       // The server that the client has asked decides.
       return undefined;

@@ -103,6 +103,8 @@ export {
   clusterPoliciesPrefix,
   declaredSetsPrefix,
   eventKey,
+  heldNamesOf,
+  heldNamesPrefix,
   historyPrefix,
   kvPrefix,
   liveKey,
@@ -261,3 +263,4 @@ export { preferKey, prefersZone } from "./catalog/preference.ts";
 
 /** A node that has no services needs none of the rules for tenants. */
 export const loadAdmitSync = async () => (await import("./tenancy/admit-sync.ts")).admitSync;
+export const loadNameHolder = () => import("./tenancy/name-holder.ts");

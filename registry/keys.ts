@@ -31,6 +31,8 @@ export const clusterPoliciesPrefix = "cluster-policies/";
 /** The sets of `heddle apply`. The registry does not load them, but snapshots contain the declared ones. */
 export const setsPrefix = "sets/";
 export const declaredSetsPrefix = `${setsPrefix}declared/`;
+/** The names of services that tenants hold. The registry does not load them, and the views of agents have the same prefix. */
+export const heldNamesPrefix = "tenant-names/";
 export const sessionTtlPrefix = "session-ttl/";
 export const serviceAddressPrefix = "service-addresses/";
 export const serviceRangesKey = `${serviceAddressPrefix}ranges`;
@@ -106,6 +108,11 @@ export function historyRuleKey(prefix: string): string {
 /** Names of services are case-insensitive. */
 export function assignedOffsetKey(service: string): string {
   return assignedPrefix + encodeSegment(service.toLowerCase());
+}
+
+/** The time of its creation tells a tenant from its predecessor. */
+export function heldNamesOf(tenant: { readonly name: string; readonly createdAtMs: number }): string {
+  return `${heldNamesPrefix}${tenant.name}/${tenant.createdAtMs}/`;
 }
 
 export function sessionKey(id: string): string {

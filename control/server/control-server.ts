@@ -7,6 +7,7 @@ import { type Clock, Deadlines } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { EmptyBlocksRequest } from "../../ipam/index.ts";
 import type { RegistryReads, RegistryWrites } from "../../registry/index.ts";
+import { heldNamesPrefix, wireguardPeerKeys } from "../../registry/index.ts";
 import type { Store } from "../../store/index.ts";
 import { controlService, type UnaryName } from "../control-service.ts";
 import type { Federation } from "../federation/federation.ts";
@@ -50,7 +51,7 @@ import { nodeListViewSource } from "./views/node-list-view-source.ts";
 import { serviceAddressViewSources } from "./views/service-address-views.ts";
 import { trustViewSource } from "./views/trust-view-source.ts";
 import { ViewHub } from "./views/view-hub.ts";
-import type { ViewSource } from "./views/view-source.ts";
+import type { ViewSink, ViewSource } from "./views/view-source.ts";
 
 export type ControlServerEvent =
   | SessionEvent
@@ -129,14 +130,16 @@ export class ControlServer {
       waitMaxMs: limits.pendingConnectionMs,
       passMaxMs: limits.enterMs,
     });
+    const openPrefix = async (prefix: string, sink: ViewSink, lastItem?: string) =>
+      (await import("./views/prefix-view.ts")).openPrefixView(store, clock, prefix, sink, lastItem);
     const sources: ViewSource[] = [
       fabricViewSource(store, clock),
       ...catalogViewSources(registry, clock, options.federation),
       {
         prefix: wireguardPeersView(""),
-        open: async (node, sink) =>
-          (await import("./views/peers-view.ts")).openWireguardPeersView(store, clock, node, sink),
+        open: (node, sink) => openPrefix(wireguardPeerKeys.servedBy(node), sink, wireguardPeerKeys.ownItem),
       },
+      { prefix: heldNamesPrefix, open: (rest, sink) => openPrefix(heldNamesPrefix + rest, sink) },
       keyViewSource(registry, limits),
       nodeListViewSource(registry, clock),
       ...serviceAddressViewSources(registry, clock),

@@ -6,6 +6,7 @@
  */
 import type { Cidr } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { AuthorityRotation, CertificateIssuer } from "../../control/index.ts";
 import type { PoolAuthority } from "../../ipam/index.ts";
 import {
@@ -16,6 +17,7 @@ import {
   expireKeys,
   expireSessions,
   HistoryPruner,
+  loadNameHolder,
   type Registry,
   RegistryWriter,
 } from "../../registry/index.ts";
@@ -124,6 +126,17 @@ function startWork(options: SingletonsOptions, store: Store): Work {
       onFailure: failed("give a service its address"),
     }),
   ];
+  let names: Promise<Work> | undefined;
+  const holdNames = () => {
+    if (names || registry.acl.tenants.size === 0) return;
+    const onFailure = failed("record the names of a tenant");
+    names = loadNameHolder().then(
+      ({ NameHolder }) => new NameHolder({ store, registry, clock, ages, onFailure }),
+    );
+    detach("hold the names of tenants", names);
+  };
+  const stopListening = registry.onChange(holdNames);
+  holdNames();
   const authority = new AuthorityRotation({
     issuer: new CertificateIssuer({ store, clock }),
     clock,
@@ -140,6 +153,8 @@ function startWork(options: SingletonsOptions, store: Store): Work {
   return {
     close: async () => {
       reclaim.cancel();
+      stopListening();
+      await (await names)?.close();
       await Promise.all([...workers, authority].map((worker) => worker.close()));
     },
   };

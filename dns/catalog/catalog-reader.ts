@@ -79,6 +79,10 @@ export interface ServiceInstance {
 export interface QueryAnswer {
   /** The service that the query selects from. */
   readonly service: string;
+  /** The service that a template has taken from the client's name, before any failover. */
+  readonly askedService?: string | undefined;
+  /** Further sources (changeKey) on which this result depends. */
+  readonly dependsOn?: readonly string[];
   /** The instances to return, in no particular order. */
   readonly instances: readonly ServiceInstance[];
   /** 0: the TTL of the service applies. */
@@ -153,7 +157,7 @@ export type CatalogChange =
       /** The instances after the change; absent when the reader has released them. */
       readonly instances?: () => readonly ServiceInstance[];
     }
-  | { readonly kind: "node" | "query" | "service-address" | "remote"; readonly name: string }
+  | { readonly kind: "node" | "query" | "service-address" | "remote" | "held"; readonly name: string }
   | { readonly kind: "container"; readonly name: string; readonly network: string }
   | { readonly kind: "reverse"; readonly ip: Ip }
   | { readonly kind: "keys"; readonly path: string }

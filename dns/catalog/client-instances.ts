@@ -7,9 +7,9 @@
  * A service that networks do not divide is the same for all clients, so its answers stay in the cache. That includes a
  * service in a single network: other networks get its addresses, and the packet filter refuses their connections.
  */
-import type { Tenancy } from "../../base/tenancy/index.ts";
+import type { Tenancy, TenantRecord } from "../../base/tenancy/index.ts";
 import type { InstanceNetworks, NetworkReach } from "../../registry/index.ts";
-import type { AnswerSettings, ServiceInstance } from "./catalog-reader.ts";
+import type { AnswerSettings, MaybePromise, ServiceInstance } from "./catalog-reader.ts";
 import { answerSettings } from "./service-settings.ts";
 
 /** The networks of the fabric, as they change. */
@@ -17,6 +17,11 @@ export interface FabricNetworks {
   reach(): NetworkReach;
   /** Returns the same object until something changes. Absent: there are no tenants. */
   tenancy?(): Tenancy;
+  /**
+   * Returns true if the tenant has an instance of this service, or had one within the holding time. The catalog announces
+   * a change as `held`. @param name in lower case, with the prefix
+   */
+  isHeld?(tenant: TenantRecord, name: string): MaybePromise<boolean>;
   /** Calls the listener after each change. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void;
 }

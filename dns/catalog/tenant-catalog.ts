@@ -1,6 +1,9 @@
 /**
- * The catalog as the containers of one tenant see it. The name `db` means the tenant's `physics-db`, and the operator's `db`
- * only while that has no instance. The services, queries, keys, containers, machines and addresses of other tenants do not exist.
+ * The catalog as the containers of one tenant see it. The name `db` means the tenant's `physics-db`. It means the operator's
+ * `db` only while the tenant has no instance of that name, healthy or not, and has had none within the holding time. Every naming
+ * scheme reads the catalog through this file, so that holds for all of them.
+ *
+ * The services, queries, keys, containers, machines and addresses of other tenants do not exist.
  * Containers exist only in the tenant's networks, and in those that it reaches.
  */
 import {
@@ -10,27 +13,60 @@ import {
   tenantOfKey,
   tenantOfName,
 } from "../../base/tenancy/index.ts";
-import type { NetworkReach } from "../../registry/index.ts";
-import type { CatalogReader, FederatedCatalog, MaybePromise, ReverseTarget } from "./catalog-reader.ts";
+import type { ResolverOptions } from "../resolver/resolver.ts";
+import {
+  type CatalogReader,
+  changeKey,
+  type FederatedCatalog,
+  type MaybePromise,
+  type QueryAnswer,
+  type ReverseTarget,
+} from "./catalog-reader.ts";
 import type { ContainerDirectory } from "./container-directory.ts";
 
-export function tenantCatalog(
-  all: CatalogReader,
-  tenant: string,
-  tenancy: Tenancy,
-  reach: NetworkReach,
-): CatalogReader {
-  const visible = visibleNetworks(tenant, tenancy, reach);
+/** Returns the options of the resolver for one tenant. */
+export function optionsOfTenant(options: ResolverOptions, tenant: string, tenancy: Tenancy): ResolverOptions {
+  const { catalog, containers, networks } = options;
+  const reach = networks?.reach();
+  const visible = new TenantView(tenant, tenancy).resolved((from, to) => reach?.reaches(from, to) ?? false);
+  const record = tenancy.tenants.get(tenant);
+  const isHeld = (name: string) => (record && networks?.isHeld?.(record, name.toLowerCase())) ?? false;
+  const scope = { tenant, tenancy, visible, isHeld, home: options.datacenter };
+  return {
+    ...options,
+    catalog: tenantCatalog(catalog, scope),
+    containers: containers && tenantContainers(containers, scope),
+    tenant: { name: tenant, sourcesOf: (sources) => sourcesOfTenant(sources, tenant) },
+  };
+}
+
+interface Scope {
+  readonly tenant: string;
+  readonly tenancy: Tenancy;
+  /** The networks whose containers exist, in lower case. */
+  readonly visible: ReadonlySet<string>;
+  /** Takes a name with the prefix. */
+  readonly isHeld: (name: string) => MaybePromise<boolean>;
+  /** This datacenter. */
+  readonly home: string;
+}
+
+function tenantCatalog(all: CatalogReader, { tenant, tenancy, visible, isHeld, home }: Scope): CatalogReader {
   const { tenants } = tenancy;
   const isVisible = (owner: string | undefined) => owner === undefined || owner === tenant;
-  /** Returns the tenant's entry if `exists` accepts it, and otherwise the operator's. */
+  const own = (name: string) => nameInTenant(tenant, name).toLowerCase();
+  /** The servers record a name shortly after its first instance, and those of 0.9.0 never do. */
+  const isTaken = async (name: string) =>
+    Boolean((await all.service(own(name), home))?.length) || (await isHeld(own(name)));
+  /** Returns the tenant's entry if `exists` accepts it or the name is taken, and otherwise the operator's. */
   const ownFirst = async <T>(
     name: string,
     read: (name: string) => MaybePromise<T>,
     exists: (found: T) => unknown,
   ): Promise<T> => {
-    const found = await read(nameInTenant(tenant, name));
-    return tenantOfName(name, tenants) !== undefined || (await exists(found)) ? found : await read(name);
+    const found = await read(own(name));
+    const isOwn = tenancy.ofName(name) !== undefined || exists(found) || (await isTaken(name));
+    return isOwn ? found : await read(name);
   };
   const linked = (federation: FederatedCatalog): FederatedCatalog => ({
     ...federation,
@@ -40,9 +76,14 @@ export function tenantCatalog(
         (each) => federation.service(each, datacenter),
         ({ found }) => found.length,
       ),
-    lastPolicy: (name) =>
-      federation.lastPolicy(nameInTenant(tenant, name)) ??
-      (tenantOfName(name, tenants) === undefined ? federation.lastPolicy(name) : undefined),
+    lastPolicy(name) {
+      const policy = federation.lastPolicy(own(name));
+      if (policy !== undefined || tenancy.ofName(name) !== undefined) return policy;
+      // The lookup of the service came first, so the answer is known unless the server was lost meanwhile.
+      const held = isHeld(own(name));
+      if (held instanceof Promise) held.catch(() => undefined);
+      return held === false ? federation.lastPolicy(name) : undefined;
+    },
   });
   return {
     federation: all.federation && linked(all.federation),
@@ -56,20 +97,34 @@ export function tenantCatalog(
       ownFirst(
         name,
         (each) => all.serviceAddresses(each, datacenter),
-        async (found) => found.length || (await all.service(nameInTenant(tenant, name), datacenter))?.length,
+        (found) => found.length,
       ),
     async query(name, datacenter) {
-      const found = await ownFirst(
-        name,
-        (each) => all.query(each, datacenter),
-        (query) => query?.instances.length,
-      );
-      return found && isVisible(tenantOfName(found.service, tenants)) ? found : undefined;
+      const dependsOn: string[] = [];
+      const takes = (service: string) => {
+        dependsOn.push(changeKey({ kind: "service", name: own(service) }));
+        return isTaken(service);
+      };
+      const ownerOf = ({ service }: QueryAnswer) => tenancy.ofName(service);
+      // A template of the operator can answer for the tenant's name too, with any service.
+      let found = await all.query(own(name), datacenter);
+      const isOwn =
+        tenancy.ofName(name) !== undefined ||
+        (found &&
+          ownerOf(found) === tenant &&
+          (found.instances.length > 0 || (await takes(found.service)))) ||
+        (found && ownerOf(found) === undefined && found.instances.length > 0);
+      if (!isOwn) found = await all.query(name, datacenter);
+      if (!found || !isVisible(ownerOf(found))) return undefined;
+      const asked = ownerOf(found) === undefined ? [name, found.askedService ?? name] : [];
+      for (const service of new Set(asked))
+        if (await takes(service)) return { ...found, instances: [], dependsOn };
+      return { ...found, dependsOn };
     },
     container: (name, network, ...rest) =>
       visible.has(network.toLowerCase()) ? all.container(name, network, ...rest) : [],
     async reverse(ip) {
-      const network = reach.networkOf(ip);
+      const network = tenancy.networkAt(ip);
       if (network !== undefined && !visible.has(network.toLowerCase())) return [];
       const owners = await all.reverse(ip);
       const tenantOf = async ({ kind, name, datacenter }: ReverseTarget) => {
@@ -97,36 +152,25 @@ export function tenantCatalog(
 }
 
 /** Hides the other networks, so that not even the time of an answer shows which of their containers run or start. */
-export function tenantContainers(
-  all: ContainerDirectory,
-  tenant: string,
-  tenancy: Tenancy,
-  reach: NetworkReach,
-): ContainerDirectory {
-  const visible = visibleNetworks(tenant, tenancy, reach);
+function tenantContainers(all: ContainerDirectory, { tenancy, visible }: Scope): ContainerDirectory {
   const sees = (network = "") => visible.has(network.toLowerCase());
   return {
     holders: async (name, network) => (sees(network) ? all.holders(name, network) : []),
     hostOf: (ip) => all.hostOf(ip),
-    isInUse: async (ip, hasOwner) => sees(reach.networkOf(ip)) && all.isInUse(ip, hasOwner),
+    isInUse: async (ip, hasOwner) => sees(tenancy.networkAt(ip)) && all.isInUse(ip, hasOwner),
     whileStarting: (name, networks, lookUp) => all.whileStarting(name, networks.filter(sees), lookUp),
     localStarts: (network) => all.localStarts(network),
   };
 }
 
-/** Returns the names in lower case. */
-function visibleNetworks(tenant: string, tenancy: Tenancy, reach: NetworkReach): ReadonlySet<string> {
-  return new TenantView(tenant, tenancy).resolved((from, to) => reach.reaches(from, to));
-}
-
 /** Adds the tenant's own entries to the sources of an answer, because one that appears hides the operator's. */
-export function sourcesOfTenant(sources: readonly string[], tenant: string): readonly string[] {
+function sourcesOfTenant(sources: readonly string[], tenant: string): readonly string[] {
   const own = sources.flatMap((source) => {
     const [, kind, name] =
       /^(service|service-address|query|remote\/[^/]+\/service)\/(.*)$/s.exec(source) ?? [];
     if (name === undefined) return [];
     const inTenant = nameInTenant(tenant, name);
-    return [`${kind}/${inTenant}`, ...(kind === "service-address" ? [`service/${inTenant}`] : [])];
+    return [kind, "service", "held"].map((each) => `${each}/${inTenant}`);
   });
   return [...new Set([...sources, ...own])];
 }

@@ -56,8 +56,8 @@ export async function queryAnswers(
   datacenter: string,
   options: ConsulOptions,
 ): Promise<Resolution> {
-  const dependsOn = [changeKey({ kind: "query", name })];
   const query = await options.catalog.query(name, datacenter);
+  const dependsOn = [changeKey({ kind: "query", name }), ...(query?.dependsOn ?? [])];
   // The addresses of another datacenter belong to none of our networks.
   const all = query?.datacenter ? query.instances : request.forClient(query?.instances ?? []).instances;
   const instances = all.filter(({ isInOtherNetwork }) => !isInOtherNetwork);

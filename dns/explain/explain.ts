@@ -11,7 +11,8 @@ import { messageOf } from "../../base/errors/index.ts";
 import { type CatalogReader, placeOf, type ServiceInstance } from "../catalog/catalog-reader.ts";
 import { type Choice, isNamed } from "../catalog/choose-instances.ts";
 import { tasksPrefix } from "../resolver/neighbours.ts";
-import { Resolver, type ResolverOptions } from "../resolver/resolver.ts";
+import type { ResolverOptions } from "../resolver/resolver.ts";
+import { Resolvers } from "../resolver/resolvers.ts";
 import { Exchange, type ExchangeOptions, type Forwarder } from "../serve/exchange.ts";
 import { ignoreAnswer, type LookupGuard } from "../serve/lookup-guard.ts";
 import { encodeShuffled } from "../serve/order.ts";
@@ -26,7 +27,7 @@ import { type Lookup, observedCatalog } from "./observed-catalog.ts";
 
 export interface ExplainParts {
   readonly resolver: ResolverOptions;
-  readonly exchange: Omit<ExchangeOptions, "resolver" | "cache" | "onReply" | "onFailure">;
+  readonly exchange: Omit<ExchangeOptions, "resolvers" | "cache" | "onReply" | "onFailure">;
   readonly isCached: (query: Message, client: Ip) => boolean;
   readonly clock: Clock;
 }
@@ -41,7 +42,7 @@ export async function explain(request: ExplainQuestion, parts: ExplainParts): Pr
   let failure: string | undefined;
   const verdicts = new Set<string>();
   const { clock } = parts;
-  const resolver = new Resolver({
+  const resolvers = new Resolvers({
     ...parts.resolver,
     catalog: observedCatalog(parts.resolver.catalog, clock, (lookup) => lookups.push(lookup)),
     onChoice: (choice) => choices.push(explainedChoice(choice)),
@@ -49,7 +50,7 @@ export async function explain(request: ExplainQuestion, parts: ExplainParts): Pr
   });
   const exchange = new Exchange({
     ...parts.exchange,
-    resolver,
+    resolvers,
     forwarder: parts.exchange.forwarder && watched(parts.exchange.forwarder, clock, forwards, upstreamRcodes),
     guard: parts.exchange.guard && dryRun(parts.exchange.guard, verdicts),
     cache: { mark: () => 0, offer: () => undefined },
@@ -64,9 +65,9 @@ export async function explain(request: ExplainQuestion, parts: ExplainParts): Pr
   const limitBytes = replyBytesMax(query, request.transport, parts.exchange.facts);
   const sent = decodeMessage(truncate(fullReply, limitBytes, parts.resolver.random));
   const isNeighbour = lookups.some(({ source, found }) => source.startsWith("container/") && found);
-  const { parsed, ttlReason } = parseName(request.name, resolver, isNeighbour);
+  const { parsed, ttlReason } = parseName(request.name, resolvers.common, isNeighbour);
   const isTasks = parsed.dialect === "none" && request.name.toLowerCase().startsWith(tasksPrefix);
-  if (isTasks && !resolver.isContainer(request.client))
+  if (isTasks && !resolvers.common.isContainer(request.client))
     ignored.add(
       "only a container can look up tasks.NAME, so pass the address of one on this node with --client",
     );

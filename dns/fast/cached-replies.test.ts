@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { type Ip, type Ipv4, ipFromBytes, parseIp } from "../../base/addr/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
-import { testResolver } from "../../test/fixtures/resolver.ts";
+import { testResolvers } from "../../test/fixtures/resolver.ts";
 import type { ServiceInstance } from "../catalog/catalog-reader.ts";
 import { ClientView, CookieJar } from "../serve/cookie.ts";
 import { clientView } from "../serve/edns-options.ts";
@@ -94,13 +94,13 @@ function setUp(random: () => number, required = false, staleSinceMs?: number) {
   const admission = new RateAdmission(unlimited, 1, clock, () => []);
   const cache = new ResponseCache(bounds, random, { cookies, admission });
   if (staleSinceMs !== undefined) cache.setNotice(staleNotice(staleSinceMs, 0));
-  const resolver = testResolver(catalog, {
+  const resolvers = testResolvers(catalog, {
     ttl: { nodeSeconds: 7, serviceSeconds: { "*": 5 }, negativeSeconds: 3 },
     random,
   });
   const exchange = (cache: Pick<ResponseCache, "mark" | "offer">) =>
     new Exchange({
-      resolver,
+      resolvers,
       forwarder: undefined,
       mayForward: () => false,
       facts,

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { type Ip, parseIp } from "../../base/addr/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
-import { instance, resolved, testResolver } from "../../test/fixtures/resolver.ts";
+import { instance, resolved, testResolvers } from "../../test/fixtures/resolver.ts";
 import type { ServiceInstance } from "../catalog/catalog-reader.ts";
 import type { HealthPolicy } from "../catalog/choose-instances.ts";
 import type { DnsRecord } from "../wire/message.ts";
@@ -15,9 +15,10 @@ const address = (n: number): Ip => parseIp(`10.0.${n >> 8}.${n & 255}`);
 
 function setUp(more: Partial<ResolverOptions> = {}) {
   const catalog = new MemoryCatalog();
-  const resolver = testResolver(catalog, { domains: ["consul", "heddle"], random: Math.random, ...more });
+  const resolvers = testResolvers(catalog, { domains: ["consul", "heddle"], random: Math.random, ...more });
+  const resolver = resolvers.common;
   const ask = (name: string, type: string) => resolved(resolver, name, type);
-  return { catalog, ask, resolver };
+  return { catalog, ask, resolver, resolvers };
 }
 
 const said = (records: readonly DnsRecord[]) =>
@@ -298,7 +299,7 @@ describe("negative answers and TTLs", () => {
 
   test("the SOA serial rises with changes, not with time", async () => {
     const clock = new ManualClock();
-    const { resolver, ask } = setUp({ clock });
+    const { resolvers, ask } = setUp({ clock });
     const serial = async () => {
       const data = (await ask("consul", "SOA")).answers[0]?.data;
       return data?.kind === "SOA" ? data.serial : 0;
@@ -306,7 +307,7 @@ describe("negative answers and TTLs", () => {
     const before = await serial();
     await clock.advance(5000);
     expect(await serial()).toBe(before);
-    resolver.noteChange();
+    resolvers.noteChange();
     expect(await serial()).toBe(before + 5);
   });
 

@@ -5,7 +5,6 @@
  */
 import type { Cidr, Ip } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
-import type { Tenancy } from "../../base/tenancy/index.ts";
 import type { ServiceInstance } from "../catalog/catalog-reader.ts";
 import { anyInstance, type ChoicePolicy, chooseInstances } from "../catalog/choose-instances.ts";
 import { clientInstances, type FabricNetworks } from "../catalog/client-instances.ts";
@@ -36,7 +35,9 @@ export interface ResolverOptions extends ConsulOptions, ChoicePolicy {
   readonly reversePools: () => readonly Cidr[];
   readonly neighbours: Neighbours;
   /** Absent: every client reaches every instance. */
-  readonly networks?: Pick<FabricNetworks, "reach" | "tenancy"> | undefined;
+  readonly networks?: Pick<FabricNetworks, "reach" | "tenancy" | "isHeld"> | undefined;
+  /** Set if all clients are containers of one tenant. `sourcesOf` completes the sources of an answer for the cache. */
+  readonly tenant?: { readonly name: string; sourcesOf(sources: readonly string[]): readonly string[] };
   readonly ttl: TtlPolicy;
   readonly clock: Clock;
   readonly random: () => number;
@@ -56,11 +57,6 @@ interface Origin {
   readonly visited?: readonly string[];
 }
 
-interface AskingTenant {
-  readonly name: string;
-  sourcesOf(sources: readonly string[]): readonly string[];
-}
-
 /** Maximum number of CNAMEs in our own domains that are followed for one answer. */
 const chaseDepthMax = 10;
 
@@ -68,32 +64,21 @@ export class Resolver {
   readonly #options: ResolverOptions;
   readonly #schemes: readonly NamingScheme[];
   readonly #domains: readonly string[];
-  #serial: number;
-  /** Set in the resolver of one tenant. */
-  readonly #tenant: AskingTenant | undefined;
-  /** The resolvers of tenants by the names of their networks, each created at its first question. */
-  #ofTenants: { readonly tenancy: Tenancy; readonly byNetwork: Map<string, Resolver> } | undefined;
+  readonly #serial: () => number;
 
-  constructor(options: ResolverOptions, tenant?: AskingTenant) {
+  /** @param serial returns the serial number of the zones */
+  constructor(options: ResolverOptions, serial: () => number) {
     this.#options = options;
-    this.#tenant = tenant;
+    this.#serial = serial;
     this.#schemes = [
       ...options.domains.map((domain) => new ConsulNaming(domain, options)),
       ...options.namingSchemes,
     ];
     this.#domains = this.#schemes.map(({ domain }) => domain);
-    this.#serial = this.#wallSeconds();
-  }
-
-  /** Must be called after each change of the catalog. */
-  noteChange(): void {
-    this.#serial = Math.max(this.#serial, this.#wallSeconds());
   }
 
   /** Returns undefined for names outside our domains. The caller checks class and opcode. */
   async resolve(question: Question, client?: Ip, subnet?: Cidr): Promise<Resolution | undefined> {
-    const ofTenant = this.#ofTenant(client);
-    if (ofTenant) return (await ofTenant).resolve(question, client, subnet);
     let isDivided = false;
     const onDivided = () => {
       isDivided = true;
@@ -101,8 +86,9 @@ export class Resolver {
     const resolution = await this.#resolveAt(question, { client, subnet, onDivided, depth: 0 });
     // The cache does not tell networks apart, and takes no answer without dependencies.
     if (resolution && isDivided) return { ...resolution, dependsOn: [] };
-    return resolution && this.#tenant
-      ? { ...resolution, dependsOn: this.#tenant.sourcesOf(resolution.dependsOn) }
+    const { tenant } = this.#options;
+    return resolution && tenant
+      ? { ...resolution, dependsOn: tenant.sourcesOf(resolution.dependsOn) }
       : resolution;
   }
 
@@ -114,8 +100,6 @@ export class Resolver {
 
   /** Returns true if Docker itself would answer the question, were all containers on the client's host. */
   async namesContainer(question: Question, client: Ip): Promise<boolean> {
-    const ofTenant = this.#ofTenant(client);
-    if (ofTenant) return (await ofTenant).namesContainer(question, client);
     // The place of a container goes with its name.
     const asked = question.type === typeNumbers.TXT ? { ...question, type: typeNumbers.PTR } : question;
     const reverse = await this.#resolveReverse(asked, nameLabels(lowerName(question.name)), client);
@@ -168,40 +152,6 @@ export class Resolver {
     return false;
   }
 
-  /** Returns undefined if this resolver answers the client itself. */
-  #ofTenant(client: Ip | undefined): Resolver | Promise<Resolver> | undefined {
-    const { networks, catalog, containers } = this.#options;
-    const tenancy = this.#tenant ? undefined : networks?.tenancy?.();
-    if (!networks || !tenancy?.owned.size) return undefined;
-    const reach = networks.reach();
-    const network = reach.networkOf(client) ?? "";
-    if (this.#ofTenants?.tenancy !== tenancy) this.#ofTenants = { tenancy, byNetwork: new Map() };
-    const { byNetwork } = this.#ofTenants;
-    const known = byNetwork.get(network);
-    if (known) {
-      known.#serial = this.#serial;
-      return known;
-    }
-    const name = tenancy.ofNetwork(network);
-    if (name === undefined) return undefined;
-    return import("../catalog/tenant-catalog.ts").then(
-      ({ tenantCatalog, tenantContainers, sourcesOfTenant }) => {
-        const options = {
-          ...this.#options,
-          catalog: tenantCatalog(catalog, name, tenancy, reach),
-          containers: containers && tenantContainers(containers, name, tenancy, reach),
-        };
-        const resolver = new Resolver(options, {
-          name,
-          sourcesOf: (sources) => sourcesOfTenant(sources, name),
-        });
-        resolver.#serial = this.#serial;
-        byNetwork.set(network, resolver);
-        return resolver;
-      },
-    );
-  }
-
   async #resolveAt(question: Question, origin: Origin): Promise<Resolution | undefined> {
     const labels = nameLabels(lowerName(question.name));
     const scheme = this.schemeOf(labels);
@@ -231,7 +181,7 @@ export class Resolver {
       soa: this.#soa(zone, zone),
       client: origin.client,
       subnet: origin.subnet,
-      tenant: this.#tenant?.name,
+      tenant: this.#options.tenant?.name,
       catalog,
       datacenter,
       ttl,
@@ -307,10 +257,6 @@ export class Resolver {
 
   #soa(apex: string, domain: string): DnsRecord {
     const { negativeSeconds } = this.#options.ttl;
-    return soaRecord({ apex, domain, serial: this.#serial, negativeSeconds });
-  }
-
-  #wallSeconds(): number {
-    return Math.floor(this.#options.clock.wallMs() / 1000) >>> 0;
+    return soaRecord({ apex, domain, serial: this.#serial(), negativeSeconds });
   }
 }

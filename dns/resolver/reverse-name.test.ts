@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { type Ip, parseCidr, parseIp, reverseName } from "../../base/addr/index.ts";
 import { containerServiceName, NetworkReach } from "../../registry/index.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
-import { instance, resolved, said, testResolver } from "../../test/fixtures/resolver.ts";
+import { instance, resolved, said, testResolvers } from "../../test/fixtures/resolver.ts";
 import { tenancyOf } from "../../test/fixtures/tenancy.ts";
 import type { ContainerDirectory } from "../catalog/container-directory.ts";
 import { dnsServer } from "../server.ts";
@@ -60,7 +60,7 @@ function fabric(running: readonly Running[], { network = "shop", dockerName = "a
     pools: [parseCidr("10.2.0.0/16")],
   };
   const reach = new NetworkReach([{ name: network, policy: "open", pools: [pool] }, physics]);
-  const tenancy = tenancyOf([physics]);
+  const tenancy = tenancyOf([{ name: network, pools: [pool] }, physics]);
   const options = {
     containers,
     reversePools: () => [pool],
@@ -72,8 +72,10 @@ function fabric(running: readonly Running[], { network = "shop", dockerName = "a
         client === ofDocker ? { project: "a", networks: [{ name: network, dockerName }] } : undefined,
     },
   };
-  const resolver = testResolver(catalog, options);
-  const ask = (ip: Ip, type: string, client?: Ip) => resolved(resolver, reverseName(ip), type, client);
+  const resolvers = testResolvers(catalog, options);
+  const resolver = resolvers.common;
+  const ask = async (ip: Ip, type: string, client?: Ip) =>
+    resolved(await resolvers.of(client), reverseName(ip), type, client);
   const namesOf = async (ip: Ip, client?: Ip) => said((await ask(ip, "PTR", client)).answers);
   /** Docker's resolver answers first, with the containers of its own host. */
   const addressesOf = async (name: string, client?: Ip) => {

@@ -11,7 +11,7 @@ import { type Clock, waitAtMost } from "../../base/clock/index.ts";
 import { isDefect, reportDefect } from "../../base/defects/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import type { Resolution } from "../naming/resolution.ts";
-import type { Resolver } from "../resolver/resolver.ts";
+import type { Resolvers } from "../resolver/resolvers.ts";
 import { decodeMessage } from "../wire/decode.ts";
 import { encodeMessage } from "../wire/encode.ts";
 import { type EdnsOption, emptyMessage, headerBytes, type Message, type Question } from "../wire/message.ts";
@@ -82,7 +82,7 @@ export interface AnswerStore {
 }
 
 export interface ExchangeOptions {
-  readonly resolver: Resolver;
+  readonly resolvers: Resolvers;
   readonly forwarder: Forwarder | undefined;
   readonly mayForward: (client: Ip) => boolean;
   readonly guard?: LookupGuard | undefined;
@@ -204,11 +204,12 @@ export class Exchange {
 
   async #answer(request: ParsedQuery, question: Question): Promise<Reply> {
     const { query, client, options } = request;
-    const { resolver, facts, cache, forwarder } = this.#options;
+    const { resolvers, facts, cache, forwarder } = this.#options;
     const mark = cache.mark();
     const subnet = clientSubnetOf(query.edns);
     if (subnet === "malformed") return this.#bare(request, rcodes.FORMERR);
     if (await forwarder?.claims(question.name)) return this.#forward(request, question);
+    const resolver = await resolvers.of(client.ip);
     const resolution = await resolver.resolve(question, client.ip, subnet?.subnet);
     if (!resolution) {
       const reply = await this.#forward(request, question).catch((error: unknown) =>
@@ -268,7 +269,7 @@ export class Exchange {
     if (returned === "check") return this.#bare(request, rcodes.NXDOMAIN);
     if (!forwarder || !query.recursionDesired || !mayForward(client.ip)) {
       const text = "no recursion for this client: this server answers for its own domains";
-      const isContainer = this.#options.resolver.isContainer(client.ip);
+      const isContainer = this.#options.resolvers.common.isContainer(client.ip);
       const denial = isContainer && (await this.#denySearched(request, question, ignoreAnswer));
       return denial || this.#bare(request, rcodes.REFUSED, [{ code: extendedErrors.Prohibited, text }]);
     }
@@ -315,9 +316,9 @@ export class Exchange {
     forwarder: Forwarder,
     forwarding: Promise<Forwarded>,
   ): Promise<boolean> {
-    const { clock, resolver, shortNameMs } = this.#options;
+    const { clock, resolvers, shortNameMs } = this.#options;
     const isShort = /^[^.]+$/.test(name) && (type === typeNumbers.A || type === typeNumbers.AAAA);
-    if (!isShort || !forwarder.asksResolved(name) || !resolver.isContainer(client.ip)) return false;
+    if (!isShort || !forwarder.asksResolved(name) || !resolvers.common.isContainer(client.ip)) return false;
     const answered = forwarding.then(({ message }) => !isFailure(message)).catch(() => false);
     return !(await waitAtMost(clock, shortNameMs, answered));
   }
@@ -336,7 +337,8 @@ export class Exchange {
     question: Question,
     onAnswer: AnswerListener,
   ): Promise<Reply | undefined> {
-    if (!(await this.#options.resolver.hasSearchDomain(question, request.client.ip))) return undefined;
+    const resolver = await this.#options.resolvers.of(request.client.ip);
+    if (!(await resolver.hasSearchDomain(question, request.client.ip))) return undefined;
     await onAnswer({ outcome: "missing", aliases: [], addresses: [] });
     const text = "no upstream answered; the name begins with one of this server";
     return this.#bare(request, rcodes.NXDOMAIN, [{ code: extendedErrors.NoReachableAuthority, text }]);

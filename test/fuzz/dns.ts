@@ -30,7 +30,7 @@ import { type DnsRecord, type EdnsOption, emptyMessage, type Message } from "../
 import { typeNumbers } from "../../dns/wire/numbers.ts";
 import { ManualClock } from "../fakes/manual-clock.ts";
 import { MemoryCatalog } from "../fakes/memory-catalog.ts";
-import { testResolver } from "../fixtures/resolver.ts";
+import { testResolvers } from "../fixtures/resolver.ts";
 import { type FuzzOptions, type FuzzReport, type FuzzSubject, fuzzCases } from "./cases.ts";
 import { openAgentDns } from "./dns-agent.ts";
 import { mutate, type Random } from "./mutate.ts";
@@ -142,14 +142,14 @@ async function makeServer() {
   const table = new AnswerTable(bounds, ready.uses);
   const replies = new CachedReplies(table, cookies);
   ready.follow((step) => applyStep(table, replies, step));
-  const resolver = testResolver(catalog, {
+  const resolvers = testResolvers(catalog, {
     ttl: { nodeSeconds: 7, serviceSeconds: { "*": 5 }, negativeSeconds: 3 },
     clock,
     random,
   });
   const exchange = (cache: ExchangeOptions["cache"]) =>
     new Exchange({
-      resolver,
+      resolvers,
       forwarder: undefined,
       mayForward: () => false,
       facts: { recursionAvailable: true, udpBytesMax },

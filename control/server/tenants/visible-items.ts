@@ -10,6 +10,7 @@ import { tenantsPrefix } from "../../../base/tenancy/index.ts";
 import { bgpPeersPrefix } from "../../../bgp/index.ts";
 import { ipamKeys, type StaticClaim } from "../../../ipam/index.ts";
 import {
+  heldNamesPrefix,
   networkPoliciesPrefix,
   parseContainerService,
   publicAddressPrefix,
@@ -72,6 +73,8 @@ function isHidden(scope: MachineView, prefix: string, rest: string, key: string,
       return hidesRecord(scope, key.slice(datacenterViews.failoverItems.length));
     case datacenterViews.remote:
       return key.includes("/") && hidesRecord(scope, rest.split("/").slice(2).join("/"));
+    case heldNamesPrefix:
+      return !rest.startsWith(`${scope.tenant}/`) || scope.tenant === undefined;
     case "node/":
     case "nodes":
     case "keys/":

@@ -40,6 +40,7 @@ export function queryReader(registry: RegistryReads, name: string, datacenters?:
     if (query.near !== "") topics.push({ kind: "coordinates" });
     const item: QueryViewItem = {
       ...itemOf(registry, query, coordinateOf),
+      ...(registry.query(resolved.id)?.service !== resolved.service && { askedService: resolved.service }),
       ...(link && { datacenter: link.name, staleSinceMs: link.staleSinceMs }),
     };
     const items = new Map([["query", JSON.stringify(item)], ...(query.near === "" ? far : near)(instances)]);

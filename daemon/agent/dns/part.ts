@@ -17,6 +17,7 @@ import { dataplanePart } from "../dataplane/part.ts";
 import { nodePart, underlayPart } from "../node/part.ts";
 import { ownRecordsPart } from "../own-records/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
+import type { HeldNames } from "../tenants/held-names.ts";
 import { AddressUses } from "./address-uses.ts";
 import { ClientLocations } from "./client-locations.ts";
 import { DnsService } from "./dns-service.ts";
@@ -105,6 +106,7 @@ export const dnsPart = agentPart({
     );
     teardown.add("flap damping", () => catalog.close());
     const locations = new ClientLocations(() => dataplane.view);
+    let held: HeldNames | undefined;
     const uses = new AddressUses(connection.ask, clock);
     const dns = await DnsService.start(
       {
@@ -123,7 +125,15 @@ export const dnsPart = agentPart({
         pools: () => dataplane.view.pools,
         guard,
         guests,
-        networks,
+        networks: {
+          ...networks,
+          isHeld: (tenant, name) =>
+            held?.has(tenant, name) ??
+            import("../tenants/held-names.ts").then(({ HeldNames }) => {
+              held ??= new HeldNames(connection.client, clock, views, networks);
+              return held.has(tenant, name);
+            }),
+        },
         neighbours: {
           networksOf,
           dockerClientAt: (ip) => containers.whenInspected(ip),

@@ -121,20 +121,20 @@ export class ViewCatalog implements CatalogReader {
     this.#limits = { ...viewCatalogLimits, ...limits };
     this.#age = new CatalogAge(opener, clock, this.#limits.staleAfterMs, {
       hasOlder: (ageMs) => this.#views.values().some(({ handle }) => handle.ready && handle.ageMs() >= ageMs),
-      onTurn: () => this.#announce({ kind: "all" }),
+      onTurn: () => this.announce({ kind: "all" }),
     });
     this.#links = isFederated
       ? new FederatedViews({
           list: opener.subscribe(datacenterViews.list),
           clock,
           read: (view, change, read) => this.#read(view, change, read),
-          announce: (change) => this.#announce(change),
+          announce: (change) => this.announce(change),
         })
       : undefined;
     this.#unreachableAt = unreachable && ((node) => unreachable.addressesOf(node));
-    unreachable?.onChange(() => this.#announce({ kind: "all" }));
+    unreachable?.onChange(() => this.announce({ kind: "all" }));
     this.#own = options.own;
-    this.#own?.onChange(() => this.#announce({ kind: "all" }));
+    this.#own?.onChange(() => this.announce({ kind: "all" }));
     this.#armSweep();
   }
 
@@ -268,6 +268,11 @@ export class ViewCatalog implements CatalogReader {
     return this.#listeners.add(listener);
   }
 
+  /** Notifies the listeners, also of a change that is not in one of these views. */
+  announce(change: CatalogChange): void {
+    this.#listeners.notify(change);
+  }
+
   close(): void {
     this.#sweep?.cancel();
     this.#age.close();
@@ -356,7 +361,7 @@ export class ViewCatalog implements CatalogReader {
     const handle = this.#opener.subscribe(view);
     const change =
       content.kind === "service" ? { ...content, instances: () => instancesOf(handle.items) } : content;
-    handle.onChange(() => this.#announce(change));
+    handle.onChange(() => this.announce(change));
     return { handle, change: content, usedAtMs: 0 };
   }
 
@@ -387,7 +392,7 @@ export class ViewCatalog implements CatalogReader {
     if (!open) return;
     this.#views.delete(view);
     open.handle.forget();
-    this.#announce(open.change);
+    this.announce(open.change);
   }
 
   #armSweep(): void {
@@ -399,10 +404,6 @@ export class ViewCatalog implements CatalogReader {
       }
       this.#armSweep();
     });
-  }
-
-  #announce(change: CatalogChange): void {
-    this.#listeners.notify(change);
   }
 }
 

@@ -1,7 +1,11 @@
-/** The view `peers/<node>`: the private key and the peers of one gateway. Only that node may subscribe to it. */
+/**
+ * A view of the store's entries below one prefix. There are two:
+ *
+ * - `peers/<node>` has the private key and the peers of one gateway. Only that node may subscribe to it.
+ * - `tenant-names/<tenant>/<time of its creation>/` has the names that a tenant holds (registry/tenancy/name-holder.ts).
+ */
 import type { Clock } from "../../../base/clock/index.ts";
 import { detach } from "../../../base/defects/index.ts";
-import { wireguardPeerKeys } from "../../../registry/index.ts";
 import {
   follow,
   RevisionWaiters,
@@ -13,13 +17,14 @@ import {
 } from "../../../store/index.ts";
 import type { ViewFeed, ViewSink } from "./view-source.ts";
 
-export async function openWireguardPeersView(
+/** @param lastItem the item that every change writes; without it, a barrier does not wait for this view */
+export async function openPrefixView(
   store: Store,
   clock: Clock,
-  node: string,
+  prefix: string,
   sink: ViewSink,
+  lastItem?: string,
 ): Promise<ViewFeed> {
-  const prefix = wireguardPeerKeys.servedBy(node);
   const ending = new AbortController();
   const waiters = new RevisionWaiters();
   const entryOf = ({ key, value }: StoreItem) =>
@@ -42,14 +47,14 @@ export async function openWireguardPeersView(
     reach(revision);
   };
   detach(
-    "follow the view of peers",
+    "follow the view of a prefix",
     follow(store, { prefix, clock, signal: ending.signal, load, apply, resumes: true }, await load()),
   );
   return {
     // The requested revision may belong to a key outside of the prefix, which this watch never sees. The view therefore
     // waits for the revision of its own item.
     async caughtUp(_revision, signal) {
-      const [own] = await readKeys(store, [prefix + wireguardPeerKeys.ownItem]);
+      const [own] = lastItem === undefined ? [] : await readKeys(store, [prefix + lastItem]);
       if (own && own.modRevision > applied) await waiters.add(own.modRevision, signal);
     },
     close: () => ending.abort(),

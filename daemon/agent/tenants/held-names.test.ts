@@ -1,0 +1,46 @@
+import { expect, test } from "vitest";
+import { FabricError } from "../../../base/errors/index.ts";
+import { ManualClock } from "../../../test/fakes/manual-clock.ts";
+import { HeldNames } from "./held-names.ts";
+
+const physics = { name: "physics", createdAtMs: 7, quotas: {} };
+
+function open(view: object, connected = true) {
+  const clock = new ManualClock();
+  const subscribed: string[] = [];
+  const never = () => new Promise(() => undefined);
+  const handle = { items: new Map([["physics-db", {}]]), onChange() {}, forget() {} };
+  const opener = {
+    state: { connected },
+    subscribe(name: string) {
+      subscribed.push(name);
+      return { view: name, whenReady: never, whenConfirmed: never, ...handle, ...view };
+    },
+  };
+  const names = new HeldNames(opener as never, clock, { announce() {} }, { onChange: () => () => undefined });
+  return { names, clock, subscribed };
+}
+
+test("a node without a server answers from its copy of this very tenant's names", () => {
+  const { names, subscribed } = open({ ready: true }, false);
+  expect([names.has(physics, "physics-db"), names.has(physics, "physics-web")]).toEqual([true, false]);
+  expect(subscribed).toEqual(["tenant-names/physics/7/"]);
+});
+
+test("a question fails while the names are unknown", async () => {
+  const { names, clock } = open({ ready: false }, false);
+  const failing = expect(names.has(physics, "physics-db")).rejects.toMatchObject({
+    code: "DAEMON_NAME_UNAVAILABLE",
+  });
+  await clock.advance(2000);
+  await failing;
+});
+
+test("a server of the previous release holds no name, and is asked once", async () => {
+  const whenConfirmed = () =>
+    Promise.reject(new FabricError("CONTROL_VIEW_UNKNOWN", "subscribe: no such view"));
+  const { names, subscribed } = open({ ready: false, whenConfirmed });
+  expect(await names.has(physics, "physics-db")).toBe(false);
+  expect(names.has(physics, "physics-db")).toBe(false);
+  expect(subscribed).toHaveLength(1);
+});

@@ -1,0 +1,88 @@
+/**
+ * The names that tenants hold (registry/tenancy/name-holder.ts), for this node's DNS. A tenant's view opens at the first question
+ * that could lead to the operator's service. It stays open and cached, so that it is there when the servers are out of reach.
+ *
+ * Always holds: while a tenant's names are unknown, such a question fails. Only a server that keeps no such records lets it pass.
+ */
+import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
+import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import type { TenantRecord } from "../../../base/tenancy/index.ts";
+import type { ViewHandle } from "../../../control/index.ts";
+import type { FabricNetworks, MaybePromise } from "../../../dns/index.ts";
+import { heldNamesOf } from "../../../registry/index.ts";
+import { type ViewCatalog, type ViewOpener, viewCatalogLimits } from "../dns/view-catalog.ts";
+
+interface OpenView {
+  readonly handle: ViewHandle;
+  /** The server is of a release before 0.10.0. The client asks the next server again by itself. */
+  isUnknown: boolean;
+}
+
+export class HeldNames {
+  readonly #opener: ViewOpener;
+  readonly #clock: Clock;
+  readonly #catalog: Pick<ViewCatalog, "announce">;
+  readonly #views = new Map<string, OpenView>();
+
+  constructor(
+    opener: ViewOpener,
+    clock: Clock,
+    catalog: Pick<ViewCatalog, "announce">,
+    networks: Pick<FabricNetworks, "onChange" | "tenancy">,
+  ) {
+    this.#opener = opener;
+    this.#clock = clock;
+    this.#catalog = catalog;
+    networks.onChange(() => {
+      const current = new Set(networks.tenancy?.().tenants.values().map(heldNamesOf));
+      for (const view of this.#views.keys()) if (!current.has(view)) this.#forget(view);
+    });
+  }
+
+  /** @throws DAEMON_NAME_UNAVAILABLE */
+  has(tenant: TenantRecord, name: string): MaybePromise<boolean> {
+    const view = heldNamesOf(tenant);
+    const open = this.#views.get(view) ?? this.#open(view);
+    const { handle } = open;
+    if (open.isUnknown && !handle.confirmed) return false;
+    const isKnown = handle.ready && (handle.confirmed || !this.#opener.state.connected);
+    return isKnown ? handle.items.has(name) : this.#afterFirstContent(open, name);
+  }
+
+  async #afterFirstContent(open: OpenView, name: string): Promise<boolean> {
+    const { handle } = open;
+    const { allowanceMs = 0, state } = this.#opener;
+    const { firstAnswerMs, distantAnswerMs } = viewCatalogLimits;
+    const giveUp = new AbortController();
+    const content = (state.connected ? handle.whenConfirmed : handle.whenReady)(giveUp.signal).catch(
+      () => undefined,
+    );
+    await waitAtMost(this.#clock, firstAnswerMs + Math.min(allowanceMs, distantAnswerMs), content);
+    giveUp.abort();
+    if (open.isUnknown && !handle.confirmed) return false;
+    if (handle.ready) return handle.items.has(name);
+    // A refused view stays empty, so the next question must ask the server again.
+    if (this.#views.get(handle.view) === open) this.#forget(handle.view);
+    throw new FabricError(
+      "DAEMON_NAME_UNAVAILABLE",
+      `look up ${name}: no server has said whether its tenant holds this name; check \`heddle status\``,
+    );
+  }
+
+  #open(view: string): OpenView {
+    const open = { handle: this.#opener.subscribe(view), isUnknown: false };
+    open.handle.onChange(({ puts, deletes }) => {
+      for (const name of [...puts.keys(), ...deletes]) this.#catalog.announce({ kind: "held", name });
+    });
+    open.handle.whenConfirmed().catch((error: unknown) => {
+      open.isUnknown = isFabricError(error, "CONTROL_VIEW_UNKNOWN");
+    });
+    this.#views.set(view, open);
+    return open;
+  }
+
+  #forget(view: string): void {
+    this.#views.get(view)?.handle.forget();
+    this.#views.delete(view);
+  }
+}

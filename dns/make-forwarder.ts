@@ -3,6 +3,7 @@
 import { randomInt } from "node:crypto";
 import { isIp, parseIp } from "../base/addr/index.ts";
 import type { NameServer } from "./client/exchange.ts";
+import { ownerOf } from "./client-shares.ts";
 import { UpstreamForwarder } from "./forward/forwarder.ts";
 import { isOnHost } from "./forward/loop-check.ts";
 import type { StubSource } from "./forward/upstream-set.ts";
@@ -37,6 +38,7 @@ export function makeForwarder(
     timeoutMs: limits.forwardTimeoutMs,
     triesMax: limits.forwardTriesMax,
     inflightMax: limits.forwardInflightMax,
+    ownerOf: (client) => ownerOf(options, client),
     hedgesMax: limits.forwardHedgesMax,
     hedgeMinMs: limits.forwardHedgeMinMs,
     pauseMinMs: limits.forwardRestMinMs,

@@ -9,6 +9,7 @@ import { type Durations, waitAtMost } from "../base/clock/index.ts";
 import { isDefect, reportDefect } from "../base/defects/index.ts";
 import { drainMs, socketKeeper } from "../base/files/index.ts";
 import { noteLimited } from "../base/queue/index.ts";
+import { ownerOf } from "./client-shares.ts";
 import { Counters, type DnsStats } from "./counters.ts";
 import type { ExplainParts } from "./explain/explain.ts";
 import type { ExplainQuestion, Explanation } from "./explain/explanation.ts";
@@ -280,6 +281,7 @@ class Server implements DnsServer {
         counters.dropped++;
       },
       onLimited: noteLimited(clock, "DNS queries in progress"),
+      ownerOf: (client: string) => ownerOf(this.#options, client),
     };
     const udpLimits = {
       inflightMax: limits.udpInflightMax,

@@ -21,7 +21,8 @@ import { LRUCache } from "lru-cache";
 import { type Ip, isLoopback } from "../../base/addr/index.ts";
 import { waitAtMost } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
-import { noteLimited, Shares } from "../../base/queue/index.ts";
+import { noteLimited } from "../../base/queue/index.ts";
+import { ClientShares, type OwnerOf } from "../client-shares.ts";
 import type { Forwarded, Forwarder } from "../serve/exchange.ts";
 import type { ExtendedError } from "../serve/reply.ts";
 import type { Message, Question } from "../wire/message.ts";
@@ -47,6 +48,7 @@ export interface ForwarderOptions extends UpstreamOptions {
   readonly triesMax: number;
   /** Maximum number of different questions in progress, which clients share; each uses at most one socket per server. */
   readonly inflightMax: number;
+  readonly ownerOf?: OwnerOf;
   /** Maximum number of questions that are sent to a second server before the first has failed. */
   readonly hedgesMax: number;
   readonly hedgeMinMs: number;
@@ -107,7 +109,7 @@ export class UpstreamForwarder implements Forwarder {
   readonly #cache: AnswerCache;
   readonly #failures: LRUCache<string, Failure>;
   readonly #pending = new Map<string, PendingRequest>();
-  readonly #shares: Shares;
+  readonly #shares: ClientShares;
   #requests = 0;
   #cacheHits = 0;
   #stale = 0;
@@ -118,7 +120,7 @@ export class UpstreamForwarder implements Forwarder {
     this.#options = options;
     this.#upstreams = new UpstreamSet(options.zones, options.stubs, options);
     const onLimited = noteLimited(options.clock, "forwarded DNS queries");
-    this.#shares = new Shares({ max: options.inflightMax, onLimited });
+    this.#shares = new ClientShares(options.inflightMax, onLimited, options.ownerOf);
     this.#cache = new AnswerCache(options.cache, options.clock);
     // Unlike `max`, this allocates nothing in advance.
     this.#failures = new LRUCache({ maxSize: options.cache.entriesMax, sizeCalculation: () => 1 });
@@ -225,7 +227,8 @@ export class UpstreamForwarder implements Forwarder {
     const pending = this.#pending.get(key);
     if (pending) return pending.work;
     const { inflightMax } = this.#options;
-    if (!this.#shares.enter(request.asker)) {
+    const leave = this.#shares.enter(request.asker);
+    if (!leave) {
       throw new FabricError(
         "DNS_FORWARD_OVERLOADED",
         `forward ${request.question.name}: ${inflightMax} queries are in progress; check why the upstream servers are slow`,
@@ -245,7 +248,7 @@ export class UpstreamForwarder implements Forwarder {
       )
       .finally(() => {
         this.#pending.delete(key);
-        this.#shares.leave(request.asker);
+        leave();
       });
     this.#pending.set(key, { work, returns: returns.signal });
     return work;

@@ -8,7 +8,7 @@
  */
 import type { Ip } from "../../base/addr/index.ts";
 import { detach } from "../../base/defects/index.ts";
-import { Shares } from "../../base/queue/index.ts";
+import { ClientShares, type OwnerOf } from "../client-shares.ts";
 
 export interface QueryHandlers {
   /** Never rejects. */
@@ -16,6 +16,7 @@ export interface QueryHandlers {
   readonly onDropped: () => void;
   /** Called for a client whose query was dropped because it has its share. */
   readonly onLimited: (client: string) => void;
+  readonly ownerOf?: OwnerOf;
 }
 
 /** As many as libuv reads from a socket per turn. */
@@ -24,7 +25,7 @@ const startsWhileBehind = 2;
 
 export class UdpQueries {
   readonly #handlers: QueryHandlers;
-  readonly #shares: Shares;
+  readonly #shares: ClientShares;
   /** Queries that have not started, by client, in the order of the clients' turns. */
   readonly #waiting = new Map<Ip, (() => void)[]>();
   #arrived = 0;
@@ -33,7 +34,7 @@ export class UdpQueries {
 
   constructor(handlers: QueryHandlers, max: number) {
     this.#handlers = handlers;
-    this.#shares = new Shares({ max, onLimited: handlers.onLimited });
+    this.#shares = new ClientShares(max, handlers.onLimited, handlers.ownerOf);
   }
 
   /** Number of queries that wait or are in progress. */
@@ -44,14 +45,15 @@ export class UdpQueries {
   /** The query may be read later, so its bytes must not change. */
   answer(query: Uint8Array, client: Ip, send: (reply: Uint8Array) => void): void {
     this.#arrived++;
-    if (!this.#shares.enter(client)) {
+    const leave = this.#shares.enter(client);
+    if (!leave) {
       this.#handlers.onDropped();
       return;
     }
     const start = () => {
       if (this.#started++ === 0) setImmediate(this.#nextTurn);
       const answering = this.#handlers.handle(query, client).then((reply) => {
-        this.#shares.leave(client);
+        leave();
         if (reply) send(reply);
       });
       detach("answer a DNS query", answering, this.#handlers.onDropped);

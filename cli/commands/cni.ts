@@ -78,6 +78,11 @@ async function warnIfUnknown({ runDir, network = "default", also = [] }: CniOpti
     }
   } catch (error) {
     if (!isFabricError(error)) throw error;
-    process.stderr.write(`heddle: ${error.message}\n`);
+    // With ACLs, the operator of a node usually has no token there, and the installation needs none.
+    const note =
+      error.code === "REGISTRY_PERMISSION_DENIED"
+        ? "the names of the networks were not checked, because that needs a token in HEDDLE_TOKEN"
+        : error.message;
+    process.stderr.write(`heddle: ${note}\n`);
   }
 }

@@ -64,6 +64,13 @@ test("a name stays the tenant's after its last instance, also on a node that has
   expect(cluster.dig(n1, "db.service.consul")).toEqual([shared]);
 });
 
+test("`heddle cni install` needs no token on a node, and says what it could not check", () => {
+  const install = n1.heddle("cni", "install", "--bin-dir", n1.binDir, "--conf-dir", n1.confDir);
+  const { status, stderr } = n1.tryRun([...install, "--also", "physics"], { env: { HEDDLE_TOKEN: "" } });
+  expect(status).toBe(0);
+  expect(stderr).toMatch(/^heddle: the names of the networks were not checked[^\n]*\n$/);
+});
+
 test("it stays so while the servers are away, and after all processes have restarted", async () => {
   const servers = cluster.hosts.filter((host) => host !== n1);
   await Promise.all(servers.map((host) => cluster.fabric.agent(host).stop()));

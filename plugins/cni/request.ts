@@ -9,6 +9,8 @@ export interface CniRequest {
   readonly stdin: Uint8Array;
 }
 
+/** Maximum size of one call's environment and configuration, and of its reply. */
+export const requestBytesMax = 1 << 20;
 /** Maximum number of variables per call; the specification has six. */
 const variablesMax = 64;
 

@@ -9,7 +9,7 @@ import type { Clock } from "../../base/clock/index.ts";
 import { detach, guardServer } from "../../base/defects/index.ts";
 import { listenPrivately, removeSocket } from "../unix-socket.ts";
 import { type CniAnswer, cniErrorNumbers, errorAnswer } from "./answer.ts";
-import { requestBytesMax } from "./shim/program.ts";
+import { requestBytesMax } from "./request.ts";
 import { newestCniVersion } from "./version.ts";
 
 const action = "answer a CNI call";

@@ -13,12 +13,11 @@
  */
 
 import { endpointLimits } from "../../endpoint/options.ts";
+import { requestBytesMax } from "../request.ts";
 import type { Program } from "./elf.ts";
 import type { Instruction } from "./instruction.ts";
 import { append, branchIf, call, jump, label, remaining, spaceLeft, unlessBeginsWith } from "./phrase.ts";
 
-/** Maximum size of one call's environment and configuration, and of its reply. */
-export const requestBytesMax = 1 << 20;
 /** Time limit of each single wait for the agent; longer than the agent's own deadline. */
 export const answerTimeoutSeconds = endpointLimits.deadlineMs / 1000 + 5;
 /** The same for a request for versions or the status, which must not hold up a runtime while the agent hangs. */

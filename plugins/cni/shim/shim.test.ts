@@ -8,7 +8,7 @@ import { createServer, type Server, type ServerOpts, type Socket } from "node:ne
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { testDirectory } from "../../../test/fixtures/directory.ts";
-import { requestBytesMax } from "./program.ts";
+import { requestBytesMax } from "../request.ts";
 import { buildShim } from "./shim.ts";
 
 /** qemu emulates the other processor; the package is qemu-user-static. */

@@ -4,6 +4,7 @@
  */
 import { FabricError } from "../../../base/errors/index.ts";
 import { type CniErrorNumber, cniErrorNumbers, errorAnswer, successAnswer } from "../answer.ts";
+import { requestBytesMax } from "../request.ts";
 import { newestCniVersion, versionResult } from "../version.ts";
 import { arm64 } from "./arm64.ts";
 import { assemble } from "./elf.ts";
@@ -12,7 +13,6 @@ import {
   answerTimeoutSeconds,
   type CannedAnswers,
   type Protocol,
-  requestBytesMax,
   shimProgram,
   shimSignature,
 } from "./program.ts";

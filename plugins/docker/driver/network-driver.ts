@@ -31,7 +31,7 @@ import { type BridgeOptions, defaultHostIp } from "./bridge-options.ts";
 import type { DockerAddresses, FabricPlan } from "./fabric-plan.ts";
 import type { DockerJournal } from "./journal.ts";
 import type { NetworkMessage } from "./messages.ts";
-import { isMadeName, makeNetwork } from "./network-make.ts";
+import { isMadeName } from "./network-options.ts";
 import { isDockerOwner } from "./owners.ts";
 import type { DockerEndpoint, DockerNetwork } from "./records.ts";
 
@@ -70,6 +70,7 @@ export class NetworkDriver {
 
   /** @throws DOCKER_NETWORK_INVALID, DOCKER_OPTION_INVALID, and the fabric's errors for a new network */
   async createNetwork(message: NetworkMessage<"CreateNetwork">): Promise<object> {
+    const { makeNetwork } = await import("./network-make.ts");
     await makeNetwork(this.#options, message);
     return {};
   }

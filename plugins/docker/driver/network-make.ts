@@ -26,7 +26,7 @@ import {
 import type { DockerAddresses, FabricPlan, PlannedNetwork, PlannedSpec } from "./fabric-plan.ts";
 import type { DockerJournal } from "./journal.ts";
 import type { IpamData, NetworkMessage } from "./messages.ts";
-import { type NetworkOptions, networkOptions } from "./network-options.ts";
+import { isMadeName, type NetworkOptions, networkOptions } from "./network-options.ts";
 import { addressSpace } from "./pool-driver.ts";
 import type { DockerPool } from "./records.ts";
 import { subnetProblem, subnetWords } from "./subnets.ts";
@@ -40,11 +40,6 @@ interface Parts {
 }
 
 const madePrefix = "docker-";
-
-/** True for the name of a fabric network that was created for a Docker network and has no other use. */
-export function isMadeName(name: string): boolean {
-  return /^docker-[0-9a-f]{12}$/.test(name);
-}
 
 /** Idempotent. */
 export async function makeNetwork(parts: Parts, message: NetworkMessage<"CreateNetwork">): Promise<void> {

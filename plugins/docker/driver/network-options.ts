@@ -103,3 +103,8 @@ function policyOf(named: Isolation | undefined, isInternal: boolean): Isolation 
     `create the Docker network: --internal and heddle.policy=${named} exclude each other; omit one`,
   );
 }
+
+/** True for the name of a fabric network that was created for a Docker network and has no other use. */
+export function isMadeName(name: string): boolean {
+  return /^docker-[0-9a-f]{12}$/.test(name);
+}

@@ -77,6 +77,7 @@ export const tenantServicesPart = agentPart({
           "follow the tenants' services",
           fabric.whenConfirmed().then(follow, () => undefined),
         ),
+      status: () => loaded?.components() ?? [],
       tenantProblems: () => [
         ...(loaded?.problems() ?? []),
         ...[...refused()].flatMap(([id, { summary, fix = "register it again" }]) => {

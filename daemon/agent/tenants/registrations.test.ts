@@ -400,6 +400,15 @@ test("a tenant cannot publish the port of the operator's service, and Nomad's ea
   expect(await catalog()).toEqual([]);
 });
 
+test("an earlier service of the operator at a tenant's port is a problem until it is registered again", async () => {
+  const { register, root, node, containers, catalog } = await open();
+  await register(root, atNode);
+  node.published = [published("10.60.0.5")];
+  expect(containers.components()).toMatchObject([{ summary: expect.stringContaining("tenant physics") }]);
+  await register(root, atNode);
+  expect([containers.components(), await catalog()]).toEqual([[], ["physics-cache"]]);
+});
+
 test("the routes of the catalog give a tenant's container to no other owner", async () => {
   const { call, root, writer } = await open();
   for (const record of openingRecords("n1", { api: undefined, ports: [published("10.60.0.5")] }))

@@ -5,10 +5,16 @@
  * A published port tells the container. Nomad's services also have their allocation in their ID, which the author of a job
  * cannot choose, so they are found without a published port too.
  *
- * Always holds: no service of the operator is at a tenant's published port, whichever of the two comes first.
+ * A tenant cannot publish the port of a service of the operator either, so the order of the two does not matter.
  */
 import { networkInterfaces } from "node:os";
-import { type ContainerTarget, loadCheckTargets, type ServiceContainers } from "../../../api/index.ts";
+import {
+  type ComponentStatus,
+  type ContainerTarget,
+  loadCheckTargets,
+  problemRows,
+  type ServiceContainers,
+} from "../../../api/index.ts";
 import { familyOf, type Ip, isIp, isLoopback, parseIp } from "../../../base/addr/index.ts";
 import { type Fault, faultOf } from "../../../base/errors/index.ts";
 import type { Tenancy } from "../../../base/tenancy/index.ts";
@@ -39,6 +45,7 @@ export interface NodeContainersOptions {
 
 /** Refused services of running allocations that a node remembers for `heddle tenant show`, per tenant. */
 const refusalsMax = 16;
+const problemsShownMax = 5;
 const nomadPrefix = "_nomad-task-";
 
 export class NodeContainers implements ServiceContainers {
@@ -89,13 +96,25 @@ export class NodeContainers implements ServiceContainers {
     return [...this.#refusals.values()];
   }
 
+  /** Reports the services that came before the rule, or from a file. Nobody would register those again. */
+  components(): readonly ComponentStatus[] {
+    const problems = this.#options.state.services().flatMap((service) => {
+      const { id, address, port } = service;
+      const target = isOperators(service) && port > 0 && this.behind(id, address, port);
+      if (!target) return [];
+      return {
+        code: "port-published-twice" as const,
+        summary: `service ${JSON.stringify(id)} of the operator has the host's port ${port}, which leads to a container of tenant ${target.tenant}`,
+        fix: "register it again through the API, which gives it to that tenant, or give one of the two another port",
+      };
+    });
+    return problemRows("tenant ports", problems.slice(0, problemsShownMax));
+  }
+
   /** A tenant's container would get the clients of the operator's service at the same port. */
   reservedPorts({ network, containerId }: PortClaimant): ReservedPorts {
     const services = this.#tenancy.ofNetwork(network) === undefined ? [] : this.#options.state.services();
-    const others = services.filter(
-      (each) =>
-        !isInternal(each) && !(tenantMeta.record in each.meta) && allocationOf(each.id) !== containerId,
-    );
+    const others = services.filter((each) => isOperators(each) && allocationOf(each.id) !== containerId);
     return (port) => {
       const isTaken = others.some(
         (each) =>
@@ -178,6 +197,10 @@ export class NodeContainers implements ServiceContainers {
     );
     return isLocal ? [ip] : [];
   }
+}
+
+function isOperators(service: ServiceRecord): boolean {
+  return !isInternal(service) && !(tenantMeta.record in service.meta);
 }
 
 function allocationOf(serviceId: string): string | undefined {

@@ -298,6 +298,13 @@ const ofData = [
     "servers write their time every ten minutes, and delete the record of one that has stopped",
   ),
   row(
+    "a name that a tenant holds (`tenant-names/`)",
+    "24 hours of running time after its last instance, or until the tenant is removed",
+    "Until then, [the name does not lead to the operator's service](dns.md#names-of-tenants).",
+    "registry/tenancy/name-holder",
+    "a tenant holds a name from its first instance until a day after its last one",
+  ),
+  row(
     "the running time (`running-time`)",
     "without end",
     "Old marks are merged, so the record stays small.",

@@ -59,7 +59,7 @@ export const sharesOfClients: readonly string[] = [
   "A lone client may use all of a limit. When the limit is reached, the client that holds most is refused, and clients that hold " +
     "less are still served. `heddle status` names a client in the row `clients` for 30 s after its last refusal: an address " +
     "(see `heddle ipam who`), or the accessor ID of a token.",
-  "For DNS, a client is a source address. For HTTP, it is a token, or else a source address. A login counts for its address. " +
+  "For the queries of DNS, a client is a tenant with all its networks, a network of the operator, or else a source address; within it, a container that holds less than half of the average still gets spare places. For connections of DNS and in the fast thread's queue, a client is a source address. For HTTP, it is a token, or else a source address. A login counts for its address. " +
     "So does a connection, except that one without TLS on loopback counts for the token of its first request. Programs of one " +
     "host therefore need tokens of their own to get separate shares; without ACLs, any text serves as a token. Shares protect " +
     "from a client that is too busy, not from one that invents addresses or tokens.",

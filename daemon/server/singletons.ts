@@ -128,7 +128,7 @@ function startWork(options: SingletonsOptions, store: Store): Work {
   ];
   let names: Promise<Work> | undefined;
   const holdNames = () => {
-    if (names || registry.acl.tenants.size === 0) return;
+    if (names || registry.tenancy.isEmpty) return;
     const onFailure = failed("record the names of a tenant");
     names = loadNameHolder().then(
       ({ NameHolder }) => new NameHolder({ store, registry, clock, ages, onFailure }),

@@ -19,7 +19,11 @@ let token: string;
 
 const api = (path: string, body?: object) =>
   h1.run([
-    ...["curl", "-sS", "--fail-with-body", "--oauth2-bearer", token],
+    "curl",
+    "-sS",
+    "--fail-with-body",
+    "--oauth2-bearer",
+    token,
     ...(body ? ["-XPUT", "-d", JSON.stringify(body)] : []),
     `http://127.0.0.1:8500/v1/${path}`,
   ]);

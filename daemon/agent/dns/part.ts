@@ -17,13 +17,13 @@ import { dataplanePart } from "../dataplane/part.ts";
 import { nodePart, underlayPart } from "../node/part.ts";
 import { ownRecordsPart } from "../own-records/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
-import type { HeldNames } from "../tenants/held-names.ts";
 import { AddressUses } from "./address-uses.ts";
 import { ClientLocations } from "./client-locations.ts";
 import { DnsService } from "./dns-service.ts";
 import { FabricContainers } from "./fabric-containers.ts";
 import { followNetworks } from "./fabric-networks.ts";
 import { GuardedCatalog, whyAllHidden } from "./guarded-catalog.ts";
+import type { HeldNames } from "./held-names.ts";
 import { LostNames } from "./lost-names.ts";
 import { ViewCatalog } from "./view-catalog.ts";
 
@@ -129,7 +129,7 @@ export const dnsPart = agentPart({
           ...networks,
           isHeld: (tenant, name) =>
             held?.has(tenant, name) ??
-            import("../tenants/held-names.ts").then(({ HeldNames }) => {
+            import("./held-names.ts").then(({ HeldNames }) => {
               held ??= new HeldNames(connection.client, clock, views, networks);
               return held.has(tenant, name);
             }),

@@ -10,7 +10,7 @@ import type { TenantRecord } from "../../../base/tenancy/index.ts";
 import type { ViewHandle } from "../../../control/index.ts";
 import type { FabricNetworks, MaybePromise } from "../../../dns/index.ts";
 import { heldNamesOf } from "../../../registry/index.ts";
-import { type ViewCatalog, type ViewOpener, viewCatalogLimits } from "../dns/view-catalog.ts";
+import { type ViewCatalog, type ViewOpener, viewCatalogLimits } from "./view-catalog.ts";
 
 interface OpenView {
   readonly handle: ViewHandle;

@@ -275,7 +275,8 @@ test("registrations end with their tenant, also if a new one has its name and it
   await register(root, { Name: "web" });
   await followTenants(state, () => registry.tenancy, log);
   expect(state.services()).toHaveLength(2);
-  const { revision } = await store.txn({ success: [{ op: "delete", key: "acl/tenants/physics" }] });
+  const keys = ["ipam/networks/physics", "acl/tenants/physics"];
+  const { revision } = await store.txn({ success: keys.map((key) => ({ op: "delete", key })) });
   await registry.applied(revision);
   // An agent that was down sends it before it has removed it.
   await state.registerService({ ...(state.service(db.Name) ?? expect.unreachable()), port: 81 });

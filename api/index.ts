@@ -5,6 +5,7 @@ export { seesCheck } from "./access/guarded-reads.ts";
 export { hiddenName, readableEntries, withReadableSentences } from "./access/hidden-services.ts";
 export { unobservedReason } from "./access/tenant-addresses.ts";
 export type { ContainerTarget, ServiceContainers } from "./access/tenant-agent.ts";
+export { TenantTurns } from "./access/tenant-turns.ts";
 export type { AgentBackend, SelfInfo } from "./agent/agent-backend.ts";
 export type { ApiOptions, ServerBackends } from "./api-options.ts";
 export { boundedWaitMs } from "./blocking/long-polls.ts";

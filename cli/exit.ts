@@ -43,6 +43,7 @@ const notFound: readonly ErrorCode[] = [
   "REGISTRY_SNAPSHOT_NO_MATCH",
   "SET_NOT_FOUND",
   "TENANT_NOT_FOUND",
+  "TENANT_TOKEN_NOT_FOUND",
 ];
 
 /** Returns 1 for a failure, 2 for wrong usage, 3 if Heddle cannot be reached, 4 for not found, 5 for a copied machine. */

@@ -23,7 +23,14 @@ export type { Declaration } from "./sets/declaration/schema.ts";
 export { setLimits } from "./sets/limits.ts";
 export type { ImportedSet, PlanStep, SetPlan, SetRequest, SetSummary } from "./sets/shapes.ts";
 export { loadParts, startAgent, startServer, startUp } from "./start.ts";
-export type { Holdings, NewTenant, QuotaChanges, Tenant } from "./tenants/shapes.ts";
+export type {
+  Holdings,
+  NewTenant,
+  NewTenantToken,
+  QuotaChanges,
+  Tenant,
+  TenantToken,
+} from "./tenants/shapes.ts";
 
 /** Loads the test of whether the fast path suits this host, for the set-up and the doctor. */
 export const loadFastPathObstacles = () => import("./fast-path/obstacles.ts");

@@ -107,6 +107,8 @@ const statusOfCode: Partial<Record<ErrorCode, number>> = {
   TENANT_NAMES_TAKEN: 409,
   TENANT_NOT_FOUND: 404,
   TENANT_QUOTA: 429,
+  TENANT_TOKEN_NOT_FOUND: 404,
+  TENANT_TOKEN_REFUSED: 403,
 };
 
 /** Consul uses 500 for these errors, but the request caused them, so they do not belong in the log. */

@@ -29,6 +29,7 @@ export const tenantQuotas = {
   queries: { title: "prepared queries", one: "prepared query", flag: "queries", max: 100 },
   peers: { title: "peers", one: "peer", flag: "peers", max: 100 },
   sets: { title: "sets", one: "set", flag: "sets", max: 16 },
+  tokens: { title: "tokens", one: "token", flag: "tokens", max: 100 },
 } as const;
 
 export type QuotaName = keyof typeof tenantQuotas;

@@ -71,6 +71,10 @@ whose names begin with ${name}-. ${api}
   export HEDDLE_HTTP=http://127.0.0.1:8500
   heddle tenant show ${name}
 
+Keep this token in a safe place, and give each person and program one that you can revoke.
+
+  heddle tenant token create --description alice    # also with --read-only and --ttl 8h
+
 Add this to each Compose file. Begin each project's name with ${name}-, so that it differs from those of other teams.
 
   name: ${name}-app
@@ -132,12 +136,15 @@ function describe({ name, networks, machines, tokens, quotas, problems }: Tenant
     "",
     table(
       ["QUOTA", "USED", "MAXIMUM", "COUNTS"],
-      quotaNames.map((quota) => [
-        tenantQuotas[quota].flag,
-        shownAmount(quota, quotas[quota].used),
-        shownAmount(quota, quotas[quota].max),
-        tenantQuotas[quota].title,
-      ]),
+      // A server of an earlier release lacks some quotas.
+      quotaNames
+        .filter((quota) => quota in quotas)
+        .map((quota) => [
+          tenantQuotas[quota].flag,
+          shownAmount(quota, quotas[quota].used),
+          shownAmount(quota, quotas[quota].max),
+          tenantQuotas[quota].title,
+        ]),
     ),
   ].join("\n");
 }

@@ -76,4 +76,44 @@ export function defineTenant(program: Command): void {
     .option("--dry-run", "only list what the tenant owns")
     .option("--yes", "do not ask")
     .action(async (name, options) => (await load()).remove(name, options));
+  defineToken(tenant);
+}
+
+function defineToken(tenant: Command): void {
+  const loadToken = () => import("../commands/tenant-token.ts");
+  const token = define(
+    tenant,
+    "token",
+    "manage the tokens of a tenant, with one of its tokens or as the operator",
+    "heddle tenant token create --read-only --ttl 720h",
+    "heddle tenant token ls",
+  );
+  remote(
+    define(
+      token,
+      "create",
+      "create a token; if a tenant's token creates it, it is never stronger than that one, and ends with it",
+      "heddle tenant token create --description 'CI of the shop'",
+      "heddle tenant token create --read-only --ttl 8h",
+      "heddle tenant token create --tenant physics",
+    ),
+  )
+    .option("--tenant <name>", "tenant of the new token (default: that of your token)")
+    .option("--description <text>", "who or what uses the token")
+    .option("--read-only", "let it read everything of the tenant, and change nothing")
+    .option("--ttl <duration>", "lifetime, for example 8h (default: that of your token)")
+    .action(async (options) => (await loadToken()).create(options));
+  remote(define(token, "ls", "list the tokens without their secrets", "heddle tenant token ls"))
+    .option("--tenant <name>", "only those of this tenant")
+    .action(async (options) => (await loadToken()).list(options));
+  remote(
+    define(
+      token,
+      "rm",
+      "revoke a token, and all tokens that were created with it",
+      "heddle tenant token rm 5f0c1a52-8f4e-4d1b-9c57-3e2a6b7d9f10",
+    ),
+  )
+    .argument("<id>", "ID of the token, as `ls` shows it")
+    .action(async (id, options) => (await loadToken()).remove(id, options));
 }

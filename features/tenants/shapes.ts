@@ -49,6 +49,33 @@ export const newTenantShape = z.strictObject({
 });
 export type NewTenant = Tenant & Omit<z.infer<typeof newTenantShape>, keyof Tenant>;
 
+export const tenantTokenSpec = z.strictObject({
+  tenant: z.string().max(64).exactOptional().describe("Default: the tenant of the request's token."),
+  description: z.string().max(256).exactOptional(),
+  readOnly: z.boolean().exactOptional(),
+  ttlMs: z.number().min(1000).exactOptional().describe("Lifetime. It is cut to that of the token's creator."),
+});
+export type TenantTokenSpec = z.infer<typeof tenantTokenSpec>;
+
+export const tenantTokenShape = z.strictObject({
+  id: z.string().describe("The accessor ID, which is not secret."),
+  tenant: z.string(),
+  description: z.string(),
+  origin: z.enum(["operator", "team", "login"]),
+  creator: z
+    .string()
+    .exactOptional()
+    .describe("With the origin `team`: the token whose policies it has, and with which it ends."),
+  readOnly: z.boolean().describe("Policies of the operator can also restrict a token that is not read-only."),
+  current: z.boolean().describe("Whether it is the token of the request."),
+  createdAtMs: z.number(),
+  expiresAtMs: z.number().exactOptional(),
+});
+export type TenantToken = z.infer<typeof tenantTokenShape>;
+
+export const newTenantTokenShape = tenantTokenShape.extend({ secret: z.string() });
+export type NewTenantToken = z.infer<typeof newTenantTokenShape>;
+
 export const holdingsShape = z.array(
   z.strictObject({
     kind: z.string().describe("A noun in the singular, such as `key`."),

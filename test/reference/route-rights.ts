@@ -170,6 +170,9 @@ const rows = `
 /v1/heddle/sets/* | DELETE | operator:write | - | no no yes yes
 /v1/heddle/status | GET | agent:read | - | no no yes no
 /v1/heddle/status/fabric | GET | operator:read | - | no no yes no
+/v1/heddle/tenant-tokens | GET | acl:read | - | no no no yes
+/v1/heddle/tenant-tokens | POST | acl:write | - | no no no yes
+/v1/heddle/tenant-tokens/* | DELETE | acl:write | - | no no no yes
 /v1/heddle/tenants | GET | operator:read | - | no no yes yes
 /v1/heddle/tenants | POST | acl:write operator:write | - | no no no no
 /v1/heddle/tenants/* | GET | operator:read | - | no no yes yes

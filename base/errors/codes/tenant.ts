@@ -35,4 +35,14 @@ export const tenantCodes = [
    * Fix: Remove unused entries, or let the operator raise the quota with `heddle tenant update`.
    */
   "TENANT_QUOTA",
+  /**
+   * No valid token of the tenant has this ID.
+   * Fix: List the tokens with `heddle tenant token ls`.
+   */
+  "TENANT_TOKEN_NOT_FOUND",
+  /**
+   * The request's token may not create a token, or may not revoke this one.
+   * Fix: Use the token that the message names, or ask the operator.
+   */
+  "TENANT_TOKEN_REFUSED",
 ] as const;

@@ -4,14 +4,20 @@ import { json, networkSpec, type Operation, operation } from "../../../api/index
 import type { Rights } from "../../../registry/index.ts";
 import { holdingsShape, newTenantShape, quotaChangesShape, quotasShape, tenantShape } from "../shapes.ts";
 import type { TenantDirectory } from "./directory.ts";
+import { tenantTokenOperations } from "./token-routes.ts";
+import type { TenantTokens } from "./tokens.ts";
 
 const path = "/v1/heddle/tenants";
 const argument = { description: "Name of the tenant." };
 const answers = { 200: { description: "The tenant.", schema: tenantShape } };
 
-/** `directory` loads its code at the first request about tenants. */
-export function tenantOperations(directory: () => Promise<TenantDirectory>): readonly Operation[] {
+/** `directory` and `tokens` load their code at the first request that needs it. */
+export function tenantOperations(
+  directory: () => Promise<TenantDirectory>,
+  tokens: () => Promise<TenantTokens>,
+): readonly Operation[] {
   return [
+    ...tenantTokenOperations(tokens),
     operation({
       id: "listTenants",
       needs: "tenant:read",

@@ -22,6 +22,8 @@ export const serverProblems = {
   "tenants-unprotected": {},
   /** A network belongs to a tenant that the store does not have, as after the restore of an older backup. */
   "tenant-lost": {},
+  /** A token or role of a tenant has a policy that grants more than a tenant can have. These rules have no effect. */
+  "tenant-policy-without-effect": {},
   /** Records of the store cannot be read. */
   "store-damaged": {},
   /** The operator's own etcd or Consul has lost its quorum. */

@@ -14,10 +14,17 @@ import {
   tenantQuotas,
 } from "../../../base/tenancy/index.ts";
 import { count, formatNumber, shellWord, someOf } from "../../../base/text/index.ts";
-import { isValidToken, routerConflicts, serviceOfOwner, tenantTemplate } from "../../../registry/index.ts";
+import {
+  isValidToken,
+  routerConflicts,
+  serviceOfOwner,
+  tenantTemplate,
+  tenantTokenProblems,
+} from "../../../registry/index.ts";
 import { portsShare, problemsShare, type Tenant } from "../shapes.ts";
 import { readHoldings } from "./holdings.ts";
 import type { TenantSources } from "./sources.ts";
+import { countedTokens } from "./tokens.ts";
 
 /** The share of a quota or a pool from which on a tenant is warned. */
 const warningShare = 0.8;
@@ -50,6 +57,7 @@ export async function overviewOf(
     const held = (matches: (kind: (typeof kinds)[number]) => boolean) =>
       kinds.find(matches)?.byTenant.get(name) ?? [];
     const counted: Partial<Record<QuotaName, number>> = {
+      tokens: countedTokens(registry.acl, clock, name),
       keyBytes: registry.kvUse.bytesIn(name),
       publishedPorts: Math.max(0, ...ofNodes.map(({ ports }) => ports[name] ?? 0)),
       publicAddresses: publicServices.get(name)?.length ?? 0,
@@ -76,6 +84,7 @@ export async function overviewOf(
     const failed = [...new Set(failing.get(name)?.map(({ serviceName }) => serviceName))].toSorted();
     const problems = [
       ...missingParts(name, networks.length, tokens),
+      ...tenantTokenProblems(registry.acl, name),
       ...quotaNames.flatMap((quota) => nearQuota(name, quota, quotas[quota])),
       ...networks.flatMap((network) => nearlyFull(network.name, network.pools)),
       ...(failed.length > 0

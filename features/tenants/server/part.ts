@@ -10,12 +10,14 @@ import {
   serverPart,
   storePart,
 } from "../../../daemon/server/index.ts";
+import { tenantTokenProblems } from "../../../registry/index.ts";
 import { peersPart } from "../../peers/server/part.ts";
 import { policyPart } from "../../policy/server/part.ts";
 import { publicAddressesPart } from "../../public-addresses/server/part.ts";
 import type { Tenant } from "../shapes.ts";
 import type { TenantDirectory } from "./directory.ts";
 import type { DeclaredSets } from "./sources.ts";
+import type { TenantTokens } from "./tokens.ts";
 
 declare module "../../../daemon/server/index.ts" {
   interface ServerHooks {
@@ -58,12 +60,22 @@ export const tenantsPart = serverPart({
       (opened ??= import("./directory.ts").then(
         (loaded) => new loaded.TenantDirectory({ ...api, ...others, issuer, sets, store, clock, httpsPort }),
       ));
+    let ofTokens: Promise<TenantTokens> | undefined;
+    const tokens = () =>
+      (ofTokens ??= import("./tokens.ts").then((loaded) => new loaded.TenantTokens({ ...api, clock })));
     return {
       value: directory,
-      operations: async () => (await import("./routes.ts")).tenantOperations(directory),
+      operations: async () => (await import("./routes.ts")).tenantOperations(directory, tokens),
       status() {
         const { tenants, lost } = registry.tenancy;
-        const problems = [...(acl?.defaultPolicy === "deny" ? [] : [withoutAcls]), ...lost.map(lostTenant)];
+        const ofPolicies = [...tenants.keys()]
+          .flatMap((name) => tenantTokenProblems(registry.acl, name))
+          .map((advice): Problem => ({ code: "tenant-policy-without-effect", ...advice }));
+        const problems = [
+          ...(acl?.defaultPolicy === "deny" ? [] : [withoutAcls]),
+          ...lost.map(lostTenant),
+          ...ofPolicies,
+        ];
         return tenants.size === 0
           ? []
           : [statusRow("tenants", problems, { ok: count(tenants.size, "tenant") })];

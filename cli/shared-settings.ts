@@ -1,6 +1,7 @@
 /** The options that must be the same on all servers and have no value in the store. The status compares them. */
+
+import { printQuantity } from "../base/text/index.ts";
 import { listValue, type ServerOptions } from "../daemon/index.ts";
-import { printQuantity } from "./config/quantity.ts";
 import { settableLimits } from "./config/settable-limits.ts";
 import { clustersOption } from "./kubernetes-options.ts";
 import type { ServerFlags } from "./options.ts";

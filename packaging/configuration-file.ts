@@ -2,8 +2,9 @@
  * `/etc/heddle/heddle.yaml`: every option of `up`, `server` and `agent`, explained and commented out,
  * generated from their definitions. Keys are the flags' names.
  */
+
+import { printQuantity } from "../base/text/index.ts";
 import { boundsOf } from "../cli/config/limit-settings.ts";
-import { printQuantity } from "../cli/config/quantity.ts";
 import { roles } from "../cli/config/roles.ts";
 import { settableLimits } from "../cli/config/settable-limits.ts";
 import type { DescribedCommand, DescribedOption } from "./described-command.ts";

@@ -7,3 +7,4 @@ export { ago, count, formatAge, formatDuration, formatNumber } from "./quantitie
 export { shellOperands, shellWord, shownName } from "./quoting.ts";
 export { someOf } from "./some-of.ts";
 export { linesOf, readAtMost } from "./streams.ts";
+export { parseQuantity, printQuantity, type Unit } from "./units.ts";

@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { defaultHttpLimits } from "../../api/index.ts";
+import { printQuantity } from "../../base/text/index.ts";
 import { controlServerLimits } from "../../control/index.ts";
 import { defaultStoreLimits } from "../../store/index.ts";
 import { suiteDirectory } from "../../test/fixtures/directory.ts";
@@ -10,7 +11,6 @@ import { productFiles } from "../../test/rules/source-files.ts";
 import { createProgram } from "../program.ts";
 import { ConfigFile } from "./config-file.ts";
 import { type LimitSettings, processLimits } from "./limit-settings.ts";
-import { printQuantity } from "./quantity.ts";
 import { settableLimits } from "./settable-limits.ts";
 
 const root = suiteDirectory();

@@ -1,9 +1,9 @@
 /** Checks the keys under `limits:`, and turns them into the options of a process. */
 import { FabricError } from "../../base/errors/index.ts";
+import { parseQuantity, printQuantity } from "../../base/text/index.ts";
 import type { ProcessLimits } from "../../daemon/index.ts";
 import { nearest } from "./nearest.ts";
 import type { ConfigEntry } from "./parse-config.ts";
-import { parseQuantity, printQuantity } from "./quantity.ts";
 import { kvValueBytesByEngine, type SettableLimit, settableLimits } from "./settable-limits.ts";
 
 /** Values by key, in bytes and milliseconds. */

@@ -4,8 +4,9 @@
  *
  * To add a key, add an entry here, pass its group of `ProcessLimits` to the part, and name the key in the part's error.
  */
+
+import type { Unit } from "../../base/text/index.ts";
 import type { ProcessLimits } from "../../daemon/index.ts";
-import type { Unit } from "./quantity.ts";
 
 /** `group.name` in `ProcessLimits`. */
 export type LimitTarget = {

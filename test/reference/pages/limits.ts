@@ -1,6 +1,7 @@
 /** docs/reference/limits.md: the keys under `limits:`, then the fixed limits that a user can meet, with their doc comments. */
+
+import { printQuantity } from "../../../base/text/index.ts";
 import { boundsOf } from "../../../cli/config/limit-settings.ts";
-import { printQuantity } from "../../../cli/config/quantity.ts";
 import { settableLimits } from "../../../cli/config/settable-limits.ts";
 import { listFiles, productFiles } from "../../rules/source-files.ts";
 import { limitsOf } from "../limit-comments.ts";

@@ -7,7 +7,7 @@ import { networkSpec } from "../../../api/index.ts";
 import { policyShape } from "../../../policy/index.ts";
 import { bgpPeerSpec } from "../../bgp/server/routes.ts";
 import { wireguardPeerSpec } from "../../peers/server/routes.ts";
-import { quotasShape } from "../../tenants/shapes.ts";
+import { declaredQuotas } from "./quotas.ts";
 
 const text = z.string();
 const freeText = z.string({
@@ -62,7 +62,7 @@ const network = networkSpec.extend({
   routedClients: z.enum(["closed", "firewall"]).exactOptional(),
 });
 
-const tenant = z.strictObject({ name: text.max(64), quotas: quotasShape.exactOptional() });
+const tenant = z.strictObject({ name: text.max(64), quotas: declaredQuotas.exactOptional() });
 
 const peer = bgpPeerSpec
   .omit({ password: true })

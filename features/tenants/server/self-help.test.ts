@@ -232,6 +232,18 @@ test("an apply draws pools, which a repeated apply and the restorer keep", async
   }
 });
 
+test("a declaration takes the names and sizes of quotas as the command does, and explains a mistake", async () => {
+  const { applied, refused, registry, root } = await fabric();
+  const withQuotas = (quotas: object) => ({ ...declared, tenants: [{ name: "optics", quotas }] });
+  await applied(root, withQuotas({ keyBytes: "128MiB", "published-ports": 5 }));
+  expect(registry.acl.tenants.get("optics")?.quotas).toEqual({ keyBytes: 2 ** 27, publishedPorts: 5 });
+  expect((await applied(root, withQuotas({ "key-bytes": 2 ** 27, publishedPorts: 5 }))).steps).toEqual([]);
+  expect(await refused(root, withQuotas({ keyBytes: "much" }))).toContain("a size such as 64MiB");
+  expect(await refused(root, withQuotas({ peers: -1 }))).toContain("a whole number");
+  expect(await refused(root, withQuotas({ keys: 1 }))).toContain("use keyBytes, services");
+  expect(await refused(root, withQuotas({ keyBytes: 1, "key-bytes": 2 }))).toContain("remove one");
+});
+
 test("an apply changes the quotas of a tenant, and removes it only if it owns nothing else", async () => {
   const { ask, applied, refused, registry, root } = await fabric();
   expect(await refused(root, { ...declared, tenants: [] })).toContain("there is no tenant");

@@ -114,7 +114,13 @@ export {
   ServingCertificateRenewal,
   type ServingCertificateRenewalOptions,
 } from "./trust/serving-certificate.ts";
-export { joinNames, namesOfNode, namesOfServer, type ServingNames } from "./trust/serving-names.ts";
+export {
+  joinNames,
+  namesOfNode,
+  namesOfServer,
+  ownNodeAddress,
+  type ServingNames,
+} from "./trust/serving-names.ts";
 export type { TrustSummary } from "./trust/trust-summary.ts";
 export {
   authoritiesItem,

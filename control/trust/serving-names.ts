@@ -12,6 +12,8 @@ export interface ServingNames {
 
 const domains = ["consul", "heddle"];
 const loopback = ["127.0.0.1", "::1"] as readonly string[] as readonly Ip[];
+/** Containers reach their own node at their gateway. Like loopback, that address never leads to another machine. */
+export const ownNodeAddress = "169.254.1.1" as Ip;
 
 /** Returns the names of a node's agent as in DNS, and its addresses from the catalog. */
 export function namesOfNode(node: string, datacenter: string, addresses: readonly Ip[]): ServingNames {
@@ -22,7 +24,7 @@ export function namesOfNode(node: string, datacenter: string, addresses: readonl
         ...domains.flatMap((domain) => [`${name}.node.${domain}`, `${name}.node.${datacenter}.${domain}`]),
       ]
     : [];
-  return { names: [...ofNode, "localhost"], addresses: [...loopback, ...addresses] };
+  return { names: [...ofNode, "localhost"], addresses: [...loopback, ownNodeAddress, ...addresses] };
 }
 
 /**

@@ -329,7 +329,7 @@ describe("over the wire", () => {
     await vi.waitFor(() => expect(renewal.current).toBeDefined());
     expect(failures).toHaveLength(1);
     refusals = 1;
-    const again = await open(["192.0.2.7"]);
+    const again = await open(["192.0.2.7", "169.254.1.1"]);
     onTestFinished(() => again.close());
     expect(again.current).toEqual(renewal.current);
     await again.renew();

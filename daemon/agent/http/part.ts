@@ -1,7 +1,7 @@
 /** The part that serves the HTTP API, with the status and the metrics of all parts. `heddle up` adds its server's. */
 import { join } from "node:path";
 import type { ApiOptions, LocalBackend } from "../../../api/index.ts";
-import { controlClientLimits, joinNames, namesOfNode } from "../../../control/index.ts";
+import { controlClientLimits, joinNames, namesOfNode, ownNodeAddress } from "../../../control/index.ts";
 import { serverIssuer, serverNames } from "../../process/http/fabric-issuer.ts";
 import { forwardTo, sharingCalls } from "../../process/http/forwarding.ts";
 import { apiHandlers, listenHttp } from "../../process/http/listen-http.ts";
@@ -128,7 +128,12 @@ export const httpPart = agentPart({
     };
     const issuer = server
       ? serverIssuer(server.certificates, names, clock)
-      : agentIssuer(trust, options.servers, { directory, mustName: underlay.addresses, client, clock });
+      : agentIssuer(trust, options.servers, {
+          directory,
+          mustName: [...underlay.addresses, ownNodeAddress],
+          client,
+          clock,
+        });
     const fabric = issuer && followingAddress(issuer, underlay, client);
     const sockets = server ? Object.values(apiSockets) : [apiSockets.agent];
     await listenHttp(handlers, options, { names: names().names, sockets, fabric }, teardown);

@@ -57,6 +57,22 @@ export function unrestrictedWarnings(holder: GrantHolder, acl: AclReads): string
   });
 }
 
+/**
+ * Returns the tokens without a tenant that have a rule for names of this one, which need not exist yet. A rule for all names
+ * does not count, because the operator's own tokens have such rules.
+ */
+export function tokensWithRightsOn(tenant: string, acl: AclReads): readonly TokenRecord[] {
+  const own = tenantRules(tenant).filter(({ resource }) => isOwnable(resource));
+  const overlaps = (rule: Rule) =>
+    rule.name !== "" &&
+    rule.access !== "deny" &&
+    own.some((each) => covers(rule, each) || covers(each, rule));
+  return acl.tokens
+    .list()
+    .filter((token) => token.id !== anonymousTokenId && tenantUses(token, acl).length === 0)
+    .filter((token) => furtherPolicies(token, acl).some((policy) => rulesOf(policy).some(overlaps)));
+}
+
 interface Findings {
   readonly version: number;
   readonly problems: ReadonlyMap<string, readonly Advice[]>;

@@ -16,7 +16,7 @@ import {
 import { count, shellWord, someOf } from "../../../base/text/index.ts";
 import { assertFabricOffers } from "../../../daemon/server/index.ts";
 import type { NetworkSpec } from "../../../ipam/index.ts";
-import { noGrants, tenantTemplate } from "../../../registry/index.ts";
+import { noGrants, tenantTemplate, tokensWithRightsOn } from "../../../registry/index.ts";
 import { putRecord } from "../../../store/index.ts";
 import type { Holdings, NewTenant, QuotaChanges, Tenant } from "../shapes.ts";
 import { type HoldingKind, readHoldings, removeKeys } from "./holdings.ts";
@@ -126,14 +126,21 @@ export class TenantDirectory {
     if (registry.acl.tenants.has(name)) throw exists(name);
     assertFabricOffers(registry, action, { hasTenants: true });
     const taken = adopt ? [] : await this.#holdings(name);
-    if (taken.length === 0) return acl;
+    const readers = adopt ? [] : tokensWithRightsOn(name, registry.acl).map(({ id }) => id);
+    if (taken.length === 0 && readers.length === 0) return acl;
     const listed = taken
       .map(({ kind, count: n, names }) => `${count(n, kind)} (${someOf(names, 2, n)})`)
       .join(", ");
+    const causes = [
+      ...(taken.length > 0 ? [`it would own what exists already: ${listed}`] : []),
+      ...(readers.length > 0
+        ? [`${count(readers.length, "ACL token")} (${someOf(readers, 2)}) would keep rights on its names`]
+        : []),
+    ];
     throw new FabricError(
       "TENANT_NAMES_TAKEN",
-      `${action}: it would own what exists already: ${listed}; choose another name, or confirm with --adopt`,
-      { details: { taken } },
+      `${action}: ${causes.join(", and ")}; choose another name, or confirm with --adopt`,
+      { details: { taken, tokens: readers.slice(0, namesShownMax) } },
     );
   }
 

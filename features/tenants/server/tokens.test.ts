@@ -183,3 +183,19 @@ test("the removal of a tenant takes the tokens of its team", async () => {
   await ask(root, "DELETE", "/v1/heddle/tenants/physics");
   expect(registry.acl.tokens.find(secret)).toBeUndefined();
 });
+
+test.each([
+  ['key_prefix "astro/data/" { policy = "read" }', true],
+  ['key_prefix "ast" { policy = "write" }', true],
+  ['service "Astro-db" { policy = "write" }', true],
+  ['key_prefix "astro/" { policy = "deny" }', false],
+  ['key_prefix "astronomy/" { policy = "write" }', false],
+  ['key_prefix "" { policy = "write" }', false],
+])("`tenant add astro` names an older token with %s: %s", async (Rules, isNamed) => {
+  const { ask, call, add, root } = await open();
+  const Policies = [await ask(root, "PUT", "/v1/acl/policy", { Name: "older", Rules })];
+  const { AccessorID } = await ask(root, "PUT", "/v1/acl/token", { Policies });
+  const { text } = await call(root, "POST", "/v1/heddle/tenants", { name: "astro" });
+  expect(text.includes(`1 ACL token (${AccessorID}) would keep rights on its names`)).toBe(isNamed);
+  if (isNamed) await add("astro", { adopt: true });
+});

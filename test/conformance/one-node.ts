@@ -26,8 +26,9 @@ export class OneNode {
     const up = node.run(heddleCommand("up", "--node", "n1", "--no-docker", ...places, "--json", ...options));
     await node.until("heddle up", up, () => up.stdout.includes("\n"));
     // The start is reported after 3 s even if the node has not joined yet.
+    const owner = new ApiClient({ kind: "unix", path: node.path("run/server.sock") });
     await node.until("the node to join", up, async () => {
-      const { components } = await node.#api.status();
+      const { components } = await owner.status();
       return components.some(({ name, state }) => name === "server" && state === "ok");
     });
     return node;

@@ -10,7 +10,7 @@ import { anonymousTokenId } from "../../registry/index.ts";
 import { waitFor } from "../lab/command.ts";
 import { takeWayBack, turnOnNextFeatures } from "../lab/feature-switches.ts";
 import { commandPoll } from "../lab/heddle.ts";
-import { askApi } from "../lab/local-api.ts";
+import { askApi, componentsOf } from "../lab/local-api.ts";
 import { current, type HostName, MixedFabric, type Release, type Workload } from "../lab/mixed-fabric.ts";
 import { PingStream } from "../lab/ping-stream.ts";
 import { type EarlierRelease, earlierRelease, previous } from "../lab/releases.ts";
@@ -431,4 +431,73 @@ describe("a feature that a host lacks", () => {
     await Promise.all(open.map((stream) => stream.flows()));
     expect(open.map(({ lost }) => lost)).toEqual([0]);
   });
+});
+
+test("no restricted token of a tenant is stronger at an agent or a server of 0.9.0", async () => {
+  fabric = new MixedFabric(previous);
+  onTestFailed(() => void process.stderr.write(fabric.logs()));
+  await fabric.startServers("--acl", "deny");
+  const operator = (line: string) => JSON.parse(fabric.heddle("s1", ...line.split(" "), "--json"));
+  operator("acl bootstrap");
+  const { secret: full } = operator("tenant add physics --pool 10.60.0.0/16").token;
+  const withPolicy = (name: string, rules: string) => {
+    fabric.heddle("s1", "acl", "policy", "create", "--name", name, "--rules", rules);
+    return operator(`acl token create --templated-policy builtin/tenant:physics --policy ${name}`);
+  };
+  const narrowed = withPolicy(
+    "reader",
+    'key_prefix "physics/" { policy = "read" } service_prefix "physics-" { policy = "read" }',
+  );
+  const sharing = withPolicy(
+    "sharing",
+    'key_prefix "" { policy = "read" } agent_prefix "" { policy = "read" }',
+  );
+  await fabric.start("h1");
+  await fabric.install("s1", current);
+  await fabric.start("h2", { release: current });
+  const send = (name: HostName, token: string, method: string, path: string, body: object) => {
+    const options = ["-sf", "-X", method, "-H", `X-Consul-Token: ${token}`, "-d", JSON.stringify(body)];
+    return fabric.host(name).tryRun(["curl", ...options, `127.0.0.1:8500/v1/${path}`]);
+  };
+  const create = (body: object) =>
+    JSON.parse(send("h1", full, "POST", "heddle/tenant-tokens", body).stdout).secret;
+  const child = create({});
+  const reader = create({ readOnly: true });
+  const writes = (name: HostName, token: string) =>
+    [
+      send(name, token, "PUT", "kv/physics/a", {}),
+      send(name, token, "PUT", "agent/service/register", { Name: "physics-db", Address: "10.60.0.5" }),
+    ].filter(({ status }) => status === 0).length;
+  const tokens = [full, sharing.SecretID, child, reader, narrowed.SecretID];
+  const expectWrites = (name: HostName, expected: readonly number[]) =>
+    expect.poll(() => tokens.map((token) => writes(name, token)), { timeout: 30_000 }).toEqual(expected);
+  for (const name of fabric.agents) await expectWrites(name, [2, 2, 2, 0, 0]);
+
+  expect(fabric.component("s1", "tenants")?.summary).toContain("policy sharing grants more");
+  fabric.heddle(
+    "s1",
+    "acl",
+    "policy",
+    "create",
+    "--name",
+    "keys",
+    "--rules",
+    'key_prefix "" { policy = "read" }',
+  );
+  operator(`acl token update ${sharing.AccessorID} --policy keys`);
+  expect(fabric.component("s1", "tenants")?.state).toBe("ok");
+
+  await expect(fabric.down("s1", "--rollback", "0.9.0")).rejects.toThrow(
+    `heddle acl token rm ${narrowed.AccessorID}`,
+  );
+  operator(`acl token rm ${narrowed.AccessorID}`);
+  await fabric.install("s1", previous, "--rollback", "0.9.0");
+  for (const name of fabric.agents) await expectWrites(name, [2, 2, 0, 0, 0]);
+  expect(
+    componentsOf(fabric.host("s1"))
+      .map(({ summary }) => summary)
+      .join(),
+  ).not.toContain("damaged");
+  await fabric.install("s1", current);
+  await expectWrites("h1", [2, 2, 2, 0, 0]);
 });

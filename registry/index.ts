@@ -35,13 +35,9 @@ export {
 } from "./acl/subjects.ts";
 export type { TableWriter } from "./acl/table-writer.ts";
 export { policyTemplate, policyTemplates, syntheticPolicy } from "./acl/templates.ts";
-export {
-  narrowedTokens,
-  tenantTokenProblems,
-  tokensWithRightsOn,
-  unrestrictedWarnings,
-} from "./acl/tenant-grants.ts";
+export { narrowedTokens, tenantTokenProblems } from "./acl/tenant-grants.ts";
 export { tenantTemplate } from "./acl/tenant-rules.ts";
+export { tokensWithRightsOn, unrestrictedWarnings } from "./acl/tenant-warnings.ts";
 export {
   expandToken,
   isReadOnly,

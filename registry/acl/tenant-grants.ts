@@ -11,9 +11,9 @@ import { type AclRecords, anonymousTokenId, type PolicyEntry, type TokenRecord }
 import type { AclReads } from "./acl-state.ts";
 import { parseRules } from "./parse-rules.ts";
 import type { Rule } from "./rule.ts";
-import { covers, isExcess, narrowedAccess, tenantRights } from "./tenant-rights.ts";
-import { isOwnable, tenantRules, tenantTemplate } from "./tenant-rules.ts";
-import { furtherPolicies, type GrantHolder, isReadOnly, tenantUses } from "./token-rights.ts";
+import { isExcess, tenantRights } from "./tenant-rights.ts";
+import { tenantTemplate } from "./tenant-rules.ts";
+import { furtherPolicies, type GrantHolder, tenantUses } from "./token-rights.ts";
 
 export interface Excess {
   readonly tenant: string;
@@ -38,39 +38,6 @@ export function excessRefusal({ tenant, policy, rule }: Excess): string {
       ? `use \`heddle tenant token create --tenant ${shellWord(tenant)} --read-only\``
       : "leave it out, or create a separate token for it";
   return `apply ${tenantTemplate}: ${titleOf(policy)} has ${ruleText(rule)}, which a tenant cannot get; ${fix}`;
-}
-
-/** Returns a warning for each resource whose policies look like a restriction of the tenant's own names, and are none. */
-export function unrestrictedWarnings(holder: GrantHolder, acl: AclReads): string[] {
-  const tenant = tenantUses(holder, acl)[0]?.name;
-  if (tenant === undefined || isReadOnly(holder, acl)) return [];
-  const policies = furtherPolicies(holder, acl);
-  const all = policies.flatMap(rulesOf);
-  const written = policies.filter(({ id }) => acl.policies.get(id)).flatMap(rulesOf);
-  return tenantRules(tenant).flatMap((own) => {
-    if (!isOwnable(own.resource) || narrowedAccess(own, all) !== "write") return [];
-    if (all.some((rule) => covers(rule, own) && rule.name.length === own.name.length)) return [];
-    const rule = written.find((each) => (each.access === "write" ? covers(own, each) : covers(each, own)));
-    if (!rule) return [];
-    const restriction = ruleText({ ...own, access: "read" });
-    return `${ruleText(rule)} takes no right from tenant ${tenant}; to restrict its own names, add ${restriction}`;
-  });
-}
-
-/**
- * Returns the tokens without a tenant that have a rule for names of this one, which need not exist yet. A rule for all names
- * does not count, because the operator's own tokens have such rules.
- */
-export function tokensWithRightsOn(tenant: string, acl: AclReads): readonly TokenRecord[] {
-  const own = tenantRules(tenant).filter(({ resource }) => isOwnable(resource));
-  const overlaps = (rule: Rule) =>
-    rule.name !== "" &&
-    rule.access !== "deny" &&
-    own.some((each) => covers(rule, each) || covers(each, rule));
-  return acl.tokens
-    .list()
-    .filter((token) => token.id !== anonymousTokenId && tenantUses(token, acl).length === 0)
-    .filter((token) => furtherPolicies(token, acl).some((policy) => rulesOf(policy).some(overlaps)));
 }
 
 interface Findings {
@@ -139,7 +106,7 @@ function isNarrowedByPolicy(token: TokenRecord, acl: AclReads): boolean {
 const parsed = new WeakMap<PolicyEntry, readonly Rule[]>();
 
 /** A token with unreadable rules has no rights at all, so nothing is left to judge. */
-function rulesOf(policy: PolicyEntry): readonly Rule[] {
+export function rulesOf(policy: PolicyEntry): readonly Rule[] {
   try {
     const rules = parsed.get(policy) ?? parseRules(policy.rules);
     parsed.set(policy, rules);
@@ -155,7 +122,7 @@ function titleOf({ name, description }: PolicyEntry): string {
     : `policy ${name}`;
 }
 
-function ruleText({ resource, match, name, access }: Rule): string {
+export function ruleText({ resource, match, name, access }: Rule): string {
   if (resource === "acl" || resource === "operator") return `${resource} = "${access}"`;
   return `${resource}${match === "prefix" ? "_prefix" : ""} ${JSON.stringify(name.slice(0, 64))} { policy = "${access}" }`;
 }

@@ -85,12 +85,12 @@ test("`read` for a shorter prefix shares the operator's keys, and the response w
   await ask(root, "PUT", "/v1/kv/shared/a", "1");
   expect(await statusOf(SecretID, "GET", "/v1/kv/shared/a")).toBe(200);
   expect(await statusOf(SecretID, "PUT", "/v1/kv/physics/a")).toBe(200);
-  expect(narrowedTokens(registry.acl)).toEqual([]);
+  expect([...narrowedTokens(registry.acl)]).toEqual([]);
   const [, advised = ""] = /; to restrict its own names, add (.*)$/.exec(HeddleWarnings[0]) ?? [];
   const reader = await narrowed(rule("key_prefix", "", "read") + advised);
   expect(reader.HeddleWarnings).toBeUndefined();
   expect(await statusOf(reader.SecretID, "PUT", "/v1/kv/physics/a")).toBe(403);
-  expect(narrowedTokens(registry.acl)).toEqual([reader.AccessorID]);
+  expect([...narrowedTokens(registry.acl)]).toEqual([reader.AccessorID]);
 });
 
 test("the template builtin/dns shows a team the operator's services, and none of another tenant", async () => {

@@ -68,8 +68,8 @@ export async function remove(id: string, options: RemoteOptions): Promise<void> 
   print(options, revoked, () => `revoked token ${id}${created}`);
 }
 
-function accessOf({ readOnly }: TenantToken): string {
-  return readOnly ? "read-only" : "read-write";
+function accessOf({ readOnly, restricted }: TenantToken): string {
+  return readOnly ? "read-only" : restricted ? "restricted" : "read-write";
 }
 
 function expiryOf({ expiresAtMs }: TenantToken): string {

@@ -147,7 +147,7 @@ async function readUse({ registry, writer, pools, federation, store }: FabricPar
       registry.nodes().some(({ fabric }) => hasPublicAddress(fabric)),
     hasTenants: registry.acl.tenants.size > 0,
     tenants: [...registry.acl.tenants.keys()],
-    narrowedTokens: narrowedTokens(registry.acl),
+    narrowedTokens: [...narrowedTokens(registry.acl)],
     hasLinks: federation.linked().length > 0,
   };
 }

@@ -66,7 +66,8 @@ export const tenantTokenShape = z.strictObject({
     .string()
     .exactOptional()
     .describe("With the origin `team`: the token whose policies it has, and with which it ends."),
-  readOnly: z.boolean().describe("Policies of the operator can also restrict a token that is not read-only."),
+  readOnly: z.boolean(),
+  restricted: z.boolean().describe("Whether a policy of the operator takes rights of the tenant from it."),
   current: z.boolean().describe("Whether it is the token of the request."),
   createdAtMs: z.number(),
   expiresAtMs: z.number().exactOptional(),

@@ -43,7 +43,7 @@ export function excessRefusal({ tenant, policy, rule }: Excess): string {
 interface Findings {
   readonly version: number;
   readonly problems: ReadonlyMap<string, readonly Advice[]>;
-  readonly narrowed: readonly string[];
+  readonly narrowed: ReadonlySet<string>;
 }
 
 const findings = new WeakMap<AclReads, Findings>();
@@ -55,7 +55,7 @@ export function tenantTokenProblems(acl: AclReads, tenant: string): readonly Adv
 }
 
 /** Returns the IDs of the tokens to which a server of 0.9.0 would give more rights than their policies leave. */
-export function narrowedTokens(acl: AclReads): readonly string[] {
+export function narrowedTokens(acl: AclReads): ReadonlySet<string> {
   return findingsOf(acl).narrowed;
 }
 
@@ -66,7 +66,7 @@ function findingsOf(acl: AclReads): Findings {
   const found = {
     version: acl.version,
     problems: problemsOf(tokens, acl),
-    narrowed: tokens.filter((token) => isNarrowedByPolicy(token, acl)).map(({ id }) => id),
+    narrowed: new Set(tokens.filter((token) => isNarrowedByPolicy(token, acl)).map(({ id }) => id)),
   };
   findings.set(acl, found);
   return found;

@@ -66,6 +66,7 @@ test("a token follows the later policies of its creator, and takes none of its o
   await restrictFirst('key_prefix "physics/" { policy = "read" }\nkey_prefix "shared/" { policy = "read" }');
   expect(await writes(secret)).toBe(false);
   expect(await ask(secret, "GET", "/v1/kv/shared/a?raw")).toBe(1);
+  expect((await ask(secret, "GET", path)).at(-1)).toMatchObject({ id, restricted: true });
   const update = { TemplatedPolicies: ofTenant("physics"), Policies: [{ Name: "further" }] };
   expect((await call(root, "PUT", `/v1/acl/token/${id}`, update)).text).toContain("policies of its creator");
   expect((await call(root, "PUT", `/v1/acl/token/${id}`, {})).text).toContain("must keep builtin/tenant");

@@ -18,6 +18,7 @@ import {
   isReadOnly,
   isValidToken,
   lineageOf,
+  narrowedTokens,
   noGrants,
   type Rights,
   type TokenEntry,
@@ -137,13 +138,15 @@ export class TenantTokens {
   #shown(token: TokenEntry, rights: Rights): TenantToken {
     const { acl } = this.#sources.registry;
     const { id, description, createdAtMs, expiresAtMs, team, authMethod } = token;
+    const lineage = lineageOf(token, acl) ?? [token];
     return {
       id,
       tenant: tenantOf(token, acl) ?? "",
       description,
       origin: team?.creator ? "team" : authMethod === undefined ? "operator" : "login",
       ...(team?.creator && { creator: team.creator.id }),
-      readOnly: (lineageOf(token, acl) ?? [token]).some((each) => isReadOnly(each, acl)),
+      readOnly: lineage.some((each) => isReadOnly(each, acl)),
+      restricted: narrowedTokens(acl).has(lineage.at(-1)?.id ?? id),
       current: id === rights.spec.accessor,
       createdAtMs,
       ...(expiresAtMs !== undefined && { expiresAtMs }),

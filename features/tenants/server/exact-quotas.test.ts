@@ -75,8 +75,8 @@ const syncs =
   };
 const ownPolicy = (n: number) => policy(`p${n}`, {}, { namespace: "physics" });
 
-/** Peers need a gateway, so they have a test of their own. Published ports are counted by their node. */
-const ways: Record<Exclude<QuotaName, "peers" | "publishedPorts">, Record<string, Way>> = {
+/** Peers need a gateway, so they have a test of their own, and so do tokens. Published ports are counted by their node. */
+const ways: Record<Exclude<QuotaName, "peers" | "publishedPorts" | "tokens">, Record<string, Way>> = {
   keyBytes: {
     put: ({ send }, n) => send("PUT", `kv/${key(n)}`, value),
     "put by Heddle's API": ({ send }, n) => send("PUT", `heddle/kv/${key(n)}`, value),

@@ -6,9 +6,10 @@ import { isInternal, tenantMeta } from "../../../registry/index.ts";
 import { agentPart } from "../agent-part.ts";
 import { connectionPart } from "../connection/part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
-import { underlayPart } from "../node/part.ts";
+import { journalPart, underlayPart } from "../node/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
 import type { TenantProblem } from "./hooks.ts";
+import type { PortHolds } from "./port-holds.ts";
 import type { NodeContainers } from "./service-containers.ts";
 
 /** The report of a node has a limit of bytes, which all tenants share. */
@@ -23,8 +24,12 @@ export const tenantServicesPart = agentPart({
     connection: connectionPart,
     dataplane: dataplanePart,
     underlay: underlayPart,
+    journal: journalPart,
   },
-  open({ log, teardown, parts }, { registrations: { state, refused }, connection, dataplane, underlay }) {
+  open(
+    { clock, log, teardown, parts },
+    { registrations: { state, refused }, connection, dataplane, underlay, journal },
+  ) {
     const { fabric } = connection;
     const tenancy = () => dataplane.view.tenancy;
     const changes = new Listeners();
@@ -35,6 +40,17 @@ export const tenantServicesPart = agentPart({
       const { NodeContainers } = await import("./service-containers.ts");
       loaded ??= new NodeContainers({ state, dataplane, underlay, hooks: parts.hooks, log });
       return loaded;
+    };
+    let opened: Promise<PortHolds> | undefined;
+    const holds = () =>
+      (opened ??= Promise.all([import("./port-holds.ts"), containers()]).then(([{ PortHolds }, all]) =>
+        PortHolds.open({ journal, clock, tenancy, published: () => all.lastingPorts() }),
+      ));
+    const followContainers = async () => {
+      await (await containers()).follow();
+      await (await holds())
+        .follow()
+        .catch((error: unknown) => log.warn({ error }, "save the owners of published ports"));
     };
     const follow = () => {
       const now = `${fabric.confirmed} ${[...dataplane.view.networks.keys()]} ${tenancy().digest()}`;
@@ -63,14 +79,14 @@ export const tenantServicesPart = agentPart({
     return {
       /** `onChange` reports changes of the tenants, their quotas and pools, and the set of networks. */
       value: { onChange: (listener: () => void) => changes.add(listener), containers },
-      reservedPorts: async (claimant) =>
-        tenancy().isEmpty ? undefined : (await containers()).reservedPorts(claimant),
+      async reservedPorts(claimant) {
+        if (tenancy().isEmpty) return undefined;
+        const ofServices = (await containers()).reservedPorts(claimant);
+        const held = (await holds()).reservedPorts(claimant.network);
+        return (port) => ofServices(port) ?? held(port);
+      },
       applied() {
-        if (!tenancy().isEmpty)
-          detach(
-            "follow the containers of tenants",
-            containers().then((all) => all.follow()),
-          );
+        if (!tenancy().isEmpty) detach("follow the containers of tenants", followContainers());
       },
       start: () =>
         detach(

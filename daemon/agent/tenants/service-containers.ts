@@ -24,6 +24,7 @@ import {
   type AgentState,
   type CheckDefinition,
   isInternal,
+  isUuid,
   type ServiceRecord,
   sentAddressOf,
   tenantMeta,
@@ -46,6 +47,8 @@ export interface NodeContainersOptions {
 /** Refused services of running allocations that a node remembers for `heddle tenant show`, per tenant. */
 const refusalsMax = 16;
 const problemsShownMax = 5;
+/** The defaults of `min_dynamic_port` and `max_dynamic_port`. */
+const nomadDynamicPorts = [20_000, 32_000] as const;
 const nomadPrefix = "_nomad-task-";
 
 export class NodeContainers implements ServiceContainers {
@@ -62,13 +65,8 @@ export class NodeContainers implements ServiceContainers {
   }
 
   behind(serviceId: string, address: string, port: number): ContainerTarget | undefined {
-    const { dataplane, hooks } = this.#options;
-    const published = [
-      ...dataplane.endpoints.published(),
-      ...hooks.flatMap((part) => part.published?.() ?? []),
-    ];
     const own = this.#allocationAddresses(serviceId);
-    const ports = published.filter(
+    const ports = this.#published().filter(
       ({ hostPort, ip }) => hostPort === port && (own.length === 0 || own.includes(ip)),
     );
     const hosts = own.length + ports.length > 0 ? this.#hostsOf(address) : [];
@@ -79,6 +77,20 @@ export class NodeContainers implements ServiceContainers {
       found?.ip ?? hosts.flatMap((host) => own.filter((each) => familyOf(each) === familyOf(host)))[0];
     const tenant = this.#tenancy.ofAddress(ip);
     return ip && tenant !== undefined ? { tenant, address: ip, port: found?.port ?? port } : undefined;
+  }
+
+  /** Leaves out Nomad's dynamic ports. No client keeps one, and Nomad would not know that it must avoid it. */
+  lastingPorts(): readonly PublishedPort[] {
+    const allocations = this.#options.dataplane.endpoints
+      .list()
+      .filter(({ request }) => isUuid(request.containerId));
+    const addresses = new Set(
+      allocations.flatMap((each) => (each.phase === "attaching" ? [] : each.addresses.map(({ ip }) => ip))),
+    );
+    const [first, last] = nomadDynamicPorts;
+    return this.#published().filter(
+      ({ hostPort, ip }) => hostPort < first || hostPort > last || !addresses.has(ip),
+    );
   }
 
   noteOutcome(serviceId: string, refusal?: unknown): void {
@@ -155,6 +167,11 @@ export class NodeContainers implements ServiceContainers {
 
   get #tenancy(): Tenancy {
     return this.#options.dataplane.view.tenancy;
+  }
+
+  #published(): readonly PublishedPort[] {
+    const { dataplane, hooks } = this.#options;
+    return [...dataplane.endpoints.published(), ...hooks.flatMap((part) => part.published?.() ?? [])];
   }
 
   async #move(service: ServiceRecord, { address, port }: ContainerTarget): Promise<void> {

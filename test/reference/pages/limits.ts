@@ -147,6 +147,7 @@ const sections: readonly Section[] = [
     folder: "features/conntrack-room/",
     names: ["conntrackLimits"],
   },
+  { heading: "daemon: the ports of tenants", folder: "daemon/agent/tenants/", names: ["portHoldLimits"] },
   { heading: "plugins: CNI", folder: "plugins/", names: ["cniServerLimits"] },
   {
     heading: "plugins: Docker",

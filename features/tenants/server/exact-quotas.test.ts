@@ -125,7 +125,7 @@ test.each(cases)("the quota %s holds exactly for: %s", async (name, _, some) => 
 });
 
 test("each quota has its ways here", () => {
-  expect([...Object.keys(ways), "peers", "publishedPorts"].sort()).toEqual(quotaNames.toSorted());
+  expect([...Object.keys(ways), "peers", "publishedPorts", "tokens"].sort()).toEqual(quotaNames.toSorted());
 });
 
 test("a peer and a set cannot take the last place together", async () => {

@@ -18,6 +18,7 @@ import { assertFabricOffers } from "../../../daemon/server/index.ts";
 import type { NetworkSpec } from "../../../ipam/index.ts";
 import { noGrants, tenantTemplate, tokensWithRightsOn } from "../../../registry/index.ts";
 import { putRecord } from "../../../store/index.ts";
+import type { HoldingTitle } from "../ownership.ts";
 import type { Holdings, NewTenant, QuotaChanges, Tenant } from "../shapes.ts";
 import { type HoldingKind, readHoldings, removeKeys } from "./holdings.ts";
 import { machinesOf, overviewOf } from "./overview.ts";
@@ -26,7 +27,7 @@ import type { TenantSources } from "./sources.ts";
 /** Their prefixes begin names and IDs that Heddle or Consul's clients use themselves. */
 const reservedNames = ["consul", "default", "heddle", "policy", "skydns"];
 /** The holdings by which somebody acts as the tenant, or gets a token of it. */
-const admitting = ["binding rule", "token", "join token", "role"];
+const admitting: readonly HoldingTitle[] = ["binding rule", "token", "join token", "role"];
 const namesShownMax = 100;
 
 export interface TenantSpec {

@@ -1,5 +1,5 @@
 /**
- * Everything that a tenant can own, as one table. `tenant add` looks there for names that are taken, `tenant rm` lists and
+ * Reads and removes the entries that tenants own, by the rows of ../ownership.ts. `tenant add` looks there for names that are taken, `tenant rm` lists and
  * removes them, and `tenant show` counts them. Keys are left out of the count, because the registry knows their size.
  *
  * The order is that of a removal. Tokens go first, so that the tenant adds nothing meanwhile. Sets follow, so that they
@@ -17,12 +17,14 @@ import {
   anonymousTokenId,
   eventKey,
   type Grants,
+  heldNamesPrefix,
   historyPrefix,
   serviceOfOwner,
   serviceOwner,
   tenantTemplate,
   tenantUses,
 } from "../../../registry/index.ts";
+import type { HoldingTitle } from "../ownership.ts";
 import type { TenantSources } from "./sources.ts";
 
 export interface Holding {
@@ -32,8 +34,7 @@ export interface Holding {
 }
 
 export interface HoldingKind {
-  /** A noun in the singular. */
-  readonly title: string;
+  readonly title: HoldingTitle;
   readonly quota?: QuotaName;
   readonly holdings: readonly Holding[];
 }
@@ -56,7 +57,7 @@ export async function readHoldings(
   const ofGrants = ({ templates }: Grants) =>
     templates.find(({ template }) => template === tenantTemplate)?.name;
   const kind = <Entry>(
-    title: string,
+    title: HoldingTitle,
     entries: readonly Entry[],
     describe: (entry: Entry) => readonly [tenant: string | undefined, name: string],
     remove: (entry: Entry) => Promise<unknown> | undefined,
@@ -179,9 +180,13 @@ export async function readHoldings(
   ];
 }
 
-/** Also deletes their history and the remembered failover policies, which a later tenant of the same name would get. */
+/** Also deletes the records that outlast keys and services: history, failover policies and held names. */
 export async function removeKeys({ writer, store }: TenantSources, tenant: string): Promise<void> {
   await writer.kvDeleteTree(`${tenant}/`);
-  const remains = [`${historyPrefix}${tenant}/`, `${failoversPrefix}${tenant}-`];
+  const remains = [
+    `${historyPrefix}${tenant}/`,
+    `${failoversPrefix}${tenant}-`,
+    `${heldNamesPrefix}${tenant}/`,
+  ];
   await store.txn({ success: remains.map((prefix) => ({ op: "deletePrefix", prefix })) });
 }

@@ -1,0 +1,280 @@
+/**
+ * Everything that tenants share or can name: who owns it, who sees it, and what happens when its owner goes. `npm run docs`
+ * turns this table into docs/reference/ownership.md. The operator sees everything, so `seenBy` speaks of tenants.
+ *
+ * test/rules/ownership.test.ts fails for a prefix of records, or a table of nftables, that has no row here. A row with `holdings`
+ * needs its readers in server/holdings.ts, by which `heddle tenant rm` lists and removes the entries.
+ */
+
+export interface OwnedKind {
+  readonly what: string;
+  readonly owner: string;
+  readonly seenBy: string;
+  /** When the tenant is removed, or gives the thing up. */
+  readonly atEnd: string;
+  /** The keys of its records, or their prefixes, in the store and in the journals of agents. */
+  readonly keys?: readonly string[];
+  /** Its tables of nftables. */
+  readonly tables?: readonly string[];
+  readonly holdings?: readonly string[];
+}
+
+const itsTenant = "its tenant";
+const byPrefix = "the tenant whose prefix its name has";
+const removed = "Removed.";
+
+export const ownedKinds = [
+  {
+    what: "a tenant",
+    owner: "the operator",
+    seenBy: "that tenant; the machines of all tenants learn its name",
+    atEnd: "Removed last. A network that still names it stays closed, and the status reports `tenant-lost`.",
+    keys: ["acl/tenants/"],
+  },
+  {
+    what: "a token, a role or a binding rule",
+    owner: "the tenant of its `builtin/tenant`",
+    seenBy: "its tenant, without the secrets",
+    atEnd: "Removed first. A token also ends with its creator.",
+    keys: ["acl/tokens/", "acl/secrets/", "acl/roles/", "acl/role-names/", "acl/binding-rules/"],
+    holdings: ["binding rule", "token", "role"],
+  },
+  {
+    what: "a machine, with its join token, certificate and report",
+    owner: "the tenant of its join token",
+    seenBy: "its tenant; all tenants see the operator's machines, and every machine knows all others",
+    atEnd: "It prevents the removal. Join tokens are removed, and certificates revoked.",
+    keys: [
+      "catalog/nodes/",
+      "catalog/coordinates/",
+      "live/",
+      "reports/nodes/",
+      "wireguard-keys/",
+      "trust/departed/",
+      "trust/ephemeral-nodes/",
+      "trust/ephemeral-tokens/",
+      "trust/forgotten/",
+      "trust/issued/",
+      "trust/members/",
+      "trust/nodes/",
+      "trust/revoked-machines/",
+      "trust/tokens/",
+    ],
+    holdings: ["join token", "node certificate"],
+  },
+  {
+    what: "a network, with its pools and its rules in the kernel",
+    owner: "the tenant of its label, for all its life",
+    seenBy: "its tenant; all tenants see a shared one, and every machine knows all",
+    atEnd: "Removed after the quarantine of its addresses. Its pools are then free.",
+    keys: ["ipam/networks/"],
+    tables: ["heddle", "heddle_ended", "heddle_fast_path", "heddle_own_dns"],
+    holdings: ["network"],
+  },
+  {
+    what: "a container, with its address, names and labels",
+    owner: "the tenant of its network",
+    seenBy: "its tenant; in a shared network, all tenants resolve its name",
+    atEnd:
+      "It prevents the removal. Its address is in quarantine for 30 s, and its tracked connections are deleted.",
+    keys: [
+      "ipam/blocks/",
+      "ipam/holds/",
+      "ipam/pins/",
+      "ipam/statics/",
+      "ipam/vacated/",
+      "cut-off/",
+      "docker/",
+      "docker-names/",
+      "endpoint/",
+      "endpoint-labels/",
+      "endpoint-pods/",
+      "leases/",
+    ],
+  },
+  {
+    what: "a published port of a node",
+    owner: "the tenant of its container; Heddle's own listeners keep theirs",
+    seenBy: "its tenant; another one is told only that the port is taken",
+    atEnd: "No other tenant can publish it for two minutes.",
+    keys: ["port-owners/"],
+  },
+  {
+    what: "an instance of a service, with its checks",
+    owner: "the tenant of its address, whose prefix its name must have",
+    seenBy: "its tenant; all tenants resolve the operator's",
+    atEnd: "Removed, also from the agents.",
+    keys: ["catalog/services/", "catalog/checks/", "registration/services/", "registration/checks/"],
+    holdings: ["service instance"],
+  },
+  {
+    what: "the short name of a service, such as `db`",
+    owner: "each tenant that has an instance of that name",
+    seenBy: itsTenant,
+    atEnd:
+      "It leads to the operator's service only a day after the last instance. A successor does not inherit it.",
+    keys: ["tenant-names/"],
+  },
+  {
+    what: "a service address",
+    owner: byPrefix,
+    seenBy: "those who see the service",
+    atEnd:
+      "It stays with the name for a day, unless the range is full and the tenant reserves more than its share.",
+    keys: ["service-addresses/names/"],
+    tables: ["heddle_services"],
+  },
+  {
+    what: "a public address",
+    owner: "the tenant of its service",
+    seenBy: "those who see the service",
+    atEnd: "No other tenant gets it for a day, nor does a successor.",
+    keys: ["service-addresses/public/"],
+    holdings: ["public address"],
+  },
+  {
+    what: "a key, with its TTL, lock delay and history",
+    owner: "the tenant whose prefix it has; the rules of history are the operator's",
+    seenBy: itsTenant,
+    atEnd: "Removed, with the history and its rules. A lock delay ends within a minute.",
+    keys: ["kv/", "kv-ttl/", "kv-history/", "kv-history-cuts/", "kv-history-rules/", "lock-delays/"],
+    holdings: ["history rule"],
+  },
+  {
+    what: "a session",
+    owner: "the tenant whose token has created it",
+    seenBy: itsTenant,
+    atEnd: removed,
+    keys: ["sessions/", "session-ttl/"],
+    holdings: ["session"],
+  },
+  {
+    what: "a prepared query",
+    owner: byPrefix,
+    seenBy: "its tenant; all tenants resolve the operator's",
+    atEnd: removed,
+    keys: ["queries/", "query-names/"],
+    holdings: ["query"],
+  },
+  {
+    what: "an event",
+    owner: byPrefix,
+    seenBy: itsTenant,
+    atEnd: removed,
+    keys: ["events/"],
+    holdings: ["event"],
+  },
+  {
+    what: "a network policy",
+    owner: "the tenant of its network",
+    seenBy: itsTenant,
+    atEnd: removed,
+    keys: ["network-policies/", "policy-changes/"],
+    tables: ["heddle_policy"],
+    holdings: ["policy"],
+  },
+  {
+    what: "a peer",
+    owner: "the tenant of its network",
+    seenBy: itsTenant,
+    atEnd: removed,
+    keys: ["peers/"],
+    tables: ["heddle_peers"],
+    holdings: ["peer"],
+  },
+  { what: "a set", owner: byPrefix, seenBy: itsTenant, atEnd: removed, keys: ["sets/"], holdings: ["set"] },
+  {
+    what: "an export, and the remembered failover policy of a service",
+    owner: "the operator exports, and `*` leaves out the services of tenants",
+    seenBy: "in the linked datacenter, the tenant of the same name; without one, all tenants",
+    atEnd: removed,
+    keys: ["federation/exports", "federation/failover/"],
+    holdings: ["export"],
+  },
+  {
+    what: "a change in an event stream",
+    owner: "the owner of the entry at that time",
+    seenBy: itsTenant,
+    atEnd: "Only the operator can still replay it.",
+  },
+  {
+    what: "a flow, and the count of a policy's refusals",
+    owner: "the tenants of its two ends at that time",
+    seenBy: "each of them, with a bare address for an end that it cannot see",
+    atEnd: "Only the operator still sees it, until it is too old.",
+  },
+  {
+    what: "an entry of a node's conntrack table",
+    owner: "the network of the client, or else that of the server",
+    seenBy: "a tenant learns only that its own connections are refused",
+    atEnd: "Deleted with the container.",
+    tables: ["heddle_conntrack"],
+  },
+  {
+    what: "a place for a waiting request, query or stream",
+    owner: "the client's tenant, or its address",
+    seenBy: "a tenant notices only its own share",
+    atEnd: "It ends with the request.",
+  },
+  {
+    what: "a wait for the nodes, and a question to them",
+    owner: "the tenant that asks",
+    seenBy: "it covers the tenant's machines and those of the operator",
+    atEnd: "It ends with the request.",
+    keys: ["questions/"],
+  },
+  {
+    what: "a backup",
+    owner: "the operator; a tenant can export its own keys",
+    seenBy: "no tenant",
+    atEnd:
+      "It keeps the tenant's data. A restore gives them to the tenant that then has the name, so do not restore a predecessor's.",
+    keys: ["reports/backups"],
+  },
+  {
+    what: "the servers, links, BGP peers, ACL policies, login methods, and the settings of the fabric",
+    owner: "the operator",
+    seenBy: "no tenant, apart from the addresses of the servers",
+    atEnd: "It stays.",
+    keys: [
+      "acl/auth-methods/",
+      "acl/auth-method-names/",
+      "acl/bootstrap",
+      "acl/default-policy",
+      "acl/policies/",
+      "acl/policy-names/",
+      "bgp/peers/",
+      "cluster-policies/",
+      "federation/links/",
+      "ipam/given-up/",
+      "ipam/lease-lengths",
+      "ipam/nodes/",
+      "ipam/plan",
+      "ipam/recovery",
+      "ipam/restated/",
+      "ipam/retired/",
+      "lock/",
+      "operator/autopilot",
+      "pulses/",
+      "reports/clocks/",
+      "reports/etcd/",
+      "reports/servers/",
+      "running-time",
+      "servers/",
+      "service-addresses/ranges",
+      "trust/authority",
+      "trust/encryption",
+      "trust/intended-servers",
+      "trust/relays",
+      "trust/server-tokens/",
+      "views/",
+    ],
+    tables: ["heddle_etcd"],
+  },
+] as const satisfies readonly OwnedKind[];
+
+/** The noun by which `heddle tenant rm` lists one kind of entries. */
+export type HoldingTitle = Extract<
+  (typeof ownedKinds)[number],
+  { readonly holdings: unknown }
+>["holdings"][number];

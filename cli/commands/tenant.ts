@@ -80,7 +80,14 @@ Add this to each Compose file. Begin each project's name with ${name}-, so that 
   networks:
     default:
       name: ${name}
-      external: true`;
+      external: true
+
+With podman, container names are unique per host, so begin them with ${name}-, and give the short name as an alias.
+
+  podman run --network ${name} --name ${name}-db --network-alias db IMAGE
+
+With Nomad, give the group's network the mode "cni/${name}", and call each service ${name}-NAME.
+Your containers find it as NAME.service.consul.`;
 }
 
 export async function list(options: RemoteOptions): Promise<void> {

@@ -156,6 +156,8 @@ function sample(
     [/\/flows$/, { query: "?port=80" }],
     [/\/discover$/, { query: "?need=/db" }],
     [/\/explain$/, { query: `?name=${name}.service.consul` }],
+    // Each token that the team created would change the later observations.
+    [/\/tenant-tokens$/, { body: { tenant: "genomics" } }],
     [
       /\/(plan|apply)$/,
       { body: { declaration: { set: `${team}-app`, keys: { [`${team}/color`]: "red" } } } },

@@ -1,6 +1,7 @@
 /**
  * Promise 19 on three servers: an application runs as one tenant, first alone and then beside a second tenant that has the
- * same names and floods DNS and the API. It must observe the same both times. The tests build on each other.
+ * same names and floods DNS and the API. It must observe the same both times, and again after that tenant was removed, added
+ * again and restored. Each tenant also runs a job in Nomad, and the fabric is linked with another one. The tests build on each other.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -16,7 +17,11 @@ import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
 import { askApi } from "../lab/local-api.ts";
 import { openProduction, type ProductionCluster } from "../lab/production-fabric.ts";
+import { programs } from "../lab/programs.ts";
 import type { ListedResponse, RequestList } from "../lab/request-list.ts";
+import { startServer } from "../lab/start.ts";
+import { TenantJobs } from "../lab/tenant-jobs.ts";
+import { letEverybodyReadNames } from "../lab/twin-tenants.ts";
 import { routeRights } from "../reference/route-rights.ts";
 
 const pools = { physics: 60, genomics: 61 } as const;
@@ -28,7 +33,11 @@ const clientOf = (team: Team) => `10.${pools[team]}.1.10`;
 let cluster: ProductionCluster;
 let s2: Host;
 let n1: Host;
+/** The only machine of the datacenter dc2. */
+let far: Host;
+let jobs: TenantJobs;
 let authority: string;
+const caches = new Map<Team, string>();
 const tokens = new Map<Team, string>();
 const containers: {
   readonly team: Team;
@@ -43,9 +52,44 @@ beforeAll(async () => {
   });
   [s2, n1] = [cluster.host("s2"), cluster.host("n1")];
   authority = file("ca.pem", s2.run(s2.heddle("ca", "show")));
-});
+  jobs = await TenantJobs.open(cluster, n1, programs("nomad").nomad, teams);
+  await cluster.http(s2, "PUT", "/v1/agent/service/register", {
+    Name: "cache",
+    Address: "192.0.2.9",
+    Port: 1,
+  });
+  await linkBothWays();
+}, 300_000);
 beforeEach(({ onTestFailed }) => onTestFailed(() => void process.stderr.write(cluster.fabric.logs())));
 afterAll(() => cluster?.dispose());
+
+/** Each datacenter exports `*`. */
+async function linkBothWays(): Promise<void> {
+  const { adminToken } = cluster.fabric;
+  far = cluster.lab.addHost("far", 2);
+  const acl = ["--acl", "deny", "--acl-initial-token-file", file("admin.token", adminToken)];
+  const options = ["--node", "far", "--datacenter", "dc2", "--default-pool", "10.200.0.0/18", ...acl];
+  await startServer(far, { role: "up", options });
+  letEverybodyReadNames(far, adminToken);
+  atFar(adminToken, "agent/service/register", "-XPUT", "-d", '{"Name": "web", "Address": "192.0.2.10"}');
+  for (const [exporter, name, importer, as] of [
+    [far, "dc2", s2, "dc1"],
+    [s2, "dc1", far, "dc2"],
+  ] as const) {
+    exporter.run(exporter.heddle("export", "add", "*"));
+    const { token } = JSON.parse(
+      exporter.run(exporter.heddle("token", "create", "--datacenter", as, "--json")),
+    );
+    importer.run(
+      importer.heddle("link", "add", name, "--server", `${exporter.address}:8502`, "--token", token),
+    );
+  }
+}
+
+function atFar(token: string, path: string, ...options: string[]): string {
+  const url = `http://127.0.0.1:8500/v1/${path}`;
+  return far.run(["curl", "-sS", "--fail-with-body", "-H", `X-Consul-Token: ${token}`, ...options, url]);
+}
 
 function file(name: string, content: unknown): string {
   const path = join(n1.dataDir, name);
@@ -55,7 +99,7 @@ function file(name: string, content: unknown): string {
 
 const tokenOf = (team: Team) => tokens.get(team) ?? "";
 const clientIn = (team: Team) =>
-  containers.find((each) => each.team === team && each.host === n1)?.container as Container;
+  containers.findLast((each) => each.team === team && each.host === n1)?.container as Container;
 const runtimeOf = (team: Team, host: Host) =>
   cluster.cniWith(host, { ...cluster.cni(host).list.plugins[0], type: "heddle", network: team });
 const heddleAs = (team: Team, ...args: string[]) =>
@@ -119,6 +163,10 @@ spec: { podSelector: { matchLabels: { app: db } }, ingress: [{ ports: [{ port: 8
     put(`/v1/event/fire/${team}-db`),
   ]);
   expect(responses).toMatchObject(Array(3).fill({ status: 200 }));
+  caches.set(team, await jobs.run(team));
+  await waitFor("the job's service", async () =>
+    (await cluster.http(s2, "GET", "/v1/catalog/services")).body.includes(`${team}-cache`),
+  );
   await allApplied(s2);
   await waitFor("the database", () => fetched(team, dbOf(team), team) === team);
 }
@@ -250,6 +298,8 @@ async function observe(): Promise<Record<string, unknown>> {
       ),
     ),
     "db",
+    "cache.service.consul",
+    ...["web", "chem-db"].map((name) => `${name}.service.dc2.consul`),
     ...teams.flatMap((team) => [`db.${team}`, `db.${team}.docker.consul`, `-x ${dbOf(team)}`]),
   ];
   // Unknown names go to a silent upstream server, so their SERVFAIL can take the agent's whole time for a reply.
@@ -258,7 +308,13 @@ async function observe(): Promise<Record<string, unknown>> {
     const { stdout } = client.tryRun(["dig", "+short", timeout, "@169.254.1.1", ...name.split(" ")]);
     seen[name] = stdout.split("\n").filter(Boolean).sort();
   }
+  seen["anonymous in dc2"] = JSON.parse(atFar("", "catalog/services?dc=dc1&consistent"));
   return seen;
+}
+
+async function expectAsAlone(): Promise<void> {
+  const now = await observe();
+  for (const [what, seen] of Object.entries(alone)) expect.soft(now[what], what).toEqual(seen);
 }
 
 let alone: Record<string, unknown>;
@@ -269,11 +325,15 @@ test("a tenant runs an application with its own token", async () => {
   expect(alone).toMatchObject({
     "db.service.consul": [dbOf("physics")],
     "db.query.consul": [dbOf("physics")],
+    "cache.service.consul": [caches.get("physics")],
+    "web.service.dc2.consul": ["192.0.2.10"],
+    "anonymous in dc2": { cache: [] },
     "n1 token GET /v1/heddle/flows?port=80": { body: { flows: [{ to: { container: "db" } }] } },
     "n1 token GET /v1/heddle/policies": { status: 200, body: [{ metadata: { namespace: "physics" } }] },
     "n1 token GET /v1/catalog/services": { body: { "physics-db": [] } },
   });
-  expect(JSON.stringify(alone["s2 anonymous GET /v1/agent/services"])).not.toContain("physics");
+  for (const what of ["s2 anonymous GET /v1/agent/services", "anonymous in dc2"])
+    expect(JSON.stringify(alone[what])).not.toContain("physics");
   const lock = [...n1.heddle("lock"), "physics/leader", "echo", "held"];
   expect(n1.run(lock, { env: { HEDDLE_TOKEN: tokenOf("physics") } })).toBe("held\n");
   expect(
@@ -292,33 +352,60 @@ test("a tenant runs an application with its own token", async () => {
 
 test("it observes the same beside a tenant with the same names that floods DNS and the API", async () => {
   await deploy("genomics");
+  const { token } = JSON.parse(
+    far.run(far.heddle("tenant", "add", "chem", "--pool", "10.201.0.0/16", "--json")),
+  ) as NewTenant;
+  far.run(far.heddle("wait"));
+  atFar(
+    token.secret,
+    "agent/service/register",
+    "-XPUT",
+    "-d",
+    '{"Name": "chem-db", "Address": "10.201.0.2"}',
+  );
   const noise = clientIn("genomics").start([
     "env",
     `HEDDLE_TOKEN=${tokenOf("genomics")}`,
     ...script("noisy-neighbour.ts", apiOf(n1), "genomics", "400"),
   ]);
   await waitFor("the flood", () => noise.stdout.includes("flooding"), 120_000);
-  const beside = await observe();
+  await expectAsAlone();
   expect(noise.running).toBe(true);
   await noise.killHard();
-  for (const [what, seen] of Object.entries(alone)) expect.soft(beside[what], what).toEqual(seen);
-  expect(fetched("physics", dbOf("genomics"), "genomics")).toBe("");
 }, 400_000);
 
 test("the operator sees both tenants, and removes one only after its containers", async () => {
   expect(askApi(n1, "tenants")).toMatchObject(
-    ["genomics", "physics"].map((name) => ({ name, quotas: { services: { used: 1 } } })),
+    ["genomics", "physics"].map((name) => ({ name, quotas: { services: { used: 2 } } })),
   );
   const { body } = await cluster.http(s2, "GET", "/v1/agent/metrics?format=prometheus");
   expect(metricsIn(body)).toEqual(expect.arrayContaining([...tenantMetrics()]));
-  expect(body).toMatch(/^heddle_tenant_containers\{tenant="genomics"\} 2$/m);
+  expect(body).toMatch(/^heddle_tenant_containers\{tenant="genomics"\} 3$/m);
   const remove = () => s2.runAsync(s2.heddle("tenant", "rm", "genomics", "--yes"), { timeoutMs: 120_000 });
-  expect((await remove()).stderr).toContain("has 2 containers");
+  expect((await remove()).stderr).toContain("has 3 containers");
+  jobs.stop("genomics");
   for (const { team, host, container, args } of containers)
     if (team === "genomics") await runtimeOf(team, host).del({ ...container.attachment, args });
+  await waitFor(
+    "the end of the job",
+    () => !s2.run(s2.heddle("tenant", "rm", "genomics", "--dry-run")).includes("container"),
+  );
   expect(await remove()).toMatchObject({ status: 0 });
   await expect
     .poll(async () => (await cluster.http(s2, "GET", "/v1/agent/services")).body)
     .not.toContain("genomics");
   expect(fetched("physics", dbOf("physics"), "physics")).toBe("physics");
 }, 180_000);
+
+test("it observes the same after the other tenant was added again, and a backup was restored", async () => {
+  await deploy("genomics");
+  const backup = join(s2.dataDir, "backup");
+  s2.run(s2.heddle("snapshot", "save", backup));
+  heddleAs("genomics", "kv", "put", "genomics/later", "lost");
+  s2.run(s2.heddle("snapshot", "restore", backup));
+  await allApplied(s2);
+  expect(heddleAs("genomics", "kv", "ls", "genomics/")).not.toContain("later");
+  await expectAsAlone();
+  // This comes last, because it leaves a flow.
+  expect(fetched("physics", dbOf("genomics"), "genomics")).toBe("");
+}, 300_000);

@@ -1,6 +1,6 @@
 /**
  * A new kind of record, or a new table of nftables, needs its row in features/tenants/ownership.ts. This reads the keys that the
- * source names; test/e2e/tenants.test.ts also compares the table with the store of a running fabric.
+ * source names; test/long/tenant-restore.test.ts also compares the table with the store of a running fabric.
  */
 import { expect, test } from "vitest";
 import { type OwnedKind, ownedKinds } from "../../features/tenants/ownership.ts";

@@ -1,0 +1,95 @@
+/** A real Nomad on one node of a production fabric, which runs the jobs of tenants with Nomad's default settings. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { waitFor } from "./command.ts";
+import type { Host } from "./host.ts";
+import { type Allocation, Nomad, nomadExamples } from "./nomad.ts";
+import type { ProductionCluster } from "./production-fabric.ts";
+
+/** Its service has neither the tenant's prefix nor an `address_mode`, so Nomad sends the node's address and a published port. */
+const jobOf = (tenant: string) => `
+job "cache" {
+  namespace = "${tenant}"
+  group "main" {
+    network {
+      mode = "cni/${tenant}"
+      port "http" { to = 8080 }
+    }
+    service {
+      name = "cache"
+      port = "http"
+    }
+    task "idle" {
+      driver = "raw_exec"
+      config {
+        command = "sleep"
+        args    = ["3600"]
+      }
+    }
+  }
+}`;
+
+export class TenantJobs {
+  readonly #cluster: ProductionCluster;
+  readonly #server: Nomad;
+  readonly #bound = new Set<string>();
+
+  static async open(cluster: ProductionCluster, host: Host, program: string, tenants: readonly string[]) {
+    const { fabric } = cluster;
+    fabric.ask(
+      host,
+      "acl",
+      "policy",
+      "create",
+      "--name",
+      "nomad",
+      "--rules",
+      `@${nomadExamples}/nomad-agents.hcl`,
+    );
+    const { SecretID: token } = fabric.ask(host, "acl", "token", "create", "--policy", "nomad") as {
+      SecretID: string;
+    };
+    const server = new Nomad(host, { program, role: "server", token });
+    const { list } = cluster.cni(host);
+    // Nomad reads its networks at its start, before these tenants exist.
+    for (const name of tenants) {
+      const plugins = [{ ...list.plugins[0], network: name }];
+      writeFileSync(join(host.confDir, `${name}.conflist`), JSON.stringify({ ...list, name, plugins }));
+    }
+    const keys = `http://${host.address}:4646/.well-known/jwks.json`;
+    await waitFor("Nomad's signing key", () => host.run(["curl", "-sSf", keys]).includes('"kid"'));
+    new Nomad(host, { program, role: "client", token });
+    await server.run(["setup", "consul", "-y", "-jwks-url", keys], { CONSUL_HTTP_TOKEN: fabric.adminToken });
+    await waitFor("Nomad's client", () => server.get<{ Status: string }[]>("nodes")[0]?.Status === "ready");
+    return new TenantJobs(cluster, server);
+  }
+
+  private constructor(cluster: ProductionCluster, server: Nomad) {
+    this.#cluster = cluster;
+    this.#server = server;
+  }
+
+  /** Runs the job, with the binding rule of the guide. Returns the address of its allocation. */
+  async run(tenant: string): Promise<string> {
+    const server = this.#server;
+    if (!this.#bound.has(tenant)) {
+      const guide = readFileSync(join(nomadExamples, "../../docs/guides/nomad.md"), "utf8");
+      const [, rule = ""] = /binding-rule -d '(.*?)'/s.exec(guide) ?? [];
+      await this.#cluster.http(
+        server.host,
+        "PUT",
+        "/v1/acl/binding-rule",
+        JSON.parse(rule.replaceAll("physics", tenant)),
+      );
+      server.request("PUT", `namespace/${tenant}`, { Name: tenant });
+      this.#bound.add(tenant);
+    }
+    await server.submit(jobOf(tenant));
+    const [{ NetworkStatus }] = (await server.running(tenant, "cache", 1)) as [Allocation];
+    return NetworkStatus.Address;
+  }
+
+  stop(tenant: string): void {
+    this.#server.request("DELETE", `job/cache?namespace=${tenant}`);
+  }
+}

@@ -1,4 +1,4 @@
-/** A tenant's name does not lead to the operator's service during a deployment, on any node and after restarts. */
+/** A tenant's name does not lead to the operator's service during a deployment, on any node and after restarts. Its ports do not lead away from Heddle. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { allApplied } from "../lab/barrier.ts";
 import { waitFor } from "../lab/command.ts";
@@ -30,7 +30,8 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.dispose());
 
-const runtime = (host: Host) => cluster.cniWith(host, { type: "heddle", network: "physics" });
+const runtime = (host: Host) =>
+  cluster.cniWith(host, { type: "heddle", network: "physics", capabilities: { portMappings: true } });
 
 async function addTenant(): Promise<void> {
   cluster.fabric.ask(s1, "tenant", "add", "physics", "--pool", "10.61.0.0/16");
@@ -62,6 +63,18 @@ test("a name stays the tenant's after its last instance, also on a node that has
   await allApplied(s1);
   for (const client of [first, second]) expect(answers(client)).toEqual(all("NXDOMAIN"));
   expect(cluster.dig(n1, "db.service.consul")).toEqual([shared]);
+});
+
+test("a tenant publishes no port of a server's machine, such as those of its etcd", async () => {
+  const { attachment } = cluster.container(s1);
+  const ports = s1.run(["ss", "-Hlnt"]).match(/(?<=:)\d+(?= )/g) ?? [];
+  expect(ports).toEqual(expect.arrayContaining(["8500", "8502", "8504", "8505"]));
+  for (const port of new Set(ports.filter((each) => each !== "53"))) {
+    const portMappings = [{ hostPort: Number(port), containerPort: 80, protocol: "tcp" }];
+    const adding = runtime(s1).add({ ...attachment, capabilityArgs: { portMappings } });
+    const refusal = await adding.then(() => s1.run(["ss", "-Hlntp", `sport = :${port}`]), String);
+    expect(refusal).toContain("is in use by Heddle");
+  }
 });
 
 test("`heddle cni install` needs no token on a node, and says what it could not check", () => {

@@ -38,10 +38,13 @@ export function markOfTenant({ name, createdAtMs }: TenantRecord): string {
 }
 
 /** Whether the API registered the service for a tenant that was removed since. A damaged record has no time. */
-export function isOrphaned({ meta }: Service, { tenants }: Tenancy): boolean {
+export function isOrphaned({ meta, address }: Service, tenancy: Tenancy): boolean {
   const [, name, createdAt] = /^(\w+) (\d+)$/.exec(meta?.[tenantMeta.record] ?? "") ?? [];
   if (name === undefined) return false;
-  const createdAtMs = tenants.get(name)?.createdAtMs;
+  const createdAtMs = tenancy.tenants.get(name)?.createdAtMs;
+  // A network that is older than its tenant's record was adopted after a restore, with its services.
+  const network = tenancy.networksOf(name).find((each) => each.name === tenancy.networkAt(address));
+  if (network?.createdAtMs !== undefined && network.createdAtMs < (createdAtMs ?? 0)) return false;
   return createdAtMs !== 0 && createdAtMs !== Number(createdAt) && (createdAt !== "0" || !createdAtMs);
 }
 

@@ -64,8 +64,8 @@ export class Federation implements Datacenters {
   }
 
   /** Returns failover targets of running services that are malformed or name no link, as `service: target`. */
-  skippedTargets(): readonly string[] {
-    const { records, registry, limits } = this.#context;
+  skippedTargets(max = this.#context.limits.leftOutShownMax): readonly string[] {
+    const { records, registry } = this.#context;
     const own = registry.datacenter.toLowerCase();
     const linked = [...records.links.keys()];
     return [...records.failovers]
@@ -73,7 +73,7 @@ export class Federation implements Datacenters {
       .flatMap(([name, { policy }]) =>
         failoverTargets(policy, own, linked).skipped.map((entry) => `${name}: ${entry}`),
       )
-      .slice(0, limits.leftOutShownMax);
+      .slice(0, max);
   }
 
   /** Calls the listener with the `federationTopics` of each change. */

@@ -9,7 +9,7 @@ interface Clock {
 /** Time after its last refusal for which `heddle status` names a client. */
 export const limitedShownMs = 30_000;
 /** Clients that are remembered per limit; the one refused longest ago is dropped. */
-const clientsMax = 4;
+const clientsMax = 32;
 
 /** The time of the last refusal, by limit and client. */
 const refusals = new WeakMap<Clock, Map<string, Map<string, number>>>();
@@ -28,10 +28,13 @@ export function noteLimited(clock: Clock, what: string): (client: string) => voi
 }
 
 /** A client may contain the secret of a token, so it must not be shown as it is. */
-export function limitedClients(clock: Clock): { readonly what: string; readonly client: string }[] {
+export function limitedClients(
+  clock: Clock,
+  latestMax = 4,
+): { readonly what: string; readonly client: string }[] {
   const sinceMs = clock.monotonicMs() - limitedShownMs;
   return [...(refusals.get(clock) ?? [])].flatMap(([what, clients]) => {
     for (const [client, atMs] of clients) if (atMs <= sinceMs) clients.delete(client);
-    return [...clients.keys()].map((client) => ({ what, client }));
+    return [...clients.keys()].slice(-latestMax).map((client) => ({ what, client }));
   });
 }

@@ -20,6 +20,8 @@ interface Entry {
   readonly name: string;
   readonly netns: string | undefined;
   readonly bootId: string;
+  readonly network?: string;
+  readonly atMs?: number;
 }
 
 export class CutOffEndpoints {
@@ -47,10 +49,15 @@ export class CutOffEndpoints {
   }
 
   /** @param netns unknown after a lost journal */
-  async add(hostIfname: string, { containerId, ifname }: EndpointRef, netns?: string): Promise<void> {
+  async add(
+    hostIfname: string,
+    { containerId, ifname }: EndpointRef,
+    netns?: string,
+    lost?: Pick<Entry, "network" | "atMs">,
+  ): Promise<void> {
     if (!this.#mayRun(netns)) return;
     const ref = { containerId, ifname };
-    const entry = { name: showEndpoint(ref), netns, bootId: this.#bootId };
+    const entry = { name: showEndpoint(ref), netns, bootId: this.#bootId, ...lost };
     this.#lost.set(hostIfname, entry);
     this.#listeners.notify(ref);
     await this.#write(putRecord(prefix + hostIfname, entry));
@@ -70,9 +77,13 @@ export class CutOffEndpoints {
   }
 
   names(): string[] {
+    return this.list().map(({ name }) => name);
+  }
+
+  list(): Entry[] {
     for (const [key, { netns }] of this.#lost)
       if (!this.#mayRun(netns)) detach("forget a disconnected container", this.#forget(key));
-    return [...this.#lost.values()].map(({ name }) => name);
+    return [...this.#lost.values()];
   }
 
   async #forget(hostIfname: string): Promise<void> {

@@ -116,7 +116,10 @@ export class EndpointService {
         const now = this.#journal.get(request);
         if (!now || !isVoid(now)) return;
         if (now.phase === "attached" && now.link && !this.isOfEarlierBoot(now))
-          await this.cutOff.add(now.link.hostIfname, request, now.link.netns);
+          await this.cutOff.add(now.link.hostIfname, request, now.link.netns, {
+            network: now.request.network,
+            atMs: this.#options.clock.wallMs(),
+          });
         await this.#detacher.detach(request);
       }),
     );

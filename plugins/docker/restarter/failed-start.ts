@@ -21,6 +21,7 @@ export interface FailedStart {
   readonly name: string;
   readonly error: string;
   readonly cause: FailureCause;
+  readonly networkIds: readonly string[];
 }
 
 const text = z.string().catch("");
@@ -61,8 +62,9 @@ export function readFailedStart(inspection: unknown): FailedStart | undefined {
   const parsed = inspectionSchema.safeParse(inspection);
   if (!parsed.success) return undefined;
   const { Id: id, Name, State, HostConfig, NetworkSettings } = parsed.data;
-  const cause = causeOf(State.Error, sharedWith(HostConfig), idsOf(NetworkSettings));
-  return cause && { id, name: Name.replace(/^\//, ""), error: State.Error, cause };
+  const networkIds = idsOf(NetworkSettings);
+  const cause = causeOf(State.Error, sharedWith(HostConfig), networkIds);
+  return cause && { id, name: Name.replace(/^\//, ""), error: State.Error, cause, networkIds };
 }
 
 const runningSchema = z.object({

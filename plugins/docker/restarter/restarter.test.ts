@@ -207,3 +207,9 @@ test("it waits for an engine that starts late, and then asks nothing until the n
   await pass(1);
   expect(node.lists).toBe(2);
 });
+
+test("a waiting container has its networks, which tell its tenant", async () => {
+  const { restarter, pass } = setUp({ web: { refusal: fenced } });
+  await pass(3);
+  expect(restarter.waiting()).toMatchObject([{ name: "web", networkIds: ["shop"] }]);
+});

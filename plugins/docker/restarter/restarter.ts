@@ -72,6 +72,10 @@ export class Restarter {
     return { waiting: [...this.#waiting.values()].map(({ name, error }) => ({ name, error })) };
   }
 
+  waiting(): FailedStart[] {
+    return [...this.#waiting.values()];
+  }
+
   /** Resolves when no round is running. */
   idle(): Promise<void> {
     return this.#round;

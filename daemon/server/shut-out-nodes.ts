@@ -48,6 +48,7 @@ export class ShutOutNodes {
       const command = `heddle token create --ephemeral${tenant ? ` --tenant ${shellWord(tenant)}` : ""}`;
       return {
         code: "nodes-shut-out",
+        ...(tenant && { subject: tenant }),
         summary: `${count(nodes.length, "ephemeral node")} (${someOf(nodes)}) cannot join again with the old token, so the containers there reach no other node`,
         fix: `run \`${command}\`, and join each of these machines with the new token; or switch them off`,
       };

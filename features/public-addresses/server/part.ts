@@ -76,6 +76,11 @@ export const publicAddressesPart = serverPart({
   },
 });
 
+export interface FailingAddresses {
+  /** Returns the addresses with a lasting problem, according to the reports of these nodes. */
+  failing(nodes: ReadonlySet<string>): ReturnType<typeof listAnnouncements>;
+}
+
 export const announcementsPart = serverPart({
   name: "announcements",
   needs: { catalog: registryPart, reports: nodeReportsPart, book: publicAddressesPart },
@@ -87,6 +92,12 @@ export const announcementsPart = serverPart({
     };
     const endHold = (ip: Ip) => registry.barrier().then(() => book.endHold(ip));
     let failingSinceMs = new Map<string, number>();
+    const isLasting = (address: string) =>
+      clock.monotonicMs() - (failingSinceMs.get(address) ?? Number.POSITIVE_INFINITY) >= unannouncedGraceMs;
+    const failing: FailingAddresses["failing"] = (nodes) =>
+      announcementsOf(registry, reports, nodes).filter(
+        ({ address, problem }) => problem && isLasting(address),
+      );
     const isUsed = () => book.families.length > 0 || book.owners("").length > 0;
     const freeByFamily = () => {
       const facts = book.facts();
@@ -97,6 +108,7 @@ export const announcementsPart = serverPart({
       });
     };
     return {
+      value: { failing },
       operations: async () =>
         (await import("./routes.ts")).publicAddressOperations(list, releaseCluster, endHold),
       status() {
@@ -104,12 +116,10 @@ export const announcementsPart = serverPart({
         if (!isUsed() || !registry.contact().following) return [];
         const addresses = list();
         const nowMs = clock.monotonicMs();
-        const failing = addresses.filter(({ problem }) => problem !== undefined);
+        const troubled = addresses.filter(({ problem }) => problem !== undefined);
         failingSinceMs = new Map(
-          failing.map(({ address }) => [address, failingSinceMs.get(address) ?? nowMs]),
+          troubled.map(({ address }) => [address, failingSinceMs.get(address) ?? nowMs]),
         );
-        const isLasting = (address: string) =>
-          nowMs - (failingSinceMs.get(address) ?? nowMs) >= unannouncedGraceMs;
         const exhausted = freeByFamily().flatMap(({ family, free }) => (free === 0 ? [family] : []));
         return [publicAddressesComponent({ addresses, isLasting, refusals: book.refusals, exhausted })];
       },
@@ -177,12 +187,12 @@ function ownersOf({ publicAddresses }: RegistryReads): ReadonlyMap<Ip, string> {
   return new Map(held.map(([ip, { owner }]) => [ip, owner]));
 }
 
-function announcementsOf(registry: RegistryReads, reports: NodeReports) {
+function announcementsOf(registry: RegistryReads, reports: NodeReports, nodes?: ReadonlySet<string>) {
   const owners = ownersOf(registry);
   if (owners.size === 0) return [];
   const shares = registry.nodes().flatMap(({ name }) => {
     const share = reports.share(name, announcedShare, announcedShape);
-    return share?.isCurrent ? [[name, share.value] as const] : [];
+    return share?.isCurrent && nodes?.has(name) !== false ? [[name, share.value] as const] : [];
   });
   const healthyNodes = (owner: string, address: Ip) => {
     const name = serviceOfOwner(owner);

@@ -67,6 +67,7 @@ export const setsPart = serverPart({
     return {
       declaredSets: {
         list: async () => (await sets()).list(),
+        read: () => readSets(store),
         release: async (name) => (await sets()).release(name),
       },
       operations: async () => (await import("./routes.ts")).setOperations(sets),

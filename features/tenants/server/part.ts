@@ -5,15 +5,18 @@ import { quotaNames, tenantQuotas } from "../../../base/tenancy/index.ts";
 import { count, shellWord } from "../../../base/text/index.ts";
 import {
   backendsPart,
+  federationPart,
   issuerPart,
   nodeReportsPart,
   serverPart,
+  serverWatchPart,
   storePart,
+  tokensPart,
 } from "../../../daemon/server/index.ts";
 import { tenantTokenProblems } from "../../../registry/index.ts";
 import { peersPart } from "../../peers/server/part.ts";
 import { policyPart } from "../../policy/server/part.ts";
-import { publicAddressesPart } from "../../public-addresses/server/part.ts";
+import { announcementsPart, publicAddressesPart } from "../../public-addresses/server/part.ts";
 import type { Tenant } from "../shapes.ts";
 import type { TenantDirectory } from "./directory.ts";
 import type { DeclaredSets } from "./sources.ts";
@@ -50,6 +53,10 @@ export const tenantsPart = serverPart({
     policies: policyPart,
     peers: peersPart,
     publicAddresses: publicAddressesPart,
+    announcements: announcementsPart,
+    watch: serverWatchPart,
+    federation: federationPart,
+    templates: tokensPart,
   },
   open({ options, clock, parts }, { storage: { store }, api, authority: { issuer }, ...others }) {
     const { registry, acl } = api;

@@ -93,4 +93,9 @@ export type Holdings = z.infer<typeof holdingsShape>;
 /** A node's share `tenant-ports` of its report: the number of published ports, by tenant. */
 export const portsShare = z.record(z.string(), z.int());
 /** A node's share `tenant-problems`: by tenant, in words that name nothing of the others. */
-export const problemsShare = z.record(z.string(), z.array(z.object(advice)));
+export const problemsShare = z.record(
+  z.string(),
+  z.array(z.object({ ...advice, code: z.string().exactOptional() })),
+);
+/** A node's share `tenant-entries`: by tenant, its entries that have a problem. The server has the sentence for each code. */
+export const entriesShare = z.record(z.string(), z.array(z.object({ code: z.string(), names: z.string() })));

@@ -9,7 +9,9 @@ import { productFiles } from "./source-files.ts";
 const ofEarlierReleases = ["host-rate-limits"];
 
 test("every code of a problem is used in the product, except those of earlier releases", () => {
-  const files = productFiles().filter(({ path }) => !path.startsWith("base/problems/"));
+  // That table has every code.
+  const ofTenants = "features/tenants/server/problem-table.ts";
+  const files = productFiles().filter(({ path }) => path !== ofTenants && !path.startsWith("base/problems/"));
   expect(problemCodes.filter((code) => !files.some(({ text }) => text.includes(`"${code}"`)))).toEqual(
     ofEarlierReleases,
   );

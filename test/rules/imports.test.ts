@@ -57,6 +57,7 @@ const featureEntries = [
   "daemon/server/server.ts",
   "daemon/server/restart-until-started.ts",
   "daemon/process/address-messages.ts",
+  "daemon/process/status/limited-tenants.ts",
   "daemon/process/status/row-problem.ts",
   "daemon/process/status/verdict.ts",
 ];

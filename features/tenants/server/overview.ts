@@ -13,28 +13,30 @@ import {
   tenantOfName,
   tenantQuotas,
 } from "../../../base/tenancy/index.ts";
-import { count, formatNumber, shellWord, someOf } from "../../../base/text/index.ts";
+import { count, formatNumber, shellWord } from "../../../base/text/index.ts";
 import {
+  allRights,
   isValidToken,
-  routerConflicts,
+  type Rights,
   serviceOfOwner,
   tenantTemplate,
-  tenantTokenProblems,
 } from "../../../registry/index.ts";
-import { portsShare, problemsShare, type Tenant } from "../shapes.ts";
+import { portsShare, type Tenant } from "../shapes.ts";
+import { entryProblems, fullPools, readEntries } from "./entry-problems.ts";
+import { shownTo } from "./findings.ts";
 import { readHoldings } from "./holdings.ts";
+import { nodeProblems, readNodes } from "./node-problems.ts";
 import type { TenantSources } from "./sources.ts";
 import { countedTokens } from "./tokens.ts";
 
 /** The share of a quota or a pool from which on a tenant is warned. */
 const warningShare = 0.8;
-/** Problems from the reports of nodes, per tenant. */
-const nodeProblemsMax = 20;
 
-/** Returns the tenants in the given order. @throws STORE_UNAVAILABLE */
+/** Returns the tenants in the given order, with the problems that the rights may read. @throws STORE_UNAVAILABLE */
 export async function overviewOf(
   sources: TenantSources,
   records: readonly TenantRecord[],
+  rights: Rights = allRights,
 ): Promise<Tenant[]> {
   const { registry, clock } = sources;
   const names = new Set(records.map(({ name }) => name));
@@ -44,13 +46,8 @@ export async function overviewOf(
   }));
   const ofNodes = nodeReports(sources);
   const publicServices = servicesWithPublicAddress(sources, names);
-  const failing = Map.groupBy(registry.checksInState("critical"), (check) =>
-    tenantOfName(check.serviceName, names),
-  );
-  const tenantOf = (service: string) => tenantOfName(service, registry.acl.tenants);
-  const routers = Map.groupBy(routerConflicts(registry, tenantOf), ({ instances: [{ service }] }) =>
-    tenantOf(service.name),
-  );
+  const entries = await readEntries(sources);
+  const allNodes = readNodes(sources);
   const overview: Tenant[] = [];
   for (const record of records) {
     const { name, createdAtMs } = record;
@@ -81,21 +78,20 @@ export async function overviewOf(
         pools: await sources.fabric.poolUse(network.name),
       })),
     );
-    const failed = [...new Set(failing.get(name)?.map(({ serviceName }) => serviceName))].toSorted();
-    const problems = [
-      ...missingParts(name, networks.length, tokens),
-      ...tenantTokenProblems(registry.acl, name),
-      ...quotaNames.flatMap((quota) => nearQuota(name, quota, quotas[quota])),
-      ...networks.flatMap((network) => nearlyFull(network.name, network.pools)),
-      ...(failed.length > 0
-        ? [{ summary: `checks of ${someOf(failed)} fail`, fix: "`heddle check ls` shows why" }]
-        : []),
-      ...(routers.get(name) ?? []).slice(0, nodeProblemsMax).map(({ subject, setting }) => ({
-        summary: `Traefik drops ${subject}, because its ${setting} differs between containers`,
-        fix: "give the containers the same labels, or use different names in them",
-      })),
-      ...ofNodes.flatMap((node) => node.problemsOf(name)).slice(0, nodeProblemsMax),
-    ];
+    const nodes = allNodes.filter(({ tenant = name }) => tenant === name);
+    const facts = { name, createdAtMs, nodes };
+    const problems = shownTo(rights, [
+      missingParts(name, networks.length, tokens),
+      ...nodeProblems(name, nodes, entries.used.get(name) ?? new Set(), clock.wallMs()),
+      networks.flatMap(({ name: network, pools }) =>
+        byFamily(pools).flatMap((family) => {
+          const full = fullPools(network, family.pools, facts);
+          return full.length > 0 ? full : nearlyFull(network, family);
+        }),
+      ),
+      quotaNames.flatMap((quota) => nearQuota(name, quota, quotas[quota])),
+      ...entryProblems(sources, entries, facts),
+    ]);
     overview.push({
       name,
       createdAtMs,
@@ -120,18 +116,12 @@ function nodeReports({ registry, reports }: TenantSources) {
   return registry.nodes().map(({ name: node, fabric }) => {
     const trusted = <T>(share: Record<string, T> = {}) =>
       Object.entries(share).filter(([tenant]) => (fabric?.tenant ?? tenant) === tenant);
-    const problems = new Map(trusted(reports.share(node, "tenant-problems", problemsShare)?.value));
     return {
       // Without a prototype, because a tenant may be called `constructor`.
       ports: Object.assign(
         Object.create(null),
         Object.fromEntries(trusted(reports.share(node, "tenant-ports", portsShare)?.value)),
       ) as Partial<Record<string, number>>,
-      problemsOf: (tenant: string) =>
-        (problems.get(tenant) ?? []).map(({ summary, fix }) => ({
-          summary: `node ${node}: ${summary}`,
-          fix,
-        })),
     };
   });
 }
@@ -164,15 +154,14 @@ function nearQuota(tenant: string, quota: QuotaName, { used, max }: Tenant["quot
   ];
 }
 
-function nearlyFull(network: string, pools: readonly CountedPool[]): Advice[] {
-  return byFamily(pools).flatMap(({ used, size }) =>
-    used < size * warningShare
-      ? []
-      : {
-          summary: `network ${network} uses ${formatNumber(used)} of ${count(size, "address")}`,
-          fix: `ask the operator for \`heddle network update ${shellWord(network)} --pool CIDR\``,
-        },
-  );
+function nearlyFull(network: string, { used, size }: { used: number; size: number }): Advice[] {
+  if (used < size * warningShare) return [];
+  return [
+    {
+      summary: `network ${network} uses ${formatNumber(used)} of ${count(size, "address")}`,
+      fix: `ask the operator for \`heddle network update ${shellWord(network)} --pool CIDR\``,
+    },
+  ];
 }
 
 function shownNetwork({ name, pools }: { readonly name: string; readonly pools: readonly CountedPool[] }) {
@@ -184,6 +173,7 @@ function byFamily(pools: readonly CountedPool[]) {
   const sum = (some: readonly CountedPool[], field: "used" | "size") =>
     some.reduce((total, pool) => total + Number(pool[field]), 0);
   return [...Map.groupBy(pools, ({ pool }) => pool.includes(":")).values()].map((some) => ({
+    pools: some,
     used: sum(some, "used"),
     size: sum(some, "size"),
   }));

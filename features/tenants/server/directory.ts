@@ -16,7 +16,7 @@ import {
 import { count, shellWord, someOf } from "../../../base/text/index.ts";
 import { assertFabricOffers } from "../../../daemon/server/index.ts";
 import type { NetworkSpec } from "../../../ipam/index.ts";
-import { noGrants, tenantTemplate, tokensWithRightsOn } from "../../../registry/index.ts";
+import { noGrants, type Rights, tenantTemplate, tokensWithRightsOn } from "../../../registry/index.ts";
 import { putRecord } from "../../../store/index.ts";
 import type { HoldingTitle } from "../ownership.ts";
 import type { Holdings, NewTenant, QuotaChanges, Tenant } from "../shapes.ts";
@@ -45,7 +45,7 @@ export class TenantDirectory {
   }
 
   /** Returns all tenants, or only the named one, sorted by name. @throws STORE_UNAVAILABLE */
-  async list(only?: string): Promise<readonly Tenant[]> {
+  async list(only?: string, rights?: Rights): Promise<readonly Tenant[]> {
     const { registry } = this.#sources;
     await registry.barrier();
     const records = [...registry.acl.tenants.values()].filter(
@@ -54,12 +54,13 @@ export class TenantDirectory {
     return overviewOf(
       this.#sources,
       records.toSorted((a, b) => (a.name < b.name ? -1 : 1)),
+      rights,
     );
   }
 
   /** @throws TENANT_NOT_FOUND */
-  async show(name: string): Promise<Tenant> {
-    const [tenant] = await overviewOf(this.#sources, [await this.#known("show", name)]);
+  async show(name: string, rights?: Rights): Promise<Tenant> {
+    const [tenant] = await overviewOf(this.#sources, [await this.#known("show", name)], rights);
     return tenant as Tenant;
   }
 

@@ -25,7 +25,7 @@ export function tenantOperations(
       path,
       summary: "Lists the tenants with their use, limits and problems.",
       answers: { 200: { description: "Tenants, sorted by name.", schema: z.array(tenantShape) } },
-      handle: async (call) => json(call, await (await directory()).list(call.rights().tenant)),
+      handle: async (call) => json(call, await (await directory()).list(call.rights().tenant, call.rights())),
     }),
     operation({
       id: "addTenant",
@@ -57,7 +57,7 @@ export function tenantOperations(
       async handle(call) {
         const rights = call.rights();
         if (!rights.seesTenant(call.rest)) throw rights.denied("operator", "", "read");
-        return json(call, await (await directory()).show(call.rest));
+        return json(call, await (await directory()).show(call.rest, rights));
       },
     }),
     operation({

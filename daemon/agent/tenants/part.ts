@@ -8,14 +8,8 @@ import { connectionPart } from "../connection/part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
 import { journalPart, underlayPart } from "../node/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
-import type { TenantProblem } from "./hooks.ts";
 import type { PortHolds } from "./port-holds.ts";
 import type { NodeContainers } from "./service-containers.ts";
-
-/** The report of a node has a limit of bytes, which all tenants share. */
-const problemsMax = 30;
-const problemsPerTenantMax = 3;
-const problemCharsMax = 300;
 
 export const tenantServicesPart = agentPart({
   name: "tenant-services",
@@ -94,34 +88,7 @@ export const tenantServicesPart = agentPart({
           fabric.whenConfirmed().then(follow, () => undefined),
         ),
       status: () => loaded?.components() ?? [],
-      tenantProblems: () => [
-        ...(loaded?.problems() ?? []),
-        ...[...refused()].flatMap(([id, { summary, fix = "register it again" }]) => {
-          const service = state.service(id);
-          const tenant = tenancy().ofName(service?.name ?? "");
-          // Any other service is the operator's.
-          if (tenant === undefined || tenant !== tenancy().ofAddress(service?.address)) return [];
-          return { tenant, summary, fix };
-        }),
-      ],
-      report() {
-        if (tenancy().tenants.size === 0) return {};
-        const problems = parts.hooks.flatMap((hooks) => hooks.tenantProblems?.() ?? []);
-        return problems.length === 0 ? {} : { "tenant-problems": shareOf(problems) };
-      },
+      tenantProblems: () => loaded?.problems() ?? [],
     };
   },
 });
-
-/** Takes the first problem of every tenant before any second one. */
-function shareOf(problems: readonly TenantProblem[]) {
-  const byTenant = (some: readonly TenantProblem[]) => [...Map.groupBy(some, ({ tenant }) => tenant)];
-  const lists = byTenant(problems);
-  const turns = Array.from({ length: problemsPerTenantMax }, (_, at) =>
-    lists.flatMap(([, all]) => all[at] ?? []),
-  );
-  const shown = ({ summary, fix }: TenantProblem) => ({ summary: summary.slice(0, problemCharsMax), fix });
-  return Object.fromEntries(
-    byTenant(turns.flat().slice(0, problemsMax)).map(([tenant, own]) => [tenant, own.map(shown)]),
-  );
-}

@@ -32,6 +32,7 @@ import {
   rightsPart,
   standbyPart,
   statusPart,
+  tenantReportPart,
   tenantServicesPart,
   underlayPart,
 } from "../daemon/agent/index.ts";
@@ -100,6 +101,7 @@ export const agentParts: readonly AgentPart[] = [
   routedClientsPart,
   catalogPart,
   rightsPart,
+  tenantReportPart,
   kubernetesServicesPart,
   egressNamesPart,
   dnsPart,

@@ -47,4 +47,6 @@ export { knownServersPart } from "./servers/part.ts";
 export { standbyPart } from "./standby/part.ts";
 export type { ShownSession } from "./status/node-status.ts";
 export { statusPart } from "./status/part.ts";
+export type { Owners, TenantEntry, TenantHooks, TenantProblem } from "./tenants/hooks.ts";
 export { tenantServicesPart } from "./tenants/part.ts";
+export { tenantReportPart } from "./tenants/report-part.ts";

@@ -81,9 +81,11 @@ export class TableGuard {
     );
   }
 
-  tenantProblems(): (Advice & { readonly tenant: string })[] {
+  tenantProblems() {
     return this.#refused.flatMap((network) =>
-      network.tenant === undefined ? [] : { tenant: network.tenant, ...adviceForTenant(network) },
+      network.tenant === undefined
+        ? []
+        : { tenant: network.tenant, code: "conntrack-refusing" as const, ...adviceForTenant(network) },
     );
   }
 

@@ -12,7 +12,7 @@ import type { Clock } from "../../base/clock/index.ts";
 import { faultOfMessage } from "../../base/errors/index.ts";
 import { problemOfFault } from "../../base/problems/index.ts";
 import { count, someOf } from "../../base/text/index.ts";
-import type { ContainerNames, FabricView } from "../../daemon/agent/index.ts";
+import type { ContainerNames, FabricView, TenantHooks } from "../../daemon/agent/index.ts";
 import type { Log, Teardown } from "../../daemon/process/index.ts";
 import type { NodeIpam } from "../../ipam/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
@@ -63,7 +63,7 @@ export interface ContainersOptions {
   readonly log: Log;
 }
 
-export interface FollowedContainers extends Pick<Registrar, "replan" | "tenantProblems"> {
+export interface FollowedContainers extends Pick<Registrar, "replan">, Required<TenantHooks> {
   running(): readonly ContainerFacts[];
   isConnected(): boolean;
   rows(): readonly ComponentStatus[];
@@ -151,16 +151,24 @@ export async function followContainers(
     isUnnamed: dns.isUnnamed,
     interfacesOf,
   };
+  const rowsOf = (containers: readonly ContainerFacts[]) => [
+    ...dns.rows(containers, options.spansHosts),
+    ...(differences?.(containers, surroundings) ?? []),
+  ];
   return {
     replan: () => registrar.replan(),
-    tenantProblems: () => registrar.tenantProblems(),
+    async tenantProblems(owners) {
+      const all = registrar.containers();
+      if (all.length === 0) return [];
+      const { containerProblems } = await import("./tenant-problems.ts");
+      return [
+        ...registrar.tenantProblems(),
+        ...containerProblems(owners, all, options.copiesTraefikLabels, rowsOf),
+      ];
+    },
     running: () => registrar.containers(),
     isConnected: () => registrar.status().engine === "connected",
-    rows: () => [
-      containersComponent(registrar),
-      ...dns.rows(registrar.containers(), options.spansHosts),
-      ...(differences?.(registrar.containers(), surroundings) ?? []),
-    ],
+    rows: () => [containersComponent(registrar), ...rowsOf(registrar.containers())],
   };
 }
 

@@ -11,7 +11,7 @@ import { FabricError, isErrorCode, isFabricError } from "../../base/errors/index
 import { Listeners } from "../../base/listeners/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
 import type { ControlClient, ViewHandle } from "../../control/index.ts";
-import type { Dataplane } from "../../daemon/agent/index.ts";
+import type { Dataplane, TenantHooks } from "../../daemon/agent/index.ts";
 import { dockerSocket, type Log, type ProcessLimits, type Teardown } from "../../daemon/process/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
 import type { PublishedPort } from "../../overlay/index.ts";
@@ -53,7 +53,7 @@ export interface DockerNetworkOptions {
   readonly log: Log;
 }
 
-export interface DockerNetworkService {
+export interface DockerNetworkService extends Required<TenantHooks> {
   readonly records: Pick<DockerDriver["journal"], "networks" | "endpoints">;
   published(): readonly PublishedPort[];
   /** As `DockerDriver.noteNames`. */
@@ -147,6 +147,12 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
       driver.collector.start();
       if (driver.journal.pools.list().length > 0) restarter?.poll();
     },
+    tenantProblems: ({ tenancy }) =>
+      (restarter?.waiting() ?? []).map(({ name, networkIds: [id = ""] }) => ({
+        tenant: tenancy.ofNetwork(driver.journal.networks.get(id)?.network),
+        code: "docker-containers-waiting",
+        name,
+      })),
     component: () =>
       driverComponent({
         journal: driver.journal,

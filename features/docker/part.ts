@@ -66,6 +66,7 @@ export const dockerDriverPart = agentPart({
       published: () => docker.published(),
       serve: () => docker.serve(teardown),
       status: () => [docker.component()],
+      tenantProblems: docker.tenantProblems,
     };
   },
   purge: async ({ runDir, journal }) => ({

@@ -33,6 +33,7 @@ export interface EgressNamesOptions {
   readonly view: () => Pick<FabricView, "networks" | "pools" | "nodes">;
   readonly ranges: () => AppliedRanges;
   readonly hosts: Pick<HostAddresses, "has" | "whenKnown">;
+  readonly tenantAt?: (ip: Ip) => string | undefined;
   readonly leasedAtMs: LeasedAt;
   /** The zones that have name servers of their own. */
   readonly forwardZones: readonly string[];
@@ -182,6 +183,10 @@ export class EgressNames implements LookupGuard {
     });
   }
 
+  tenantProblems() {
+    return this.#report.tenantProblems();
+  }
+
   metrics(): readonly Metric[] {
     return this.#report.metrics(this.admitted.size);
   }
@@ -283,7 +288,12 @@ export class EgressNames implements LookupGuard {
   }
 
   #noteMishap(kind: Mishap, lookup: Lookup): void {
-    this.#report.noteMishap(kind, this.#nameOf(lookup.source), lookup);
+    this.#report.noteMishap(
+      kind,
+      this.#nameOf(lookup.source),
+      lookup,
+      this.#options.tenantAt?.(lookup.source),
+    );
   }
 
   #nameOf(ip: Ip): string {

@@ -1,8 +1,10 @@
 /** Counts the events of egress by name, and words them as metrics and as the row `egress names` of the status. */
+
 import { type ComponentStatus, counter, gauge, type Metric, statusRow } from "../../api/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import { type Advice, describeProblem, type Problem } from "../../base/problems/index.ts";
 import { count, someOf } from "../../base/text/index.ts";
+import type { TenantEntry } from "../../daemon/agent/index.ts";
 import { gateway4 } from "../../overlay/index.ts";
 import type { LossReason } from "./admitted-addresses.ts";
 import { egressNameLimits } from "./limits.ts";
@@ -69,6 +71,7 @@ export class EgressReport {
     Mishap,
     { readonly total: number; readonly atMs: number; readonly text: string }
   >();
+  readonly #ofTenants = new Map<string, { readonly name: string; readonly atMs: number }>();
   readonly #queries = { refused: 0, audited: 0 };
   readonly #lastQuery: { refused?: string; audited?: string } = {};
 
@@ -81,7 +84,19 @@ export class EgressReport {
     this.#lastQuery[verdict] = `${name} by ${container}`;
   }
 
-  noteMishap(kind: Mishap, container: string, lookup: Lookup): void {
+  /** Returns the latest fault of each tenant, while it is recent. */
+  tenantProblems(): TenantEntry[] {
+    for (const [tenant, { atMs }] of this.#ofTenants)
+      if (this.#clock.monotonicMs() - atMs >= limitShownMs) this.#ofTenants.delete(tenant);
+    return [...this.#ofTenants].map(([tenant, { name }]) => ({ tenant, code: "egress-names-failing", name }));
+  }
+
+  noteMishap(kind: Mishap, container: string, lookup: Lookup, tenant?: string): void {
+    if (tenant !== undefined && mishaps[kind].isFault)
+      this.#ofTenants.set(tenant, {
+        name: `${lookup.name} for ${container}`,
+        atMs: this.#clock.monotonicMs(),
+      });
     const total = (this.#mishaps.get(kind)?.total ?? 0) + 1;
     this.#mishaps.set(kind, {
       total,

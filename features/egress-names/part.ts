@@ -96,6 +96,7 @@ export const egressNamesPart = agentPart({
         forwardZones: options.forwardZones.map(({ zone }) => zone),
         view: () => dataplane.view,
         ranges: () => ranges,
+        tenantAt: (ip) => dataplane.view.tenancy.ofAddress(ip),
         leasedAtMs: (ip) => dataplane.ipam.leaseAt(ip)?.allocatedAtMs,
         onRefused: (query) => refusals.notify(query),
       });
@@ -167,6 +168,7 @@ export const egressNamesPart = agentPart({
         clear: async (addresses) => loaded?.reuse(addresses),
       },
       status: async () => (policies.all.some(usesDomainNames) ? (await load()).components() : []),
+      tenantProblems: () => loaded?.tenantProblems() ?? [],
       metrics: async () => (await load()).metrics(),
     };
   },

@@ -3,6 +3,8 @@
  * The packet filter publishes the ports of containers, so nothing keeps Docker's bridge driver or a program from taking one
  * later. See docs/internals/decisions/runtimes.md#published-ports.
  */
+
+import type { TenantHooks } from "../../daemon/agent/index.ts";
 import {
   agentPart,
   connectionPart,
@@ -25,7 +27,9 @@ export const hostPortsPart = agentPart({
   open({ parts, options }, { dataplane, docker, connection, node, underlay }) {
     const { endpoints } = dataplane;
     let listeners: HostListeners | undefined;
+    let conflicts: TenantHooks["tenantProblems"];
     return {
+      tenantProblems: (owners) => conflicts?.(owners) ?? [],
       reservedPorts: async (_claimant, ports) =>
         (await import("./own-listeners.ts")).ownListeners(
           {
@@ -39,16 +43,22 @@ export const hostPortsPart = agentPart({
       async status() {
         const ofDocker = parts.hooks.flatMap((part) => part.published?.() ?? []);
         const ofOthers = endpoints.published();
-        if (ofDocker.length + ofOthers.length === 0) return [];
-        const { portConflictRows } = await import("./port-conflicts.ts");
+        if (ofDocker.length + ofOthers.length === 0) {
+          conflicts = undefined;
+          return [];
+        }
+        const { portConflictRows, tenantPortConflicts } = await import("./port-conflicts.ts");
         listeners ??= new (await import("./host-listeners.ts")).HostListeners();
-        return portConflictRows({
+        const facts = {
           ofDocker,
           ofOthers,
           endpoints: endpoints.list(),
           containers: docker.running(),
           listeners: await listeners.at([...ofDocker, ...ofOthers]),
-        });
+        };
+        const rows = portConflictRows(facts);
+        conflicts = rows[0] && ((owners) => tenantPortConflicts(owners, facts));
+        return rows;
       },
     };
   },

@@ -3,6 +3,7 @@ import { type ComponentStatus, problemRows } from "../../api/index.ts";
 import { familyOf, type Ip, isIp, parseIp } from "../../base/addr/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { someOf } from "../../base/text/index.ts";
+import type { Owners, TenantEntry } from "../../daemon/agent/index.ts";
 import { gateway4, type PublishedPort } from "../../overlay/index.ts";
 import { type ContainerFacts, collides, containerName, type Endpoint } from "../../plugins/index.ts";
 import type { Listener } from "./host-listeners.ts";
@@ -38,7 +39,7 @@ const reservingPrograms = [
   "sleep",
 ];
 
-export function portConflictRows(facts: PortFacts): ComponentStatus[] {
+function conflictsIn(facts: PortFacts) {
   const rivals = Map.groupBy(
     [...facts.containers.flatMap(bridgeRivals), ...facts.listeners.flatMap(programRival)],
     ({ port }) => port.hostPort,
@@ -52,10 +53,27 @@ export function portConflictRows(facts: PortFacts): ComponentStatus[] {
       const owner = `container ${ownerOf(port.ip, facts)}`;
       // Docker may let two networks of one container publish its port.
       if (owner === rival.name) return [];
-      return { owners: `${owner} and ${rival.name}`, port: `${port.hostPort}/${port.protocol}` };
+      return {
+        ip: port.ip,
+        owner,
+        owners: `${owner} and ${rival.name}`,
+        port: `${port.hostPort}/${port.protocol}`,
+      };
     });
-  const conflicts = [...conflictsOf(facts.ofDocker, false), ...conflictsOf(facts.ofOthers, true)];
-  const problems = [...Map.groupBy(conflicts, ({ owners }) => owners)].map(([owners, ports]) => ({
+  return [...conflictsOf(facts.ofDocker, false), ...conflictsOf(facts.ofOthers, true)];
+}
+
+/** Names only the tenant's side of each conflict. */
+export function tenantPortConflicts({ tenancy }: Owners, facts: PortFacts): TenantEntry[] {
+  return conflictsIn(facts).map(({ ip, owner, port }) => ({
+    tenant: tenancy.ofAddress(ip),
+    code: "port-published-twice",
+    name: `${port} of ${owner}`,
+  }));
+}
+
+export function portConflictRows(facts: PortFacts): ComponentStatus[] {
+  const problems = [...Map.groupBy(conflictsIn(facts), ({ owners }) => owners)].map(([owners, ports]) => ({
     code: "port-published-twice" as const,
     summary: `${owners} both have the host's port ${someOf([...new Set(ports.map(({ port }) => port))])}, and only one gets its connections`,
     fix: "stop one of them, or give it another port",

@@ -2,12 +2,12 @@
 import { existsSync, realpathSync } from "node:fs";
 import type { AgentBackend, ComponentStatus } from "../../api/index.ts";
 import { familyOf, type Ip } from "../../base/addr/index.ts";
-import type { AgentContext, Dataplane } from "../../daemon/agent/index.ts";
+import type { AgentContext, Dataplane, Owners, TenantProblem } from "../../daemon/agent/index.ts";
 import { EngineClient, isOfPodman, podmanEngineId, Registrar, seenBy } from "../../plugins/index.ts";
 import { containerNameKind } from "../../registry/index.ts";
 import { bridgeAddresses } from "../docker/bridge-addresses.ts";
 import type { NodePolicies } from "../policy/agent/node-policies.ts";
-import { podmanRows } from "./podman-rows.ts";
+import { type PodmanFacts, podmanRows, podmanTenantProblems } from "./podman-rows.ts";
 
 const socketPath = "/run/podman/podman.sock";
 
@@ -74,11 +74,15 @@ export class NodePodman {
     needed.onTenants(() => this.#registrar?.replan());
   }
 
-  tenantProblems() {
-    return this.#registrar?.tenantProblems() ?? [];
+  tenantProblems(owners: Owners): readonly TenantProblem[] {
+    return [...(this.#registrar?.tenantProblems() ?? []), ...podmanTenantProblems(owners, this.#facts())];
   }
 
   rows(): readonly ComponentStatus[] {
+    return podmanRows(this.#facts());
+  }
+
+  #facts(): PodmanFacts {
     const { registry, dataplane, policies } = this.#needed;
     const registrar = this.#registrar;
     const attached = dataplane.endpoints
@@ -87,13 +91,13 @@ export class NodePodman {
     const ipv6Only = new Set(attached.map(({ request }) => request.containerId));
     for (const { request, addresses } of attached)
       if (addresses.some(({ ip }) => familyOf(ip) === 4)) ipv6Only.delete(request.containerId);
-    return podmanRows({
+    return {
       requests: attached.map(({ request }) => request),
       ipv6Only,
       policies: policies.all,
       services: registry.services().filter(isOfPodman).length,
       ...(registrar && { registrar: { ...registrar.status(), running: registrar.containers() } }),
-    });
+    };
   }
 
   async close(): Promise<void> {

@@ -53,7 +53,7 @@ export const podmanPart = agentPart({
     openIfUsed();
     return {
       status: async () => (await opened)?.rows() ?? [],
-      tenantProblems: () => podman?.tenantProblems() ?? [],
+      tenantProblems: (owners) => podman?.tenantProblems(owners) ?? [],
     };
   },
 });

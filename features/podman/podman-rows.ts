@@ -3,6 +3,7 @@ import { type ComponentStatus, statusRow } from "../../api/index.ts";
 import { faultOfMessage } from "../../base/errors/index.ts";
 import { type Problem, problemOfFault } from "../../base/problems/index.ts";
 import { count, shellWord, someOf } from "../../base/text/index.ts";
+import type { Owners, TenantProblem } from "../../daemon/agent/index.ts";
 import { gateway4 } from "../../overlay/index.ts";
 import {
   type AttachRequest,
@@ -36,6 +37,24 @@ export function podmanRows(facts: PodmanFacts): readonly ComponentStatus[] {
   );
   const lead = `${count(containers, "container or pod", "containers and pods")}, ${count(services, "service")}`;
   return [statusRow("podman", problems, { lead, details: { containers, services } })];
+}
+
+/** Examines each tenant's containers with its own policies. The registrar reports the problems of their services itself. */
+export function podmanTenantProblems(owners: Owners, facts: PodmanFacts): TenantProblem[] {
+  const ownerOf = ({ network }: { readonly network: string }) => owners.tenancy.ofNetwork(network);
+  const found = owners.each(facts.requests, ownerOf, (requests, tenant) =>
+    podmanRows({
+      ...facts,
+      requests,
+      policies: facts.policies.filter((policy) => ownerOf(policy) === tenant),
+      services: 0,
+      ...(facts.registrar && { registrar: { ...facts.registrar, problems: [] } }),
+    }),
+  );
+  // These fixes change the network, podman's networks or the agent.
+  return found.map((each) =>
+    each.code === "podman-names" ? { ...each, fix: `with the operator's help, ${each.fix}` } : each,
+  );
 }
 
 /** Returns a problem per key, for the containers that have it. */

@@ -67,6 +67,10 @@ export const serviceAddressesPart = agentPart({
         const problem = await balancer.caughtUp();
         return problem && `its service addresses: ${problem.message}`;
       },
+      tenantProblems: ({ tenancy }) =>
+        services
+          .failing()
+          .map((name) => ({ tenant: tenancy.ofName(name), code: "service-addresses-failing", name })),
       status: () => services.components(),
     };
   },

@@ -116,7 +116,9 @@ test("a host that uses a part of the range itself does not balance it, and repor
   hostRanges.notify([{ ...part, network: "service addresses" }]);
   expect(last()?.ranges).toEqual([]);
   expect(services.components()).toMatchObject([{ state: "degraded", summary: expect.stringContaining(use) }]);
+  expect(services.failing()).toEqual(["web"]);
   hostRanges.notify([]);
+  expect(services.failing()).toEqual([]);
   expect(last()?.ranges).toEqual([range]);
 });
 
@@ -130,6 +132,7 @@ test("an instance at the private address of a node in another network is left ou
       ?.targets.flatMap(({ addresses }) => addresses);
   services.placeAt({ networks: [], self, remotes: [far as unknown as RemoteNode] });
   expect(reached()).toEqual(["10.1.0.1", "10.1.0.2"]);
+  expect(services.failing()).toEqual(["web"]);
   expect(services.components()).toMatchObject([
     { state: "degraded", summary: expect.stringContaining("web on n2") },
     { name: "private addresses", state: "ok", summary: expect.stringContaining("n2") },

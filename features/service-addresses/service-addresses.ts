@@ -125,6 +125,12 @@ export class ServiceAddresses {
     return [...this.#balancing(), ...this.#options.unreachable.components()];
   }
 
+  /** Returns the services whose address does not lead to all instances. */
+  failing(): string[] {
+    const isBroken = this.#options.balancer.status.problem || this.#shared.length > 0;
+    return [...(isBroken ? this.#services : this.#leftOut).keys()].map(decodeURIComponent);
+  }
+
   /** Empty while no service has an address. */
   #balancing(): readonly ComponentStatus[] {
     const { problem } = this.#options.balancer.status;

@@ -7,11 +7,13 @@
  * Cost: one list of networks per change of the desired ones, per network event, and per session of the registrar. A timer
  * runs only after a failure, and while a removal waits for a server.
  */
+
 import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import { backoffMs, type Clock, Runner, waitAtMost } from "../../../base/clock/index.ts";
 import { faultOf } from "../../../base/errors/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
 import { count, shellWord, someOf } from "../../../base/text/index.ts";
+import type { Owners, TenantEntry } from "../../../daemon/agent/index.ts";
 import { type Log, reportLimits } from "../../../daemon/process/index.ts";
 import type { NetworkRecord } from "../../../ipam/index.ts";
 import type { EngineChange, EngineClient } from "../../../plugins/index.ts";
@@ -54,12 +56,12 @@ export interface ManagedNetworksOptions extends Pick<Observed, "fabricNetworkOf"
   readonly isConnected: () => boolean;
 }
 
-type Outcome = Pick<NetworkPlan, "problems" | "remarks">;
+type Outcome = Pick<NetworkPlan, "problems" | "remarks" | "lacking">;
 
 const name = "docker networks";
 /** A row counts from its second reading, and then travels to the server. */
 const reportedAfterMs = 2 * reportLimits.reportEveryMs + 4 * reportLimits.reportDelayMs;
-const nothing: Outcome = { problems: [], remarks: [] };
+const nothing: Outcome = { problems: [], remarks: [], lacking: [] };
 
 export class ManagedNetworks {
   readonly #options: ManagedNetworksOptions;
@@ -136,6 +138,15 @@ export class ManagedNetworks {
     ];
   }
 
+  /** The causes name other networks and containers of the engine, so a tenant learns only the effect. */
+  tenantProblems({ tenancy }: Owners): TenantEntry[] {
+    return this.#outcome.lacking.map((name) => ({
+      tenant: tenancy.ofNetwork(name),
+      code: "docker-network-missing",
+      name,
+    }));
+  }
+
   async close(): Promise<void> {
     const closed = this.#runner.close();
     await waitAtMost(this.#options.clock, managedNetworkLimits.passWaitMs, closed);
@@ -207,6 +218,7 @@ export class ManagedNetworks {
     const { engine, clock, log } = this.#options;
     const { signal } = this.#ending;
     const refusals: Problem[] = [];
+    const lacking = [...plan.lacking];
     const attempt = async (verb: string, network: string, fix: string, step: () => Promise<unknown>) => {
       if (this.#runner.isClosed) return;
       try {
@@ -214,6 +226,7 @@ export class ManagedNetworks {
         log.info({ network }, `docker: ${verb}d a network`);
       } catch (error) {
         const { summary } = faultOf(error);
+        if (this.#desired().some((each) => each.name === network)) lacking.push(network);
         refusals.push({ code: "docker-network-refused", summary: `${verb} "${network}": ${summary}`, fix });
       }
     };
@@ -234,7 +247,7 @@ export class ManagedNetworks {
     const problems = [...plan.problems, ...refusals];
     const known = new Set(this.#outcome.problems.map(({ summary }) => summary));
     if (problems.some(({ summary }) => !known.has(summary))) this.#lastNewProblemMs = clock.monotonicMs();
-    this.#outcome = { ...plan, problems };
+    this.#outcome = { ...plan, problems, lacking };
     this.#failedPasses = refusals.length > 0 ? this.#failedPasses + 1 : 0;
     const { retryMs, retryMaxMs, postponedMs } = managedNetworkLimits;
     this.#onlyWaitsForServer = plan.isPostponed && refusals.length === 0;

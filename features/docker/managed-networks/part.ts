@@ -74,6 +74,7 @@ export const managedNetworksPart = agentPart({
         follow((await readManaged(journal)) !== undefined);
       },
       pending: () => loading?.then(() => managed?.pending()),
+      tenantProblems: (owners) => managed?.tenantProblems(owners) ?? [],
       status: async () => {
         await loading;
         return managed?.rows() ?? [];

@@ -47,6 +47,8 @@ export interface NetworkPlan {
   readonly remove: EngineNetwork[];
   readonly create: DesiredNetwork[];
   readonly problems: Problem[];
+  /** The desired networks that have one of these problems. */
+  readonly lacking: string[];
   /** Removals that wait for the end of containers, in words. */
   readonly remarks: string[];
   /** True if a removal waits for a current view. */
@@ -79,7 +81,14 @@ export function creationBody({ name, subnets, isInternal }: DesiredNetwork): obj
 }
 
 export function planNetworks(desired: readonly DesiredNetwork[], observed: Observed): NetworkPlan {
-  const plan: NetworkPlan = { remove: [], create: [], problems: [], remarks: [], isPostponed: false };
+  const plan: NetworkPlan = {
+    remove: [],
+    create: [],
+    problems: [],
+    lacking: [],
+    remarks: [],
+    isPostponed: false,
+  };
   /** Plans the removal if it is safe now, and returns true then. */
   const retire = (network: EngineNetwork, onUsed: (containers: string) => void) => {
     const users = containersIn(network, observed.containers).map(({ name }) => name);
@@ -96,6 +105,7 @@ export function planNetworks(desired: readonly DesiredNetwork[], observed: Obser
   const byName = Map.groupBy(observed.networks, ({ name }) => name);
   for (const wanted of desired) {
     const { name } = wanted;
+    const problemsBefore = plan.problems.length;
     const present = byName.get(name) ?? [];
     const isUsable = ({ id }: EngineNetwork) => observed.fabricNetworkOf(id) === name;
     const [own] = present.filter(isManaged);
@@ -107,6 +117,7 @@ export function planNetworks(desired: readonly DesiredNetwork[], observed: Obser
       const remark = (users: string) => `${name} gets its new address family after the removal of ${users}`;
       if (retire(own, (users) => plan.remarks.push(remark(users)))) create(wanted);
     }
+    if (plan.problems.length > problemsBefore) plan.lacking.push(name);
   }
   const names = new Set(desired.map(({ name }) => name));
   for (const network of observed.networks.filter(isManaged)) {

@@ -2,6 +2,7 @@
 
 import { type Fault, faultOfMessage } from "../../../base/errors/index.ts";
 import { ago, count, shellWord, someOf } from "../../../base/text/index.ts";
+import type { Owners, TenantEntry } from "../../../daemon/agent/index.ts";
 import type { GatewayState } from "../messages.ts";
 import { expiryMs } from "../peer.ts";
 import { sessionMs } from "../shown-peer.ts";
@@ -43,6 +44,17 @@ export function describeGateway(
     },
   ];
   return { summary, problems: problems.filter((each) => typeof each === "object") };
+}
+
+/** The cause may name the host or other peers, so a tenant learns only which of its peers fail. */
+export function failingPeers(
+  { tenancy }: Owners,
+  served: Served | undefined,
+  { problem, failures }: GatewayState,
+): TenantEntry[] {
+  return (served?.peers ?? [])
+    .filter(({ id }) => problem !== undefined || failures[id] !== undefined)
+    .map(({ spec }) => ({ tenant: tenancy.ofNetwork(spec.network), code: "peers-failing", name: spec.name }));
 }
 
 /** `fix` is present if the peer cannot exchange packets now. */

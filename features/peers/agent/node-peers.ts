@@ -3,6 +3,7 @@ import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import type { Cidr } from "../../../base/addr/index.ts";
 import { waitAtMost } from "../../../base/clock/index.ts";
 import { problemOfFault } from "../../../base/problems/index.ts";
+import type { Owners } from "../../../daemon/agent/index.ts";
 import {
   type AgentContext,
   type AgentHooks,
@@ -17,7 +18,7 @@ import { peerLimits } from "../limits.ts";
 import { changeQuestion, reserveQuestion } from "../messages.ts";
 import { PeerGateway, type Served } from "./gateway.ts";
 import { type FabricConnection, GatewayViews } from "./gateway-views.ts";
-import { describeGateway, describePeer } from "./gateway-words.ts";
+import { describeGateway, describePeer, failingPeers } from "./gateway-words.ts";
 import { HostAddresses, hostAddressRecords } from "./host-addresses.ts";
 import { peerEndpoints } from "./peer-endpoints.ts";
 import { PeerRouter } from "./router.ts";
@@ -90,6 +91,7 @@ export async function openNodePeers(sources: Sources) {
       const failing = problems.map((fault) => problemOfFault("peers-failing", fault));
       return [statusRow("peers", failing, { ok: summary })];
     },
+    tenantProblems: (owners: Owners) => failingPeers(owners, views.served(), gateway.state),
     async close() {
       for (const unsubscribe of subscriptions) unsubscribe();
       await gateway.close();

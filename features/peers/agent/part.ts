@@ -76,6 +76,7 @@ export const peersPart = agentPart({
       hostUses: () => (peers?.isGateway() ? { peerPort: context.options.wireguard.peerPort } : {}),
       featuresInUse: () => ({ hasPeers: peers !== undefined && isNamed(fabric.items.keys()) }),
       pending: async () => (await (await opening)?.pending())?.replace(/^/, "its peers: "),
+      tenantProblems: (owners) => peers?.tenantProblems(owners) ?? [],
       status: () => peers?.status() ?? [],
     };
   },

@@ -180,6 +180,10 @@ export class NodePolicies {
     return (this.#rollout.policies ?? this.#received).all;
   }
 
+  get unreadable() {
+    return this.#received.unreadable;
+  }
+
   /** The endpoints of this node. The list is a new object whenever they or the policies may have changed. */
   get endpoints(): readonly PolicyEndpoint[] {
     this.#listed ??= this.#list();

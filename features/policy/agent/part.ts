@@ -66,6 +66,12 @@ export const policyPart = agentPart({
       featuresInUse: () => ({ policies: policies.all }),
       records: () => peers.records(),
       pending: () => policies.pending()?.replace(/^/, "its network policies: "),
+      tenantProblems: ({ tenancy }) =>
+        policies.unreadable.map(({ name }) => ({
+          tenant: tenancy.ofNetwork(name.split("/")[0]),
+          code: "policy-unreadable",
+          name,
+        })),
       status: () => policies.components(),
     };
   },

@@ -157,13 +157,14 @@ export class Registrar {
   }
 
   /** Returns the problems of the containers of tenants. */
-  tenantProblems(): readonly (Advice & { readonly tenant: string })[] {
+  tenantProblems() {
     const tenancy = this.#options.known?.().tenancy;
     return [...this.#state.containers.values()].flatMap(({ facts, problems }) => {
       const [tenant, another] = facts && problems.length > 0 ? tenantsOf(facts, tenancy) : [];
       if (!facts || !tenant || another) return [];
       return problems.map(({ summary, fix = "correct that container" }) => ({
         tenant,
+        code: "registration-unusable" as const,
         summary: summary.includes(`container ${facts.name}`)
           ? summary
           : `container ${facts.name}: ${summary}`,

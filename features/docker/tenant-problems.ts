@@ -1,0 +1,48 @@
+/** The problems of Docker's containers, per tenant. The rules are those of the node's status, applied to one tenant's containers. */
+import type { ComponentStatus } from "../../api/index.ts";
+import type { Owners, TenantProblem } from "../../daemon/agent/index.ts";
+import type { ContainerFacts } from "../../plugins/index.ts";
+import { tenantsOf, unroutedContainers } from "../../plugins/index.ts";
+
+/** `rowsOf` returns the rows of the status for a node with only these containers. */
+export function containerProblems(
+  owners: Owners,
+  containers: readonly ContainerFacts[],
+  copiesTraefikLabels: boolean,
+  rowsOf: (containers: readonly ContainerFacts[]) => readonly ComponentStatus[],
+): TenantProblem[] {
+  const { tenancy } = owners;
+  const ownerOf = (container: ContainerFacts) => {
+    const [tenant, another] = tenantsOf(container, tenancy);
+    return another === undefined ? tenant : undefined;
+  };
+  // The operator's Traefik serves the tenants too. Without their networks, these containers are never named.
+  const ofOperator = containers
+    .filter((each) => tenantsOf(each, tenancy).length === 0)
+    .map((each) => ({ ...each, attachments: [] }));
+  return owners.each(containers, ownerOf, (all, tenant) => {
+    const own = all.map((each) => ({
+      ...each,
+      attachments: each.attachments.filter(({ network }) => tenancy.ofNetwork(network) === tenant),
+    }));
+    const unrouted = unroutedContainers([...own, ...ofOperator], copiesTraefikLabels);
+    const problems = [
+      ...(unrouted
+        ? [
+            {
+              code: "traefik-labels-unused" as const,
+              summary: unrouted.summary,
+              fix: traefikFix(unrouted.fix),
+            },
+          ]
+        : []),
+      ...rowsOf(own).flatMap((row) => row.problems ?? []),
+    ];
+    return [{ problems: problems.filter(({ code }) => code !== "docker-dns-unreachable") }];
+  });
+}
+
+/** A team can change its labels, but not the agent's configuration. */
+function traefikFix(fix: string): string {
+  return fix.startsWith("add the label") ? fix : `ask the operator to ${fix}`;
+}

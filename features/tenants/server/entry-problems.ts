@@ -86,14 +86,16 @@ export async function readEntries(sources: TenantSources) {
 function usedNodes({ registry, reports }: TenantSources): ReadonlyMap<string, ReadonlySet<string>> {
   const { tenancy } = registry;
   const used = new Map<string, Set<string>>();
-  for (const { name: node } of registry.nodes()) {
+  for (const { name: node, fabric } of registry.nodes()) {
     const pools = Object.entries(reports.share(node, "addresses", poolCounts)?.value ?? {});
     const tenants = [
       ...registry.servicesOfNode(node).map((service) => !isInternal(service) && tenancy.ofName(service.name)),
       ...pools.map(([pool, [inUse]]) => inUse > 0 && tenancy.ofAddress(pool.split("/")[0])),
     ];
+    // The machine of a tenant could report the pools of another one.
     for (const tenant of tenants)
-      if (tenant) used.set(tenant, (used.get(tenant) ?? new Set()).add(node.toLowerCase()));
+      if (tenant && (fabric?.tenant ?? tenant) === tenant)
+        used.set(tenant, (used.get(tenant) ?? new Set()).add(node.toLowerCase()));
   }
   return used;
 }

@@ -4,6 +4,8 @@ import type { Owners, TenantProblem } from "../../daemon/agent/index.ts";
 import type { ContainerFacts } from "../../plugins/index.ts";
 import { tenantsOf, unroutedContainers } from "../../plugins/index.ts";
 
+const ofOperatorOnly = "; only the operator can change Docker, the agent or a pool";
+
 /** `rowsOf` returns the rows of the status for a node with only these containers. */
 export function containerProblems(
   owners: Owners,
@@ -36,7 +38,9 @@ export function containerProblems(
             },
           ]
         : []),
-      ...rowsOf(own).flatMap((row) => row.problems ?? []),
+      ...rowsOf(own)
+        .flatMap((row) => row.problems ?? [])
+        .map((each) => ({ ...each, fix: each.fix + ofOperatorOnly })),
     ];
     return [{ problems: problems.filter(({ code }) => code !== "docker-dns-unreachable") }];
   });

@@ -3,6 +3,7 @@ import { randomUUID } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import type { Tenant } from "../../features/index.ts";
 import { greeting } from "../lab/busybox-root.ts";
 import { type Finished, waitFor } from "../lab/command.ts";
 import { Engine, image } from "../lab/engine.ts";
@@ -186,4 +187,47 @@ test("two tenants run the same Compose file, and each finds and reaches only its
     await expectOnlyOwn({ tenant, other, sh, addresses, names });
     expect(cluster.fabric.ask(h1, "tenant", "show", tenant)).toMatchObject({ problems: [] });
   }
+});
+
+test("a tenant sees the problems of its Docker containers and networks, and the other one does not", async () => {
+  const [tenant = "", other = ""] = twins.map((twin) => twin.tenant);
+  const problemsOf = (name: string) => (cluster.fabric.ask(h1, "tenant", "show", name) as Tenant).problems;
+  const options = [
+    "--network",
+    `${tenant}-app_default`,
+    "-l",
+    "traefik.enable=true",
+    "-l",
+    "heddle.service=shop",
+  ];
+  const labels = ["-l", "heddle.port=80", "-l", "traefik.http.routers.shop.rule=Host(`shop`)"];
+  engine.docker("run", "-d", "--name", "shop", ...options, ...labels, image, "/bin/sleep", "3600");
+  engine.docker("network", "create", `${tenant}-b`);
+  cluster.fabric.ask(
+    h1,
+    "network",
+    "create",
+    `${tenant}-b`,
+    "--tenant",
+    tenant,
+    "--pool",
+    "10.97.0.0/16",
+    "--docker",
+  );
+  await expect
+    .poll(
+      () =>
+        problemsOf(tenant)
+          .map(({ summary }) => summary)
+          .toSorted(),
+      { timeout: 30_000 },
+    )
+    .toEqual([
+      `node h1: Docker lacks network ${tenant}-b, so no container can start in it`,
+      "node h1: Traefik's labels of shop are not in the catalog, so Traefik answers 404",
+    ]);
+  expect(problemsOf(other)).toEqual([]);
+  engine.docker("rm", "-f", "shop");
+  engine.docker("network", "rm", `${tenant}-b`);
+  await expect.poll(() => problemsOf(tenant), { timeout: 30_000 }).toEqual([]);
 });

@@ -1,0 +1,296 @@
+/** `heddle tenant show` as a team's status. In every test, the second tenant must see nothing. */
+import { expect, onTestFinished, test, vi } from "vitest";
+import { parseIp } from "../../../base/addr/index.ts";
+import { systemClock as clock } from "../../../base/clock/index.ts";
+import { problemCodes } from "../../../base/problems/index.ts";
+import { noteLimited } from "../../../base/queue/index.ts";
+import { sharesOf } from "../../../daemon/agent/tenants/tenant-report.ts";
+import {
+  federationPart,
+  issuerPart,
+  nodeReportsPart,
+  serverWatchPart,
+} from "../../../daemon/server/index.ts";
+import { ShutOutNodes } from "../../../daemon/server/shut-out-nodes.ts";
+import { serviceOwner } from "../../../registry/index.ts";
+import { nodeRecord } from "../../../test/fixtures/api.ts";
+import { tenantFabric } from "../../../test/fixtures/tenant-fabric.ts";
+import { peersPart } from "../../peers/server/part.ts";
+import { announcementsPart, publicAddressesPart } from "../../public-addresses/server/part.ts";
+import { reportWrite } from "../../sets/records.ts";
+import type { Tenant } from "../shapes.ts";
+import { sightOf } from "./problem-table.ts";
+
+const dayMs = 24 * 3600_000;
+const row = (code: string, summary = "secret of the operator") => ({
+  name: "row",
+  code,
+  summary,
+  fix: "secret",
+});
+const path = (node: string) => ({
+  ...row(""),
+  node,
+  backend: "vxlan",
+  family: 4,
+  cause: "silent",
+  sinceMs: 1,
+});
+const losing = (...nodes: string[]) => ({
+  status: { rows: [], paths: { probed: 3, unprobed: 0, failingCount: 1, failing: nodes.map(path) } },
+});
+
+/** The operator has the nodes h1 to h3. Physics has the machine p1 and a service on h1, and genomics has g1 and one on h3. */
+async function open(networks: readonly object[] = []) {
+  const fabric = await tenantFabric();
+  const { ask, root, registry, writer, parts, physics, genomics } = fabric;
+  onTestFinished(() => void vi.restoreAllMocks());
+  for (const network of networks) await ask(root, "POST", "/v1/heddle/networks", network);
+  const owners = { h1: undefined, h2: undefined, h3: undefined, p1: "physics", g1: "genomics" };
+  for (const [name, tenant] of Object.entries(owners)) {
+    const { fabric: identity = expect.unreachable(), ...node } = nodeRecord(name);
+    await writer.upsertNode({ ...node, fabric: { ...identity, ...(tenant && { tenant }) } });
+  }
+  const down = new Set<string>();
+  const reports = new Map<string, Record<string, unknown>>();
+  vi.spyOn(registry, "isLive").mockImplementation((node) => !down.has(node));
+  vi.spyOn(parts.get(nodeReportsPart), "share").mockImplementation((node, name, schema) => {
+    const value = schema.safeParse(reports.get(node)?.[name]).data;
+    return value === undefined ? undefined : { value, isCurrent: !down.has(node) };
+  });
+  const register = (Node: string, Service: object, Status?: string) =>
+    ask(root, "PUT", "/v1/catalog/register", {
+      Node,
+      Address: "127.0.0.1",
+      SkipNodeUpdate: true,
+      Service: { ID: "physics-web", Service: "physics-web", Address: "10.60.0.5", Port: 80, ...Service },
+      ...(Status && { Check: { Name: "web", CheckID: "physics-c", ServiceID: "physics-web", Status } }),
+    });
+  await register("h1", {});
+  await register("h3", { ID: "genomics-web", Service: "genomics-web", Address: "10.61.0.5" });
+  const of = async (token: string, tenant: string) =>
+    ((await ask(token, "GET", `/v1/heddle/tenants/${tenant}`)) as Tenant).problems;
+  const shown = async (token = physics) => {
+    expect(await of(genomics, "genomics")).toEqual([]);
+    const problems = await of(token, "physics");
+    expect(JSON.stringify(problems)).not.toMatch(/secret|genomics|g1/);
+    return problems.map(({ summary }) => summary);
+  };
+  return { ...fabric, down, reports, register, shown, of };
+}
+
+test("a failing check of the tenant is its problem, unless the node is down", async () => {
+  const { register, shown, down } = await open();
+  expect(await shown()).toEqual([]);
+  await register("h1", {}, "warning");
+  expect(await shown()).toEqual(["checks of service physics-web have a warning"]);
+  await register("h1", {}, "critical");
+  expect(await shown()).toEqual([
+    "checks of service physics-web are critical, so DNS leaves out those instances",
+  ]);
+  down.add("h1").add("h2");
+  expect(await shown()).toEqual([
+    "node h1: the agent is down, so DNS leaves out the tenant's services there",
+  ]);
+});
+
+test("no row of an operator's node shows its words, and only the table's codes show a sentence", async () => {
+  const { reports, shown } = await open();
+  for (const code of [...problemCodes, "of-a-later-release", "constructor"]) {
+    for (const node of ["h1", "h2"]) reports.set(node, { status: { rows: [row(code)] } });
+    const sight = sightOf(code);
+    const isShown = sight.kind === "node" && !code.startsWith("path-");
+    expect(await shown(), code).toEqual(isShown ? [`node h1: ${sight.summary}`] : []);
+  }
+});
+
+test("only a cause that the tenant sees replaces its consequence", async () => {
+  const { reports, shown } = await open();
+  reports.set("h1", { status: { rows: [row("host-disk"), row("cni-unavailable")] } });
+  expect(await shown()).toEqual(["node h1: new containers get no address"]);
+  reports.set("h1", { status: { rows: [row("conntrack-full"), row("dns-upstream-failing")] } });
+  expect(await shown()).toEqual(["node h1: containers may be refused new connections"]);
+});
+
+test("a lost path is one problem, if both nodes run the tenant's containers", async () => {
+  const { reports, shown } = await open();
+  reports.set("h1", losing("h2", "h3", "g1")).set("h2", losing("h1"));
+  expect(await shown()).toEqual([]);
+  reports.set("h2", { ...losing("h1"), addresses: { "10.60.0.0/16": [1, 0] } });
+  expect(await shown()).toEqual(["nodes h1 and h2: packets between containers are lost"]);
+});
+
+test("a tenant's machine shows all its problems once, and says nothing about another tenant", async () => {
+  const { reports, shown, down } = await open();
+  const found = ["physics", "genomics"].map((tenant) => ({
+    tenant,
+    code: "port-published-twice" as const,
+    name: "80",
+  }));
+  reports.set("p1", {
+    ...sharesOf([...found, { tenant: "genomics", summary: "forged", fix: "" }]),
+    lostNames: [{ name: "genomics-db", sinceMs: Date.now() + 1 }],
+    status: {
+      rows: [row("host-disk", "the disk is full"), row("port-published-twice", "80 twice")].map((each) => ({
+        ...each,
+        fix: "mend it",
+      })),
+      shortages: [{ network: "genomics", pools: ["10.61.0.0/16"] }],
+    },
+  });
+  expect(await shown()).toEqual(["node p1: row: the disk is full", "node p1: row: 80 twice"]);
+  down.add("p1");
+  expect(await shown()).toEqual([expect.stringMatching(/^node p1: the agent is down/)]);
+});
+
+test("a machine does not become a node of another tenant by reporting that tenant's addresses", async () => {
+  const { ask, root, reports, shown } = await open();
+  reports.set("p1", { addresses: { "10.61.0.0/16": [1, 0] } });
+  const Check = { Name: "disk", Status: "critical" };
+  await ask(root, "PUT", "/v1/catalog/register", {
+    Node: "p1",
+    Address: "127.0.0.1",
+    SkipNodeUpdate: true,
+    Check,
+  });
+  expect(await shown()).toEqual([expect.stringMatching(/^checks of node p1 are critical/)]);
+});
+
+test("the entries that nodes report get the table's sentence, and equal ones are one problem", async () => {
+  const { reports, shown } = await open();
+  for (const code of problemCodes) {
+    const sight = sightOf(code);
+    for (const node of ["h1", "h2"]) reports.set(node, sharesOf([{ tenant: "physics", code, name: "web" }]));
+    const summary = sight.kind === "own" && sight.summary?.("web");
+    expect(await shown(), code).toEqual(summary ? [`nodes h1, h2: ${summary}`] : []);
+  }
+});
+
+test("a node's own words get a fix for the team, and those of a node of 0.9.0 stay", async () => {
+  const { reports, of, physics } = await open();
+  const advice = { summary: "web lacks names", fix: "restart Docker" };
+  reports.set("h1", sharesOf([{ tenant: "physics", code: "docker-other-resolver", ...advice }]));
+  reports.set("h2", { "tenant-problems": { physics: [{ ...advice, summary: "old" }] } });
+  expect(await of(physics, "physics")).toEqual([
+    { summary: "node h1: web lacks names", fix: expect.stringContaining("--dns 169.254.1.1") },
+    { summary: "node h2: old", fix: "restart Docker" },
+  ]);
+});
+
+test("lost names and full pools are those of the tenant, and not of its predecessor", async () => {
+  const { reports, shown } = await open();
+  const sinceMs = Date.now() + 1;
+  reports.set("h2", {
+    lostNames: [
+      { name: "physics-db", sinceMs },
+      { name: "cache", network: "physics", sinceMs },
+      { name: "physics-old", sinceMs: 1 },
+      { name: "secret", sinceMs },
+    ],
+    status: { rows: [row("pool-full")], shortages: [{ network: "physics", pools: ["10.60.0.0/16"] }] },
+  });
+  expect(await shown()).toEqual([
+    expect.stringMatching(/^pool 10.60.0.0\/16 of network physics is full: .* no block is left for node h2$/),
+    "service physics-db has no instance any more, and clients on node h2 ask for it",
+    "network physics has no container cache any more, and clients on node h2 ask for it",
+  ]);
+});
+
+test("a service in two of the tenant's networks that are apart is a problem", async () => {
+  const network = { name: "physics-b", policy: "isolated", labels: { "heddle.io/tenant": "physics" } };
+  const { register, shown } = await open([{ ...network, pools: [{ cidr: "10.62.0.0/16" }] }]);
+  await register("h2", { Address: "10.62.0.5" });
+  expect(await shown()).toEqual([expect.stringMatching(/^service physics-web has .*\(physics, physics-b\)/)]);
+});
+
+test("a set that is not restored, or whose token ends, is a problem", async () => {
+  const { ask, physics, store, shown } = await open();
+  const { secret } = await ask(physics, "POST", "/v1/heddle/tenant-tokens", { ttlMs: dayMs });
+  await ask(secret, "POST", "/v1/heddle/apply", {
+    declaration: { set: "physics-a", keys: { "physics/a": "1" } },
+  });
+  expect(await shown()).toEqual([]);
+  vi.spyOn(clock, "wallMs").mockReturnValue(Date.now() + 0.9 * dayMs);
+  expect(await shown()).toEqual([expect.stringMatching(/^the ACL token that applied set physics-a expires/)]);
+  await store.txn({ success: [reportWrite("physics-a", { problem: "secret" })] });
+  expect(await shown()).toEqual(["set physics-a is not as declared"]);
+});
+
+test("the tenant sees its join tokens that end, and its machines that are shut out", async () => {
+  const { parts, shown } = await open();
+  const token = { id: "t1", ephemeral: true, createdAtMs: 0, expiresAtMs: Date.now() + dayMs, usesLeft: 9 };
+  const tokens = [
+    { ...token, tenant: "physics" },
+    { ...token, id: "secret" },
+  ];
+  vi.spyOn(parts.get(issuerPart).issuer.tokens, "list").mockResolvedValue(tokens as never);
+  let nowMs = 0;
+  const shutOut = new ShutOutNodes({ ...clock, monotonicMs: () => nowMs }, () => false);
+  for (nowMs of [0, 20_000])
+    for (const node of [{ name: "p9", tenant: "physics" }, { name: "secret" }]) shutOut.noteRefusal(node);
+  const server = { rows: shutOut.problems() };
+  vi.spyOn(parts.get(serverWatchPart).roster, "list").mockReturnValue([server, server] as never);
+  expect(await shown()).toEqual([
+    expect.stringMatching(/^the token t1 of ephemeral nodes expires/),
+    expect.stringMatching(/^1 ephemeral node \(p9\) cannot join again/),
+  ]);
+});
+
+test("the tenant sees its failover targets, its peers without a gateway, and its public addresses", async () => {
+  const { parts, shown, down, register } = await open();
+  vi.spyOn(parts.get(federationPart), "skippedTargets").mockReturnValue(["secret: x", "physics-web: dc9"]);
+  const peers = [
+    { name: "physics-ann", network: "physics", via: "h2" },
+    { name: "physics-bob", network: "physics", via: "h1" },
+    { name: "secret", network: "default", via: "h2" },
+  ];
+  vi.spyOn(await parts.get(peersPart)(), "specs").mockResolvedValue(peers as never);
+  down.add("h2");
+  await register("h1", { Meta: { "heddle-virtual": "true", "heddle-virtual-advertise": "true" } });
+  const owner = serviceOwner("physics-web");
+  const book = parts.get(publicAddressesPart);
+  vi.spyOn(book, "refusals", "get").mockReturnValue(new Map([[owner, { summary: "secret" }]]));
+  vi.spyOn(parts.get(announcementsPart), "failing").mockReturnValue(
+    [owner, serviceOwner("secret")].map((each) => ({
+      address: parseIp("192.0.2.9"),
+      owner: each,
+      announcers: [],
+    })),
+  );
+  expect(await shown()).toEqual([
+    "the metadata heddle-failover names an unknown target (physics-web: dc9)",
+    "service physics-web is refused a public address",
+    "the public address 192.0.2.9 of service physics-web is not announced",
+    expect.stringMatching(/^the gateway of peer physics-ann is down/),
+  ]);
+});
+
+test("a restricted token learns only that problems are hidden", async () => {
+  const { ask, root, register, reports, shown } = await open();
+  await register("h1", {}, "critical");
+  reports.set("h1", {
+    ...sharesOf([{ tenant: "physics", summary: "physics-web", fix: "" }]),
+    status: { rows: [row("ipam-fenced")] },
+  });
+  const restricted = async (Name: string, Rules: string) => {
+    const Policies = [await ask(root, "PUT", "/v1/acl/policy", { Name, Rules })];
+    const TemplatedPolicies = [{ TemplateName: "builtin/tenant", TemplateVariables: { Name: "physics" } }];
+    return (await ask(root, "PUT", "/v1/acl/token", { TemplatedPolicies, Policies })).SecretID;
+  };
+  const hidden = "some problems are hidden from this token";
+  const withoutService = await restricted("a", 'service "physics-web" { policy = "deny" }');
+  expect(await shown(withoutService)).toEqual(["node h1: new containers get no address", hidden]);
+  expect(await shown(await restricted("b", 'node "h1" { policy = "deny" }'))).toEqual([hidden]);
+  expect(JSON.stringify(await ask(withoutService, "GET", "/v1/heddle/tenants"))).not.toContain("physics-web");
+});
+
+// The clock remembers these clients, so this test is the last one.
+test("the tenant sees its limited containers and tokens, but not those that another machine makes up", async () => {
+  const { physics, root, shown } = await open();
+  const clients = ["10.60.0.5 on node h1", "10.60.0.6 on node g1", "10.61.0.6 on node p1", "10.9.0.1"];
+  for (const client of [...clients, `token ${physics}`, `token ${root}`])
+    noteLimited(clock, "writes")(client);
+  expect(await shown()).toEqual([
+    expect.stringMatching(/refused: 10\.60\.0\.5 \(writes\), token \w{8} \(writes\)$/),
+  ]);
+});

@@ -36,6 +36,7 @@ export {
 export type { TableWriter } from "./acl/table-writer.ts";
 export { policyTemplate, policyTemplates, syntheticPolicy } from "./acl/templates.ts";
 export { narrowedTokens, tenantTokenProblems } from "./acl/tenant-grants.ts";
+export { bindingRulesOfTenants } from "./acl/tenant-logins.ts";
 export { tenantTemplate } from "./acl/tenant-rules.ts";
 export { tokensWithRightsOn, unrestrictedWarnings } from "./acl/tenant-warnings.ts";
 export {
@@ -106,6 +107,7 @@ export {
   eventKey,
   heldNamesOf,
   heldNamesPrefix,
+  historyKey,
   historyPrefix,
   kvPrefix,
   liveKey,

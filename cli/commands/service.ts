@@ -159,7 +159,7 @@ function datacenterQuery({ datacenter }: ServiceOptions): string {
 
 export async function releaseAddress(text: string, options: RemoteOptions): Promise<void> {
   const address = parseIp(text);
-  await connect(options).json(
+  await connect(options).send(
     "DELETE",
     `/v1/heddle/public-addresses/released/${encodeURIComponent(address)}`,
   );

@@ -35,7 +35,8 @@ export const ownedKinds = [
     what: "a token, a role or a binding rule",
     owner: "the tenant of its `builtin/tenant`",
     seenBy: "its tenant, without the secrets",
-    atEnd: "Removed first. A token also ends with its creator.",
+    atEnd:
+      "Removed first, with the binding rules for its roles and services, and those with the same selector. A token also ends with its creator.",
     keys: ["acl/tokens/", "acl/secrets/", "acl/roles/", "acl/role-names/", "acl/binding-rules/"],
     holdings: ["binding rule", "token", "role"],
   },
@@ -120,7 +121,7 @@ export const ownedKinds = [
     owner: byPrefix,
     seenBy: "those who see the service",
     atEnd:
-      "It stays with the name for a day, unless the range is full and the tenant reserves more than its share.",
+      "It stays with the name for a day, so a successor's service of that name gets it. Others get it sooner only if the range is full, and the tenant reserves more than its share.",
     keys: ["service-addresses/names/"],
     tables: ["heddle_services"],
   },
@@ -136,9 +137,10 @@ export const ownedKinds = [
     what: "a key, with its TTL, lock delay and history",
     owner: "the tenant whose prefix it has; the rules of history are the operator's",
     seenBy: itsTenant,
-    atEnd: "Removed, with the history and its rules. A lock delay ends within a minute.",
+    atEnd:
+      "Removed, with the history and its rules. A new tenant gets no history of a deleted key. A lock delay ends within a minute.",
     keys: ["kv/", "kv-ttl/", "kv-history/", "kv-history-cuts/", "kv-history-rules/", "lock-delays/"],
-    holdings: ["history rule"],
+    holdings: ["history of a deleted key", "history rule"],
   },
   {
     what: "a session",

@@ -21,6 +21,7 @@ import {
   aclTitles,
   anonymousTokenId,
   builtinPolicies,
+  type RoleEntry,
 } from "./acl-model.ts";
 
 export interface AclWriterOptions {
@@ -73,6 +74,12 @@ export class TableWriter<Kind extends AclKind> {
     if (this.#kind === "policies" && builtinPolicies.some((policy) => policy.id === id))
       throw invalid("change a policy: built-in policies cannot change; create another one");
     if (next) this.#check(next);
+    if (this.#kind === "roles" && current)
+      (await import("./tenant-logins.ts")).assertStaysConfined(
+        current as RoleEntry,
+        next as AclRecords["roles"] | undefined,
+        registry.acl,
+      );
 
     const key = recordKey(this.#kind, id);
     // A built-in entry that was never written has index 0.

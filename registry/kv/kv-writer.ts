@@ -234,7 +234,8 @@ export function assertRoom(
   writes: readonly { readonly key: string; readonly value: Uint8Array }[],
 ): void {
   const growthOf = (some: typeof writes) =>
-    some.reduce((sum, write) => {
+    // Only the last write of a key stays.
+    new Map(some.map((write) => [write.key, write])).values().reduce((sum, write) => {
       const current = registry.kv(write.key);
       return sum + storedBytes(write) - (current ? storedBytes(current) : 0);
     }, 0);

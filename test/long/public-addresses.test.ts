@@ -236,6 +236,12 @@ test("status names an exhausted range, an address that another host uses, and a 
   });
 });
 
+test("the operator can end the holding time of an address, but not take one that is in use", () => {
+  const release = (address: string) => h2.tryRun(h2.heddle("service", "release-address", address));
+  expect(release("198.51.100.1").stderr).toContain("uses it");
+  expect(release("198.51.100.99")).toMatchObject({ status: 0, stdout: expect.stringContaining("released") });
+});
+
 test("a server refuses a range with the broadcast address of its LAN", async () => {
   const own = ["--data-dir", `${h2.dataDir}-server`, "--http", "127.0.0.1:8520", "--grpc", "127.0.0.1:8522"];
   const { stderr } = await h2.runAsync(

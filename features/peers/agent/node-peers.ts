@@ -3,6 +3,7 @@ import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import type { Cidr } from "../../../base/addr/index.ts";
 import { waitAtMost } from "../../../base/clock/index.ts";
 import { problemOfFault } from "../../../base/problems/index.ts";
+import type { Tenancy } from "../../../base/tenancy/index.ts";
 import type { Owners } from "../../../daemon/agent/index.ts";
 import {
   type AgentContext,
@@ -46,7 +47,7 @@ export async function openNodePeers(sources: Sources) {
   let isStarted = false;
   const { gateway, router } = await openGateway(
     sources,
-    () => (isStarted ? views.served() : undefined),
+    () => (isStarted ? withoutLostTenants(views.served(), dataplane.view.tenancy) : undefined),
     () => reachOf(sources, hosts, views.otherHosts()),
   );
   const isActive = () => views.isGateway || gateway.link !== undefined;
@@ -99,6 +100,15 @@ export async function openNodePeers(sources: Sources) {
       views.close();
     },
   };
+}
+
+/** After a restore, such a peer may be that of an earlier tenant whose network had the same name. */
+function withoutLostTenants(served: Served | undefined, tenancy: Tenancy): Served | undefined {
+  if (!served || tenancy.lost.length === 0) return served;
+  const peers = served.peers.filter(
+    ({ spec }) => !tenancy.lost.includes(tenancy.ofNetwork(spec.network) ?? ""),
+  );
+  return { ...served, peers };
 }
 
 /** Creates the gateway and its router on this node's kernel and endpoints. */

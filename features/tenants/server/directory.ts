@@ -26,8 +26,8 @@ import type { TenantSources } from "./sources.ts";
 
 /** Their prefixes begin names and IDs that Heddle or Consul's clients use themselves. */
 const reservedNames = ["consul", "default", "heddle", "policy", "skydns"];
-/** The holdings by which somebody acts as the tenant, or gets a token of it. */
-const admitting: readonly HoldingTitle[] = ["binding rule", "token", "join token", "role"];
+/** The holdings by which somebody acts as the tenant, or reaches it from outside. */
+const admitting: readonly HoldingTitle[] = ["binding rule", "token", "join token", "role", "peer", "export"];
 const namesShownMax = 100;
 
 export interface TenantSpec {
@@ -95,9 +95,17 @@ export class TenantDirectory {
     const { store, registry, clock } = this.#sources;
     const { name, quotas = {} } = spec;
     const acl = await this.check(spec);
-    // Only an earlier tenant of this name can have left these, in a backup that was restored.
+    const found = (await readHoldings(this.#sources, new Set([name]))).filter(
+      ({ holdings }) => holdings.length > 0,
+    );
+    // Only an earlier tenant of this name can have left a network, a token or a role, as in a backup that was restored.
+    const hadTenant =
+      found.some(({ title }) => title === "token" || title === "role") ||
+      registry.tenancy.lost.includes(name);
     await removeAll(
-      (await readHoldings(this.#sources, new Set([name]))).filter(({ title }) => admitting.includes(title)),
+      found.filter(
+        ({ title }) => title === "history of a deleted key" || (hadTenant && admitting.includes(title)),
+      ),
     );
     const key = tenantsPrefix + name;
     const record: TenantRecord = { name, createdAtMs: clock.wallMs(), quotas };

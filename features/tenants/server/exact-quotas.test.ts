@@ -172,3 +172,15 @@ test("at its quota, a tenant replaces its keys in parallel, and none is refused"
   await setQuotas({ keyBytes: await used("keyBytes") });
   expect(await putAll("b")).toEqual(Array(requests).fill(true));
 });
+
+test("a transaction that writes a key twice cannot pass the quota of keys", async () => {
+  const { setQuotas, call, ask, physics } = await open();
+  const big = "x".repeat(1000);
+  await setQuotas({ keyBytes: 1500 });
+  await ask(physics, "PUT", "/v1/kv/physics/a", big);
+  const set = (name: string, text: string) => ({
+    KV: { Verb: "set", Key: `physics/${name}`, Value: btoa(text) },
+  });
+  const { text } = await call(physics, "PUT", "/v1/txn", [set("a", ""), set("a", big), set("b", big)]);
+  expect(text).toContain("would exceed its quota");
+});

@@ -15,9 +15,11 @@ import {
 import { failoversPrefix } from "../../../control/index.ts";
 import {
   anonymousTokenId,
+  bindingRulesOfTenants,
   eventKey,
   type Grants,
   heldNamesPrefix,
+  historyKey,
   historyPrefix,
   serviceOfOwner,
   serviceOwner,
@@ -75,9 +77,9 @@ export async function readHoldings(
   return [
     kind(
       "binding rule",
-      registry.acl.bindingRules.list().filter(({ bindName }) => bindName === tenantTemplate),
-      ({ bindVariable, id }) => [bindVariable, id],
-      (rule) => acl?.writer.bindingRules.delete(rule),
+      bindingRulesOfTenants(registry.acl, tenants),
+      ([tenant, { id }]) => [tenant, id],
+      ([, rule]) => acl?.writer.bindingRules.delete(rule),
     ),
     kind(
       "token",
@@ -170,6 +172,15 @@ export async function readHoldings(
       registry.events(),
       ({ name }) => [byPrefix(name), name],
       ({ id }) => store.txn({ success: [{ op: "delete", key: eventKey(id) }] }),
+    ),
+    kind(
+      "history of a deleted key",
+      [...registry.history.keys()].filter((key) => !registry.kv(key)),
+      (key) => [tenantOfKey(key, tenants), key],
+      async (key) => {
+        for (const name of registry.history.names(key))
+          await store.txn({ success: [{ op: "delete", key: historyKey(key, name) }] });
+      },
     ),
     kind(
       "history rule",

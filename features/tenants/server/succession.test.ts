@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { tenantsPrefix } from "../../../base/tenancy/index.ts";
 import { failoversPrefix } from "../../../control/index.ts";
-import { anonymousTokenId } from "../../../registry/index.ts";
+import { anonymousTokenId, noGrants } from "../../../registry/index.ts";
 import { putRecord } from "../../../store/index.ts";
 import { tenantFabric } from "../../../test/fixtures/tenant-fabric.ts";
 
@@ -108,4 +108,69 @@ test("a lost tenant can be removed", async () => {
   await ask(root, "DELETE", `${tenants}/physics`);
   await registry.barrier();
   expect([[...registry.tenancy.tenants.keys()], registry.kvKeys("physics/")]).toEqual([["genomics"], []]);
+});
+
+test("a new tenant gets no history of a key that the operator has deleted", async () => {
+  const { ask, call, add, root } = await fabricWithData();
+  await ask(root, "PUT", "/v1/heddle/history-rules/", {});
+  await ask(root, "PUT", "/v1/kv/billing/password", "secret");
+  await ask(root, "DELETE", "/v1/kv/billing/password");
+  expect((await call(root, "POST", tenants, { name: "billing" })).text).toContain(
+    "deleted key (billing/password)",
+  );
+  const token = await add("billing", { adopt: true, network: { pools: [{ cidr: "10.62.0.0/16" }] } });
+  expect(await ask(token, "GET", "/v1/heddle/history/billing/password")).toEqual([]);
+});
+
+async function fabricWithLogins() {
+  const fabric = await fabricWithData();
+  const { ask, root, registry, acl } = fabric;
+  const TemplatedPolicies = [{ TemplateName: "builtin/tenant", TemplateVariables: { Name: "physics" } }];
+  const role = await ask(root, "PUT", "/v1/acl/role", { Name: "ci", TemplatedPolicies });
+  const method = { id: "ci", name: "ci", type: "jwt", description: "", config: {} };
+  await acl?.writer.authMethods.create({ ...method, displayName: "", tokenLocality: "", tokenTtlMs: 0 });
+  const bind = (id: string, selector: string, bindType: "role" | "policy" | "service", bindName: string) =>
+    acl?.writer.bindingRules.create({
+      id,
+      description: "",
+      authMethod: "ci",
+      selector,
+      bindType,
+      bindName,
+      bindVariable: "",
+    });
+  const rules = () => registry.acl.bindingRules.list().map(({ id }) => id);
+  return { ...fabric, role, bind, rules };
+}
+
+test("a removal deletes the binding rules for the tenant's roles and services, and those for the same logins", async () => {
+  const { ask, root, bind, rules } = await fabricWithLogins();
+  await bind("role", "value.team == a", "role", "ci");
+  await bind("share", "value.team == a", "policy", "read-all");
+  await bind("service", "value.job == b", "service", "physics-web");
+  await bind("other", "value.team == c", "policy", "read-all");
+  await ask(root, "DELETE", `${tenants}/physics`);
+  expect(rules()).toEqual(["other"]);
+});
+
+test("a role keeps its tenant while a token or a login would keep other rights without it", async () => {
+  const { ask, call, root, role, bind } = await fabricWithLogins();
+  const path = `/v1/acl/role/${role.ID}`;
+  const token = await ask(root, "PUT", "/v1/acl/token", { Roles: [role], Policies: [{ Name: "read-all" }] });
+  for (const refused of [await call(root, "DELETE", path), await call(root, "PUT", path, { Name: "ci" })])
+    expect(refused.text).toContain("1 token would leave tenant physics");
+  await ask(root, "DELETE", `/v1/acl/token/${token.AccessorID}`);
+  await bind("00000000-0000-4000-8000-000000000001", "", "role", "ci");
+  expect((await call(root, "DELETE", path)).text).toContain("the logins of a binding rule would leave");
+  await ask(root, "DELETE", "/v1/acl/binding-rule/00000000-0000-4000-8000-000000000001");
+  await ask(root, "PUT", "/v1/acl/token", { Roles: [role] });
+  await ask(root, "DELETE", path);
+});
+
+test("a login gets its token although a policy asks for too much", async () => {
+  const { ask, root, role, acl } = await fabricWithLogins();
+  const { ID } = await ask(root, "PUT", "/v1/acl/policy", { Name: "much", Rules: 'operator = "write"' });
+  const spec = { ...noGrants, policies: [ID], roles: [role.ID], local: true, description: "" };
+  await expect(acl?.writer.createToken(spec)).rejects.toThrow("which a tenant cannot get");
+  expect(await acl?.writer.createToken({ ...spec, authMethod: "ci" })).toHaveProperty("secret");
 });

@@ -1,0 +1,71 @@
+/**
+ * Keeps tokens and logins from outlasting what confines them. A policy such as `key_prefix "" { policy = "read" }` shares only the
+ * operator's keys with a tenant's token, but gives all keys to a token that has lost its `builtin/tenant`. Pure.
+ */
+import { type TenantNames, tenantOfName } from "../../base/tenancy/index.ts";
+import { count, shellWord, someOf } from "../../base/text/index.ts";
+import { invalid } from "./acl-checks.ts";
+import type { AclEntry, AclRecords, Grants, RoleEntry } from "./acl-model.ts";
+import type { AclReads } from "./acl-state.ts";
+import { tenantTemplate } from "./tenant-rules.ts";
+import { tenantUses } from "./token-rights.ts";
+
+type BindingRule = AclEntry<"bindingRules">;
+
+/**
+ * Returns the binding rules of these tenants, each with its tenant: those for its template, its roles and its services. A rule with
+ * the same method and selector as one of the first two kinds counts too, because only the tenant's logins get it.
+ */
+export function bindingRulesOfTenants(
+  acl: AclReads,
+  tenants: TenantNames,
+): (readonly [string, BindingRule])[] {
+  const rules = acl.bindingRules.list();
+  const confining = ({ bindType, bindName, bindVariable }: BindingRule) => {
+    const role = bindType === "role" ? acl.roles.find(bindName) : undefined;
+    return bindName === tenantTemplate ? bindVariable : role && tenantUses(role, acl)[0]?.name;
+  };
+  const loginsOf = ({ authMethod, selector }: BindingRule) => `${authMethod} ${selector}`;
+  const byLogins = new Map(
+    rules.flatMap((rule) => (confining(rule) ? [[loginsOf(rule), confining(rule)]] : [])),
+  );
+  return rules.flatMap((rule) => {
+    const ofService = rule.bindType === "service" ? tenantOfName(rule.bindName, tenants) : undefined;
+    const tenant = confining(rule) ?? ofService ?? byLogins.get(loginsOf(rule));
+    return tenant !== undefined && tenants.has(tenant) ? [[tenant, rule] as const] : [];
+  });
+}
+
+/** `next` is undefined for a deletion. @throws REGISTRY_INVALID if a token or a login would keep rights, and lose its tenant */
+export function assertStaysConfined(
+  current: RoleEntry,
+  next: AclRecords["roles"] | undefined,
+  acl: AclReads,
+): void {
+  const tenant = tenantUses(current, acl)[0]?.name;
+  if (tenant === undefined || (next && tenantUses(next, acl).length > 0)) return;
+  const action = `${next ? "update" : "delete"} role ${JSON.stringify(current.name)}`;
+  const freed = acl.tokens.list().filter((token) => {
+    const left = { ...token, roles: token.roles.filter((id) => id !== current.id) };
+    if (left.roles.length === token.roles.length || tenantUses(left, acl).length > 0) return false;
+    return left.roles.length > 0 || grantsAny(left) || (next !== undefined && grantsAny(next));
+  });
+  if (freed.length > 0)
+    throw invalid(
+      `${action}: ${count(freed.length, "token")} would leave tenant ${tenant}, and keep other rights; first run \`heddle acl token rm\` for ${someOf(
+        freed.map(({ id }) => id),
+        3,
+      )}`,
+    );
+  const rule = acl.bindingRules
+    .list()
+    .find(({ bindType, bindName }) => bindType === "role" && acl.roles.find(bindName) === current);
+  if (rule)
+    throw invalid(
+      `${action}: the logins of a binding rule would leave tenant ${tenant}; first delete /v1/acl/binding-rule/${rule.id}, or run \`heddle tenant rm ${shellWord(tenant)}\``,
+    );
+}
+
+function grantsAny({ policies, serviceIdentities, nodeIdentities, templates }: Grants): boolean {
+  return [policies, serviceIdentities, nodeIdentities, templates].some(({ length }) => length > 0);
+}

@@ -91,7 +91,8 @@ function missingRightFix({ code, message }: FabricError): string | undefined {
   if (code !== "REGISTRY_PERMISSION_DENIED" && code !== "API_RESPONSE") return undefined;
   const access = /lacks permission '\w+:(\w+)'/.exec(message)?.[1];
   // The refusal of a tenant's token names its own fix.
-  if (access === undefined || /; tenant \w+ (?:uses|leaves) /.test(message)) return undefined;
+  if (access === undefined || /; (?:tenant \w+ (?:uses|leaves) |the token is read-only)/.test(message))
+    return undefined;
   const policy = access === "read" ? "builtin/global-read-only" : "global-management";
   return `set HEDDLE_TOKEN to a token with this right; root on a server's host creates one with \`heddle acl token create --policy ${policy} --ttl 8h --http unix:/run/heddle/server.sock\``;
 }

@@ -73,4 +73,4 @@ export {
 export const loadPolicyReader = () => import("./read-policies.ts");
 export const loadPolicyWriter = () => import("./describe-policy.ts");
 export const loadMistakeFinder = () => import("./explain-mistake.ts");
-export { assertPolicyOfTenant } from "./tenant-policy.ts";
+export { assertPolicyOfTenant, namesTenant } from "./tenant-policy.ts";

@@ -38,3 +38,14 @@ function isVisible(peer: PolicyPeer, networks: TenantView): boolean {
       ),
   );
 }
+
+/** Whether the policy selects the networks of this tenant by its label or by their names, so that it would admit a new tenant. */
+export function namesTenant(policy: KubernetesPolicy, tenant: string): boolean {
+  const { ingress = [], egress = [] } = policyOf(policy);
+  const isOfTenant = (key: string, value: string) =>
+    key === tenantLabel ? value === tenant : key === networkNameLabel && `${value}-`.startsWith(`${tenant}-`);
+  return [...ingress, ...egress]
+    .flatMap(({ peers }) => peers)
+    .flatMap((peer) => (isSelectorPeer(peer) && peer.kind !== "pods" ? (peer.networks ?? []) : []))
+    .some(({ key, operator, values }) => operator === "In" && values.some((value) => isOfTenant(key, value)));
+}

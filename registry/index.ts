@@ -35,8 +35,13 @@ export {
 } from "./acl/subjects.ts";
 export type { TableWriter } from "./acl/table-writer.ts";
 export { policyTemplate, policyTemplates, syntheticPolicy } from "./acl/templates.ts";
-export { narrowedTokens, tenantTokenProblems } from "./acl/tenant-grants.ts";
-export { bindingRulesOfTenants } from "./acl/tenant-logins.ts";
+export { narrowedLogins, narrowedTokens, tenantTokenProblems } from "./acl/tenant-grants.ts";
+export {
+  assertLoginShare,
+  bindingRulesOfTenants,
+  loginShareFix,
+  tenantTokensMax,
+} from "./acl/tenant-logins.ts";
 export { tenantTemplate } from "./acl/tenant-rules.ts";
 export { tokensWithRightsOn, unrestrictedWarnings } from "./acl/tenant-warnings.ts";
 export {
@@ -266,4 +271,5 @@ export { preferKey, prefersZone } from "./catalog/preference.ts";
 
 /** A node that has no services needs none of the rules for tenants. */
 export const loadAdmitSync = async () => (await import("./tenancy/admit-sync.ts")).admitSync;
+export { heldNameLimits } from "./tenancy/held-name-limits.ts";
 export const loadNameHolder = () => import("./tenancy/name-holder.ts");

@@ -104,6 +104,18 @@ export function tenantAgent(
     return { ...definition, probe, allowed };
   };
 
+  /**
+   * The binding rule of a tenant's namespace gives the token of a Nomad service the exact name with the prefix too. That is
+   * the only sign of a tenant's job in the host's network, which must not join the operator's service.
+   */
+  const tenantOfJob = (id: string, name: string) =>
+    (id.startsWith("_nomad-task-") ? rights.rules : [])
+      .filter(
+        ({ resource, match, access }) => resource === "service" && match === "exact" && access === "write",
+      )
+      .map((rule) => [tenancy.ofName(rule.name), rule.name.toLowerCase()])
+      .find(([tenant, full]) => tenant !== undefined && full === `${tenant}-${name.toLowerCase()}`)?.[0];
+
   /** Returns the definition as the agent stores it. */
   const placed = (given: ServiceDefinition & { readonly id: string }, containers?: ServiceContainers) => {
     const { name, id, address = "", port = 0, ports = [], checks = [] } = given;
@@ -123,7 +135,8 @@ export function tenantAgent(
       containers?.ownerOf(id) ??
       tenancy.ofName(kept ?? name) ??
       tenantAt(given, tenancy) ??
-      target?.tenant;
+      target?.tenant ??
+      tenantOfJob(id, name);
     if (tenant === undefined) return given;
     const record = tenancy.tenants.get(tenant);
     if (!record || !rights.seesTenant(tenant)) throw rights.denied("service", name, "write");

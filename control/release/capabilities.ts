@@ -45,6 +45,8 @@ export interface FabricUse {
   readonly tenants?: readonly string[];
   /** The IDs of the tenants' tokens that a policy restricts, or `ID` for a token that a tenant is about to create. */
   readonly narrowedTokens?: readonly string[];
+  /** The roles and binding rules through which a login gets such a token. */
+  readonly narrowedLogins?: { readonly roles: readonly string[]; readonly rules: readonly string[] };
 }
 
 interface Feature {
@@ -168,7 +170,8 @@ const features = {
   "narrowed-tokens": {
     title: "restricted tokens of tenants",
     since: "0.10.0",
-    isUsed: ({ narrowedTokens = [] }) => narrowedTokens.length > 0,
+    isUsed: ({ narrowedTokens = [], narrowedLogins: logins }) =>
+      !!(narrowedTokens.length || logins?.roles.length || logins?.rules.length),
     isServerOnly: true,
   },
   flows: { title: "flows", since: "0.4.0" },

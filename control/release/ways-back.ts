@@ -135,7 +135,11 @@ const ofCapabilities = {
 
   /** An earlier server would ignore the policy. Tokens of `heddle tenant token` need no step, because it grants them no more. */
   "narrowed-tokens": {
-    undo: ({ narrowedTokens = [] }) => narrowedTokens.map((id) => command("acl token rm", id)),
+    undo: ({ narrowedTokens = [], narrowedLogins: logins }) => [
+      ...(logins?.rules ?? []).map((id) => `a DELETE of /v1/acl/binding-rule/${id}`),
+      ...narrowedTokens.map((id) => command("acl token rm", id)),
+      ...(logins?.roles ?? []).map((name) => command("acl role rm", name)),
+    ],
   },
 } satisfies Readonly<Record<Capability, WayBack>>;
 

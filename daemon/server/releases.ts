@@ -23,6 +23,7 @@ import {
   encryptionKey,
   encryptionOf,
   hasPublicAddress,
+  narrowedLogins,
   narrowedTokens,
   type RegistryReads,
   type RegistryWriter,
@@ -148,6 +149,7 @@ async function readUse({ registry, writer, pools, federation, store }: FabricPar
     hasTenants: registry.acl.tenants.size > 0,
     tenants: [...registry.acl.tenants.keys()],
     narrowedTokens: [...narrowedTokens(registry.acl)],
+    narrowedLogins: narrowedLogins(registry.acl),
     hasLinks: federation.linked().length > 0,
   };
 }

@@ -22,6 +22,8 @@ export interface FabricNetworks {
    * a change as `held`. @param name in lower case, with the prefix
    */
   isHeld?(tenant: TenantRecord, name: string): MaybePromise<boolean>;
+  /** Called when a tenant's client gets an instance of its own service. @param name as for `isHeld` */
+  noteUsed?(tenant: TenantRecord, name: string): MaybePromise<void>;
   /** Calls the listener after each change. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void;
 }

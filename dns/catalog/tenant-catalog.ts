@@ -31,7 +31,13 @@ export function optionsOfTenant(options: ResolverOptions, tenant: string, tenanc
   const visible = new TenantView(tenant, tenancy).resolved((from, to) => reach?.reaches(from, to) ?? false);
   const record = tenancy.tenants.get(tenant);
   const isHeld = (name: string) => (record && networks?.isHeld?.(record, name.toLowerCase())) ?? false;
-  const scope = { tenant, tenancy, visible, isHeld, home: options.datacenter };
+  const service: CatalogReader["service"] = async (name, datacenter) => {
+    const found = await catalog.service(name, datacenter);
+    if (record && found?.length && tenancy.ofName(name) === tenant)
+      await networks?.noteUsed?.(record, name.toLowerCase());
+    return found;
+  };
+  const scope = { tenant, tenancy, visible, isHeld, service, home: options.datacenter };
   return {
     ...options,
     catalog: tenantCatalog(catalog, scope),
@@ -47,11 +53,16 @@ interface Scope {
   readonly visible: ReadonlySet<string>;
   /** Takes a name with the prefix. */
   readonly isHeld: (name: string) => MaybePromise<boolean>;
+  /** Reads a service of any owner, and notes that a name of the tenant is in use. */
+  readonly service: CatalogReader["service"];
   /** This datacenter. */
   readonly home: string;
 }
 
-function tenantCatalog(all: CatalogReader, { tenant, tenancy, visible, isHeld, home }: Scope): CatalogReader {
+function tenantCatalog(
+  all: CatalogReader,
+  { tenant, tenancy, visible, isHeld, service, home }: Scope,
+): CatalogReader {
   const { tenants } = tenancy;
   const isVisible = (owner: string | undefined) => owner === undefined || owner === tenant;
   const own = (name: string) => nameInTenant(tenant, name).toLowerCase();
@@ -90,7 +101,7 @@ function tenantCatalog(all: CatalogReader, { tenant, tenancy, visible, isHeld, h
     service: (name, datacenter) =>
       ownFirst(
         name,
-        (each) => all.service(each, datacenter),
+        (each) => service(each, datacenter),
         (found) => found?.length,
       ),
     serviceAddresses: (name, datacenter) =>

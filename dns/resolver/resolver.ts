@@ -35,7 +35,7 @@ export interface ResolverOptions extends ConsulOptions, ChoicePolicy {
   readonly reversePools: () => readonly Cidr[];
   readonly neighbours: Neighbours;
   /** Absent: every client reaches every instance. */
-  readonly networks?: Pick<FabricNetworks, "reach" | "tenancy" | "isHeld"> | undefined;
+  readonly networks?: Pick<FabricNetworks, "reach" | "tenancy" | "isHeld" | "noteUsed"> | undefined;
   /** Set if all clients are containers of one tenant. `sourcesOf` completes the sources of an answer for the cache. */
   readonly tenant?: { readonly name: string; sourcesOf(sources: readonly string[]): readonly string[] };
   readonly ttl: TtlPolicy;

@@ -13,7 +13,7 @@ import { gateway4, type PublishedPort } from "../../overlay/index.ts";
 import { collides, type ReservedPorts } from "../../plugins/index.ts";
 import { etcdPorts } from "../../store/index.ts";
 import { HostListeners, type Listener } from "./host-listeners.ts";
-import { portAt } from "./port-conflicts.ts";
+import { isProgram, portAt } from "./port-conflicts.ts";
 
 export interface MachineFacts {
   readonly options: Pick<AgentContext["options"], "http" | "https" | "dns" | "dnsTls" | "runDir" | "zone">;
@@ -33,16 +33,22 @@ const dnsPort = 53;
 const dnsTlsPort = 853;
 const bfdPort = 3784;
 
-/** @param ports the ports whose open sockets are looked up */
+/**
+ * @param ports the ports whose open sockets are looked up
+ * @param isOfTenant a tenant may not take the clients of the host's other programs either
+ */
 export async function ownListeners(
   facts: MachineFacts,
   ports: readonly PublishedPort[],
+  isOfTenant: boolean,
 ): Promise<ReservedPorts> {
   const open = (await new HostListeners().at(ports)).flatMap((listener) => {
-    const purpose = purposeOf(listener, facts);
+    const purpose =
+      purposeOf(listener, facts) ?? (isOfTenant && isProgram(listener) ? "a program of the host" : undefined);
     return purpose === undefined ? [] : { ...listener, purpose };
   });
-  const all = [...configuredListeners(facts), ...open];
+  // The address of a server may be that of a load balancer, which the operator can run as a container here.
+  const all = [...configuredListeners(isOfTenant ? facts : { ...facts, servers: [] }), ...open];
   return (port) => all.find((listener) => takes(port, listener))?.purpose;
 }
 

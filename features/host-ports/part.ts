@@ -30,7 +30,7 @@ export const hostPortsPart = agentPart({
     let conflicts: TenantHooks["tenantProblems"];
     return {
       tenantProblems: (owners) => conflicts?.(owners) ?? [],
-      reservedPorts: async (_claimant, ports) =>
+      reservedPorts: async ({ network }, ports) =>
         (await import("./own-listeners.ts")).ownListeners(
           {
             options,
@@ -39,6 +39,7 @@ export const hostPortsPart = agentPart({
             bgpPeers: dataplane.view.peers,
           },
           ports,
+          dataplane.view.tenancy.ofNetwork(network) !== undefined,
         ),
       async status() {
         const ofDocker = parts.hooks.flatMap((part) => part.published?.() ?? []);

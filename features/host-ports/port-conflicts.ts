@@ -92,12 +92,17 @@ function bridgeRivals({ name, published, portSettings = [] }: ContainerFacts): r
   });
 }
 
+/** False if the socket may only reserve a port that its runtime is about to publish. */
+export function isProgram({ program }: Listener): boolean {
+  return program !== undefined && !reservingPrograms.includes(program);
+}
+
 function programRival(listener: Listener): readonly Rival[] {
   const { ip, program } = listener;
   // The packet filter exempts the agent's name server from published ports.
   if (ip === gateway4) return [];
   const name = program === undefined ? "a program of the host" : `the program ${printable(program)}`;
-  const mayBeReservation = program === undefined || reservingPrograms.includes(program);
+  const mayBeReservation = !isProgram(listener);
   return [{ name, port: portAt(listener), mayBeReservation }];
 }
 

@@ -194,6 +194,13 @@ export const ownedKinds = [
     holdings: ["export"],
   },
   {
+    what: "a network policy or an ACL policy of the operator that names a tenant",
+    owner: "the operator",
+    seenBy: "no tenant",
+    atEnd:
+      "It stays. `heddle tenant add` lists it for the next tenant of that name, and then needs `--adopt`.",
+  },
+  {
     what: "a change in an event stream",
     owner: "the owner of the entry at that time",
     seenBy: itsTenant,
@@ -230,7 +237,7 @@ export const ownedKinds = [
     owner: "the operator; a tenant can export its own keys",
     seenBy: "no tenant",
     atEnd:
-      "It keeps the tenant's data. A restore gives them to the tenant that then has the name, so do not restore a predecessor's.",
+      "It keeps the tenant's data. A restore gives them to the tenant that then has the name, or else to the operator, so restore only chosen prefixes from a backup with a removed tenant.",
     keys: ["reports/backups"],
   },
   {

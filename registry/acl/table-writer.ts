@@ -23,6 +23,7 @@ import {
   builtinPolicies,
   type RoleEntry,
 } from "./acl-model.ts";
+import { assertStaysConfined } from "./tenant-logins.ts";
 
 export interface AclWriterOptions {
   readonly store: Store;
@@ -75,11 +76,7 @@ export class TableWriter<Kind extends AclKind> {
       throw invalid("change a policy: built-in policies cannot change; create another one");
     if (next) this.#check(next);
     if (this.#kind === "roles" && current)
-      (await import("./tenant-logins.ts")).assertStaysConfined(
-        current as RoleEntry,
-        next as AclRecords["roles"] | undefined,
-        registry.acl,
-      );
+      assertStaysConfined(current as RoleEntry, next as AclRecords["roles"] | undefined, registry.acl);
 
     const key = recordKey(this.#kind, id);
     // A built-in entry that was never written has index 0.

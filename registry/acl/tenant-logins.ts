@@ -2,13 +2,14 @@
  * Keeps tokens and logins from outlasting what confines them. A policy such as `key_prefix "" { policy = "read" }` shares only the
  * operator's keys with a tenant's token, but gives all keys to a token that has lost its `builtin/tenant`. Pure.
  */
-import { type TenantNames, tenantOfName } from "../../base/tenancy/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { type TenantNames, tenantOfName, tenantShare } from "../../base/tenancy/index.ts";
 import { count, shellWord, someOf } from "../../base/text/index.ts";
-import { invalid } from "./acl-checks.ts";
+import { aclLimits, invalid } from "./acl-checks.ts";
 import type { AclEntry, AclRecords, Grants, RoleEntry } from "./acl-model.ts";
 import type { AclReads } from "./acl-state.ts";
 import { tenantTemplate } from "./tenant-rules.ts";
-import { tenantUses } from "./token-rights.ts";
+import { type GrantHolder, tenantUses } from "./token-rights.ts";
 
 type BindingRule = AclEntry<"bindingRules">;
 
@@ -65,6 +66,21 @@ export function assertStaysConfined(
       `${action}: the logins of a binding rule would leave tenant ${tenant}; first delete /v1/acl/binding-rule/${rule.id}, or run \`heddle tenant rm ${shellWord(tenant)}\``,
     );
 }
+
+/** The tokens that one tenant may have with those from logins, which count for no quota. */
+export const tenantTokensMax = aclLimits.tokensMax * tenantShare;
+
+/** Cost: one pass over the tokens, once the fabric has that many. @throws TENANT_QUOTA */
+export function assertLoginShare(grants: GrantHolder, acl: AclReads, max = tenantTokensMax): void {
+  const tenant = acl.tokens.size < max ? undefined : tenantUses(grants, acl)[0]?.name;
+  if (tenant === undefined) return;
+  if (acl.tokens.list().filter((token) => tenantUses(token, acl)[0]?.name === tenant).length < max) return;
+  throw new FabricError("TENANT_QUOTA", `log in: tenant ${tenant} has its maximum of ${max} tokens`, {
+    fix: loginShareFix,
+  });
+}
+
+export const loginShareFix = "log out after use, or ask the operator to set MaxTokenTTL on the auth method";
 
 function grantsAny({ policies, serviceIdentities, nodeIdentities, templates }: Grants): boolean {
   return [policies, serviceIdentities, nodeIdentities, templates].some(({ length }) => length > 0);

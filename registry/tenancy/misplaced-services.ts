@@ -36,11 +36,11 @@ function assertNoPublishedPort(registry: RegistryReads, service: ServiceRecord, 
     if (!isInternal(openings) || ![node.address, ...(node.fabric?.underlay ?? [])].some((ip) => ip === host))
       continue;
     for (const tag of openings.tags) {
-      const [, hostPort = "", ip = "", port, hostIp = host] = tag.split(" ");
+      const [protocol, hostPort = "", ip = "", port, hostIp = host] = tag.split(" ");
       const tenant = registry.tenancy.ofAddress(ip);
       const isSameFamily = ip.includes(":") === host.includes(":");
       if (tenant === undefined || port === undefined || hostIp !== host || !isSameFamily) continue;
-      if (!ports.includes(hostPort)) continue;
+      if (protocol !== "tcp" || !ports.includes(hostPort)) continue;
       throw new FabricError(
         "TENANT_BOUNDARY",
         `register service ${JSON.stringify(service.name)}: port ${hostPort} of ${host} leads to the container of a tenant`,

@@ -3,7 +3,8 @@ import { Listeners } from "../../base/listeners/index.ts";
 import { MemoryStore, RunningTime } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { twoTenants } from "../../test/fixtures/tenancy.ts";
-import { heldNameLimits, NameHolder, readHeldNames } from "./name-holder.ts";
+import { heldNameLimits } from "./held-name-limits.ts";
+import { NameHolder, readHeldNames } from "./name-holder.ts";
 
 const hourMs = 3600_000;
 

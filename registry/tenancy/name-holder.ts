@@ -14,13 +14,7 @@ import { parseJson } from "../../base/text/index.ts";
 import { type Ages, putRecord, readAll, type Store, type Write } from "../../store/index.ts";
 import { heldNamesOf, heldNamesPrefix } from "../keys.ts";
 import type { RegistryReads } from "../reads.ts";
-
-export const heldNameLimits = {
-  /** Running time after a tenant's last instance for which its name does not lead to the operator's service. */
-  nameHoldMs: 86_400_000,
-  /** Names without an instance that one tenant holds; the oldest ones are released early. */
-  unusedNamesMax: 2000,
-} as const;
+import { heldNameLimits } from "./held-name-limits.ts";
 
 export interface NameHolderOptions {
   readonly store: Store;

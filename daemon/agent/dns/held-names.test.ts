@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { FabricError } from "../../../base/errors/index.ts";
+import { heldNameLimits } from "../../../registry/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { HeldNames } from "./held-names.ts";
 
@@ -25,6 +26,17 @@ test("a node without a server answers from its copy of this very tenant's names"
   const { names, subscribed } = open({ ready: true }, false);
   expect([names.has(physics, "physics-db"), names.has(physics, "physics-web")]).toEqual([true, false]);
   expect(subscribed).toEqual(["tenant-names/physics/7/"]);
+});
+
+test("a node holds a name that only its own clients have seen, for the holding time", async () => {
+  const { names, clock } = open({ ready: true }, false);
+  names.noteUsed(physics, "physics-web");
+  expect([physics, { ...physics, createdAtMs: 8 }].map((each) => names.has(each, "physics-web"))).toEqual([
+    true,
+    false,
+  ]);
+  await clock.advance(heldNameLimits.nameHoldMs);
+  expect(names.has(physics, "physics-web")).toBe(false);
 });
 
 test("a question fails while the names are unknown", async () => {

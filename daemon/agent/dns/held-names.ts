@@ -9,7 +9,7 @@ import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import type { TenantRecord } from "../../../base/tenancy/index.ts";
 import type { ViewHandle } from "../../../control/index.ts";
 import type { FabricNetworks, MaybePromise } from "../../../dns/index.ts";
-import { heldNamesOf } from "../../../registry/index.ts";
+import { heldNameLimits, heldNamesOf } from "../../../registry/index.ts";
 import { type ViewCatalog, type ViewOpener, viewCatalogLimits } from "./view-catalog.ts";
 
 interface OpenView {
@@ -23,6 +23,8 @@ export class HeldNames {
   readonly #clock: Clock;
   readonly #catalog: Pick<ViewCatalog, "announce">;
   readonly #views = new Map<string, OpenView>();
+  /** By view, when this node last answered with an instance of each name; the oldest first. */
+  readonly #used = new Map<string, Map<string, number>>();
 
   constructor(
     opener: ViewOpener,
@@ -36,12 +38,23 @@ export class HeldNames {
     networks.onChange(() => {
       const current = new Set(networks.tenancy?.().tenants.values().map(heldNamesOf));
       for (const view of this.#views.keys()) if (!current.has(view)) this.#forget(view);
+      for (const view of this.#used.keys()) if (!current.has(view)) this.#used.delete(view);
     });
+  }
+
+  /** The servers never learn of an instance that lives only while they are out of reach, but this node's clients know it. */
+  noteUsed(tenant: TenantRecord, name: string): void {
+    const used = this.#used.get(heldNamesOf(tenant)) ?? new Map<string, number>();
+    used.delete(name);
+    this.#used.set(heldNamesOf(tenant), used.set(name, this.#clock.monotonicMs()));
+    if (used.size > heldNameLimits.unusedNamesMax) used.delete(used.keys().next().value ?? "");
   }
 
   /** @throws DAEMON_NAME_UNAVAILABLE */
   has(tenant: TenantRecord, name: string): MaybePromise<boolean> {
     const view = heldNamesOf(tenant);
+    const usedAtMs = this.#used.get(view)?.get(name) ?? Number.NEGATIVE_INFINITY;
+    if (this.#clock.monotonicMs() - usedAtMs < heldNameLimits.nameHoldMs) return true;
     const open = this.#views.get(view) ?? this.#open(view);
     const { handle } = open;
     if (open.isUnknown && !handle.confirmed) return false;

@@ -107,6 +107,11 @@ export const dnsPart = agentPart({
     teardown.add("flap damping", () => catalog.close());
     const locations = new ClientLocations(() => dataplane.view);
     let held: HeldNames | undefined;
+    const openHeld = async () => {
+      const { HeldNames } = await import("./held-names.ts");
+      held ??= new HeldNames(connection.client, clock, views, networks);
+      return held;
+    };
     const uses = new AddressUses(connection.ask, clock);
     const dns = await DnsService.start(
       {
@@ -128,11 +133,8 @@ export const dnsPart = agentPart({
         networks: {
           ...networks,
           isHeld: (tenant, name) =>
-            held?.has(tenant, name) ??
-            import("./held-names.ts").then(({ HeldNames }) => {
-              held ??= new HeldNames(connection.client, clock, views, networks);
-              return held.has(tenant, name);
-            }),
+            held?.has(tenant, name) ?? openHeld().then((names) => names.has(tenant, name)),
+          noteUsed: async (tenant, name) => (held ?? (await openHeld())).noteUsed(tenant, name),
         },
         neighbours: {
           networksOf,

@@ -38,7 +38,7 @@ export const tenantServicesPart = agentPart({
     let opened: Promise<PortHolds> | undefined;
     const holds = () =>
       (opened ??= Promise.all([import("./port-holds.ts"), containers()]).then(([{ PortHolds }, all]) =>
-        PortHolds.open({ journal, clock, tenancy, published: () => all.lastingPorts() }),
+        PortHolds.open({ journal, clock, tenancy, published: () => all.published() }),
       ));
     const followContainers = async () => {
       await (await containers()).follow();

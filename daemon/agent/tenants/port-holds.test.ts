@@ -38,6 +38,7 @@ async function node() {
 test("the port of a tenant's container passes to another tenant only after the holding time", async () => {
   const { clock, publish, isFree } = await node();
   await publish(ofPhysics);
+  expect(isFree("genomics")).toBe(false);
   await publish();
   expect(["physics", "genomics", "default"].map((network) => isFree(network))).toEqual([true, false, true]);
   expect(isFree("genomics", 8081)).toBe(true);

@@ -31,7 +31,6 @@ export interface PortHoldsOptions {
   readonly journal: Store;
   readonly clock: Clock;
   readonly tenancy: () => Tenancy;
-  /** Returns the published ports that clients may know beyond the life of their container. */
   readonly published: () => readonly PublishedPort[];
 }
 
@@ -60,12 +59,11 @@ export class PortHolds {
   reservedPorts(network: string): ReservedPorts {
     this.#update();
     const owner = this.#identity(this.#options.tenancy().ofNetwork(network));
-    const others = this.#holds.filter(
-      (hold) => owner !== "" && hold.owner !== owner && hold.untilMs !== undefined,
-    );
+    // A port that is still published counts too, because its container may be gone before the runtime says so.
+    const others = this.#holds.filter((hold) => owner !== "" && hold.owner !== owner);
     return (port) =>
       others.some((hold) => collides(hold.port, port))
-        ? "another owner for two minutes after its container"
+        ? "another owner, until two minutes after its container"
         : undefined;
   }
 

@@ -333,12 +333,28 @@ test.each([
   ["another port", { Port: 24_230 }, {}, "cache"],
   ["a port that is published at another address", {}, { hostIp: "127.0.0.1" }, "cache"],
   ["a port of the operator's container", {}, { ip: "10.32.0.5" }, "cache"],
-  ["a port of UDP", {}, { protocol: "udp" }, "physics-cache"],
+  ["a port of UDP", {}, { protocol: "udp" }, "cache"],
 ])("a service with %s gets its owner's name", async (_, service, port, name) => {
   const { register, root, node, catalog } = await open();
   node.published = [published("10.60.0.5", port)];
   await register(root, { ...atNode, ...service });
   expect(await catalog()).toEqual([name]);
+});
+
+test("a tenant's job in the host's network does not join the operator's service", async () => {
+  const { ask, register, root, catalog } = await open();
+  const tokenFor = async (...names: string[]) =>
+    (
+      await ask(root, "PUT", "/v1/acl/token", {
+        ServiceIdentities: names.map((ServiceName) => ({ ServiceName })),
+      })
+    ).SecretID;
+  const service = { ...atNode, ID: ofJob };
+  expect(await register(await tokenFor("cache", "physics-cache"), service)).toMatch(
+    /^400 .*networks of tenant physics/,
+  );
+  expect(await register(await tokenFor("cache"), service)).toBe("200");
+  expect(await catalog()).toEqual(["cache"]);
 });
 
 test("a published port gives no other tenant a service, and tells it nothing", async () => {

@@ -24,7 +24,6 @@ import {
   type AgentState,
   type CheckDefinition,
   isInternal,
-  isUuid,
   type ServiceRecord,
   sentAddressOf,
   tenantMeta,
@@ -47,8 +46,6 @@ export interface NodeContainersOptions {
 /** Refused services of running allocations that a node remembers for `heddle tenant show`, per tenant. */
 const refusalsMax = 16;
 const problemsShownMax = 5;
-/** The defaults of `min_dynamic_port` and `max_dynamic_port`. */
-const nomadDynamicPorts = [20_000, 32_000] as const;
 const nomadPrefix = "_nomad-task-";
 
 export class NodeContainers implements ServiceContainers {
@@ -66,31 +63,23 @@ export class NodeContainers implements ServiceContainers {
 
   behind(serviceId: string, address: string, port: number): ContainerTarget | undefined {
     const own = this.#allocationAddresses(serviceId);
-    const ports = this.#published().filter(
+    const ports = this.published().filter(
       ({ hostPort, ip }) => hostPort === port && (own.length === 0 || own.includes(ip)),
     );
     const hosts = own.length + ports.length > 0 ? this.#hostsOf(address) : [];
-    // A service has no protocol, and most use TCP.
+    // A service has no protocol. A port of UDP alone says nothing about its owner, whose program may listen on TCP.
     const reached = hosts.flatMap((host) => ports.filter((each) => leadsTo(host, each)));
-    const found = reached.find(({ protocol }) => protocol === "tcp") ?? reached[0];
+    const found =
+      reached.find(({ protocol }) => protocol === "tcp") ?? (own.length > 0 ? reached[0] : undefined);
     const ip =
       found?.ip ?? hosts.flatMap((host) => own.filter((each) => familyOf(each) === familyOf(host)))[0];
     const tenant = this.#tenancy.ofAddress(ip);
     return ip && tenant !== undefined ? { tenant, address: ip, port: found?.port ?? port } : undefined;
   }
 
-  /** Leaves out Nomad's dynamic ports. No client keeps one, and Nomad would not know that it must avoid it. */
-  lastingPorts(): readonly PublishedPort[] {
-    const allocations = this.#options.dataplane.endpoints
-      .list()
-      .filter(({ request }) => isUuid(request.containerId));
-    const addresses = new Set(
-      allocations.flatMap((each) => (each.phase === "attaching" ? [] : each.addresses.map(({ ip }) => ip))),
-    );
-    const [first, last] = nomadDynamicPorts;
-    return this.#published().filter(
-      ({ hostPort, ip }) => hostPort < first || hostPort > last || !addresses.has(ip),
-    );
+  published(): readonly PublishedPort[] {
+    const { dataplane, hooks } = this.#options;
+    return [...dataplane.endpoints.published(), ...hooks.flatMap((part) => part.published?.() ?? [])];
   }
 
   noteOutcome(serviceId: string, refusal?: unknown): void {
@@ -167,11 +156,6 @@ export class NodeContainers implements ServiceContainers {
 
   get #tenancy(): Tenancy {
     return this.#options.dataplane.view.tenancy;
-  }
-
-  #published(): readonly PublishedPort[] {
-    const { dataplane, hooks } = this.#options;
-    return [...dataplane.endpoints.published(), ...hooks.flatMap((part) => part.published?.() ?? [])];
   }
 
   async #move(service: ServiceRecord, { address, port }: ContainerTarget): Promise<void> {

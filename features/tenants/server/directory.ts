@@ -16,6 +16,7 @@ import {
 import { count, shellWord, someOf } from "../../../base/text/index.ts";
 import { assertFabricOffers } from "../../../daemon/server/index.ts";
 import type { NetworkSpec } from "../../../ipam/index.ts";
+import { namesTenant } from "../../../policy/index.ts";
 import { noGrants, type Rights, tenantTemplate, tokensWithRightsOn } from "../../../registry/index.ts";
 import { putRecord } from "../../../store/index.ts";
 import type { HoldingTitle } from "../ownership.ts";
@@ -137,7 +138,10 @@ export class TenantDirectory {
     assertFabricOffers(registry, action, { hasTenants: true });
     const taken = adopt ? [] : await this.#holdings(name);
     const readers = adopt ? [] : tokensWithRightsOn(name, registry.acl).map(({ id }) => id);
-    if (taken.length === 0 && readers.length === 0) return acl;
+    const policies = (adopt ? [] : registry.networkPolicies())
+      .filter((policy) => !policy.origin && namesTenant(policy, name))
+      .map(({ metadata }) => `${metadata.namespace}/${metadata.name}`);
+    if (taken.length + readers.length + policies.length === 0) return acl;
     const listed = taken
       .map(({ kind, count: n, names }) => `${count(n, kind)} (${someOf(names, 2, n)})`)
       .join(", ");
@@ -145,6 +149,11 @@ export class TenantDirectory {
       ...(taken.length > 0 ? [`it would own what exists already: ${listed}`] : []),
       ...(readers.length > 0
         ? [`${count(readers.length, "ACL token")} (${someOf(readers, 2)}) would keep rights on its names`]
+        : []),
+      ...(policies.length > 0
+        ? [
+            `${count(policies.length, "policy", "policies")} (${someOf(policies, 2)}) would admit its containers`,
+          ]
         : []),
     ];
     throw new FabricError(

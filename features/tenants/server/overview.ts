@@ -17,9 +17,11 @@ import { count, formatNumber, shellWord } from "../../../base/text/index.ts";
 import {
   allRights,
   isValidToken,
+  loginShareFix,
   type Rights,
   serviceOfOwner,
   tenantTemplate,
+  tenantTokensMax,
 } from "../../../registry/index.ts";
 import { portsShare, type Tenant } from "../shapes.ts";
 import { entryProblems, fullPools, readEntries } from "./entry-problems.ts";
@@ -82,6 +84,7 @@ export async function overviewOf(
     const facts = { name, createdAtMs, nodes };
     const problems = shownTo(rights, [
       missingParts(name, networks.length, tokens),
+      manyLogins(tokens),
       ...nodeProblems(name, nodes, entries.used.get(name) ?? new Set(), clock.wallMs()),
       networks.flatMap(({ name: network, pools }) =>
         byFamily(pools).flatMap((family) => {
@@ -141,6 +144,12 @@ function missingParts(tenant: string, networks: number, tokens: number): Advice[
     ...(networks === 0 ? [{ summary: "the tenant has no network", fix: network }] : []),
     ...(tokens === 0 ? [{ summary: "the tenant has no valid token", fix: token }] : []),
   ];
+}
+
+function manyLogins(tokens: number): Advice[] {
+  if (tokens < tenantTokensMax * warningShare) return [];
+  const summary = `the tenant has ${formatNumber(tokens)} of ${count(tenantTokensMax, "token")}, after which its logins fail`;
+  return [{ summary, fix: loginShareFix }];
 }
 
 function nearQuota(tenant: string, quota: QuotaName, { used, max }: Tenant["quotas"][QuotaName]): Advice[] {

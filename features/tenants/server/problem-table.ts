@@ -174,7 +174,8 @@ export const tenantSights: Readonly<Record<ProblemCode, TenantSight>> = {
   "flows-not-ended": node("connections that a policy no longer allows may stay open"),
   "dns-not-for-containers": node("containers resolve no names"),
   "dns-loop": noOutsideNames,
-  "dns-upstream-failing": noOutsideNames,
+  // A node finds this only when a client has missed an answer, and that may be the client of another tenant.
+  "dns-upstream-failing": nothing,
   "names-hidden": nothing,
   "catalog-not-synced": own,
   "registration-unusable": own,

@@ -108,7 +108,7 @@ test("only a cause that the tenant sees replaces its consequence", async () => {
   const { reports, shown } = await open();
   reports.set("h1", { status: { rows: [row("host-disk"), row("cni-unavailable")] } });
   expect(await shown()).toEqual(["node h1: new containers get no address"]);
-  reports.set("h1", { status: { rows: [row("conntrack-full"), row("dns-upstream-failing")] } });
+  reports.set("h1", { status: { rows: [row("conntrack-full"), row("host-container-probes")] } });
   expect(await shown()).toEqual(["node h1: containers may be refused new connections"]);
 });
 

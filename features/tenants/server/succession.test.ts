@@ -1,9 +1,10 @@
 /** A tenant is more than its name: nothing of it reaches a successor, or anybody else after its record is gone. */
 import { expect, test } from "vitest";
-import { tenantsPrefix } from "../../../base/tenancy/index.ts";
+import { tenantLabel, tenantsPrefix } from "../../../base/tenancy/index.ts";
 import { failoversPrefix } from "../../../control/index.ts";
-import { anonymousTokenId, noGrants } from "../../../registry/index.ts";
+import { anonymousTokenId, assertLoginShare, narrowedLogins, noGrants } from "../../../registry/index.ts";
 import { putRecord } from "../../../store/index.ts";
+import { policy } from "../../../test/fixtures/declared-fabric.ts";
 import { tenantFabric } from "../../../test/fixtures/tenant-fabric.ts";
 
 const tenants = "/v1/heddle/tenants";
@@ -122,6 +123,18 @@ test("a new tenant gets no history of a key that the operator has deleted", asyn
   expect(await ask(token, "GET", "/v1/heddle/history/billing/password")).toEqual([]);
 });
 
+test("a policy of the operator that admits a tenant's name is listed for its successor", async () => {
+  const { ask, call, root } = await fabricWithData();
+  const from = [{ namespaceSelector: { matchLabels: { [tenantLabel]: "physics" } } }];
+  await ask(root, "POST", "/v1/heddle/policies", [
+    policy("db", { ingress: [{ from }] }, { namespace: "default" }),
+  ]);
+  await ask(root, "DELETE", `${tenants}/physics`);
+  expect((await call(root, "POST", tenants, { name: "physics" })).text).toContain(
+    "1 policy (default/db) would admit",
+  );
+});
+
 async function fabricWithLogins() {
   const fabric = await fabricWithData();
   const { ask, root, registry, acl } = fabric;
@@ -165,6 +178,29 @@ test("a role keeps its tenant while a token or a login would keep other rights w
   await ask(root, "DELETE", "/v1/acl/binding-rule/00000000-0000-4000-8000-000000000001");
   await ask(root, "PUT", "/v1/acl/token", { Roles: [role] });
   await ask(root, "DELETE", path);
+});
+
+test("a rollback is refused while a role or a binding rule would restrict a login", async () => {
+  const { ask, root, registry, role, bind } = await fabricWithLogins();
+  const { ID } = await ask(root, "PUT", "/v1/acl/policy", {
+    Name: "reads",
+    Rules: 'key_prefix "physics/" { policy = "read" }',
+  });
+  await bind("role", "value.team == a", "role", "ci");
+  await bind("share", "value.team == a", "policy", "read-all");
+  expect(narrowedLogins(registry.acl)).toEqual({ roles: [], rules: [] });
+  await bind("narrow", "value.team == a", "policy", "reads");
+  expect(narrowedLogins(registry.acl)).toEqual({ roles: [], rules: ["role"] });
+  await ask(root, "PUT", `/v1/acl/role/${role.ID}`, { ...role, Policies: [{ ID }] });
+  expect(narrowedLogins(registry.acl).roles).toEqual(["ci"]);
+});
+
+test("the logins of a tenant get only its share of the tokens", async () => {
+  const { registry, role } = await fabricWithLogins();
+  const login = (roles: string[], max: number) => () =>
+    assertLoginShare({ ...noGrants, roles }, registry.acl, max);
+  expect(login([role.ID], 1)).toThrow("tenant physics has its maximum of 1 tokens");
+  for (const fits of [login([role.ID], 2), login([], 1)]) expect(fits).not.toThrow();
 });
 
 test("a login gets its token although a policy asks for too much", async () => {

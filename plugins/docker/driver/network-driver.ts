@@ -227,6 +227,7 @@ export class NetworkDriver {
       defaultIp: defaultHostIp(bridgeOptions),
       others: [...elsewhere, ...endpoints.published()],
       probe: async (port) => (reserved?.(port) ? undefined : probePort(port)),
+      reserved,
     });
     if (ports.length === 0 && endpoint.ports.length === 0) return false;
     endpoints.assertPortQuota("publish ports", { network: endpoint.network, ports, elsewhere });

@@ -50,6 +50,8 @@ export function bindingsIn(options: Readonly<Record<string, unknown>>): readonly
 export type PortProbe = (port: PublishedPort) => Promise<number | undefined>;
 
 export interface PortSurroundings {
+  /** Names the holder of a port that `probe` refuses although no socket has it. */
+  readonly reserved?: ((port: PublishedPort) => string | undefined) | undefined;
   /** The container's addresses in the network. */
   readonly addresses: readonly Ip[];
   /** The host address for bindings that name none. */
@@ -62,7 +64,7 @@ export interface PortSurroundings {
 /** Returns one entry per binding and family. @throws DOCKER_PORT_INVALID, DOCKER_PORT_TAKEN */
 export async function publish(
   bindings: readonly PortBinding[],
-  { addresses, defaultIp, others, probe }: PortSurroundings,
+  { addresses, defaultIp, others, probe, reserved }: PortSurroundings,
 ): Promise<readonly PublishedPort[]> {
   const taken = [...others];
   // Fixed ports come first, so that the search in a range does not take one of them.
@@ -76,7 +78,7 @@ export async function publish(
         `the container has no IPv${familyOf(hostIp)} address; enable IPv${familyOf(hostIp)} in its network, or remove this port`,
       );
     const hostPort = await choose(binding, ports, taken, probe);
-    if (hostPort === undefined) throw portTaken(request);
+    if (hostPort === undefined) throw portTaken(request, ports.map((port) => reserved?.(port)).find(Boolean));
     taken.push(...ports.map((port) => ({ ...port, hostPort })));
   }
   return taken.slice(others.length);
@@ -165,9 +167,13 @@ async function isOnlyAtGateway(protocol: PublishedPort["protocol"], port: number
   return listeners.length > 0 && listeners.every((ip) => ip === gateway4);
 }
 
-function portTaken({ protocol, hostIp = parseIp("0.0.0.0"), hostPort }: PortRequest): FabricError {
-  const cause =
-    hostPort === dnsPort && hostIp === "0.0.0.0"
+function portTaken(
+  { protocol, hostIp = parseIp("0.0.0.0"), hostPort }: PortRequest,
+  holder?: string,
+): FabricError {
+  const cause = holder
+    ? `the port is in use by ${holder}; choose another`
+    : hostPort === dnsPort && hostIp === "0.0.0.0"
       ? "another container or a name server such as systemd-resolved has it; name a free address, as in HOST_ADDRESS:53:53"
       : "the port is already allocated by another container or program on this host; choose another";
   return new FabricError(

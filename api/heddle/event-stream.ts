@@ -154,6 +154,8 @@ async function* generate(
         await turn(followed.prefix);
       } else {
         heartbeat = startTimer();
+        // This throws for a revoked token, whose stream may see no change for a long time.
+        call.rights();
         yield Buffer.from(`: heartbeat\nid: ${idOf(registry, cursor.revision)}\n\n`);
       }
     }

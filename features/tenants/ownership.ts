@@ -129,7 +129,7 @@ export const ownedKinds = [
     what: "a public address",
     owner: "the tenant of its service",
     seenBy: "those who see the service",
-    atEnd: "No other tenant gets it for a day, nor does a successor.",
+    atEnd: "No other tenant gets it for a day, nor does a successor. The loss of the store ends that time.",
     keys: ["service-addresses/public/"],
     holdings: ["public address"],
   },

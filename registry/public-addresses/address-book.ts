@@ -14,7 +14,7 @@ import { underlayOf } from "../catalog/displacement.ts";
 import { publicAddressPrefix } from "../keys.ts";
 import type { RegistryReads } from "../reads.ts";
 import { contention } from "../transaction.ts";
-import { publicAddressHoldMs, reservedAddresses, tenantOfOwner } from "./holds.ts";
+import { publicAddressHoldMs, reservedAddresses, tenantOfOwner, withTenants } from "./holds.ts";
 import type { PublicWish } from "./plan-claim.ts";
 import type { PublicFacts } from "./public-facts.ts";
 import { rangesId } from "./public-record.ts";
@@ -74,7 +74,10 @@ export class PublicAddressBook {
       const { registry, clock } = this.#options;
       const { planClaim } = await import("./plan-claim.ts");
       const hasEnded = await this.#endedHolds();
-      const facts = this.facts();
+      const facts = {
+        ...this.facts(),
+        records: withTenants(registry.publicAddresses.records, registry.tenancy),
+      };
       const { addresses, writes, refusal } = planClaim(owner, wish, facts, clock.wallMs(), {
         tenant: tenantOfOwner(owner, registry.tenancy),
         reserved: new Set(reservedAddresses(facts.records, registry.tenancy).filter((ip) => !hasEnded(ip))),

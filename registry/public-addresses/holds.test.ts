@@ -4,6 +4,7 @@ import { tenantsPrefix } from "../../base/tenancy/index.ts";
 import { MemoryStore, putRecord } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { runFor } from "../../test/fakes/running-time.ts";
+import { publicAddressPrefix } from "../keys.ts";
 import { Registry } from "../registry.ts";
 import { PublicAddressBook } from "./address-book.ts";
 import { publicAddressHoldMs } from "./holds.ts";
@@ -18,7 +19,7 @@ async function fabric(range = first) {
   onTestFinished(() => registry.close());
   const book = new PublicAddressBook({ store, registry, clock });
   const addTenant = async (name: string, createdAtMs = 1) => {
-    const record = { name, createdAtMs, quotas: { publicAddresses: 2 } };
+    const record = { name, createdAtMs, quotas: { publicAddresses: 0 } };
     await registry.applied(
       (await store.txn({ success: [putRecord(tenantsPrefix + name, record)] })).revision,
     );
@@ -29,7 +30,7 @@ async function fabric(range = first) {
     book.claim(`service/${service}`, { families: [4], wished: wished.map((ip) => parseIp(ip)) });
   const useOnce = (service: string, ...wished: string[]) =>
     claim(service, ...wished).then(() => book.release(`service/${service}`));
-  return { clock, store, book, addTenant, claim, useOnce };
+  return { clock, store, registry, book, addTenant, claim, useOnce };
 }
 
 test.each([
@@ -60,6 +61,16 @@ test("the holding time of a public address ends only when the wall clock and the
   expect(await claim("lab-web")).toEqual([first]);
 });
 
+test("an address that release 0.9.0 has released stays with the tenant of its service", async () => {
+  const { clock, store, registry, claim } = await fabric();
+  const record = { owner: "service/shop-web", releasedAtMs: clock.wallMs() };
+  await registry.applied(
+    (await store.txn({ success: [putRecord(publicAddressPrefix + first, record)] })).revision,
+  );
+  await expect(claim("web")).rejects.toThrow(reserved);
+  expect(await claim("shop-api")).toEqual([first]);
+});
+
 test("the operator can end a holding time, but not take an address that is in use", async () => {
   const { book, claim } = await fabric();
   await claim("shop-web");
@@ -70,9 +81,9 @@ test("the operator can end a holding time, but not take an address that is in us
   expect(await claim("lab-web")).toEqual([first]);
 });
 
-test("a tenant that uses each address once reserves only as many as its quota", async () => {
-  const { clock, claim, useOnce } = await fabric(`${first}-192.0.2.3`);
-  for (const n of [1, 2, 3]) {
+test("a tenant that uses each address once reserves only a few, also with a lower quota", async () => {
+  const { clock, claim, useOnce } = await fabric(`${first}-192.0.2.5`);
+  for (const n of [1, 2, 3, 4, 5]) {
     await useOnce(`lab-${n}`, `192.0.2.${n}`);
     await clock.advance(1);
   }

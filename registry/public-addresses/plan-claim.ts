@@ -132,7 +132,7 @@ function choose(owner: string, family: Family, facts: PublicFacts & Holds): Choi
 
 function isReservedFrom(owner: string, ip: Ip, { records, reserved, tenant }: PublicFacts & Holds): boolean {
   const record = records.get(ip);
-  // Release 0.9.0 notes no tenant, and a tenant can adopt a service of the operator.
+  // A tenant can adopt a service of the operator.
   if (record?.tenant === undefined && record?.owner === owner) return false;
   return reserved.has(ip) && record?.tenant !== tenant;
 }

@@ -66,7 +66,9 @@ export {
   loadFastPathRemoval,
 } from "./fast-path/index.ts";
 export {
+  type CrowdedKind,
   type CrowdedTable,
+  type FabricAddresses,
   FlowSweeper,
   type GapCloser,
   loadCrowdedTable,

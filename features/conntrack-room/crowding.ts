@@ -1,89 +1,93 @@
 /**
- * Decides whose new connections a node refuses, so that its conntrack table keeps room for the others. Pure.
+ * Decides which kinds of connections a node refuses, so that its conntrack table keeps room for the others. Pure.
  *
- * - At the first level, the owner with the most entries is refused. An owner is a tenant with all its networks, or a network
- *   without a tenant. Of a tenant's networks, those with few entries go on.
- * - The next level lies halfway to the limit. There, the owners that have gained the most since the previous level are
- *   refused. So a second heavy network cannot take the rest, and a large but steady one does not pay for it.
- * - No network is refused for the entries of the host itself.
- * - All refusals end below the release level. One refusal also ends when its network has lost half of its entries.
+ * Each sample decides again. From the refusal level on, the node refuses:
+ * - the owner with the most entries;
+ * - each owner that has gained more, since the table reached that level, than the table has room left. So a second heavy
+ *   owner gets half of the rest, and a large but steady one does not pay for it.
+ *
+ * Of an owner's kinds, those with a small share go on. The entries of no kind form an owner that is never refused.
+ * Below the refusal level no refusal begins, and below the release level all end.
  */
 import { conntrackLimits } from "./limits.ts";
 
-const { conntrackRefusePercent, conntrackReleasePercent, conntrackGainMinPercent, conntrackHoldMs } =
-  conntrackLimits;
+const { conntrackRefusePercent, conntrackReleasePercent, conntrackGainMinPercent } = conntrackLimits;
 /** The time that an agent may need from a reading to the rule in the kernel. */
 const reactionMs = 300;
 
 export interface TableUse {
-  readonly used: number;
+  /** The entries that Linux cannot evict. */
+  readonly assured: number;
+  /** 0 means no limit. */
   readonly max: number;
-  /** Recent growth in entries per millisecond; never negative. */
+  /** Their recent growth per millisecond; never negative. */
   readonly growthPerMs: number;
 }
 
 export interface Holder {
   readonly entries: number;
-  readonly tenant?: string | undefined;
+  readonly owner: string | undefined;
 }
 
-/** The estimated entries by network. The key `undefined` has those of the host. */
+/** The estimated assured entries by the id of their kind. The key `undefined` has those of no kind. */
 export type Holders = ReadonlyMap<string | undefined, Holder>;
 
 export interface Crowding {
-  /** By network, its entries and the monotonic time when the refusal began. */
-  readonly refused: ReadonlyMap<string, { readonly entries: number; readonly sinceMs: number }>;
-  /** The table at the last level. Absent before the first one. */
-  readonly level?: { readonly used: number; readonly holders: Holders };
+  /** The ids of the refused kinds. */
+  readonly refused: ReadonlySet<string>;
+  /** By kind, the fewest entries since the table reached the refusal level. Absent while the table has room. */
+  readonly fewest?: ReadonlyMap<string | undefined, number>;
 }
 
-export const uncrowded: Crowding = { refused: new Map() };
+export const uncrowded: Crowding = { refused: new Set() };
 
-/** Returns the number of entries at which the next networks are refused. */
-export function nextLevel({ level }: Crowding, { max, growthPerMs }: TableUse): number {
-  const share = (percent: number) => (max * percent) / 100;
-  if (level) return level.used + Math.max((max - level.used) / 2, share(conntrackGainMinPercent));
-  return Math.max(share(conntrackRefusePercent) - growthPerMs * reactionMs, share(conntrackReleasePercent));
+function refusalLevel({ max, growthPerMs }: TableUse): number {
+  const early = (max * conntrackRefusePercent) / 100 - growthPerMs * reactionMs;
+  return Math.max(early, (max * conntrackReleasePercent) / 100);
 }
 
-/** Ends the refusals for which the table has room again. */
-export function relieved(state: Crowding, { used, max }: TableUse, nowMs: number): Crowding {
-  // A limit of 0 means none.
-  const hasRoom = max === 0 || used * 100 < max * conntrackReleasePercent;
-  const isHeld = state.refused.values().some(({ sinceMs }) => nowMs - sinceMs < conntrackHoldMs);
-  return hasRoom && !isHeld ? uncrowded : state;
+function roomLeft({ assured, max }: TableUse): number {
+  return Math.max(max - assured, (max * conntrackGainMinPercent) / 100);
+}
+
+export function isCrowded({ fewest }: Crowding, use: TableUse): boolean {
+  const level = fewest ? (use.max * conntrackReleasePercent) / 100 : refusalLevel(use);
+  return use.max > 0 && use.assured >= level;
+}
+
+/** Returns the number of entries that may arrive before a further refusal can be due. */
+export function headroom(state: Crowding, use: TableUse): number {
+  return state.fewest ? roomLeft(use) / 2 : refusalLevel(use) - use.assured;
 }
 
 /** Returns the state after a sample of the table. */
-export function judged(before: Crowding, use: TableUse, holders: Holders, nowMs: number): Crowding {
-  const entriesOf = (network: string | undefined) => holders.get(network)?.entries ?? 0;
-  const refused = new Map(before.refused);
-  for (const [network, { entries }] of refused) if (entriesOf(network) < entries / 2) refused.delete(network);
-  // Others have taken the place of a released network, so the levels start again.
-  const state = refused.size < before.refused.size ? { refused } : { ...before, refused };
-  if (use.used < nextLevel(state, use)) return state;
-  for (const network of heaviest(holders, state, use))
-    if (!refused.has(network)) refused.set(network, { entries: entriesOf(network), sinceMs: nowMs });
-  return { refused, level: { used: use.used, holders } };
+export function judged(before: Crowding, use: TableUse, holders: Holders): Crowding {
+  if (!isCrowded(before, use)) return uncrowded;
+  const kinds = [...holders].map(([id, { entries, owner }]) => {
+    const fewest = before.fewest ? Math.min(entries, before.fewest.get(id) ?? 0) : entries;
+    return { id, owner, entries, fewest, gain: entries - fewest };
+  });
+  const owners = [...Map.groupBy(kinds, ({ owner }) => owner).values()];
+  const room = roomLeft(use);
+  const [largest = []] = owners.toSorted((a, b) => total(b, "entries") - total(a, "entries"));
+  const growing = owners.filter((own) => total(own, "gain") > room);
+  const heavy = [
+    ...largest.filter(({ entries }) => entries >= highest(largest, "entries") / 2),
+    ...growing.flatMap((own) => own.filter(({ gain }) => gain >= Math.min(highest(own, "gain"), room) / 2)),
+  ].flatMap(({ id }) => id ?? []);
+  const mayBegin = use.assured >= refusalLevel(use);
+  return {
+    refused: new Set(heavy.filter((id) => mayBegin || before.refused.has(id))),
+    fewest: new Map(kinds.map(({ id, fewest }) => [id, fewest])),
+  };
 }
 
-function heaviest(holders: Holders, { level }: Crowding, { max }: TableUse): string[] {
-  const gains = [...holders].map(([network, { entries, tenant }]) => ({
-    network,
-    owner: tenant === undefined ? network : `tenant ${tenant}`,
-    gain: Math.max(0, entries - (level?.holders.get(network)?.entries ?? 0)),
-  }));
-  const owners = [...Map.groupBy(gains, ({ owner }) => owner)]
-    .map(([owner, networks]) => ({
-      owner,
-      networks,
-      gain: networks.reduce((sum, { gain }) => sum + gain, 0),
-    }))
-    .toSorted((a, b) => b.gain - a.gain);
-  const gainMin = Math.max((owners[0]?.gain ?? 0) / 2, (max * conntrackGainMinPercent) / 100);
-  const heavy = owners.filter(({ owner, gain }) => owner !== undefined && gain >= gainMin);
-  return (level ? heavy : heavy.slice(0, 1)).flatMap(({ networks }) => {
-    const top = Math.max(...networks.map(({ gain }) => gain));
-    return networks.flatMap(({ network, gain }) => (gain >= top / 2 ? (network ?? []) : []));
-  });
+type Measure = "entries" | "gain";
+
+function total(kinds: readonly Record<Measure, number>[], measure: Measure): number {
+  return kinds.reduce((sum, kind) => sum + kind[measure], 0);
+}
+
+function highest(kinds: readonly Record<Measure, number>[], measure: Measure): number {
+  return Math.max(...kinds.map((kind) => kind[measure]));
 }

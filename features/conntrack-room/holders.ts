@@ -1,14 +1,12 @@
 /**
- * Estimates from a sample which network holds how much of the conntrack table. Pure.
+ * Estimates from a sample which kind of connection holds how much of the conntrack table. Pure.
  *
- * A connection counts for the network of its client, on every node that it passes, so the clients of a shared service do not
- * close that service to others. If the client is in no network, as at a published port, it counts for the network of its
- * server. The connections that the node itself opens are the host's. The rules of overlay/flows/crowded-table.ts match this.
+ * Only assured entries count, because a full table evicts the others for new connections (`early_drop` in
+ * net/netfilter/nf_conntrack_core.c of Linux).
  */
 import type { Ip } from "../../base/addr/index.ts";
 import type { Flow } from "../../kernel/index.ts";
-import type { FabricNetwork } from "../../overlay/index.ts";
-import { NetworkReach } from "../../registry/index.ts";
+import type { ConnectionKinds } from "./connection-kinds.ts";
 import type { Holder } from "./crowding.ts";
 
 export interface SampledHolder extends Holder {
@@ -16,24 +14,22 @@ export interface SampledHolder extends Holder {
   readonly busiest?: Ip | undefined;
 }
 
+/** An undefined flow is one of another zone. It has no kind, and counts as assured. */
 export function holdersOf(
   sample: readonly (Flow | undefined)[],
   used: number,
-  networks: readonly FabricNetwork[],
-  hostAddresses: ReadonlySet<Ip>,
+  kinds: Pick<ConnectionKinds, "of">,
 ): ReadonlyMap<string | undefined, SampledHolder> {
-  const pools = new NetworkReach(networks);
-  const charged = sample.map((flow) =>
-    flow && !hostAddresses.has(flow.original.source)
-      ? [flow.original.source, flow.reply.source].find((ip) => pools.networkOf(ip) !== undefined)
-      : undefined,
-  );
+  const assured = sample.filter((flow) => flow?.isAssured !== false);
+  const byKind = Map.groupBy(assured, (flow) => flow && kinds.of(flow.original.source, flow.reply.source));
   const holders = new Map<string | undefined, SampledHolder>();
-  for (const [network, addresses] of Map.groupBy(charged, (ip) => pools.networkOf(ip))) {
-    const [busiest] = [...Map.groupBy(addresses, (ip) => ip)].toSorted((a, b) => b[1].length - a[1].length);
-    holders.set(network, {
-      entries: (used * addresses.length) / sample.length,
-      tenant: networks.find(({ name }) => name === network)?.tenant,
+  for (const [kind, flows] of byKind) {
+    const side = kind?.direction === "to" ? "reply" : "original";
+    const byAddress = Map.groupBy(flows, (flow) => flow?.[side].source);
+    const [busiest] = [...byAddress].toSorted((a, b) => b[1].length - a[1].length);
+    holders.set(kind?.id, {
+      entries: (used * flows.length) / sample.length,
+      owner: kind?.owner,
       busiest: busiest?.[0],
     });
   }

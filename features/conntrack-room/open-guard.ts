@@ -3,16 +3,17 @@ import type { Clock } from "../../base/clock/index.ts";
 import type { Log } from "../../daemon/process/index.ts";
 import { systemHost } from "../../host/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
-import { type FabricNetwork, loadCrowdedTable } from "../../overlay/index.ts";
+import { loadCrowdedTable } from "../../overlay/index.ts";
+import type { KindSources } from "./connection-kinds.ts";
 import { readTableSize } from "./problems.ts";
 import { TableGuard } from "./table-guard.ts";
 
 export async function openGuard(
   { kernel, clock, log }: { readonly kernel: Kernel; readonly clock: Clock; readonly log: Log },
-  networks: () => readonly FabricNetwork[],
+  applied: () => KindSources | undefined,
   inherits: boolean,
 ): Promise<TableGuard> {
   const table = new (await loadCrowdedTable())(kernel, inherits);
   const host = systemHost();
-  return new TableGuard({ kernel, table, size: () => readTableSize(host), networks, clock, log, inherits });
+  return new TableGuard({ kernel, table, size: () => readTableSize(host), applied, clock, log, inherits });
 }

@@ -6,7 +6,7 @@ import { problemRows } from "../../api/index.ts";
 import { every } from "../../base/clock/index.ts";
 import { agentPart } from "../../daemon/agent/index.ts";
 import { systemHost } from "../../host/index.ts";
-import { crowdedTableName, type FabricNetwork, nftFamily } from "../../overlay/index.ts";
+import { crowdedTableName, type NodeDesired, nftFamily } from "../../overlay/index.ts";
 import type { TableGuard } from "./table-guard.ts";
 
 /** The guard starts when the table has this part of its entries, early enough to follow a table that fills in two seconds. */
@@ -19,17 +19,17 @@ export const conntrackRoomPart = agentPart({
     const { kernel, clock, teardown } = context;
     const host = systemHost();
     const read = (name: string) => Number(host.read(`/proc/sys/net/netfilter/nf_conntrack_${name}`));
-    let networks: readonly FabricNetwork[] = [];
+    let applied: NodeDesired | undefined;
     let guard: TableGuard | undefined;
     let opening: Promise<void> | undefined;
     const watch = async (inherits = false) => {
       if (guard || !(inherits || read("count") > read("max") * guardedShare)) return;
-      guard = await (await import("./open-guard.ts")).openGuard(context, () => networks, inherits);
+      guard = await (await import("./open-guard.ts")).openGuard(context, () => applied, inherits);
     };
     return {
-      value: (network: string | undefined, isForTenant?: boolean) => guard?.refusalOf(network, isForTenant),
+      value: (...question: Parameters<TableGuard["refusalOf"]>) => guard?.refusalOf(...question),
       applied(state) {
-        networks = state.networks;
+        applied = state;
       },
       async serve() {
         await watch(!!(await kernel.nftTable(nftFamily, crowdedTableName).catch(() => undefined)));

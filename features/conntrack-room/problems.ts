@@ -3,6 +3,7 @@ import type { Ip } from "../../base/addr/index.ts";
 import type { Advice, Problem } from "../../base/problems/index.ts";
 import { observationLimits } from "../../daemon/process/index.ts";
 import type { HostView } from "../../host/index.ts";
+import type { ConnectionKind } from "./connection-kinds.ts";
 
 const { tableWarningPercent, tableFullPercent } = observationLimits;
 
@@ -12,9 +13,7 @@ export interface TableSize {
   readonly max: number;
 }
 
-export interface RefusedNetwork {
-  readonly name: string;
-  readonly tenant?: string | undefined;
+export interface Refusal extends Pick<ConnectionKind, "id" | "network" | "tenant" | "direction"> {
   readonly busiest?: Ip | undefined;
 }
 
@@ -36,27 +35,32 @@ export function conntrackFinding({ used, max }: TableSize): Problem | undefined 
   };
 }
 
-export function refusalProblem(network: RefusedNetwork, max: number): Problem {
-  const owner = network.tenant === undefined ? "" : ` of tenant ${network.tenant}`;
+export function refusalProblem(refusal: Refusal, max: number): Problem {
+  const network = `network ${refusal.network}${refusal.tenant === undefined ? "" : ` of tenant ${refusal.tenant}`}`;
+  const table = `the connection tracking table (nf_conntrack_max is ${max})`;
   return {
     code: "conntrack-refusing",
-    summary: `network ${network.name}${owner} fills the connection tracking table (nf_conntrack_max is ${max}), so the node refuses its new connections`,
-    fix: `${closing(network)}, or ${raising(max)}`,
+    summary:
+      refusal.direction === "from"
+        ? `${network} fills ${table}, so the node refuses its new connections`
+        : `outside clients of ${network} fill ${table}, so the node refuses their new connections`,
+    fix: `${closing(refusal)}, or ${raising(max)}`,
   };
 }
 
 /** Says nothing about the size of the table or its other users. */
-export function adviceForTenant(network: RefusedNetwork): Advice {
+export function adviceForTenant(refusal: Refusal): Advice {
+  const clients = refusal.direction === "from" ? "" : " from outside clients";
   return {
-    summary: `network ${network.name} has too many connections, so the node refuses new ones`,
-    fix: `${closing(network)}, or ask the operator for a larger connection tracking table`,
+    summary: `network ${refusal.network} has too many connections${clients}, so the node refuses new ones`,
+    fix: `${closing(refusal)}, or ask the operator for a larger connection tracking table`,
   };
 }
 
-function closing({ name, busiest }: RefusedNetwork): string {
+function closing({ network, busiest }: Refusal): string {
   return busiest
     ? `stop the container at ${busiest} or close its connections`
-    : `close connections of ${name}`;
+    : `close connections of ${network}`;
 }
 
 function raising(max: number): string {

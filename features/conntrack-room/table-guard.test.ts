@@ -3,6 +3,7 @@ import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import type { Address, Flow } from "../../kernel/index.ts";
 import type { FabricNetwork } from "../../overlay/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
+import type { ConnectionKind, KindSources } from "./connection-kinds.ts";
 import { conntrackFinding } from "./problems.ts";
 import { TableGuard } from "./table-guard.ts";
 
@@ -20,6 +21,13 @@ const networks = (
 );
 const outside = "198.51.100.1";
 const host = "10.2.0.9";
+const otherNode = "192.0.2.2";
+const blocks = ["10.0.0.0/26", "10.1.0.0/26", "fd00:1::/122", "10.2.0.0/26"].map(parseCidr);
+const applied = {
+  networks,
+  self: { blocks },
+  remotes: [{ underlay: [otherNode] }],
+} as unknown as KindSources;
 /** The client and the server of each kind of connection. */
 const ends = {
   a: ["10.0.0.1", outside],
@@ -31,6 +39,11 @@ const ends = {
   host: [host, "10.0.0.1"],
   aToB: ["10.0.0.1", "10.1.0.1"],
   toB: [outside, "10.1.0.1"],
+  plainB: ["10.1.0.1", outside],
+  nodeInFabric: ["10.0.7.64", "10.3.0.1"],
+  nodeInUnderlay: [otherNode, "10.1.0.1"],
+  remoteT1: ["10.3.7.1", "10.1.0.1"],
+  evictable: ["10.0.0.1", outside],
 } as const;
 type Kind = keyof typeof ends;
 /** Percentages of the table. */
@@ -45,7 +58,7 @@ function flowOf(kind: Kind): Flow {
     destinationPort: 1,
   });
   const [original, reply] = [client, server].map((from) => tuple(from, from === client ? server : client));
-  return { protocol: "tcp", original, reply, isReplied: true, isAssured: true } as Flow;
+  return { protocol: "tcp", original, reply, isReplied: true, isAssured: kind !== "evictable" } as Flow;
 }
 
 async function guarded(start: Use, inherits = false) {
@@ -64,14 +77,16 @@ async function guarded(start: Use, inherits = false) {
     },
     table: {
       async refuse(refused) {
-        node.refused = (refused as FabricNetwork[]).map(({ name }) => name);
+        node.refused = (refused as ConnectionKind[]).map(({ network, direction }) =>
+          direction === "to" ? `to ${network}` : network,
+        );
       },
     },
     size() {
       node.readings++;
       return { used: percent() * 1000, max: node.max };
     },
-    networks: () => networks,
+    applied: () => applied,
     clock,
     log: { info: () => undefined, warn: () => undefined },
     inherits,
@@ -117,7 +132,14 @@ test("a table with room is never listed, and its size is read once per second", 
 test.each<[string, Use, string[]]>([
   ["IPv6 connections", { a: 20, b: 66 }, ["b"]],
   ["the clients of another network", { aToB: 86 }, ["a"]],
-  ["outside clients", { a: 20, toB: 66 }, ["b"]],
+  ["outside clients", { a: 20, toB: 66 }, ["to b"]],
+  ["outside clients and their server", { plainB: 40, toB: 46 }, ["to b"]],
+  ["a server and its outside clients", { plainB: 46, toB: 40 }, ["b"]],
+  ["a tenant's containers on other nodes", { a: 20, remoteT1: 66 }, ["t1"]],
+  ["another node's address in a network", { a: 6, nodeInFabric: 80 }, []],
+  ["another node's connections to a published port", { a: 6, nodeInUnderlay: 80 }, []],
+  ["evictable entries", { b: 20, evictable: 80 }, []],
+  ["assured and evictable entries", { b: 86, evictable: 14 }, ["b"]],
   ["the networks of one tenant", { a: 35, t1: 25, t2: 25, t3: 1 }, ["t1", "t2"]],
   ["the host", { a: 6, host: 80 }, []],
 ])("a table that %s fill", async (_, use, refused) => {
@@ -131,9 +153,51 @@ test("a second and a third network cannot take the rest, and a steady one goes o
   expect(await after({ t1: 4 })).toEqual(["a", "b", "t1"]);
 });
 
-test("a network that grows beside a heavy host is refused at the next level", async () => {
+test("a network that grows beside a heavy host is refused when it has taken half of the rest", async () => {
   const { after } = await guarded({ host: 80, a: 6 });
   expect(await after({ a: 14 })).toEqual(["a"]);
+});
+
+test("a steady network is released when another one holds more", async () => {
+  const { after } = await guarded({ c: 44, a: 42 });
+  expect(await after({})).toEqual(["c"]);
+  expect(await after({ a: 46 })).toEqual(["a"]);
+});
+
+test("no refusal begins below 85%, when the refused network has shrunk", async () => {
+  const { after } = await guarded({ a: 46, c: 40 });
+  expect(await after({ a: 38 })).toEqual([]);
+});
+
+test("a network that grows after a peak of the host is refused while there is room", async () => {
+  const { after } = await guarded({ host: 60, a: 17 });
+  expect(await after({ host: 83 })).toEqual([]);
+  await after({ host: 60 });
+  expect(await after({ a: 30 })).toEqual(["a"]);
+});
+
+test("a tenant cannot take the rest with its other networks", async () => {
+  const { after } = await guarded({ t1: 86 });
+  expect(await after({ t2: 8 })).toEqual(["t1", "t2"]);
+  expect(await after({ t3: 3.5 })).toEqual(["t1", "t2", "t3"]);
+});
+
+test("a burst of evictable entries refuses no steady network, and causes one sample per second", async () => {
+  const { clock, node, guard } = await guarded({ b: 80 });
+  await clock.advance(5000);
+  node.use = { b: 80, evictable: 20 };
+  await clock.advance(10_000);
+  expect(guard.metrics()).toEqual((await guarded({})).guard.metrics());
+  expect(node.samples).toBeLessThan(12);
+});
+
+test("refusalOf() names the cause only for the refused kind, and to a tenant only for its own network", async () => {
+  const { guard } = await guarded({ toB: 86 });
+  expect(guard.refusalOf(...ends.toB)?.summary).toMatch(/^outside clients of network b fill/);
+  expect(guard.refusalOf(...ends.toB, () => true)?.summary).toMatch("connections from outside clients");
+  expect(guard.refusalOf(...ends.toB, () => false)).toBeUndefined();
+  for (const [client, server] of [ends.plainB, ends.aToB, ends.nodeInUnderlay])
+    expect(guard.refusalOf(client, server)).toBeUndefined();
 });
 
 test("a network is released when another one has taken its place", async () => {

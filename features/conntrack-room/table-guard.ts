@@ -1,23 +1,24 @@
 /**
- * Keeps room in the node's conntrack table: it follows the number of entries, and refuses the new connections of the networks
- * that crowding.ts chooses. It never deletes an entry.
+ * Keeps room in the node's conntrack table: it follows the number of entries, and refuses the kinds of new connections that
+ * crowding.ts chooses. It never deletes an entry.
  *
- * Cost: two small files of /proc per second, and more often while the table grows fast. The table is read only at a level and
- * during a refusal, and then only its first entries. Linux lists it in the order of a keyed hash, so these are a fair sample.
+ * Cost: two small files of /proc per second, and more often while the table grows fast. Only near the limit does each reading
+ * also list the first entries of the table. Linux lists them in the order of a keyed hash, so these are a fair sample.
  */
 import { counter, gauge, type Metric } from "../../api/index.ts";
 import { type Clock, Runner } from "../../base/clock/index.ts";
 import type { Advice, Problem } from "../../base/problems/index.ts";
 import type { Log } from "../../daemon/process/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
-import type { CrowdedTable, FabricNetwork } from "../../overlay/index.ts";
-import { type Crowding, judged, nextLevel, relieved, type TableUse, uncrowded } from "./crowding.ts";
+import type { CrowdedTable } from "../../overlay/index.ts";
+import { ConnectionKinds, type KindSources } from "./connection-kinds.ts";
+import { type Crowding, headroom, isCrowded, judged, type TableUse, uncrowded } from "./crowding.ts";
 import { holdersOf, type SampledHolder } from "./holders.ts";
 import { conntrackLimits } from "./limits.ts";
 import {
   adviceForTenant,
   conntrackFinding,
-  type RefusedNetwork,
+  type Refusal,
   refusalProblem,
   type TableSize,
 } from "./problems.ts";
@@ -29,7 +30,8 @@ export interface TableGuardOptions {
   readonly kernel: Pick<Kernel, "addresses" | "sampleFlows">;
   readonly table: Pick<CrowdedTable, "refuse">;
   readonly size: () => TableSize;
-  readonly networks: () => readonly FabricNetwork[];
+  /** Returns the state that the node has applied; undefined before the first one. */
+  readonly applied: () => KindSources | undefined;
   readonly clock: Clock;
   readonly log: Pick<Log, "info" | "warn">;
   /** True if an earlier agent has left a refusal in the kernel. */
@@ -40,11 +42,12 @@ export class TableGuard {
   readonly #options: TableGuardOptions;
   readonly #runner: Runner;
   #state: Crowding = uncrowded;
-  #previous: { readonly used: number; readonly atMs: number } | undefined;
-  #sampledAtMs = Number.NEGATIVE_INFINITY;
-  #holders: ReadonlyMap<string | undefined, SampledHolder> = new Map();
-  /** The networks that the kernel refuses. */
-  #refused: readonly RefusedNetwork[] = [];
+  /** The assured entries at the previous reading. Without a sample, all entries count as assured. */
+  #previous: { readonly assured: number; readonly atMs: number } | undefined;
+  /** The kinds at the last sample. */
+  #kinds: ConnectionKinds | undefined;
+  /** The kinds that the kernel refuses. */
+  #refused: readonly Refusal[] = [];
   #refusals = 0;
   #inherits: boolean;
 
@@ -67,34 +70,36 @@ export class TableGuard {
 
   problems(): Problem[] {
     const size = this.#options.size();
-    const refusals = this.#refused.map((network) => refusalProblem(network, size.max));
+    const refusals = this.#refused.map((refusal) => refusalProblem(refusal, size.max));
     const finding = conntrackFinding(size);
     const isExplained = finding?.code === "conntrack-filling" && refusals.length > 0;
     return finding && !isExplained ? [...refusals, finding] : refusals;
   }
 
-  /** Returns the problem of a network whose new connections the node refuses. */
-  refusalOf(name: string | undefined, isForTenant = false): Advice | undefined {
-    const network = this.#refused.find((each) => each.name === name);
-    return (
-      network && (isForTenant ? adviceForTenant(network) : refusalProblem(network, this.#options.size().max))
-    );
+  /** Returns the problem for which the node refuses a new connection. With `tenantOwns`, it answers a tenant. */
+  refusalOf(client: string, server: string, tenantOwns?: (network: string) => boolean): Advice | undefined {
+    const id = this.#kinds?.of(client, server)?.id;
+    const refusal = this.#refused.find((each) => each.id === id);
+    if (!refusal) return undefined;
+    if (!tenantOwns) return refusalProblem(refusal, this.#options.size().max);
+    return tenantOwns(refusal.network) ? adviceForTenant(refusal) : undefined;
   }
 
   tenantProblems() {
-    return this.#refused.flatMap((network) =>
-      network.tenant === undefined
+    return this.#refused.flatMap((refusal) =>
+      refusal.tenant === undefined
         ? []
-        : { tenant: network.tenant, code: "conntrack-refusing" as const, ...adviceForTenant(network) },
+        : { tenant: refusal.tenant, code: "conntrack-refusing" as const, ...adviceForTenant(refusal) },
     );
   }
 
   metrics(): Metric[] {
+    const networks = new Set(this.#refused.map(({ network }) => network));
     return [
       gauge(
         "heddle.conntrack.refused",
         "1 for each network whose new connections the node refuses, because it fills the conntrack table",
-        this.#refused.map(({ name }) => ({ value: 1, labels: { network: name } })),
+        [...networks].map((network) => ({ value: 1, labels: { network } })),
       ),
       counter(
         "heddle.conntrack.refusals",
@@ -105,56 +110,59 @@ export class TableGuard {
   }
 
   async #pass(): Promise<void> {
-    const nowMs = this.#options.clock.monotonicMs();
-    const use = this.#read(nowMs);
-    this.#state = relieved(this.#state, use, nowMs);
-    const isAtLevel = use.max > 0 && use.used >= nextLevel(this.#state, use);
-    const isSampleOld = nowMs - this.#sampledAtMs >= conntrackLimits.conntrackHoldMs;
-    if (isAtLevel || (this.#state.refused.size > 0 && isSampleOld)) await this.#judge(use, nowMs);
+    const { clock, size, applied } = this.#options;
+    const sources = applied();
+    if (!sources) return;
+    const nowMs = clock.monotonicMs();
+    const { used, max } = size();
+    const holders = isCrowded(this.#state, this.#use(used, max, nowMs))
+      ? await this.#sample(used, sources)
+      : undefined;
+    const assured = holders?.values().reduce((sum, { entries }) => sum + entries, 0) ?? used;
+    const use = this.#use(assured, max, nowMs);
+    this.#state = holders ? judged(this.#state, use, holders) : uncrowded;
+    // Only the second reading shows how fast the table grows. At least four readings precede the next refusal.
+    const dueMs = this.#previous ? headroom(this.#state, use) / use.growthPerMs / 4 : 0;
+    this.#previous = { assured, atMs: nowMs };
     this.#inherits = false;
-    await this.#apply();
-    // At least four readings precede the next level.
-    const dueMs = (nextLevel(this.#state, use) - use.used) / use.growthPerMs / 4;
-    if (use.max > 0 && dueMs < intervalMs) this.#runner.requestIn(Math.max(dueMs, shortestIntervalMs));
+    await this.#apply(holders);
+    if (max > 0 && dueMs < intervalMs) this.#runner.requestIn(Math.max(dueMs, shortestIntervalMs));
   }
 
-  #read(nowMs: number): TableUse {
-    const size = this.#options.size();
-    const { used, atMs } = this.#previous ?? { used: size.used, atMs: nowMs };
-    // Only the second reading shows how fast the table grows.
-    if (!this.#previous) this.#runner.requestIn(shortestIntervalMs);
-    this.#previous = { used: size.used, atMs: nowMs };
-    const measured = Math.max(0, size.used - used) / Math.max(nowMs - atMs, shortestIntervalMs);
-    // The highest growth lowers the first level to that of the release, down to which an inherited refusal must last.
-    return { ...size, growthPerMs: this.#inherits ? size.max : measured };
+  #use(assured: number, max: number, nowMs: number): TableUse {
+    const previous = this.#previous ?? { assured, atMs: nowMs };
+    const elapsedMs = Math.max(nowMs - previous.atMs, shortestIntervalMs);
+    // The highest growth lowers the refusal level to that of the release, down to which an inherited refusal must last.
+    const growthPerMs = this.#inherits ? max : Math.max(0, assured - previous.assured) / elapsedMs;
+    return { assured, max, growthPerMs };
   }
 
-  async #judge(use: TableUse, nowMs: number): Promise<void> {
-    const { kernel, networks } = this.#options;
-    const hostAddresses = new Set((await kernel.addresses()).map(({ ip }) => ip));
+  async #sample(used: number, sources: KindSources) {
+    const { kernel } = this.#options;
+    const hostAddresses = (await kernel.addresses()).map(({ ip }) => ip);
     const sample = (await kernel.sampleFlows?.(conntrackLimits.conntrackSampleMax)) ?? [];
-    this.#holders = holdersOf(sample, use.used, networks(), hostAddresses);
-    this.#sampledAtMs = nowMs;
-    this.#state = judged(this.#state, use, this.#holders, nowMs);
+    this.#kinds = new ConnectionKinds(sources, hostAddresses);
+    return holdersOf(sample, used, this.#kinds);
   }
 
-  async #apply(): Promise<void> {
-    const { table, networks, log } = this.#options;
-    const chosen = networks().filter(({ name }) => this.#state.refused.has(name));
-    await table.refuse(chosen, networks(), conntrackLimits.conntrackRefusalMs);
-    for (const { name } of this.#refused)
-      if (!chosen.some((each) => each.name === name))
-        log.info({ network: name }, "the network may open connections again");
-    this.#refused = chosen.map(({ name, tenant }) => {
+  async #apply(holders: ReadonlyMap<string | undefined, SampledHolder> | undefined): Promise<void> {
+    const { table, log } = this.#options;
+    const { all = [], fabric = { pools: [], nodes: [] } } = this.#kinds ?? {};
+    const chosen = all.filter(({ id }) => this.#state.refused.has(id));
+    await table.refuse(chosen, fabric, conntrackLimits.conntrackRefusalMs);
+    for (const { id, network, direction } of this.#refused)
+      if (!chosen.some((each) => each.id === id))
+        log.info({ network, direction }, "the node accepts the network's new connections again");
+    this.#refused = chosen.map(({ id, network, tenant, direction }) => {
       // The busiest address stays that of the start, because each change of a problem is reported and stored.
-      const known = this.#refused.find((each) => each.name === name);
+      const known = this.#refused.find((each) => each.id === id);
       if (known) return known;
       this.#refusals++;
       log.warn(
-        { network: name },
-        "the network fills the connection tracking table; refusing its new connections",
+        { network, direction },
+        "the network's connections fill the connection tracking table; refusing new ones",
       );
-      return { name, tenant, busiest: this.#holders.get(name)?.busiest };
+      return { id, network, tenant, direction, busiest: holders?.get(id)?.busiest };
     });
   }
 }

@@ -31,8 +31,12 @@ export interface FirewallSources {
   readonly host: HostView;
   readonly view: () => FabricView;
   readonly vxlanPort: number;
-  /** Returns the problem of a network that fills the conntrack table, while the node refuses its new connections. */
-  readonly conntrackRefusal?: (network: string | undefined, isForTenant?: boolean) => Advice | undefined;
+  /** Returns the problem for which the node refuses a new connection, because connections like it fill the conntrack table. */
+  readonly conntrackRefusal?: (
+    client: Ip,
+    server: Ip,
+    tenantOwns?: (network: string) => boolean,
+  ) => Advice | undefined;
 }
 
 export async function readFirewalls(
@@ -43,9 +47,7 @@ export async function readFirewalls(
   const packets = [...filteredPackets(facts), ...tunnelled(facts, view(), vxlanPort)];
   const table = conntrackFinding(readTableSize(host));
   const [client, server] = facts.side === "sender" ? [facts.own, facts.other] : [facts.other, facts.own];
-  // A node does not refuse its own connections.
-  const isOwn = facts.side === "sender" && client.kind === "node";
-  const refusal = isOwn ? undefined : conntrackRefusal?.(client.network ?? server.network);
+  const refusal = client.kind === "node" ? undefined : conntrackRefusal?.(client.address, server.address);
   return {
     firewalls: findDrops(filters, packets),
     unreadFilters: unread,

@@ -50,8 +50,8 @@ export function tenantSources(sources: NodeSources, networks: TenantView): NodeS
     cluster: undefined,
     probesOnlyFromContainers: true,
     view: () => view,
-    conntrackRefusal: (network) =>
-      network !== undefined && networks.owns(network) ? sources.conntrackRefusal?.(network, true) : undefined,
+    conntrackRefusal: (client, server) =>
+      sources.conntrackRefusal?.(client, server, (network) => networks.owns(network)),
     endpoints: { list: () => endpoints.list().filter(({ request }) => networks.owns(request.network)) },
     services: { ranges: services.ranges, byName: new Map(visible) },
     explain: async (question) => shown(await sources.explain(question)),

@@ -1,21 +1,21 @@
 /**
- * The table `inet heddle_conntrack`, which refuses the new connections of the networks that fill the conntrack table. It exists
+ * The table `inet heddle_conntrack`, which refuses the kinds of new connections that fill the conntrack table. It exists
  * only during a refusal. Linux keeps an entry only for a packet that has passed all filters, so a refused packet leaves none.
  *
- * - It refuses the connections that the network opens, and those to it from clients outside of all networks.
- * - Tracked flows pass, also one-way UDP flows, whose state stays `new`. So do the node's own connections.
+ * - A kind is the connections from some ranges, or those to them from clients that are neither in a pool nor a node.
+ * - Tracked flows pass, also one-way UDP flows, whose state stays `new`. So do the node's own connections and its probes.
  * - The node's name server stays reachable. Queries over TCP have a rate, because each leaves an entry for two minutes.
  * - The rules apply only while the elements of one set last, as in nft/fence.ts. A refusal therefore ends without an agent.
  *
  * The fast path needs no knowledge of it, because it never caches the first packet of a flow.
  */
-import { type Cidr, cidrFamily, outermostCidrs } from "../../base/addr/index.ts";
+import { type Cidr, cidrFamily, hostCidr, type Ip, outermostCidrs } from "../../base/addr/index.ts";
 import { detach } from "../../base/defects/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
-import type { FabricNetwork } from "../desired.ts";
 import { gateway4, nftFamily } from "../entry/ownership.ts";
 import { leaseElements } from "../nft/fence.ts";
 import { refusalChainsText, refuseText, startRecording } from "../nft/refusals.ts";
+import { containerProbeMarks } from "../path/probe-marks.ts";
 import { baseChain, crowdedTableName, families, removeTable, type Script } from "../policy/script.ts";
 
 const table = `${nftFamily} ${crowdedTableName}`;
@@ -26,7 +26,18 @@ const priorities = { forward: -140, input: 10 } as const;
 const isInTable = "0x8";
 const tcpQueriesPerSecond = 20;
 
-type Networks = readonly Pick<FabricNetwork, "pools">[];
+export interface CrowdedKind {
+  /** `from`: the connections that the ranges open. `to`: those that outside clients open to the ranges. */
+  readonly direction: "from" | "to";
+  readonly ranges: readonly Cidr[];
+}
+
+/** The sources that are no outside clients. */
+export interface FabricAddresses {
+  readonly pools: readonly Cidr[];
+  readonly nodes: readonly Ip[];
+}
+
 type TableKernel = Pick<Kernel, "nftApply" | "nftRenewElements" | "countForeignNftChanges">;
 
 export class CrowdedTable {
@@ -41,10 +52,10 @@ export class CrowdedTable {
   }
 
   /**
-   * Refuses exactly these networks for the next `forMs`. It starts a process only after a change, also one by another program.
+   * Refuses exactly these kinds for the next `forMs`. It starts a process only after a change, also one by another program.
    * @throws KERNEL_REFUSED
    */
-  async refuse(refused: Networks, all: Networks, forMs: number): Promise<void> {
+  async refuse(refused: readonly CrowdedKind[], fabric: FabricAddresses, forMs: number): Promise<void> {
     const kernel = this.#kernel;
     const written = this.#written;
     this.#written = undefined;
@@ -53,7 +64,7 @@ export class CrowdedTable {
       this.#mayExist = false;
       return;
     }
-    const script = `${crowdedScript(refused, all).join("\n")}\n`;
+    const script = `${crowdedScript(refused, fabric).join("\n")}\n`;
     const wanted = `${kernel.countForeignNftChanges?.()} ${script}`;
     this.#mayExist = true;
     if (wanted !== written) await kernel.nftApply(script);
@@ -66,35 +77,40 @@ export class CrowdedTable {
 }
 
 /** Creates the table unless it exists, and replaces its rules. The set keeps its elements. */
-function crowdedScript(refused: Networks, all: Networks): Script {
+function crowdedScript(refused: readonly CrowdedKind[], { pools, nodes }: FabricAddresses): Script {
   const refusal = refuseText("conntrack");
-  const listed = (networks: Networks, family: number) =>
-    outermostCidrs(
-      networks.flatMap(({ pools }) => pools).filter((pool: Cidr) => cidrFamily(pool) === family),
-    );
+  const listed = (cidrs: readonly Cidr[], family: number) =>
+    outermostCidrs(cidrs.filter((cidr) => cidrFamily(cidr) === family)).join();
+  const rangesOf = (wanted: CrowdedKind["direction"]) =>
+    refused.flatMap(({ direction, ranges }) => (direction === wanted ? ranges : []));
+  const inside = [...pools, ...nodes.map((ip) => hostCidr(ip))];
   const rules = families.flatMap(({ family, ip }) => {
-    const [own, pools] = [refused, all].map((networks) => listed(networks, family).join());
-    if (!own) return [];
+    const from = listed(rangesOf("from"), family);
+    const to = listed(rangesOf("to"), family);
     return [
-      `${ip} saddr { ${own} } ${refusal}`,
-      `${ip} daddr { ${own} } ${ip} saddr != { ${pools} } ${refusal}`,
+      ...(from ? [`${ip} saddr { ${from} } ${refusal}`] : []),
+      ...(to ? [`${ip} daddr { ${to} } ${ip} saddr != { ${listed(inside, family)} } ${refusal}`] : []),
     ];
   });
+  // `inet heddle` drops these probes later. It tags only the forwarded ones.
+  const forwardedProbes = `meta priority ${containerProbeMarks.tag} accept`;
+  const probesToNode = `iifname "${containerProbeMarks.link}" accept`;
   const toNameServer = [
     `ip daddr ${gateway4} udp dport 53 accept`,
     `ip daddr ${gateway4} tcp dport { 53, 853 } limit rate ${tcpQueriesPerSecond}/second burst ${5 * tcpQueriesPerSecond} packets accept`,
   ];
   const opens = `ct state new ct status & ${isInTable} == 0 meta protocol @${timedSet}`;
   const fromRefused = families.flatMap(({ family, ip }) => {
-    const own = listed(refused, family).join();
+    const own = listed(rangesOf("from"), family);
     return own ? `${opens} iif != lo ${ip} saddr { ${own} } goto to_node` : [];
   });
+  const chains = { crowded: [forwardedProbes, ...rules], to_node: [probesToNode, ...toNameServer, refusal] };
   return [
     `add table ${table}`,
     `flush table ${table}`,
     `add set ${table} ${timedSet} { type ether_type; flags timeout; }`,
     ...refusalChainsText(table),
-    ...Object.entries({ crowded: rules, to_node: [...toNameServer, refusal] }).flatMap(([chain, own]) => [
+    ...Object.entries(chains).flatMap(([chain, own]) => [
       `add chain ${table} ${chain}`,
       ...own.map((rule) => `add rule ${table} ${chain} ${rule}`),
     ]),

@@ -1,5 +1,5 @@
 /** Tracked flows: those that contradict the node's endpoints, published ports and service instances are deleted. */
-export type { CrowdedTable } from "./crowded-table.ts";
+export type { CrowdedKind, CrowdedTable, FabricAddresses } from "./crowded-table.ts";
 export { FlowSweeper } from "./flow-sweeper.ts";
 export type { GapCloser } from "./gap-closer.ts";
 export { purgeFlows } from "./purge-flows.ts";

@@ -27,12 +27,15 @@ interface Box {
 let cluster: ProductionCluster;
 let s2: Host;
 let n1: Host;
+let outsider: Host;
 const tokens = new Map<Team, string>();
 let crawler: Box;
 let crawlWeb: Box;
 let remoteCrawler: Box;
 let shopWeb: Box;
 let shopClient: Box;
+let plain: Box;
+let remotePlain: Box;
 let stream: Background;
 
 const echo =
@@ -59,16 +62,30 @@ async function connects(from: Pick<Host | Container, "runAsync">, targets: reado
   return JSON.parse((await from.runAsync([process.execPath, "-e", script])).stdout) as boolean[];
 }
 
-async function fill(client: string, share: number): Promise<void> {
+async function fill(
+  client: string,
+  share: number,
+  { server = "198.19.0.1", status = "SEEN_REPLY,ASSURED" } = {},
+) {
   const lines = Array.from({ length: Math.round(max * share) }, (_, i) => {
-    const ends = `-s ${client} --sport ${1024 + (i % 50_000)} -d 198.19.0.${1 + Math.floor(i / 50_000)} --dport 443`;
-    return `-I -p udp ${ends} -t 900 -u SEEN_REPLY,ASSURED\n`;
+    const ends = `-s ${client} --sport ${1024 + (i % 50_000)} -d ${server} --dport ${1 + Math.floor(i / 50_000)}`;
+    return `-I -p udp ${ends} -t 900 -u ${status}\n`;
   });
   const file = join(cluster.lab.directory, "flows");
   writeFileSync(file, lines.join(""));
   expect(await n1.runAsync(["conntrack", "--load-file", file], { timeoutMs: 200_000 })).toMatchObject({
     status: 0,
   });
+}
+
+/** Resolves when some container probes have passed the place of the refusal, which takes a few seconds. */
+async function probesPass(source: string): Promise<void> {
+  const rule = `iifname hdprobe ip saddr ${source} limit rate 1/second burst 1 packets counter`;
+  n1.run(["nft", `table inet site { chain c { type filter hook forward priority -130; ${rule}; }; }`]);
+  await expect
+    .poll(() => n1.run(["nft", "list table inet site"]), { timeout: 30_000 })
+    .toMatch(/packets [3-9]/);
+  n1.run(["nft", "delete table inet site"]);
 }
 
 const ipv4 = ({ addresses }: Box) => addresses.find((ip) => ip.includes(".")) ?? "";
@@ -87,6 +104,7 @@ beforeAll(async () => {
   cluster = await openProduction();
   s2 = cluster.host("s2");
   n1 = cluster.host("n1");
+  outsider = cluster.lab.addHost("outsider", 2);
   for (const [team, number] of Object.entries(pools)) {
     const pool = [`10.${number}.0.0/16`, `fd${number}::/64`];
     const { token } = cluster.fabric.ask(s2, "tenant", "add", team, "--pool", ...pool) as NewTenant;
@@ -98,6 +116,8 @@ beforeAll(async () => {
   remoteCrawler = await box(s2, "crawl");
   shopWeb = await box(n1, "shop", 8002);
   shopClient = await box(n1, "shop");
+  plain = await box(n1, "default", 8003);
+  remotePlain = await box(s2, "default");
   await allApplied(s2);
 }, 300_000);
 afterAll(() => cluster?.dispose());
@@ -105,7 +125,7 @@ afterAll(() => cluster?.dispose());
 test("a node with room has no rule, and every connection works", async () => {
   expect(listed()).toBe("");
   await expect.poll(() => connects(remoteCrawler.container, crawlWeb.addresses)).toEqual([true, true]);
-  expect(await connects(s2, [n1.address], 8001)).toEqual([true]);
+  expect(await connects(outsider, [n1.address], 8001)).toEqual([true]);
   const script = `const c = net.connect(80, "${ipv4(crawlWeb)}"); c.pipe(process.stdout); setInterval(() => c.write("x"), 50)`;
   stream = crawler.container.start([process.execPath, "-e", script]);
   await waitFor("the first echo", () => stream.stdout.length > 0 || undefined);
@@ -121,15 +141,15 @@ test("near the limit, only the new connections of the network with the most are 
   const [local, remote, published, other, otherPublished, ofNode, udp, tcp] = await Promise.all([
     connects(crawler.container, crawlWeb.addresses),
     connects(remoteCrawler.container, crawlWeb.addresses),
-    connects(s2, [n1.address], 8001),
+    connects(outsider, [n1.address], 8001),
     connects(shopClient.container, shopWeb.addresses),
-    connects(s2, [n1.address], 8002),
+    connects(outsider, [n1.address], 8002),
     connects(n1, crawlWeb.addresses),
     dig(),
     dig("+tcp"),
   ]);
-  expect([...local, ...remote, ...published]).toEqual(Array(5).fill(false));
-  expect([...other, ...otherPublished, ...ofNode]).toEqual(Array(5).fill(true));
+  expect([...local, ...remote]).toEqual(Array(4).fill(false));
+  expect([...published, ...other, ...otherPublished, ...ofNode]).toEqual(Array(6).fill(true));
   expect([udp.status, tcp.status]).toEqual([0, 0]);
   expect(stream.stdout.length).toBeGreaterThan(echoed);
 }, 300_000);
@@ -176,3 +196,35 @@ test("the fix ends the refusal, and the table goes", async () => {
   expect(await connects(remoteCrawler.container, crawlWeb.addresses)).toEqual([true, true]);
   await expect.poll(() => problemsOf("crawl")).toEqual([]);
 }, 150_000);
+
+test("entries that Linux can evict cause no refusal", async () => {
+  await fill(ipv4(plain), 0.9, { status: "SEEN_REPLY" });
+  await probesPass("0.0.0.0/0");
+  expect(listed()).toBe("");
+  expect(await connects(plain.container, [n1.address], 8003)).toEqual([true]);
+  n1.run(["conntrack", "--flush"]);
+}, 300_000);
+
+test("a refusal of the network in which nodes have their addresses meets no node and no probe", async () => {
+  await fill(ipv4(plain), 0.86);
+  await expect.poll(problems).toMatchObject([{ summary: expect.stringMatching(/^network default fills/) }]);
+  const [own, ofNode, remote] = await Promise.all([
+    connects(plain.container, [n1.address], 8003),
+    connects(s2, shopWeb.addresses),
+    connects(remotePlain.container, [ipv4(plain)]),
+    probesPass(ipv4(plain)),
+  ]);
+  expect([...own, ...ofNode, ...remote]).toEqual([false, true, true, true]);
+}, 300_000);
+
+test("outside clients that take half of the rest close only their own way in", async () => {
+  await fill(outsider.address, 0.1, { server: ipv4(shopWeb) });
+  await expect.poll(() => JSON.stringify(problems())).toMatch("outside clients of network shop");
+  const [outside, ...others] = await Promise.all([
+    connects(outsider, [n1.address], 8002),
+    connects(outsider, [n1.address], 8001),
+    connects(s2, [n1.address], 8002),
+    connects(shopClient.container, shopWeb.addresses),
+  ]);
+  expect([outside, others.flat()]).toEqual([[false], Array(4).fill(true)]);
+}, 300_000);

@@ -5,8 +5,8 @@ import { systemClock } from "../../base/clock/index.ts";
 import { agentSelf, startApi } from "../../test/fixtures/api.ts";
 import { routesOf } from "../create-api.ts";
 
-async function start(acl: "allow" | "deny" = "deny") {
-  const api = await startApi({ acl });
+async function start(acl: "allow" | "deny" = "deny", heartbeatEveryMs?: number) {
+  const api = await startApi({ acl, ...(heartbeatEveryMs && { heartbeatEveryMs }) });
   const port = api.http.port;
   const call = async (method: string, path: string, token = "", body?: unknown) => {
     const response = await fetch(`http://127.0.0.1:${port}${path}`, {
@@ -226,6 +226,15 @@ describe("without a token", () => {
     expect(state.services().map(({ id }) => id)).toEqual([marker]);
     expect(state.checks()).toHaveLength(1);
     expect(registry.index).toBe(before);
+  });
+
+  test("a quiet stream ends at the first heartbeat after its token", async () => {
+    const { port, root, tokenFor, call } = await start("deny", 5);
+    const { secret, accessor } = await tokenFor('key_prefix "a/" { policy = "read" }');
+    const url = `http://127.0.0.1:${port}/v1/heddle/watch/kv/?since=now`;
+    const response = await fetch(url, { headers: { "X-Consul-Token": secret } });
+    await call("DELETE", `/v1/acl/token/${accessor}`, root);
+    await expect(response.text()).rejects.toThrow();
   });
 
   test("a stream contains only readable entries, and ends with its token", async () => {

@@ -214,7 +214,8 @@ export const ownedKinds = [
   },
   {
     what: "an entry of a node's conntrack table",
-    owner: "the network of the client, or else that of the server",
+    owner:
+      "the network of the client; for an outside client, the server's network, counted separately; for a node, the host",
     seenBy: "a tenant learns only that its own connections are refused",
     atEnd: "Deleted with the container.",
     tables: ["heddle_conntrack"],

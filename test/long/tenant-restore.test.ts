@@ -95,7 +95,8 @@ test("the fix of the status gives each tenant its containers and services back",
 test("every record in the store has a row in the table of ownership", async () => {
   await up.stop();
   const store = await openStore(`sqlite:${storeFile()}`, { clock: systemClock });
-  const { items } = await store.range("").finally(() => store.close());
+  const { items } = await store.range("");
+  await store.close();
   expect(items.length).toBeGreaterThan(20);
   expect(items.map(({ key }) => key).filter((key) => !hasOwner(key))).toEqual([]);
 });

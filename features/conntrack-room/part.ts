@@ -2,7 +2,7 @@
  * The part that lets no network fill the conntrack table, and reports a table that is full. While the table is nearly empty,
  * it reads two numbers per second, and has neither a rule nor further code.
  */
-import { problemRows } from "../../api/index.ts";
+import { counter, gauge, problemRows } from "../../api/index.ts";
 import { every } from "../../base/clock/index.ts";
 import { agentPart } from "../../daemon/agent/index.ts";
 import { systemHost } from "../../host/index.ts";
@@ -41,7 +41,18 @@ export const conntrackRoomPart = agentPart({
         });
       },
       status: () => problemRows("conntrack", guard?.problems() ?? []),
-      metrics: () => guard?.metrics() ?? [],
+      metrics: () => [
+        gauge(
+          "heddle.conntrack.refused",
+          "1 for each network whose new connections the node refuses, because it fills the conntrack table",
+          [...(guard?.refusedNetworks ?? [])].map((network) => ({ value: 1, labels: { network } })),
+        ),
+        counter(
+          "heddle.conntrack.refusals",
+          "Times that the node began to refuse a network, because it filled the conntrack table",
+          guard?.refusals ?? 0,
+        ),
+      ],
       tenantProblems: () => guard?.tenantProblems() ?? [],
     };
   },

@@ -187,7 +187,7 @@ test("a burst of evictable entries refuses no steady network, and causes one sam
   await clock.advance(5000);
   node.use = { b: 80, evictable: 20 };
   await clock.advance(10_000);
-  expect(guard.metrics()).toEqual((await guarded({})).guard.metrics());
+  expect([guard.refusals, guard.refusedNetworks.size]).toEqual([0, 0]);
   expect(node.samples).toBeLessThan(12);
 });
 

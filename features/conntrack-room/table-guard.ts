@@ -5,7 +5,6 @@
  * Cost: two small files of /proc per second, and more often while the table grows fast. Only near the limit does each reading
  * also list the first entries of the table. Linux lists them in the order of a keyed hash, so these are a fair sample.
  */
-import { counter, gauge, type Metric } from "../../api/index.ts";
 import { type Clock, Runner } from "../../base/clock/index.ts";
 import type { Advice, Problem } from "../../base/problems/index.ts";
 import type { Log } from "../../daemon/process/index.ts";
@@ -93,20 +92,13 @@ export class TableGuard {
     );
   }
 
-  metrics(): Metric[] {
-    const networks = new Set(this.#refused.map(({ network }) => network));
-    return [
-      gauge(
-        "heddle.conntrack.refused",
-        "1 for each network whose new connections the node refuses, because it fills the conntrack table",
-        [...networks].map((network) => ({ value: 1, labels: { network } })),
-      ),
-      counter(
-        "heddle.conntrack.refusals",
-        "Times that the node began to refuse a network, because it filled the conntrack table",
-        this.#refusals,
-      ),
-    ];
+  get refusedNetworks(): ReadonlySet<string> {
+    return new Set(this.#refused.map(({ network }) => network));
+  }
+
+  /** The number of refusals that have begun. */
+  get refusals(): number {
+    return this.#refusals;
   }
 
   async #pass(): Promise<void> {

@@ -32,7 +32,6 @@ job "cache" {
 export class TenantJobs {
   readonly #cluster: ProductionCluster;
   readonly #server: Nomad;
-  readonly #bound = new Set<string>();
 
   static async open(cluster: ProductionCluster, host: Host, program: string, tenants: readonly string[]) {
     const { fabric } = cluster;
@@ -69,21 +68,18 @@ export class TenantJobs {
     this.#server = server;
   }
 
-  /** Runs the job, with the binding rule of the guide. Returns the address of its allocation. */
+  /** Runs the job, with the binding rule of the guide, which ends with its tenant. Returns the address of its allocation. */
   async run(tenant: string): Promise<string> {
     const server = this.#server;
-    if (!this.#bound.has(tenant)) {
-      const guide = readFileSync(join(nomadExamples, "../../docs/guides/nomad.md"), "utf8");
-      const [, rule = ""] = /binding-rule -d '(.*?)'/s.exec(guide) ?? [];
-      await this.#cluster.http(
-        server.host,
-        "PUT",
-        "/v1/acl/binding-rule",
-        JSON.parse(rule.replaceAll("physics", tenant)),
-      );
-      server.request("PUT", `namespace/${tenant}`, { Name: tenant });
-      this.#bound.add(tenant);
-    }
+    const guide = readFileSync(join(nomadExamples, "../../docs/guides/nomad.md"), "utf8");
+    const [, rule = ""] = /binding-rule -d '(.*?)'/s.exec(guide) ?? [];
+    await this.#cluster.http(
+      server.host,
+      "PUT",
+      "/v1/acl/binding-rule",
+      JSON.parse(rule.replaceAll("physics", tenant)),
+    );
+    server.request("PUT", `namespace/${tenant}`, { Name: tenant });
     await server.submit(jobOf(tenant));
     const [{ NetworkStatus }] = (await server.running(tenant, "cache", 1)) as [Allocation];
     return NetworkStatus.Address;

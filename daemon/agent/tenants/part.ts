@@ -31,19 +31,26 @@ export const tenantServicesPart = agentPart({
     let following = Promise.resolve();
     let loaded: NodeContainers | undefined;
     const containers = async () => {
+      if (loaded) return loaded;
       const { NodeContainers } = await import("./service-containers.ts");
       loaded ??= new NodeContainers({ state, dataplane, underlay, hooks: parts.hooks, log });
       return loaded;
     };
     let opened: Promise<PortHolds> | undefined;
+    const openHolds = async () => {
+      const [{ PortHolds }, all] = await Promise.all([import("./port-holds.ts"), containers()]);
+      return PortHolds.open({ journal, clock, tenancy, published: () => all.published() });
+    };
     const holds = () =>
-      (opened ??= Promise.all([import("./port-holds.ts"), containers()]).then(([{ PortHolds }, all]) =>
-        PortHolds.open({ journal, clock, tenancy, published: () => all.published() }),
-      ));
+      (opened ??= openHolds().catch((error: unknown) => {
+        // The next caller reads the journal again.
+        opened = undefined;
+        throw error;
+      }));
     const followContainers = async () => {
       await (await containers()).follow();
-      await (await holds())
-        .follow()
+      await holds()
+        .then((each) => each.follow())
         .catch((error: unknown) => log.warn({ error }, "save the owners of published ports"));
     };
     const follow = () => {

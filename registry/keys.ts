@@ -2,6 +2,7 @@
  * Keys of the records in the store. Node names and ids are percent-encoded, so that each is exactly one segment of a
  * key. Keys of the key/value store are not encoded, so that a prefix remains a prefix.
  */
+import { identityOf, type TenantRecord } from "../base/tenancy/index.ts";
 import { aclPrefixes } from "./acl/acl-codec.ts";
 
 export const catalogPrefix = "catalog/";
@@ -111,8 +112,8 @@ export function assignedOffsetKey(service: string): string {
 }
 
 /** The time of its creation tells a tenant from its predecessor. */
-export function heldNamesOf(tenant: { readonly name: string; readonly createdAtMs: number }): string {
-  return `${heldNamesPrefix}${tenant.name}/${tenant.createdAtMs}/`;
+export function heldNamesOf(tenant: TenantRecord): string {
+  return `${heldNamesPrefix}${identityOf(tenant)}/`;
 }
 
 export function sessionKey(id: string): string {

@@ -130,7 +130,7 @@ export class LinkStore {
           ? registry
               .serviceNames()
               .keys()
-              .filter((name) => isExported(name.toLowerCase(), new Set("*"), registry.tenancy))
+              .filter((name) => isExported(name.toLowerCase(), new Set(["*"]), registry.tenancy))
           : [service],
       ),
     }));

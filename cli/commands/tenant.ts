@@ -72,7 +72,7 @@ whose names begin with ${name}-. ${api}
 
 Keep this token in a safe place, and give each person and program one that you can revoke.
 
-  heddle tenant token create --description alice    # also with --read-only and --ttl 8h
+  heddle tenant token create --description laptop   # also with --read-only and --ttl 8h
 
 Add this to each Compose file. Begin each project's name with ${name}-, so that it differs from those of other teams.
 

@@ -6,7 +6,7 @@
  * - each owner that has gained more, since the table reached that level, than the table has room left. So a second heavy
  *   owner gets half of the rest, and a large but steady one does not pay for it.
  *
- * Of an owner's kinds, those with a small share go on. The entries of no kind form an owner that is never refused.
+ * An owner's kinds with few entries are not refused. Entries without a kind form an owner that is never refused.
  * Below the refusal level no refusal begins, and below the release level all end.
  */
 import { conntrackLimits } from "./limits.ts";

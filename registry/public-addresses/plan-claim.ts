@@ -97,7 +97,7 @@ function chooseWished(owner: string, ip: Ip, facts: PublicFacts & Holds): Choice
     };
   if (isHeldBy(record, owner)) return { ip };
   if (record && record.releasedAtMs === undefined) {
-    // A tenant reads its refusals.
+    // A refusal of a tenant's service names no service of another owner.
     const other = facts.tenant ? "another service" : shownName(record.owner);
     return { refusal: { summary: `${ip} belongs to ${other}`, fix: "choose another one" } };
   }

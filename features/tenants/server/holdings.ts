@@ -1,6 +1,7 @@
 /**
- * Reads and removes the entries that tenants own, by the rows of ../ownership.ts. `tenant add` looks there for names that are taken, `tenant rm` lists and
- * removes them, and `tenant show` counts them. Keys are left out of the count, because the registry knows their size.
+ * Reads and removes the entries that tenants own, by the rows of ../ownership.ts. `tenant add` looks there for names that
+ * are taken, `tenant rm` lists and removes them, and `tenant show` counts them. Keys are left out of the count, because the
+ * registry knows their size.
  *
  * The order is that of a removal. Tokens go first, so that the tenant adds nothing meanwhile. Sets follow, so that they
  * restore nothing. Networks precede all data, so that a container that has just started stops the removal before data is lost.

@@ -2,11 +2,10 @@
  * The maps and programs of an object file, loaded with bpf(2) alone: a host needs no libbpf, BTF or bpffs. Linux keeps
  * them while a descriptor is open or a program is attached.
  */
-import { constants } from "node:os";
-import { bpf, fixedBytes, fixedCopy } from "../libc/bpf.ts";
+import { fixedBytes, fixedCopy } from "../libc/bpf.ts";
 import { closeDescriptor } from "../libc/libc.ts";
 import { refusal } from "../refusal.ts";
-import { commands } from "./commands.ts";
+import { attempt } from "./commands.ts";
 import { type MapDefinition, type ProgramDefinition, readObjectFile, textAt } from "./elf.ts";
 import { OpenMap } from "./open-map.ts";
 import { describeProgram } from "./tcx.ts";
@@ -21,7 +20,6 @@ const loadsMap = 0x10;
 const licence = "Apache-2.0\0";
 /** Linux keeps the end of a longer log of the verifier. */
 const logBytes = 4096;
-const loadTriesMax = 20;
 
 export class BpfObject implements LoadedObject {
   readonly #maps = new Map<string, OpenMap>();
@@ -60,8 +58,8 @@ export class BpfObject implements LoadedObject {
       code.writeUInt8(code.readUInt8(at + 1) | loadsMap, at + 1);
       code.writeInt32LE(named(this.#maps, map).fd, at + 4);
     }
-    const attempt = (log?: Buffer) =>
-      bpf(commands.loadProgram, {
+    const load = (log?: Buffer) =>
+      attempt("loadProgram", {
         type: classifier,
         instructions: code.length / instructionBytes,
         code,
@@ -73,14 +71,11 @@ export class BpfObject implements LoadedObject {
         flags: 0,
         name,
       });
-    let result = attempt();
-    // The verifier gives up whenever a signal arrives, such as that of a child process that has ended.
-    for (let tries = 1; result === -constants.errno.EAGAIN && tries < loadTriesMax; tries++)
-      result = attempt();
+    const result = load();
     if (result >= 0) return result;
     // The log slows the verifier down, so only a second attempt asks for it.
     const log = fixedBytes(logBytes);
-    const second = attempt(log);
+    const second = load(log);
     if (second >= 0) return second;
     const lines = textAt(log, 0).split("\n");
     const reason = lines.findLast((line) => line !== "" && !line.startsWith("processed "));

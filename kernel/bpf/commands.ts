@@ -19,9 +19,23 @@ export const commands = {
   lookUpBatch: 24,
 } as const;
 
+const loadTriesMax = 20;
+
+/**
+ * Returns the result of the call, or the negative errno. The verifier gives up whenever a signal arrives, such as that of a child
+ * process that has ended, so loading a program is repeated.
+ */
+export function attempt(command: keyof typeof commands, attributes: Struct): number {
+  const triesMax = command === "loadProgram" ? loadTriesMax : 1;
+  let result = bpf(commands[command], attributes);
+  for (let tries = 1; result === -constants.errno.EAGAIN && tries < triesMax; tries++)
+    result = bpf(commands[command], attributes);
+  return result;
+}
+
 /** Returns the result, which is a new descriptor for some commands. @throws KERNEL_REFUSED with `what` as its operation */
 export function run(what: string, command: keyof typeof commands, attributes: Struct): number {
-  const result = bpf(commands[command], attributes);
+  const result = attempt(command, attributes);
   if (result < 0) throw refusal(what, -result);
   return result;
 }

@@ -230,6 +230,7 @@ export {
   checkRefusal,
   hostOfUrl,
   markOfTenant,
+  nomadIdPrefix,
   poolFix,
   sentAddressOf,
   serviceInTenant,

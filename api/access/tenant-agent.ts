@@ -21,6 +21,7 @@ import {
   defaultAgentLimits,
   hostOfUrl,
   markOfTenant,
+  nomadIdPrefix,
   planService,
   poolFix,
   type Rights,
@@ -49,8 +50,8 @@ export interface ServiceContainers {
   ownerOf(serviceId: string): string | undefined;
   /** Returns the tenant's container to which an address of the node leads, for a service or one of its checks. */
   behind(serviceId: string, address: string, port: number): ContainerTarget | undefined;
-  /** Records whether a service was refused, so that its tenant can read the reason. */
-  noteOutcome(serviceId: string, refusal?: unknown): void;
+  /** Records whether a service was refused, so that its tenant can read the reason. The default is the allocation's tenant. */
+  noteOutcome(serviceId: string, refusal?: unknown, tenant?: string): void;
 }
 
 export function tenantAgent(
@@ -105,11 +106,11 @@ export function tenantAgent(
   };
 
   /**
-   * The binding rule of a tenant's namespace gives the token of a Nomad service the exact name with the prefix too. That is
-   * the only sign of a tenant's job in the host's network, which must not join the operator's service.
+   * The login of a Nomad service in a tenant's namespace also gets the exact name with the prefix (login/bindings.ts). That is
+   * the only sign of a tenant's job outside of its networks, which must not join the service of another owner.
    */
   const tenantOfJob = (id: string, name: string) =>
-    (id.startsWith("_nomad-task-") ? rights.rules : [])
+    (id.startsWith(nomadIdPrefix) ? rights.rules : [])
       .filter(
         ({ resource, match, access }) => resource === "service" && match === "exact" && access === "write",
       )
@@ -130,13 +131,14 @@ export function tenantAgent(
     // A repeated registration keeps its tenant, although the container may be gone and its port may have another owner.
     const before = previous && sentAddressOf(previous);
     const kept = before?.address === address && before.port === port ? previous?.name : undefined;
+    const ofJob = tenantOfJob(id, name);
     const tenant =
       rights.tenant ??
+      ofJob ??
       containers?.ownerOf(id) ??
       tenancy.ofName(kept ?? name) ??
       tenantAt(given, tenancy) ??
-      target?.tenant ??
-      tenantOfJob(id, name);
+      target?.tenant;
     if (tenant === undefined) return given;
     const record = tenancy.tenants.get(tenant);
     if (!record || !rights.seesTenant(tenant)) throw rights.denied("service", name, "write");
@@ -146,6 +148,15 @@ export function tenantAgent(
       ...(isPlain ? serviceInTenant(given, tenant) : given),
       ...(isMoved && { address: target.address, port: target.port }),
     };
+    const isOutside = tenancy.ofAddress(definition.address) !== tenant && containers?.ownerOf(id) !== tenant;
+    if (ofJob === tenant && isOutside)
+      throw new FabricError(
+        "TENANT_BOUNDARY",
+        `register service ${JSON.stringify(name)}: its job belongs to tenant ${tenant}, and runs outside of that tenant's networks`,
+        {
+          fix: `give its group a network block with mode = "cni/${tenancy.networksOf(tenant)[0]?.name ?? tenant}"`,
+        },
+      );
     assertServiceOfTenant(definition, tenant, tenancy);
     if (isPlain && !rights.allows("service", definition.name, "write"))
       throw new FabricError(
@@ -193,7 +204,8 @@ export function tenantAgent(
       const { name, id = name } = sent;
       const containers = await loadContainers?.();
       // Any other client could write into the problems of a tenant by naming its allocation.
-      const note = (refusal?: unknown) => rights.isConfined || containers?.noteOutcome(id, refusal);
+      const note = (refusal?: unknown) =>
+        rights.isConfined || containers?.noteOutcome(id, refusal, tenantOfJob(id, name));
       try {
         await agent.registerService(
           placed({ ...sent, id, meta: withoutTenantMeta(sent.meta) }, containers),

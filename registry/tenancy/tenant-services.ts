@@ -28,6 +28,9 @@ export function withoutTenantMeta(meta: Service["meta"] = {}): NonNullable<Servi
   return Object.fromEntries(Object.entries(meta).filter(([key]) => !own.includes(key)));
 }
 
+/** Begins the ID of each service that Nomad registers for a job. */
+export const nomadIdPrefix = "_nomad-task-";
+
 export function sentAddressOf({ meta }: Service): { address: string; port: number } | undefined {
   const [port, address = ""] = meta?.[tenantMeta.sentAddress]?.split(" ") ?? [];
   return port && meta?.[tenantMeta.record] ? { address, port: Number(port) } : undefined;

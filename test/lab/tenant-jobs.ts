@@ -1,5 +1,5 @@
 /** A real Nomad on one node of a production fabric, which runs the jobs of tenants with Nomad's default settings. */
-import { readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { waitFor } from "./command.ts";
 import type { Host } from "./host.ts";
@@ -68,17 +68,11 @@ export class TenantJobs {
     this.#server = server;
   }
 
-  /** Runs the job, with the binding rule of the guide, which ends with its tenant. Returns the address of its allocation. */
+  /** Runs the job, with the role of the guide, which ends with its tenant. Returns the address of its allocation. */
   async run(tenant: string): Promise<string> {
     const server = this.#server;
-    const guide = readFileSync(join(nomadExamples, "../../docs/guides/nomad.md"), "utf8");
-    const [, rule = ""] = /binding-rule -d '(.*?)'/s.exec(guide) ?? [];
-    await this.#cluster.http(
-      server.host,
-      "PUT",
-      "/v1/acl/binding-rule",
-      JSON.parse(rule.replaceAll("physics", tenant)),
-    );
+    const role = ["--name", `nomad-${tenant}-tasks`, "--templated-policy", `builtin/tenant:${tenant}`];
+    this.#cluster.fabric.ask(server.host, "acl", "role", "create", ...role);
     server.request("PUT", `namespace/${tenant}`, { Name: tenant });
     await server.submit(jobOf(tenant));
     const [{ NetworkStatus }] = (await server.running(tenant, "cache", 1)) as [Allocation];

@@ -417,17 +417,7 @@ test("a tenant's job with Nomad's defaults never joins the operator's service of
       .map(({ Service }) => `${Service.Address}:${Service.Port}`);
   site.request(h1, "PUT", "agent/service/register", '{"Name": "cache", "Address": "192.0.2.9", "Port": 1}');
   await server.submit(job);
-  await eventually(() => JSON.stringify(fabric.ask(h1, "tenant", "show", "physics"))).toMatch(
-    /name the service \W+physics-cache/,
-  );
-  expect([instances("cache"), instances("portless")]).toEqual([["192.0.2.9:1"], []]);
-  stop("plain", "physics");
-
-  const guide = readFileSync(join(nomadExamples, "../../docs/guides/nomad.md"), "utf8");
-  const [, rule = ""] = /binding-rule -d '(.*?)'/s.exec(guide) ?? [];
-  expect(site.request(h1, "PUT", "acl/binding-rule", rule).status).toBe(200);
-  await server.submit(job.replace('job "plain"', 'job "bound"'));
-  const [{ NetworkStatus, NodeName }] = (await server.running("physics", "bound", 1)) as [Allocation];
+  const [{ NetworkStatus, NodeName }] = (await server.running("physics", "plain", 1)) as [Allocation];
   const placed = [["192.0.2.9:1"], [`${NetworkStatus.Address}:8080`], [`${NetworkStatus.Address}:0`]];
   const all = () => ["cache", "physics-cache", "physics-portless"].map(instances);
   await eventually(all).toEqual(placed);
@@ -436,8 +426,15 @@ test("a tenant's job with Nomad's defaults never joins the operator's service of
   await site.startAgent(host);
   await eventually(all).toEqual(placed);
   await eventually(() => fabric.ask(h1, "tenant", "show", "physics")).toMatchObject({ problems: [] });
-  stop("bound", "physics");
+  stop("plain", "physics");
   await eventually(all).toEqual([["192.0.2.9:1"], [], []]);
+
+  await server.submit(smallJob("on-host", "physics", 'service { name = "cache" }', ""));
+  await eventually(() => JSON.stringify(fabric.ask(h1, "tenant", "show", "physics"))).toMatch(
+    /network block with mode = \W+cni\/physics/,
+  );
+  expect(all()).toEqual([["192.0.2.9:1"], [], []]);
+  stop("on-host", "physics");
 });
 
 test("Nomad found no registration changed, except for the tags of the promoted canary", () => {

@@ -3,12 +3,19 @@
  *
  * Always holds: a rule grants nothing if its selector cannot be evaluated, or if its name uses an empty attribute.
  */
-import { type AclReads, type AclRecords, type Grants, syntheticPolicy } from "../../../registry/index.ts";
+import {
+  type AclReads,
+  type AclRecords,
+  type Grants,
+  syntheticPolicy,
+  tenantUses,
+} from "../../../registry/index.ts";
 import { compileFilter } from "../../consul/filter/evaluate.ts";
 import { badRequest } from "../../http/query.ts";
 import { type Identity, loginDenied } from "./verifier.ts";
 
 type BindingRule = AclRecords["bindingRules"];
+type BoundGrants = Grants & { readonly roles: readonly string[] };
 
 const variablePattern = /\$\{([^}]*)\}/g;
 
@@ -18,16 +25,36 @@ export function boundGrants(
   method: AclRecords["authMethods"],
   identity: Identity,
   datacenter: string,
-): Grants & { readonly roles: readonly string[] } {
-  const rules = acl.bindingRules
-    .list()
-    .filter((rule) => rule.authMethod === method.id && selects(rule, identity));
+): BoundGrants {
+  const rules = acl.bindingRules.list().filter((rule) => rule.authMethod === method.id);
+  const grants = grantsOf(acl, rules, identity, datacenter);
+  if (Object.values(grants).every(({ length }) => length === 0))
+    throw loginDenied("no binding rule of the auth method grants this identity any right");
+  // Nomad logs in separately for each service, and its rules give such a login only the service's name. If the tasks of the
+  // same job are a tenant's, the name with that tenant's prefix is added, by which the agent knows the job's owner.
+  const { nomad_service: service, ...ofTask } = identity.attributes["value"] ?? {};
+  if (service === undefined) return grants;
+  const task = { ...identity, attributes: { ...identity.attributes, value: ofTask } };
+  const tenant = tenantUses(grantsOf(acl, rules, task, datacenter), acl)[0]?.name;
+  const own = grants.serviceIdentities.find(({ serviceName }) => serviceName === `${service}`.toLowerCase());
+  if (tenant === undefined || !acl.tenants.has(tenant) || !own) return grants;
+  const prefixed = { ...own, serviceName: `${tenant}-${own.serviceName}` };
+  return { ...grants, serviceIdentities: [...grants.serviceIdentities, prefixed] };
+}
+
+function grantsOf(
+  acl: AclReads,
+  ofMethod: readonly BindingRule[],
+  identity: Identity,
+  datacenter: string,
+): BoundGrants {
+  const rules = ofMethod.filter((rule) => selects(rule, identity));
   const variables = variablesOf(identity);
   const rulesOf = (type: BindingRule["bindType"]) => rules.filter(({ bindType }) => bindType === type);
   const namesOf = (type: BindingRule["bindType"]) => [
     ...new Set(rulesOf(type).flatMap(({ bindName }) => interpolate(bindName, variables) ?? [])),
   ];
-  const grants = {
+  return {
     roles: namesOf("role").flatMap((name) => acl.roles.find(name)?.id ?? []),
     policies: namesOf("policy").flatMap((name) => acl.policies.find(name)?.id ?? []),
     serviceIdentities: namesOf("service").map((serviceName) => ({ serviceName, datacenters: [] })),
@@ -37,8 +64,6 @@ export function boundGrants(
       return name === undefined ? [] : { template, name, datacenters: [] };
     }),
   };
-  if (Object.values(grants).some(({ length }) => length > 0)) return grants;
-  throw loginDenied("no binding rule of the auth method grants this identity any right");
 }
 
 /** Tries the rule with a sample value for each variable. @throws API_BAD_REQUEST, REGISTRY_INVALID */

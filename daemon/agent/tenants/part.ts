@@ -33,7 +33,7 @@ export const tenantServicesPart = agentPart({
     const containers = async () => {
       if (loaded) return loaded;
       const { NodeContainers } = await import("./service-containers.ts");
-      loaded ??= new NodeContainers({ state, dataplane, underlay, hooks: parts.hooks, log });
+      loaded ??= new NodeContainers({ state, dataplane, underlay, hooks: parts.hooks, clock, log });
       return loaded;
     };
     let opened: Promise<PortHolds> | undefined;

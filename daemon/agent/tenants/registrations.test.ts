@@ -58,11 +58,12 @@ async function open(limits = {}) {
       sync.acknowledged({ refused: {}, ...answer, sequence } as never),
     );
   });
-  const node = { endpoints: [] as Endpoint[], published: [] as PublishedPort[] };
+  const node = { endpoints: [] as Endpoint[], published: [] as PublishedPort[], nowMs: 0 };
   const containers = new NodeContainers({
     state,
     log,
     hooks: [],
+    clock: { monotonicMs: () => node.nowMs },
     underlay: { addresses: [parseIp("192.0.2.1")] },
     dataplane: {
       get view() {
@@ -342,7 +343,7 @@ test.each([
 });
 
 test("a tenant's job in the host's network does not join the operator's service", async () => {
-  const { ask, register, root, catalog } = await open();
+  const { ask, register, root, node, containers, catalog } = await open();
   const tokenFor = async (...names: string[]) =>
     (
       await ask(root, "PUT", "/v1/acl/token", {
@@ -350,9 +351,18 @@ test("a tenant's job in the host's network does not join the operator's service"
       })
     ).SecretID;
   const service = { ...atNode, ID: ofJob };
-  expect(await register(await tokenFor("cache", "physics-cache"), service)).toMatch(
-    /^400 .*networks of tenant physics/,
-  );
+  const fix = 'give its group a network block with mode = "cni/physics"';
+  for (const [Name, Address] of [
+    ["cache", atNode.Address],
+    ["physics-cache", atNode.Address],
+    ["genomics-cache", "10.61.0.5"],
+  ] as const)
+    expect(await register(await tokenFor(Name, `physics-${Name}`), { ...service, Name, Address })).toContain(
+      fix,
+    );
+  expect(containers.problems()).toMatchObject([{ tenant: "physics", fix }]);
+  node.nowMs += 90_000;
+  expect(containers.problems()).toEqual([]);
   expect(await register(await tokenFor("cache"), service)).toBe("200");
   expect(await catalog()).toEqual(["cache"]);
 });

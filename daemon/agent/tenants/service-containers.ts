@@ -16,6 +16,7 @@ import {
   type ServiceContainers,
 } from "../../../api/index.ts";
 import { familyOf, type Ip, isIp, isLoopback, parseIp } from "../../../base/addr/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
 import { type Fault, faultOf } from "../../../base/errors/index.ts";
 import type { Tenancy } from "../../../base/tenancy/index.ts";
 import type { PublishedPort } from "../../../overlay/index.ts";
@@ -24,6 +25,7 @@ import {
   type AgentState,
   type CheckDefinition,
   isInternal,
+  nomadIdPrefix,
   type ServiceRecord,
   sentAddressOf,
   tenantMeta,
@@ -40,18 +42,20 @@ export interface NodeContainersOptions {
   };
   readonly underlay: { readonly addresses: readonly Ip[] };
   readonly hooks: readonly Pick<DataplaneHooks, "published">[];
+  readonly clock: Pick<Clock, "monotonicMs">;
   readonly log: Pick<Log, "warn">;
 }
 
 /** Refused services of running allocations that a node remembers for `heddle tenant show`, per tenant. */
 const refusalsMax = 16;
 const problemsShownMax = 5;
-const nomadPrefix = "_nomad-task-";
+/** Nomad repeats a refused registration twice per minute. Only its silence tells the end of a job without a container here. */
+const refusalLastsMs = 90_000;
 
 export class NodeContainers implements ServiceContainers {
   readonly #options: NodeContainersOptions;
   /** By ID of the service. */
-  readonly #refusals = new Map<string, TenantProblem>();
+  readonly #refusals = new Map<string, { readonly problem: TenantProblem; readonly lasts: () => boolean }>();
 
   constructor(options: NodeContainersOptions) {
     this.#options = options;
@@ -82,19 +86,24 @@ export class NodeContainers implements ServiceContainers {
     return [...dataplane.endpoints.published(), ...hooks.flatMap((part) => part.published?.() ?? [])];
   }
 
-  noteOutcome(serviceId: string, refusal?: unknown): void {
+  noteOutcome(serviceId: string, refusal?: unknown, tenant = this.ownerOf(serviceId)): void {
     this.#refusals.delete(serviceId);
-    const tenant = refusal === undefined ? undefined : this.ownerOf(serviceId);
-    if (tenant === undefined) return;
+    if (refusal === undefined || tenant === undefined) return;
     if (this.problems().filter((each) => each.tenant === tenant).length >= refusalsMax) return;
     const { summary, fix = "correct the service in its job" }: Fault = faultOf(refusal);
-    this.#refusals.set(serviceId, { tenant, summary, fix });
+    const { clock } = this.#options;
+    const untilMs = clock.monotonicMs() + refusalLastsMs;
+    const lasts =
+      this.ownerOf(serviceId) === undefined
+        ? () => clock.monotonicMs() < untilMs
+        : () => this.ownerOf(serviceId) !== undefined;
+    this.#refusals.set(serviceId, { problem: { tenant, summary, fix }, lasts });
   }
 
   /** Nomad only logs a refusal, where the team cannot read it. */
   problems(): readonly TenantProblem[] {
-    for (const id of this.#refusals.keys()) if (this.ownerOf(id) === undefined) this.#refusals.delete(id);
-    return [...this.#refusals.values()];
+    for (const [id, { lasts }] of this.#refusals) if (!lasts()) this.#refusals.delete(id);
+    return [...this.#refusals.values()].map(({ problem }) => problem);
   }
 
   /** Reports the services that came before the rule, or from a file. Nobody would register those again. */
@@ -146,7 +155,7 @@ export class NodeContainers implements ServiceContainers {
       if (sent) {
         const target = this.behind(id, sent.address, sent.port);
         if (target && target.tenant === this.#tenancy.ofName(service.name)) await this.#move(service, target);
-      } else if (id.startsWith(nomadPrefix) && !(tenantMeta.record in service.meta)) {
+      } else if (id.startsWith(nomadIdPrefix) && !(tenantMeta.record in service.meta)) {
         if (!this.ownerOf(id) && !this.behind(id, service.address, service.port)) continue;
         log.warn({ service: id }, "deregistering a tenant's service that was registered as the operator's");
         await state.deregisterService(id);

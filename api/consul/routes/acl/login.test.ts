@@ -8,8 +8,9 @@ import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { tenantsPrefix } from "../../../../base/tenancy/index.ts";
 import { AclSweeper, AclWriter } from "../../../../registry/index.ts";
-import { RunningTime } from "../../../../store/index.ts";
+import { putRecord, RunningTime } from "../../../../store/index.ts";
 import { ManualClock } from "../../../../test/fakes/manual-clock.ts";
 import { aclApi, refusal } from "../../../../test/fixtures/acl-api.ts";
 import { loginLimits } from "../../../access/login/verifier.ts";
@@ -82,6 +83,29 @@ test("a login returns a token that works until its logout or its expiry", async 
   await clock.advance(300_000);
   expect(await writesKeys(second)).toBe(false);
   expect(await call("POST", "acl/logout")).toEqual(refusal(403, "wasn't created via login"));
+});
+
+test("a Nomad service also gets its name with the prefix of the tenant whose token its tasks get", async () => {
+  const ClaimMappings = { nomad_namespace: "nomad_namespace", nomad_service: "nomad_service" };
+  const { login, acl, store, registry } = await withMethod({ ...config, ClaimMappings }, [
+    { BindType: "service", BindName: "${value.nomad_service}", Selector: '"nomad_service" in value' },
+    {
+      BindType: "role",
+      BindName: "nomad-${value.nomad_namespace}-tasks",
+      Selector: '"nomad_service" not in value',
+    },
+  ]);
+  await registry.applied((await store.txn({ success: [putRecord(`${tenantsPrefix}physics`, {})] })).revision);
+  const namesIn = async (namespace: string) => {
+    const token = await login(jwt({ nomad_namespace: namespace, nomad_service: "Cache" }));
+    expect(token.Roles ?? []).toEqual([]);
+    return token.ServiceIdentities.map(({ ServiceName }: { ServiceName: string }) => ServiceName);
+  };
+  expect(await namesIn("physics")).toEqual(["cache"]);
+  const TemplatedPolicies = [{ TemplateName: "builtin/tenant", TemplateVariables: { Name: "physics" } }];
+  await acl("PUT", "role", { Name: "nomad-lab-tasks", TemplatedPolicies });
+  expect(await namesIn("lab")).toEqual(["cache", "physics-cache"]);
+  expect(await namesIn("shop")).toEqual(["cache"]);
 });
 
 test("tokens and rules end with their auth method, even if its name is used again", async () => {

@@ -212,7 +212,7 @@ export class NodePass {
     return { self, published, desired: desiredEntries, kernel: entries, problems, ...host };
   }
 
-  /** A thorough pass always lists the nftables. */
+  /** A thorough pass does not rely on notifications. */
   async run(desired: NodeDesired, thorough: boolean): Promise<PassResult> {
     const { attachments } = this.#options;
     const state = await this.settings.load();
@@ -409,12 +409,13 @@ export class NodePass {
     );
   }
 
-  /** Lists the nftables that changed, or all. Each listing starts a process, so they run side by side. */
+  /** Lists the nftables with a notified change, or all that can have changed. Each listing starts a process, so they run side by side. */
   async #refreshTables(all = true): Promise<KernelFailure[]> {
     const refresh = (table: OwnTable | DockerFilter) => (all || table.isStale ? table.refresh() : []);
+    const refreshOwn = (table: OwnTable) => (all && table.isAsListed() ? [] : refresh(table));
     const [packets, frames, docker] = await Promise.all([
-      refresh(this.#packetTable),
-      refresh(this.#frameTable),
+      refreshOwn(this.#packetTable),
+      refreshOwn(this.#frameTable),
       refresh(this.#docker),
     ]);
     // A failure of nft itself concerns both own tables, and is reported once.

@@ -1,6 +1,7 @@
 /**
- * The known contents of one nftables table `heddle`. Listing it starts a process, so that happens only in a thorough pass
- * or after another program changed the table. A table loaded here counts as known.
+ * The known contents of one nftables table `heddle`. Listing it starts a process, and leaves 12 MB of garbage with 200 networks. So
+ * that happens only after another program changed the table, or in a thorough pass if nftables has changed at all since the last
+ * listing. A table loaded here counts as known.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { Kernel, NftTopic } from "../../kernel/index.ts";
@@ -31,6 +32,8 @@ export class OwnTable {
   #wasRefused = false;
   /** The contents that last needed no change, and the data from which their objects were built. */
   #settled: { readonly contents: string; readonly source: object } | undefined;
+  /** The count of other programs' transactions before the last listing; undefined after an own change. */
+  #listedAt: number | undefined;
 
   #lacksRecording = false;
   /** Why refused packets are not recorded. They are refused anyway. */
@@ -47,7 +50,24 @@ export class OwnTable {
 
   refresh(): Promise<KernelFailure[]> {
     this.isStale = false;
-    return this.#settle(async () => (await this.#kernel.nftTable(this.family, nftTableName)) ?? []);
+    return this.#settle(async () => {
+      this.#listedAt = this.#foreignChanges();
+      return (await this.#kernel.nftTable(this.family, nftTableName)) ?? [];
+    });
+  }
+
+  /** True if another listing would return the same as the last one, even if a notification was lost. */
+  isAsListed(): boolean {
+    return !this.isStale && this.#listedAt !== undefined && this.#listedAt === this.#foreignChanges();
+  }
+
+  #foreignChanges(): number | undefined {
+    try {
+      return this.#kernel.countForeignNftChanges?.();
+    } catch {
+      // The listing then decides, and reports its own failure.
+      return undefined;
+    }
   }
 
   /** True if objects built from equal data needed no commands, and the table has not changed since. */
@@ -87,6 +107,7 @@ export class OwnTable {
 
   async #replace(commands: readonly unknown[], desired: readonly NftObject[]): Promise<KernelFailure[]> {
     const before = this.#contents;
+    this.#listedAt = undefined;
     const problems = await this.#settle(async () => {
       await this.#kernel.nftApply(commands);
       return desired;

@@ -248,6 +248,24 @@ describe("Reconciler", () => {
     expect(await reconciler.reconcileNow()).toMatchObject({ rulesetReplaced: false });
   });
 
+  test("lists the table in a thorough pass only if any transaction has followed the last listing", async () => {
+    const { kernel, reconciler } = await bench();
+    let transactions = 0;
+    Object.assign(kernel, { countForeignNftChanges: () => transactions });
+    const read = vi.spyOn(kernel, "nftTable");
+    const listingsOfPass = async () => {
+      read.mockClear();
+      await reconciler.reconcileNow();
+      return read.mock.calls.filter(([family]) => family === "inet").length;
+    };
+    reconciler.setDesired(desired);
+    // The second listing verifies the reconciler's own load.
+    expect([await listingsOfPass(), await listingsOfPass(), await listingsOfPass()]).toEqual([1, 1, 0]);
+    await kernel.nftApply([{ add: { chain: { family: "inet", table: "heddle", name: "x" } } }]);
+    transactions++;
+    expect(await reconciler.reconcileNow()).toMatchObject({ rulesetReplaced: true });
+  });
+
   /** Each is followed by one text that fills the chain `record`. */
   const isTableLoad = ([commands]: readonly unknown[]) => typeof commands !== "string";
 

@@ -16,17 +16,18 @@ import { linkHolder, linkOfHolder } from "../../trust/link-holder.ts";
 import { trustSummary } from "../../trust/trust-summary.ts";
 import type { FederationContext } from "../federation-context.ts";
 import { linkService } from "../link-protocol.ts";
-import { ExportSession, type FollowCall } from "./export-session.ts";
-import { ExportedCatalog } from "./exported-catalog.ts";
+import type { FollowCall } from "./export-session.ts";
+import type { ExportedCatalog } from "./exported-catalog.ts";
 
 export class Exporter {
   readonly #context: FederationContext;
-  /** Created for the first session. */
+  /** Loaded and created for the first session. */
   #catalog: ExportedCatalog | undefined;
   #stopDescribing: readonly (() => void)[] | undefined;
   /** The servers in the last description, as JSON. */
   #described = "";
   #sessions = 0;
+  #isClosed = false;
 
   constructor(context: FederationContext) {
     this.#context = context;
@@ -57,6 +58,7 @@ export class Exporter {
   }
 
   close(): void {
+    this.#isClosed = true;
     for (const stop of this.#stopDescribing ?? []) stop();
     this.#catalog?.close();
   }
@@ -96,6 +98,11 @@ export class Exporter {
         },
       );
     }
+    const [{ ExportedCatalog }, { ExportSession }] = await Promise.all([
+      import("./exported-catalog.ts"),
+      import("./export-session.ts"),
+    ]);
+    if (this.#isClosed) throw new FabricError("CONTROL_CLOSED", "serve a link: the server is stopping");
     this.#catalog ??= new ExportedCatalog(registry, records, clock);
     // After a failure, links learn of the change with the next session or renewal.
     const describe = () =>

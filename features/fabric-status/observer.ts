@@ -16,13 +16,7 @@ import type {
   FabricStatus,
 } from "../../api/index.ts";
 import { allowanceMs, type Clock, waitAtMost } from "../../base/clock/index.ts";
-import {
-  addressesOfServer,
-  type Federation,
-  keyOfServer,
-  offers,
-  releaseOfNode,
-} from "../../control/index.ts";
+import { addressesOfServer, type Federation, keyOfServer } from "../../control/index.ts";
 import {
   clockRow,
   type FailingRow,
@@ -31,11 +25,9 @@ import {
   lostNamesShape,
   lostNamesShare,
   nodeClockShape,
-  nodeStatusShape,
   serverClockRow,
   standbyShape,
   standbyShare,
-  statusShare,
   unreachedShape,
   unreachedShare,
 } from "../../daemon/process/index.ts";
@@ -50,14 +42,12 @@ import {
 import type { RunningRecovery } from "../../ipam/index.ts";
 import {
   NetworkReach,
-  nodeMaintenanceCheck,
   type RegistryReads,
   type Rights,
   type RouterConflict,
   routerConflicts,
   type SplitService,
   splitServices,
-  underlayOf,
 } from "../../registry/index.ts";
 import { Causes } from "./causes.ts";
 import { type CertificateFacts, examineCertificates } from "./certificates.ts";
@@ -65,6 +55,7 @@ import { type CheckFacts, examineChecks } from "./checks.ts";
 import { clockProblems } from "./clocks.ts";
 import { examineLinks } from "./links.ts";
 import { type LostNameFacts, lostNameProblems } from "./lost-names.ts";
+import { readNodeFacts } from "./node-facts.ts";
 import { examineNodes, examineWaitingNodes, type NodeFacts } from "./nodes.ts";
 import { examineBgp, examinePaths, isSilentBetween, withoutConsequences, withResumedPaths } from "./paths.ts";
 import { examinePools, type PoolFacts } from "./pools.ts";
@@ -263,29 +254,11 @@ export class FabricObserver {
 
   #nodes(): NodeFacts[] {
     const { registry, reports, watch } = this.#options;
-    const overdue = watch.overdueNodes();
-    return registry.nodes().flatMap(({ name, address, fabric }) => {
-      if (!fabric) return [];
-      const release = releaseOfNode(fabric);
-      const share = reports.share(name, statusShare, nodeStatusShape);
-      // During a recovery no node has a session, although the store may still have its lease and its report.
-      const status = share?.isCurrent && !this.#stored.recovery ? share.value : undefined;
-      const isLive = registry.isLive(name);
-      return {
-        name,
-        address,
-        underlay: underlayOf({ fabric }),
-        version: release.version,
-        isLive,
-        isInMaintenance: registry.checkOfNode(name, nodeMaintenanceCheck) !== undefined,
-        isOverdue: overdue.has(name),
-        isRevoked: fabric.isRevoked === true,
-        isEphemeral: fabric.isEphemeral === true,
-        canReport: offers(release, "reports"),
-        ...(!status && watch.absences.since(name)),
-        status,
-      };
-    });
+    // During a recovery no node has a session, although the store may still have its lease and its report.
+    return readNodeFacts({ registry, reports, watch }, !this.#stored.recovery).map((node) => ({
+      ...node,
+      ...(!node.status && watch.absences.since(node.name)),
+    }));
   }
 
   #unreachableServers(nodes: readonly NodeFacts[], name: string, shape: typeof standbyShape) {

@@ -7,17 +7,15 @@
 import type * as z from "zod";
 import { type Advice, type ProblemCode, traitsOf } from "../../../base/problems/index.ts";
 import { compareText } from "../../../base/text/index.ts";
-import { offers, releaseOfNode } from "../../../control/index.ts";
-import { clockRow, nodeClockShape, nodeStatusShape, statusShare } from "../../../daemon/process/index.ts";
-import { nodeMaintenanceCheck } from "../../../registry/index.ts";
+import { clockRow, nodeClockShape } from "../../../daemon/process/index.ts";
 import { examineCertificates } from "../../fabric-status/certificates.ts";
 import { nodesNamed } from "../../fabric-status/findings.ts";
+import { type NodeSources, readNodeFacts } from "../../fabric-status/node-facts.ts";
 import type { NodeFacts } from "../../fabric-status/nodes.ts";
 import { withResumedPaths } from "../../fabric-status/paths.ts";
 import { entriesShare, problemsShare } from "../shapes.ts";
 import { aboutEntries, type Finding, forTeam, readsAllServices, readsNode } from "./findings.ts";
 import { askOperator, sightOf } from "./problem-table.ts";
-import type { TenantSources } from "./sources.ts";
 
 export interface ReportingNode extends NodeFacts {
   /** Undefined for a node of the operator. */
@@ -30,32 +28,16 @@ interface OnNode extends Advice {
   readonly node: string;
 }
 
-export function readNodes({ registry, reports, watch }: TenantSources): readonly ReportingNode[] {
-  const overdue = watch.overdueNodes();
-  const nodes = registry.nodes().flatMap(({ name, address, fabric }): ReportingNode[] => {
-    if (!fabric) return [];
-    const share: ReportingNode["share"] = (key, shape) => {
-      const found = reports.share(name, key, shape);
-      return found?.isCurrent ? found.value : undefined;
-    };
-    const release = releaseOfNode(fabric);
-    return [
-      {
-        name,
-        address,
-        underlay: [],
-        version: release.version,
-        tenant: fabric.tenant,
-        isLive: registry.isLive(name),
-        isInMaintenance: registry.checkOfNode(name, nodeMaintenanceCheck) !== undefined,
-        isOverdue: overdue.has(name),
-        isEphemeral: fabric.isEphemeral === true,
-        canReport: offers(release, "reports"),
-        status: share(statusShare, nodeStatusShape),
-        share,
+export function readNodes(sources: NodeSources): readonly ReportingNode[] {
+  const nodes = readNodeFacts(sources).map(
+    (node): ReportingNode => ({
+      ...node,
+      share(key, shape) {
+        const found = sources.reports.share(node.name, key, shape);
+        return found?.isCurrent ? found.value : undefined;
       },
-    ];
-  });
+    }),
+  );
   return withResumedPaths(nodes)
     .map(({ status }, at) => ({ ...(nodes[at] as ReportingNode), status }))
     .toSorted((a, b) => compareText(a.name, b.name));

@@ -6,6 +6,7 @@ import { answerByKind } from "../../daemon/agent/connection/questions.ts";
 import { emptyFabricView, type FabricView } from "../../daemon/agent/dataplane/fabric-view.ts";
 import { ContainerHistory, type Holder } from "../../features/flow-log/agent/container-history.ts";
 import { FlowLog } from "../../features/flow-log/agent/flow-log.ts";
+import { NetworkArrivals } from "../../features/flow-log/agent/network-arrivals.ts";
 import { FlowCollector } from "../../features/flow-log/collector/flow-collector.ts";
 import type { Connection, NftCounts, TrackedConnection } from "../../kernel/index.ts";
 import { fixedRefusals, type PublishedPort } from "../../overlay/index.ts";
@@ -71,6 +72,7 @@ function nodeOf(node: string, clock: ManualClock, names: Readonly<Record<string,
     policies: [] as NetworkPolicy[],
     published: [] as PublishedPort[],
     hostAddresses: [] as Ip[],
+    arrivals: new NetworkArrivals(clock, view.networks),
     lookups: new Map<string, readonly string[]>(),
     asked: new Map<string, string[]>(),
     counts: undefined as NftCounts | undefined,
@@ -81,6 +83,7 @@ function nodeOf(node: string, clock: ManualClock, names: Readonly<Record<string,
     node,
     clock,
     view: () => view,
+    knownSinceMs: (network) => state.arrivals.sinceMs(network),
     holderOf: (ip) => (holders.has(ip) ? "container" : ip === nodeAddresses[node] ? "node" : undefined),
     hadContainer: (ip, atMs) => state.containers.endedAt(ip, atMs) !== undefined,
     portRangeOf: async () => undefined,

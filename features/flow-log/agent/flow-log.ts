@@ -37,6 +37,8 @@ export interface FlowLogOptions {
   readonly traffic: Traffic;
   readonly policies: Pick<NodePolicies, "all" | "facts" | "refusals">;
   readonly view: () => FabricView;
+  /** Returns the time from which the flows in a network are those of its present owner. */
+  readonly knownSinceMs: (network: string) => number;
   /** Returns who has an address of this node. */
   readonly holderOf: (ip: Ip) => "container" | "node" | undefined;
   /** Whether a container of this node that has ended had the address at that time. */
@@ -193,11 +195,15 @@ export class FlowLog {
         },
         labels,
       ));
+    const containers = labelled?.containers.filter(
+      ({ network, endedAtMs }) =>
+        !ofTenant || endedAtMs === undefined || ofTenant.owned(network, endedAtMs, clock.wallMs()),
+    );
     const rest = {
       ...(tenant !== undefined && { tenant }),
       refusals: counts.refusals.filter(({ packets }) => packets > 0),
       audits: counts.audits.filter(({ packets }) => packets > 0),
-      ...(labelled && { containers: labelled.containers }),
+      ...(containers && { containers }),
       gaps: [...batch.gaps, ...auditGaps, ...(labelled?.gaps ?? []), ...[problem() ?? []].flat()],
     };
     for (let max = limit; ; max = Math.floor(max * 0.7)) {
@@ -319,9 +325,12 @@ export class FlowLog {
   }
 
   #networksOf(tenant: string | undefined): TenantView | undefined {
-    return tenant === undefined
-      ? undefined
-      : TenantView.among(this.#options.view().networks.values(), tenant);
+    if (tenant === undefined) return undefined;
+    const { view, knownSinceMs } = this.#options;
+    const networks = view()
+      .networks.values()
+      .map((each) => ({ ...each, createdAtMs: knownSinceMs(each.name) }));
+    return TenantView.among(networks, tenant);
   }
 
   /** Other nodes are not told of `hostAddresses`, because their policies do not take them for this node's. */

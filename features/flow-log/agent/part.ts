@@ -23,6 +23,7 @@ import { serviceAddressesPart } from "../../service-addresses/part.ts";
 import { lazyCollector } from "../collector/lazy-collector.ts";
 import { ContainerHistory } from "./container-history.ts";
 import type { FlowLog, FlowLogOptions } from "./flow-log.ts";
+import { NetworkArrivals } from "./network-arrivals.ts";
 import { readPortRange } from "./port-range.ts";
 import type { Counts } from "./refusal-counts.ts";
 
@@ -47,6 +48,9 @@ export const flowLogPart = agentPart({
       const lease = dataplane.ipam.leaseAt(ip);
       return lease && { name: names.at(ip)?.name, sinceMs: lease.allocatedAtMs };
     });
+    const arrivals = new NetworkArrivals(clock, dataplane.view.networks);
+    const followNetworks = () => arrivals.follow(dataplane.view.networks);
+    teardown.add("arrivals of networks", connection.fabric.onChange(followNetworks));
     const portRangeOf = (ip: Ip) => {
       const hasAddress = (each: Endpoint) =>
         each.phase !== "attaching" && each.addresses.some((own) => own.ip === ip);
@@ -90,6 +94,7 @@ export const flowLogPart = agentPart({
       },
       ...(policies.all.some(({ isAudit }) => isAudit) && { auditsLostAtMs: clock.wallMs() }),
       view: () => dataplane.view,
+      knownSinceMs: (network) => arrivals.sinceMs(network),
       holderOf: (ip: Ip) => {
         const lease = dataplane.ipam.leaseAt(ip);
         return lease && (isNodeAddress(lease) ? "node" : "container");

@@ -58,6 +58,20 @@ test("a tenant sees no flow from before its network was created", async () => {
   expect((await ask()).flows).toHaveLength(2);
 });
 
+test("nor does it if a server with a wrong clock has created that network", async () => {
+  const { clock, h1, ask, network } = tenants();
+  h1.arrivals.follow(new Map([["shop", { createdAtMs: 1 }]]));
+  h1.refuse(tcp(web, db, 81));
+  await clock.advance(60_000);
+  const successor = { createdAtMs: clock.wallMs() + 86_400_000 };
+  Object.assign(network("shop"), successor);
+  onTestFinished(() => void delete network("shop").createdAtMs);
+  h1.arrivals.follow(new Map([["shop", successor]]));
+  await clock.advance(1000);
+  h1.refuse(tcp(web, db, 82));
+  expect((await ask({ tenant })).flows).toMatchObject([{ port: 82 }]);
+});
+
 test("a tenant with all followers of a node leaves a place to another one", async () => {
   const { ask } = tenants();
   for (let n = 0; n < flowLogLimits.followersMax; n++) await ask({ tenant: "bank", follow: "start" });

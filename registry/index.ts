@@ -39,7 +39,9 @@ export { narrowedLogins, narrowedTokens, tenantTokenProblems } from "./acl/tenan
 export {
   assertLoginShare,
   bindingRulesOfTenants,
+  keptRightsRefusal,
   loginShareFix,
+  rulesBesideComputedRole,
   tenantTokensMax,
 } from "./acl/tenant-logins.ts";
 export { tenantTemplate } from "./acl/tenant-rules.ts";

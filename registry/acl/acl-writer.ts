@@ -7,7 +7,6 @@ import { invalid } from "./acl-checks.ts";
 import { bootstrapKey } from "./acl-codec.ts";
 import { managementPolicyId, noGrants, type TokenEntry, type TokenRecord } from "./acl-model.ts";
 import { type AclWriterOptions, TableWriter } from "./table-writer.ts";
-import { assertLoginShare } from "./tenant-logins.ts";
 
 export interface TokenSpec extends Omit<TokenRecord, "id" | "secret" | "createdAtMs"> {
   readonly id?: string;
@@ -57,7 +56,8 @@ export class AclWriter {
   async createToken(spec: TokenSpec): Promise<TokenEntry> {
     if (spec.id !== undefined) assertUuid("AccessorID", spec.id);
     if (spec.secret !== undefined) assertUuid("SecretID", spec.secret);
-    if (spec.authMethod !== undefined) assertLoginShare(spec, this.#options.registry.acl);
+    if (spec.authMethod !== undefined)
+      (await import("./tenant-logins.ts")).assertLoginShare(spec, this.#options.registry.acl);
     return this.#tokens.create(this.#newToken(spec));
   }
 

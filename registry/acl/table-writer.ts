@@ -20,10 +20,10 @@ import {
   type AclRecords,
   aclTitles,
   anonymousTokenId,
+  type BindingRuleEntry,
   builtinPolicies,
   type RoleEntry,
 } from "./acl-model.ts";
-import { assertStaysConfined } from "./tenant-logins.ts";
 
 export interface AclWriterOptions {
   readonly store: Store;
@@ -75,8 +75,7 @@ export class TableWriter<Kind extends AclKind> {
     if (this.#kind === "policies" && builtinPolicies.some((policy) => policy.id === id))
       throw invalid("change a policy: built-in policies cannot change; create another one");
     if (next) this.#check(next);
-    if (this.#kind === "roles" && current)
-      assertStaysConfined(current as RoleEntry, next as AclRecords["roles"] | undefined, registry.acl);
+    if (current && this.#kind !== "tokens") await this.#assertConfined(current, next);
 
     const key = recordKey(this.#kind, id);
     // A built-in entry that was never written has index 0.
@@ -102,6 +101,21 @@ export class TableWriter<Kind extends AclKind> {
       "REGISTRY_CONTENDED",
       `write the ${this.#noun}: it was changed concurrently; read it again and retry`,
     );
+  }
+
+  /** Loads its code only in a fabric with tenants. */
+  async #assertConfined(current: AclEntry<Kind>, next: AclRecords[Kind] | undefined): Promise<void> {
+    const { acl, tenancy } = this.#options.registry;
+    if (tenancy.isEmpty) return;
+    const { assertLoginsStayConfined, assertStaysConfined } = await import("./tenant-logins.ts");
+    if (this.#kind === "roles")
+      assertStaysConfined(current as RoleEntry, next as AclRecords["roles"] | undefined, acl);
+    if (this.#kind === "bindingRules")
+      assertLoginsStayConfined(
+        current as BindingRuleEntry,
+        next as AclRecords["bindingRules"] | undefined,
+        acl,
+      );
   }
 
   #check(record: AclRecords[Kind]): void {

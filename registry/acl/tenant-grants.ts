@@ -83,9 +83,11 @@ export function narrowedLogins(acl: AclReads): {
       template === tenantTemplate && acl.tenants.has(name) ? { template, name, datacenters: [] } : [],
     ),
   });
+  const tenantsOf = (rule: (typeof all)[number]) => tenantUses(grantsOf([rule]), acl).length;
   const rules = [...Map.groupBy(all, ({ authMethod, selector }) => `${authMethod} ${selector}`).values()]
     .filter((same) => isNarrowedByPolicy(grantsOf(same), acl))
-    .flatMap((same) => same.filter((rule) => tenantUses(grantsOf([rule]), acl).length > 0));
+    // The rule with the tenant must be deleted last, or the logins would keep the others without it.
+    .flatMap((same) => same.toSorted((a, b) => tenantsOf(a) - tenantsOf(b)));
   // A rule can compute the name of its role from the identity.
   const roles = all.some(({ bindType }) => bindType === "role") ? acl.roles.list() : [];
   return {

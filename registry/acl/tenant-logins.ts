@@ -12,25 +12,24 @@ import { tenantTemplate } from "./tenant-rules.ts";
 import { type GrantHolder, tenantUses } from "./token-rights.ts";
 
 type BindingRule = AclEntry<"bindingRules">;
+type RuleRecord = AclRecords["bindingRules"];
 
 /**
  * Returns the binding rules of these tenants, each with its tenant: those for its template, its roles and its services. A rule with
- * the same method and selector as one of the first two kinds counts too, because only the tenant's logins get it.
+ * the same method and selector as one of the first two kinds counts too, because only the tenant's logins get it. The rules
+ * that confine come last, which is the order of a deletion.
  */
 export function bindingRulesOfTenants(
   acl: AclReads,
   tenants: TenantNames,
 ): (readonly [string, BindingRule])[] {
   const rules = acl.bindingRules.list();
-  const confining = ({ bindType, bindName, bindVariable }: BindingRule) => {
-    const role = bindType === "role" ? acl.roles.find(bindName) : undefined;
-    return bindName === tenantTemplate ? bindVariable : role && tenantUses(role, acl)[0]?.name;
-  };
-  const loginsOf = ({ authMethod, selector }: BindingRule) => `${authMethod} ${selector}`;
+  const confining = (rule: BindingRule) => tenantOfRule(rule, acl);
   const byLogins = new Map(
     rules.flatMap((rule) => (confining(rule) ? [[loginsOf(rule), confining(rule)]] : [])),
   );
-  return rules.flatMap((rule) => {
+  const { others = [], last = [] } = Object.groupBy(rules, (rule) => (confining(rule) ? "last" : "others"));
+  return [...others, ...last].flatMap((rule) => {
     const ofService = rule.bindType === "service" ? tenantOfName(rule.bindName, tenants) : undefined;
     const tenant = confining(rule) ?? ofService ?? byLogins.get(loginsOf(rule));
     return tenant !== undefined && tenants.has(tenant) ? [[tenant, rule] as const] : [];
@@ -65,6 +64,64 @@ export function assertStaysConfined(
     throw invalid(
       `${action}: the logins of a binding rule would leave tenant ${tenant}; first delete /v1/acl/binding-rule/${rule.id}, or run \`heddle tenant rm ${shellWord(tenant)}\``,
     );
+  const [beside] = rulesBesideComputedRole(current, acl);
+  if (beside) throw invalid(`${action}: ${keptRightsRefusal(tenant, beside)}`);
+}
+
+/**
+ * Returns the rules whose policy or role a login would keep without this role of a tenant. A rule that computes the name of a role,
+ * such as `ci-${value.project}`, serves several tenants, so neither it nor the rules with its selector can go with one of them.
+ */
+export function rulesBesideComputedRole(role: RoleEntry, acl: AclReads): BindingRule[] {
+  const rules = acl.bindingRules.list();
+  const computing = rules.filter((rule) => canCompute(rule, role));
+  return rules.filter(
+    (rule) => isUnconfined(rule, acl) && computing.some((each) => loginsOf(each) === loginsOf(rule)),
+  );
+}
+
+/** `next` is undefined for a deletion. @throws REGISTRY_INVALID if a login would keep the rights of another rule, and lose its tenant */
+export function assertLoginsStayConfined(
+  current: BindingRule,
+  next: RuleRecord | undefined,
+  acl: AclReads,
+): void {
+  const tenantOf = (rule: RuleRecord) =>
+    tenantOfRule(rule, acl) ??
+    acl.roles.list().flatMap((role) => (canCompute(rule, role) ? tenantUses(role, acl) : []))[0]?.name;
+  const tenant = tenantOf(current);
+  // The rules of a deleted method admit nobody.
+  if (tenant === undefined || !acl.authMethods.get(current.authMethod)) return;
+  const isSame = (rule: RuleRecord) => loginsOf(rule) === loginsOf(current);
+  const others = acl.bindingRules.list().filter((rule) => rule.id !== current.id && isSame(rule));
+  if ((next && isSame(next) && tenantOf(next)) || others.some(tenantOf)) return;
+  const kept = others.find((rule) => isUnconfined(rule, acl));
+  if (kept) throw invalid(`${next ? "update" : "delete"} a binding rule: ${keptRightsRefusal(tenant, kept)}`);
+}
+
+/** Returns the tenant to which the rule confines its logins, unless the rule computes its role. */
+function tenantOfRule({ bindType, bindName, bindVariable }: RuleRecord, acl: AclReads): string | undefined {
+  const role = bindType === "role" ? acl.roles.find(bindName) : undefined;
+  return bindName === tenantTemplate ? bindVariable : role && tenantUses(role, acl)[0]?.name;
+}
+
+function canCompute({ bindType, bindName }: RuleRecord, role: RoleEntry): boolean {
+  const fixed = bindName.split(/\$\{[^}]*\}/).map((text) => text.replace(/[^\w/-]/g, "\\$&"));
+  return bindType === "role" && fixed.length > 1 && new RegExp(`^${fixed.join(".+")}$`, "i").test(role.name);
+}
+
+/** Whether the rule binds a policy, directly or through a role without a tenant. */
+function isUnconfined({ bindType, bindName }: BindingRule, acl: AclReads): boolean {
+  const role = bindType === "role" ? acl.roles.find(bindName) : undefined;
+  return bindType === "policy" || (role !== undefined && tenantUses(role, acl).length === 0);
+}
+
+export function keptRightsRefusal(tenant: string, { id, bindType, bindName }: BindingRule): string {
+  return `the logins of tenant ${tenant} would keep the ${bindType} ${JSON.stringify(bindName)}, and lose their tenant; move that into the roles of tenants that need it, and first delete /v1/acl/binding-rule/${id}`;
+}
+
+function loginsOf({ authMethod, selector }: RuleRecord): string {
+  return `${authMethod} ${selector}`;
 }
 
 /** The tokens that one tenant may have with those from logins, which count for no quota. */

@@ -2,7 +2,8 @@
  * Adds, changes and removes tenants.
  *
  * Always holds: a tenant's record is written before anything that it owns, and deleted after it. A server that dies in
- * between therefore leaves a tenant that `tenant show` can explain, and that `tenant rm` can finish.
+ * between therefore leaves a tenant that `tenant show` can explain, and that `tenant rm` can finish. Entries are found by the
+ * tenant's name, so each deletion first checks that the name still has the same owner: this server may have stalled meanwhile.
  */
 import { FabricError } from "../../../base/errors/index.ts";
 import {
@@ -17,7 +18,15 @@ import { count, shellWord, someOf } from "../../../base/text/index.ts";
 import { assertFabricOffers } from "../../../daemon/server/index.ts";
 import type { NetworkSpec } from "../../../ipam/index.ts";
 import { namesTenant } from "../../../policy/index.ts";
-import { noGrants, type Rights, tenantTemplate, tokensWithRightsOn } from "../../../registry/index.ts";
+import {
+  keptRightsRefusal,
+  noGrants,
+  type Rights,
+  rulesBesideComputedRole,
+  tenantTemplate,
+  tenantUses,
+  tokensWithRightsOn,
+} from "../../../registry/index.ts";
 import { putRecord } from "../../../store/index.ts";
 import type { HoldingTitle } from "../ownership.ts";
 import type { Holdings, NewTenant, QuotaChanges, Tenant } from "../shapes.ts";
@@ -70,6 +79,7 @@ export class TenantDirectory {
     const { fabric, httpsPort } = this.#sources;
     const { name } = spec;
     const acl = await this.create(spec);
+    const createdAtMs = this.#createdAtMs(name);
     const labels = { ...network.labels, [tenantLabel]: name };
     try {
       // After the loss of a store, the nodes have brought the network back without its tenant.
@@ -78,7 +88,7 @@ export class TenantDirectory {
       );
       if (!exists) await fabric.createNetwork({ ...network, name, labels });
     } catch (error) {
-      await this.#forget(name);
+      await this.#forget(name, createdAtMs);
       throw error;
     }
     const { id, secret } = await acl.writer.createToken({
@@ -103,7 +113,9 @@ export class TenantDirectory {
     const hadTenant =
       found.some(({ title }) => title === "token" || title === "role") ||
       registry.tenancy.lost.includes(name);
-    await removeAll(
+    await this.#removeAll(
+      name,
+      undefined,
       found.filter(
         ({ title }) => title === "history of a deleted key" || (hadTenant && admitting.includes(title)),
       ),
@@ -189,6 +201,10 @@ export class TenantDirectory {
     const machines = machinesOf(this.#sources, name).map((machine) => machine.name);
     const fix = "run `heddle node leave` on each, or `heddle node revoke` and `heddle node forget` here";
     const inUse = obstacle("machine", machines, `it has ${listOf(machines, "machine")}; ${fix}`);
+    const { acl } = this.#sources.registry;
+    for (const role of acl.roles.list().filter((each) => tenantUses(each, acl)[0]?.name === name))
+      for (const rule of rulesBesideComputedRole(role, acl))
+        inUse.push(...obstacle("shared binding rule", [rule.id], keptRightsRefusal(name, rule)));
     for (const network of await this.#sources.fabric.networks())
       if (tenantOfNetwork(network) === name) inUse.push(...(await this.#usersOf(network.name)));
     return [...(await this.#holdings(name)), ...inUse];
@@ -204,11 +220,15 @@ export class TenantDirectory {
 
   /** Can be repeated after a failure. @throws as planRemoval; IPAM_NETWORK_IN_USE while addresses are in quarantine */
   async remove(name: string): Promise<Holdings> {
+    await this.#known("remove", name);
+    const createdAtMs = this.#createdAtMs(name);
     const removed = await this.planRemoval(name);
     // The second pass finds what requests have added while the first one deleted their tokens.
-    for (let pass = 0; pass < 2; pass++) await removeAll(await readHoldings(this.#sources, new Set([name])));
+    for (let pass = 0; pass < 2; pass++)
+      await this.#removeAll(name, createdAtMs, await readHoldings(this.#sources, new Set([name])));
+    await this.#assertSame(name, createdAtMs);
     await removeKeys(this.#sources, name);
-    await this.#forget(name);
+    await this.#forget(name, createdAtMs);
     return removed;
   }
 
@@ -253,15 +273,47 @@ export class TenantDirectory {
     );
   }
 
-  async #forget(name: string): Promise<void> {
+  /** Undefined without a record, as for a lost tenant. */
+  #createdAtMs(name: string): number | undefined {
+    return this.#sources.registry.acl.tenants.get(name)?.createdAtMs;
+  }
+
+  /** @throws REGISTRY_CONTENDED */
+  async #assertSame(name: string, createdAtMs: number | undefined): Promise<void> {
+    await this.#sources.registry.barrier();
+    if (this.#createdAtMs(name) !== createdAtMs) throw changedMeanwhile(name);
+  }
+
+  async #removeAll(
+    name: string,
+    createdAtMs: number | undefined,
+    kinds: readonly HoldingKind[],
+  ): Promise<void> {
+    for (const holding of kinds.flatMap(({ holdings }) => holdings)) {
+      await this.#assertSame(name, createdAtMs);
+      await holding.remove();
+    }
+  }
+
+  async #forget(name: string, createdAtMs: number | undefined): Promise<void> {
     const { store, registry } = this.#sources;
-    const { revision } = await store.txn({ success: [{ op: "delete", key: tenantsPrefix + name }] });
+    await this.#assertSame(name, createdAtMs);
+    if (createdAtMs === undefined) return;
+    const key = tenantsPrefix + name;
+    const { succeeded, revision } = await store.txn({
+      compare: [{ key, modRevision: registry.acl.revisionOf(key) }],
+      success: [{ op: "delete", key }],
+    });
+    if (!succeeded) throw changedMeanwhile(name);
     await registry.applied(revision);
   }
 }
 
-async function removeAll(kinds: readonly HoldingKind[]): Promise<void> {
-  for (const { holdings } of kinds) for (const holding of holdings) await holding.remove();
+function changedMeanwhile(name: string): FabricError {
+  return new FabricError(
+    "REGISTRY_CONTENDED",
+    `change tenant ${name}: another request has added, changed or removed it meanwhile; see \`heddle tenant ls\``,
+  );
 }
 
 function obstacle(kind: string, names: readonly string[], refusal: string): Holdings {

@@ -1,5 +1,5 @@
 /** A tenant is more than its name: nothing of it reaches a successor, or anybody else after its record is gone. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { tenantLabel, tenantsPrefix } from "../../../base/tenancy/index.ts";
 import { failoversPrefix } from "../../../control/index.ts";
 import { anonymousTokenId, assertLoginShare, narrowedLogins, noGrants } from "../../../registry/index.ts";
@@ -166,6 +166,55 @@ test("a removal deletes the binding rules for the tenant's roles and services, a
   expect(rules()).toEqual(["other"]);
 });
 
+test("a tenant stays while the logins of a rule that computes its role would keep another rule's policy", async () => {
+  const { ask, call, root, bind } = await fabricWithLogins();
+  const TemplatedPolicies = [{ TemplateName: "builtin/tenant", TemplateVariables: { Name: "physics" } }];
+  const role = await ask(root, "PUT", "/v1/acl/role", { Name: "ci-physics", TemplatedPolicies });
+  const share = "00000000-0000-4000-8000-000000000001";
+  await bind("role", "value.team != x", "role", `ci-$\{value.team}`);
+  await bind(share, "value.team != x", "policy", "read-all");
+  for (const path of [`${tenants}/physics`, `/v1/acl/role/${role.ID}`])
+    expect((await call(root, "DELETE", path)).text).toContain(`delete /v1/acl/binding-rule/${share}`);
+  await ask(root, "DELETE", `${tenants}/genomics`);
+  await ask(root, "DELETE", `/v1/acl/binding-rule/${share}`);
+  await ask(root, "DELETE", `${tenants}/physics`);
+});
+
+test("a binding rule keeps its tenant while its logins would keep the policy of another one", async () => {
+  const { ask, call, root, bind, rules } = await fabricWithLogins();
+  const idOf = (n: number) => `00000000-0000-4000-8000-00000000000${n}`;
+  const pathOf = (n: number) => `/v1/acl/binding-rule/${idOf(n)}`;
+  await bind(idOf(1), "value.team == a", "role", "ci");
+  await bind(idOf(2), "value.team == a", "policy", "read-all");
+  expect((await call(root, "DELETE", pathOf(1))).text).toContain(`first delete ${pathOf(2)}`);
+  await ask(root, "DELETE", pathOf(2));
+  await ask(root, "DELETE", pathOf(1));
+  expect(rules()).toEqual([]);
+});
+
+test("a removal that continues after a stall leaves the successor alone", async () => {
+  const { ask, call, add, root, physics, writer, registry } = await fabricWithData();
+  await ask(physics, "PUT", "/v1/session/create", { Node: "n1", NodeChecks: [], Checks: [] });
+  const stalled = Promise.withResolvers<void>();
+  const resumed = Promise.withResolvers<void>();
+  vi.spyOn(writer, "endSession").mockImplementationOnce(async () => {
+    stalled.resolve();
+    await resumed.promise;
+    return undefined as never;
+  });
+  const first = call(root, "DELETE", `${tenants}/physics`);
+  await stalled.promise;
+  await ask(root, "DELETE", `${tenants}/physics`);
+  const successor = await add("physics", { network: { pools: [{ cidr: "10.60.0.0/16" }] } });
+  await ask(successor, "PUT", "/v1/kv/physics/data", "second");
+  resumed.resolve();
+  expect((await first).text).toContain("another request has added, changed or removed it");
+  expect(registry.kvKeys("physics/")).toEqual(["physics/data"]);
+  expect(await ask(successor, "GET", `${tenants}/physics`)).toMatchObject({
+    networks: [{ name: "physics" }],
+  });
+});
+
 test("a role keeps its tenant while a token or a login would keep other rights without it", async () => {
   const { ask, call, root, role, bind } = await fabricWithLogins();
   const path = `/v1/acl/role/${role.ID}`;
@@ -190,7 +239,7 @@ test("a rollback is refused while a role or a binding rule would restrict a logi
   await bind("share", "value.team == a", "policy", "read-all");
   expect(narrowedLogins(registry.acl)).toEqual({ roles: [], rules: [] });
   await bind("narrow", "value.team == a", "policy", "reads");
-  expect(narrowedLogins(registry.acl)).toEqual({ roles: [], rules: ["role"] });
+  expect(narrowedLogins(registry.acl)).toEqual({ roles: [], rules: ["share", "narrow", "role"] });
   await ask(root, "PUT", `/v1/acl/role/${role.ID}`, { ...role, Policies: [{ ID }] });
   expect(narrowedLogins(registry.acl).roles).toEqual(["ci"]);
 });

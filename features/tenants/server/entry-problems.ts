@@ -11,6 +11,7 @@ import { poolCounts } from "../../../daemon/process/address-messages.ts";
 import { lostNamesShape, lostNamesShare, nearEnd } from "../../../daemon/process/index.ts";
 import { limitedByTenant } from "../../../daemon/process/status/limited-tenants.ts";
 import { templateProblems, tokenProblems } from "../../../daemon/server/index.ts";
+import { type BlockClaim, ipamKeys } from "../../../ipam/index.ts";
 import {
   allRights,
   asksForPublicAddress,
@@ -24,6 +25,7 @@ import {
   splitServices,
   tenantTokenProblems,
 } from "../../../registry/index.ts";
+import { parseRecord, readAll } from "../../../store/index.ts";
 import { lostNameProblems } from "../../fabric-status/lost-names.ts";
 import { examinePools } from "../../fabric-status/pools.ts";
 import { splitServiceProblems } from "../../fabric-status/split-services.ts";
@@ -65,7 +67,7 @@ export async function readEntries(sources: TenantSources) {
   ]);
   const notPassing = [...registry.checksInState("critical"), ...registry.checksInState("warning")];
   return {
-    used: usedNodes(sources),
+    used: await usedNodes(sources),
     limited,
     services: Map.groupBy(registry.serviceNames().keys(), ofName),
     checks: Map.groupBy(notPassing, ({ serviceName }) => ofName(serviceName)),
@@ -82,15 +84,29 @@ export async function readEntries(sources: TenantSources) {
   };
 }
 
-/** Returns each tenant's nodes in lower case: those with its services, and those whose last report has its addresses. */
-function usedNodes({ registry, reports }: TenantSources): ReadonlyMap<string, ReadonlySet<string>> {
+/**
+ * Returns each tenant's nodes in lower case: those with its services, and those whose last report has its addresses. A server
+ * keeps reports only in memory, so the blocks in the store stand in for that of a node that went down before the server's start.
+ */
+async function usedNodes({
+  registry,
+  reports,
+  store,
+}: TenantSources): Promise<ReadonlyMap<string, ReadonlySet<string>>> {
   const { tenancy } = registry;
+  const poolsOf = (node: string) => reports.share(node, "addresses", poolCounts)?.value;
+  const isUnknown = (node: string) => !registry.isLive(node) && !poolsOf(node);
+  const needsBlocks = registry.nodes().some(({ name, fabric }) => fabric && isUnknown(name));
+  const { items } = await readAll(store, needsBlocks ? [ipamKeys.blocks] : []);
+  const blocks = Map.groupBy(items.map(parseRecord<BlockClaim>), ({ node }) => node);
   const used = new Map<string, Set<string>>();
   for (const { name: node, fabric } of registry.nodes()) {
-    const pools = Object.entries(reports.share(node, "addresses", poolCounts)?.value ?? {});
+    const pools = Object.entries(poolsOf(node) ?? {});
+    const held = (isUnknown(node) && blocks.get(node)) || [];
     const tenants = [
       ...registry.servicesOfNode(node).map((service) => !isInternal(service) && tenancy.ofName(service.name)),
       ...pools.map(([pool, [inUse]]) => inUse > 0 && tenancy.ofAddress(pool.split("/")[0])),
+      ...held.map(({ network }) => tenancy.ofNetwork(network)),
     ];
     // The machine of a tenant could report the pools of another one.
     for (const tenant of tenants)

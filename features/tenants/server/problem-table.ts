@@ -187,7 +187,7 @@ export const tenantSights: Readonly<Record<ProblemCode, TenantSight>> = {
   "docker-network-refused": lacksNetwork,
   "docker-containers-waiting": named(
     (names) => `containers cannot start, and the agent retries (${names})`,
-    "if the network is full, stop other containers; otherwise ask the operator",
+    "if one has a published port, try another number; if the network is full, stop other containers; otherwise ask the operator",
   ),
   "docker-difference": own,
   "network-open-to-routed-clients": nothing,

@@ -12,7 +12,9 @@ import {
   serverWatchPart,
 } from "../../../daemon/server/index.ts";
 import { ShutOutNodes } from "../../../daemon/server/shut-out-nodes.ts";
+import { ipamKeys } from "../../../ipam/index.ts";
 import { serviceOwner } from "../../../registry/index.ts";
+import { putRecord } from "../../../store/index.ts";
 import { nodeRecord } from "../../../test/fixtures/api.ts";
 import { tenantFabric } from "../../../test/fixtures/tenant-fabric.ts";
 import { peersPart } from "../../peers/server/part.ts";
@@ -92,6 +94,16 @@ test("a failing check of the tenant is its problem, unless the node is down", as
   expect(await shown()).toEqual([
     "node h1: the agent is down, so DNS leaves out the tenant's services there",
   ]);
+});
+
+test("a node that was down before the server's start concerns the tenants whose blocks it has", async () => {
+  const { store, down, shown } = await open();
+  down.add("h2");
+  expect(await shown()).toEqual([]);
+  await store.txn({
+    success: [putRecord(`${ipamKeys.blocksOf("physics")}0`, { network: "physics", node: "h2" })],
+  });
+  expect(await shown()).toEqual([expect.stringMatching(/^node h2: the agent is down/)]);
 });
 
 test("no row of an operator's node shows its words, and only the table's codes show a sentence", async () => {
